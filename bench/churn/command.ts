@@ -37,7 +37,8 @@ export function addChurn(bench: Command): void {
     .option('--rate <perSecond>', 'operations in each bucket (default: as many as possible)', positive('--rate'))
     .option('--report <file>', 'in a clone: append a line with the outcome, for docs/inside/evidence.md')
     .action(async (options: ChurnOptions) => {
-      const { failures } = await recorded(options.report, 'npm run bench -- churn', () => churn(options));
+      const command = `npm run bench -- churn${options.rate === undefined ? '' : ` --rate ${options.rate}`}`;
+      const { failures } = await recorded(options.report, command, () => churn(options));
       if (failures.length > 0) process.exitCode = 1;
     });
 }
