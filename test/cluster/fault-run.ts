@@ -26,6 +26,8 @@ const NODES = 5;
 const AGREED_CLIENTS = 6;
 const AGREED_CLIENTS_ALONE = 16;
 const AGREEMENT_MS = 30_000;
+/** A node whose folder was emptied fetches partition after partition: seconds on an idle machine, over a minute beside other long runs. */
+const READY_MS = 300_000;
 /** Beside the log. */
 const EXPECTED_LINE = /^$|: stopping \(SIGTERM\)$/;
 
@@ -52,7 +54,7 @@ export interface FaultRunOptions {
 
 export async function runFaults(options: FaultRunOptions): Promise<FaultReport> {
   const { nodes = NODES, keep = false, say = () => undefined } = options;
-  const cluster = await RealCluster.create({ nodes, n: 3, isProxied: true });
+  const cluster = await RealCluster.create({ nodes, n: 3, isProxied: true, patienceMs: READY_MS });
   let isKept = true;
   try {
     await cluster.start(cluster.ids, options.released);

@@ -29,6 +29,8 @@ export interface ClusterOptions {
   readonly hosts?: number;
   /** All nodes have one address and one zone, and the setting `machine` says on which of so many machines each is: m1, m2, ... in turn. */
   readonly machines?: number;
+  /** How long a program may take to say something, such as that it is ready. Left out: a minute. */
+  readonly patienceMs?: number;
 }
 
 /** A cluster of real processes on loopback, in a folder of its own. */
@@ -46,15 +48,16 @@ export class RealCluster {
     private readonly ports: readonly number[],
     private readonly proxies: ProxiedNetwork | undefined,
     private readonly hosts: number,
+    private readonly patienceMs: number,
   ) {}
 
   static async create(options: ClusterOptions = {}): Promise<RealCluster> {
-    const { nodes = 3, founders = nodes, isProxied = false, hosts = 1 } = options;
+    const { nodes = 3, founders = nodes, isProxied = false, hosts = 1, patienceMs = WAIT_MS } = options;
     const ids = Array.from({ length: nodes }, (_, i) => `n${i + 1}`);
     const ports = await freePorts(nodes * 2);
     const rpcPort = (id: string): number => ports[2 * ids.indexOf(id) + 1] ?? 0;
     const proxies = isProxied ? await ProxiedNetwork.between(ids, rpcPort) : undefined;
-    const cluster = new RealCluster(ids, founders, ports, proxies, hosts);
+    const cluster = new RealCluster(ids, founders, ports, proxies, hosts, patienceMs);
     cluster.writeFiles(options);
     return cluster;
   }
@@ -128,7 +131,7 @@ export class RealCluster {
 
   /**
    * Starts nodes (all, when none is named) and waits until each is ready and sees every node that runs, and is seen by it.
-   * Rejects when one ends, or after a minute. `main`: another release's program.
+   * Rejects when one ends, or takes too long. `main`: another release's program.
    */
   async start(ids: readonly string[] = this.ids, main: string = MAIN): Promise<void> {
     const launched = (id: string) => this.launch(id, this.fileOf(id), main);
@@ -152,9 +155,10 @@ export class RealCluster {
     return program;
   }
 
-  /** Waits for output, a minute at most. */
+  /** Waits for output, {@link ClusterOptions.patienceMs} at most. */
   says(program: Program, pattern: RegExp): Promise<RegExpExecArray> {
-    return inTime(program.until(pattern), () => `did not say ${pattern}:\n${program.stdout}${program.stderr}`);
+    const message = (): string => `did not say ${pattern}:\n${program.stdout}${program.stderr}`;
+    return inTime(program.until(pattern), message, this.patienceMs);
   }
 
   /** Ends the nodes with `signal` and waits for it. */
@@ -242,9 +246,9 @@ export class RealCluster {
   }
 }
 
-function inTime<T>(promise: Promise<T>, message: () => string): Promise<T> {
+function inTime<T>(promise: Promise<T>, message: () => string, waitMs = WAIT_MS): Promise<T> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(new Error(message())), WAIT_MS);
+    const timer = setTimeout(() => reject(new Error(message())), waitMs);
     promise.then(resolve, reject).finally(() => clearTimeout(timer));
   });
 }
