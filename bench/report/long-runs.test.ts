@@ -92,6 +92,11 @@ describe('the table of long runs', () => {
     ]);
   });
 
+  it('leaves out the log that follows a failure', () => {
+    const table = longRunsTable([{ ...RUN, failures: ['ended early: n1 is not ready:\n{"level":"info"}\n'] }]);
+    expect(table.split('\n').at(-1)).toBe('- 2031-05-06, npm run simulate, program aaa: ended early: n1 is not ready');
+  });
+
   it('says that there were none', () => {
     expect(longRunsTable([])).toBe('No long run has been recorded yet.');
   });

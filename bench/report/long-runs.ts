@@ -123,8 +123,13 @@ export function longRunsTable(runs: readonly LongRun[]): string {
 
 function failureLines(runs: readonly LongRun[]): readonly string[] {
   const lines = runs.flatMap(({ date, command, program, failures }) =>
-    failures.map((text) => `- ${date.slice(0, 10)}, ${command}, program ${program}: ${markdownText(text)}`),
+    failures.map((text) => `- ${date.slice(0, 10)}, ${command}, program ${program}: ${markdownText(firstLine(text))}`),
   );
   const more = lines.length - SHOWN_FAILURES;
   return more > 0 ? [...lines.slice(0, SHOWN_FAILURES), `- and ${more} more`] : lines;
+}
+
+/** What follows is a node's log, which stays in the file. */
+function firstLine(text: string): string {
+  return text.replace(/:?\n.*/s, '');
 }
