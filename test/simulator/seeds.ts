@@ -102,4 +102,9 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '743649862.json.gz',
     why: 'the newcomer, which had yet to fetch its copies, took the place of an owner that served',
   },
+  {
+    name: 'a thousand promises are left while most clocks were put back',
+    file: '512729141.json.gz',
+    why: 'the checker spent its minutes on waiting for the clocks, and had none left for the deletes that ended the promises',
+  },
 ];

@@ -69,7 +69,7 @@ const SHORT_MINUTE_MS = 2000;
 /** Less than the `ttl` of values that must not expire in a run. */
 const MINUTES_MAX = 25;
 /** If most clocks were put back, the ten minutes begin once they show the time of the write again. Such runs have no values with that `ttl`. */
-const MINUTES_AFTER_JUMPS_MAX = 70;
+const MINUTES_PUT_BACK = 60;
 /** Promises are looked for every ten seconds, a hundred at a time. */
 const FORGOTTEN_MS = 150_000;
 const EVENT = { kind: 'event' } as const;
@@ -418,10 +418,11 @@ export class Simulation {
   private async forget(): Promise<void> {
     const isOver = this.churn.waves.length === 0 || this.machines.some(({ isLost }) => isLost);
     if (isOver || this.violations.length > 0) return;
-    const endMs = this.world.nowMs + FORGOTTEN_MS;
+    const minutesPutBack = this.areClocksRight ? 0 : MINUTES_PUT_BACK;
+    const endMs = this.world.nowMs + minutesPutBack * SHORT_MINUTE_MS + FORGOTTEN_MS;
     let left = remembered(this);
     for (let minutes = 0; left !== undefined && this.world.nowMs < endMs; ) {
-      if (minutes < this.minutesMax) {
+      if (minutes < minutesPutBack + this.minutesMax) {
         this.passMinute();
         minutes++;
       }
@@ -436,7 +437,6 @@ export class Simulation {
 
   /** A promise may end with a delete, so half of the minutes are kept for the time after the last one. */
   private get minutesMax(): number {
-    if (!this.areClocksRight) return MINUTES_AFTER_JUMPS_MAX;
     return this.machines.some(({ node }) => node?.promises.size) ? MINUTES_MAX / 2 : MINUTES_MAX;
   }
 
