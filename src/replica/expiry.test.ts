@@ -58,6 +58,41 @@ it('looks once at a key that is due many times, as a set is whose members were a
   expect(due.next(due.firstLook, 1000, 100)).toEqual([]);
 });
 
+/** How many of 10,000 due keys are looked at in 5 s of pauses, if each takes 0.2 ms. */
+async function looksAtBacklog(waitsSinceMs: number | undefined): Promise<number> {
+  const { store, clock } = await openTestStore();
+  const due = new DueKeys(store);
+  let looks = 0;
+  const expiry = new Expiry({
+    replica: {
+      due,
+      copy: () => ({
+        dropEnded: () => {
+          looks++;
+          return { isChanged: waitsSinceMs === undefined, waitsSinceMs };
+        },
+      }),
+    },
+    clock: { after: (ms, run) => clock.after(ms, run), monotonicMs: () => clock.monotonicMs() + 0.2 * looks },
+    ...{ nowMs: () => 0, isStable: () => true, lastWinsUntil: () => NO_STAMP },
+    hints: { hintsOf: () => [], reduce: () => {} },
+  });
+  for (let i = 0; i < 10_000; i++) due.add(p1, key(`k${i}`), 0);
+  expiry.start();
+  clock.advance(5000);
+  expiry.stop();
+  return looks;
+}
+
+it('spends a tenth of the time on a backlog of keys that have to stay, as values do whose delete is not agreed on yet', async () => {
+  const spentMs = 0.2 * (await looksAtBacklog(0));
+  expect(spentMs / (5000 + spentMs)).toBeCloseTo(0.1, 1);
+});
+
+it('is not slowed down by keys that it can drop', async () => {
+  expect(await looksAtBacklog(undefined)).toBe(10_000);
+});
+
 it('remembers one time for a value that is prolonged again and again', async () => {
   const { store } = await openTestStore();
   const due = new DueKeys(store);

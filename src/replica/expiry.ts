@@ -13,7 +13,7 @@ export interface ExpiryNeeds {
   readonly hints: Pick<HintStore, 'hintsOf' | 'reduce'>;
   /** The stamp up to which the last write wins in the key's bucket. */
   readonly lastWinsUntil: (key: ObjectKey) => Stamp;
-  readonly clock: Clock;
+  readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
   /** The wall clock that most nodes agree on. Undefined while this node's own disagrees with them: then nothing expires here. */
   readonly nowMs: () => number | undefined;
   /** Called for keys in which something has ended, but had to stay. */
@@ -31,6 +31,13 @@ const KEYS_PER_MS = 13;
 /** A batch of this size takes 4 ms. */
 const KEYS_PER_TURN_MAX = 256;
 /**
+ * The pause for each ms spent on keys that had to stay, so that these take a tenth of the time. Expired values of a linearizable bucket
+ * stay until their owners have agreed on the delete: with a large backlog, looking at them again would leave no time for that, nor for clients.
+ */
+const PAUSE_PER_MS_IN_VAIN = 9;
+/** A batch also takes long if the process is paused during it. */
+const PAUSE_MS_MAX = 2000;
+/**
  * Exponential backoff: what cannot be dropped yet is retried after the shorter time, and then after half the time that it has waited, up to the
  * longer one. An owner may be unreachable for days, while there are millions of deletes.
  */
@@ -43,6 +50,8 @@ export class Expiry {
   private timer: Timer | undefined;
   /** The number of keys from which something was dropped, since the start. */
   dropped = 0;
+  /** Time of this batch that was spent on keys that had to stay. */
+  private inVainMs = 0;
 
   constructor(private readonly needs: ExpiryNeeds) {
     this.due = needs.replica.due;
@@ -61,7 +70,9 @@ export class Expiry {
     const fromMs = clock.monotonicMs();
     this.timer = clock.after(ms, () => {
       const keys = Math.ceil((clock.monotonicMs() - fromMs) * KEYS_PER_MS);
-      this.lookAfter(this.hasMore(Math.min(KEYS_PER_TURN_MAX, keys)) ? NEXT_TURN_MS : LOOK_MS);
+      this.inVainMs = 0;
+      const nextMs = this.hasMore(Math.min(KEYS_PER_TURN_MAX, keys)) ? NEXT_TURN_MS : LOOK_MS;
+      this.lookAfter(Math.max(nextMs, Math.min(PAUSE_MS_MAX, PAUSE_PER_MS_IN_VAIN * this.inVainMs)));
     });
   }
 
@@ -89,14 +100,17 @@ export class Expiry {
 
   /** `isSoonAgain`: what has ended just now, and had to stay, is retried soon, without a new entry in the index. */
   private dropAll(keys: readonly DueKey[], nowMs: number, isSoonAgain: boolean): void {
+    const { clock } = this.needs;
     const left = new Set<ObjectKey>();
     // A large set may be due once for each member, and each check takes milliseconds.
     for (const one of new Map(keys.map((one) => [one.key, one])).values()) {
+      const begunMs = clock.monotonicMs();
       const sinceMs = this.drop(one, nowMs);
       if (sinceMs === undefined) continue;
       const againMs = Math.min(AGAIN_MS_MAX, Math.max(AGAIN_MS_MIN, (nowMs - sinceMs) / 2));
       if (isSoonAgain && nowMs - sinceMs < AGAIN_MS_MIN) left.add(one.key);
       else this.due.add(one.partition, one.key, Math.floor(nowMs + againMs));
+      this.inVainMs += clock.monotonicMs() - begunMs;
     }
     this.due.remove(keys.filter(({ key }) => !left.has(key)));
   }
