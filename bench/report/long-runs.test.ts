@@ -92,6 +92,15 @@ describe('the table of long runs', () => {
     ]);
   });
 
+  it('sums earlier states of the release apart, and leaves out other releases', () => {
+    const earlier = (program: string, version: string) => ({ ...RUN, program, version, seeds: 7 });
+    const runs = [earlier('oldest', '1.1.0'), earlier('older', '1.2.0'), earlier('old', '1.2.0'), RUN];
+    const [latest, before] = longRunsTable(runs).split('Earlier states of this release, 2031-05-06:');
+    expect(latest).toContain('| `npm run simulate` | 1 h | 1,000 |');
+    expect(before).toContain('| `npm run simulate` | 2 h | 14 |');
+    expect(longRunsTable([RUN])).not.toContain('Earlier');
+  });
+
   it('leaves out the log that follows a failure', () => {
     const table = longRunsTable([{ ...RUN, failures: ['ended early: n1 is not ready:\n{"level":"info"}\n'] }]);
     expect(table.split('\n').at(-1)).toBe('- 2031-05-06, npm run simulate, program aaa: ended early: n1 is not ready');

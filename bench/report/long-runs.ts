@@ -95,15 +95,30 @@ export function readLongRuns(file: string): readonly LongRun[] {
 
 const SHOWN_FAILURES = 20;
 
-/** Sums of the runs of the latest program, and every failure of this version, also of earlier states of the program. */
+/** Sums of the runs of the latest program. Apart from them, those of earlier states of the same release; and every failure of both. */
 export function longRunsTable(runs: readonly LongRun[]): string {
   const last = runs.at(-1);
   if (last === undefined) return 'No long run has been recorded yet.';
+  const ofRelease = runs.filter(({ version }) => version === last.version);
   const latest = runs.filter(({ program }) => program === last.program);
-  const dates = latest.map(({ date }) => date.slice(0, 10)).sort();
-  const days = dates[0] === dates.at(-1) ? dates[0] : `${dates[0]} to ${dates.at(-1)}`;
-  const rows = [...new Set(latest.map(({ command }) => command))].map((command) => {
-    const same = latest.filter((run) => run.command === command);
+  const earlier = ofRelease.filter(({ program }) => program !== last.program);
+  const failures = failureLines(ofRelease);
+  return [
+    `Release ${last.version}, program \`${last.program}\`, ${daysOf(latest)}:`,
+    sumsTable(latest),
+    ...(earlier.length === 0 ? [] : [`Earlier states of this release, ${daysOf(earlier)}:`, sumsTable(earlier)]),
+    ...(failures.length === 0 ? [] : ['What failed, in any state of this release:', failures.join('\n')]),
+  ].join('\n\n');
+}
+
+function daysOf(runs: readonly LongRun[]): string {
+  const days = [...new Set(runs.map(({ date }) => date.slice(0, 10)))].sort();
+  return days.length === 1 ? `${days[0]}` : `${days[0]} to ${days.at(-1)}`;
+}
+
+function sumsTable(runs: readonly LongRun[]): string {
+  const rows = [...new Set(runs.map(({ command }) => command))].map((command) => {
+    const same = runs.filter((run) => run.command === command);
     const sum = (of: (run: LongRun) => number | undefined): string =>
       same.every((run) => of(run) === undefined)
         ? NOT_MEASURED
@@ -112,13 +127,7 @@ export function longRunsTable(runs: readonly LongRun[]): string {
     const counts = [sum(({ seeds }) => seeds), sum(({ faults }) => faults), sum(({ operations }) => operations)];
     return [`\`${command}\``, duration(seconds), ...counts, sum(({ failures }) => failures.length)];
   });
-  const head = ['run', 'time', 'seeds', 'faults', 'operations', 'failures'];
-  const failures = failureLines(runs.filter(({ version }) => version === last.version));
-  return [
-    `Release ${last.version}, program \`${last.program}\`, ${days}:`,
-    markdownTable({ rows: [head, ...rows] }),
-    ...(failures.length === 0 ? [] : ['What failed, also in earlier states of this release:', failures.join('\n')]),
-  ].join('\n\n');
+  return markdownTable({ rows: [['run', 'time', 'seeds', 'faults', 'operations', 'failures'], ...rows] });
 }
 
 function failureLines(runs: readonly LongRun[]): readonly string[] {
