@@ -112,3 +112,8 @@ export function cannotListen(address: string, setting: 'http' | 'rpc', cause: No
   const detail = advice === undefined ? why : `${why} (${code}). ${advice}`;
   return new FatalError(`cannot listen on ${address}: ${detail}`, 1, { cause });
 }
+
+/** A message without the excerpt or log that follows it. */
+export function firstLine(message: string): string {
+  return message.split('\n', 1)[0]?.replace(/:$/, '') ?? message;
+}

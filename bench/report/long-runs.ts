@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import { appendFileSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { messageOf } from '../../src/errors.ts';
+import { firstLine, messageOf } from '../../src/errors.ts';
 import { markdownTable, markdownText } from './table.ts';
 import { count, duration, NOT_MEASURED } from './units.ts';
 
@@ -136,9 +136,4 @@ function failureLines(runs: readonly LongRun[]): readonly string[] {
   );
   const more = lines.length - SHOWN_FAILURES;
   return more > 0 ? [...lines.slice(0, SHOWN_FAILURES), `- and ${more} more`] : lines;
-}
-
-/** What follows is a node's log, which stays in the file. */
-function firstLine(text: string): string {
-  return text.replace(/:?\n.*/s, '');
 }

@@ -1,5 +1,5 @@
 import { parseDocument } from 'yaml';
-import { messageOf } from '../errors.ts';
+import { firstLine, messageOf } from '../errors.ts';
 
 export interface ParsedYaml {
   readonly raw?: unknown;
@@ -23,8 +23,4 @@ export function parseYaml(text: string): ParsedYaml {
 /** A key without a value, or with only a comment, counts as absent. */
 function withoutEmpty(_key: unknown, value: unknown): unknown {
   return value === '' ? undefined : value;
-}
-
-function firstLine(message: string): string {
-  return message.split('\n', 1)[0]?.replace(/:$/, '') ?? message;
 }
