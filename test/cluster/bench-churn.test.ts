@@ -18,5 +18,5 @@ it('the benchmark of churn reads all figures, and says that they are too few', {
   for (const name of ['memory MB', 'disk MB', 'objects', 'redis listing ms', 'server µs/op'])
     expect(stdout.toString()).toMatch(new RegExp(`^${name} +cannot be judged `, 'm'));
   const tooFew = [expect.stringMatching(/^\d readings are too few: churn for longer$/)];
-  expect(readLongRuns(report)).toMatchObject([{ command: 'npm run bench -- churn', failures: tooFew }]);
+  expect(readLongRuns(report)).toMatchObject([{ command: 'npm run bench -- churn --rate 50', failures: tooFew }]);
 });
