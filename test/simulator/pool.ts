@@ -9,11 +9,12 @@ const RUN_MAX_MS = 300_000;
 const LOOK_MS = 1000;
 /**
  * One process per core has no core to spare for the threads that V8 compiles and collects with; and a refusal's stack tells nothing. Most of the
- * first seeds' time goes into optimising: with a later start the first ten take 28 % less.
+ * first seeds' time goes into optimising: with a later start the first ten take 28 % less. Only Node 20 has that flag, and later ones
+ * refuse to start with it.
  */
 const WORKER_FLAGS = [
   ...['--single-threaded', '--max-semi-space-size=64', '--stack-trace-limit=3'],
-  '--interrupt-budget=500000',
+  ...(process.version.startsWith('v20.') ? ['--interrupt-budget=500000'] : []),
 ];
 
 /** Processes that run seeds: a world takes the process it is in for itself, and there is one core for each of them. */
@@ -81,7 +82,8 @@ class Runner {
       };
       let timer = setTimeout(look, RUN_MAX_MS);
       child.on('message', finish).on('exit', ended);
-      child.send(job);
+      // A process that cannot be reached has ended, which `ended` reports.
+      child.send(job, () => {});
     });
   }
 
