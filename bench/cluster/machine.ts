@@ -5,12 +5,14 @@ import type { Machine } from '../report/bench-report.ts';
 import { quantile } from '../statistics.ts';
 import { removedAtTheEnd } from './server-process.ts';
 
+/** Before the benchmark adds its own. */
+const LOAD_AT_START = loadavg()[0] ?? 0;
+
 /**
  * This machine, with the disk of `folder`, where the nodes keep their data: not measured when it is undefined. Takes up to 3 s, longer
  * on a slow disk.
  */
 export async function machine(folder: string | undefined): Promise<Machine> {
-  const load = loadavg()[0] ?? 0;
   return {
     cpu: cpus()[0]?.model.trim() ?? 'unknown',
     cores: availableParallelism(),
@@ -19,7 +21,7 @@ export async function machine(folder: string | undefined): Promise<Machine> {
     node: process.version,
     flush: folder === undefined ? undefined : await flushTimes(folder),
     isDiskInMemory: folder !== undefined && IN_MEMORY.includes(statfsSync(folder).type),
-    load: Math.round(load * 100) / 100,
+    load: Math.round(LOAD_AT_START * 100) / 100,
   };
 }
 
