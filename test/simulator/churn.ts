@@ -76,6 +76,8 @@ export function withSteadyClocks(shape: ClusterShape): ClusterShape {
 export interface ChurnedWrite {
   readonly wave: Wave;
   readonly sentMs: number;
+  /** The context that it was sent with. */
+  readonly context: string | undefined;
   /** When the last of its copies was answered. Undefined: some never were. */
   endedMs: number | undefined;
   open: number;
@@ -88,7 +90,7 @@ export class Churn {
   private readonly events = new Map<ObjectKey, readonly WriteEvent[]>();
   /** In the order in which they were sent. */
   readonly writes = new Map<ObjectKey, ChurnedWrite[]>();
-  /** What the client knows of its last write to a key. */
+  /** The context of the latest response for a key. That may be the late response to an older write. */
   private readonly contexts = new Map<ObjectKey, string>();
 
   constructor(
@@ -143,9 +145,11 @@ export class Churn {
     const ttlMs = lifeMsOf({ ...wave, again: [] }, node.membership.peerClocks.nowMs());
     const writes = Array.from({ length: wave.keys }, (_, i) => {
       const key = objectKey(wave.bucket, `k${wave.firstKey + i}`);
-      const write: ChurnedWrite = { wave, sentMs: world.nowMs, endedMs: undefined, open: 0, outcome: 'none' };
+      const request = this.requestFor(wave, key, ttlMs);
+      const sent = { wave, sentMs: world.nowMs, context: request.context };
+      const write: ChurnedWrite = { ...sent, endedMs: undefined, open: 0, outcome: 'none' };
       this.writes.set(key, [...(this.writes.get(key) ?? []), write]);
-      return { write, request: this.requestFor(wave, key, ttlMs) };
+      return { write, request };
     });
     tally.note('keys were churned', wave.keys);
     this.send(wave, writes, wave.node, wave.again ?? []);

@@ -314,7 +314,7 @@ export class Clients {
   }
 
   /** Tokens come back: most are opened when they are given out, and again when they are sent. */
-  private open(key: ObjectKey, token: string): DotSet | undefined {
+  open(key: ObjectKey, token: string): DotSet | undefined {
     const name = `${key}\n${token}`;
     const known = this.opened.get(name);
     if (known !== undefined) return known;

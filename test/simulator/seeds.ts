@@ -107,4 +107,9 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '512729141.json.gz',
     why: 'the checker spent its minutes on waiting for the clocks, and had none left for the deletes that ended the promises',
   },
+  {
+    name: 'a write has the context of an older one, whose retry was answered late',
+    file: '1285670434.json.gz',
+    why: 'the checker expected the write to replace a value that its context did not cover',
+  },
 ];

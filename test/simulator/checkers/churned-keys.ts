@@ -11,6 +11,7 @@ import type { Simulation } from '../simulation.ts';
 import { ALL, partitionsOf } from './remains.ts';
 
 interface ChurnedKey {
+  readonly key: ObjectKey;
   readonly owners: readonly Machine[];
   /** What each of them has of it. */
   readonly held: readonly (readonly Sibling[])[];
@@ -25,7 +26,7 @@ interface ChurnedKey {
  *
  * 1. Owners have the same, and only what was written.
  * 2. A key has the value of its last write, if that was acknowledged and nothing was under way beside it; and none if that was a delete, or if the value
- *    has expired. Where the last write wins, the clocks of the nodes say which one it was.
+ *    has expired. Siblings that its context does not cover may stay. Where the last write wins, the clocks of the nodes say which one it was.
  */
 export function checkChurnedKeys(simulation: Simulation): void {
   const { churn, machines } = simulation;
@@ -35,7 +36,7 @@ export function checkChurnedKeys(simulation: Simulation): void {
   for (const [key, writes] of churn.writes) {
     const owners = machines.filter(({ id }) => simulation.owns(id, simulation.partitionOf(key)));
     const held = owners.map((owner) => copies.get(owner)?.get(key) ?? []);
-    const one: ChurnedKey = { owners, held, writes, events: churn.eventsOf(key), nowMs };
+    const one: ChurnedKey = { key, owners, held, writes, events: churn.eventsOf(key), nowMs };
     const wrong = kindOf(key) === 'last' ? notLatest(one) : notLast(simulation, one);
     const problem = difference(one) ?? unwritten(one) ?? wrong;
     if (problem !== undefined) simulation.violated('churn', `${bucketOf(key)} ${keyOf(key)}: ${problem}`);
@@ -79,7 +80,8 @@ function notLatest({ held: [siblings = []], owners, writes, events, nowMs }: Chu
 }
 
 /** Only what all owners are asked for is known to replace what was there. */
-function notLast({ machines }: Simulation, { held: [siblings = []], writes }: ChurnedKey): string | undefined {
+function notLast({ machines, clients }: Simulation, one: ChurnedKey): string | undefined {
+  const { key, held, writes } = one;
   const last = writes.at(-1);
   if (last === undefined || last.outcome !== 'done' || last.open > 0) return undefined;
   const isBefore = ({ outcome, endedMs = Number.POSITIVE_INFINITY }: ChurnedWrite): boolean =>
@@ -87,7 +89,11 @@ function notLast({ machines }: Simulation, { held: [siblings = []], writes }: Ch
   if (!writes.slice(0, -1).every(isBefore) || machines.some(({ losses }) => losses > 0)) return undefined;
   if (!writes.every(({ wave }) => isStrict(wave))) return undefined;
   const { wave } = last;
-  const found = siblings.map(({ version }) => valueIn(version)).join(', ');
+  const seen = kindOf(key) === 'siblings' && last.context !== undefined ? clients.open(key, last.context) : undefined;
+  const isJudged = ({ dot, version }: Sibling): boolean =>
+    seen === undefined || hasDot(seen, dot) || valueIn(version) === valueWrittenBy(wave);
+  const judged = held[0]?.filter(isJudged) ?? [];
+  const found = judged.map(({ version }) => valueIn(version)).join(', ');
   const due = wave.kind === 'put' && isLasting(wave) ? valueWrittenBy(wave) : '';
   return found === due ? undefined : `has [${found}] instead of [${due}] of the last write`;
 }
