@@ -38,8 +38,6 @@ export const PROTOCOL_VERSION = 16;
 export const PROTOCOL_VERSION_LEAST = 15;
 /** The first release that supports {@link PROTOCOL_VERSION_LEAST}. Nodes of earlier releases must be upgraded to it first. */
 export const RELEASE_LEAST = '0.4.0';
-/** Members can specify their machine. */
-export const FIRST_WITH_MACHINES = 16;
 /** Nodes can read data folders of format 4. */
 export const FIRST_WITH_FORMAT_4 = 16;
 

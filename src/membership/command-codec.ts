@@ -12,11 +12,11 @@ import { OPEN } from '../core/cluster/access.ts';
 import type { BucketRecord } from '../core/cluster/bucket-properties.ts';
 import type { AppliedProposal, ClusterState, Member } from '../core/cluster/cluster-state.ts';
 import type { Command } from '../core/cluster/command.ts';
+import { FIRST_WITH_MACHINES } from '../core/cluster/standing.ts';
 import { memberNumber, type NodeId } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import { LEVEL_WORDS } from '../core/quorum/quorum-spec.ts';
 import { FatalError, messageOf } from '../errors.ts';
-import { FIRST_WITH_MACHINES } from '../protocol.ts';
 
 /** The maximum size of a command. The largest cluster that a configuration can describe fits. Retirements are kept below half of it. */
 export const COMMAND_BYTES_MAX = 4 * 1024 * 1024;

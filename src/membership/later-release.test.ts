@@ -4,8 +4,9 @@ import { beforeEach, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/in-process-cluster.ts';
 import { isRaft, noticeBody } from '../../test/messages.ts';
 import { ByteWriter } from '../core/bytes.ts';
+import { FIRST_WITH_MACHINES } from '../core/cluster/standing.ts';
 import { invariant } from '../core/invariant.ts';
-import { FIRST_WITH_MACHINES, METHOD, PROTOCOL_VERSION } from '../protocol.ts';
+import { METHOD, PROTOCOL_VERSION } from '../protocol.ts';
 import { writeNotice } from '../rpc/envelope.ts';
 import { encodeCommand } from './command-codec.ts';
 

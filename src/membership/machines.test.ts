@@ -2,6 +2,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/in-process-cluster.ts';
 import { memberOf, nodeIn, writeFile } from '../../test/newcomers.ts';
+import { nodeId } from '../core/ids.ts';
 import { PROTOCOL_VERSION } from '../protocol.ts';
 
 let cluster: InProcessCluster;
@@ -54,6 +55,23 @@ describe('the machines that nodes name', () => {
     await cluster.launch('n6');
     await cluster.until(() => stateAt('n1').waiting.length > 0, 'n6 to wait');
     expect(stateAt('n1').waiting).toMatchObject([{ id: 'n6', machine: 'b' }]);
+  });
+
+  it('are told of them also while a node that was admitted has yet to start', async () => {
+    await knows('n5', 'c');
+    writeFile(cluster, 'n6', ['n1'], { machine: 'b' });
+    await cluster.launch('n6');
+    await cluster.until(() => stateAt('n1').waiting[0]?.machine === 'b', 'n6 to wait');
+    await cluster.stop('n6');
+    const { changes } = cluster.node('n1').api;
+    await cluster.settle(changes.stage({ kind: 'join', id: nodeId('n6') }, 5000));
+    await cluster.settle(changes.apply(stateAt('n1').epoch, 5000, true));
+
+    writeFile(cluster, 'n7', ['n1'], { machine: 'c' });
+    await cluster.launch('n7');
+    await cluster.until(() => stateAt('n1').waiting.length > 0, 'n7 to wait');
+    expect(memberOf(cluster, 'n6')?.grant).toBe(0);
+    expect(stateAt('n1').waiting).toMatchObject([{ id: 'n7', machine: 'c' }]);
   });
 });
 
