@@ -48,7 +48,7 @@ export class Hosts {
   /** H26: the owners on other hosts are a majority. */
   private checkQuorums(lost: readonly Machine[]): void {
     const state = this.simulation.clusterState;
-    if (state === undefined || !isAtRest(state)) return;
+    if (state === undefined || !isAtRest(state) || this.simulation.faults.memberChanges.hasPlannedBlindly) return;
     const without = new Set(lost.map(({ id }) => state.members.find((member) => member.id === id)?.number));
     for (const [partition, { owners }] of state.ownership.entries()) {
       const left = owners.filter((owner) => !without.has(owner)).length;

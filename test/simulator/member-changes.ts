@@ -20,6 +20,8 @@ export class MemberChanges {
   /** Lost nodes whose replacement has yet to be committed. */
   private replacing = 0;
   private lastAttemptMs = Number.NEGATIVE_INFINITY;
+  /** A change was planned before every member had specified its machine, as during an upgrade. Replicas may share one then (H26). */
+  hasPlannedBlindly = false;
 
   constructor(
     private readonly simulation: Simulation,
@@ -99,10 +101,21 @@ export class MemberChanges {
     const node = nodes[attempts % nodes.length];
     if (node === undefined) return;
     this.lastAttemptMs = this.simulation.world.nowMs;
-    carryOut(node, change).catch((error: unknown) => {
+    this.carryOut(node, change).catch((error: unknown) => {
       if (!(error instanceof StoreError)) return this.simulation.unreadable(error);
       this.simulation.say('operator', `${JSON.stringify(change)}: ${error.message}`);
     });
+  }
+
+  /** Without what earlier attempts have staged: it may be impossible by now. */
+  private async carryOut({ api: { changes }, membership }: Node, change: StagedChange): Promise<void> {
+    await changes.discard(CHANGE_MS / 3);
+    await changes.stage(change, CHANGE_MS / 3);
+    const { view } = membership;
+    if (view === undefined) return;
+    if (this.simulation.plan.shape.hosts !== undefined)
+      this.hasPlannedBlindly ||= view.state.members.some(({ machine }) => machine === undefined);
+    await changes.apply(view.epoch, CHANGE_MS / 3, true);
   }
 
   private standingOf(id: NodeId): string | undefined {
@@ -120,14 +133,6 @@ export class MemberChanges {
   private later(ms: number, task: () => void): void {
     this.simulation.world.schedule(ms, LABEL.fault, task);
   }
-}
-
-/** Without what earlier attempts have staged: it may be impossible by now. */
-async function carryOut({ api: { changes }, membership }: Node, change: StagedChange): Promise<void> {
-  await changes.discard(CHANGE_MS / 3);
-  await changes.stage(change, CHANGE_MS / 3);
-  const { view } = membership;
-  if (view !== undefined) await changes.apply(view.epoch, CHANGE_MS / 3, true);
 }
 
 const STEP_MS = 1000;

@@ -1,3 +1,4 @@
+import { sharedMachines } from '../../../src/admin/shared-machines.ts';
 import { formatDot } from '../../../src/core/causality/dot.ts';
 import { floorGrant, hasDot } from '../../../src/core/causality/dot-set.ts';
 import type { ClusterState } from '../../../src/core/cluster/cluster-state.ts';
@@ -256,6 +257,10 @@ export function checkPlacement(simulation: Simulation): void {
   ];
   // Moves are drawn, and copies that can be reached come before zones (H30).
   const isMixed = plan.faults.some(({ kind }) => kind === 'move' || kind === 'fewer');
+  // A plan that could not know the machines must leave a warning for the operator.
+  const isWarned = ({ node }: Machine): boolean =>
+    node?.membership.view !== undefined && sharedMachines(node.membership.view) !== undefined;
+  const isExcused = simulation.faults.memberChanges.hasPlannedBlindly && simulation.members.every(isWarned);
   for (const [partition, { owners }] of clusterState.ownership.entries()) {
     const distinct = new Set(owners);
     if (distinct.size !== clusterState.n)
@@ -263,7 +268,7 @@ export function checkPlacement(simulation: Simulation): void {
     for (const { groupOf, name } of spreads) {
       const all = new Set(Array.from(members.values(), groupOf)).size;
       const covered = new Set(owners.flatMap((owner) => members.get(owner) ?? []).map(groupOf)).size;
-      if (covered !== Math.min(clusterState.n, all) && !isMixed)
+      if (covered !== Math.min(clusterState.n, all) && !isMixed && !isExcused)
         simulation.violated('placement', `partition ${partition} is in ${covered} ${name} of ${all}`);
     }
   }
