@@ -9,6 +9,9 @@ const KEYS = 100;
 let cluster: RealCluster;
 /** What each key had when its last write was acknowledged. */
 const written = new Map<string, string>();
+/** All values that each key has had, the oldest first. No value occurs twice. */
+const history = new Map<string, readonly string[]>();
+let writes = 0;
 const place = (name: string) => join(cluster.folder, name);
 const run = (...args: string[]) => cluster.run(args).finish();
 const backup = (id: string, name = `${id}.backup`) => run('backup', place(name), '--url', cluster.url(id));
@@ -17,6 +20,7 @@ async function write(key: string, value: string): Promise<void> {
   const { status } = await send(cluster.httpPort('n1'), `/v1/kv/b/${key}`, { method: 'PUT', body: value });
   expect(status).toBe(204);
   written.set(key, value);
+  history.set(key, [...(history.get(key) ?? []), value]);
 }
 
 /** Writes and overwrites keys until `work` is done. */
@@ -25,22 +29,23 @@ async function whileWriting<T>(work: Promise<T>): Promise<T> {
   const done = work.finally(() => {
     isOver = true;
   });
-  for (let i = 0; !isOver; i++) await write(`k${(i * 7) % (2 * KEYS)}`, `write ${i}`);
+  for (let i = 0; !isOver; i++) await write(`k${(i * 7) % (2 * KEYS)}`, `write ${writes++}`);
   return done;
 }
 
-/** All owners together have what was acknowledged, once they serve again. */
-async function expectAll(id: string): Promise<void> {
+/** What all owners together have of the keys, once they serve again. */
+async function readAll(id: string, keys: Iterable<string>): Promise<Map<string, string>> {
   for (const one of cluster.ids)
     await eventually(async () => {
       const { partitions } = jsonOf(await send(cluster.httpPort(one), '/v1/cluster/catch-up')) as { partitions?: [] };
       return partitions?.length === 0;
     });
   const found = new Map<string, string>();
-  for (const key of written.keys())
-    found.set(key, (await send(cluster.httpPort(id), `/v1/kv/b/${key}?r=all`)).body.toString());
-  expect(found).toEqual(written);
+  for (const key of keys) found.set(key, (await send(cluster.httpPort(id), `/v1/kv/b/${key}?r=all`)).body.toString());
+  return found;
 }
+
+const expectAll = async (id: string) => expect(await readAll(id, written.keys())).toEqual(written);
 
 beforeAll(async () => {
   cluster = await RealCluster.create({ timeouts: { drainNotice: '0ms' } });
@@ -77,6 +82,18 @@ it('brings back a cluster from the backups of two of its nodes', async () => {
   await expectAll('n2');
   await write('k1', 'after');
   await expectAll('n3');
+});
+
+it('brings back all that was acknowledged before the first of three backups, taken while clients write', async () => {
+  const before = new Map([...history].map(([key, values]) => [key, values.length - 1]));
+  for (const id of cluster.ids) expect((await whileWriting(backup(id, `${id}.busy`))).code).toBe(0);
+  await cluster.kill();
+  for (const id of cluster.ids) cluster.wipe(id);
+  const backups = cluster.ids.map((id) => place(`${id}.busy`));
+  expect((await run('restore', ...backups, '--new-cluster', cluster.folder)).code).toBe(0);
+  await cluster.start();
+  for (const [key, value] of await readAll('n2', before.keys()))
+    expect(history.get(key)?.slice(before.get(key)), key).toContain(value);
 });
 
 describe('a wrong command', () => {
