@@ -112,4 +112,14 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '1285670434.json.gz',
     why: 'the checker expected the write to replace a value that its context did not cover',
   },
+  {
+    name: 'a node asks to be admitted while another one that was admitted has yet to start',
+    file: '597584261.json.gz',
+    why: 'it could not specify its machine, and was planned as if it ran alone',
+  },
+  {
+    name: 'members change during an upgrade, on machines with several nodes',
+    file: '597584765.json.gz',
+    why: 'the checker wanted replicas on different machines, which no plan can know until the upgrade is complete',
+  },
 ];
