@@ -122,4 +122,9 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '597584765.json.gz',
     why: 'the checker wanted replicas on different machines, which no plan can know until the upgrade is complete',
   },
+  {
+    name: 'a thousand values expire in the last second of a run',
+    file: '467970730.json.gz',
+    why: 'the checker compared the owners when only one of them had dropped the expired values',
+  },
 ];

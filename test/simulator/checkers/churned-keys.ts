@@ -13,7 +13,7 @@ import { ALL, partitionsOf } from './remains.ts';
 interface ChurnedKey {
   readonly key: ObjectKey;
   readonly owners: readonly Machine[];
-  /** What each of them has of it. */
+  /** The living siblings that each of them has. Each drops expired ones by itself, and not while its clock is wrong: `remembered` judges those. */
   readonly held: readonly (readonly Sibling[])[];
   readonly writes: readonly ChurnedWrite[];
   readonly events: readonly WriteEvent[];
@@ -35,7 +35,8 @@ export function checkChurnedKeys(simulation: Simulation): void {
   const nowMs = Math.max(...machines.map(({ node }) => node?.membership.peerClocks.nowMs() ?? 0));
   for (const [key, writes] of churn.writes) {
     const owners = machines.filter(({ id }) => simulation.owns(id, simulation.partitionOf(key)));
-    const held = owners.map((owner) => copies.get(owner)?.get(key) ?? []);
+    const stored = owners.map((owner) => copies.get(owner)?.get(key) ?? []);
+    const held = stored.map((siblings) => siblings.filter(({ version }) => isAlive(version, nowMs)));
     const one: ChurnedKey = { key, owners, held, writes, events: churn.eventsOf(key), nowMs };
     const wrong = kindOf(key) === 'last' ? notLatest(one) : notLast(simulation, one);
     const problem = difference(one) ?? unwritten(one) ?? wrong;
