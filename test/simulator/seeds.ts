@@ -127,4 +127,9 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '467970730.json.gz',
     why: 'the checker compared the owners when only one of them had dropped the expired values',
   },
+  {
+    name: 'a removal in a map has to stay just after the clocks were put forward',
+    file: '467971409.json.gz',
+    why: 'the owner looked again after half the time that its clock showed, and the checker did not wait for so long',
+  },
 ];

@@ -95,6 +95,8 @@ export class Simulation {
   private readonly trace: Trace | undefined;
   private isHealed = false;
   private readyMs = 0;
+  /** By how much the clocks were put forward at the end. */
+  private skippedMs = 0;
   readonly partitionOf: (key: ObjectKey) => Partition;
   /** At most one clock jumps: then no value may expire early. */
   readonly areClocksRight: boolean;
@@ -314,9 +316,9 @@ export class Simulation {
     await this.until(REQUEST_MS_MAX, () => this.isQuiet());
     await this.converge();
     await this.forget();
-    // Clocks that agree from here on make more due in all kinds of values.
+    // Clocks that agree from here on make more due in all kinds of values. What had to stay is looked at again after half the time that it has waited.
     await this.until(
-      this.world.nowMs / 2 + SETTLE_MS,
+      (this.world.nowMs + this.skippedMs) / 2 + SETTLE_MS,
       this.whenStored(() => this.buckets.areDeletesForgotten && arePartsForgotten(this)),
     );
     await this.endFeeds();
@@ -444,6 +446,7 @@ export class Simulation {
   private passMinute(): void {
     const times = this.machines.flatMap(({ node }) => node?.membership.peerClocks.nowMs() ?? []);
     const toMs = Math.max(...times) + MINUTE_MS;
+    this.skippedMs += MINUTE_MS;
     for (const { clock } of this.machines) clock.offsetMs += toMs - wallMsOf(this.world, clock);
   }
 
