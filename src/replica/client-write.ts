@@ -8,10 +8,7 @@ import type { ForwardedWrite } from '../protocol.ts';
 
 /** A write as its coordinator stores it. */
 export interface LocalRequest extends ForwardedWrite {
-  /**
-   * Default: the next one. The second write of a blind one (rule C13) has an earlier stamp than the first: the receipts that it leaves of covered
-   * values must not pass for a later delete.
-   */
+  /** Default: the next one. The second write of a blind one (rule C13) has the stamp that `secondStamp` gives it. */
   readonly stamp?: Stamp | undefined;
 }
 

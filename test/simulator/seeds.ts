@@ -132,4 +132,9 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '467971409.json.gz',
     why: 'the owner looked again after half the time that its clock showed, and the checker did not wait for so long',
   },
+  {
+    name: 'a delete without a context covers a later write, to which the duplicate of a retried one has lost',
+    file: '467971709.json.gz',
+    why: 'the duplicate did not lose to the delete, so an owner that never had the later write kept it as a value',
+  },
 ];
