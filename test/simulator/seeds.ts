@@ -137,4 +137,9 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '467971709.json.gz',
     why: 'the duplicate did not lose to the delete, so an owner that never had the later write kept it as a value',
   },
+  {
+    name: 'a member is replaced whose machine has gone without closing its connections',
+    file: '1602442770.json.gz',
+    why: 'the simulated network had no TCP keep-alive, so the member counted as connected for ever',
+  },
 ];

@@ -8,6 +8,7 @@ import {
   type TransportReceiver,
 } from '../../src/ports.ts';
 import { type Identity, INCARNATION_BYTES, judgeSecond, type Refused, UNAFFILIATED } from '../../src/rpc/handshake.ts';
+import { KEEP_ALIVE_MS } from '../../src/rpc/limits.ts';
 import { greet } from '../../src/rpc/test-network.ts';
 import { roll } from './chance.ts';
 import { LABEL, type NodeLife, type World } from './world.ts';
@@ -38,6 +39,8 @@ const OUTLIVING = 0.6;
 const AGAIN_MS = 1000;
 /** A peer's end is noticed after so long, when it is noticed at all. */
 const RESET_MS = 1;
+/** The operating system closes a connection after ten keep-alive probes without a response. */
+const PROBES_MS = 10_000;
 const QUEUE_BYTES_MAX = 16 * 1024 * 1024;
 
 /** The fate of one message. `cut`: it waits for the end of a split, and may come `late`. */
@@ -113,15 +116,14 @@ export class SimulatedNetwork {
     for (const transport of this.running.values()) transport.connectAll();
   }
 
-  /** The process at the address has ended; peers learn of it, or not (`silently`: the machine is gone, and nothing answers). */
+  /** The process at the address has ended; peers learn of it, or only by TCP keep-alive (`silently`: the machine is gone, and nothing answers). */
   ended(address: PeerAddress, silently: boolean): void {
     const transport = this.at(address);
     if (transport === undefined) return;
     this.running.delete(nameOf(address));
-    for (const other of this.running.values()) {
-      if (!silently)
-        this.world.schedule(RESET_MS, LABEL.link, () => other.loseLink(transport.node, transport, 'closed'));
-    }
+    const afterMs = silently ? KEEP_ALIVE_MS + PROBES_MS : RESET_MS;
+    for (const other of this.running.values())
+      this.world.schedule(afterMs, LABEL.link, () => other.loseLink(transport.node, transport, 'closed'));
   }
 
   /** @internal */
