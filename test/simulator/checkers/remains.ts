@@ -68,6 +68,17 @@ export function remembered(simulation: Simulation): string | undefined {
         : rememberedBy(simulation, id, store, node.membership.peerClocks.nowMs() - GRACE_MS);
     if (what !== undefined) return `${id}: ${what}`;
   }
+  return droppedBySome(simulation);
+}
+
+/** If the time of most nodes has gone back, what one owner has dropped as expired seems alive at another, until it expires again. */
+function droppedBySome(simulation: Simulation): string | undefined {
+  for (const partition of partitionsOf(simulation)) {
+    const counts = storesOf(simulation, partition).owners.map(
+      ({ store }) => store.scan(partition, undefined, ALL).filter(({ key }) => isChurned(key)).length,
+    );
+    if (new Set(counts).size > 1) return `the owners of partition ${partition} have ${counts.join(', ')} churned keys`;
+  }
   return undefined;
 }
 
