@@ -217,11 +217,12 @@ export class DataTypes {
   }
 
   /** Notes what a read has shown. Each increment counts once at most, and nothing is there that nobody has sent. */
-  private shown({ id, node }: Machine, key: ObjectKey, { siblings }: GetResult): Fields {
+  private shown(machine: Machine, key: ObjectKey, { siblings }: GetResult): Fields {
+    const { id } = machine;
     const [first, second] = siblings;
     if (second !== undefined) this.report(key, `${id} shows ${siblings.length} values`);
     if (first === undefined) return new Map();
-    if (first.expiresMs !== undefined && first.expiresMs <= (node?.membership.peerClocks.nowMs() ?? 0))
+    if (first.expiresMs !== undefined && machine.knowsPast(first.expiresMs))
       this.report(key, `${id} shows what has expired`);
     const { merged, value } = first;
     if (merged === undefined) {

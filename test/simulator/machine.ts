@@ -158,6 +158,13 @@ export class Machine {
     return this.lives;
   }
 
+  /** At the moment when a pause ends, a node goes by heartbeats that have waited for it: its time may lag until it has read the later ones. */
+  knowsPast(wallMs: number): boolean {
+    const membership = this.node?.membership;
+    if (membership === undefined || wallMs > membership.peerClocks.nowMs()) return false;
+    return this.options.world.nowMs * this.clock.rate > membership.detector.resumedMs;
+  }
+
   get isPaused(): boolean {
     return this.life?.isPaused ?? false;
   }

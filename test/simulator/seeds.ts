@@ -142,4 +142,14 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '1602442770.json.gz',
     why: 'the simulated network had no TCP keep-alive, so the member counted as connected for ever',
   },
+  {
+    name: 'the time of most nodes goes back after some owners have dropped expired values',
+    file: '1602443260.json.gz',
+    why: 'the checker took the values of the other owners for alive, and missed them in a listing',
+  },
+  {
+    name: 'a value expires while its only owner is paused, and is read when the pause ends',
+    file: '1602443385.json.gz',
+    why: 'the owner took the time from heartbeats that had waited for it, which is a documented limit',
+  },
 ];
