@@ -56,7 +56,8 @@ it('a connection that a process has not taken when it dies is served by another 
   const request = 'GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n';
   const connections = Array.from({ length: 6 }, () => new RawConnection(machines.port).write(request));
   const answered = (): number => connections.filter(({ received }) => received.startsWith('HTTP/1.1 200')).length;
-  await eventually(async () => answered() === 3);
+  // How many go to the paused process depends on the connections that each has open.
+  await eventually(async () => answered() > 0);
   process.kill(pid, 'SIGKILL');
   await eventually(async () => answered() === 6);
   for (const { socket } of connections) socket.destroy();
