@@ -7,9 +7,7 @@ import { RealCluster } from './real-cluster.ts';
 
 const KEYS = 100;
 let cluster: RealCluster;
-/** What each key had when its last write was acknowledged. */
-const written = new Map<string, string>();
-/** All values that each key has had, the oldest first. No value occurs twice. */
+/** The acknowledged values of each key, the oldest first. No key has one twice. */
 const history = new Map<string, readonly string[]>();
 let writes = 0;
 const place = (name: string) => join(cluster.folder, name);
@@ -19,7 +17,6 @@ const backup = (id: string, name = `${id}.backup`) => run('backup', place(name),
 async function write(key: string, value: string): Promise<void> {
   const { status } = await send(cluster.httpPort('n1'), `/v1/kv/b/${key}`, { method: 'PUT', body: value });
   expect(status).toBe(204);
-  written.set(key, value);
   history.set(key, [...(history.get(key) ?? []), value]);
 }
 
@@ -45,7 +42,10 @@ async function readAll(id: string, keys: Iterable<string>): Promise<Map<string, 
   return found;
 }
 
-const expectAll = async (id: string) => expect(await readAll(id, written.keys())).toEqual(written);
+async function expectAll(id: string): Promise<void> {
+  const latest = new Map([...history].map(([key, values]) => [key, values.at(-1)]));
+  expect(await readAll(id, history.keys())).toEqual(latest);
+}
 
 beforeAll(async () => {
   cluster = await RealCluster.create({ timeouts: { drainNotice: '0ms' } });
