@@ -270,6 +270,20 @@ describe('a write without a context (C13)', () => {
     expect(await shownByAny()).toEqual([['y'], ['y'], ['y']]);
   });
 
+  it('that deletes a later write leaves the put that followed it, also once the last write wins', async () => {
+    const arrive = await begin(remove('k'));
+    const { context } = await cluster.settle(api(first).keys.get(get('k', { r: 1 })));
+    await only([[first, second]], () => write(first, put('k', 'y', { w: 2, context })));
+    await cluster.pass(10);
+    await writeBehindFirst('later', { idempotencyKey: 'later' });
+    await arrive();
+    expect(await shownByAny()).toEqual([['y'], ['y'], ['y']]);
+
+    await cluster.settle(api(first).putBucket('b', { conflict: 'lww' }, 2000));
+    await cluster.pass(1000);
+    expect(await shownByAny()).toEqual([['y'], ['y'], ['y']]);
+  });
+
   it('takes nothing away after its deadline, when its coordinator has stood still', async () => {
     await writeBehindFirst('x');
     const arrive = await begin(remove('k'), 1000);

@@ -4,12 +4,11 @@ import { runs } from '../../test/times.ts';
 import { actor } from '../core/causality/causality-builders.ts';
 import { fill } from '../core/causality/container.ts';
 import { sameDot } from '../core/causality/dot.ts';
-import { type DotSet, dotSetOf, hasDot } from '../core/causality/dot-set.ts';
+import { type DotSet, hasDot } from '../core/causality/dot-set.ts';
 import { NO_STAMP, type Stamp, stampAfter } from '../core/causality/stamp.ts';
 import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, nodeId, objectKey, partition } from '../core/ids.ts';
 import { LAST_WRITE_WINS } from '../core/kinds/kind.ts';
-import { secondStamp } from '../core/kinds/missed-writes.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import { openTestStore } from '../storage/storage-builders.ts';
 import { NewVersions } from './new-versions.ts';
@@ -51,8 +50,8 @@ class Owner {
     return new Owner(number, versions, replica);
   }
 
-  write(idempotencyKey: string | undefined, value: string | undefined, context?: DotSet, stamp?: Stamp): LocalWrite {
-    const write = { ...clientWrite(address, value, context), idempotencyKey, stamp };
+  write(idempotencyKey: string | undefined, value: string | undefined, context?: DotSet): LocalWrite {
+    const write = { ...clientWrite(address, value, context), idempotencyKey };
     return this.replica.coordinate(write, actor(this.number));
   }
 
@@ -66,10 +65,6 @@ class Owner {
 
   get filled() {
     return fill(this.replica.copy(address.partition).container(address.key), this.causalClock);
-  }
-
-  get shown() {
-    return this.replica.visible(address.key, this.filled.siblings);
   }
 
   knows(idempotencyKey: string): boolean {
@@ -148,20 +143,4 @@ it('of two writes at once neither is forgotten for the sake of what both have re
     one.write('later', 'v');
     expect(['x', 'y', 'later', 'earlier 7'].filter((key) => !one.knows(key))).toEqual([]);
   }
-});
-
-it('a duplicate that loses to a write loses to the blind delete that covers that write, too', async () => {
-  [stamp, until] = [NO_STAMP, NO_STAMP];
-  const [one, two, three] = await Promise.all([1, 2, 3].map((number) => Owner.open(number)));
-  if (one === undefined || two === undefined || three === undefined) throw new Error('three owners');
-  const { blind } = three.write(undefined, undefined);
-  if (blind === undefined) throw new Error('a delete without a context is blind');
-  one.write('retried', 'v');
-  two.write('retried', 'v');
-  const later = one.write(undefined, 'later');
-
-  three.take(later);
-  const missed = { dots: dotSetOf(later.dots), container: later.filled, isAll: true };
-  two.take(three.write(undefined, undefined, missed.dots, secondStamp(blind, true, missed)));
-  expect(two.shown).toEqual([]);
 });

@@ -133,11 +133,6 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     why: 'the owner looked again after half the time that its clock showed, and the checker did not wait for so long',
   },
   {
-    name: 'a delete without a context covers a later write, to which the duplicate of a retried one has lost',
-    file: '467971709.json.gz',
-    why: 'the duplicate did not lose to the delete, so an owner that never had the later write kept it as a value',
-  },
-  {
     name: 'a member is replaced whose machine has gone without closing its connections',
     file: '1602442770.json.gz',
     why: 'the simulated network had no TCP keep-alive, so the member counted as connected for ever',

@@ -4,12 +4,13 @@ import { type Container, EMPTY_CONTAINER } from '../../core/causality/container.
 import type { Actor, Dot } from '../../core/causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, union } from '../../core/causality/dot-set.ts';
 import { hintedWrites } from '../../core/causality/hinted-writes.ts';
+import { NO_STAMP, type Stamp } from '../../core/causality/stamp.ts';
 import { lastWinsUntil } from '../../core/cluster/bucket-properties.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import { invariant } from '../../core/invariant.ts';
 import { DELETE } from '../../core/key-change.ts';
 import { LAST_WRITE_WINS } from '../../core/kinds/kind.ts';
-import { addMissed, type MissedWrites, secondStamp } from '../../core/kinds/missed-writes.ts';
+import { addMissed, type MissedWrites } from '../../core/kinds/missed-writes.ts';
 import type { SumState } from '../../core/kinds/typed/sum-states.ts';
 import { requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { ReplyTally } from '../../core/quorum/reply-tally.ts';
@@ -314,8 +315,7 @@ export class WriteOperation {
    * Deletes with a second write what a blind one should have replaced. It has a context, so no third write follows. Its errors are not refusals: the
    * first write is stored, and no other node may start again.
    */
-  private replaceMissed(first: AppliedWrite, missed: MissedWrites): void {
-    const { dots, container } = missed;
+  private replaceMissed(first: AppliedWrite, { dots, container }: MissedWrites): void {
     const { needs, task, address, listener } = this;
     const blind = this.written?.blind;
     invariant(blind !== undefined, 'nobody else is told of what it has missed');
@@ -339,8 +339,7 @@ export class WriteOperation {
       receipts: undefined,
       sums: undefined,
     };
-    const stamp = secondStamp(blind, task.write.change.kind === 'delete', missed);
-    const write = { ...task.write, ...nothing, context: dots, stamp };
+    const write = { ...task.write, ...nothing, context: dots, stamp: Math.max(NO_STAMP, blind.stamp - 1) as Stamp };
     try {
       const timeoutMs = task.timeoutMs - sinceMs;
       // After a process pause, responses may be handled before the timer (H33).

@@ -24,12 +24,11 @@
 import { type Container, EMPTY_CONTAINER, merge, versionOf } from '../causality/container.ts';
 import { compareDots, type Dot, sameDot } from '../causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, EMPTY_DOTS, hasDot, subtract, union } from '../causality/dot-set.ts';
-import { type Sibling, siblingsIn } from '../causality/sibling-list.ts';
+import type { Sibling } from '../causality/sibling-list.ts';
 import { NO_STAMP, type Stamp } from '../causality/stamp.ts';
 import { isPart } from './encoded-version.ts';
 import { valuesIn } from './figures.ts';
 import { receiptWith } from './receipts.ts';
-import { lastStamp } from './reduction.ts';
 import { outlivesValue } from './typed/parts.ts';
 import { headOf, ownReceipt, rememberingHeadOf } from './version.ts';
 
@@ -120,16 +119,4 @@ export function addMissed(all: MissedWrites | undefined, told: MissedWrites, by:
   const named = union(all?.dots ?? EMPTY_DOTS, subtract(dots, later));
   if (all === undefined) return { dots: named, container, isAll };
   return { dots: named, container: merge(all.container, container), isAll: all.isAll && isAll };
-}
-
-/**
- * The stamp of the second write. It is earlier than the blind one: the receipts that it leaves of covered values must not pass for a later delete.
- *
- * A blind delete may cover siblings with later stamps (3 above). Then the second write is later than these, because a duplicate that lost to one of
- * them must lose to it as well. Otherwise only the owners that never had that sibling would keep the duplicate as a value (H31).
- */
-export function secondStamp(blind: BlindWrite, isDelete: boolean, { dots, container }: MissedWrites): Stamp {
-  const covered = isDelete && !blind.sparesLater ? siblingsIn(container.siblings, dots) : [];
-  const last = lastStamp(covered);
-  return (covered.length > 0 && last >= blind.stamp - 1 ? last + 1 : Math.max(NO_STAMP, blind.stamp - 1)) as Stamp;
 }
