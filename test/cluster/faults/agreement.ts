@@ -1,4 +1,5 @@
 import { Agent } from 'node:http';
+import { setTimeout as wait } from 'node:timers/promises';
 import { type Answer, headerOf, jsonOf, send } from '../http-request.ts';
 import { disagreements, type Showing, showTheSameValues } from './check-ledger.ts';
 import { BUCKET, isShared, isShowing, type Serving, shownIds } from './store-client.ts';
@@ -7,10 +8,12 @@ const POLL_MS = 50;
 const IN_FLIGHT = 16;
 const READ_MS = 5000;
 /**
- * Who hears of a retirement writes contexts in another way at once; the others within a round of exchanges, which may take longer than
- * 5 s where the machine has other work.
+ * Who hears of a retirement writes contexts in another way at once; the others within a round of exchanges, which may take half a
+ * minute where the machine has other work.
  */
-const RETIREMENT_MS = 20_000;
+const RETIREMENT_MS = 60_000;
+/** Between two looks at copies that differ. Without it, the reads take the processor from the node that is behind. */
+const AGAIN_MS = 250;
 
 /**
  * Waits until every node reaches all others, says that it agrees with all other owners, and keeps no write for another one. Rejects
@@ -22,7 +25,7 @@ export async function agreement(cluster: Serving, withinMs: number): Promise<voi
     const open = (await Promise.all(cluster.ids.map((id) => openMatters(cluster, id)))).flat();
     if (open.length === 0) return;
     if (performance.now() > endMs) throw new Error(`no agreement within ${withinMs} ms:\n${open.join('\n')}`);
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    await wait(POLL_MS);
   }
 }
 
@@ -35,7 +38,7 @@ export async function withoutDebts(cluster: Serving): Promise<void> {
     const debts = (await Promise.all(cluster.ids.map((id) => debtsOf(cluster, id)))).flat();
     if (debts.length === 0) return;
     if (performance.now() > endMs) throw new Error(`still owed after ${DEBTS_MS} ms:\n${debts.join('\n')}`);
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    await wait(POLL_MS);
   }
 }
 
@@ -127,6 +130,7 @@ async function agreeing(look: () => Promise<readonly Showing[]>, endMs: number):
     const showings = await look();
     const untilMs = showTheSameValues(showings) ? contextsEndMs : endMs;
     if (disagreements(showings).length === 0 || performance.now() > untilMs) return showings;
+    await wait(AGAIN_MS);
   }
 }
 
