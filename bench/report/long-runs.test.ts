@@ -101,6 +101,15 @@ describe('the table of long runs', () => {
     expect(longRunsTable([RUN])).not.toContain('Earlier');
   });
 
+  it('counts the many failures of one run, so that those of later runs are shown', () => {
+    const many = { ...RUN, failures: Array.from({ length: 50 }, (_, i) => `key ${i} differs`) };
+    const table = longRunsTable([many, { ...RUN, failures: ['lost'] }]);
+    expect(table.split('\n').filter((line) => line.startsWith('- '))).toEqual([
+      '- 2031-05-06, npm run simulate, program aaa: 50 failures, the first: key 0 differs',
+      '- 2031-05-06, npm run simulate, program aaa: lost',
+    ]);
+  });
+
   it('leaves out the log that follows a failure', () => {
     const table = longRunsTable([{ ...RUN, failures: ['ended early: n1 is not ready:\n{"level":"info"}\n'] }]);
     expect(table.split('\n').at(-1)).toBe('- 2031-05-06, npm run simulate, program aaa: ended early: n1 is not ready');

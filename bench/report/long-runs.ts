@@ -93,7 +93,9 @@ export function readLongRuns(file: string): readonly LongRun[] {
   });
 }
 
-const SHOWN_FAILURES = 20;
+const SHOWN_FAILURES = 30;
+/** Of a run with more failures, only the first is shown: one cause, found in many keys, must not hide the other runs. */
+const SHOWN_OF_RUN = 10;
 
 /** Sums of the runs of the latest program. Apart from them, those of earlier states of the same release; and every failure of both. */
 export function longRunsTable(runs: readonly LongRun[]): string {
@@ -131,9 +133,11 @@ function sumsTable(runs: readonly LongRun[]): string {
 }
 
 function failureLines(runs: readonly LongRun[]): readonly string[] {
-  const lines = runs.flatMap(({ date, command, program, failures }) =>
-    failures.map((text) => `- ${date.slice(0, 10)}, ${command}, program ${program}: ${markdownText(firstLine(text))}`),
-  );
+  const lines = runs.flatMap(({ date, command, program, failures }) => {
+    const all = failures.map((text) => markdownText(firstLine(text)));
+    const shown = all.length > SHOWN_OF_RUN ? [`${all.length} failures, the first: ${all[0]}`] : all;
+    return shown.map((text) => `- ${date.slice(0, 10)}, ${command}, program ${program}: ${text}`);
+  });
   const more = lines.length - SHOWN_FAILURES;
   return more > 0 ? [...lines.slice(0, SHOWN_FAILURES), `- and ${more} more`] : lines;
 }
