@@ -72,11 +72,12 @@ export class Ledger {
 
   /**
    * A client's put that was neither acknowledged nor shown, and cannot be any more. Nor may the context of a read of another sibling cover what the put
-   * has replaced.
+   * has replaced. Nor may a record of the key be damaged: the clock of its owner would keep the dot of a put that nobody can restore.
    */
   private mayVanish(key: ObjectKey, { operation, atMs }: WriteEvent): boolean {
     const { history } = this.simulation;
     if (operation === undefined || history.requestOf(operation)?.answer?.kind !== 'refused') return false;
+    if (this.rotting.isDamaged(key)) return false;
     return history.requestsOf(key).every(({ answer, completedMs = 0 }) => {
       if (answer === undefined || (answer.kind === 'sibling' && completedMs >= atMs)) return false;
       return !shownBy(answer).some(({ value }) => value === String(operation));

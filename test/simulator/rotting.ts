@@ -56,6 +56,11 @@ export class Rotting {
     return this.left().some((one) => one.machine === machine);
   }
 
+  /** Whether an owner's record of the key is damaged. */
+  isDamaged(key: ObjectKey): boolean {
+    return this.left().some((one) => one.key === key);
+  }
+
   /** What is damaged still, for a person; undefined when nothing is. */
   remaining(): string | undefined {
     const [one] = this.left();

@@ -81,7 +81,7 @@ function notLatest({ held: [siblings = []], owners, writes, events, nowMs }: Chu
 }
 
 /** Only what all owners are asked for is known to replace what was there. */
-function notLast({ machines, clients }: Simulation, one: ChurnedKey): string | undefined {
+function notLast({ machines, clients, plan }: Simulation, one: ChurnedKey): string | undefined {
   const { key, held, writes } = one;
   const last = writes.at(-1);
   if (last === undefined || last.outcome !== 'done' || last.open > 0) return undefined;
@@ -96,6 +96,10 @@ function notLast({ machines, clients }: Simulation, one: ChurnedKey): string | u
   const judged = held[0]?.filter(isJudged) ?? [];
   const found = judged.map(({ version }) => valueIn(version)).join(', ');
   const due = wave.kind === 'put' && isLasting(wave) ? valueWrittenBy(wave) : '';
+  // Clocks that were set back may not reach its expiry before the run ends.
+  const isSetBack = plan.faults.some((fault) => fault.kind === 'clock' && fault.jumpMs < 0);
+  const willExpire = judged.every(({ version }) => headOf(version).expiresMs !== undefined);
+  if (isSetBack && willExpire && wave.kind === 'put' && found === valueWrittenBy(wave)) return undefined;
   return found === due ? undefined : `has [${found}] instead of [${due}] of the last write`;
 }
 
