@@ -270,6 +270,19 @@ describe('a write without a context (C13)', () => {
     expect(await shownByAny()).toEqual([['y'], ['y'], ['y']]);
   });
 
+  it('that turns out to be a duplicate leaves what replaced its first copy, also once the last write wins', async () => {
+    await writeBehindFirst('x', { idempotencyKey: 'x' });
+    const { context } = await cluster.settle(api(second).keys.get(get('k', { r: 1 })));
+    await writeBehindFirst('y', { context });
+    await cluster.pass(10);
+    await write(first, put('k', 'x', { w: 3, idempotencyKey: 'x' }));
+    expect(await shownByAny()).toEqual([['y'], ['y'], ['y']]);
+
+    await cluster.settle(api(first).putBucket('b', { conflict: 'lww' }, 2000));
+    await cluster.pass(1000);
+    expect(await shownByAny()).toEqual([['y'], ['y'], ['y']]);
+  });
+
   it('that deletes a later write leaves the put that followed it, also once the last write wins', async () => {
     const arrive = await begin(remove('k'));
     const { context } = await cluster.settle(api(first).keys.get(get('k', { r: 1 })));

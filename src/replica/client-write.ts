@@ -8,11 +8,7 @@ import type { ForwardedWrite } from '../protocol.ts';
 
 /** A write as its coordinator stores it. */
 export interface LocalRequest extends ForwardedWrite {
-  /**
-   * Default: the next one. The second write of a blind one (rule C13) has an earlier stamp than the first: the receipts that it leaves of covered
-   * values must not pass for a later delete. That holds even if it covers later writes: once the last write wins, it would erase a put that is older
-   * than these, and that it does not cover.
-   */
+  /** Default: the next one. The second write of a blind one (rule C13) has the stamp that `secondStamp` gives it. */
   readonly stamp?: Stamp | undefined;
 }
 

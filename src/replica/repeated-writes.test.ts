@@ -9,6 +9,8 @@ import { NO_STAMP, type Stamp, stampAfter } from '../core/causality/stamp.ts';
 import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, nodeId, objectKey, partition } from '../core/ids.ts';
 import { LAST_WRITE_WINS } from '../core/kinds/kind.ts';
+import { addMissed, type MissedWrites, secondStamp } from '../core/kinds/missed-writes.ts';
+import { decodeVersion } from '../core/kinds/version.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import { openTestStore } from '../storage/storage-builders.ts';
 import { NewVersions } from './new-versions.ts';
@@ -57,6 +59,28 @@ class Owner {
 
   take({ dots, filled }: LocalWrite): void {
     this.replica.merge({ ...address, dots, container: filled });
+  }
+
+  /** Takes the write from its coordinator, and adds what it names to what others have named (C13). */
+  acknowledge({ dot, dots, filled, blind }: LocalWrite, before?: MissedWrites): MissedWrites | undefined {
+    let all = before;
+    this.replica.merge({ ...address, dots, container: filled, blind }, (named) => {
+      all = addMissed(all, named, dot);
+    });
+    return all;
+  }
+
+  /** The second write of a blind one. */
+  cover({ dot, blind }: LocalWrite, missed: MissedWrites | undefined): LocalWrite[] {
+    if (blind === undefined || missed === undefined || missed.dots.length === 0) return [];
+    this.replica.mergeToCover(address, missed.container);
+    const stamp = secondStamp(blind, hasDot(missed.dots, dot));
+    return [this.replica.coordinate({ ...clientWrite(address, undefined, missed.dots), stamp }, actor(this.number))];
+  }
+
+  get shown(): string[] {
+    const siblings = this.replica.visible(address.key, this.filled.siblings);
+    return siblings.map(({ version }) => Buffer.from(decodeVersion(version).value).toString());
   }
 
   get causalClock(): DotSet {
@@ -143,4 +167,77 @@ it('of two writes at once neither is forgotten for the sake of what both have re
     one.write('later', 'v');
     expect(['x', 'y', 'later', 'earlier 7'].filter((key) => !one.knows(key))).toEqual([]);
   }
+});
+
+async function threeOwners(): Promise<readonly [Owner, Owner, Owner]> {
+  [stamp, until] = [NO_STAMP, NO_STAMP];
+  return Promise.all([Owner.open(1), Owner.open(2), Owner.open(3)]);
+}
+
+/** Once every owner has every write. */
+function shownInTheEnd(all: readonly Owner[], writes: readonly LocalWrite[]): string[][] {
+  for (const owner of all) for (const write of writes) owner.take(write);
+  return all.map(({ shown }) => shown);
+}
+
+describe.each([
+  ['a context', []],
+  ['no context', undefined],
+])('a put with %s that several owners coordinate at once', (_, context) => {
+  interface Attempt {
+    readonly by: Owner;
+    readonly write: LocalWrite;
+    missed?: MissedWrites | undefined;
+    isOver?: boolean;
+  }
+  const anyEvent = fc.record({
+    kind: fc.constantFrom('attempt', 'arrives', 'arrives', 'repairs', 'ends'),
+    owner: fc.nat({ max: 2 }),
+    attempt: fc.nat({ max: 11 }),
+  });
+
+  it('is one value on all of them, in whatever order its copies arrive', async () => {
+    const anyRun = fc.asyncProperty(fc.array(anyEvent, { maxLength: 40, size: 'max' }), async (events) => {
+      const all = await threeOwners();
+      const attempts: Attempt[] = [];
+      for (const event of events) {
+        const owner = all[event.owner] as Owner;
+        const one = attempts[event.attempt % attempts.length];
+        if (event.kind === 'attempt') attempts.push({ by: owner, write: owner.write('once', 'v', context) });
+        else if (one === undefined || one.by === owner) continue;
+        else if (event.kind === 'repairs') owner.take(one.write);
+        else if (event.kind === 'arrives') one.missed = owner.acknowledge(one.write, one.missed);
+        else if (!one.isOver) {
+          one.isOver = true;
+          attempts.push(...one.by.cover(one.write, one.missed).map((write) => ({ by: one.by, write })));
+        }
+      }
+      const writes = attempts.map(({ write }) => write);
+      expect(shownInTheEnd(all, writes)).toEqual(all.map(() => (writes.length === 0 ? [] : ['v'])));
+    });
+    await fc.assert(anyRun, { numRuns: runs(300) });
+  });
+});
+
+describe('retried puts without a context leave a value', () => {
+  it("when each has replaced the other's first copy", async () => {
+    const all = await threeOwners();
+    const [one, two] = all;
+    const firsts = [one.write('x', 'x'), two.write('y', 'y')];
+    const [y, x] = [one.write('y', 'y'), two.write('x', 'x')];
+    const seconds = [...one.cover(y, two.acknowledge(y)), ...two.cover(x, one.acknowledge(x))];
+    expect(shownInTheEnd(all, [...firsts, y, x, ...seconds])).toEqual([['x'], ['x'], ['x']]);
+  });
+
+  it('when one owner holds the duplicate already, and another names it', async () => {
+    const all = await threeOwners();
+    const [one, two, three] = all;
+    const first = two.write('x', 'x');
+    const later = two.write(undefined, 'later');
+    three.take(later);
+    const duplicate = one.write('x', 'x');
+    two.take(duplicate);
+    const second = one.cover(duplicate, three.acknowledge(duplicate, two.acknowledge(duplicate)));
+    expect(shownInTheEnd(all, [first, later, duplicate, ...second])).toEqual([['later'], ['later'], ['later']]);
+  });
 });

@@ -133,6 +133,21 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     why: 'the owner looked again after half the time that its clock showed, and the checker did not wait for so long',
   },
   {
+    name: 'a put without a context and its retry are coordinated by two nodes at once',
+    file: '1732758620.json.gz',
+    why: 'the earlier copy lost to the later one, and its second write covered the later one, so that neither was left',
+  },
+  {
+    name: 'a folder is to be emptied while the only other copy of an unacknowledged put is damaged',
+    file: '1732757992.json.gz',
+    why: 'the simulator destroyed both copies, and then missed the value',
+  },
+  {
+    name: 'most clocks are set back by minutes after values with a short life were written',
+    file: '1732758194.json.gz',
+    why: 'the checker took the values for expired, though the clocks had not reached their expiry again',
+  },
+  {
     name: 'a member is replaced whose machine has gone without closing its connections',
     file: '1602442770.json.gz',
     why: 'the simulated network had no TCP keep-alive, so the member counted as connected for ever',

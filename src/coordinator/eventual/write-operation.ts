@@ -2,15 +2,14 @@ import { appended } from '../../core/appended.ts';
 import { ByteReader, ByteWriter, decoded } from '../../core/bytes.ts';
 import { type Container, EMPTY_CONTAINER } from '../../core/causality/container.ts';
 import type { Actor, Dot } from '../../core/causality/dot.ts';
-import { addDots, type DotSet, dotSetOf, union } from '../../core/causality/dot-set.ts';
+import { addDots, type DotSet, dotSetOf, hasDot, union } from '../../core/causality/dot-set.ts';
 import { hintedWrites } from '../../core/causality/hinted-writes.ts';
-import { NO_STAMP, type Stamp } from '../../core/causality/stamp.ts';
 import { lastWinsUntil } from '../../core/cluster/bucket-properties.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import { invariant } from '../../core/invariant.ts';
 import { DELETE } from '../../core/key-change.ts';
 import { LAST_WRITE_WINS } from '../../core/kinds/kind.ts';
-import { addMissed, type MissedWrites } from '../../core/kinds/missed-writes.ts';
+import { addMissed, type MissedWrites, secondStamp } from '../../core/kinds/missed-writes.ts';
 import type { SumState } from '../../core/kinds/typed/sum-states.ts';
 import { requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { ReplyTally } from '../../core/quorum/reply-tally.ts';
@@ -339,7 +338,9 @@ export class WriteOperation {
       receipts: undefined,
       sums: undefined,
     };
-    const write = { ...task.write, ...nothing, context: dots, stamp: Math.max(NO_STAMP, blind.stamp - 1) as Stamp };
+    // Where the last write wins already, a duplicate has erased what is older, and must go on doing so on all owners.
+    const takesBack = hasDot(dots, first.dot) && lastWinsUntil(task.view.state, address.key) !== LAST_WRITE_WINS;
+    const write = { ...task.write, ...nothing, context: dots, stamp: secondStamp(blind, takesBack) };
     try {
       const timeoutMs = task.timeoutMs - sinceMs;
       // After a process pause, responses may be handled before the timer (H33).

@@ -15,6 +15,11 @@
  * The write may be a retry, and its coordinator may have missed the first copy. A node that remembers the first copy goes by the stamp of that one.
  * If it was replaced since, the node names the second copy alone: it must not undo what came later (H31).
  *
+ * Siblings also lose by receipts: a copy loses to any later version that remembers its write. If such a winner were covered, nothing might be left.
+ * - So a sibling that remembers the arriving write is never named. It is another copy, to which the arriving one may lose, or it came later.
+ * - And a second copy is not named if it remembers a write that may still be a value. Two retries can replace each other's first copies: each would
+ *   be named for the sake of the other. It stays as a sibling then.
+ *
  * Why not something simpler?
  * - Replace all that has a smaller stamp: a delete by a node whose clock is ahead would take away the put that follows it.
  * - Write the value again, over all that was named: two puts that are told of each other would both be gone.
@@ -28,6 +33,7 @@ import type { Sibling } from '../causality/sibling-list.ts';
 import { NO_STAMP, type Stamp } from '../causality/stamp.ts';
 import { isPart } from './encoded-version.ts';
 import { valuesIn } from './figures.ts';
+import type { Receipt } from './receipt.ts';
 import { receiptWith } from './receipts.ts';
 import { outlivesValue } from './typed/parts.ts';
 import { headOf, ownReceipt, rememberingHeadOf } from './version.ts';
@@ -70,29 +76,51 @@ export function findMissedWrites(
   replaced: DotSet,
   latestStamp: Stamp,
 ): MissedWrites | undefined {
-  const before = firstCopy(arriving, present);
+  const [own, inherited] = receiptsIn(arriving);
+  const before = own && firstCopy(own, present);
   const first = before && versionOf(present, before);
-  if (before !== undefined && first === undefined)
+  if (before !== undefined && first === undefined) {
+    if (inherited.some((one) => mayBeValue(one, present))) return undefined;
     return { dots: dotSetOf([arriving.dot]), container: present, isAll: true };
+  }
   if (arriving.blind.stamp === NO_STAMP) return undefined;
   const blind = first === undefined ? arriving.blind : { stamp: headOf(first).stamp, sparesLater: true };
   const write = { ...arriving, blind };
   const beside = present.siblings.filter(({ dot }) => !hasDot(write.container.context, dot));
+  const named = beside.filter((one) => isNamed(one, write, present, latestStamp) && !remembers(one, own));
   const dots = addDots(
     replaced,
-    beside.filter((sibling) => isNamed(sibling, write, present, latestStamp)).map(({ dot }) => dot),
+    named.map(({ dot }) => dot),
   );
   return dots.length === 0 ? undefined : { dots, container: present, isAll: true };
 }
 
-/** The dot under which the write was applied first, as far as the node remembers that. */
-function firstCopy({ dot, container }: ArrivingWrite, { siblings }: Container): Dot | undefined {
+/** The receipt of the write, and those of the writes that it has replaced at its coordinator. */
+function receiptsIn({ dot, container }: ArrivingWrite): readonly [Receipt | undefined, readonly Receipt[]] {
   const version = versionOf(container, dot);
-  const own = version && ownReceipt(rememberingHeadOf(version), dot);
-  if (own === undefined) return undefined;
-  const values = valuesIn(siblings);
-  const known = receiptWith(values, own.idempotencyKey);
-  return known === undefined || known.digest !== own.digest || sameDot(known.dot, dot) ? undefined : known.dot;
+  if (version === undefined) return [undefined, []];
+  const head = rememberingHeadOf(version);
+  return [ownReceipt(head, dot), head.receipts.filter((one) => !sameDot(one.dot, dot))];
+}
+
+/** The dot under which the write was applied first, as far as the node remembers that. */
+function firstCopy(own: Receipt, { siblings }: Container): Dot | undefined {
+  const known = receiptWith(valuesIn(siblings), own.idempotencyKey);
+  return known === undefined || known.digest !== own.digest || sameDot(known.dot, own.dot) ? undefined : known.dot;
+}
+
+/** False if the node has seen the write replaced, and holds no other copy of it. */
+function mayBeValue({ dot, idempotencyKey }: Receipt, { siblings, context }: Container): boolean {
+  const isCopy = (one: Sibling): boolean =>
+    ownReceipt(rememberingHeadOf(one.version), one.dot)?.idempotencyKey === idempotencyKey;
+  return !hasDot(context, dot) || valuesIn(siblings).some(isCopy);
+}
+
+/** Whether the sibling is another copy of the write, or has replaced one. */
+function remembers({ version }: Sibling, own: Receipt | undefined): boolean {
+  if (own === undefined || isPart(version)) return false;
+  const isSame = (one: Receipt): boolean => one.idempotencyKey === own.idempotencyKey && one.digest === own.digest;
+  return rememberingHeadOf(version).receipts.some(isSame);
 }
 
 function isNamed(sibling: Sibling, write: ArrivingWrite, present: Container, latestStamp: Stamp): boolean {
@@ -119,4 +147,12 @@ export function addMissed(all: MissedWrites | undefined, told: MissedWrites, by:
   const named = union(all?.dots ?? EMPTY_DOTS, subtract(dots, later));
   if (all === undefined) return { dots: named, container, isAll };
   return { dots: named, container: merge(all.container, container), isAll: all.isAll && isAll };
+}
+
+/**
+ * The stamp of the second write. The receipts that it leaves of covered values must not pass for a later delete once the last write wins. So it is
+ * earlier than the blind write, even if it covers later ones. If it takes a duplicate back, it is earlier than what replaced the first copy, too.
+ */
+export function secondStamp(blind: BlindWrite, takesBack: boolean): Stamp {
+  return takesBack ? NO_STAMP : (Math.max(NO_STAMP, blind.stamp - 1) as Stamp);
 }
