@@ -229,6 +229,18 @@ describe('retried puts without a context leave a value', () => {
     expect(shownInTheEnd(all, [...firsts, y, x, ...seconds])).toEqual([['x'], ['x'], ['x']]);
   });
 
+  it('when the duplicate has replaced the write that had replaced its first copy', async () => {
+    const all = await threeOwners();
+    const [one, two, three] = all;
+    const first = two.write('x', 'x');
+    const later = three.write(undefined, 'later');
+    const covering = three.cover(later, two.acknowledge(later, one.acknowledge(later)));
+    for (const write of covering) two.take(write);
+    const duplicate = one.write('x', 'x');
+    const second = one.cover(duplicate, three.acknowledge(duplicate, two.acknowledge(duplicate)));
+    expect(shownInTheEnd(all, [first, later, ...covering, duplicate, ...second])).toEqual([['x'], ['x'], ['x']]);
+  });
+
   it('when one owner holds the duplicate already, and another names it', async () => {
     const all = await threeOwners();
     const [one, two, three] = all;
@@ -240,4 +252,16 @@ describe('retried puts without a context leave a value', () => {
     const second = one.cover(duplicate, three.acknowledge(duplicate, two.acknowledge(duplicate)));
     expect(shownInTheEnd(all, [first, later, duplicate, ...second])).toEqual([['later'], ['later'], ['later']]);
   });
+});
+
+it.each([
+  ['an unacknowledged value', 'v'],
+  ['a delete', undefined],
+])('a retry does not bring a deleted value back, though it has replaced %s at its coordinator', async (_, value) => {
+  const all = await threeOwners();
+  const [one, two] = all;
+  const before = [one.write('other', value), two.write('x', 'x'), two.write('delete', undefined)];
+  const duplicate = one.write('x', 'x');
+  const second = one.cover(duplicate, two.acknowledge(duplicate));
+  expect(shownInTheEnd(all, [...before, duplicate, ...second])).toEqual([[], [], []]);
 });

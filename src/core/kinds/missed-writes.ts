@@ -15,10 +15,10 @@
  * The write may be a retry, and its coordinator may have missed the first copy. A node that remembers the first copy goes by the stamp of that one.
  * If it was replaced since, the node names the second copy alone: it must not undo what came later (H31).
  *
- * Siblings also lose by receipts: a copy loses to any later version that remembers its write. If such a winner were covered, nothing might be left.
- * - So a sibling that remembers the arriving write is never named. It is another copy, to which the arriving one may lose, or it came later.
- * - And a second copy is not named if it remembers a write that may still be a value. Two retries can replace each other's first copies: each would
- *   be named for the sake of the other. It stays as a sibling then.
+ * What a write has replaced stays replaced when that write is covered. So that a value is left:
+ * - A sibling that remembers the arriving write is never named. It is another copy, to which the arriving one may lose, or it came later.
+ * - A second copy of a put is not named if it replaces a value that the node holds. It counts as a new write then. A node that lacks that value
+ *   still names it: docs/inside/evidence.md has this open fault.
  *
  * Why not something simpler?
  * - Replace all that has a smaller stamp: a delete by a node whose clock is ahead would take away the put that follows it.
@@ -26,7 +26,7 @@
  * - Name siblings only: an owner deletes a value alone, then acknowledges the put. A third owner, which never heard of the delete, keeps the value.
  */
 
-import { type Container, EMPTY_CONTAINER, merge, versionOf } from '../causality/container.ts';
+import { type Container, EMPTY_CONTAINER, hasSibling, merge, versionOf } from '../causality/container.ts';
 import { compareDots, type Dot, sameDot } from '../causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, EMPTY_DOTS, hasDot, subtract, union } from '../causality/dot-set.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
@@ -76,31 +76,24 @@ export function findMissedWrites(
   replaced: DotSet,
   latestStamp: Stamp,
 ): MissedWrites | undefined {
-  const [own, inherited] = receiptsIn(arriving);
+  const version = versionOf(arriving.container, arriving.dot);
+  const own = version && ownReceipt(rememberingHeadOf(version), arriving.dot);
   const before = own && firstCopy(own, present);
   const first = before && versionOf(present, before);
   if (before !== undefined && first === undefined) {
-    if (inherited.some((one) => mayBeValue(one, present))) return undefined;
+    if (replacesValue(arriving, present)) return undefined;
     return { dots: dotSetOf([arriving.dot]), container: present, isAll: true };
   }
   if (arriving.blind.stamp === NO_STAMP) return undefined;
   const blind = first === undefined ? arriving.blind : { stamp: headOf(first).stamp, sparesLater: true };
   const write = { ...arriving, blind };
   const beside = present.siblings.filter(({ dot }) => !hasDot(write.container.context, dot));
-  const named = beside.filter((one) => isNamed(one, write, present, latestStamp) && !remembers(one, own));
+  const named = beside.filter((one) => isNamed(one, write, present, latestStamp) && !remembers(one.version, own));
   const dots = addDots(
     replaced,
     named.map(({ dot }) => dot),
   );
   return dots.length === 0 ? undefined : { dots, container: present, isAll: true };
-}
-
-/** The receipt of the write, and those of the writes that it has replaced at its coordinator. */
-function receiptsIn({ dot, container }: ArrivingWrite): readonly [Receipt | undefined, readonly Receipt[]] {
-  const version = versionOf(container, dot);
-  if (version === undefined) return [undefined, []];
-  const head = rememberingHeadOf(version);
-  return [ownReceipt(head, dot), head.receipts.filter((one) => !sameDot(one.dot, dot))];
 }
 
 /** The dot under which the write was applied first, as far as the node remembers that. */
@@ -109,15 +102,19 @@ function firstCopy(own: Receipt, { siblings }: Container): Dot | undefined {
   return known === undefined || known.digest !== own.digest || sameDot(known.dot, own.dot) ? undefined : known.dot;
 }
 
-/** False if the node has seen the write replaced, and holds no other copy of it. */
-function mayBeValue({ dot, idempotencyKey }: Receipt, { siblings, context }: Container): boolean {
-  const isCopy = (one: Sibling): boolean =>
-    ownReceipt(rememberingHeadOf(one.version), one.dot)?.idempotencyKey === idempotencyKey;
-  return !hasDot(context, dot) || valuesIn(siblings).some(isCopy);
+/** Whether the write takes the place of another value that the node holds: its context covers that, or it remembers another copy of it. */
+function replacesValue({ dot, container }: ArrivingWrite, { siblings }: Container): boolean {
+  const version = versionOf(container, dot);
+  if (version === undefined || headOf(version).isDeletion) return false;
+  return valuesIn(siblings).some((one) => {
+    const head = rememberingHeadOf(one.version);
+    if (head.isDeletion || hasSibling(container, one.dot)) return false;
+    return hasDot(container.context, one.dot) || remembers(version, ownReceipt(head, one.dot));
+  });
 }
 
-/** Whether the sibling is another copy of the write, or has replaced one. */
-function remembers({ version }: Sibling, own: Receipt | undefined): boolean {
+/** Whether the version is a copy of the write with this receipt, or has replaced one. */
+function remembers(version: Uint8Array, own: Receipt | undefined): boolean {
   if (own === undefined || isPart(version)) return false;
   const isSame = (one: Receipt): boolean => one.idempotencyKey === own.idempotencyKey && one.digest === own.digest;
   return rememberingHeadOf(version).receipts.some(isSame);
