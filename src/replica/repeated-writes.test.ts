@@ -225,7 +225,8 @@ describe('retried puts without a context leave a value', () => {
     const [one, two] = all;
     const firsts = [one.write('x', 'x'), two.write('y', 'y')];
     const [y, x] = [one.write('y', 'y'), two.write('x', 'x')];
-    const seconds = [...one.cover(y, two.acknowledge(y)), ...two.cover(x, one.acknowledge(x))];
+    const [namedToY, namedToX] = [two.acknowledge(y), one.acknowledge(x)];
+    const seconds = [...one.cover(y, namedToY), ...two.cover(x, namedToX)];
     expect(shownInTheEnd(all, [...firsts, y, x, ...seconds])).toEqual([['x'], ['x'], ['x']]);
   });
 
