@@ -275,7 +275,11 @@ describe('a write without a context (C13)', () => {
     const { context } = await cluster.settle(api(second).keys.get(get('k', { r: 1 })));
     await writeBehindFirst('y', { context });
     await cluster.pass(10);
+    // A read would have found the first copy.
+    const { loses } = cluster;
+    cluster.loses = (from, to, message) => requestMethod(message) === METHOD.read || loses(from, to, message);
     await write(first, put('k', 'x', { w: 3, idempotencyKey: 'x' }));
+    cluster.loses = loses;
     expect(await shownByAny()).toEqual([['y'], ['y'], ['y']]);
 
     await cluster.settle(api(first).putBucket('b', { conflict: 'lww' }, 2000));

@@ -181,7 +181,7 @@ describe('a write with an Idempotency-Key', () => {
     },
   );
 
-  it('costs no read where the last write wins, once the owners have heard of each other', async () => {
+  it('with w=1 costs no read where the last write wins, once the owners have heard of each other', async () => {
     await cluster.settle(cluster.node('n1').api.putBucket('usual', { conflict: 'lww' }, 2000));
     for (const other of ['n1', 'n2']) cluster.cut('n3', other);
     await cluster.pass(3000);
@@ -189,7 +189,7 @@ describe('a write with an Idempotency-Key', () => {
     await cluster.pass(5000);
     const sent: unknown[] = [];
     cluster.loses = (_from, _to, message) => sent.push(requestMethod(message)) === 0;
-    for (const node of cluster.ids) await write(put('k', node, { bucket: 'usual', idempotencyKey: node }), node);
+    for (const node of cluster.ids) await write(put('k', node, { bucket: 'usual', idempotencyKey: node, w: 1 }), node);
     cluster.loses = () => false;
     expect(sent).toContain(METHOD.replicate);
     expect(sent).not.toContain(METHOD.read);

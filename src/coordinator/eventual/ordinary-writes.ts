@@ -1,30 +1,27 @@
 /** Forwards writes to eventually consistent buckets, which keep siblings or the last write, from the client's node to the coordinator. */
-import { ByteReader, ByteWriter } from '../../core/bytes.ts';
-import { hasDot, isSubset } from '../../core/causality/dot-set.ts';
-import { lastWinsUntil } from '../../core/cluster/bucket-properties.ts';
+import type { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import { olderMember } from '../../core/cluster/standing.ts';
-import { bucketOf, keyOf, type NodeId, type ObjectKey, objectKey, type Partition } from '../../core/ids.ts';
+import { type NodeId, type ObjectKey, objectKey } from '../../core/ids.ts';
 import { NO_FACTS } from '../../core/kinds/context-facts.ts';
 import { type OpenedContext, openContext, sealContext } from '../../core/kinds/context-token.ts';
-import { LAST_WRITE_WINS } from '../../core/kinds/kind.ts';
 import type { Receipt } from '../../core/kinds/receipt.ts';
 import { TYPES } from '../../core/kinds/typed/data-types.ts';
 import { requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { type ErrorDetails, StoreError } from '../../errors.ts';
-import type { MembershipView } from '../../membership/membership-view.ts';
 import { type ForwardedWrite, readForwardedWrite, writeForwardedWrite } from '../../protocol.ts';
 import type { NewVersions } from '../../replica/new-versions.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
-import { Refusal, type Unanswered } from '../../rpc/refusal.ts';
-import type { OutcomeListener, WriteRequest, WriteResult } from '../api.ts';
+import type { Unanswered } from '../../rpc/refusal.ts';
+import type { WriteRequest, WriteResult } from '../api.ts';
 import { explained, type WriteExplanation, type WriteFacts, WriteTimeline } from '../explanation.ts';
 import { coordinatorHandler, type Decline, Forwarding } from '../forward.ts';
 import { readForwardedOutcome, writeForwardedOutcome } from '../forwarded-messages.ts';
 import { lifeMsOf, requireView, zoneHere } from '../own-node.ts';
 import { demandsOf, isOwner, NO_ROOM, type RequestPlan, requireKnownQuorum, requireQuorum } from '../request-plan.ts';
 import { shownSiblings } from '../shown-siblings.ts';
-import { type ReadNeeds, readKey } from './read-operation.ts';
-import { type AppliedWrite, type WriteNeeds, WriteOperation, type WriteTask } from './write-operation.ts';
+import { beginWrite } from './read-before-write.ts';
+import type { ReadNeeds } from './read-operation.ts';
+import type { AppliedWrite, WriteNeeds } from './write-operation.ts';
 
 /** The dependencies of requests for eventually consistent buckets. */
 export interface EventualNeeds extends ReadNeeds, WriteNeeds {
@@ -224,40 +221,6 @@ class WriteForwarding extends Forwarding<AppliedWrite> {
   }
 }
 
-/**
- * Coordinates a write on this node. Its value is only valid during this call. If this node may have missed something that the write could undo, it
- * reads the key first.
- */
-function beginWrite(
-  needs: EventualNeeds,
-  task: WriteTask,
-  listener: OutcomeListener<AppliedWrite>,
-  hasRead = false,
-): void {
-  const { view, write, timeoutMs } = task;
-  if (hasRead || !mustReadFirst(needs, view, write)) {
-    try {
-      new WriteOperation(needs, task, listener).start();
-    } catch (error) {
-      listener.failed(error);
-    }
-    return;
-  }
-  const copy = new ByteWriter();
-  writeForwardedWrite(copy, write);
-  const endMs = needs.clock.monotonicMs() + timeoutMs;
-  const read = { bucket: bucketOf(write.key), key: keyOf(write.key), r: 'quorum', timeoutMs: timeoutMs / 2 } as const;
-  const goOn = (): void => {
-    const leftMs = endMs - needs.clock.monotonicMs();
-    const plan = needs.plans.plan(view, write.partition, write.sloppy, write);
-    const again = { ...task, write: readForwardedWrite(new ByteReader(copy.view())), plan, timeoutMs: leftMs };
-    if (leftMs > 0) beginWrite(needs, again, listener, true);
-    else listener.failed(new Refusal('not-ready', 'the write timed out before it began'));
-  };
-  // Continues even if the read fails.
-  readKey(needs, read).then(goOn, goOn);
-}
-
 /** Coordinates writes that other nodes have forwarded. */
 export function writeHandler(needs: EventualNeeds): RequestHandler {
   return coordinatorHandler<AppliedWrite>(needs, (body, view, from) => {
@@ -272,49 +235,4 @@ export function writeHandler(needs: EventualNeeds): RequestHandler {
       writeOutcome: (out, outcome) => writeForwardedOutcome(out, view, outcome, write.returnValue),
     };
   });
-}
-
-/** Whether this node may have missed writes to the key that its own write could undo (H31). A read brings the missing ones. */
-function mustReadFirst(needs: EventualNeeds, view: MembershipView, write: ForwardedWrite): boolean {
-  return lacksReceipts(needs, write) || mayWinAgain(needs, view, write);
-}
-
-/**
- * Whether this node has missed the latest writes that the client has seen. The client's context only has the receipts of these. Those of the writes
- * that they have replaced would be lost.
- */
-function lacksReceipts({ replica }: EventualNeeds, write: ForwardedWrite): boolean {
-  const { receipts = NO_FACTS.receipts, partition } = write;
-  if (receipts.length === 0) return false;
-  const { causalClock } = replica.copy(partition);
-  return receipts.every(({ dot }) => !hasDot(causalClock, dot));
-}
-
-/**
- * Whether this may be a retry that this node would mistake for the last write. In other buckets, the other owners correct that afterwards. With last
- * write wins, they would have dropped the later values by then.
- */
-function mayWinAgain(needs: EventualNeeds, view: MembershipView, write: ForwardedWrite): boolean {
-  const { idempotencyKey, key, partition } = write;
-  if (idempotencyKey === undefined || lastWinsUntil(view.state, key) !== LAST_WRITE_WINS) return false;
-  return view.owns(needs.self, partition) && isBehind(needs, view, partition);
-}
-
-/**
- * Whether this node was unreachable, and still lacks data of the other owners: all that are up, and at least one. Waiting for those that are down
- * would cost a read for every write until they are back.
- */
-function isBehind(needs: EventualNeeds, view: MembershipView, partition: Partition): boolean {
-  const { self, replica, detector, clock } = needs;
-  const copy = replica.copy(partition);
-  const others = view.allOwnersOf(partition).filter(({ id }) => id !== self);
-  const unheard = others.filter(({ id }) => {
-    const { latestExchange: latest } = copy.peer(id);
-    return (
-      latest === undefined || latest.begunMs < detector.resumedMs || !isSubset(latest.causalClock, copy.causalClock)
-    );
-  });
-  if (unheard.length === 0) return false;
-  const nowMs = clock.monotonicMs();
-  return unheard.length === others.length || unheard.some(({ id }) => detector.isUp(id, nowMs));
 }

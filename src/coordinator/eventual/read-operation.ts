@@ -38,6 +38,11 @@ export function readKey(needs: ReadNeeds, request: GetRequest): Promise<GetResul
   return new Promise((resolve, reject) => new ReadOperation(needs, request, resolve, reject).start());
 }
 
+/** Reads a key, and returns the filled container, with the siblings that clients are not shown. */
+export function readContainer(needs: ReadNeeds, request: GetRequest): Promise<Container> {
+  return new Promise((resolve, reject) => new ReadOperation(needs, request, (_, all) => resolve(all), reject).start());
+}
+
 /** `failed`: no replica that reported the sibling could supply its version. */
 type FetchOutcome = 'whole' | 'failed' | 'timeout';
 
@@ -87,7 +92,7 @@ class ReadOperation implements ReadListener {
   constructor(
     private readonly needs: ReadNeeds,
     private readonly request: GetRequest,
-    private readonly resolve: (result: GetResult) => void,
+    private readonly resolve: (result: GetResult, container: Container) => void,
     private readonly reject: (error: unknown) => void,
   ) {
     const view = requireView(needs);
@@ -360,7 +365,7 @@ class ReadOperation implements ReadListener {
     const { timings } = this;
     this.end(undefined);
     try {
-      this.resolve(this.resultOf(container, timings));
+      this.resolve(this.resultOf(container, timings), container);
     } catch (error) {
       // A value that cannot be decoded must fail this request, not the handling of the last response.
       this.reject(error);

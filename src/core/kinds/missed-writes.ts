@@ -12,13 +12,12 @@
  * 2. siblings with a smaller stamp. Unless clocks differ, a later one was not acknowledged before the blind write began;
  * 3. all siblings, if the write is a delete that is new to the node. If it is known there, their writers may have seen it.
  *
- * The write may be a retry, and its coordinator may have missed the first copy. A node that remembers the first copy goes by the stamp of that one.
- * If it was replaced since, the node names the second copy alone: it must not undo what came later (H31).
+ * The write may be a retry, and its coordinator may have missed the first copy, and not have found it by a read. A node that remembers the first copy
+ * goes by the stamp of that one. If it was replaced since, the node names the second copy alone: it must not undo what came later (H31).
  *
  * What a write has replaced stays replaced when that write is covered. So that a value is left:
  * - A sibling that remembers the arriving write is never named. It is another copy, to which the arriving one may lose, or it came later.
- * - A second copy of a put is not named if it replaces a value that the node holds. It counts as a new write then. A node that lacks that value
- *   still names it: docs/inside/evidence.md has this open fault.
+ * - A second copy of a put is not named if it replaces a value that the node holds. It counts as a new write then.
  *
  * Why not something simpler?
  * - Replace all that has a smaller stamp: a delete by a node whose clock is ahead would take away the put that follows it.
@@ -34,7 +33,7 @@ import { NO_STAMP, type Stamp } from '../causality/stamp.ts';
 import { isPart } from './encoded-version.ts';
 import { valuesIn } from './figures.ts';
 import type { Receipt } from './receipt.ts';
-import { receiptWith } from './receipts.ts';
+import { hasReceipt, receiptWith } from './receipts.ts';
 import { outlivesValue } from './typed/parts.ts';
 import { headOf, ownReceipt, rememberingHeadOf } from './version.ts';
 
@@ -115,9 +114,7 @@ function replacesValue({ dot, container }: ArrivingWrite, { siblings }: Containe
 
 /** Whether the version is a copy of the write with this receipt, or has replaced one. */
 function remembers(version: Uint8Array, own: Receipt | undefined): boolean {
-  if (own === undefined || isPart(version)) return false;
-  const isSame = (one: Receipt): boolean => one.idempotencyKey === own.idempotencyKey && one.digest === own.digest;
-  return rememberingHeadOf(version).receipts.some(isSame);
+  return own !== undefined && !isPart(version) && hasReceipt(rememberingHeadOf(version), own);
 }
 
 function isNamed(sibling: Sibling, write: ArrivingWrite, present: Container, latestStamp: Stamp): boolean {
