@@ -1,5 +1,5 @@
 /** Machines with several processes and one address, as their clients and operators see them. */
-import { copyFileSync, existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
@@ -97,9 +97,9 @@ it('a process that is killed under load is back by itself; clients go on, and no
 
 it('what is about one node is done for each process, by commands that name the machine', async () => {
   const url = ['--url', machines.url('a')];
-  expect((await quorate(['status', ...url])).stdout.toString()).toMatch(
-    /^a +2 +1 .* up\nb +2 +2 .* up\nc +2 +3 .* up$/m,
-  );
+  // A process that has just started may be suspect, and then has a row of its own.
+  const status = async () => (await quorate(['status', ...url])).stdout.toString();
+  await expect.poll(status, { timeout: 20_000 }).toMatch(/^a +2 +1 .* up\nb +2 +2 .* up\nc +2 +3 .* up$/m);
   const folder = join(machines.folder, 'backup');
   expect(await quorate(['backup', folder, ...url])).toMatchObject({ code: 0, stderr: '' });
   expect(readdirSync(folder).sort()).toEqual(['a', 'a.2']);
@@ -127,14 +127,17 @@ it('--node means all processes, even if the cluster file does not list the machi
 });
 
 it('restore accepts the backup of a machine', async () => {
-  const at = (...names: string[]): string => join(machines.folder, ...names);
+  const folder = mkdtempSync(join(machines.folder, 'restore-'));
+  const at = (...names: string[]): string => join(folder, ...names);
+  expect((await quorate(['backup', at('backup'), '--url', machines.url('a')])).code).toBe(0);
   expect((await quorate(['backup', at('all', 'c'), '--url', machines.url('c')])).code).toBe(0);
   expect((await quorate(['restore', at('all', 'c'), '--data', `${at('one', 'data')}/`])).code).toBe(0);
   expect(readdirSync(at('one')).sort()).toEqual(['data', 'data.2']);
   expect((await quorate(['restore', at('backup'), at('all', 'c'), '--new-cluster', at('new')])).code).toBe(0);
   expect(readdirSync(at('new')).sort()).toEqual(['a', 'a.2', 'c', 'c.2']);
   // Backups of different machines in one folder.
-  expect((await quorate(['backup', at('all', 'c', 'b.2'), '--config', at('b.yaml'), '--node', 'b.2'])).code).toBe(0);
+  const config = join(machines.folder, 'b.yaml');
+  expect((await quorate(['backup', at('all', 'c', 'b.2'), '--config', config, '--node', 'b.2'])).code).toBe(0);
   expect(await quorate(['restore', at('all', 'c'), '--data', at('mixed')])).toMatchObject({
     code: 2,
     stderr: expect.stringContaining('--data takes one backup'),
