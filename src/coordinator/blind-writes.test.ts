@@ -162,8 +162,10 @@ describe('a write without a context (C13)', () => {
   it('that comes again with its Idempotency-Key replaces what was there before it, and not what came since', async () => {
     await writeBehindFirst('x');
     const once = remove('k', { w: 2, timeoutMs: 300, idempotencyKey: 'd' });
-    const nobody = [second, third].map((one) => [first, one] as const);
-    await expect(only(nobody, () => write(first, once))).rejects.toMatchObject({ details: { outcome: 'unknown' } });
+    const { loses } = cluster;
+    cluster.loses = (from, to, message) => requestMethod(message) === METHOD.replicate || loses(from, to, message);
+    await expect(write(first, once)).rejects.toMatchObject({ details: { outcome: 'unknown' } });
+    cluster.loses = loses;
     await write(first, once);
     expect(await shownByAny()).toEqual([[], [], []]);
     await cluster.pass(10);
@@ -275,11 +277,11 @@ describe('a write without a context (C13)', () => {
     const { context } = await cluster.settle(api(second).keys.get(get('k', { r: 1 })));
     await writeBehindFirst('y', { context });
     await cluster.pass(10);
-    // A read would have found the first copy.
-    const { loses } = cluster;
-    cluster.loses = (from, to, message) => requestMethod(message) === METHOD.read || loses(from, to, message);
-    await write(first, put('k', 'x', { w: 3, idempotencyKey: 'x' }));
-    cluster.loses = loses;
+    // With `w=1` it does not read first. Its own flush is late, so it hears from another owner before it responds.
+    cluster.disk(first).hold();
+    await write(first, put('k', 'x', { w: 1, idempotencyKey: 'x' }));
+    cluster.disk(first).release();
+    await cluster.pass(10);
     expect(await shownByAny()).toEqual([['y'], ['y'], ['y']]);
 
     await cluster.settle(api(first).putBucket('b', { conflict: 'lww' }, 2000));

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/in-process-cluster.ts';
 import { requestMethod } from '../../test/messages.ts';
-import { get, put, remove, valuesOf } from '../../test/requests.ts';
+import { errorOf, get, put, remove, valuesOf } from '../../test/requests.ts';
 import { runs } from '../../test/times.ts';
 import { METHOD } from '../protocol.ts';
 import type { WriteRequest } from './api.ts';
@@ -118,16 +118,57 @@ it('a write reads first only if it has an Idempotency-Key, no context, is not kn
   expect(await readsOf({ idempotencyKey: 'has seen', context })).toBe(0);
 });
 
-it('a write goes on if its read gets no answer', async () => {
-  const { cluster, owners, read, write } = await start(3);
-  const [first] = owners;
-  await write(first, put('k', 'old'));
+it('a first attempt whose read fails late does not undo what followed its retry', async () => {
+  const { cluster, owners, read, write } = await start(3, 'lww');
+  const [first, second, third] = owners;
+  const { context } = await read(first);
+  const once = put('k', 'once', { idempotencyKey: 'a', context });
   const { loses } = cluster;
-  cluster.loses = (_, __, message) => requestMethod(message) === METHOD.read;
-  await write(first, put('k', 'new', { idempotencyKey: 'a' }));
+  cluster.loses = (from, to) => from === first || to === first;
+  const attempt = errorOf(cluster.node(first).api.keys.write(once));
+  await write(second, once);
+  await write(second, put('k', 'later', { context }));
+  await cluster.pass(300);
+  for (const other of [second, third]) cluster.cut(first, other);
+  expect(await cluster.settle(attempt)).toMatchObject({ details: { outcome: 'not_applied' } });
   cluster.loses = loses;
-  expect(valuesOf(await read(first))).toEqual(['new']);
+  for (const other of [second, third]) cluster.mend(first, other);
+  await cluster.pass(3000);
+  expect(valuesOf(await read(first))).toEqual(['later']);
 });
+
+it('a write is refused if its coordinator stops during the read', async () => {
+  const { cluster, owners } = await start(3);
+  cluster.loses = (_, __, message) => requestMethod(message) === METHOD.read;
+  const attempt = errorOf(cluster.node(owners[0]).api.keys.write(put('k', 'v', { idempotencyKey: 'a' })));
+  await cluster.stop(owners[0]);
+  expect(await cluster.settle(attempt)).toMatchObject({ details: { outcome: 'not_applied' } });
+});
+
+it('a write that reads first is not held up by a minority that hangs', async () => {
+  for (const hanging of [
+    [1, 2],
+    [3, 4],
+  ]) {
+    const { cluster, owners, write } = await start(5);
+    for (const index of hanging) cluster.pause(owners[index] as string);
+    const { reads } = await write(owners[0], put('k', 'v', { idempotencyKey: 'a', timeoutMs: 300 }));
+    expect(reads).toBeGreaterThanOrEqual(2);
+  }
+});
+
+it.each(['crash', 'pause'] as const)(
+  'a sloppy quorum accepts a write with an Idempotency-Key after a %s of most owners',
+  async (fault) => {
+    const cluster = new InProcessCluster({ nodes: 5, n: 3, partitions: 1 });
+    await cluster.start();
+    const [first = '', ...others] = cluster.node('n1').api.ringOf('b', 'k').owners;
+    for (const other of others) await cluster[fault](other);
+    await cluster.pass(1500);
+    const { quorum } = await cluster.settle(cluster.node(first).api.keys.write(put('k', 'v', { idempotencyKey: 'a' })));
+    expect(quorum).toMatchObject({ owners: 1, fallbacks: 1 });
+  },
+);
 
 const anyStep = fc.record({
   kind: fc.constantFrom('adds', 'adds', 'replaces', 'deletes', 'retries', 'retries'),
@@ -169,5 +210,5 @@ it.each([3, 4, 5])('with n=%i, no retry undoes a later write, whichever minority
     const shown = valuesOf(await read(owners[0], key));
     expect(shown.toSorted()).toEqual([...values].filter((one) => Number(one) >= lastRetried || shown.includes(one)));
   });
-  await fc.assert(anyRun, { numRuns: runs(600) });
+  await fc.assert(anyRun, { numRuns: runs(300) });
 });

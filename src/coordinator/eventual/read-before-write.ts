@@ -8,82 +8,105 @@
  * replace all that is older than that.
  */
 import { ByteReader, ByteWriter } from '../../core/bytes.ts';
-import type { Container } from '../../core/causality/container.ts';
+import { type Container, EMPTY_CONTAINER } from '../../core/causality/container.ts';
 import { hasDot, isSubset } from '../../core/causality/dot-set.ts';
 import { lastWinsUntil } from '../../core/cluster/bucket-properties.ts';
+import type { Member } from '../../core/cluster/cluster-state.ts';
 import { bucketOf, keyOf, type Partition } from '../../core/ids.ts';
 import { NO_FACTS } from '../../core/kinds/context-facts.ts';
 import { valuesIn } from '../../core/kinds/figures.ts';
 import { LAST_WRITE_WINS } from '../../core/kinds/kind.ts';
 import { receiptWith } from '../../core/kinds/receipts.ts';
 import { type QuorumLevel, requiredBy } from '../../core/quorum/quorum-spec.ts';
-import { StoreError } from '../../errors.ts';
+import { messageOf, StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { type ForwardedWrite, readForwardedWrite, writeForwardedWrite } from '../../protocol.ts';
 import { refuseOrdinary } from '../../replica/admission.ts';
 import { notApplied, Refusal } from '../../rpc/refusal.ts';
 import type { OutcomeListener } from '../api.ts';
-import { type ReadNeeds, readContainer } from './read-operation.ts';
+import { zoneHere } from '../own-node.ts';
+import { demandsOf } from '../request-plan.ts';
+import { lookUp, type ReadNeeds, readKey } from './read-operation.ts';
 import { type AppliedWrite, type WriteNeeds, WriteOperation, type WriteTask } from './write-operation.ts';
 
 type Needs = ReadNeeds & WriteNeeds;
 
+/** A read before a write. Rejects with a refusal if the write must not follow. */
+type ReadFirst = (needs: Needs, task: WriteTask) => Promise<unknown>;
+
+/**
+ * If a look-up fails this soon, owners have just been lost or cannot respond, and the write goes on: fallbacks may accept it. After a longer wait it
+ * is refused. Its client may have retried it elsewhere meanwhile, and it would undo what was written since.
+ */
+const FAILS_SOON_MS = 100;
+
 /** Coordinates a write on this node, after a read if it needs one. Its value is only valid during this call. */
 export function beginWrite(needs: Needs, task: WriteTask, listener: OutcomeListener<AppliedWrite>): void {
   try {
-    const r = levelOfRead(needs, task);
-    if (r === undefined) new WriteOperation(needs, task, listener).start();
-    else readThenWrite(needs, task, r, listener);
+    const read = readNeededBy(needs, task);
+    if (read === undefined) new WriteOperation(needs, task, listener).start();
+    else readThenWrite(needs, task, read, listener).catch((error: unknown) => listener.failed(error));
   } catch (error) {
     listener.failed(error);
   }
 }
 
-/** The write goes on if the read fails: a sloppy quorum, or a small one, must not depend on a majority of the owners. */
-function readThenWrite(needs: Needs, task: WriteTask, r: QuorumLevel, listener: OutcomeListener<AppliedWrite>): void {
-  const { view, timeoutMs } = task;
+async function readThenWrite(
+  needs: Needs,
+  task: WriteTask,
+  read: ReadFirst,
+  listener: OutcomeListener<AppliedWrite>,
+): Promise<void> {
   const copy = new ByteWriter();
   writeForwardedWrite(copy, task.write);
   const write = readForwardedWrite(new ByteReader(copy.view()));
-  const endMs = needs.clock.monotonicMs() + timeoutMs;
-  const goOn = (found: Container | undefined): void => {
-    try {
-      const leftMs = endMs - needs.clock.monotonicMs();
-      if (leftMs <= 0) throw new Refusal('not-ready', 'the write timed out before it began');
-      const plan = needs.plans.plan(view, write.partition, write.sloppy, write);
-      const later = { ...task, write, plan, timeoutMs: leftMs };
-      const isRetry = found !== undefined && remembers(found, write);
-      if (isRetry && view.owns(needs.self, write.partition)) orRefuse(() => keepHere(needs, later, found));
-      new WriteOperation(needs, later, listener).start();
-    } catch (error) {
-      listener.failed(error);
-    }
-  };
-  const read = { bucket: bucketOf(write.key), key: keyOf(write.key), r, timeoutMs: timeoutMs / 2 };
-  readContainer(needs, read).then(goOn, () => goOn(undefined));
+  const endMs = needs.clock.monotonicMs() + task.timeoutMs;
+  await read(needs, { ...task, write });
+  if (needs.calls.isStopped) throw new Refusal('not-ready', 'this node is stopping');
+  const timeoutMs = endMs - needs.clock.monotonicMs();
+  if (timeoutMs <= 0) throw new Refusal('not-ready', 'the write timed out before it began');
+  const plan = needs.plans.plan(task.view, write.partition, write.sloppy, write);
+  new WriteOperation(needs, { ...task, write, plan, timeoutMs }, listener).start();
 }
 
-/** The read need not have repaired this node: others may have responded first. */
-function keepHere(needs: Needs, { view, write }: WriteTask, container: Container): void {
-  const found = { epoch: view.epoch, partition: write.partition, key: write.key, dots: [], container };
-  refuseOrdinary(needs.currentView(), found);
-  needs.replica.ownership.check(found);
-  needs.replica.merge(found);
-}
-
-/** How many nodes must be read before the write. Undefined: none. */
-function levelOfRead(needs: Needs, task: WriteTask): QuorumLevel | undefined {
+function readNeededBy(needs: Needs, task: WriteTask): ReadFirst | undefined {
   const { view, write } = task;
-  if (lacksReceipts(needs, write)) return 'quorum';
   const { idempotencyKey, context, change, key, partition } = write;
-  if (idempotencyKey === undefined || change.kind === 'operate' || !view.owns(needs.self, partition)) return undefined;
+  if (lacksReceipts(needs, write)) return catchUp;
+  if (idempotencyKey === undefined || !view.owns(needs.self, partition)) return undefined;
   const isLast = lastWinsUntil(view.state, key) === LAST_WRITE_WINS;
   if (!isLast && context !== undefined) return undefined;
-  if (isLast && isBehind(needs, view, partition)) return 'quorum';
-  const majority = majorityAwaitedBy(task);
-  if (majority === undefined) return undefined;
+  const r = change.kind === 'operate' ? undefined : majorityAwaitedBy(task);
+  const mayLookUp = r !== undefined && isAvailable(needs, task, r);
+  if (!(mayLookUp && r === 'quorum') && isLast && isBehind(needs, view, partition)) return catchUp;
+  if (!mayLookUp) return undefined;
   const held = orRefuse(() => needs.replica.copy(partition).container(key));
-  return remembers(held, write) ? undefined : majority;
+  return remembers(held, write) ? undefined : findFirstAttempt;
+}
+
+/** Repairs this node's copy by an ordinary read. The write may need fewer nodes, so it keeps half of its time, and goes on if the read fails. */
+function catchUp(needs: Needs, { write: { key }, timeoutMs }: WriteTask): Promise<unknown> {
+  const read = { bucket: bucketOf(key), key: keyOf(key), r: 'quorum', timeoutMs: timeoutMs / 2 } as const;
+  return readKey(needs, read).catch(() => undefined);
+}
+
+/** If a majority remembers the write, stores here what they have: the write is then recognised as a retry. */
+async function findFirstAttempt(needs: Needs, task: WriteTask): Promise<void> {
+  const { view, write, timeoutMs } = task;
+  const { key, partition } = write;
+  const begunMs = needs.clock.monotonicMs();
+  const read = { bucket: bucketOf(key), key: keyOf(key), r: majorityAwaitedBy(task), timeoutMs };
+  const container = await lookUp(needs, read).catch((error: unknown) => {
+    if (needs.clock.monotonicMs() - begunMs <= FAILS_SOON_MS) return EMPTY_CONTAINER;
+    throw new Refusal('not-ready', `the read before the write failed: ${messageOf(error)}`);
+  });
+  if (!remembers(container, write)) return;
+  const found = { epoch: view.epoch, partition, key, dots: [], container };
+  orRefuse(() => {
+    refuseOrdinary(needs.currentView(), found);
+    needs.replica.ownership.check(found);
+    needs.replica.merge(found);
+  });
 }
 
 /** The majority that the write waits for, if any. A client that asks for less does not want to wait for one in a read either. */
@@ -91,6 +114,14 @@ function majorityAwaitedBy({ view, write, plan, zone }: WriteTask): QuorumLevel 
   if (write.w === 'local_quorum') return write.w;
   const required = requiredBy(plan.demandsOf({ total: write.w, owners: write.pw }, zone));
   return 2 * required > view.readersOf(write.partition).length ? 'quorum' : undefined;
+}
+
+/** Whether enough owners are up and ready for the read. Otherwise it would hold up a write that fallbacks accept, or owners that are resyncing. */
+function isAvailable(needs: Needs, { view, write, plan }: WriteTask, r: QuorumLevel): boolean {
+  const isReady = (owner: Member): boolean =>
+    plan.coordinators.some(({ node, seen }) => node === owner && seen === 'up');
+  const demands = demandsOf({ total: r, owners: 0 }, view.readersOf(write.partition), zoneHere(needs, view));
+  return demands.every(({ of, total }) => of.filter(isReady).length >= total);
 }
 
 /** Takes a step before the write. If it fails on a damaged record or a full disk, another node may coordinate the write. */

@@ -38,9 +38,14 @@ export function readKey(needs: ReadNeeds, request: GetRequest): Promise<GetResul
   return new Promise((resolve, reject) => new ReadOperation(needs, request, resolve, reject).start());
 }
 
-/** Reads a key, and returns the filled container, with the siblings that clients are not shown. */
-export function readContainer(needs: ReadNeeds, request: GetRequest): Promise<Container> {
-  return new Promise((resolve, reject) => new ReadOperation(needs, request, (_, all) => resolve(all), reject).start());
+/**
+ * Reads a key for this node itself, and returns the filled container. No minority of the owners can hold this up for long: it hedges with all of
+ * them, and writes nothing back, since no client is shown the result.
+ */
+export function lookUp(needs: ReadNeeds, request: GetRequest): Promise<Container> {
+  return new Promise((resolve, reject) =>
+    new ReadOperation(needs, request, (_, all) => resolve(all), reject, true).start(),
+  );
 }
 
 /** `failed`: no replica that reported the sibling could supply its version. */
@@ -94,6 +99,7 @@ class ReadOperation implements ReadListener {
     private readonly request: GetRequest,
     private readonly resolve: (result: GetResult, container: Container) => void,
     private readonly reject: (error: unknown) => void,
+    private readonly isLookUp = false,
   ) {
     const view = requireView(needs);
     const key = objectKey(request.bucket, request.key);
@@ -199,6 +205,7 @@ class ReadOperation implements ReadListener {
     this.slowed();
     if (this.leftMs() <= 0) return this.failLate();
     if (this.askNext('hedge')) this.hedged++;
+    while (this.isLookUp && !this.isOver && this.askNext('hedge'));
     if (!this.isOver) this.awaitDeadline();
   }
 
@@ -264,6 +271,7 @@ class ReadOperation implements ReadListener {
   private conclude(): void {
     const { container } = this.answers;
     this.timeline?.decided(container);
+    if (this.isLookUp) return this.finish(container);
     const behind = this.ownersBehind();
     const needed = this.ownersDemanded - (this.ownersHeard - behind.length);
     const others = this.othersToBring(behind);
