@@ -16,7 +16,7 @@ export interface KeyApi {
   get(request: GetRequest): Promise<GetResult>;
   /** Errors: those of `get`, and bad-context, sibling-limit, value-too-large, quorum-not-met (504, outcome unknown). */
   write(request: WriteRequest): Promise<WriteResult>;
-  /** Writes several keys concurrently. Each has its own outcome. */
+  /** Writes several keys concurrently, in no order. Each has its own outcome. */
   writeAll(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[];
   /** Lists the keys of a bucket. Errors: bad-parameter (the cursor), not-ready, quorum-impossible, deadline-exceeded. */
   list(request: ListKeysRequest): Promise<ListKeysResult>;

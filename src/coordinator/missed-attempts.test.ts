@@ -11,8 +11,8 @@ const EXCHANGES: readonly unknown[] = [METHOD.sync, METHOD.missing, METHOD.compa
 const COPIES: readonly unknown[] = [METHOD.replicate, METHOD.replicateAll];
 
 /** Owners that converge only through requests. The first one coordinates blind writes, and each one the writes with a context that it receives. */
-async function start(n: number, conflict: 'siblings' | 'lww' = 'siblings') {
-  const cluster = new InProcessCluster({ nodes: n, n, partitions: 1 });
+async function start(n: number, conflict: 'siblings' | 'lww' = 'siblings', nodes = n) {
+  const cluster = new InProcessCluster({ nodes, n, partitions: 1 });
   for (const id of cluster.ids)
     cluster.configs.set(id, { ...cluster.config, limits: { ...cluster.config.limits, siblings: 100 } });
   await cluster.start();
@@ -137,12 +137,32 @@ it('a first attempt whose read fails late does not undo what followed its retry'
   expect(valuesOf(await read(first))).toEqual(['later']);
 });
 
-it('a write is refused if its coordinator stops during the read', async () => {
-  const { cluster, owners } = await start(3);
+it('a write is not applied if its coordinator stops during the read', async () => {
+  const { cluster, owners, read } = await start(3);
   cluster.loses = (_, __, message) => requestMethod(message) === METHOD.read;
   const attempt = errorOf(cluster.node(owners[0]).api.keys.write(put('k', 'v', { idempotencyKey: 'a' })));
   await cluster.stop(owners[0]);
-  expect(await cluster.settle(attempt)).toMatchObject({ details: { outcome: 'not_applied' } });
+  expect(await cluster.settle(attempt)).toMatchObject({ details: { retryable: true } });
+  cluster.loses = () => false;
+  await cluster.start([owners[0]]);
+  expect(valuesOf(await read(owners[0]))).toEqual([]);
+});
+
+it("a fallback's hint does not count as an owner's response to the read", async () => {
+  const { cluster, owners, read, write } = await start(3, 'siblings', 5);
+  const [first, second, third] = owners;
+  const { context } = await read(first);
+  const once = put('k', 'once', { idempotencyKey: 'a' });
+  await write(second, { ...once, context }, [first]);
+  await cluster.crash(second);
+  const isSlow = (to: string, method: unknown) => to === third && method === METHOD.read;
+  cluster.loses = (_, to, message) => requestMethod(message) === METHOD.sync || isSlow(to, requestMethod(message));
+  await cluster.pass(300);
+  await write(first, put('k', 'other', { context }));
+  await expect(write(first, once)).rejects.toMatchObject({ details: { outcome: 'not_applied' } });
+  cluster.loses = () => false;
+  await cluster.start([second]);
+  expect(valuesOf(await read(third)).toSorted()).toEqual(['once', 'other']);
 });
 
 it('a write that reads first is not held up by a minority that hangs', async () => {

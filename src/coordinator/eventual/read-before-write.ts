@@ -31,9 +31,6 @@ import { type AppliedWrite, type WriteNeeds, WriteOperation, type WriteTask } fr
 
 type Needs = ReadNeeds & WriteNeeds;
 
-/** A read before a write. Rejects with a refusal if the write must not follow. */
-type ReadFirst = (needs: Needs, task: WriteTask) => Promise<unknown>;
-
 /**
  * If a look-up fails this soon, owners have just been lost or cannot respond, and the write goes on: fallbacks may accept it. After a longer wait it
  * is refused. Its client may have retried it elsewhere meanwhile, and it would undo what was written since.
@@ -43,51 +40,41 @@ const FAILS_SOON_MS = 100;
 /** Coordinates a write on this node, after a read if it needs one. Its value is only valid during this call. */
 export function beginWrite(needs: Needs, task: WriteTask, listener: OutcomeListener<AppliedWrite>): void {
   try {
-    const read = readNeededBy(needs, task);
-    if (read === undefined) new WriteOperation(needs, task, listener).start();
-    else readThenWrite(needs, task, read, listener).catch((error: unknown) => listener.failed(error));
+    if (mustCatchUp(needs, task) || mustLookUp(needs, task))
+      readThenWrite(needs, task, listener).catch((error: unknown) => listener.failed(error));
+    else new WriteOperation(needs, task, listener).start();
   } catch (error) {
     listener.failed(error);
   }
 }
 
-async function readThenWrite(
-  needs: Needs,
-  task: WriteTask,
-  read: ReadFirst,
-  listener: OutcomeListener<AppliedWrite>,
-): Promise<void> {
+async function readThenWrite(needs: Needs, task: WriteTask, listener: OutcomeListener<AppliedWrite>): Promise<void> {
   const copy = new ByteWriter();
   writeForwardedWrite(copy, task.write);
   const write = readForwardedWrite(new ByteReader(copy.view()));
   const endMs = needs.clock.monotonicMs() + task.timeoutMs;
-  await read(needs, { ...task, write });
-  if (needs.calls.isStopped) throw new Refusal('not-ready', 'this node is stopping');
-  const timeoutMs = endMs - needs.clock.monotonicMs();
-  if (timeoutMs <= 0) throw new Refusal('not-ready', 'the write timed out before it began');
-  const plan = needs.plans.plan(task.view, write.partition, write.sloppy, write);
-  new WriteOperation(needs, { ...task, write, plan, timeoutMs }, listener).start();
+  const plannedAgain = (): WriteTask => {
+    if (needs.calls.isStopped) throw new Refusal('not-ready', 'this node is stopping');
+    const timeoutMs = endMs - needs.clock.monotonicMs();
+    if (timeoutMs <= 0) throw new Refusal('not-ready', 'the write timed out before it began');
+    return { ...task, write, timeoutMs, plan: needs.plans.plan(task.view, write.partition, write.sloppy, write) };
+  };
+  if (mustCatchUp(needs, task)) await catchUp(needs, task);
+  const caughtUp = plannedAgain();
+  if (mustLookUp(needs, caughtUp)) await findFirstAttempt(needs, caughtUp);
+  new WriteOperation(needs, plannedAgain(), listener).start();
 }
 
-function readNeededBy(needs: Needs, task: WriteTask): ReadFirst | undefined {
+/** Whether the write replaces values that its client has not read, and may be a retry that only a majority of the owners can recognise. */
+function mustLookUp(needs: Needs, task: WriteTask): boolean {
   const { view, write } = task;
   const { idempotencyKey, context, change, key, partition } = write;
-  if (lacksReceipts(needs, write)) return catchUp;
-  if (idempotencyKey === undefined || !view.owns(needs.self, partition)) return undefined;
-  const isLast = lastWinsUntil(view.state, key) === LAST_WRITE_WINS;
-  if (!isLast && context !== undefined) return undefined;
-  const r = change.kind === 'operate' ? undefined : majorityAwaitedBy(task);
-  const mayLookUp = r !== undefined && isAvailable(needs, task, r);
-  if (!(mayLookUp && r === 'quorum') && isLast && isBehind(needs, view, partition)) return catchUp;
-  if (!mayLookUp) return undefined;
+  if (idempotencyKey === undefined || change.kind === 'operate' || !view.owns(needs.self, partition)) return false;
+  if (context !== undefined && lastWinsUntil(view.state, key) !== LAST_WRITE_WINS) return false;
+  const r = majorityAwaitedBy(task);
+  if (r === undefined || !isAvailable(needs, task, r)) return false;
   const held = orRefuse(() => needs.replica.copy(partition).container(key));
-  return remembers(held, write) ? undefined : findFirstAttempt;
-}
-
-/** Repairs this node's copy by an ordinary read. The write may need fewer nodes, so it keeps half of its time, and goes on if the read fails. */
-function catchUp(needs: Needs, { write: { key }, timeoutMs }: WriteTask): Promise<unknown> {
-  const read = { bucket: bucketOf(key), key: keyOf(key), r: 'quorum', timeoutMs: timeoutMs / 2 } as const;
-  return readKey(needs, read).catch(() => undefined);
+  return !remembers(held, write);
 }
 
 /** If a majority remembers the write, stores here what they have: the write is then recognised as a retry. */
@@ -95,7 +82,7 @@ async function findFirstAttempt(needs: Needs, task: WriteTask): Promise<void> {
   const { view, write, timeoutMs } = task;
   const { key, partition } = write;
   const begunMs = needs.clock.monotonicMs();
-  const read = { bucket: bucketOf(key), key: keyOf(key), r: majorityAwaitedBy(task), timeoutMs };
+  const read = { bucket: bucketOf(key), key: keyOf(key), r: majorityAwaitedBy(task), sloppy: false, timeoutMs };
   const container = await lookUp(needs, read).catch((error: unknown) => {
     if (needs.clock.monotonicMs() - begunMs <= FAILS_SOON_MS) return EMPTY_CONTAINER;
     throw new Refusal('not-ready', `the read before the write failed: ${messageOf(error)}`);
@@ -135,6 +122,20 @@ function orRefuse<T>(step: () => T): T {
 
 const remembers = ({ siblings }: Container, { idempotencyKey }: ForwardedWrite): boolean =>
   idempotencyKey !== undefined && receiptWith(valuesIn(siblings), idempotencyKey) !== undefined;
+
+/** Whether there are signs that this node has missed writes to the key. That concerns all writes, however few nodes they wait for. */
+function mustCatchUp(needs: Needs, { view, write }: WriteTask): boolean {
+  if (lacksReceipts(needs, write)) return true;
+  const { idempotencyKey, key, partition } = write;
+  if (idempotencyKey === undefined || lastWinsUntil(view.state, key) !== LAST_WRITE_WINS) return false;
+  return view.owns(needs.self, partition) && isBehind(needs, view, partition);
+}
+
+/** Repairs this node's copy by an ordinary read. The write may need fewer nodes, so it keeps half of its time, and goes on if the read fails. */
+function catchUp(needs: Needs, { write: { key }, timeoutMs }: WriteTask): Promise<unknown> {
+  const read = { bucket: bucketOf(key), key: keyOf(key), r: 'quorum', timeoutMs: timeoutMs / 2 } as const;
+  return readKey(needs, read).catch(() => undefined);
+}
 
 /**
  * Whether this node has missed the latest writes that the client has seen. The client's context only has the receipts of these. Those of the writes

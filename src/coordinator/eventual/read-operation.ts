@@ -40,7 +40,7 @@ export function readKey(needs: ReadNeeds, request: GetRequest): Promise<GetResul
 
 /**
  * Reads a key for this node itself, and returns the filled container. No minority of the owners can hold this up for long: it hedges with all of
- * them, and writes nothing back, since no client is shown the result.
+ * them, asks for no digests, and writes nothing back, since no client is shown the result.
  */
 export function lookUp(needs: ReadNeeds, request: GetRequest): Promise<Container> {
   return new Promise((resolve, reject) =>
@@ -178,7 +178,7 @@ class ReadOperation implements ReadListener {
       const { durability } = this.view.state.settings;
       this.callOffOwn = askHere(this.needs, contact, this.address, durability, this);
     } else {
-      const isDigestEnough = askedAs === 'owner' && isOwner(contact) && this.ownersAsked > 1;
+      const isDigestEnough = askedAs === 'owner' && isOwner(contact) && this.ownersAsked > 1 && !this.isLookUp;
       askPeer(this.needs, contact, this.address, isDigestEnough, this.leftMs(), this);
     }
     return true;
