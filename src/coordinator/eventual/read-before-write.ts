@@ -77,7 +77,7 @@ function mustLookUp(needs: Needs, task: WriteTask): boolean {
   return !remembers(held, write);
 }
 
-/** If a majority remembers the write, stores here what they have: the write is then recognised as a retry. */
+/** Reads a majority. If one of them remembers the write, stores here what they have: the write is then recognised as a retry. */
 async function findFirstAttempt(needs: Needs, task: WriteTask): Promise<void> {
   const { view, write, timeoutMs } = task;
   const { key, partition } = write;

@@ -17,7 +17,8 @@
  *
  * What a write has replaced stays replaced when that write is covered. So that a value is left:
  * - A sibling that remembers the arriving write is never named. It is another copy, to which the arriving one may lose, or it came later.
- * - A second copy of a put is not named if it replaces a value that the node holds. It counts as a new write then.
+ * - A second copy of a put is not named if it replaces a value that the node holds. It counts as a new write then. A node that lacks that value
+ *   still names it.
  *
  * Why not something simpler?
  * - Replace all that has a smaller stamp: a delete by a node whose clock is ahead would take away the put that follows it.
