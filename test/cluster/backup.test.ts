@@ -70,6 +70,18 @@ it('copies a node that is written to, and brings it back from the copy', async (
   await expectAll('n2');
 });
 
+// Before n1 is restored: a restored folder is marked as a backup until its first checkpoint.
+describe('a wrong command', () => {
+  it.each([
+    ['no backup', ['restore', 'n1', '--data', 'new'], /n1 is not a backup: expected a folder that/],
+    ['a folder in use', ['restore', 'n2.backup', '--data', 'n1'], /n1 is not empty: expected a new folder/],
+    ['an unclear wish', ['restore', 'n2.backup'], /expected --data FOLDER, for one node, or --new-cluster/],
+  ])('is refused: %s', async (_, args, reason) => {
+    const paths = args.map((arg, i) => (i === 0 || arg.startsWith('--') ? arg : place(arg)));
+    expect(await run(...paths)).toMatchObject({ code: 2, stderr: expect.stringMatching(reason) });
+  });
+});
+
 it('brings back a cluster from the backups of two of its nodes', async () => {
   const copies = await Promise.all([backup('n1'), backup('n3')]);
   expect(copies.map(({ code }) => code)).toEqual([0, 0]);
@@ -94,15 +106,4 @@ it('brings back all that was acknowledged before the first of three backups, tak
   await cluster.start();
   for (const [key, value] of await readAll('n2', before.keys()))
     expect(history.get(key)?.slice(before.get(key)), key).toContain(value);
-});
-
-describe('a wrong command', () => {
-  it.each([
-    ['no backup', ['restore', 'n1', '--data', 'new'], /n1 is not a backup: expected a folder that/],
-    ['a folder in use', ['restore', 'n2.backup', '--data', 'n1'], /n1 is not empty: expected a new folder/],
-    ['an unclear wish', ['restore', 'n2.backup'], /expected --data FOLDER, for one node, or --new-cluster/],
-  ])('is refused: %s', async (_, args, reason) => {
-    const paths = args.map((arg, i) => (i === 0 || arg.startsWith('--') ? arg : place(arg)));
-    expect(await run(...paths)).toMatchObject({ code: 2, stderr: expect.stringMatching(reason) });
-  });
 });
