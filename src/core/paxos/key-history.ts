@@ -1,5 +1,5 @@
 import { ByteReader, bufferOf } from '../bytes.ts';
-import { type Dot, sameDot } from '../causality/dot.ts';
+import { type Actor, type Dot, sameDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { NO_STAMP, type Stamp, stampMs } from '../causality/stamp.ts';
 import {
@@ -38,7 +38,7 @@ export class KeyHistory {
   /** The receipts of the version with which the history begins, from {@link roundPlace}. */
   private first = '';
   private firstCount = 0;
-  /** The receipts of the versions after that, the earliest first. They follow {@link writes}. */
+  /** The receipts of the versions after that, the earliest first. They follow {@link writes}, and all are of the actor of {@link dot}. */
   private unread: string[] = [];
 
   /** The approximate number of known writes. */
@@ -71,6 +71,7 @@ export class KeyHistory {
     if (sameDot(dot, this.dot)) return true;
     const end = afterReceipts(version, own, 1);
     if (receiptCountIn(version) === 1 || !sameDot(dotInReceipt(version, end), this.dot)) return false;
+    if (dot.actor !== this.dot.actor && this.unread.length > 0) this.read();
     this.unread.push(textOf(version, own, end));
     this.dot = dot;
     this.stamp = stampBefore(version, end);
@@ -113,6 +114,15 @@ export class KeyHistory {
   receiptOf(idempotencyKey: string): Receipt | undefined {
     this.read();
     return this.writes.get(idempotencyKey);
+  }
+
+  /**
+   * As {@link receiptOf}, for a write that `own` has not proposed, and whose name is ASCII. It decodes nothing while that actor coordinates all
+   * writes to the key.
+   */
+  receiptByOther(name: string, own: Actor): Receipt | undefined {
+    const mayBeEncoded = this.first.includes(name) || (this.unread.length > 0 && this.dot?.actor !== own);
+    return mayBeEncoded ? this.receiptOf(name) : this.writes.get(name);
   }
 
   /** Whether all writes are known that have followed this version. */

@@ -149,6 +149,26 @@ describe('a round of several requests', () => {
     expect(learned).toEqual([missed]);
   });
 
+  // Each letter is the coordinator of one version. `L` has applied the late write, and `A` is this node.
+  it.each(['L', 'AL', 'LA', 'ALA', 'BLB', `AL${'A'.repeat(20)}`, `BL${'B'.repeat(20)}`, `ALB${'A'.repeat(20)}`])(
+    'does not apply a write again that arrives after another coordinator has taken it over: %s',
+    (coordinators) => {
+      const late = put(`${UNNAMED}late`);
+      const history = new KeyHistory();
+      let held: Sibling | undefined;
+      for (const [i, by] of [...coordinators].entries()) {
+        held = versionBy(by === 'L' ? late : put(`w${i}`), ballot(i + 1, by === 'A' ? 1 : 2), held);
+        history.follow(held);
+      }
+      const proposer = new Proposer('a', [request(late)], (present) => history.follow(present));
+      proposer.begin(ballot(100), owners);
+      for (const owner of ['a', 'b']) proposer.promised(owner, told(held), 0);
+      expect(receiptsIn(proposer.propose(dot(100)))).toEqual(receiptsIn(held));
+      proposer.accepted('a');
+      expect(proposer.accepted('b')).toMatchObject({ answers: [{ verdict: 'repeated' }] });
+    },
+  );
+
   it('remembers all of its writes, however many they are, and the latest before them', () => {
     const names = Array.from({ length: 40 }, (_, i) => `w${i}`);
     let held = versionBy(put('0'), ballot(1));

@@ -136,7 +136,7 @@ export class Proposer<N> {
     return history.found;
   }
 
-  /** `given`: the receipt of the write, if it was applied in this round. */
+  /** `given`: the receipt of the write, if it is known already. */
   private answerTo(index: number, present: Sibling | undefined, nowMs: number, given?: Receipt): Answer {
     const { write } = this.requests[index] ?? {};
     if (this.leftOut.includes(index)) return { verdict: 'unknown', present };
@@ -162,7 +162,7 @@ export class Proposer<N> {
     return this.isNew(index) || this.knownWrites.reachesBackTo(this.requests[index]?.sent ?? NO_STAMP, nowMs);
   }
 
-  /** Whether nobody can have proposed the write: no client can retry it, and no other coordinator had it. */
+  /** Whether this is the first attempt at the write: no client can retry it, and no other coordinator had it before. */
   private isNew(index: number): boolean {
     const { write, mayHaveBegun } = this.requests[index] ?? {};
     const isUnnamed = write?.idempotencyKey.startsWith(UNNAMED) === true;
@@ -233,7 +233,7 @@ export class Proposer<N> {
     if (this.history === undefined || this.history.present !== present) this.history = { present, found: undefined };
     const bases = [...this.bases];
     const answers = this.requests.map(({ write }, index) => {
-      const given = write && chain.receiptOf(write.idempotencyKey);
+      const given = write && (chain.receiptOf(write.idempotencyKey) ?? this.receiptIfTakenOver(index, write));
       const answer = this.answerTo(index, chain.present, nowMs, given);
       if (write === undefined || answer.verdict !== 'change') return answer;
       bases[index] = { present };
@@ -242,6 +242,14 @@ export class Proposer<N> {
     });
     this.bases = bases;
     return answers;
+  }
+
+  /**
+   * A first attempt may have been delayed until another coordinator has taken the write over. Its deadline should stop it then (H33), but comes too
+   * late if the clocks of the two nodes run at different rates.
+   */
+  private receiptIfTakenOver(index: number, { idempotencyKey }: AgreedWrite): Receipt | undefined {
+    return this.isNew(index) ? this.knownWrites.receiptByOther(idempotencyKey, this.ballot.actor) : undefined;
   }
 
   private get updates(): Updates {
