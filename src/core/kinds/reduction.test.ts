@@ -162,6 +162,11 @@ describe('what is over', () => {
     expect(withoutEnded(siblings, LAST_WRITE_WINS, 100, () => true)).toEqual({ siblings: [], waitsSinceMs: undefined });
   });
 
+  it('has not waited since 1970 if it has no stamp, like the delete that takes a duplicate back', () => {
+    const removed = sibling('1.1.3', { stamp: NO_STAMP, isDeletion: true });
+    expect(withoutEnded([removed], NO_STAMP, 130, never)).toEqual({ siblings: [removed], waitsSinceMs: 130 });
+  });
+
   it('stays as long as it hides an older value that only a later write may remove', () => {
     const old = unordered('1.1.1', 1);
     const removed = sibling('2.1.1', { stamp: stamp(9999), isDeletion: true });

@@ -97,7 +97,9 @@ function withoutEnded(siblings: Siblings, until: Stamp, nowMs: number, isStable:
       return [{ ...sibling, version: traceOf(sibling.version, head.expiresMs + RECEIPTS_MS) }];
     if (sibling !== hiding && isNeedless(head, until, isStable)) return [];
     if (sibling !== hiding || willBeAlone) {
-      waitsSinceMs = Math.min(waitsSinceMs ?? nowMs, head.expiresMs ?? stampMs(head.stamp));
+      // The delete that takes a duplicate back has no stamp.
+      const deletedMs = head.stamp === NO_STAMP ? nowMs : stampMs(head.stamp);
+      waitsSinceMs = Math.min(waitsSinceMs ?? nowMs, head.expiresMs ?? deletedMs);
     }
     return [head.isDeletion ? sibling : { ...sibling, version: traceOf(sibling.version) }];
   });
