@@ -162,4 +162,19 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '1602443385.json.gz',
     why: 'the owner took the time from heartbeats that had waited for it, which is a documented limit',
   },
+  {
+    name: 'a duplicate is taken back while a node has hints',
+    file: '490460233.json.gz',
+    why: 'its delete has no stamp, so the owner took it for decades old, and looked at it again only after an hour',
+  },
+  {
+    name: 'a coordinator loses power after only a later operation on the set has left it',
+    file: '490463895.json.gz',
+    why: 'the checker looked for the first dot of the earlier operation alone, which the later one had replaced',
+  },
+  {
+    name: 'a swap reaches its first coordinator after the next one has applied it, and the sender has a fast clock',
+    file: '490464034.json.gz',
+    why: 'the deadline came too late, and the coordinator applied the swap again without a look at the receipts',
+  },
 ];

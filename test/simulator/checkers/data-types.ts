@@ -1,5 +1,5 @@
 import { decodeContainer, EMPTY_CONTAINER } from '../../../src/core/causality/container.ts';
-import { formatDot, sameDot } from '../../../src/core/causality/dot.ts';
+import { type Dot, formatDot, sameDot } from '../../../src/core/causality/dot.ts';
 import { type DotSet, hasDot } from '../../../src/core/causality/dot-set.ts';
 import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
 import { NO_STAMP } from '../../../src/core/causality/stamp.ts';
@@ -64,9 +64,9 @@ function checkKey(simulation: Simulation, key: ObjectKey): void {
   const copies = copiesOf(simulation, any);
   const texts = copies.map(({ siblings }) => textOf(siblings));
   if (new Set(texts).size > 1) report(`owners have [${texts.join('], [')}]`);
-  const events = all.filter(
-    (event) => !history.isLost(event) && copies.some(({ causalClock }) => hasDot(causalClock, event.dot)),
-  );
+  // After a power cut at its coordinator, clocks may have only those dots of a write that later ones had not replaced.
+  const isInClock = (dot: Dot): boolean => copies.some(({ causalClock }) => hasDot(causalClock, dot));
+  const events = all.filter((event) => !history.isLost(event) && event.dots.some(isInClock));
   // A write that a power cut has taken may have had its effect all the same, by a later one that has seen it and was kept elsewhere.
   if (all.some((event) => history.isLost(event))) return simulation.tally.note('a data type has lost an operation');
   for (const id of dataTypes.known) {
