@@ -162,9 +162,10 @@ describe('what is over', () => {
     expect(withoutEnded(siblings, LAST_WRITE_WINS, 100, () => true)).toEqual({ siblings: [], waitsSinceMs: undefined });
   });
 
-  it('has not waited since 1970 if it has no stamp, like the delete that takes a duplicate back', () => {
+  it('is dropped at once if it has no stamp, like the delete that takes a duplicate back', () => {
     const removed = sibling('1.1.3', { stamp: NO_STAMP, isDeletion: true });
-    expect(withoutEnded([removed], NO_STAMP, 130, never)).toEqual({ siblings: [removed], waitsSinceMs: 130 });
+    for (const until of [NO_STAMP, LAST_WRITE_WINS])
+      expect(withoutEnded([removed, lastingOne], until, 130, never)).toEqual({ siblings: [lastingOne] });
   });
 
   it('stays as long as it hides an older value that only a later write may remove', () => {

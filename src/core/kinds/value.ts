@@ -97,9 +97,7 @@ function withoutEnded(siblings: Siblings, until: Stamp, nowMs: number, isStable:
       return [{ ...sibling, version: traceOf(sibling.version, head.expiresMs + RECEIPTS_MS) }];
     if (sibling !== hiding && isNeedless(head, until, isStable)) return [];
     if (sibling !== hiding || willBeAlone) {
-      // The delete that takes a duplicate back has no stamp.
-      const deletedMs = head.stamp === NO_STAMP ? nowMs : stampMs(head.stamp);
-      waitsSinceMs = Math.min(waitsSinceMs ?? nowMs, head.expiresMs ?? deletedMs);
+      waitsSinceMs = Math.min(waitsSinceMs ?? nowMs, head.expiresMs ?? stampMs(head.stamp));
     }
     return [head.isDeletion ? sibling : { ...sibling, version: traceOf(sibling.version) }];
   });
@@ -109,6 +107,8 @@ function withoutEnded(siblings: Siblings, until: Stamp, nowMs: number, isStable:
 /** Whether no write can arrive any more that an ended version would suppress. */
 function isNeedless({ stamp, expiresMs, receipts }: RememberingHead, until: Stamp, isStable: IsStable): boolean {
   if (expiresMs !== undefined && receipts.length > 0) return isStable(stampAt(expiresMs));
+  // The delete that takes a duplicate back: no write is older.
+  if (stamp === NO_STAMP) return true;
   return stamp > until || isStable(stamp);
 }
 
