@@ -16,6 +16,7 @@ it('remembers the writes of a limited number, the latest of all keys', () => {
   let present: Sibling | undefined;
   const write = (key: typeof first, i: number) => {
     present = versionBy(put(`w${i}`), ballot(stampAt(1000 + i)), present);
+    histories.accepted(key, present);
     return histories.follow(key, present);
   };
   for (let i = 0; i < 60; i++) write(first, i);
@@ -45,11 +46,12 @@ it('has room for new keys, however many others were asked about', () => {
   expect(histories.follow(first, versionsOf(30).at(-1)).receiptOf('w15')).toBeDefined();
 });
 
-it('keeps the writes of a key in constant use, while others are written to once', () => {
+it.each(['accepts', 'proposes'])('keeps the writes of a key in constant use, while it %s one of many others', (how) => {
   const histories = new KeyHistories(1000);
   const versions = versionsOf(60);
   for (let i = 0; i < 500; i++) {
     if (i % 10 === 0) histories.accepted(first, versions[9 + i / 10]);
+    if (how === 'proposes') histories.follow(objectKey('b', `cold${i}`), versions[10]);
     histories.accepted(objectKey('b', `cold${i}`), versions[11]);
   }
   expect(histories.follow(first, versions[58]).receiptOf('w9')).toBeDefined();

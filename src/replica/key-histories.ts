@@ -14,7 +14,8 @@ interface Kept {
   readonly history: KeyHistory;
   /** The size when it was last counted: a history shrinks when it is queried. */
   size: number;
-  wasUsed: boolean;
+  /** The number of accepted versions. Those before the last eviction count as one. */
+  accepted: number;
 }
 
 /**
@@ -30,20 +31,20 @@ export class KeyHistories {
   /** Call it for each version that this node accepts. */
   accepted(key: ObjectKey, version: Sibling | undefined): void {
     if (version === undefined) return;
-    if (this.histories.has(key) || receiptCountIn(version.version) > WRITES_LEAST) this.follow(key, version);
+    if (this.histories.has(key) || receiptCountIn(version.version) > WRITES_LEAST) this.follow(key, version, 1);
   }
 
   /** The history of this version, which this node has accepted, or is about to change. */
-  follow(key: ObjectKey, version: Sibling | undefined): KeyHistory {
+  follow(key: ObjectKey, version: Sibling | undefined, accepted = 0): KeyHistory {
     const known = this.histories.get(key);
     const history = (known?.history ?? new KeyHistory()).follow(version);
     const size = history.size < WRITES_LEAST ? 0 : history.size;
     this.writes += size - (known?.size ?? 0);
     if (size === 0) this.histories.delete(key);
-    else if (known === undefined) this.histories.set(key, { history, size, wasUsed: false });
+    else if (known === undefined) this.histories.set(key, { history, size, accepted });
     else {
       known.size = size;
-      known.wasUsed = true;
+      known.accepted += accepted;
     }
     if (this.writes > this.writesMax) this.forget();
     return history;
@@ -56,10 +57,11 @@ export class KeyHistories {
       if (this.writes <= this.writesMax - part) return;
       this.histories.delete(key);
       this.writes -= kept.size;
+      const wasUsed = kept.accepted > 1;
       // A key with this many writes will have more.
-      if (!kept.wasUsed && kept.size <= part) continue;
-      if (!kept.wasUsed) kept.history.forgetOldest(kept.size / 2);
-      kept.wasUsed = false;
+      if (!wasUsed && kept.size <= part) continue;
+      if (!wasUsed) kept.history.forgetOldest(kept.size / 2);
+      kept.accepted = 1;
       kept.size = kept.history.size;
       this.writes += kept.size;
       this.histories.set(key, kept);

@@ -246,7 +246,7 @@ export class Proposer<N> {
 
   /**
    * A first attempt may have been delayed until another coordinator has taken the write over. Its deadline should stop it then (H33), but comes too
-   * late if the clocks of the two nodes run at different rates.
+   * late if the clocks of the two nodes run at different rates. This node cannot be that coordinator: no request is forwarded to a node twice.
    */
   private receiptIfTakenOver(index: number, { idempotencyKey }: AgreedWrite): Receipt | undefined {
     return this.isNew(index) ? this.knownWrites.receiptByOther(idempotencyKey, this.ballot.actor) : undefined;
