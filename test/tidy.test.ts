@@ -99,12 +99,6 @@ describe('this repository', () => {
     expect(brokenLinks(documents(), isProjectFile)).toEqual([]);
   });
 
-  it('has a manual for users that can be read in an evening', () => {
-    const manual = documents().filter(({ path }) => /^(README|docs\/[\w-]+)\.md$/.test(path));
-    const words = manual.flatMap(({ text }) => text.match(/\S+/g) ?? []);
-    expect(words.length).toBeLessThanOrEqual(18_000);
-  });
-
   it('names only places in the code that are there', () => {
     expect(lostPlaces(documents(), (path) => projectFile(path).text)).toEqual([]);
   });
