@@ -33,11 +33,11 @@ import { DATA_TYPES, type DataType } from './core/kinds/version.ts';
 import { LEVEL_WORDS, type QuorumLevel } from './core/quorum/quorum-spec.ts';
 
 /** Incremented with every change of these encodings. Two nodes use the highest version that both support. */
-export const PROTOCOL_VERSION = 16;
+export const PROTOCOL_VERSION = 17;
 /** The lowest version that this release still supports, for rolling upgrades. */
-export const PROTOCOL_VERSION_LEAST = 15;
+export const PROTOCOL_VERSION_LEAST = 16;
 /** The first release that supports {@link PROTOCOL_VERSION_LEAST}. Nodes of earlier releases must be upgraded to it first. */
-export const RELEASE_LEAST = '0.4.0';
+export const RELEASE_LEAST = '0.5.0';
 /** Nodes can read data folders of format 4. */
 export const FIRST_WITH_FORMAT_4 = 16;
 

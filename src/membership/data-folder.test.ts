@@ -58,7 +58,7 @@ describe('the identity of a data folder', () => {
 });
 
 describe('the format of a data folder', () => {
-  const [now, before] = [PROTOCOL_VERSION, PROTOCOL_VERSION - 1];
+  const [now, before] = [PROTOCOL_VERSION, 15];
   const stateOf = (...protocols: readonly number[]) => {
     const { present } = new History(createCommand());
     return { ...present, members: present.members.map((one, i) => ({ ...one, protocol: protocols[i] ?? 0 })) };

@@ -5,7 +5,7 @@ import { membersBefore } from '../core/cluster/standing.ts';
 import type { LogIndex, MemberNumber, NodeId } from '../core/ids.ts';
 import { FatalError } from '../errors.ts';
 import type { MetaChange, Random, Store } from '../ports.ts';
-import { FIRST_WITH_FORMAT_4, PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST, RELEASE_LEAST } from '../protocol.ts';
+import { FIRST_WITH_FORMAT_4, PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST } from '../protocol.ts';
 import { clusterStateIn, RaftStorage } from './raft-storage.ts';
 
 /** The format of a data folder. */
@@ -18,7 +18,7 @@ interface FolderFormat {
 }
 
 /** The format of new folders. The release before reads it too. */
-const FORMAT: FolderFormat = { format: 3, readFrom: RELEASE_LEAST, protocol: PROTOCOL_VERSION_LEAST };
+const FORMAT: FolderFormat = { format: 3, readFrom: '0.4.0', protocol: PROTOCOL_VERSION_LEAST };
 /** Tombstones may be stored apart from values, where earlier releases do not find them, and promises may have no records of their own. */
 const LATEST_FORMAT: FolderFormat = { format: 4, readFrom: '0.5.0', protocol: FIRST_WITH_FORMAT_4 };
 /** The format of release 0.1.0. No node can return to that while the others run. */

@@ -83,7 +83,7 @@ it('is told by nobody while a member has the release before, which could not rea
   await cluster.stop('n3');
   const { host, http, rpc } = nodeIn(cluster.config, 'n3');
   const grant = { kind: 'grant', member: member.id, store: member.store, addresses: { host, http, rpc } } as const;
-  const older = { ...grant, start: 'older', attempts: member.starts, protocol: PROTOCOL_VERSION - 1 };
+  const older = { ...grant, start: 'older', attempts: member.starts, protocol: 15 };
   await cluster.settle(metadata.propose(older, 5000));
 
   await cluster.stop('n2');
