@@ -10,7 +10,7 @@ import { COMMANDS_ON_KEYS } from './commands/table.ts';
 import { failureOf } from './errors.ts';
 import { bytesOf, type Place, type Task, type Watched } from './key-group.ts';
 import { keyOf } from './key-names.ts';
-import { checkKnown, type KeyPlan, type KeyStep, planOf } from './key-plan.ts';
+import { type KeyPlan, type KeyStep, planOf } from './key-plan.ts';
 import type { AtomicPart, KeyQueue } from './key-queue.ts';
 import { SPACE_COMMANDS } from './key-space.ts';
 import type { RedisMetrics } from './metrics.ts';
@@ -177,7 +177,6 @@ export class Interpreter {
 
   private carryOut(plan: KeyPlan, done: Done): void {
     const { steps, join } = plan;
-    checkKnown(steps, this.needs.service.api);
     const places = steps.map((step) => this.placeOf(step.key, step.command));
     if (this.transaction !== undefined) {
       this.transaction.add(plan);
@@ -251,7 +250,6 @@ export class Interpreter {
   private block({ name, keys, argsFor, timeoutMs }: BlockingCall, done: Done): void {
     const command = COMMANDS_ON_KEYS.get(name) as KeyCommand;
     const steps = [...new Set(keys)].map((key) => ({ name, command, key, args: argsFor(key) }));
-    checkKnown(steps, this.needs.service.api);
     const placed = steps.map((step) => ({ ...step, place: this.placeOf(step.key, command) }));
     // The client's identity is fixed now: later commands may log in again.
     const bearer = { token: this.session.token, permit: this.session.permit };

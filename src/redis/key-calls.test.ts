@@ -1,11 +1,10 @@
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { MixedStore, startRedis, TestClient } from './test-redis.ts';
+import { startRedis, TestClient } from './test-redis.ts';
 
-const store = new MixedStore();
 let redis: Awaited<ReturnType<typeof startRedis>>;
 let client: TestClient;
 beforeAll(async () => {
-  redis = await startRedis(store);
+  redis = await startRedis();
   client = new TestClient(redis.port);
 });
 afterAll(async () => {
@@ -13,7 +12,6 @@ afterAll(async () => {
   await redis.server.close();
 });
 beforeEach(async () => {
-  store.older = undefined;
   await client.ask('FLUSHDB');
 });
 
@@ -59,20 +57,4 @@ it('scripts call them in the same form', async () => {
   const turned = ['EVAL', "return redis.call('RPOPLPUSH',KEYS[1],KEYS[1])", '1', 'list'];
   const taken = ['EVAL', "return redis.call('LMPOP',1,KEYS[1],'LEFT')[2]", '1', 'list'];
   expect(await client.ask(turned, taken)).toBe('$1\r\nb\r\n*1\r\n$1\r\nb\r\n');
-});
-
-it('commands that release 0.4.0 does not know wait until all nodes are upgraded', async () => {
-  store.older = 'n3';
-  const refused = 'ERR until n3 is upgraded, this form of';
-  expect(
-    await linesOf('BITPOS a 1', 'BLPOP a b 0', 'BITCOUNT a 0 1 BIT', 'BITCOUNT a 0 1', 'MULTI', 'SORT a', 'EXEC'),
-  ).toEqual([
-    `-${refused} BITPOS is not supported`,
-    `-${refused} BLPOP is not supported`,
-    `-${refused} BITCOUNT is not supported`,
-    ':0',
-    '+OK',
-    `-${refused} SORT is not supported`,
-    '-EXECABORT Transaction discarded because of previous errors.',
-  ]);
 });

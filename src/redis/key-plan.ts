@@ -1,10 +1,10 @@
 /** Plans the steps of a command on each of its keys. Commands on several keys have one step per key, and are not atomic. */
-import type { StoreApi } from '../admin/api.ts';
 import { CROSS_SLOT } from './commands/blocking-call.ts';
 import { CommandError, type KeyCommand, numberIn, wrongNumber } from './commands/command.ts';
 import { keyCallOf } from './commands/key-call.ts';
-import { COMMANDS_ON_KEYS, FIRST_WITH_RECENT } from './commands/table.ts';
+import { COMMANDS_ON_KEYS } from './commands/table.ts';
 import { Encoded, Failure, Members, OK, type Reply } from './reply.ts';
+import { EVAL, EVAL_RO } from './scripts/lua-command.ts';
 import type { Scripts } from './scripts/scripts.ts';
 import type { Step } from './update.ts';
 
@@ -30,16 +30,6 @@ export function planOf(name: string, args: readonly string[], scripts: Scripts):
   if (command === undefined) return undefined;
   if (key === undefined || rest.length < command.least || rest.length > command.most) throw wrongNumber(name);
   return { steps: [{ key, name: call.name, command, args: rest }] };
-}
-
-/** Errors: `ERR` if a member does not support one of the steps yet. */
-export function checkKnown(steps: readonly KeyStep[], api: Pick<StoreApi, 'olderMember'>): void {
-  const recent = steps.find(
-    ({ command: { recentFrom }, args }) => recentFrom !== undefined && args.length >= recentFrom,
-  );
-  const older = recent && api.olderMember(FIRST_WITH_RECENT);
-  if (older !== undefined)
-    throw new CommandError(`ERR until ${older} is upgraded, this form of ${recent?.name} is not supported`);
 }
 
 type Planner = (args: readonly string[], name: string) => KeyPlan;
@@ -134,7 +124,8 @@ function scriptPlan(name: string, [script, count, ...rest]: readonly string[], s
   const [key, ...args] = rest;
   if (keys === 0 || key === undefined) return { steps: [], join: () => scripts.answerOf(text, rest) };
   if (keys > 1) throw new CommandError(`${CROSS_SLOT}a script with ${keys} keys`);
-  return { steps: [{ key, ...scripts.stepOf(text, key, args, name.endsWith('_RO')) }] };
+  const named = name.endsWith('_RO') ? { name: 'EVAL_RO', command: EVAL_RO } : { name: 'EVAL', command: EVAL };
+  return { steps: [{ key, ...named, args: [text, key, ...args] }] };
 }
 
 function membersIn(reply: Reply): readonly Reply[] {

@@ -1,21 +1,11 @@
 import type { Socket } from 'node:net';
 import { MemoryStore } from '../../bench/memory-store.ts';
-import { nodeId } from '../core/ids.ts';
 import type { EdgeOptions } from '../http/edge.ts';
 import type { HttpLimits } from '../http/http-limits.ts';
 import type { SecurePort } from '../http/secured-port.ts';
 import { createHttpServer, type HttpServer } from '../http/server.ts';
 import { connectTo, edgeOptions } from '../http/test-edge.ts';
 import { RedisServer } from './server.ts';
-
-/** The store of a node that may have a member of an earlier release. */
-export class MixedStore extends MemoryStore {
-  older: string | undefined;
-
-  override olderMember() {
-    return this.older === undefined ? undefined : nodeId(this.older);
-  }
-}
 
 /** Starts a real server for both protocols, with a store in memory. */
 export async function startRedis(

@@ -93,7 +93,10 @@ export const takenIn = (answer: number): readonly [start: number, count: number]
  * with the items themselves would be lost.
  */
 export const TAKE: KeyCommand = {
-  ...{ least: 4, most: ANY_NUMBER, isWrite: true, isRepeatable: false, recentFrom: 0 },
+  least: 4,
+  most: ANY_NUMBER,
+  isWrite: true,
+  isRepeatable: false,
   apply: (before, { args: [word, count, mode, ...seen], ...call }) => {
     const end = word as End;
     const moment = { ...call, drafts: {} };

@@ -13,7 +13,6 @@ import {
   put,
   rangeOf,
   read,
-  recent,
   SYNTAX,
   write,
 } from './command.ts';
@@ -22,17 +21,15 @@ import { textOf, tooLong, withText } from './strings.ts';
 export const BIT_COMMANDS: KeyCommands = {
   GETBIT: read(1, 1, (before, { args: [place] }) => bitAt(textOf(before) ?? '', bitPlace(place))),
   SETBIT: put(2, 2, setBit),
-  BITCOUNT: recent(read(0, 3, bitCount), 3),
-  BITPOS: recent(read(1, 4, firstBit)),
-  BITFIELD: recent(write(0, ANY_NUMBER, bitField)),
-  BITFIELD_RO: recent(
-    read(0, ANY_NUMBER, (before, call) => {
-      const steps = fieldStepsIn(call.args);
-      if (steps.some(({ word }) => word !== 'GET'))
-        throw new CommandError('ERR BITFIELD_RO only supports the GET subcommand');
-      return bitField(before, call)[0];
-    }),
-  ),
+  BITCOUNT: read(0, 3, bitCount),
+  BITPOS: read(1, 4, firstBit),
+  BITFIELD: write(0, ANY_NUMBER, bitField),
+  BITFIELD_RO: read(0, ANY_NUMBER, (before, call) => {
+    const steps = fieldStepsIn(call.args);
+    if (steps.some(({ word }) => word !== 'GET'))
+      throw new CommandError('ERR BITFIELD_RO only supports the GET subcommand');
+    return bitField(before, call)[0];
+  }),
 };
 
 /** Number of bits in the longest string of Redis. */

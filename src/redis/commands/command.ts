@@ -39,8 +39,6 @@ export interface KeyCommand {
    * Idempotent: applying the command twice has the same effect as applying it once. So it can be one of several steps that may be retried in part.
    */
   readonly isRepeatable: boolean;
-  /** Members of release 0.4.0 support the command only with fewer arguments than this. Undefined if they support all of it. */
-  readonly recentFrom?: number;
   readonly apply: Apply;
 }
 
@@ -82,9 +80,6 @@ export function write(least: number, most: number, apply: Apply): KeyCommand {
 export function put(least: number, most: number, apply: Apply): KeyCommand {
   return { ...write(least, most, apply), isRepeatable: true };
 }
-
-/** Marks a command that release 0.4.0 does not support, or not with `recentFrom` arguments. */
-export const recent = (command: KeyCommand, recentFrom = 0): KeyCommand => ({ ...command, recentFrom });
 
 /** Returns the entry's value, if there is one. Errors: WRONGTYPE. */
 export function asType<T extends ValueType>(

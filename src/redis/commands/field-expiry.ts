@@ -12,7 +12,6 @@ import {
   type KeyCommands,
   put,
   read,
-  recent,
   SYNTAX,
   write,
 } from './command.ts';
@@ -20,33 +19,29 @@ import { conditionOf, endOf, isTimeUnit, type TimeUnit, timeIn } from './expiry.
 import { endsOf, endsWithout, fieldsOf, withFields } from './hashes.ts';
 
 export const FIELD_EXPIRY_COMMANDS: KeyCommands = {
-  HEXPIRE: recent(put(4, ANY_NUMBER, expire('EX', 'hexpire'))),
-  HPEXPIRE: recent(put(4, ANY_NUMBER, expire('PX', 'hpexpire'))),
-  HEXPIREAT: recent(put(4, ANY_NUMBER, expire('EXAT', 'hexpireat'))),
-  HPEXPIREAT: recent(put(4, ANY_NUMBER, expire('PXAT', 'hpexpireat'))),
-  HPERSIST: recent(
-    put(3, ANY_NUMBER, (before, { args }) => {
-      const replies = states(before, args, () => 1);
-      const after = withFields(before, fieldsOf(before), endsWithout(before, namesIn(args)));
-      return [replies, replies.includes(1) ? after : before];
-    }),
-  ),
+  HEXPIRE: put(4, ANY_NUMBER, expire('EX', 'hexpire')),
+  HPEXPIRE: put(4, ANY_NUMBER, expire('PX', 'hpexpire')),
+  HEXPIREAT: put(4, ANY_NUMBER, expire('EXAT', 'hexpireat')),
+  HPEXPIREAT: put(4, ANY_NUMBER, expire('PXAT', 'hpexpireat')),
+  HPERSIST: put(3, ANY_NUMBER, (before, { args }) => {
+    const replies = states(before, args, () => 1);
+    const after = withFields(before, fieldsOf(before), endsWithout(before, namesIn(args)));
+    return [replies, replies.includes(1) ? after : before];
+  }),
   HTTL: left(1000, true),
   HPTTL: left(1, true),
   HEXPIRETIME: left(1000, false),
   HPEXPIRETIME: left(1, false),
-  HGETDEL: recent(
-    write(3, ANY_NUMBER, (before, call) => {
-      const names = namesIn(call.args);
-      const values = valuesOf(before, names);
-      if (values.every((value) => value === null)) return [values, before];
-      const fields = draftOf(fieldsOf(before), call);
-      for (const name of names) fields.delete(name);
-      return [values, withFields(before, fields, endsWithout(before, names))];
-    }),
-  ),
-  HGETEX: recent(write(3, ANY_NUMBER, getAndExpire)),
-  HSETEX: recent(write(4, ANY_NUMBER, setAndExpire)),
+  HGETDEL: write(3, ANY_NUMBER, (before, call) => {
+    const names = namesIn(call.args);
+    const values = valuesOf(before, names);
+    if (values.every((value) => value === null)) return [values, before];
+    const fields = draftOf(fieldsOf(before), call);
+    for (const name of names) fields.delete(name);
+    return [values, withFields(before, fields, endsWithout(before, names))];
+  }),
+  HGETEX: write(3, ANY_NUMBER, getAndExpire),
+  HSETEX: write(4, ANY_NUMBER, setAndExpire),
 };
 
 /** Parses `FIELDS COUNT FIELD...`, with `each` arguments per field. */
@@ -74,7 +69,7 @@ function states(before: Entry | undefined, args: readonly string[], show: (endMs
 function left(unitMs: number, isFromNow: boolean): KeyCommand {
   const answer = (before: Entry | undefined, { args, nowMs }: Call): Reply =>
     states(before, args, (endMs) => Math.ceil((isFromNow ? endMs - nowMs : endMs) / unitMs));
-  return recent(read(3, ANY_NUMBER, answer));
+  return read(3, ANY_NUMBER, answer);
 }
 
 /** Returns for each field -2 if it is missing, 0 if the condition is not met, 1 if the expiry was set, and 2 if the field has thereby expired. */

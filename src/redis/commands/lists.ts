@@ -16,7 +16,6 @@ import {
   put,
   rangeOf,
   read,
-  recent,
   SYNTAX,
   write,
 } from './command.ts';
@@ -36,12 +35,12 @@ export const LIST_COMMANDS: KeyCommands = {
   LPOP: write(0, 1, pop(takeFirst)),
   RPOP: write(0, 1, pop(takeLast)),
   /** Non-blocking, with the replies of the blocking commands. */
-  BLPOP: recent(write(1, 1, popNamed(takeFirst))),
-  BRPOP: recent(write(1, 1, popNamed(takeLast))),
+  BLPOP: write(1, 1, popNamed(takeFirst)),
+  BRPOP: write(1, 1, popNamed(takeLast)),
   /** Only within one list. */
-  LMOVE: recent(write(2, 2, rotate)),
+  LMOVE: write(2, 2, rotate),
   /** The first argument is the key, which the reply contains. */
-  LMPOP: recent(write(2, 4, popAsked)),
+  LMPOP: write(2, 4, popAsked),
   LLEN: read(0, 0, (before) => itemsOf(before).length),
   LRANGE: read(2, 2, (before, { args: [start, stop] }) => {
     const items = itemsOf(before);

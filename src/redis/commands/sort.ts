@@ -9,15 +9,14 @@ import {
   numberIn,
   Options,
   read,
-  recent,
   SYNTAX,
   WRONG_TYPE,
 } from './command.ts';
 import { ranked } from './sorted-sets.ts';
 
 export const SORT_COMMANDS: KeyCommands = {
-  SORT: recent(read(0, ANY_NUMBER, (before, { args }) => sort(before, args))),
-  SORT_RO: recent(read(0, ANY_NUMBER, (before, { args }) => sort(before, args))),
+  SORT: read(0, ANY_NUMBER, (before, { args }) => sort(before, args)),
+  SORT_RO: read(0, ANY_NUMBER, (before, { args }) => sort(before, args)),
 };
 
 const NOT_A_NUMBER = "ERR One or more scores can't be converted into double";

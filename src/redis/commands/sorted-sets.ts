@@ -19,7 +19,6 @@ import {
   put,
   rangeOf,
   read,
-  recent,
   SYNTAX,
   write,
 } from './command.ts';
@@ -73,10 +72,10 @@ export const SORTED_SET_COMMANDS: KeyCommands = {
     pop((all) => all.toReversed()),
   ),
   /** Non-blocking, with the replies of the blocking commands. */
-  BZPOPMIN: recent(write(1, 1, popNamed('MIN'))),
-  BZPOPMAX: recent(write(1, 1, popNamed('MAX'))),
+  BZPOPMIN: write(1, 1, popNamed('MIN')),
+  BZPOPMAX: write(1, 1, popNamed('MAX')),
   /** The first argument is the key, which the reply contains. */
-  ZMPOP: recent(write(2, 4, popAsked)),
+  ZMPOP: write(2, 4, popAsked),
   ZSCORE: read(1, 1, (before, { args: [member = ''] }) => scoreOf(before, member)),
   ZMSCORE: read(1, ANY_NUMBER, (before, { args }) => args.map((member) => scoreOf(before, member))),
   ZCARD: read(0, 0, (before) => scoresOf(before).size),

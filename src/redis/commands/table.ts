@@ -5,18 +5,14 @@ import { FIELD_EXPIRY_COMMANDS } from './field-expiry.ts';
 import { HASH_COMMANDS } from './hashes.ts';
 import { KEY_COMMANDS } from './keys.ts';
 import { LIST_COMMANDS } from './lists.ts';
-import { SCRIPT_COMMANDS } from './scripts.ts';
 import { SET_COMMANDS } from './sets.ts';
 import { SORT_COMMANDS } from './sort.ts';
 import { SORTED_SET_COMMANDS } from './sorted-sets.ts';
 import { STRING_COMMANDS } from './strings.ts';
 
-/** The protocol version from which members support all `recent` commands. */
-export const FIRST_WITH_RECENT = 16;
-
 /**
- * All single-key commands, by upper-case name. The key's coordinator applies them, and may run an earlier release. So a command that is new, or
- * accepts more arguments, is marked `recent` and refused until every member supports it.
+ * All single-key commands, by upper-case name. The key's coordinator applies them, and may run the previous release.
+ * So a new command must be refused until every member supports it.
  */
 export const COMMANDS_ON_KEYS: ReadonlyMap<string, KeyCommand> = new Map(
   Object.entries({
@@ -30,6 +26,5 @@ export const COMMANDS_ON_KEYS: ReadonlyMap<string, KeyCommand> = new Map(
     ...SORTED_SET_COMMANDS,
     ...LIST_COMMANDS,
     ...SORT_COMMANDS,
-    ...SCRIPT_COMMANDS,
   } satisfies KeyCommands),
 );

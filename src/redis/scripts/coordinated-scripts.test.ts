@@ -37,7 +37,7 @@ it('a script is not run twice if its answer is lost with a node, and still has i
   expect(JSON.parse(Buffer.from(siblings[0]?.value ?? []).toString())).toHaveLength(2);
 });
 
-it('a node names the member that has no Lua yet', async () => {
+it('a node names the member that runs the previous release', async () => {
   const cluster = new InProcessCluster({ partitions: 1 });
   cluster.versions.set('n3', { least: PROTOCOL_VERSION_LEAST, latest: PROTOCOL_VERSION - 1, release: RELEASE_LEAST });
   await startedWith(cluster);

@@ -1,12 +1,11 @@
 import { once } from 'node:events';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { MixedStore, startRedis, TestClient } from '../test-redis.ts';
+import { startRedis, TestClient } from '../test-redis.ts';
 
-const store = new MixedStore();
 let redis: Awaited<ReturnType<typeof startRedis>>;
 let client: TestClient;
 beforeAll(async () => {
-  redis = await startRedis(store);
+  redis = await startRedis();
   client = new TestClient(redis.port);
 });
 afterAll(async () => {
@@ -14,7 +13,6 @@ afterAll(async () => {
   await redis.server.close();
 });
 beforeEach(async () => {
-  store.older = undefined;
   await client.ask('SCRIPT FLUSH');
 });
 
@@ -80,11 +78,4 @@ it('is a step of a transaction', async () => {
   expect(await client.ask('MULTI', none, 'EXEC')).toMatch(/\*1\r\n:7\r\n$/);
   const broken = ['EVAL', 'return setmetatable({}, {__index = error})', '0'];
   expect(await client.ask('MULTI', broken, 'GET text', 'EXEC')).toMatch(/\*2\r\n-ERR [^\r]*\r\n\$2\r\nab\r\n$/);
-});
-
-it('is one of the well-known locks while a member has no Lua', async () => {
-  store.older = 'n3';
-  const release = 'if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end';
-  expect(await client.ask('SET lock me', ['EVAL', release, '1', 'lock', 'me'])).toBe('+OK\r\n:1\r\n');
-  expect(await client.ask(['EVAL', ADD, '1', 'sum', '1'])).toMatch(/^-ERR until n3 is upgraded/);
 });

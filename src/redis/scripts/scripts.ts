@@ -1,12 +1,8 @@
 import type { Service } from '../../serving/service.ts';
 import { CommandError } from '../commands/command.ts';
-import { knownScript } from '../commands/scripts.ts';
 import type { Reply } from '../reply.ts';
-import type { Step } from '../update.ts';
-import { EVAL, EVAL_RO, problemOf, runScript, sha1 } from './lua-command.ts';
+import { problemOf, runScript, sha1 } from './lua-command.ts';
 
-/** The protocol version from which members have Lua. */
-const FIRST_WITH_LUA = 16;
 /** Maximum memory for all texts. Most programs have a few, of some hundred bytes. */
 const BYTES_MAX = 16 * 1024 * 1024;
 /** Approximate overhead of an entry. */
@@ -21,7 +17,7 @@ export class Scripts {
   private readonly texts = new Map<string, string>();
   private bytes = 0;
 
-  constructor(private readonly service: Pick<Service, 'api' | 'options'>) {}
+  constructor(private readonly service: Pick<Service, 'options'>) {}
 
   /** Caches the script and returns its hash. Errors: `ERR` if it does not compile. */
   load(text: string): string {
@@ -57,19 +53,6 @@ export class Scripts {
     const text = this.texts.get(sha.toLowerCase());
     if (text === undefined) throw new CommandError('NOSCRIPT No matching script. Please use EVAL.');
     return text;
-  }
-
-  /** Returns the script as a step on its key, for the key's coordinator. Errors: `ERR` if a member cannot run it yet. */
-  stepOf(text: string, key: string, args: readonly string[], isReadOnly: boolean): Step {
-    const older = this.service.api.olderMember(FIRST_WITH_LUA);
-    const named = isReadOnly ? { name: 'EVAL_RO', command: EVAL_RO } : { name: 'EVAL', command: EVAL };
-    if (older === undefined) return { ...named, args: [text, key, ...args] };
-    const known = knownScript(text);
-    if (known === undefined)
-      throw new CommandError(
-        `ERR until ${older} is upgraded, only well-known scripts for locks and rate limits are supported`,
-      );
-    return { ...known, args };
   }
 
   /** Runs a script without keys on this node, since it changes nothing. */
