@@ -46,6 +46,8 @@ export class HttpServer {
   private readonly connections = new Map<Duplex, Connection>();
   /** Connections that were accepted elsewhere for this server. */
   private readonly given = new Set<Socket>();
+  /** The number of open sockets, whoever accepted them and whatever their protocol. */
+  private sockets = 0;
   private readonly kv: Router;
   private readonly types: Router;
   private readonly admin: (incoming: Incoming, outgoing: ServerResponse) => Promise<void>;
@@ -84,7 +86,7 @@ export class HttpServer {
     this.secured =
       secure && new SecuredPort(secure, limits, logger, (socket) => this.server.emit('connection', socket), other);
     this.port = this.secured?.server ?? this.server;
-    this.port.maxConnections = limits.connections + REFUSED_MAX;
+    this.limitOwnPort();
     // A client may close its sending side after its last request and still read the response. Node's types lack this property.
     Object.assign(this.server, { httpAllowHalfOpen: true });
     // `Server.close` calls this. Node's own method would cut connections whose last response is still being sent.
@@ -118,9 +120,31 @@ export class HttpServer {
 
   /** Serves a connection that was accepted elsewhere as if this server had accepted it. */
   take(socket: Socket): void {
+    if (this.sockets >= this.socketsMax) {
+      this.countRefused();
+      return void socket.destroy();
+    }
     this.given.add(socket);
-    socket.once('close', () => this.given.delete(socket));
+    this.limitOwnPort();
+    socket.once('close', () => {
+      this.given.delete(socket);
+      this.limitOwnPort();
+    });
     this.port.emit('connection', socket);
+  }
+
+  /** Whether the limit on connections is reached. */
+  get isFull(): boolean {
+    return this.sockets >= this.edge.options.limits.connections;
+  }
+
+  private get socketsMax(): number {
+    return this.edge.options.limits.connections + REFUSED_MAX;
+  }
+
+  /** Node counts only the connections that this server accepts itself. Some versions take 0 for no limit. */
+  private limitOwnPort(): void {
+    this.port.maxConnections = Math.max(1, this.socketsMax - this.given.size);
   }
 
   /**
@@ -166,6 +190,10 @@ export class HttpServer {
   private listenForRequests(): void {
     const { server } = this;
     server.on('connection', (socket) => this.connect(socket));
+    this.port.on('connection', (socket) => {
+      this.sockets++;
+      socket.once('close', () => this.sockets--);
+    });
     // There are too many clients to send each an error response: Node has closed the connection.
     this.port.on('drop', () => this.countRefused());
     server.on('request', (incoming, outgoing) => this.accept(incoming, outgoing, false));
