@@ -21,7 +21,7 @@ const FARTHEST_MS = 8_640_000_000_000_000n;
 
 export function endOf(unit: TimeUnit, text: string | undefined, nowMs: number, command: string): number {
   const time = integerIn(text);
-  const ms = unit === 'EX' || unit === 'EXAT' ? time * 1000n : time;
+  const ms = inRange(unit === 'EX' || unit === 'EXAT' ? time * 1000n : time, invalidTime(command));
   const end = inRange(unit === 'EX' || unit === 'PX' ? BigInt(Math.floor(nowMs)) + ms : ms, invalidTime(command));
   if (end > FARTHEST_MS) return Number(FARTHEST_MS);
   return end < 0n ? 0 : Number(end);
@@ -44,8 +44,8 @@ export const EXPIRY_COMMANDS: KeyCommands = {
 
 function expire(unit: TimeUnit, command: string): Apply {
   return (before, { args: [time, ...options], nowMs }) => {
-    const expiresMs = endOf(unit, time, nowMs, command);
     const isAllowed = conditionOf(options);
+    const expiresMs = endOf(unit, time, nowMs, command);
     if (before === undefined || !isAllowed(before.expiresMs ?? NEVER, expiresMs)) return [0, before];
     return [1, expiresMs <= nowMs ? undefined : { ...before, expiresMs }];
   };
