@@ -32,6 +32,7 @@ import {
 } from '../src/core/ids.ts';
 import type { Put, Update } from '../src/core/key-change.ts';
 import { keyRange } from '../src/core/key-range.ts';
+import { isUnchanged } from '../src/core/paxos/watched-state.ts';
 import { StoreError } from '../src/errors.ts';
 import { ChangeSignal } from '../src/replica/change-signal.ts';
 import { systemClock } from '../src/system/system-clock.ts';
@@ -49,9 +50,13 @@ const EMPTY: Entry = { siblings: [], newest: 0 };
 const presentIn = ({ siblings }: Entry): api.SiblingView | undefined =>
   siblings.find(({ expiresMs = Number.POSITIVE_INFINITY }) => expiresMs > Date.now());
 
+const lastWriteOf = ({ newest }: Entry) => (newest === 0 ? undefined : { actor: ACTOR, counter: newest });
+
 function holds(condition: api.WriteRequest['condition'], entry: Entry): boolean {
   if (condition === undefined) return true;
   const present = presentIn(entry);
+  if (condition.kind === 'unchanged')
+    return isUnchanged(condition, { hasValue: present !== undefined, lastWrite: lastWriteOf(entry) }, Date.now());
   if (condition.kind !== 'written-by') return (present === undefined) === (condition.kind === 'absent');
   return condition.dots.some((dot) => present && sameDot(dot, present.dot));
 }
@@ -87,9 +92,10 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
   private version = 1;
 
   async get({ bucket, key, dot }: api.GetRequest): Promise<api.GetResult> {
-    const { siblings, newest } = this.entries.get(objectKey(bucket, key)) ?? EMPTY;
+    const entry = this.entries.get(objectKey(bucket, key)) ?? EMPTY;
+    const { siblings, newest } = entry;
     const quorum = this.report();
-    if (dot === undefined) return { siblings, context: formatContext([newest]), quorum };
+    if (dot === undefined) return { siblings, context: formatContext([newest]), quorum, lastWrite: lastWriteOf(entry) };
     const chosen = siblings.filter((sibling) => sameDot(sibling.dot, dot));
     return { siblings: chosen, context: formatContext([0, ...chosen.map((sibling) => sibling.dot.counter)]), quorum };
   }

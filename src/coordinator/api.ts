@@ -46,6 +46,8 @@ export interface GetResult {
   /** The `Causal-Context` token of what this read has seen. Empty in linearizable buckets. */
   readonly context: string;
   readonly quorum: QuorumReport;
+  /** Only in linearizable buckets, for a key without a value: its last write, as long as the owners remember it. */
+  readonly lastWrite?: Dot | undefined;
   /** Set with `explain`. Errors have it in their details. */
   readonly explanation?: ReadExplanation;
 }

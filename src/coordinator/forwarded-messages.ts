@@ -67,7 +67,7 @@ const WITH_VALUE = 16;
 const HAS_TIME = 32;
 const IS_UPDATE = 64;
 /** A condition is encoded as the index of its kind. */
-const CONDITIONS = ['none', 'absent', 'present', 'written-by'] as const;
+const CONDITIONS = ['none', 'absent', 'present', 'written-by', 'unchanged'] as const;
 
 export interface ForwardedTask extends Omit<AgreedTask, 'timeoutMs'> {
   readonly epoch: Epoch;
@@ -109,9 +109,11 @@ function writeWrite(out: ByteWriter, { change, condition, ttlMs, idempotencyKey,
   out.string(idempotencyKey).u32(digest);
   if (ttlMs !== undefined) out.varint(ttlMs);
   out.u8(CONDITIONS.indexOf(condition?.kind ?? 'none'));
-  if (condition?.kind === 'written-by') {
-    out.varint(condition.dots.length);
-    for (const dot of condition.dots) writeDot(out, dot);
+  if (condition?.kind === 'written-by') writeDots(out, condition.dots);
+  if (condition?.kind === 'unchanged') {
+    const { hasValue, lastWrite, untilMs } = condition;
+    out.u8(hasValue ? 1 : 0).varint(untilMs === undefined ? 0 : untilMs + 1);
+    writeDots(out, lastWrite === undefined ? [] : [lastWrite]);
   }
   if (change.kind === 'delete') return;
   if (change.kind === 'update') {
@@ -137,7 +139,16 @@ function readCondition(source: ByteReader): Condition | undefined {
   const kind = CONDITIONS[source.u8()];
   if (kind === undefined) throw new DecodeError('an unknown condition');
   if (kind === 'none') return undefined;
+  if (kind === 'unchanged') {
+    const [hasValue, until] = [source.u8() === 1, source.varint()];
+    return { kind, hasValue, untilMs: until === 0 ? undefined : until - 1, lastWrite: readDots(source)[0] };
+  }
   return kind === 'written-by' ? { kind, dots: readDots(source) } : { kind };
+}
+
+function writeDots(out: ByteWriter, dots: readonly Dot[]): void {
+  out.varint(dots.length);
+  for (const dot of dots) writeDot(out, dot);
 }
 
 function readDots(source: ByteReader): readonly Dot[] {

@@ -268,7 +268,7 @@ describe('a transaction', () => {
     const answers = ['*4', '+PONG', '+OK', ':0', "-ERR unknown subcommand 'no' of CLIENT"];
     expect(answer).toBe(lines('+OK', '+QUEUED', ...refused, '+QUEUED', '+QUEUED', ...answers));
     expect(await client.ask('WATCH a', 'SET a 2', 'MULTI', 'UNWATCH', 'EXEC', 'MULTI', 'SELECT 1', 'EXEC')).toMatch(
-      /\+QUEUED\r\n\*1\r\n\+OK\r\n\+OK\r\n-ERR SELECT is not supported[^\r]*\r\n-EXECABORT/,
+      /\+QUEUED\r\n\*-1\r\n\+OK\r\n-ERR SELECT is not supported[^\r]*\r\n-EXECABORT/,
     );
   });
 

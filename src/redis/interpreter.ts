@@ -8,10 +8,10 @@ import { type BlockingCall, blockingCallOf } from './commands/blocking-call.ts';
 import { CommandError, type KeyCommand, wrongNumber } from './commands/command.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
 import { failureOf } from './errors.ts';
-import { bytesOf, type Place, type Task, type Watched } from './key-group.ts';
+import { bytesOf, lineOf, type Place, type Task } from './key-group.ts';
 import { keyOf } from './key-names.ts';
 import { type KeyPlan, type KeyStep, planOf } from './key-plan.ts';
-import type { AtomicPart, KeyQueue } from './key-queue.ts';
+import type { KeyQueue } from './key-queue.ts';
 import { SPACE_COMMANDS } from './key-space.ts';
 import type { RedisMetrics } from './metrics.ts';
 import { carriedOut, type Procedure } from './procedures/procedure.ts';
@@ -21,7 +21,8 @@ import type { Scripts } from './scripts/scripts.ts';
 import { asksForKeyspace } from './server-info.ts';
 import type { Session } from './session.ts';
 import { isLoggedIn, SESSION_COMMANDS } from './session-commands.ts';
-import { type KeyPart, Transaction } from './transaction.ts';
+import { Transaction, type Watch } from './transaction.ts';
+import { WatchedKey } from './watched-key.ts';
 
 export interface InterpreterNeeds {
   readonly service: Service;
@@ -78,10 +79,12 @@ type ControlCommand = 'MULTI' | 'EXEC' | 'DISCARD' | 'WATCH' | 'UNWATCH' | 'QUIT
 
 const WITHOUT_ARGUMENTS: readonly string[] = ['MULTI', 'EXEC', 'DISCARD', 'UNWATCH'];
 
+const WATCHED_MAX = 1024;
+
 /** Parses and dispatches the commands of a client. */
 export class Interpreter {
   private transaction: Transaction | undefined;
-  private watched = new Map<string, Watched>();
+  private watched = new Map<string, Watch>();
 
   constructor(
     private readonly needs: InterpreterNeeds,
@@ -302,13 +305,15 @@ export class Interpreter {
       if (keys.length === 0) throw wrongNumber('WATCH');
       if (this.transaction !== undefined) return done(new Failure('ERR WATCH inside MULTI is not allowed'));
       const places = keys.map((key) => this.placeOf(key, { isWrite: false }));
+      if (new Set([...this.watched.keys(), ...places.map(lineOf)]).size > WATCHED_MAX)
+        throw new CommandError(`ERR a connection can watch at most ${WATCHED_MAX} keys`);
       let left = keys.length;
       let failure: Failure | undefined;
-      for (const [index, place] of places.entries()) {
-        const watched: Watched = { dot: undefined };
-        // The version that was seen first counts.
-        if (!this.watched.has(keys[index] ?? '')) this.watched.set(keys[index] ?? '', watched);
-        this.queue.watch({ ...place, isReadOnly: false }, watched, (failed) => {
+      for (const place of places) {
+        const watched = new WatchedKey();
+        // The state that was seen first counts.
+        if (!this.watched.has(lineOf(place))) this.watched.set(lineOf(place), { place, watched });
+        this.queue.watch(place, watched, (failed) => {
           failure ??= failed;
           if (--left === 0) done(failure ?? OK);
         });
@@ -318,7 +323,8 @@ export class Interpreter {
       const { transaction, watched } = this;
       if (transaction === undefined) throw new CommandError('ERR EXEC without MULTI');
       this.forgetTransaction();
-      transaction.run(watched, (parts) => this.queue.addAtomic(parts.map((part) => this.atomic(part))), done);
+      const parts = transaction.parts(watched, (key, isWrite) => this.placeOf(key, { isWrite }), done);
+      if (parts.length > 0) this.queue.addAtomic(parts);
     },
     /** Replies with the number of other owners that have the last write. It is on their disks already. */
     WAIT: (args, done) => {
@@ -327,19 +333,4 @@ export class Interpreter {
       this.queue.addAlone(async () => owners(), done);
     },
   };
-
-  private atomic({ key, steps, watched, done }: KeyPart): AtomicPart {
-    const place = this.placeOf(key, { isWrite: steps.some(({ command }) => command.isWrite) });
-    const replies: Reply[] = [];
-    let left = steps.length;
-    const tasks = steps.map((step, index) => ({
-      ...step,
-      place,
-      answered: (reply: Reply) => {
-        replies[index] = reply;
-        if (--left === 0) done(replies);
-      },
-    }));
-    return { place, tasks, watched, unmet: () => done(undefined) };
-  }
 }

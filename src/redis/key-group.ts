@@ -1,7 +1,5 @@
 import type { RequestFate } from '../admin/request-history.ts';
-import type { GetResult, SiblingView, WriteRequest, WriteResult } from '../coordinator/api.ts';
-import { type Dot, sameDot } from '../core/causality/dot.ts';
-import type { Condition } from '../core/paxos/agreed-write.ts';
+import type { GetResult, WriteRequest, WriteResult } from '../coordinator/api.ts';
 import { type ErrorCode, StoreError } from '../errors.ts';
 import type { Turns, Work } from '../serving/load-limits.ts';
 import type { Service } from '../serving/service.ts';
@@ -9,16 +7,11 @@ import type { Buckets } from './buckets.ts';
 import { failureOf, wrongBucket } from './errors.ts';
 import type { Failure, Reply, RespVersion } from './reply.ts';
 import { applied, entryOf, readAnswers, type Step, summarised, updateOf } from './update.ts';
+import { FIRST_WITH_UNCHANGED, type WatchedKey } from './watched-key.ts';
 
 export interface Task extends Step {
   readonly place: Place;
   answered(reply: Reply): void;
-}
-
-/** The version of a watched key, for optimistic locking. */
-export interface Watched {
-  /** The dot of its value. Undefined if there was none. */
-  dot: Dot | undefined;
 }
 
 /** The target of a task, and how to execute it. */
@@ -62,10 +55,10 @@ const READS_MAX = 4;
 const WAIT_MS_MAX = 60_000;
 
 export interface Terms {
-  readonly watched: Watched | undefined;
-  /** Called if the key has changed since it was watched. */
+  readonly watched: WatchedKey | undefined;
+  /** Called instead of the tasks' `answered` if the key has changed since it was watched. Undefined for `WATCH` itself. */
   readonly unmet?: () => void;
-  /** Set if the group only reads the key's version, for `WATCH`. */
+  /** Set if the group has no tasks, and only reads the key's state. */
   readonly seen?: (failure: Failure | undefined) => void;
 }
 
@@ -149,12 +142,14 @@ export class KeyGroup implements Work {
 
   private write(): void {
     const { service } = this.queue.needs;
-    const { random, limits } = service.options;
+    const { clock, random, limits } = service.options;
     const { bucket, key, version } = this.place;
     const { timeoutMs } = this;
     if (timeoutMs < 1) throw LATE;
     const change = updateOf(this.tasks, { version, chance: random.next() }, limits.valueBytes);
-    const condition = this.terms?.watched && conditionOf(this.terms.watched);
+    const watched = this.terms?.watched;
+    const condition = watched?.condition(service.api.olderMember(FIRST_WITH_UNCHANGED) === undefined, clock.wallMs());
+    if (watched !== undefined && condition === undefined) throw CHANGED;
     const request = { bucket, key, timeoutMs, change, condition, context: undefined, returnValue: false };
     this.queue.write(this, request);
   }
@@ -172,30 +167,27 @@ export class KeyGroup implements Work {
   private read(): void {
     const { service, buckets } = this.queue.needs;
     const { bucket, key, isReadOnly } = this.place;
-    const r = isReadOnly ? 1 : undefined;
+    // A stale read would miss a change of a watched key.
+    const r = this.terms?.watched !== undefined ? 'quorum' : isReadOnly ? 1 : undefined;
+    const askedMs = service.options.clock.wallMs();
     const isOrdinary = !buckets.isRefusing(bucket);
     service.api.keys
       .get({ bucket, key, timeoutMs: Math.max(1, this.timeoutMs), r })
       .then((found) => {
         if (isOrdinary && found.siblings.length > 0) throw wrongBucket(bucket, 'it is used over HTTP already');
-        this.show(found);
+        this.show(found, askedMs);
       })
       .catch(this.failed);
   }
 
-  private show({ siblings: [present] }: GetResult): void {
-    const { terms } = this;
-    if (terms?.seen !== undefined) {
-      if (terms.watched !== undefined) terms.watched.dot = present?.dot;
-      terms.seen(undefined);
-      return this.end('served');
-    }
-    if (terms?.watched !== undefined && !isStill(terms.watched, present)) {
-      terms.unmet?.();
-      return this.end('served');
-    }
+  private show(found: GetResult, askedMs: number): void {
     const { clock, random, limits } = this.queue.needs.service.options;
     const moment = { nowMs: clock.wallMs(), chance: random.next(), bytesMax: limits.valueBytes };
+    const { terms } = this;
+    if (terms?.unmet === undefined) terms?.watched?.saw(found, askedMs);
+    else if (terms.watched?.isUnchanged(found, moment.nowMs) === false) return this.failed(CHANGED);
+    terms?.seen?.(undefined);
+    const [present] = found.siblings;
     this.answer(applied(this.tasks, present && entryOf(present, moment.nowMs), moment)[0]);
   }
 
@@ -250,12 +242,7 @@ export function bytesOf(args: readonly string[]): number {
   return bytes;
 }
 
-/** The condition that the key still has the version with this dot, or still no value. */
-export const conditionOf = ({ dot }: Watched): Condition =>
-  dot === undefined ? { kind: 'absent' } : { kind: 'written-by', dots: [dot] };
-
-const isStill = ({ dot }: Watched, present: SiblingView | undefined): boolean =>
-  dot === undefined || present === undefined ? dot === present?.dot : sameDot(dot, present.dot);
+const CHANGED = new StoreError('precondition-failed', 'a watched key may have changed');
 
 const LATE = new StoreError('not-ready', 'the command timed out before it began; nothing was done', {
   outcome: 'not_applied',

@@ -1,8 +1,9 @@
 import type { WriteRequest } from '../coordinator/api.ts';
 import type { StoreError } from '../errors.ts';
 import { failureOf } from './errors.ts';
-import { type GroupNeeds, KeyGroup, lineOf, type Place, type Task, type Terms, type Watched } from './key-group.ts';
+import { type GroupNeeds, KeyGroup, lineOf, type Place, type Task, type Terms } from './key-group.ts';
 import type { Failure, Reply } from './reply.ts';
+import type { WatchedKey } from './watched-key.ts';
 
 export interface QueueNeeds extends GroupNeeds {
   /**
@@ -12,13 +13,11 @@ export interface QueueNeeds extends GroupNeeds {
   readonly hasRoom: (isFirst: boolean) => boolean;
 }
 
-/** The commands of a transaction on one key, applied atomically. */
+/** The commands of a transaction on one key, applied atomically, and only if a watched key is unchanged. */
 export interface AtomicPart {
   readonly place: Place;
   readonly tasks: readonly Task[];
-  /** A compare-and-set: the part is applied only if this version is still current. Otherwise `unmet` is called. */
-  readonly watched: Watched | undefined;
-  readonly unmet: () => void;
+  readonly terms: Terms;
 }
 
 /** Maximum number of concurrent groups per connection. Their values may be large. */
@@ -79,14 +78,14 @@ export class KeyQueue {
   /** Applies each part atomically. */
   addAtomic(parts: readonly AtomicPart[]): void {
     const stage = this.newStage(true);
-    for (const { place, tasks, watched, unmet } of parts) {
-      const group = this.addGroup(stage, lineOf(place), place, { watched, unmet });
+    for (const { place, tasks, terms } of parts) {
+      const group = this.addGroup(stage, lineOf(place), place, terms);
       for (const task of tasks) group.add(task);
     }
   }
 
-  /** Stores the key's version after all earlier commands in `watched`. */
-  watch(place: Place, watched: Watched, done: (failure: Failure | undefined) => void): void {
+  /** Stores the key's state after all earlier commands in `watched`. */
+  watch(place: Place, watched: WatchedKey, done: (failure: Failure | undefined) => void): void {
     const last = this.stages.at(-1);
     const stage = last?.isWrite === false ? last : this.newStage(false);
     this.addGroup(stage, lineOf(place), place, { watched, seen: done });

@@ -1,17 +1,18 @@
 import { CROSS_SLOT } from './commands/blocking-call.ts';
 import { CommandError } from './commands/command.ts';
-import { bytesOf, type Watched } from './key-group.ts';
+import { bytesOf, lineOf, type Place, type Task } from './key-group.ts';
 import type { KeyPlan, KeyStep } from './key-plan.ts';
-import { NO_LIST, type Reply } from './reply.ts';
+import type { AtomicPart } from './key-queue.ts';
+import { type Failure, NO_LIST, type Reply } from './reply.ts';
+import type { WatchedKey } from './watched-key.ts';
 
-/** The steps of a transaction on one key, applied atomically. */
-export interface KeyPart {
-  readonly key: string;
-  readonly steps: readonly KeyStep[];
-  readonly watched: Watched | undefined;
-  /** Gets undefined instead of replies if the key has changed since it was watched. */
-  readonly done: (replies: readonly Reply[] | undefined) => void;
+export interface Watch {
+  readonly place: Place;
+  readonly watched: WatchedKey;
 }
+
+/** The watched keys of a connection, by {@link lineOf} their place: a client may select another database meanwhile. */
+export type Watches = ReadonlyMap<string, Watch>;
 
 /** Approximate overhead of a step. */
 const STEP_BYTES = 100;
@@ -31,39 +32,65 @@ export class Transaction {
   }
 
   /**
-   * On one key, all commands are one change, with compare-and-set if the client watches that key. On several keys they are applied key by key, and
-   * only if all are idempotent: so the client can retry the transaction after an error. Errors: `EXECABORT`, `CROSSSLOT`; then nothing was changed.
+   * Returns the parts to execute, after which `done` gets the reply of `EXEC`. On one key, all commands are one change,
+   * with compare-and-set if the client watches that key. On several keys they are applied key by key, and only if all
+   * are idempotent: so the client can retry the transaction after an error.
+   *
+   * Errors: `EXECABORT`, `CROSSSLOT`, those of `placeOf`; then nothing was changed.
    */
-  run(
-    watched: ReadonlyMap<string, Watched>,
-    carryOut: (parts: readonly KeyPart[]) => void,
+  parts(
+    watches: Watches,
+    placeOf: (key: string, isWrite: boolean) => Place,
     done: (reply: Reply) => void,
-  ): void {
+  ): readonly AtomicPart[] {
     if (this.isBroken) throw new CommandError('EXECABORT Transaction discarded because of previous errors.');
     const steps = this.plans.flatMap((plan) => plan.steps);
+    if (steps.length === 0) return this.checks(watches, done);
     const keys = new Map<string, KeyStep[]>();
     for (const step of steps) {
       const own = keys.get(step.key);
       if (own === undefined) keys.set(step.key, [step]);
       else own.push(step);
     }
-    const mayBeSplit = watched.size === 0 && steps.every(({ command }) => command.isRepeatable);
+    const mayBeSplit = watches.size === 0 && steps.every(({ command }) => command.isRepeatable);
     if (keys.size > 1 && !mayBeSplit) throw new CommandError(`${CROSS_SLOT}this MULTI`);
-    if (keys.size === 1 && [...watched.keys()].some((key) => !keys.has(key)))
-      throw new CommandError(`${CROSS_SLOT}WATCH and MULTI on different keys`);
     const replies = new Map<KeyStep, Reply>();
-    if (keys.size === 0) return done(this.joined(replies));
-    let left = keys.size;
-    let isUnmet = false;
-    const parts = Array.from(keys, ([key, own]) => {
-      const partDone: KeyPart['done'] = (answers) => {
-        isUnmet ||= answers === undefined;
-        for (const [index, step] of own.entries()) replies.set(step, answers?.[index] ?? null);
-        if (--left === 0) done(isUnmet ? NO_LIST : this.joined(replies));
-      };
-      return { key, steps: own, watched: watched.get(key), done: partDone };
+    return Array.from(keys, ([key, own]) => {
+      const place = placeOf(
+        key,
+        own.some(({ command }) => command.isWrite),
+      );
+      const watched = watches.get(lineOf(place))?.watched;
+      if (watches.size > (watched === undefined ? 0 : 1))
+        throw new CommandError(`${CROSS_SLOT}WATCH and MULTI on different keys`);
+      const taskOf = (step: KeyStep): Task => ({
+        ...step,
+        place,
+        answered: (reply) => {
+          if (replies.set(step, reply).size === steps.length) done(this.joined(replies));
+        },
+      });
+      return { place, tasks: own.map(taskOf), terms: { watched, unmet: () => done(NO_LIST) } };
     });
-    carryOut(parts);
+  }
+
+  /**
+   * A transaction without keys only reads the watched ones. If each is unchanged at its read, all were unchanged when
+   * the first read began.
+   */
+  private checks(watches: Watches, done: (reply: Reply) => void): readonly AtomicPart[] {
+    let left = watches.size;
+    let refusal: Reply | undefined;
+    const checked = (problem: Failure | typeof NO_LIST | undefined): void => {
+      refusal ??= problem;
+      if (--left <= 0) done(refusal ?? this.joined(new Map()));
+    };
+    if (left === 0) checked(undefined);
+    return Array.from(watches.values(), ({ place, watched }) => ({
+      place,
+      tasks: [],
+      terms: { watched, unmet: () => checked(NO_LIST), seen: checked },
+    }));
   }
 
   private joined(replies: ReadonlyMap<KeyStep, Reply>): Reply {

@@ -86,15 +86,15 @@ class RedisUpdate implements Update {
     const entry = before && entryOf(before, nowMs);
     const newEndMs = ttlMs === undefined ? NEVER : Math.floor(nowMs) + ttlMs;
     const call = { nowMs, chance: this.chance, bytesMax: this.valueBytesMax, newEndMs };
-    let [replies, after] = applied(this.steps, entry, call, false);
-    let change = changeTo(before, entry, after);
+    let [replies, after, isChanged] = applied(this.steps, entry, call, false);
+    let change = isChanged ? changeTo(before, entry, after) : undefined;
     if (change?.kind === 'put' && change.value.length > this.valueBytesMax) {
       // One of the steps makes it too large, and only that one must fail.
-      [replies, after] =
+      [replies, after, isChanged] =
         this.steps.length > CHECKED_MAX
-          ? [this.readsAlone(entry, call), entry]
+          ? [this.readsAlone(entry, call), entry, false]
           : applied(this.steps, entry, call, true);
-      change = changeTo(before, entry, after);
+      change = isChanged ? changeTo(before, entry, after) : undefined;
     }
     let bytes = 0;
     const texts = replies.map((reply) => {
@@ -124,23 +124,25 @@ export interface Moment extends Omit<Call, 'args' | 'drafts'> {
 
 /**
  * Applies the steps in order. A step that fails does not affect the others, as in Redis. `isChecked`: the size of the value is checked after each
- * step, which is slow.
+ * step, which is slow. A key that is created and deleted again counts as changed, so that `WATCH` notices it.
  */
 export function applied(
   steps: readonly Step[],
   before: Entry | undefined,
   moment: Moment,
   isChecked = false,
-): readonly [replies: readonly Reply[], after: Entry | undefined] {
+): readonly [replies: readonly Reply[], after: Entry | undefined, isChanged: boolean] {
   const { nowMs, bytesMax } = moment;
   let entry = before;
+  let isChanged = false;
   const drafts = {};
   const replies = steps.map(({ name, command, args }, index): Reply => {
     const chance = chanceAt(moment.chance, index);
     try {
       const call = { args, nowMs, chance, bytesMax, drafts: isChecked ? {} : drafts };
-      const [reply, after] = command.apply(entry, call);
+      const [reply, after, isTouched = after !== entry] = command.apply(entry, call);
       if (isChecked && after !== undefined && after !== entry) checkSize(after, bytesMax);
+      isChanged ||= isTouched;
       entry = after && (after.expiresMs === undefined ? { ...after, expiresMs: moment.newEndMs } : after);
       return reply;
     } catch (error) {
@@ -149,7 +151,7 @@ export function applied(
       return new Failure(`ERR ${name} failed: ${messageOf(error)}`);
     }
   });
-  return [replies, entry];
+  return [replies, entry, isChanged];
 }
 
 function checkSize({ value }: Entry, bytesMax: number): void {
@@ -162,8 +164,7 @@ function changeTo(
   present: PresentValue | undefined,
   before: Entry | undefined,
   after: Entry | undefined,
-): Put | Delete | undefined {
-  if (after === before) return undefined;
+): Put | Delete {
   if (after === undefined) return DELETE;
   // Keeps the metadata that HTTP clients have set.
   if (present !== undefined && after.value === before?.value && !hasEnds(after.value)) {

@@ -9,7 +9,7 @@ import { DELETE, type Delete, type Put, type ReadUpdate } from '../../core/key-c
 import { isGone } from '../../core/kinds/agreed.ts';
 import { NO_CONTENT } from '../../core/kinds/version.ts';
 import { mayStillShow } from '../../core/paxos/acceptor.ts';
-import { type AgreedWrite, receiptOf } from '../../core/paxos/agreed-write.ts';
+import { type AgreedWrite, lastWriteOf, receiptOf } from '../../core/paxos/agreed-write.ts';
 import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { StoreError } from '../../errors.ts';
 import type { NewVersions } from '../../replica/new-versions.ts';
@@ -59,7 +59,8 @@ export async function readAgreed(
     throw new StoreError('quorum-impossible', 'the owners have yet to agree on the latest version', {
       retryable: true,
     });
-  return { siblings: valueIn(present), context: '', quorum };
+  const lastWrite = isGone(present) ? lastWriteOf(present) : undefined;
+  return { siblings: valueIn(present), context: '', quorum, lastWrite };
 }
 
 export async function writeAgreed(needs: AgreedNeeds, request: WriteRequest, isOfBatch: boolean): Promise<WriteResult> {

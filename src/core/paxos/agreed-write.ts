@@ -25,13 +25,16 @@ import {
 import { CLOCKS_MARGIN_MS } from './acceptor.ts';
 import { followingReceipts, RECEIPTS_KEPT, receiptsIn, rememberedBy } from './agreed-receipts.ts';
 import type { Ballot } from './ballot.ts';
+import { isUnchanged, type WatchedState } from './watched-state.ts';
 
 /** The precondition of a write. */
 export type Condition =
   | { readonly kind: 'absent' }
   | { readonly kind: 'present' }
   /** The present value was written by one of these writes. */
-  | { readonly kind: 'written-by'; readonly dots: readonly Dot[] };
+  | { readonly kind: 'written-by'; readonly dots: readonly Dot[] }
+  /** The key was not written since it had this state. */
+  | ({ readonly kind: 'unchanged' } & WatchedState);
 
 export interface AgreedWrite {
   readonly change: Put | Delete | Update;
@@ -87,12 +90,21 @@ export function verdictOn(
   const isSame = receipt?.digest === write.digest || write.change.kind === 'update';
   if (receipt !== undefined) return isSame ? 'repeated' : 'mismatch';
   const value = isValue(present, nowMs) ? present : undefined;
-  if (!holds(write.condition, value)) return 'unmet';
+  if (!holds(write.condition, present, value, nowMs)) return 'unmet';
   return write.change.kind === 'delete' && value === undefined ? 'unneeded' : 'change';
 }
 
-function holds(condition: Condition | undefined, value: Sibling | undefined): boolean {
+function holds(
+  condition: Condition | undefined,
+  present: Sibling | undefined,
+  value: Sibling | undefined,
+  nowMs: number,
+): boolean {
   if (condition === undefined) return true;
+  if (condition.kind === 'unchanged') {
+    const lastWrite = value === undefined ? lastWriteOf(present) : writtenAs(value);
+    return isUnchanged(condition, { hasValue: value !== undefined, lastWrite }, nowMs);
+  }
   if (condition.kind === 'absent') return value === undefined;
   if (value === undefined || condition.kind === 'present') return value !== undefined;
   const written = writtenAs(value);
@@ -111,6 +123,9 @@ export function hasExpired(present: Sibling | undefined, nowMs: number): boolean
 }
 
 export const writtenAs = ({ dot, version }: Sibling): Dot => dotOfWrite(dot, rememberingHeadOf(version, 1));
+
+/** The dot of the last write that a version remembers. A delete that no client has written may remember none. */
+export const lastWriteOf = (present: Sibling | undefined): Dot | undefined => receiptsIn(present)[0]?.dot;
 
 /** The version that a write puts in place of the present one. */
 export function changedVersion(

@@ -25,8 +25,11 @@ const GOLDEN_RATIO = 0.618_033_988_749_895;
 /** Derives a random number for each of several calls from one that was drawn for all. */
 export const chanceAt = (chance: number, index: number): number => (chance + index * GOLDEN_RATIO) % 1;
 
-/** The reply and the next entry. If that is the same object as before, nothing is written. Errors: {@link CommandError}. */
-export type Outcome = readonly [reply: Reply, after: Entry | undefined];
+/**
+ * The reply and the next entry. If that is the same object as before, nothing is written, unless `isChanged` says that
+ * the key had another entry in between. Errors: {@link CommandError}.
+ */
+export type Outcome = readonly [reply: Reply, after: Entry | undefined, isChanged?: boolean];
 
 export type Apply = (before: Entry | undefined, call: Call) => Outcome;
 

@@ -3,10 +3,10 @@ import type { SiblingView } from '../../coordinator/api.ts';
 import { asType, CommandError, floatIn, numberIn, Options, SYNTAX, wrongNumber } from '../commands/command.ts';
 import { sort } from '../commands/sort.ts';
 import { inRange, ranked, shown } from '../commands/sorted-sets.ts';
-import { conditionOf } from '../key-group.ts';
 import type { Reply } from '../reply.ts';
 import { entryOf } from '../update.ts';
 import { type Entry, NEVER, sizeOf, storedValue, type Value } from '../value.ts';
+import { sameValue } from '../watched-key.ts';
 import type { Procedure, ProcedureOf } from './procedure.ts';
 
 type Combine = (entries: readonly (Entry | undefined)[]) => Value | undefined;
@@ -62,7 +62,7 @@ function storing(target: string, sources: readonly string[], combine: Combine): 
         const value = combine(found.map(entryIn));
         const size = value === undefined ? 0 : sizeOf(value);
         const content = value === undefined || size === 0 ? undefined : { ...storedValue(value), meta: [] };
-        const condition = own < 0 ? undefined : conditionOf({ dot: found[own]?.dot });
+        const condition = own < 0 ? undefined : sameValue(found[own]?.dot);
         if ((await keys.write(target, content, condition)) !== undefined) return size;
       }
     },

@@ -4,10 +4,10 @@ import { type Dot, sameDot } from '../../core/causality/dot.ts';
 import { UNLIMITED } from '../../core/cluster/bucket-properties.ts';
 import type { Condition } from '../../core/paxos/agreed-write.ts';
 import { asType, CommandError, SYNTAX, wrongNumber } from '../commands/command.ts';
-import { conditionOf } from '../key-group.ts';
 import { Failure, OK, type Reply } from '../reply.ts';
 import { entryOf } from '../update.ts';
 import { storedValue } from '../value.ts';
+import { sameValue } from '../watched-key.ts';
 import type { Content, KeyAccess, ProcedureOf } from './procedure.ts';
 
 export const MOVES: Readonly<Record<string, ProcedureOf>> = {
@@ -51,7 +51,7 @@ type Moved = { readonly source: Content | undefined; readonly target: Content } 
 
 const contentOf = (found: SiblingView): Content => ({ ...found, lifeMs: found.expiresMs ?? UNLIMITED });
 
-const isStill = (found: Found): Condition => conditionOf({ dot: found?.dot });
+const isStill = (found: Found): Condition => sameValue(found?.dot);
 
 /**
  * Writes the destination, then the source, each with compare-and-set. If another client has moved the source first, the destination gets its old

@@ -65,7 +65,7 @@ export function runScript({ text, key, args, ...script }: Script, before: Entry 
   const keys = key === undefined ? [] : [key];
   const reply = decodeFromLua(runLimited(lua, RUN, [...keys, ...args, lines], keys.length, call.nowMs, host));
   call.drafts.latest = host.drafts.latest ?? call.drafts.latest;
-  return [isError(reply) ? failureOf(reply, text) : reply, host.entry];
+  return [isError(reply) ? failureOf(reply, text) : reply, host.entry, host.isChanged];
 }
 
 /** Returns the compile error, if there is one. Errors: as {@link runScript}. */
@@ -146,6 +146,7 @@ function stepsOfReply(reply: Reply): number {
 
 class ScriptHost implements LuaHost {
   readonly drafts: Call['drafts'] = {};
+  isChanged = false;
   private version = 2;
   private calls = 0;
 
@@ -207,6 +208,7 @@ class ScriptHost implements LuaHost {
     const [reply, after] = command.apply(this.entry, { args, nowMs, chance, bytesMax, drafts });
     if (after !== this.entry && after?.value.type === 'string' && after.value.text.length > bytesMax)
       throw new CommandError(`ERR the value would have more than ${bytesMax} bytes`);
+    this.isChanged ||= after !== this.entry;
     this.entry = after;
     return reply;
   }

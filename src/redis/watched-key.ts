@@ -1,0 +1,56 @@
+import type { GetResult } from '../coordinator/api.ts';
+import type { Dot } from '../core/causality/dot.ts';
+import { type Condition, REQUEST_MS_MAX } from '../core/paxos/agreed-write.ts';
+import { isUnchanged, type KeyState, type WatchedState } from '../core/paxos/watched-state.ts';
+import { typeOf, valueIn } from './value.ts';
+
+/** The protocol version from which coordinators support the condition `unchanged`. */
+export const FIRST_WITH_UNCHANGED = 17;
+
+/** The owners remember a delete for this long, plus the maximum clock skew (rule L6). */
+const MISSING_KEY_MS_MAX = REQUEST_MS_MAX;
+
+/** What `WATCH` has seen of a key. */
+export class WatchedKey {
+  /** If the read fails, the key counts as changed. */
+  private state: WatchedState = { hasValue: false, lastWrite: undefined, untilMs: 0 };
+
+  /** `askedMs`: when the read began, in ms since 1970. */
+  saw(found: GetResult, askedMs: number): void {
+    const state = stateOf(found);
+    const untilMs = state.hasValue ? nextFieldExpiryMs(found, askedMs) : Math.floor(askedMs) + MISSING_KEY_MS_MAX;
+    this.state = { ...state, untilMs };
+  }
+
+  isUnchanged(found: GetResult, nowMs: number): boolean {
+    return isUnchanged(this.state, stateOf(found), nowMs);
+  }
+
+  /**
+   * Returns the condition for the transaction's write, or undefined if it can no longer hold. Coordinators of the
+   * previous release can only compare values.
+   */
+  condition(isUpgraded: boolean, nowMs: number): Condition | undefined {
+    const { state } = this;
+    if (!isUnchanged(state, state, nowMs)) return undefined;
+    return isUpgraded ? { kind: 'unchanged', ...state } : sameValue(state.hasValue ? state.lastWrite : undefined);
+  }
+}
+
+/** The condition that the key still has the value with this dot, or has none. */
+export const sameValue = (dot: Dot | undefined): Condition =>
+  dot === undefined ? { kind: 'absent' } : { kind: 'written-by', dots: [dot] };
+
+const stateOf = ({ siblings: [present], lastWrite }: GetResult): KeyState => ({
+  hasValue: present !== undefined,
+  lastWrite: present?.dot ?? lastWrite,
+});
+
+/** The expiry of a field changes a hash without a write. */
+function nextFieldExpiryMs({ siblings: [present] }: GetResult, afterMs: number): number | undefined {
+  const value = present !== undefined && typeOf(present.contentType) === 'hash' ? valueIn(present) : undefined;
+  if (value?.type !== 'hash') return undefined;
+  const later = [...(value.ends?.values() ?? [])].filter((endMs) => endMs > afterMs);
+  const nextMs = later.reduce((first, endMs) => Math.min(first, endMs), Number.POSITIVE_INFINITY);
+  return nextMs >= Number.MAX_SAFE_INTEGER ? undefined : Math.floor(nextMs);
+}
