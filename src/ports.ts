@@ -145,6 +145,17 @@ export interface MetaChange {
 }
 
 /**
+ * The purpose of a change, which decides how much of the reserved disk space it may use. Each leaves some to the next,
+ * and the last leaves some to deletes.
+ *
+ * - `growing`: it adds data, and may use none of the reserve.
+ * - `awaited`: it adds data that other owners already have, and a request waits for it.
+ * - `replacing`: the data keeps its size, but its bookkeeping grows, for example by an expiry time.
+ * - `shrinking`: it removes data, or the key as a whole does not grow.
+ */
+export type SpaceClaim = 'growing' | 'awaited' | 'replacing' | 'shrinking';
+
+/**
  * The storage engine of a node: the objects and the clock of every partition, and small records of the node itself
  * (Raft's log and vote, the cluster state, the store's identity).
  *
@@ -228,9 +239,9 @@ export interface Store {
   readonly writeRate: number;
   /**
    * Whether the disk has space for a change that adds this many bytes. If not, the change must be refused. Changes that only delete need not ask.
-   * `isUrgent`: may use half of the reserved space.
+   * `claim` defaults to `growing`.
    */
-  hasRoomFor(bytes: number, isUrgent?: boolean): boolean;
+  hasRoomFor(bytes: number, claim?: SpaceClaim): boolean;
   /** Whether the disk hangs: it has not completed the last write within a second. */
   readonly stalled: boolean;
   /** The longest time that changes have waited for the disk in the last minute; 0 unless many of them have waited for half a second. */

@@ -35,7 +35,7 @@ export const LIMIT_SETTINGS = {
   memtableBytes: bytes(64 * MIB, MIB, 16 * GIB),
   /** Hints: writes kept for unreachable nodes, with the memory for their index. When full, this node accepts no more of them. */
   hintBytes: bytes(256 * MIB, MIB, 16 * GIB),
-  /** Reserved free space on the disk with the data. Below it, writes are refused: 507 `disk-full`. 0: 5 % of the disk, 512 MiB at most. */
+  /** Reserved free space on the disk with the data. Below it, writes that add data are refused: 507 `disk-full`. 0: 5 % of the disk, 512 MiB at most. */
   diskFreeBytes: bytes(0, 0, 16_384 * GIB),
 } as const satisfies Record<string, NumberSetting>;
 

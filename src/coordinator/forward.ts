@@ -11,7 +11,7 @@ import type { GetRequest, OutcomeListener, WriteRequest } from './api.ts';
 import type { WriteExplanation, WriteFacts } from './explanation.ts';
 import { writeForwardedError } from './forwarded-messages.ts';
 import { type KnownCluster, type PeerCalls, requireView } from './own-node.ts';
-import type { PlannedWrite, RequestPlan } from './request-plan.ts';
+import { NO_ROOM, type PlannedWrite, type RequestPlan } from './request-plan.ts';
 
 /** A node that does not coordinate the request, and has not begun it. */
 export interface Decline {
@@ -28,7 +28,8 @@ const message = new ByteWriter();
 /**
  * Finds a coordinator for one request of a client:
  *
- * 1. The plan names the candidates, best first.
+ * 1. The plan names the candidates, best first. Owners with a full disk come last: only they can tell whether the
+ *    write would add data there.
  * 2. This node coordinates the request itself if it is the next candidate. Otherwise it forwards it, and the candidate does not forward it again.
  * 3. If the candidate refuses, or is unreachable, it has not begun the request, and the next one is asked.
  * 4. If it was lost, it may have. The next step depends on the kind of request: see {@link Forwarding.lost}.
@@ -138,8 +139,11 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
   }
 
   /** A loop instead of `find`: every write runs this, and the callback would take 100 bytes. */
-  private candidateOf({ coordinators }: RequestPlan, besides?: Member): Member | undefined {
+  private candidateOf({ coordinators, passedOver }: RequestPlan, besides?: Member): Member | undefined {
     for (const { node } of coordinators) if (node !== besides && !this.hasDeclined(node)) return node;
+    const readers = this.view.readersOf(this.planned.partition);
+    for (const { node, seen } of passedOver)
+      if (seen === NO_ROOM && readers.includes(node) && node !== besides && !this.hasDeclined(node)) return node;
     return undefined;
   }
 

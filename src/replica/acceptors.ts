@@ -6,9 +6,8 @@ import type { Sibling } from '../core/causality/sibling-list.ts';
 import { NO_STAMP } from '../core/causality/stamp.ts';
 import { refusalIn } from '../core/cluster/bucket-properties.ts';
 import { bucketOf, type ObjectKey } from '../core/ids.ts';
-import { isGone } from '../core/kinds/agreed.ts';
 import { type Acceptor, acceptObstacle, promiseObstacle, sameVersion, type Told } from '../core/paxos/acceptor.ts';
-import { dotsWith } from '../core/paxos/agreed-receipts.ts';
+import { dotsWith, isMadeFrom } from '../core/paxos/agreed-receipts.ts';
 import { type Ballot, ballotOf, isObstacle, NO_BALLOT } from '../core/paxos/ballot.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
@@ -97,7 +96,7 @@ export class Acceptors {
       return { answer: undefined, sequence: this.accepted(address, ballot, version, sequence) };
     }
     // The merge keeps the later one of the version before and this one (`agreedKind`). It may know that this one was replaced too.
-    const sequence = copy.merge(key, before, container, dots, isGone(version) ? 'unlimited' : 'plain');
+    const sequence = copy.merge(key, before, container, dots, this.claimOf(before, version));
     const [held] = copy.container(key).siblings;
     return {
       answer: sameVersion(held, version) ? undefined : ballotOf(held),
@@ -123,7 +122,7 @@ export class Acceptors {
     return { answer: version, sequence: this.accepted(address, ballot, version, sequence) };
   }
 
-  /** Stores the version in place of the one before. A delete needs no space. */
+  /** Stores the version in place of the one before. */
   private replace(
     copy: PartitionCopy,
     key: ObjectKey,
@@ -132,8 +131,16 @@ export class Acceptors {
     dots: readonly Dot[],
   ): Sequence {
     const after = { siblings: [version], context: before.context };
-    if (!isGone(version)) this.needs.replica.room.checkDisk(before, after);
+    this.needs.replica.room.checkDisk(before, after, this.claimOf(before, version));
     return copy.apply(key, before, after, dots);
+  }
+
+  /**
+   * An owner that has missed a version may have to store more than it had, even for a read or a write that shrinks the
+   * value. If it refused, a key whose last write only a minority had space for could be neither read nor shrunk.
+   */
+  private claimOf({ siblings: [held] }: Container, version: Sibling): 'growing' | 'awaited' {
+    return this.needs.store.hasRoomFor(version.version.length) || isMadeFrom(version, held) ? 'growing' : 'awaited';
   }
 
   /** Refuses all ballots up to the floor from now on, and returns the causal clock. Errors: conflict, not-ready. */

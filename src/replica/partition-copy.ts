@@ -225,7 +225,7 @@ export class PartitionCopy {
     mine: Container,
     remote: Container,
     dots: readonly Dot[],
-    room: 'plain' | 'awaited' | 'unlimited' = 'plain',
+    room: 'growing' | 'awaited' | 'unlimited' = 'growing',
   ): Sequence {
     for (const dot of dots) this.checkOwnDot(dot);
     for (const { dot } of remote.siblings) this.checkOwnDot(dot);
@@ -235,7 +235,7 @@ export class PartitionCopy {
     const merged = mergeRemote(this.reduced(key, mine), this.causalClock, arriving, dots);
     if (merged === undefined) return this.needs.store.unflushed(this.partition, key);
     const stored = this.reduced(key, merged.stored);
-    if (room !== 'unlimited') this.needs.room.checkDisk(mine, stored, room === 'awaited');
+    if (room !== 'unlimited') this.needs.room.checkDisk(mine, stored, room);
     return this.apply(key, mine, stored, merged.added);
   }
 

@@ -28,7 +28,7 @@ import { DueKeys } from './due-keys.ts';
 import type { NewVersions } from './new-versions.ts';
 import { Ownership } from './ownership.ts';
 import { type CopyNeeds, PartitionCopy } from './partition-copy.ts';
-import { type ObjectLimits, Room } from './room.ts';
+import { isGrowth, type ObjectLimits, Room } from './room.ts';
 import { StoredContainers } from './stored-containers.ts';
 
 /** One key of this replica. It may be shown once `sequence` is durable (rule C7); 0 means that it already is. */
@@ -147,6 +147,19 @@ export class Replica {
     return { dot, dots: newWrite.shownDots, sums: newWrite.sums, filled, change, blind, covered, sequence };
   }
 
+  /** Whether the write would add data to this node's copy of the key. Stores nothing. Errors: as `coordinate`. */
+  wouldGrow(write: LocalRequest, actor: Actor): boolean {
+    const { versions } = this.needs;
+    const { partition, key } = write;
+    const copy = this.copy(partition);
+    const before = copy.container(key);
+    const current = copy.reduced(key, before);
+    if (versions.dotsOfFirstCopy(write, current) !== undefined) return false;
+    const dot = { actor, counter: copy.lastOwnCounter(actor) + 1 };
+    const { stored } = versions.make(write, dot, current, copy.causalClock, mayContinue);
+    return isGrowth(before.siblings, copy.reduced(key, stored).siblings);
+  }
+
   /**
    * Merges what another replica sent. The returned sequence must be durable before this is acknowledged, even if nothing changed. `tell` is called
    * with the key's older writes that a blind write has yet to replace, if this owner knows any (rule C13). Errors: disk-full, storage-failed (the
@@ -159,7 +172,7 @@ export class Replica {
     const mine = copy.container(key);
     const theirs = restoreVersions(request.container, mine, copy.causalClock);
     const missed = blind && missedWrites(request, mine, copy, this.needs.versions.latestStamp);
-    const sequence = copy.merge(key, mine, theirs, dots, writeBack ? 'awaited' : 'plain');
+    const sequence = copy.merge(key, mine, theirs, dots, writeBack ? 'awaited' : 'growing');
     if (missed !== undefined) tell?.(missed);
     return sequence;
   }

@@ -1,12 +1,13 @@
 import { type Container, hasSibling, versionBytes } from '../core/causality/container.ts';
-import { difference, type Sibling } from '../core/causality/sibling-list.ts';
+import { difference, type Siblings } from '../core/causality/sibling-list.ts';
 import { valueBytesIn } from '../core/cluster/bucket-properties.ts';
 import type { ObjectKey } from '../core/ids.ts';
-import { figuresOf, partBytes, valuesIn } from '../core/kinds/figures.ts';
+import { isDelete, isRemoval } from '../core/kinds/encoded-version.ts';
+import { contentBytes, figuresOf, partBytes, valuesIn } from '../core/kinds/figures.ts';
 import { visibleParts } from '../core/kinds/typed/ended-parts.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import type { Store } from '../ports.ts';
+import type { SpaceClaim, Store } from '../ports.ts';
 
 /** Limits for everything that concurrent writers leave in one key. A single value is always within them. */
 export interface ObjectLimits {
@@ -17,7 +18,10 @@ export interface ObjectLimits {
   readonly valueBytes: number;
 }
 
-/** Refuses changes that exceed the limits of a key, or the space on the disk. */
+/**
+ * Refuses changes that exceed the limits of a key, or the space on the disk. A change is judged by its effect: a key
+ * that is above a limit may stay as large as it is, or shrink.
+ */
 export class Room {
   private readonly currentView: () => Pick<MembershipView, 'state'> | undefined;
   /** The number of changes refused because the disk was full, since the start. */
@@ -32,32 +36,42 @@ export class Room {
     this.currentView = currentView;
   }
 
+  /** The size limit of the key's value: this node's, or that of its bucket. */
+  valueBytesOf(key: ObjectKey): number {
+    const view = this.currentView();
+    return Math.min(this.limits.valueBytes, view === undefined ? Infinity : valueBytesIn(view.state, key));
+  }
+
   /** Checks a client's write. Deletes always pass. Errors: sibling-limit, value-too-large, overloaded, disk-full. */
   checkWrite(key: ObjectKey, before: Container, after: Container): void {
     const values = valuesIn(after.siblings);
-    this.checkSiblings(values);
+    if (values.length > 1) this.checkSiblings(valuesIn(before.siblings), values);
     if (values !== after.siblings) this.checkParts(key, before, after);
     this.checkDisk(before, after);
   }
 
   /**
-   * Checks the disk space for a change that brings a version. `isAwaited`: a read waits for the change and may use more of the disk. Errors:
+   * Checks the disk space for replacing a key's siblings. `growth` is the claim of a change that adds data. Deletes need no space. Errors:
    * disk-full.
    */
-  checkDisk(before: Container, after: Container, isAwaited = false): void {
+  checkDisk(before: Container, after: Container, growth: SpaceClaim = 'growing'): void {
     let bytes = 0;
-    const { added } = difference(before.siblings, after.siblings);
-    for (const { dot, version } of added) if (!hasSibling(before, dot)) bytes += version.length;
-    if (bytes === 0 || this.store.hasRoomFor(bytes, isAwaited)) return;
+    for (const { dot, version } of difference(before.siblings, after.siblings).added)
+      if ((!isDelete(version) || isRemoval(version)) && !hasSibling(before, dot)) bytes += version.length;
+    if (bytes === 0 || this.store.hasRoomFor(bytes)) return;
+    const claim = reducingClaim(before.siblings, after.siblings);
+    // Deleting a counter leaves a record of its sums.
+    if (claim !== undefined && contentBytes(after.siblings) === 0) return;
+    if (this.store.hasRoomFor(bytes, claim ?? growth)) return;
     this.refused++;
     throw new StoreError('disk-full', 'no space left on the disk', { outcome: 'not_applied', retryable: true });
   }
 
-  private checkSiblings(siblings: readonly Sibling[]): void {
-    if (siblings.length <= 1) return;
+  private checkSiblings(before: Siblings, siblings: Siblings): void {
     const { siblings: siblingsMax, objectBytes } = this.limits;
     const bytes = versionBytes(siblings);
-    if (siblings.length <= siblingsMax && bytes <= objectBytes) return;
+    const areTooMany = siblings.length > Math.max(siblingsMax, before.length);
+    if (!areTooMany && (bytes <= objectBytes || !isGrowth(before, siblings))) return;
     throw new StoreError(
       'sibling-limit',
       `the key would have ${siblings.length} siblings of ${bytes} bytes together, the limits are ${siblingsMax} and ${objectBytes}: read it, merge, and write with the read's Causal-Context`,
@@ -68,8 +82,7 @@ export class Room {
   /** Checks a change of a counter, set or map. One that makes it smaller always passes. */
   private checkParts(key: ObjectKey, before: Container, after: Container): void {
     const { objectBytes } = this.limits;
-    const view = this.currentView();
-    const valueBytes = Math.min(this.limits.valueBytes, view === undefined ? Infinity : valueBytesIn(view.state, key));
+    const valueBytes = this.valueBytesOf(key);
     let bytes = partBytes(after.siblings);
     // Expired parts may still be stored.
     if (bytes > valueBytes) bytes = partBytes(visibleParts(after.siblings, this.nowMs()));
@@ -79,7 +92,18 @@ export class Room {
       });
     const all = figuresOf(after.siblings).bytes;
     if (all <= objectBytes || all <= figuresOf(before.siblings).bytes) return;
+    if (partBytes(after.siblings) < partBytes(before.siblings)) return;
     const detail = 'the key remembers as many removals and operations with an Idempotency-Key as it can';
     throw new StoreError('overloaded', detail, { outcome: 'not_applied', retryable: true, retryAfterS: 60 });
   }
+}
+
+/** Whether replacing the siblings adds data. */
+export const isGrowth = (before: Siblings, after: Siblings): boolean => reducingClaim(before, after) === undefined;
+
+/** The claim of a change that adds no data. Undefined if it does, or if the key had none: new keys are unlimited in number. */
+function reducingClaim(before: Siblings, after: Siblings): SpaceClaim | undefined {
+  const [had, has] = [contentBytes(before), contentBytes(after)];
+  if (had === 0 || has > had) return undefined;
+  return has < had || figuresOf(after).bytes <= figuresOf(before).bytes ? 'shrinking' : 'replacing';
 }

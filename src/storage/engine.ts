@@ -9,6 +9,7 @@ import {
   type LoggedWrite,
   type MetaChange,
   type Sequence,
+  type SpaceClaim,
   type Store,
   type StoredObject,
   type StoreStats,
@@ -172,9 +173,8 @@ export class StorageEngine implements Store, WatchedStore {
     return left > bytesMax / 2 ? Number.POSITIVE_INFINITY : Math.max(0, left) / ROOM_LASTS_S;
   }
 
-  hasRoomFor(bytes: number, isUrgent = false): boolean {
-    const bytesMax = isUrgent ? this.room.urgentBytesMax : this.room.storedBytesMax;
-    if (this.contents.storedBytes + storedBytes(bytes) <= bytesMax) return true;
+  hasRoomFor(bytes: number, claim: SpaceClaim = 'growing'): boolean {
+    if (this.contents.storedBytes + storedBytes(bytes) <= this.room.storedBytesMax[claim]) return true;
     this.room.refused(storedBytes(bytes));
     return false;
   }

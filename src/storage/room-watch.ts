@@ -1,4 +1,4 @@
-import type { Timer } from '../ports.ts';
+import type { SpaceClaim, Timer } from '../ports.ts';
 import type { Checkpointer } from './checkpoint.ts';
 import type { Contents } from './contents.ts';
 import type { StateRoom } from './devices.ts';
@@ -12,10 +12,8 @@ import type { DiskOptions, StoreSettings } from './store-options.ts';
 export class RoomWatch {
   /** The limit of the memtables, in memory. */
   bytesMax: number;
-  /** The limit of the memtables' size in the state table, for a change that adds data. */
-  storedBytesMax = Number.POSITIVE_INFINITY;
-  /** The same limit for an urgent change, which may use half of the reserve. */
-  urgentBytesMax = Number.POSITIVE_INFINITY;
+  /** The limit of the memtables' size in the state table, for each kind of change. */
+  storedBytesMax: Readonly<Record<SpaceClaim, number>> = NO_LIMITS;
   /** Free bytes on the disk. Undefined if they are not known. */
   free: number | undefined;
   /** The size of the disk. Undefined if it is not known. */
@@ -87,8 +85,15 @@ export class RoomWatch {
     const { added, logged, addedLater } = admission(room, wanted);
     const isFull = addedLater < this.missing;
     if (!isFull) this.missing = 0;
-    this.storedBytesMax = contents.storedBytes + added;
-    this.urgentBytesMax = contents.storedBytes + admission(room, kept / 2).added;
+    const leaving = (bytes: number): number => contents.storedBytes + admission(room, bytes).added;
+    // A large reserve may be more than was ever free. That must not block the changes that free space.
+    const least = Math.min(kept, keptFree(disk.total));
+    this.storedBytesMax = {
+      growing: contents.storedBytes + added,
+      awaited: leaving(kept / 2),
+      replacing: leaving(least / 4),
+      shrinking: leaving(least / 16),
+    };
     this.bytesMax = Math.min(settings.limits.memtableBytesMax, contents.bytes + logged);
     if (isFull || added < room.owed) watched.checkpointNow();
     if (isFull === this.isFull) return;
@@ -108,6 +113,7 @@ export interface WatchedStore {
 
 const LOOK_MS = 1000;
 const END_ABOVE = 1.25;
+const NO_LIMITS = { growing: Infinity, awaited: Infinity, replacing: Infinity, shrinking: Infinity };
 
 /** The figures that decide how many more bytes the store can accept. */
 export interface RoomFigures {

@@ -57,8 +57,8 @@ export class ObservedStore implements Store {
     return this.inner.slowWritesMs;
   }
 
-  hasRoomFor(bytes: number, isUrgent?: boolean): boolean {
-    return this.inner.hasRoomFor(bytes, isUrgent);
+  hasRoomFor(...change: Parameters<Store['hasRoomFor']>): boolean {
+    return this.inner.hasRoomFor(...change);
   }
 
   takeLogged(): ReturnType<Store['takeLogged']> {

@@ -12,13 +12,15 @@ import type { CallOutcome } from '../../rpc/calls.ts';
 import type { GatheredCalls } from '../../rpc/gathered-calls.ts';
 import type { QuorumReport } from '../api.ts';
 import { type OwnNode, requireView } from '../own-node.ts';
-import { MALFORMED } from '../request-plan.ts';
+import { MALFORMED, NO_ROOM } from '../request-plan.ts';
 import type { AgreedKey } from './key-turns.ts';
 
 export interface QuestionNeeds extends OwnNode {
   readonly acceptors: Acceptors;
   readonly electorates: Electorates;
 }
+
+export const NOBODY: readonly NodeId[] = [];
 
 /** Asks the owners of a key one question after another. Late answers to an earlier question are dropped. */
 export abstract class OwnersQuestions {
@@ -62,9 +64,14 @@ export abstract class OwnersQuestions {
 
   /**
    * Prepares the next question to the other owners. Steady ones are asked first, and among them those that get a message in this event-loop tick
-   * anyway: so the reads of a pipeline share a message, and get their answers together.
+   * anyway: so the reads of a pipeline share a message, and get their answers together. Owners that are `full` are not asked.
    */
-  protected newPoll(calls: GatheredCalls, write: (out: ByteWriter) => void, listener: PollListener): OwnersPoll {
+  protected newPoll(
+    calls: GatheredCalls,
+    write: (out: ByteWriter) => void,
+    listener: PollListener,
+    full = NOBODY,
+  ): OwnersPoll {
     this.newPhase();
     this.timings = [];
     const { self, detector, clock } = this.needs;
@@ -72,12 +79,13 @@ export abstract class OwnersQuestions {
     const rankOf = (owner: NodeId): number =>
       detector.isSteady(owner, nowMs) ? Number(!calls.isGatheringFor(owner)) : 2;
     const inOrder = this.electorate.owners
-      .filter((owner) => owner !== self)
+      .filter((owner) => owner !== self && !full.includes(owner))
       .sort((one, other) => rankOf(one) - rankOf(other));
     const lost = (by: NodeId, reason: string): void => {
       this.failures = [...this.failures.filter(({ node }) => node !== by), { node: by, reason }];
       this.safely(() => listener.lost(by));
     };
+    for (const owner of full) lost(owner, NO_ROOM);
     this.poll = new OwnersPoll(this.needs, inOrder, calls, write, this.deadlineMs, (by, outcome) => {
       if (outcome.kind !== 'reply') return lost(by, outcome.kind === 'failed' ? outcome.reason : outcome.message);
       this.noteTime(by);
@@ -157,7 +165,7 @@ export abstract class OwnersQuestions {
   }
 }
 
-interface PollListener {
+export interface PollListener {
   /** Errors: DecodeError if the answer is malformed. The owner then counts as lost. */
   answered(by: NodeId, body: ByteReader): void;
   lost(by: NodeId): void;

@@ -1,6 +1,9 @@
+import type { ByteWriter } from '../../core/bytes.ts';
+import { EMPTY_CONTAINER } from '../../core/causality/container.ts';
 import { type Actor, type Dot, sameDot } from '../../core/causality/dot.ts';
 import type { Sibling } from '../../core/causality/sibling-list.ts';
 import type { Epoch, NodeId, ObjectKey } from '../../core/ids.ts';
+import { isGone } from '../../core/kinds/agreed.ts';
 import { asBefore050 } from '../../core/kinds/earlier-receipts.ts';
 import { hasExpired } from '../../core/paxos/agreed-write.ts';
 import { type Ballot, ballotOf, isObstacle, NO_BALLOT, nextBallot } from '../../core/paxos/ballot.ts';
@@ -9,10 +12,11 @@ import { type ErrorDetails, StoreError } from '../../errors.ts';
 import type { AnswerAfterFlush } from '../../replica/acceptors.ts';
 import { checkPace } from '../../replica/admission.ts';
 import type { KeyHistories } from '../../replica/key-histories.ts';
+import { isGrowth } from '../../replica/room.ts';
 import { readAccepted, readTold, writeAcceptRequest, writePromiseRequest } from '../../replica/vote-messages.ts';
 import { isRefusal, notApplied, Refusal } from '../../rpc/refusal.ts';
 import type { TurnRequest } from './key-turns.ts';
-import { OwnersQuestions, type QuestionNeeds } from './owners-questions.ts';
+import { NOBODY, OwnersQuestions, type PollListener, type QuestionNeeds } from './owners-questions.ts';
 import { AgreedRead } from './read.ts';
 
 export interface RoundNeeds extends QuestionNeeds {
@@ -58,6 +62,8 @@ export class AgreedRound extends OwnersQuestions {
   declare protected readonly needs: RoundNeeds;
   private readonly proposer: Proposer<NodeId>;
   private ballots = 0;
+  /** The owners that have no space for the proposed version. */
+  private full = NOBODY;
   private read: AgreedRead | undefined;
 
   /** `ended` is called once, before the requests get their responses. */
@@ -192,7 +198,7 @@ export class AgreedRound extends OwnersQuestions {
       if (step.kind === 'answer') needs.ownVersions.accepted(address.key, version.dot, address.epoch);
       this.follow(step, ballot);
     };
-    const poll = this.newPoll(needs.gathered.accept, (out) => writeAcceptRequest(out, address, version), {
+    const listener: PollListener = {
       answered: (by, body) => {
         const obstacle = readAccepted(body);
         if (obstacle === undefined) accepted(by);
@@ -201,7 +207,9 @@ export class AgreedRound extends OwnersQuestions {
         else this.follow(proposer.refused(by, obstacle), ballot);
       },
       lost: (by) => this.follow(proposer.lost(by), ballot),
-    });
+    };
+    const write = (out: ByteWriter): void => writeAcceptRequest(out, address, version);
+    const poll = this.newPoll(needs.gathered.accept, write, listener, this.full);
     this.ownAnswer(own, () => accepted(needs.self));
     poll.askRest();
   }
@@ -214,12 +222,30 @@ export class AgreedRound extends OwnersQuestions {
       return needs.acceptors.acceptOwn(address, ballot, (counter) => {
         isProposed = true;
         const { dot, version } = proposer.propose({ actor: ballot.actor, counter });
+        this.full = this.ownersWithoutSpace({ dot, version });
         return { dot, version: needs.isUpgraded() ? version : asBefore050(version) };
       });
     } catch (error) {
       if (isProposed) proposer.withdraw();
       throw error;
     }
+  }
+
+  /**
+   * Returns the other owners that are known to have no space for the version. Only the coordinator can tell whether it
+   * adds data: the others may have missed the one before. Errors: disk-full, unless this node and a quorum have space.
+   */
+  private ownersWithoutSpace(proposed: Sibling): readonly NodeId[] {
+    const { self, detector, store, replica } = this.needs;
+    const { owners } = this.electorate;
+    const full = owners.filter((owner) => owner !== self && detector.isFull(owner));
+    if (isGone(proposed) || (full.length === 0 && store.hasRoomFor(proposed.version.length))) return NOBODY;
+    const { present } = this.proposer;
+    const before = present === undefined ? [] : [present];
+    if (!isGrowth(before, [proposed])) return NOBODY;
+    replica.room.checkDisk(EMPTY_CONTAINER, { ...EMPTY_CONTAINER, siblings: [proposed] });
+    if (this.electorate.isQuorum(owners.filter((owner) => !full.includes(owner)))) return full;
+    throw new StoreError('disk-full', 'too few owners have free disk space', { retryable: true });
   }
 
   private askForPromisesLater(after: Ballot): void {
@@ -268,7 +294,7 @@ export class AgreedRound extends OwnersQuestions {
   protected failed(error: StoreError): void {
     const open = this.requests.filter(({ isOver }) => !isOver);
     const hasProposed = this.requests.some((_, index) => this.proposer.hasProposed(index));
-    // A single request may be the cause: a full disk still accepts deletes.
+    // A single request may be the cause: a full disk still accepts writes that add no data.
     if (open.length > 1 && !hasProposed) return this.endRound(open);
     this.endRound();
     this.requests.forEach((request, index) => {

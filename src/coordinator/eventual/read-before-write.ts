@@ -26,6 +26,7 @@ import { notApplied, Refusal } from '../../rpc/refusal.ts';
 import type { OutcomeListener } from '../api.ts';
 import { zoneHere } from '../own-node.ts';
 import { demandsOf } from '../request-plan.ts';
+import { withFullOwners } from './full-owners.ts';
 import { lookUp, type ReadNeeds, readKey } from './read-operation.ts';
 import { type AppliedWrite, type WriteNeeds, WriteOperation, type WriteTask } from './write-operation.ts';
 
@@ -42,7 +43,7 @@ export function beginWrite(needs: Needs, task: WriteTask, listener: OutcomeListe
   try {
     if (mustCatchUp(needs, task) || mustLookUp(needs, task))
       readThenWrite(needs, task, listener).catch((error: unknown) => listener.failed(error));
-    else new WriteOperation(needs, task, listener).start();
+    else new WriteOperation(needs, withFullOwners(needs, task), listener).start();
   } catch (error) {
     listener.failed(error);
   }
@@ -62,7 +63,7 @@ async function readThenWrite(needs: Needs, task: WriteTask, listener: OutcomeLis
   if (mustCatchUp(needs, task)) await catchUp(needs, task);
   const caughtUp = plannedAgain();
   if (mustLookUp(needs, caughtUp)) await findFirstAttempt(needs, caughtUp);
-  new WriteOperation(needs, plannedAgain(), listener).start();
+  new WriteOperation(needs, withFullOwners(needs, plannedAgain()), listener).start();
 }
 
 /** Whether the write replaces values that its client has not read, and may be a retry that only a majority of the owners can recognise. */

@@ -1,6 +1,7 @@
 import { versionBytes } from '../causality/container.ts';
 import { LONG, type Sibling, type Siblings, spliced, whenReplaced } from '../causality/sibling-list.ts';
 import { hasParts, isPart, isReceipts, isRemoval, mayEnd } from './encoded-version.ts';
+import { contentBytesOf } from './version.ts';
 
 export interface Figures {
   /** The number of siblings that are values of their own, not parts of a data type. */
@@ -51,6 +52,16 @@ export const partsIn = (siblings: Siblings): Siblings => siblings.filter(({ vers
 export function partBytes(siblings: Siblings): number {
   const { bytes, outliving } = figuresOf(siblings);
   return bytes - versionBytes(outliving) - versionBytes(valuesIn(siblings));
+}
+
+/**
+ * The size of the data that clients have stored in the siblings, without bookkeeping such as stamps, receipts and
+ * remembered deletes. It is 0 only if there is no value, not even an empty one.
+ */
+export function contentBytes(siblings: Siblings): number {
+  let bytes = hasParts(siblings) ? partBytes(siblings) : 0;
+  for (const { version } of valuesIn(siblings)) bytes += contentBytesOf(version);
+  return bytes;
 }
 
 function counted(siblings: Siblings): Figures {

@@ -122,6 +122,17 @@ export function decodeVersion(bytes: Uint8Array, receiptsMost = Number.POSITIVE_
   };
 }
 
+/** The size of a version's value, content type and metadata. 0 for a delete, and for a version that cannot be read. */
+export function contentBytesOf(version: Uint8Array): number {
+  const source = new ByteReader(version);
+  try {
+    return readHead(source, 0).isDeletion ? 0 : source.remaining;
+  } catch (error) {
+    if (error instanceof DecodeError) return 0;
+    throw error;
+  }
+}
+
 /** Reads the head of a part, and leaves its value unread. Errors: DecodeError. */
 export function openPart(version: Uint8Array): { readonly head: VersionHead; readonly value: ByteReader } {
   const value = new ByteReader(version);

@@ -24,6 +24,14 @@ export const rememberedBy = (version: Pick<Sibling, 'version'> | undefined): Rem
 /** The receipts of the version, the latest first. */
 export const receiptsIn = (version: Sibling | undefined): readonly Receipt[] => rememberedBy(version).receipts;
 
+/** Whether the version is the result of new writes to `before`, or to a key without a history. */
+export function isMadeFrom(version: Sibling, before: Sibling | undefined): boolean {
+  const { receipts, round } = rememberedBy(version);
+  const [own, previous, [held]] = [receipts[0], receipts[round], receiptsIn(before)];
+  if (own === undefined || !sameDot(own.dot, version.dot)) return false;
+  return previous === undefined || (held !== undefined && sameDot(previous.dot, held.dot));
+}
+
 /** The receipts that the next version inherits. An owner that has missed one version, however many writes have led to it, still knows all of them. */
 export function passedOn({ receipts, round }: Remembered): readonly Receipt[] {
   return receipts.slice(0, keptAfter(round));

@@ -117,6 +117,11 @@ export class Proposer<N> {
     return this.bases[index] !== undefined;
   }
 
+  /** The version that a proposal under the current ballot replaces. */
+  get present(): Sibling | undefined {
+    return this.basis?.present;
+  }
+
   /** Excludes a request whose time is over: it is not applied from now on. */
   leaveOut(index: number): void {
     this.leftOut = [...this.leftOut, index];

@@ -1,0 +1,26 @@
+import { DELETE } from '../../core/key-change.ts';
+import { StoreError } from '../../errors.ts';
+import { notApplied, Refusal } from '../../rpc/refusal.ts';
+import { isOwner, NO_ROOM } from '../request-plan.ts';
+import type { WriteNeeds, WriteTask } from './write-operation.ts';
+
+/**
+ * Plans a write like a delete if it adds no data to this node's copy, so that it also goes to owners with a full disk.
+ * Errors: Refusal if this node is full too and the write would add data, since another owner may have more of the key;
+ * those of `Replica.coordinate`.
+ */
+export function withFullOwners({ permissions, replica, store, plans }: WriteNeeds, task: WriteTask): WriteTask {
+  const { view, write, plan } = task;
+  if (!plan.passedOver.some(({ seen }) => seen === NO_ROOM)) return task;
+  const actor = permissions.actorOf(write.partition);
+  if (plan.here === undefined || !isOwner(plan.here) || actor === undefined) return task;
+  try {
+    replica.ownership.check({ epoch: view.epoch, partition: write.partition });
+    if (!replica.wouldGrow(write, actor))
+      return { ...task, plan: plans.plan(view, write.partition, write.sloppy, { ...write, change: DELETE }) };
+  } catch (error) {
+    throw error instanceof StoreError ? notApplied(error) : error;
+  }
+  if (store.hasRoomFor(1)) return task;
+  throw new Refusal('disk-full', NO_ROOM);
+}
