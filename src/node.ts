@@ -295,7 +295,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
   const agreed: AgreedNeeds = {
     ...{ ...own, acceptors, histories, versions },
     ...{ turns: new KeyTurns(clock), electorates: new Electorates(self), ownVersions: new OwnVersions() },
-    readUpdate: (input) => readUpdate(input, config.limits.valueBytes),
+    readUpdate: (input, key) => readUpdate(input, replica.room.valueBytesOf(key)),
     nameOfWrite: namesOfWrites(() => random.bytes(6)),
     isUpgraded: () => membership.isUpgraded,
   };

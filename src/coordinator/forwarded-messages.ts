@@ -6,7 +6,7 @@ import { type Dot, readDot, writeDot } from '../core/causality/dot.ts';
 import { readDotSet, writeDotSet } from '../core/causality/dot-set.ts';
 import type { Stamp } from '../core/causality/stamp.ts';
 import { type Epoch, epoch, memberNumber, type NodeId } from '../core/ids.ts';
-import { DELETE, type Put, type ReadUpdate } from '../core/key-change.ts';
+import { DELETE, type Put, type ReadUpdate, type Update } from '../core/key-change.ts';
 import { asBefore050 } from '../core/kinds/earlier-receipts.ts';
 import { NO_STATES, readSumStates, writeSumStates } from '../core/kinds/typed/sum-states.ts';
 import { decodeVersion, encodeVersion, NO_CONTENT } from '../core/kinds/version.ts';
@@ -99,7 +99,7 @@ export function readForwardedTask(source: ByteReader, readUpdate: ReadUpdate): F
   if (level === undefined) throw new DecodeError(`no quorum level, one of ${LEVEL_WORDS.join(', ')}`);
   if ((flags & HAS_TIME) === 0) throw new DecodeError('a request without its time');
   const sent = source.varint() as Stamp;
-  const write = (flags & IS_WRITE) === 0 ? undefined : readWrite(source, flags, readUpdate);
+  const write = (flags & IS_WRITE) === 0 ? undefined : readWrite(source, flags, (input) => readUpdate(input, key));
   source.end();
   const [mayHaveBegun, withValue] = [(flags & MAY_HAVE_BEGUN) !== 0, (flags & WITH_VALUE) !== 0];
   return { epoch, partition, key, write, level, sent, mayHaveBegun, withValue };
@@ -125,7 +125,7 @@ function writeWrite(out: ByteWriter, { change, condition, ttlMs, idempotencyKey,
   out.raw(change.value);
 }
 
-function readWrite(source: ByteReader, flags: number, readUpdate: ReadUpdate): AgreedWrite {
+function readWrite(source: ByteReader, flags: number, readUpdate: (input: Uint8Array) => Update): AgreedWrite {
   const [idempotencyKey, digest] = [source.string(), source.u32()];
   const ttlMs = (flags & HAS_TTL) === 0 ? undefined : source.varint();
   const condition = readCondition(source);

@@ -1,3 +1,4 @@
+import type { ObjectKey } from './ids.ts';
 import type { Operation } from './kinds/typed/operation.ts';
 import type { Version } from './kinds/version.ts';
 
@@ -29,8 +30,8 @@ export interface Update {
   apply(before: PresentValue | undefined, nowMs: number, ttlMs?: number): Updated;
 }
 
-/** Decodes an update. */
-export type ReadUpdate = (input: Uint8Array) => Update;
+/** Decodes an update of the key. */
+export type ReadUpdate = (input: Uint8Array, key: ObjectKey) => Update;
 
 export interface PresentValue extends Pick<Version, 'value' | 'contentType' | 'meta'> {
   /** In ms since 1970. */

@@ -9,7 +9,10 @@ import { encodeOperation } from '../core/kinds/typed/operation.ts';
 import { DATA_TYPES } from '../core/kinds/version.ts';
 import { type ErrorDetails, messageOf, StoreError } from '../errors.ts';
 import { checkKey } from '../serving/names.ts';
+import { valueBytesMax, valueBytesMaxOfKey } from '../serving/value-limit.ts';
 import { PROBLEMS } from './answer.ts';
+import type { Edge } from './edge.ts';
+import { operationBytesMax } from './http-limits.ts';
 import { checkWriteHeaders, putOf } from './kv-routes.ts';
 import { lifeFrom } from './query-parameters.ts';
 import { addMeta, META_PREFIX, noHeaders, type RequestHeaders } from './request-headers.ts';
@@ -22,6 +25,18 @@ export interface BatchItem {
   readonly change: KeyChange | undefined;
   /** Default: the batch's. */
   readonly ttlMs?: number | undefined;
+  /** Set if the value is above the bucket's limit: the field that has it. See {@link checkOversized}. */
+  readonly oversized?: string | undefined;
+}
+
+/** Size limits of an item, in bytes. */
+export interface ItemLimits {
+  readonly value: number;
+  readonly operation: number;
+}
+
+export function itemLimits(edge: Edge, bucket: string): ItemLimits {
+  return { value: valueBytesMax(edge, bucket), operation: operationBytesMax(edge.options.limits) };
 }
 
 /** The unchecked fields of an item. */
@@ -43,7 +58,7 @@ const FIELD_OF_HEADER: Readonly<Record<string, string>> = {
 const NO_HEADERS = noHeaders();
 
 /** Parses an item. Errors: `bad-body`, and those of a single request with the same mistake; their `field` is one of the item's. */
-export function readItem(sent: unknown, valueBytesMax: number): BatchItem {
+export function readItem(sent: unknown, limits: ItemLimits): BatchItem {
   if (typeof sent !== 'object' || sent === null || Array.isArray(sent)) throw badField('', 'expected an object');
   const fields = sent as Fields;
   const { op } = fields;
@@ -56,24 +71,45 @@ export function readItem(sent: unknown, valueBytesMax: number): BatchItem {
   if (op === 'get') return { key, headers: NO_HEADERS, change: undefined };
   const headers = headersOf(fields);
   if (op === 'delete') return { key, headers, change: DELETE };
-  const change = op === 'put' ? putOf(headers, valueIn(fields, valueBytesMax)) : operationIn(fields, valueBytesMax);
-  return { key, headers, change, ttlMs: lifeIn(fields) };
+  if (op === 'update') return { key, headers, change: operationIn(fields, limits.operation), ttlMs: lifeIn(fields) };
+  const change = putOf(headers, valueIn(fields));
+  const field = fields.value === undefined ? 'valueBase64' : 'value';
+  const oversized = change.value.length > limits.value ? field : undefined;
+  return { key, headers, change, ttlMs: lifeIn(fields), oversized };
 }
 
-/** Parses all items, or names the first invalid one: `items.3.key`. Errors: 400. */
-export function readItems(sent: readonly unknown[], valueBytesMax: number): readonly BatchItem[] {
-  return sent.map((item, index) => {
-    try {
-      return readItem(item, valueBytesMax);
-    } catch (error) {
-      if (!(error instanceof StoreError)) throw error;
-      const { field } = error.details;
-      const path = field === undefined ? `items.${index}` : `items.${index}.${field}`;
-      // Another status, such as 413, would blame the request as a whole.
-      const code = PROBLEMS[error.code].status === 400 ? error.code : 'bad-body';
-      throw new StoreError(code, `${path}: ${error.message}`, { field: path });
+/** Returns the item as a valid one if the key's present value is no smaller. Errors: `value-too-large`. */
+export async function checkOversized(edge: Edge, bucket: string, item: BatchItem): Promise<BatchItem> {
+  const { oversized: field = 'value', ...valid } = item;
+  const bytesMax = await valueBytesMaxOfKey(edge, bucket, item.key);
+  if (item.change?.kind !== 'put' || item.change.value.length <= bytesMax) return valid;
+  throw new StoreError('value-too-large', `the value is over ${bytesMax} bytes`, { field });
+}
+
+/** Parses and checks all items, or names an invalid one: `items.3.key`. Errors: 400. */
+export async function readItems(edge: Edge, bucket: string, sent: readonly unknown[]): Promise<readonly BatchItem[]> {
+  const limits = itemLimits(edge, bucket);
+  const items: BatchItem[] = [];
+  try {
+    for (const one of sent) {
+      const item = readItem(one, limits);
+      items.push(item.oversized === undefined ? item : await checkOversized(edge, bucket, item));
     }
-  });
+    return items;
+  } catch (error) {
+    if (!(error instanceof StoreError)) throw error;
+    const { field } = error.details;
+    const path = field === undefined ? `items.${items.length}` : `items.${items.length}.${field}`;
+    // Another status, such as 413, would blame the request as a whole.
+    const code = PROBLEMS[error.code].status === 400 ? error.code : 'bad-body';
+    throw new StoreError(code, `${path}: ${error.message}`, { field: path });
+  }
+}
+
+/** The error of a line in a streamed batch: its message names the field. */
+export function lineError(error: StoreError): StoreError {
+  const { field } = error.details;
+  return field === undefined ? error : new StoreError(error.code, `${field}: ${error.message}`);
 }
 
 function headersOf(fields: Fields): RequestHeaders {
@@ -121,26 +157,24 @@ function headerOf(field: string, header: string, text: string): string {
   return value.trim();
 }
 
-function valueIn({ value, valueBase64 }: Fields, valueBytesMax: number): Buffer {
+function valueIn({ value, valueBase64 }: Fields): Buffer {
   if ((value === undefined) === (valueBase64 === undefined)) {
     throw badField('value', 'expected either value or valueBase64');
   }
   const bytes = valueBase64 === undefined ? bytesOf(value) : decodeBase64(valueBase64);
   if (bytes === undefined) throw badField('valueBase64', 'expected base64 with its padding');
-  if (bytes.length <= valueBytesMax) return bytes;
-  const field = valueBase64 === undefined ? 'value' : 'valueBase64';
-  throw new StoreError('value-too-large', `the value is over ${valueBytesMax} bytes`, { field });
+  return bytes;
 }
 
 /** An operation on a counter, set or map, as in {@link ./types-route.ts}. */
-function operationIn({ type: sent, operation: steps }: Fields, valueBytesMax: number): Operate {
+function operationIn({ type: sent, operation: steps }: Fields, bytesMax: number): Operate {
   const type = DATA_TYPES.find((known) => known === sent);
   if (type === undefined) throw badField('type', `expected ${DATA_TYPES.join(', ')}`);
   const fail = (path: string, reason: string) => badField(path === '' ? 'operation' : `operation.${path}`, reason);
   const operation = { type, steps: TYPES[type].read(steps, fail) };
-  const isSmall = type === 'counter' || encodeOperation(operation).length <= valueBytesMax;
+  const isSmall = type === 'counter' || encodeOperation(operation).length <= bytesMax;
   if (isSmall) return { kind: 'operate', operation };
-  throw new StoreError('value-too-large', `the operation is over ${valueBytesMax} bytes`, { field: 'operation' });
+  throw new StoreError('value-too-large', `the operation is over ${bytesMax} bytes`, { field: 'operation' });
 }
 
 function lifeIn(fields: Fields): number | undefined {

@@ -14,7 +14,7 @@ import {
 import { streamLines } from './batch-stream.ts';
 import type { Edge } from './edge.ts';
 import { BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from './http-limits.ts';
-import { defaultTimeoutMs, valueBytesMax } from './kv-routes.ts';
+import { defaultTimeoutMs } from './kv-routes.ts';
 import { readMessagePack } from './message-pack.ts';
 import { batchParameters } from './query-parameters.ts';
 import { JSON_TYPE, LINES_TYPE } from './representations.ts';
@@ -90,7 +90,7 @@ async function answerBatch(runner: BatchRunner, format: Format): Promise<void> {
   const { limits } = edge.options;
   const bytesMax = batchBytesMax(limits);
   const body = await collectBody(edge, exchange, bytesMax);
-  const items = readItems(itemsOf(format.read(body, batchValuesMax(limits))), valueBytesMax(edge, bucket));
+  const items = await readItems(edge, bucket, itemsOf(format.read(body, batchValuesMax(limits))));
   if (items.some(({ change }) => change !== undefined)) await edge.writePace.take(body.length);
   const done = await runAll(runner, items, defaultTimeoutMs(edge, body.length), bytesMax);
   const refusal = edge.guard?.refusal(exchange);

@@ -8,7 +8,7 @@ import type { Condition } from '../core/paxos/agreed-write.ts';
 import { StoreError } from '../errors.ts';
 import type { Work } from '../serving/load-limits.ts';
 import { PROBLEMS } from './answer.ts';
-import type { BatchItem } from './batch-items.ts';
+import { type BatchItem, checkOversized, lineError } from './batch-items.ts';
 import type { Edge } from './edge.ts';
 import type { Exchange } from './exchange.ts';
 import { ageOf, needOf } from './kv-routes.ts';
@@ -109,6 +109,15 @@ class RunningItem implements Work {
   }
 
   start(): void {
+    const { edge, bucket } = this.runner;
+    if (this.item.oversized === undefined) return this.send();
+    checkOversized(edge, bucket, this.item).then(
+      () => this.send(),
+      (error: unknown) => this.failed(error instanceof StoreError ? lineError(error) : error),
+    );
+  }
+
+  private send(): void {
     const { edge, exchange, bucket, parameters, traceparent, ageMs } = this.runner;
     const { key, headers, change, ttlMs = this.runner.parameters.ttlMs } = this.item;
     const timeoutMs = this.deadlineMs - edge.options.clock.monotonicMs();

@@ -1,10 +1,10 @@
 import { LineSplitter } from '../core/line-splitter.ts';
 import { StoreError } from '../errors.ts';
 import { sendHead } from './answer.ts';
-import { type BatchItem, readItem } from './batch-items.ts';
+import { type BatchItem, type ItemLimits, itemLimits, lineError, readItem } from './batch-items.ts';
 import { type BatchRunner, type ItemOutcome, lineOf, valueBytesOf, withheld, withoutValues } from './batch-runner.ts';
 import { BATCH_BYTES_MAX, BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from './http-limits.ts';
-import { defaultTimeoutMs, valueBytesMax } from './kv-routes.ts';
+import { defaultTimeoutMs } from './kv-routes.ts';
 import { drained } from './long-answer.ts';
 import { LINES_TYPE } from './representations.ts';
 import { ClientGone, parseJson } from './request-body.ts';
@@ -34,7 +34,7 @@ interface Slot {
 
 class LineStream {
   private readonly splitter: LineSplitter;
-  private readonly valueBytesMax: number;
+  private readonly itemLimits: ItemLimits;
   private readonly valuesMax: number;
   /** The unanswered lines, in order. */
   private slots: Slot[] = [];
@@ -57,7 +57,7 @@ class LineStream {
   ) {
     const { edge, bucket } = runner;
     const { limits } = edge.options;
-    this.valueBytesMax = valueBytesMax(edge, bucket);
+    this.itemLimits = itemLimits(edge, bucket);
     this.valuesMax = batchValuesMax(limits);
     this.splitter = new LineSplitter(batchBytesMax(limits), (line) => this.begin(line));
   }
@@ -144,12 +144,10 @@ class LineStream {
     let item: BatchItem;
     try {
       if (line === undefined) throw new StoreError('value-too-large', 'the line is too long');
-      item = readItem(parseJson(line, 'line', this.valuesMax), this.valueBytesMax);
+      item = readItem(parseJson(line, 'line', this.valuesMax), this.itemLimits);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
-      const { field } = error.details;
-      const named = field === undefined ? error : new StoreError(error.code, `${field}: ${error.message}`);
-      return done({ kind: 'failed', error: named });
+      return done({ kind: 'failed', error: lineError(error) });
     }
     if (item.change !== undefined) this.writtenBytes += bytes;
     this.runner.run(item, defaultTimeoutMs(this.runner.edge, bytes), done);

@@ -53,6 +53,14 @@ export const META_BYTES_MAX = 2048;
 /** A stored `Content-Type`, in bytes. */
 export const CONTENT_TYPE_BYTES_MAX = 256;
 
+/**
+ * The size limit of an operation on a counter, set or map, as it is sent. It does not fall with `valueBytes`, since a
+ * removal must be able to name members that were added before. The coordinator limits the resulting value.
+ */
+export function operationBytesMax({ valueBytes }: HttpLimits): number {
+  return Math.max(DEFAULT_HTTP_LIMITS.valueBytes, valueBytes);
+}
+
 /** A single value must fit, even as JSON that escapes each of its bytes with two characters. */
 export function batchBytesMax({ valueBytes }: HttpLimits): number {
   return Math.max(BATCH_BYTES_MAX, 2 * valueBytes);

@@ -5,6 +5,7 @@ import { DELETE, type KeyChange, type Put } from '../core/key-change.ts';
 import type { Condition } from '../core/paxos/agreed-write.ts';
 import { StoreError } from '../errors.ts';
 import type { Clock, Random } from '../ports.ts';
+import { valueBytesMax, valueBytesMaxOfKey } from '../serving/value-limit.ts';
 import type { Edge } from './edge.ts';
 import type { Exchange } from './exchange.ts';
 import { CONTENT_TYPE_BYTES_MAX, CONTEXT_CHARS_MAX, IDEMPOTENCY_KEY_BYTES_MAX } from './http-limits.ts';
@@ -12,7 +13,7 @@ import { answerRead, answerWrite } from './kv-answer.ts';
 import { answerList, needOfList } from './list-route.ts';
 import { readParameters, TIMEOUT_MS_MAX, writeParameters } from './query-parameters.ts';
 import { DEFAULT_CONTENT_TYPE } from './representations.ts';
-import { collectBody } from './request-body.ts';
+import { ClientGone, collectBody } from './request-body.ts';
 import { type RequestHeaders, traceparentOf } from './request-headers.ts';
 import { methodNotAllowed, type Route, type Router, refuseBody } from './request-runner.ts';
 import { decodeBucket, KV_PREFIX, kvAddress, kvPath, namesKey, type ObjectAddress } from './request-target.ts';
@@ -80,7 +81,9 @@ async function change(edge: Edge, exchange: Exchange, method: 'PUT' | 'DELETE'):
   const condition = writeCondition(edge, address.bucket, exchange.headers);
   if (method === 'DELETE') refuseBody(exchange);
   const change =
-    method === 'PUT' ? putOf(exchange.headers, await collectValue(edge, exchange, address.bucket)) : DELETE;
+    method === 'PUT'
+      ? putOf(exchange.headers, await collectValue(edge, exchange, address.bucket, address.key))
+      : DELETE;
   const request = writeRequest(edge, exchange, address, parameters, change, condition);
   answerWrite(edge, exchange, await edge.api.keys.write(request), undefined);
 }
@@ -120,12 +123,15 @@ function keyOfBits(bits: bigint): string {
   return key;
 }
 
-function collectValue(edge: Edge, exchange: Exchange, bucket: string): Promise<Buffer> {
-  return collectBody(edge, exchange, valueBytesMax(edge, bucket));
-}
-
-export function valueBytesMax(edge: Edge, bucket: string): number {
-  return Math.min(edge.options.limits.valueBytes, edge.api.bucket(bucket).valueBytes);
+/** `key` is undefined for a new one. Without a `Content-Length`, the bucket's limit holds for any key. */
+function collectValue(edge: Edge, exchange: Exchange, bucket: string, key?: string): Promise<Buffer> {
+  const limit = valueBytesMax(edge, bucket);
+  if (key === undefined || Number(exchange.headers.contentLength ?? 0) <= limit)
+    return collectBody(edge, exchange, limit);
+  return valueBytesMaxOfKey(edge, bucket, key).then((bytesMax) => {
+    if (exchange.incoming.socket.destroyed) throw new ClientGone();
+    return collectBody(edge, exchange, bytesMax);
+  });
 }
 
 /** Call it once the whole body has arrived. */

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { pack } from 'msgpackr';
 import { expect, test } from 'vitest';
-import { readItems } from './batch-items.ts';
+import { readItem } from './batch-items.ts';
 import { readMessagePack } from './message-pack.ts';
 
 test('reads what msgpackr writes', () => {
@@ -34,7 +34,7 @@ test('reads maps as they are loaded from a dump, whatever their fields are named
   const items = [{ op: 'update', key: 'k', type: 'map', operation }];
   const read = readMessagePack(pack({ items }));
   expect(JSON.stringify(read)).toBe(JSON.stringify({ items }));
-  expect(() => readItems((read as { items: unknown[] }).items, 10_000)).not.toThrow();
+  expect(() => readItem((read as { items: unknown[] }).items[0], { value: 10_000, operation: 10_000 })).not.toThrow();
 });
 
 test.each([

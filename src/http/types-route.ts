@@ -5,8 +5,9 @@ import { DATA_TYPES, type DataType } from '../core/kinds/version.ts';
 import { StoreError } from '../errors.ts';
 import type { Edge } from './edge.ts';
 import type { Exchange } from './exchange.ts';
+import { operationBytesMax } from './http-limits.ts';
 import { answerRead, answerWrite } from './kv-answer.ts';
-import { checkWriteHeaders, needOf, readRequest, valueBytesMax, writeRequest } from './kv-routes.ts';
+import { checkWriteHeaders, needOf, readRequest, writeRequest } from './kv-routes.ts';
 import { badParameter, writeParameters } from './query-parameters.ts';
 import { badBody, readJson } from './request-body.ts';
 import { methodNotAllowed, type Route, type Router } from './request-runner.ts';
@@ -50,7 +51,7 @@ async function change(edge: Edge, exchange: Exchange, type: DataType, at: number
   refuseConditionalWrite(headers);
   if (headers.meta !== undefined)
     throw new StoreError('bad-header', `a ${type} has no metadata`, { field: `Quorate-Meta-${headers.meta[0]?.[0]}` });
-  const sent = await readJson(edge, exchange, z.unknown(), valueBytesMax(edge, bucket));
+  const sent = await readJson(edge, exchange, z.unknown(), operationBytesMax(edge.options.limits));
   const change = { kind: 'operate', operation: { type, steps: TYPES[type].read(sent, badBody) } } as const;
   const result = await edge.api.keys.write(
     writeRequest(edge, exchange, { bucket, key }, parameters, change, undefined),

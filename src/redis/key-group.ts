@@ -3,6 +3,7 @@ import type { GetResult, WriteRequest, WriteResult } from '../coordinator/api.ts
 import { type ErrorCode, StoreError } from '../errors.ts';
 import type { Turns, Work } from '../serving/load-limits.ts';
 import type { Service } from '../serving/service.ts';
+import { valueBytesMax } from '../serving/value-limit.ts';
 import type { Buckets } from './buckets.ts';
 import { failureOf, wrongBucket } from './errors.ts';
 import type { Failure, Reply, RespVersion } from './reply.ts';
@@ -142,11 +143,11 @@ export class KeyGroup implements Work {
 
   private write(): void {
     const { service } = this.queue.needs;
-    const { clock, random, limits } = service.options;
+    const { clock, random } = service.options;
     const { bucket, key, version } = this.place;
     const { timeoutMs } = this;
     if (timeoutMs < 1) throw LATE;
-    const change = updateOf(this.tasks, { version, chance: random.next() }, limits.valueBytes);
+    const change = updateOf(this.tasks, { version, chance: random.next() }, valueBytesMax(service, bucket));
     const watched = this.terms?.watched;
     const condition = watched?.condition(service.api.olderMember(FIRST_WITH_UNCHANGED) === undefined, clock.wallMs());
     if (watched !== undefined && condition === undefined) throw CHANGED;

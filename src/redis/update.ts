@@ -85,10 +85,12 @@ class RedisUpdate implements Update {
   apply(before: PresentValue | undefined, nowMs: number, ttlMs?: number): ReturnType<Update['apply']> {
     const entry = before && entryOf(before, nowMs);
     const newEndMs = ttlMs === undefined ? NEVER : Math.floor(nowMs) + ttlMs;
-    const call = { nowMs, chance: this.chance, bytesMax: this.valueBytesMax, newEndMs };
+    // A value above a limit that was lowered later may keep its size, or shrink.
+    const bytesMax = Math.max(this.valueBytesMax, before?.value.length ?? 0);
+    const call = { nowMs, chance: this.chance, bytesMax, newEndMs };
     let [replies, after, isChanged] = applied(this.steps, entry, call, false);
     let change = isChanged ? changeTo(before, entry, after) : undefined;
-    if (change?.kind === 'put' && change.value.length > this.valueBytesMax) {
+    if (change?.kind === 'put' && change.value.length > bytesMax) {
       // One of the steps makes it too large, and only that one must fail.
       [replies, after, isChanged] =
         this.steps.length > CHECKED_MAX
@@ -108,7 +110,7 @@ class RedisUpdate implements Update {
   }
 
   private readsAlone(entry: Entry | undefined, call: Moment): readonly Reply[] {
-    const refused = new Failure(`${tooLong(this.valueBytesMax)} after all these commands: nothing was changed`);
+    const refused = new Failure(`${tooLong(call.bytesMax)} after all these commands: nothing was changed`);
     return this.steps.map((step) => (step.command.isWrite ? refused : (applied([step], entry, call)[0][0] ?? null)));
   }
 }

@@ -2,6 +2,7 @@ import type { WriteRequest } from '../../coordinator/api.ts';
 import { StoreError } from '../../errors.ts';
 import { pause, type Timer } from '../../ports.ts';
 import { turnOf } from '../../serving/load-limits.ts';
+import { valueBytesMax } from '../../serving/value-limit.ts';
 import type { KeyCommand } from '../commands/command.ts';
 import { COMMANDS_ON_KEYS } from '../commands/table.ts';
 import { failureOf } from '../errors.ts';
@@ -219,7 +220,7 @@ export class KeyLine implements Line {
     const { clock, limits } = service.options;
     const request: WriteRequest = {
       ...{ ...this.place, idempotencyKey: nameOfWrite(), context: undefined, returnValue: false },
-      change: updateOf([step], { version: 2, chance: 0 }, limits.valueBytes),
+      change: updateOf([step], { version: 2, chance: 0 }, valueBytesMax(service, this.place.bucket)),
       timeoutMs: limits.requestTimeoutMs,
     };
     const beganMs = clock.monotonicMs();

@@ -8,6 +8,7 @@ import type { Condition } from '../../core/paxos/agreed-write.ts';
 import { StoreError } from '../../errors.ts';
 import { turnOf } from '../../serving/load-limits.ts';
 import type { Service } from '../../serving/service.ts';
+import { valueBytesMax } from '../../serving/value-limit.ts';
 import { CommandError } from '../commands/command.ts';
 import { failureOf, wrongBucket } from '../errors.ts';
 import type { GroupNeeds, Place } from '../key-group.ts';
@@ -61,6 +62,8 @@ export class KeyAccess {
   private hasWritten = false;
   /** The deadline on the monotonic clock, which is set at the first access. */
   private endMs: number | undefined;
+  /** The size of the largest value that was read of each key. */
+  private readonly largest = new Map<string, number>();
 
   constructor(
     private readonly needs: Pick<GroupNeeds, 'buckets' | 'written'> & {
@@ -93,6 +96,7 @@ export class KeyAccess {
     await buckets.settled(bucket);
     const { siblings } = await service.api.keys.get({ bucket, key, timeoutMs: this.leftMs() });
     if (siblings.length > 0 && !buckets.isRefusing(bucket)) throw wrongBucket(bucket, 'it is used over HTTP already');
+    this.largest.set(name, Math.max(this.largest.get(name) ?? 0, siblings[0]?.value.length ?? 0));
     return siblings[0];
   }
 
@@ -101,8 +105,8 @@ export class KeyAccess {
     const { buckets, service, written } = this.needs;
     const { bucket, key } = this.placeOf(name);
     const { contentType = '', value = new Uint8Array(), meta = [], lifeMs } = content ?? {};
-    const { valueBytes } = service.options.limits;
-    if (value.length > valueBytes) throw new CommandError(tooLong(valueBytes));
+    const limit = valueBytesMax(service, bucket);
+    if (value.length > limit && value.length > (await this.largestOf(name))) throw new CommandError(tooLong(limit));
     if (!buckets.isOpen(bucket)) await buckets.opened(bucket);
     const change = content === undefined ? DELETE : ({ kind: 'put', contentType, value, meta } as const);
     const terms = { condition, context: undefined, returnValue: false, ttlMs: lifeMs, timeoutMs: this.leftMs() };
@@ -115,6 +119,12 @@ export class KeyAccess {
       if (error instanceof StoreError && error.code === 'precondition-failed') return undefined;
       throw error;
     }
+  }
+
+  /** A value above a limit that was lowered later may shrink, and a move that is undone may restore it. */
+  private async largestOf(name: string): Promise<number> {
+    if (!this.largest.has(name)) await this.read(name);
+    return this.largest.get(name) ?? 0;
   }
 
   private placeOf(name: string): Place {

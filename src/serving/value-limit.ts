@@ -1,0 +1,34 @@
+/** The size limit of values, for all client protocols. */
+import type { StoreApi } from '../admin/api.ts';
+import { StoreError } from '../errors.ts';
+import type { Service } from './service.ts';
+
+interface Limited {
+  readonly api: Pick<StoreApi, 'bucket' | 'keys'>;
+  readonly options: Pick<Service['options'], 'limits'>;
+}
+
+/** The size limit of values in the bucket: the node's, or the bucket's own if that is lower. */
+export function valueBytesMax({ api, options }: Limited, bucket: string): number {
+  return Math.min(options.limits.valueBytes, api.bucket(bucket).valueBytes);
+}
+
+/**
+ * The size limit for a new value of the key. If the key has a value above the bucket's limit, because that was lowered
+ * later, its size is the limit: so it can shrink step by step. This costs a read, so call it only for a value above
+ * {@link valueBytesMax}.
+ */
+export async function valueBytesMaxOfKey(service: Limited, bucket: string, key: string): Promise<number> {
+  const limit = valueBytesMax(service, bucket);
+  try {
+    const { siblings } = await service.api.keys.get({
+      bucket,
+      key,
+      timeoutMs: service.options.limits.requestTimeoutMs,
+    });
+    return Math.max(limit, ...siblings.map(({ value }) => value.length));
+  } catch (error) {
+    if (error instanceof StoreError) return limit;
+    throw error;
+  }
+}
