@@ -168,7 +168,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     const view = currentView();
     return view === undefined ? NO_STAMP : lastWinsUntil(view.state, key);
   };
-  const promises = new Promises(store, stamps, () => membership.isUpgraded);
+  const promises = new Promises(store, stamps);
   const followed = new ChangeSignal();
   // Only changes on this node, because those reported by other nodes must not be forwarded.
   const changedHere = new ChangeSignal();
@@ -297,7 +297,6 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     ...{ turns: new KeyTurns(clock), electorates: new Electorates(self), ownVersions: new OwnVersions() },
     readUpdate: (input, key) => readUpdate(input, replica.room.valueBytesOf(key)),
     nameOfWrite: namesOfWrites(() => random.bytes(6)),
-    isUpgraded: () => membership.isUpgraded,
   };
   const write = writeHandler(eventual);
   const agree = agreeHandler(agreed);

@@ -38,8 +38,6 @@ export const PROTOCOL_VERSION = 17;
 export const PROTOCOL_VERSION_LEAST = 16;
 /** The first release that supports {@link PROTOCOL_VERSION_LEAST}. Nodes of earlier releases must be upgraded to it first. */
 export const RELEASE_LEAST = '0.5.0';
-/** Nodes can read data folders of format 4. */
-export const FIRST_WITH_FORMAT_4 = 16;
 
 export const METHOD = {
   heartbeat: 1,

@@ -10,7 +10,13 @@ export function vectorsFolder(): string | undefined {
 
 /** The packed data folders of clusters of these releases: only those that are on this machine. */
 export function releasedData(): readonly (readonly [release: string, file: string])[] {
-  const commits = { '0.1.0': 'bc00ec7', '0.2.0': 'ac759c4', '0.3.0': 'a2d695b', '0.4.0': '77e6ebf' };
+  const commits = {
+    '0.1.0': 'bc00ec7',
+    '0.2.0': 'ac759c4',
+    '0.3.0': 'a2d695b',
+    '0.4.0': '77e6ebf',
+    '0.5.0': '9c21dd7',
+  };
   const files = Object.entries(commits).map(([release, commit]) => {
     return [release, fileURLToPath(new URL(`../../shared/released/${commit}.tar.gz`, import.meta.url))] as const;
   });

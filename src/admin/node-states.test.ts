@@ -15,7 +15,7 @@ it('every member says how it is, or why it does not', async () => {
   await cluster.crash('n3');
   cluster.pause('n4');
   cluster.loses = (_, to, message) => {
-    // As a release receives it that does not support the request. Only the remaining time follows the method.
+    // Makes n5 refuse the request. Only the remaining time follows the method.
     if (to === 'n5' && requestMethod(message) === METHOD.state)
       message[message.lastIndexOf(METHOD.state)] = UNKNOWN_METHOD;
     return false;
@@ -31,7 +31,7 @@ it('every member says how it is, or why it does not', async () => {
     { node: 'n2', ...well },
     { node: 'n3', failed: 'unreachable' },
     { node: 'n4', failed: 'no response within a second' },
-    { node: 'n5', failed: 'runs an earlier release, which does not tell' },
+    { node: 'n5', failed: `method ${UNKNOWN_METHOD} is unknown` },
   ]);
   const objects = nodes.map((node) => ('objects' in node ? node.objects : 0));
   expect(objects.reduce((sum, one) => sum + one, 0)).toBeGreaterThan(0);

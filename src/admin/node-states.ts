@@ -14,7 +14,7 @@ import type { RequestHandler } from '../rpc/incoming.ts';
 import { syncView } from './sync-view.ts';
 
 export interface NodesView {
-  /** In the order of the members. `failed`: why there is no report. Members of earlier releases do not support the request. */
+  /** In the order of the members. `failed`: why there is no report. */
   readonly nodes: readonly (NodeState | { readonly node: NodeId; readonly failed: string })[];
 }
 
@@ -114,8 +114,7 @@ export async function askForStates(sources: StateSources, members: readonly Memb
 
 function whyNot(failure: NoAnswer): string {
   if (failure.kind === 'unreadable') return 'its response cannot be read';
-  if (failure.kind === 'refused')
-    return failure.code === 'not-supported' ? 'runs an earlier release, which does not tell' : failure.message;
+  if (failure.kind === 'refused') return failure.message;
   if (failure.reason === 'timeout') return 'no response within a second';
   return failure.reason === 'full' ? 'too many calls to it are in flight' : 'unreachable';
 }

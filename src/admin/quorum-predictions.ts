@@ -196,7 +196,7 @@ async function askForLatencies(needs: KnownCluster & PeerCalls): Promise<Reports
 function whyNot(failure: NoAnswer): string {
   if (failure.kind === 'unreadable') return 'sends a response that cannot be read';
   if (failure.kind === 'failed') return failure.reason === 'unreachable' ? 'is down' : 'does not answer';
-  return failure.code === 'not-supported' ? 'is of an older release' : `says: ${failure.message}`;
+  return `says: ${failure.message}`;
 }
 
 async function ownReport(needs: KnownCluster & PeerCalls): Promise<LatencyReport> {

@@ -11,6 +11,7 @@ import type { Membership } from '../membership/membership.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { SKEW_MS_MAX } from '../membership/peer-clocks.ts';
 import { COMPARES } from '../membership/permissions.ts';
+import { endangeredAction, endangeredMember, endangeredProblem } from '../membership/skipped-release.ts';
 import { type LostPlace, lostPlaces } from './lost-places.ts';
 import type { RequestHistory } from './request-history.ts';
 import type { SeenMember, SeenMembers } from './seen-members.ts';
@@ -64,6 +65,12 @@ const MEMBERS: Kinds<SeenMember> = {
     problem: (id, { needs }) => `${id} runs a release before ${needs}, which is incompatible with this one`,
     action: (id, { needs }) =>
       `Upgrade ${id} to ${needs} first. If this node cannot serve until then, return it to ${needs}`,
+  },
+  'skipped-release': {
+    holds: ({ seen, member, needs }, { state }) =>
+      seen === 'down' && needs === undefined && endangeredMember(state) === member.id,
+    problem: endangeredProblem,
+    action: endangeredAction,
   },
   'not-started': {
     holds: ({ seen, member, needs }) => seen === 'down' && member.grant === 0 && needs === undefined,

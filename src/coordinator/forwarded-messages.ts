@@ -7,7 +7,6 @@ import { readDotSet, writeDotSet } from '../core/causality/dot-set.ts';
 import type { Stamp } from '../core/causality/stamp.ts';
 import { type Epoch, epoch, memberNumber, type NodeId } from '../core/ids.ts';
 import { DELETE, type Put, type ReadUpdate, type Update } from '../core/key-change.ts';
-import { asBefore050 } from '../core/kinds/earlier-receipts.ts';
 import { NO_STATES, readSumStates, writeSumStates } from '../core/kinds/typed/sum-states.ts';
 import { decodeVersion, encodeVersion, NO_CONTENT } from '../core/kinds/version.ts';
 import { type AgreedWrite, type Condition, VERDICTS } from '../core/paxos/agreed-write.ts';
@@ -169,13 +168,11 @@ function countIn(source: ByteReader): number {
   return count;
 }
 
-/** `isUpgraded`: see `Membership.isUpgraded`. */
 export function writeAgreedOutcome(
   out: ByteWriter,
   view: MembershipView,
   { verdict, present, durable, quorum, answer }: AgreedOutcome,
   withValue: boolean,
-  isUpgraded: boolean,
 ): void {
   out
     .u8(answer === undefined ? DONE : ANSWERED)
@@ -188,8 +185,7 @@ export function writeAgreedOutcome(
   writeDot(out, present.dot);
   // The latest receipt is that of the version's own write. A retry may need one of the others.
   const shown = decodeVersion(present.version, verdict === 'repeated' ? undefined : 1);
-  const version = encodeVersion(withValue ? shown : { ...shown, value: NO_CONTENT.value });
-  out.raw(isUpgraded ? version : asBefore050(version));
+  out.raw(encodeVersion(withValue ? shown : { ...shown, value: NO_CONTENT.value }));
 }
 
 /** Errors: the StoreError that the coordinator has sent; DecodeError. */

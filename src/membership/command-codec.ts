@@ -12,7 +12,6 @@ import { OPEN } from '../core/cluster/access.ts';
 import type { BucketRecord } from '../core/cluster/bucket-properties.ts';
 import type { AppliedProposal, ClusterState, Member } from '../core/cluster/cluster-state.ts';
 import type { Command } from '../core/cluster/command.ts';
-import { FIRST_WITH_MACHINES } from '../core/cluster/standing.ts';
 import { memberNumber, type NodeId } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import { LEVEL_WORDS } from '../core/quorum/quorum-spec.ts';
@@ -126,13 +125,16 @@ const command = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('locate'), origin, machine }),
 ]);
 
+/** The commands that the previous release cannot read, each with the first protocol version that has it. */
+export const NEW_COMMANDS: Readonly<Partial<Record<Command['kind'], number>>> = {};
+
 /**
- * The first protocol version whose nodes can read the command; 0 for the forms that the release before reads, too. It is proposed only once all
- * members know that version, because a node that cannot read an entry of the log stops. Each form that the schema above gains needs its line here.
+ * The first protocol version whose nodes can read the command; 0 if the previous release reads it too. It is proposed
+ * only once all members know that version, because a node that cannot read an entry of the log stops. Each kind that
+ * the schema above gains needs an entry in {@link NEW_COMMANDS}, and each new field a condition here.
  */
-export function readableFrom(value: Command): number {
-  const namesMachine = value.kind === 'locate' || (value.kind === 'introduce' && value.node.machine !== undefined);
-  return namesMachine ? FIRST_WITH_MACHINES : 0;
+export function readableFrom({ kind }: Command): number {
+  return NEW_COMMANDS[kind] ?? 0;
 }
 
 export function encodeCommand(value: Command): Uint8Array {

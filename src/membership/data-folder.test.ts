@@ -6,7 +6,7 @@ import { createCommand, grantCommand, History } from '../core/cluster/cluster-bu
 import { logIndex, nodeId, term } from '../core/ids.ts';
 import { foundingState, raftId } from '../core/raft/types.ts';
 import { FatalError } from '../errors.ts';
-import { PROTOCOL_VERSION } from '../protocol.ts';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST } from '../protocol.ts';
 import { openTestStore, type TestStore, turn } from '../storage/storage-builders.ts';
 import { systemRandom } from '../system/system-random.ts';
 import { encodeCommand } from './command-codec.ts';
@@ -58,10 +58,11 @@ describe('the identity of a data folder', () => {
 });
 
 describe('the format of a data folder', () => {
-  const [now, before] = [PROTOCOL_VERSION, 15];
+  const [now, before, tooOld] = [PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST, PROTOCOL_VERSION_LEAST - 1];
   const stateOf = (...protocols: readonly number[]) => {
     const { present } = new History(createCommand());
-    return { ...present, members: present.members.map((one, i) => ({ ...one, protocol: protocols[i] ?? 0 })) };
+    const members = present.members.map((one, i) => ({ ...one, grant: logIndex(5 + i), protocol: protocols[i] ?? 0 }));
+    return { ...present, members };
   };
   const formatOn = ({ store }: TestStore) => unpack(store.meta('identity') ?? Buffer.of()).format;
   async function joined(disk: TestStore): Promise<DataFolder> {
@@ -71,34 +72,22 @@ describe('the format of a data folder', () => {
     return folder;
   }
 
-  it('is one that the release before reads, until every member has this release', async () => {
+  it('is that of the previous release, during an upgrade and after it', async () => {
     const disk = await openTestStore();
     const folder = await joined(disk);
-    expect([folder.raiseFormat(stateOf(now, now, before)), formatOn(disk), folder.oldestReader.readFrom]).toEqual([
-      false,
-      3,
-      '0.4.0',
-    ]);
-    expect(folder.isUpgraded).toBe(false);
-    expect([folder.raiseFormat(stateOf(now, now, now)), formatOn(disk), folder.oldestReader.readFrom]).toEqual([
-      true,
-      4,
-      '0.5.0',
-    ]);
-    expect([folder.raiseFormat(stateOf(now, now, before)), formatOn(disk), folder.isUpgraded]).toEqual([
-      false,
-      4,
-      true,
-    ]);
-    expect((await claimed(disk)).oldestReader).toMatchObject({ readFrom: '0.5.0', protocol: 16 });
+    for (const state of [stateOf(now, now, before), stateOf(now, now, now)])
+      expect([folder.raiseFormat(state), formatOn(disk)]).toEqual([false, 4]);
+    expect(folder.oldestReader).toMatchObject({ readFrom: '0.5.0', protocol: before });
   });
 
-  it('of release 0.3.0 stays until the cluster has granted this release a start: before, the node can return', async () => {
+  it.each([2, 3])('stays %i until this release may write: before, the node can return', async (format) => {
     const disk = await openTestStore();
-    disk.store.applyMeta([{ key: 'identity', value: pack({ ...expected, format: 2, store: 's' }) }]);
+    disk.store.applyMeta([{ key: 'identity', value: pack({ ...expected, format, store: 's' }) }]);
     const folder = await joined(disk);
-    expect([folder.raiseFormat(stateOf(14, 14, 14)), formatOn(disk)]).toEqual([false, 2]);
-    expect([folder.raiseFormat(stateOf(now, 14, 14)), formatOn(disk)]).toEqual([true, 3]);
+    expect(folder.oldestReader).toMatchObject({ readFrom: '0.5.0', protocol: before });
+    for (const state of [stateOf(tooOld, tooOld, tooOld), stateOf(now, before, tooOld)])
+      expect([folder.raiseFormat(state), formatOn(disk)]).toEqual([false, format]);
+    expect([folder.raiseFormat(stateOf(now, now, tooOld)), formatOn(disk)]).toEqual([true, 4]);
   });
 });
 
@@ -121,7 +110,7 @@ describe('a data folder of an earlier release', () => {
     const disk = await folderOfEarlierRelease(3);
     expect((await claimed(disk)).affiliation).toEqual({ clusterId: 'first', recoveries: [] });
     const { store } = await afterPowerCut(disk);
-    const stored = { ...expected, format: 3, readFrom: '0.4.0', store: 's', clusterId: 'first', recoveries: [] };
+    const stored = { ...expected, format: 4, readFrom: '0.5.0', store: 's', clusterId: 'first', recoveries: [] };
     expect(unpack(store.meta('identity') ?? Buffer.of())).toEqual(stored);
   });
 

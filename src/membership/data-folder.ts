@@ -5,8 +5,9 @@ import { membersBefore } from '../core/cluster/standing.ts';
 import type { LogIndex, MemberNumber, NodeId } from '../core/ids.ts';
 import { FatalError } from '../errors.ts';
 import type { MetaChange, Random, Store } from '../ports.ts';
-import { FIRST_WITH_FORMAT_4, PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST } from '../protocol.ts';
+import { PROTOCOL_VERSION } from '../protocol.ts';
 import { clusterStateIn, RaftStorage } from './raft-storage.ts';
+import { endangeredMember } from './skipped-release.ts';
 
 /** The format of a data folder. */
 interface FolderFormat {
@@ -17,10 +18,12 @@ interface FolderFormat {
   readonly protocol: number;
 }
 
-/** The format of new folders. The release before reads it too. */
-const FORMAT: FolderFormat = { format: 3, readFrom: '0.4.0', protocol: PROTOCOL_VERSION_LEAST };
-/** Tombstones may be stored apart from values, where earlier releases do not find them, and promises may have no records of their own. */
-const LATEST_FORMAT: FolderFormat = { format: 4, readFrom: '0.5.0', protocol: FIRST_WITH_FORMAT_4 };
+/** The format of new folders. The previous release reads it too. */
+const FORMAT: FolderFormat = { format: 4, readFrom: '0.5.0', protocol: 16 };
+/** The latest format that this release reads. A folder gets it once all members read it. */
+const LATEST_FORMAT: FolderFormat = FORMAT;
+/** From this format on, tombstones may be stored apart from values, where earlier releases do not find them. */
+const FIRST_WITH_TOMBSTONES_APART = 4;
 /** The format of release 0.1.0. No node can return to that while the others run. */
 const FORMAT_1 = 1;
 
@@ -137,26 +140,21 @@ export class DataFolder {
     return this.claimed.store;
   }
 
-  /** The first release, and its protocol version, whose nodes can read this folder. */
+  /** The first release, and its protocol version, whose nodes can read what this node stores and sends. */
   get oldestReader(): Omit<FolderFormat, 'format'> {
-    return this.isUpgraded ? LATEST_FORMAT : FORMAT;
-  }
-
-  /** See `Membership.isUpgraded`. */
-  get isUpgraded(): boolean {
-    return this.identity?.format === LATEST_FORMAT.format;
+    return this.identity?.format === LATEST_FORMAT.format ? LATEST_FORMAT : FORMAT;
   }
 
   /**
    * Upgrades the folder to the latest format that is due, and returns whether that has changed it.
    *
-   * - The latest one of this release is due once all members read it: until then, each node can return to the release before with its data.
-   * - The one of new folders is due once the cluster has granted this release a start. A node of 0.3.0 that was upgraded too far gets none, because the
-   *   others refuse it, and can return.
+   * - The latest one is due once all members read it: until then, each node can return to the previous release.
+   * - The one of new folders is due once this release may write. A node that was upgraded too far may not, and can
+   *   return with its folder as it was.
    */
   raiseFormat(state: ClusterState): boolean {
     const own = state.members.find(({ number }) => number === this.number);
-    if (own === undefined || own.protocol < PROTOCOL_VERSION) return false;
+    if (own === undefined || own.protocol < PROTOCOL_VERSION || endangeredMember(state) !== undefined) return false;
     const due = membersBefore(state, LATEST_FORMAT.protocol).length === 0 ? LATEST_FORMAT : FORMAT;
     if (due.format <= this.claimed.format) return false;
     this.identity = { ...this.claimed, ...formatOf(due) };
@@ -167,7 +165,7 @@ export class DataFolder {
   }
 
   private useFormat(): void {
-    if (this.isUpgraded) this.needs.store.keepTombstonesApart();
+    if (this.claimed.format >= FIRST_WITH_TOMBSTONES_APART) this.needs.store.keepTombstonesApart();
   }
 
   get affiliation(): Affiliation {

@@ -239,7 +239,7 @@ describe('heartbeats', () => {
   let received: { readonly atMs: number; readonly byte: number }[];
 
   const heartbeat = (flags: number): ByteReader =>
-    new ByteReader(new ByteWriter().u8(flags).u32(0).varint(0).varint(0).varint(0).copy());
+    new ByteReader(new ByteWriter().u8(flags).u32(0).varint(0).varint(0).varint(0).varint(0).varint(0).copy());
 
   function callsOf(
     network: MemoryNetwork,

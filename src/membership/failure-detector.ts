@@ -34,9 +34,9 @@ export interface Condition {
   readonly awaitsGrant?: boolean;
   /** Its process has not yet seen the default quorums of all partitions: writes that it would coordinate may fail. */
   readonly lacksQuorums?: boolean;
-  /** As `Store.slowWritesMs`. Missing in earlier releases. */
+  /** As `Store.slowWritesMs`. */
   readonly slowWritesMs?: number;
-  /** As `ProgramPort.loopDelayMs`. Missing in earlier releases. */
+  /** As `ProgramPort.loopDelayMs`. */
   readonly loopDelayMs?: number;
 }
 

@@ -5,6 +5,7 @@ import { FatalError, StoreError } from '../errors.ts';
 import { pause } from '../ports.ts';
 import type { JoinNeeds } from './join-cluster.ts';
 import type { MetadataGroup } from './metadata-group.ts';
+import { endangeredAction, endangeredMember, endangeredProblem } from './skipped-release.ts';
 
 export interface Granted {
   readonly actor: Actor;
@@ -39,7 +40,8 @@ export async function obtainGrant(
       );
       if (result.kind === 'granted') {
         await folder.granted(start, result.grant);
-        // If the folder has lost its place in the group during the flush, the grant is void.
+        await waitForUpgrades({ clock, logger }, group);
+        // If the folder has lost its place in the group meanwhile, the grant is void.
         if (group.isStopped) return undefined;
         const state = group.currentState;
         const member = state?.members.find(({ id }) => id === self);
@@ -58,4 +60,19 @@ export async function obtainGrant(
     await pause(clock, AGAIN_MS);
   }
   return undefined;
+}
+
+/**
+ * Waits until no member could misread this node's writes. The grant comes first, because it records the release of
+ * this node: otherwise nodes that are upgraded together would wait for each other.
+ */
+async function waitForUpgrades(
+  { clock, logger }: Pick<JoinNeeds, 'clock' | 'logger'>,
+  group: MetadataGroup,
+): Promise<void> {
+  const endangered = () => group.currentState && endangeredMember(group.currentState);
+  const first = endangered();
+  if (first === undefined) return;
+  logger.warn({ action: endangeredAction(first) }, `this node coordinates no writes yet: ${endangeredProblem(first)}`);
+  while (!group.isStopped && endangered() !== undefined) await pause(clock, AGAIN_MS);
 }

@@ -282,11 +282,6 @@ export class GroupMembership {
     return this.folder.oldestReader.readFrom;
   }
 
-  /** See `Membership.isUpgraded`. */
-  get isUpgraded(): boolean {
-    return this.folder.isUpgraded;
-  }
-
   /** Refuses releases that could not read what this node stores and sends. */
   private refuseEarlierReleases(): void {
     const { protocol, readFrom } = this.folder.oldestReader;

@@ -35,7 +35,7 @@ const FLAGS = [
  * ```
  * [u8 flags][u32 0][0][wall clock in ms][monotonic clock in ms][slowWritesMs][loopDelayMs]
  * ```
- * The zeros have no meaning any more, but nodes of release 0.4.0 skip two numbers there. They neither send nor read the last two.
+ * The zeros are unused. Nodes of release 0.5.0 skip two numbers there.
  *
  * All nodes send heartbeats when the metadata group's leader does. So a node wakes up once for those of all others, not once for each, and its reply
  * to the leader's Raft message goes into the same packet.
@@ -91,7 +91,7 @@ export class Heartbeats {
     if (peers().includes(from)) peerClocks.heard(from, wallMs);
     const nowMs = standstill.look();
     calls.times.heard(from, body.varint(), nowMs);
-    const [slowWritesMs, loopDelayMs] = body.remaining > 0 ? [body.varint(), body.varint()] : [0, 0];
+    const [slowWritesMs, loopDelayMs] = [body.varint(), body.varint()];
     detector.heard(from, nowMs, {
       mayCoordinate: has('mayCoordinate'),
       isStalled: has('isStalled'),

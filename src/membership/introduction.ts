@@ -13,7 +13,7 @@ import { z } from 'zod';
 import type { ClusterConfig, NodeConfig } from '../config/cluster-config.ts';
 import { DecodeError } from '../core/bytes.ts';
 import type { Addresses, ClusterState, WaitingNode } from '../core/cluster/cluster-state.ts';
-import { FIRST_WITH_MACHINES, isMember, membersBefore } from '../core/cluster/standing.ts';
+import { isMember } from '../core/cluster/standing.ts';
 import { memberNumber, type NodeId, nodeId } from '../core/ids.ts';
 import { raftId } from '../core/raft/types.ts';
 import { StoreError } from '../errors.ts';
@@ -32,7 +32,6 @@ const addresses = z.object({ host: z.string().min(1).max(256), http: port, rpc: 
 const place = z.object({
   zone: z.string().max(256),
   weight: z.int().min(0),
-  /** Missing in release 0.4.0. */
   machine: z.string().min(1).max(256).exactOptional(),
 });
 
@@ -81,7 +80,7 @@ export const introductionAnswer = z.discriminatedUnion('kind', [
     members: z.array(addresses.extend({ id })).readonly(),
   }),
   z.object({ kind: z.literal('gone') }),
-  /** There is a cluster, but no leader to ask: retry. `why` and `action` are human-readable; release 0.4.0 omits them. */
+  /** There is a cluster, but no leader to ask: retry. `why` and `action` are human-readable, if the node knows them. */
   z.object({ kind: z.literal('unsure'), why: z.string().optional(), action: z.string().optional() }),
 ]);
 export type Introduction = z.infer<typeof introduction>;
@@ -188,9 +187,7 @@ async function letWait(
   };
   if (members.some((one) => one.id === from))
     return { ...answer, obstacle: `another ${from} was given up, and the cluster still moves its partitions` };
-  const { machine, ...unlocated } = node;
-  const canTell = machine !== undefined && membersBefore({ members }, FIRST_WITH_MACHINES).length === 0;
-  const introduced: WaitingNode = { ...unlocated, ...(canTell && { machine }), id: from, store };
+  const introduced: WaitingNode = { ...node, id: from, store };
   if (waiting.some((one) => isSame(one, introduced))) return answer;
   const result = await group.propose({ kind: 'introduce', node: introduced }, PROPOSE_MS);
   if (result.kind === 'refused') return { ...answer, obstacle: result.detail };

@@ -291,7 +291,7 @@ export function creationCommand(
     return [{ member: { id, number, zone, weight, host, http, rpc }, machine }];
   });
   const members = located.map(({ member }) => member);
-  // Each founder reports its machine itself, once no node has a release that cannot read it.
+  // The command has no machines: each founder reports its own when it has a grant.
   const owning = located
     .map(({ member, machine }) => ({ ...member, ...locationOf({ ...member, machine }) }))
     .filter(({ weight }) => weight > 0);

@@ -1,14 +1,13 @@
 /** An entry of a later release in the metadata log, which this one cannot read. */
 import { pack, unpack } from 'msgpackr';
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { InProcessCluster } from '../../test/in-process-cluster.ts';
 import { isRaft, noticeBody } from '../../test/messages.ts';
 import { ByteWriter } from '../core/bytes.ts';
-import { FIRST_WITH_MACHINES } from '../core/cluster/standing.ts';
 import { invariant } from '../core/invariant.ts';
-import { METHOD, PROTOCOL_VERSION } from '../protocol.ts';
+import { METHOD, PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST } from '../protocol.ts';
 import { writeNotice } from '../rpc/envelope.ts';
-import { encodeCommand } from './command-codec.ts';
+import { encodeCommand, NEW_COMMANDS } from './command-codec.ts';
 
 const LATER = pack({ kind: 'rename', from: 'old', to: 'new' });
 const raftNotice = (body: object) => writeNotice(new ByteWriter().varint(0), METHOD.raft, pack(body)).copy();
@@ -63,6 +62,8 @@ it('is not accepted as a proposal by a leader of this release', async () => {
 });
 
 it('is proposed by nobody while a member cannot read it', async () => {
+  Object.assign(NEW_COMMANDS, { locate: PROTOCOL_VERSION });
+  onTestFinished(() => void Reflect.deleteProperty(NEW_COMMANDS, 'locate'));
   const old = cluster.ids.find((id) => id !== leader()) ?? 'none';
   const { metadata, view } = cluster.node(leader()).membership;
   const member = view?.state.members.find(({ id }) => id === old);
@@ -70,7 +71,7 @@ it('is proposed by nobody while a member cannot read it', async () => {
   // As if the previous release had been started there.
   const { store, starts, host, http, rpc } = member;
   const grant = { kind: 'grant', member: member.id, store, addresses: { host, http, rpc } } as const;
-  const before = { ...grant, start: 'earlier', attempts: starts, protocol: FIRST_WITH_MACHINES - 1 };
+  const before = { ...grant, start: 'earlier', attempts: starts, protocol: PROTOCOL_VERSION_LEAST };
   await cluster.settle(metadata.propose(before, 5000));
 
   const origin = { member: member.id, start: 'earlier', sequence: 1 };

@@ -1,9 +1,8 @@
 /** The machines of the nodes in the cluster state. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { memberOf, nodeIn, writeFile } from '../../test/newcomers.ts';
+import { memberOf, writeFile } from '../../test/newcomers.ts';
 import { nodeId } from '../core/ids.ts';
-import { PROTOCOL_VERSION } from '../protocol.ts';
 
 let cluster: InProcessCluster;
 const machineOf = (id: string) => memberOf(cluster, id)?.machine;
@@ -30,7 +29,7 @@ beforeEach(async () => {
 });
 
 describe('the machines that nodes name', () => {
-  it('are told apart from the beginning, and on record as soon as all members can read that', async () => {
+  it('are told apart from the beginning, and on record once they have started', async () => {
     for (const { owners } of stateAt('n1').ownership) expect(owners).toEqual(expect.arrayContaining([4, 5]));
     for (const [i, id] of cluster.ids.entries()) await knows(id, ['a', 'a', 'a', 'b', 'c'][i]);
   });
@@ -73,31 +72,4 @@ describe('the machines that nodes name', () => {
     expect(memberOf(cluster, 'n6')?.grant).toBe(0);
     expect(stateAt('n1').waiting).toMatchObject([{ id: 'n7', machine: 'c' }]);
   });
-});
-
-it('is told by nobody while a member has the release before, which could not read it', async () => {
-  await knows('n5', 'c');
-  const { metadata } = cluster.node('n1').membership;
-  const member = memberOf(cluster, 'n3');
-  if (metadata === undefined || member === undefined) throw new Error('n3 is a member');
-  await cluster.stop('n3');
-  const { host, http, rpc } = nodeIn(cluster.config, 'n3');
-  const grant = { kind: 'grant', member: member.id, store: member.store, addresses: { host, http, rpc } } as const;
-  const older = { ...grant, start: 'older', attempts: member.starts, protocol: 15 };
-  await cluster.settle(metadata.propose(older, 5000));
-
-  await cluster.stop('n2');
-  setMachine('n2', 'd');
-  await cluster.start(['n2']);
-  writeFile(cluster, 'n6', ['n1'], { machine: 'b' });
-  await cluster.launch('n6');
-  await cluster.until(() => stateAt('n1').waiting.length > 0, 'n6 to wait');
-  await cluster.pass(3000);
-  expect(machineOf('n2')).toBe('a');
-  expect(stateAt('n1').waiting[0]?.machine).toBeUndefined();
-
-  const upgraded = { ...grant, start: 'newer', attempts: ['older'], protocol: PROTOCOL_VERSION };
-  await cluster.settle(metadata.propose(upgraded, 5000));
-  await knows('n2', 'd');
-  await cluster.until(() => stateAt('n1').waiting[0]?.machine === 'b', 'the machine of n6');
 });

@@ -3,7 +3,6 @@ import type { AccessChange } from '../core/cluster/access.ts';
 import type { BucketProperties, RefusalStage } from '../core/cluster/bucket-properties.ts';
 import type { ClusterSettings, ClusterState, Member, Origin, StagedChange } from '../core/cluster/cluster-state.ts';
 import type { Command, RetireCommand } from '../core/cluster/command.ts';
-import { FIRST_WITH_MACHINES, membersBefore } from '../core/cluster/standing.ts';
 import type { Epoch, NodeId, Partition } from '../core/ids.ts';
 import type { OwnershipTable } from '../core/ring/planner.ts';
 import { type ErrorCode, FatalError, messageOf, StoreError } from '../errors.ts';
@@ -99,14 +98,6 @@ export class Membership {
   /** Set while the node waits for admission: the command that admits it, or why that is not possible yet. */
   get admission(): string | undefined {
     return this.groupMembership.admission;
-  }
-
-  /**
-   * Whether this node may store and send what the release before cannot read: every member has started with this release, and its data folder keeps all
-   * earlier ones out from then on. It never becomes false again.
-   */
-  get isUpgraded(): boolean {
-    return this.groupMembership.isUpgraded;
   }
 
   /** Why there is no {@link Membership.view} yet, in human-readable form. */
@@ -373,10 +364,7 @@ export class Membership {
     });
   }
 
-  /**
-   * Updates the machine of this node in the cluster state from its configuration. Earlier releases cannot read that, so it waits until the last
-   * member is upgraded.
-   */
+  /** Updates the machine of this node in the cluster state from its configuration. */
   private async locate(): Promise<void> {
     const { self, config, clock } = this.options;
     const machine = config.nodes.find(({ id }) => id === self)?.machine;
@@ -384,7 +372,7 @@ export class Membership {
       const member = this.current?.member(self);
       if (this.isStopped || this.start === undefined || this.current === undefined || member === undefined)
         return false;
-      return member.machine !== machine && membersBefore(this.current.state, FIRST_WITH_MACHINES).length === 0;
+      return member.machine !== machine;
     };
     if (this.isLocating) return;
     this.isLocating = true;

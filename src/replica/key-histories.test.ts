@@ -4,7 +4,7 @@ import { actor } from '../core/causality/causality-builders.ts';
 import type { Sibling } from '../core/causality/sibling-list.ts';
 import { stampAt } from '../core/causality/stamp.ts';
 import { objectKey } from '../core/ids.ts';
-import { asBefore050 } from '../core/kinds/earlier-receipts.ts';
+import { asBefore050 } from '../core/kinds/earlier-receipts-builders.ts';
 import { receiptCountIn } from '../core/kinds/encoded-version.ts';
 import { ballot, put, versionBy } from '../core/paxos/paxos-builders.ts';
 import { KeyHistories } from './key-histories.ts';

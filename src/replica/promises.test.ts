@@ -15,9 +15,9 @@ let wallMs: number;
 let stamps: Stamps;
 
 /** Opens the promises, as a node does at its start. */
-function open(isUpgraded = true): Promises {
+function open(): Promises {
   stamps = new Stamps(disk.store, () => wallMs);
-  return new Promises(disk.store, stamps, () => isUpgraded);
+  return new Promises(disk.store, stamps);
 }
 
 function nextBallot(passedMs = 0): Ballot {
@@ -75,7 +75,7 @@ describe('promises', () => {
       visitMeta: { value: (prefix: string, visit: (key: string) => void) => prefix === 'promise/' && visit(prefix) },
     });
     stamps = new Stamps(store, () => wallMs);
-    expect(new Promises(store, stamps, () => true).floorOf(owned)).toBeGreaterThan(last.stamp);
+    expect(new Promises(store, stamps).floorOf(owned)).toBeGreaterThan(last.stamp);
   });
 
   it('are all known after a stop, and end with the version that follows', () => {
@@ -89,10 +89,11 @@ describe('promises', () => {
     expect([promises.size, disk.store.metaWithPrefix('promise/')]).toEqual([0, []]);
   });
 
-  it('are on disk one by one while earlier releases may open the folder', () => {
-    const before = open(false);
+  it('that a stop has stored are in doubt after a crash, once a later one has replaced them', () => {
+    const before = open();
     const given = nextBallot();
     before.give(owned, a, given);
+    before.keepAll();
     expect(disk.store.metaWithPrefix('promise/')).toHaveLength(1);
     const promises = open();
     expect([promises.of(owned, a), promises.of(owned, b)]).toEqual([given, NO_BALLOT]);

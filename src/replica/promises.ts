@@ -51,11 +51,10 @@ export class Promises {
   /** Of the record {@link UNRECORDED}, until that is on disk. Undefined if this process has not needed it. */
   private unrecorded: Sequence | undefined;
 
-  /** `isUpgraded`: whether all releases that can open the data folder from now on know {@link UNRECORDED}. `stamps` must be as it was opened. */
+  /** `stamps` must be as it was opened. */
   constructor(
     private readonly store: Pick<Store, 'visitMeta' | 'applyMeta' | 'meta' | 'durable'>,
     private readonly stamps: Stamps,
-    private readonly isUpgraded: () => boolean,
   ) {
     if (store.meta(UNRECORDED) !== undefined) this.lostUntil = stamps.last;
     store.visitMeta(PROMISE, (record, value) => {
@@ -94,10 +93,9 @@ export class Promises {
   give(partition: Partition, key: ObjectKey, ballot: Ballot): Sequence {
     invariant(ballot.stamp <= this.stamps.last, 'a promise is no later than the clock of its node');
     const record = recordOf(partition, key);
-    const isRecorded = !this.isUpgraded();
     // A record of an earlier promise is left, and removed with this one.
-    this.given.set(record, { ballot, isRecorded: isRecorded || this.given.get(record)?.isRecorded === true });
-    return this.stamps.reserve(isRecorded ? this.store.applyMeta([recordFor(record, ballot)]) : this.markUnrecorded());
+    this.given.set(record, { ballot, isRecorded: this.given.get(record)?.isRecorded === true });
+    return this.stamps.reserve(this.markUnrecorded());
   }
 
   private markUnrecorded(): Sequence {

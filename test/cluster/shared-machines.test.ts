@@ -1,7 +1,8 @@
 /**
- * A cluster of the release before, which took each node for a machine of its own, is upgraded, warned and mended while it serves. Skipped without
- * QUORATE_RELEASED, as the rolling upgrade is.
+ * A cluster of the release before, whose nodes each name a machine of their own, is upgraded with the right machines,
+ * warned and mended while it serves. Skipped without QUORATE_RELEASED, as the rolling upgrade is.
  */
+import { readFileSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { releasedProgram } from '../vectors.ts';
@@ -18,7 +19,10 @@ describe.skipIf(released === undefined)('two nodes on each of three machines', (
   beforeEach(async () => {
     cluster = await RealCluster.create({ nodes: 2 * MACHINES, hosts: MACHINES, timeouts: { drainNotice: '0ms' } });
     client = new QuorateClient(cluster.ids.map((id) => cluster.url(id)));
+    const right = readFileSync(cluster.file, 'utf8');
+    writeFileSync(cluster.file, right.replace(/data: (\w+)/g, '$&, machine: $1'));
     await Promise.all(cluster.ids.map((id) => isReady(id, released)));
+    writeFileSync(cluster.file, right);
   });
   afterEach(() => cluster.remove());
 

@@ -1,6 +1,6 @@
 /**
- * Until the last node is upgraded, each can return to the release before, with its data and what was written since. After that, the release before
- * refuses the folder. Skipped without QUORATE_RELEASED, a folder in which the release before is built or installed.
+ * Each node can return to the release before, with its data and what was written since. Skipped without
+ * QUORATE_RELEASED, a folder in which the release before is built or installed.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { releasedProgram } from '../vectors.ts';
@@ -97,25 +97,19 @@ describe.skipIf(released === undefined)('a node that returns to the release befo
     expect(await contents('n1')).toEqual(await contents('n3'));
   });
 
-  it('is refused by its folder once all have been upgraded', async () => {
+  it('can still do so after the last upgrade, because both releases have the same format', async () => {
     await restart('n3');
     await write('new');
     const before = await contents('n1');
-    await cluster.kill(['n1'], 'SIGTERM');
-    const refused = await cluster.end(cluster.launch('n1', cluster.file, released));
-    expect([refused.code, refused.stderr]).toEqual([2, expect.stringContaining('has format 4: install release 0.5.0')]);
-    await launch('n1');
+    await restart('n1', released);
     expect(await contents('n1')).toEqual(before);
   });
 
-  it('is refused by the others with an empty folder, too', async () => {
+  it('fetches its data from upgraded nodes if it has lost its folder', async () => {
+    const before = await contents('n1');
     await cluster.kill(['n1'], 'SIGTERM');
     cluster.wipe('n1');
-    const empty = cluster.launch('n1', cluster.file, released);
-    await cluster.says(
-      empty,
-      /n[23] speaks protocol version 16, and the node that dials 15: upgrade the node that dials to release 0\.5\.0 first/,
-    );
-    expect(empty.stdout).not.toContain('ready');
+    await launch('n1', released);
+    await expect.poll(() => contents('n1'), { timeout: 60_000 }).toEqual(before);
   });
 });

@@ -99,7 +99,7 @@ export class Owner {
     readonly wallMs: () => number,
   ) {
     this.stamps = new Stamps(this.store, wallMs);
-    this.promises = new Promises(this.store, this.stamps, () => true);
+    this.promises = new Promises(this.store, this.stamps);
   }
 
   get actor(): Actor {
@@ -136,7 +136,7 @@ export class Owner {
     this.store.memory = this.store.disk;
     this.life = life;
     this.stamps = new Stamps(this.store, this.wallMs);
-    this.promises = new Promises(this.store, this.stamps, () => true);
+    this.promises = new Promises(this.store, this.stamps);
     this.waiting = [];
     this.covered = new Map();
     this.ownVersions = new OwnVersions();

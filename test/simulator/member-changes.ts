@@ -20,7 +20,7 @@ export class MemberChanges {
   /** Lost nodes whose replacement has yet to be committed. */
   private replacing = 0;
   private lastAttemptMs = Number.NEGATIVE_INFINITY;
-  /** A change was planned before every member had specified its machine, as during an upgrade. Replicas may share one then (H26). */
+  /** A change was planned before every member had specified its machine. Replicas may share one then (H26). */
   hasPlannedBlindly = false;
 
   constructor(

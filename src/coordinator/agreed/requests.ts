@@ -297,7 +297,7 @@ export function agreeHandler(needs: AgreedNeeds): RequestHandler {
     requireKnownQuorum(view, { total: task.level, owners: 0 });
     return {
       begin: (timeoutMs, listener) => beginInTurn(needs, { ...task, timeoutMs }, listener),
-      writeOutcome: (out, outcome) => writeAgreedOutcome(out, view, outcome, task.withValue, needs.isUpgraded()),
+      writeOutcome: (out, outcome) => writeAgreedOutcome(out, view, outcome, task.withValue),
     };
   });
 }

@@ -4,7 +4,6 @@ import { type Actor, type Dot, sameDot } from '../../core/causality/dot.ts';
 import type { Sibling } from '../../core/causality/sibling-list.ts';
 import type { Epoch, NodeId, ObjectKey } from '../../core/ids.ts';
 import { isGone } from '../../core/kinds/agreed.ts';
-import { asBefore050 } from '../../core/kinds/earlier-receipts.ts';
 import { hasExpired } from '../../core/paxos/agreed-write.ts';
 import { type Ballot, ballotOf, isObstacle, NO_BALLOT, nextBallot } from '../../core/paxos/ballot.ts';
 import { type Answer, Proposer, type Step } from '../../core/paxos/proposer.ts';
@@ -22,8 +21,6 @@ import { AgreedRead } from './read.ts';
 export interface RoundNeeds extends QuestionNeeds {
   readonly histories: KeyHistories;
   readonly ownVersions: OwnVersions;
-  /** See `Membership.isUpgraded`. */
-  readonly isUpgraded: () => boolean;
 }
 
 const UNCHANGED = 'nothing was changed';
@@ -221,9 +218,9 @@ export class AgreedRound extends OwnersQuestions {
     try {
       return needs.acceptors.acceptOwn(address, ballot, (counter) => {
         isProposed = true;
-        const { dot, version } = proposer.propose({ actor: ballot.actor, counter });
-        this.full = this.ownersWithoutSpace({ dot, version });
-        return { dot, version: needs.isUpgraded() ? version : asBefore050(version) };
+        const proposed = proposer.propose({ actor: ballot.actor, counter });
+        this.full = this.ownersWithoutSpace(proposed);
+        return proposed;
       });
     } catch (error) {
       if (isProposed) proposer.withdraw();

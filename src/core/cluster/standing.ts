@@ -7,23 +7,13 @@ export function isMember({ members }: Pick<ClusterState, 'members'>, id: NodeId,
   return member?.id === id && member.state !== 'down';
 }
 
-/** The first protocol version in which members can specify their machine. */
-export const FIRST_WITH_MACHINES = 16;
-
 /**
  * The members whose release may not know this protocol version. There must be none before a command, a field or a format that is new in the version is
  * proposed: a member that cannot read it stops. There are some again when a member starts with an earlier release, or joins.
  */
 export function membersBefore({ members }: Pick<ClusterState, 'members'>, version: number): readonly NodeId[] {
-  return members.filter((member) => member.state !== 'down' && leastProtocol(member) < version).map(({ id }) => id);
+  return members.filter((member) => member.state !== 'down' && member.protocol < version).map(({ id }) => id);
 }
-
-/**
- * A member tells its protocol version when it starts. Until then, only a machine that it has specified says something about its release. Without
- * that, the next node to join could not specify its own, and would be planned as if it ran alone (rule H26).
- */
-const leastProtocol = ({ grant, machine, protocol }: Member): number =>
-  grant === 0 && machine !== undefined ? FIRST_WITH_MACHINES : protocol;
 
 /**
  * A member that has started with a release before this protocol version. One that has never started holds nothing yet, and must not delay what needs

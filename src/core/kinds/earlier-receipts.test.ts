@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { dot } from '../causality/causality-builders.ts';
 import { stampAt } from '../causality/stamp.ts';
-import { asBefore050 } from './earlier-receipts.ts';
+import { asBefore050 } from './earlier-receipts-builders.ts';
 import { decodeVersion, encodeVersion } from './version.ts';
 
 /** Written by release 0.4.0: the second write to a key, and then three in one round. */
@@ -23,7 +23,7 @@ it('are read with their stamps, and with the size of their round', () => {
   expect(decodeVersion(bytes(ROUND), 1)).toMatchObject({ receipts: [e], value: Buffer.from('e') });
 });
 
-it('are written as before for members that know no others', () => {
+it('are built for other tests exactly as release 0.4.0 has stored them', () => {
   for (const stored of [SECOND, ROUND]) {
     const version = encodeVersion(decodeVersion(bytes(stored)));
     expect(Buffer.from(version).toString('hex')).not.toBe(stored);

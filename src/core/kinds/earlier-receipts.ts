@@ -1,17 +1,16 @@
 /**
- * Compatibility with releases before 0.5.0, which store the receipts of agreed versions without stamps. The stamps are in the `Idempotency-Key` of an
- * extra receipt, right after those that they belong to, and the size of the round is its digest. No client can send that key.
+ * Reads the receipts of agreed versions that releases before 0.5.0 have stored without stamps. The stamps are in the
+ * `Idempotency-Key` of an extra receipt, right after those that they belong to, and the size of the round is its
+ * digest. No client can send that key.
  *
  * Release 0.3.0 knew no stamps, and passed on all receipts that it found: it has left versions with some in front of the stamps, or without any.
  */
-import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
-import { writeDot } from '../causality/dot.ts';
+import { DecodeError } from '../bytes.ts';
 import { NO_STAMP, type Stamp } from '../causality/stamp.ts';
-import { HAS_STAMPS, roundPlace } from './encoded-version.ts';
-import { type Receipt, readReceipts } from './receipt.ts';
+import type { Receipt } from './receipt.ts';
 
-const STAMPS = '\0fences ';
-const RADIX = 36;
+export const STAMPS = '\0fences ';
+export const RADIX = 36;
 
 /** The first `most`, with their stamps. `written`: the version's own. */
 export function withStamps(
@@ -42,22 +41,4 @@ function stampsIn(text: string): readonly Stamp[] {
       if (!Number.isSafeInteger(stamp) || stamp < 0) throw new DecodeError('a receipt without a time');
       return stamp as Stamp;
     });
-}
-
-/** Encodes the version as members of release 0.4.0 can read it. */
-export function asBefore050(version: Uint8Array): Uint8Array {
-  const place = roundPlace(version);
-  if (place === 0) return version;
-  const source = new ByteReader(version.subarray(place));
-  const round = source.varint();
-  const receipts = readReceipts(source, true);
-  const distances = receipts.map(({ stamp }, index) => stamp - (receipts[index - 1]?.stamp ?? 0));
-  const idempotencyKey = STAMPS + distances.map((distance) => distance.toString(RADIX)).join(' ');
-  const stamps = receipts.slice(-1).map((last) => ({ ...last, idempotencyKey, digest: round }));
-  const out = new ByteWriter().raw(version.subarray(0, place)).varint(receipts.length + 1);
-  for (const { idempotencyKey, digest, dot } of [...receipts, ...stamps])
-    writeDot(out.string(idempotencyKey).u32(digest), dot);
-  const earlier = out.raw(source.rest()).copy();
-  earlier[1] = (earlier[1] ?? 0) & ~HAS_STAMPS;
-  return earlier;
 }

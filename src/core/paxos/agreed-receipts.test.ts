@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { stampAt } from '../causality/stamp.ts';
-import { asBefore050 } from '../kinds/earlier-receipts.ts';
+import { asBefore050 } from '../kinds/earlier-receipts-builders.ts';
 import { passedOn, receiptsIn, rememberedBy } from './agreed-receipts.ts';
 import { sameVersionAgain } from './agreed-write.ts';
 import { ballot, put, remove, versionBy } from './paxos-builders.ts';

@@ -1,0 +1,59 @@
+import { expect, it } from 'vitest';
+import { InProcessCluster } from '../../test/in-process-cluster.ts';
+import { memberOf } from '../../test/newcomers.ts';
+import { createCommand, History } from '../core/cluster/cluster-builders.ts';
+import { logIndex } from '../core/ids.ts';
+import { invariant } from '../core/invariant.ts';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST } from '../protocol.ts';
+import { OWN_VERSIONS } from '../rpc/handshake.ts';
+import { endangeredMember } from './skipped-release.ts';
+
+const [NOW, PREVIOUS, TOO_OLD] = [PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST, PROTOCOL_VERSION_LEAST - 1];
+const NEVER_STARTED = 0;
+
+it.each([
+  ['in a rolling upgrade', [NOW, PREVIOUS, PREVIOUS], undefined],
+  ['in a rolling upgrade with a member that has never started', [NOW, PREVIOUS, NEVER_STARTED], undefined],
+  ['if a majority has skipped a release, and the rest is refused', [NOW, NOW, TOO_OLD], undefined],
+  ['with three releases', [NOW, PREVIOUS, TOO_OLD], 'n3'],
+  ['while the release of the other voter is unknown', [NOW, TOO_OLD, TOO_OLD], 'n2'],
+])('the member that could misread writes %s: %j, %s', (_, protocols, expected) => {
+  const { present } = new History(createCommand());
+  const members = present.members.map((member, i) => {
+    const protocol = protocols[i] ?? NEVER_STARTED;
+    return { ...member, protocol, grant: logIndex(protocol === NEVER_STARTED ? 0 : 5 + i) };
+  });
+  expect(endangeredMember({ ...present, members })).toBe(expected);
+});
+
+it('a node coordinates no writes while they could reach a member that is too old, and says why', async () => {
+  const cluster = new InProcessCluster();
+  cluster.versions.set('n2', { ...OWN_VERSIONS, latest: PREVIOUS });
+  await cluster.start();
+  const hasGrant = (id: string) => cluster.node(id).membership.permissions.actor !== undefined;
+  await cluster.until(() => cluster.ids.every(hasGrant), 'grants');
+
+  // As if n3 had been started with a release that is too old.
+  const { metadata } = cluster.node('n1').membership;
+  const n3 = memberOf(cluster, 'n3');
+  invariant(metadata !== undefined && n3 !== undefined, 'the cluster runs');
+  await cluster.stop('n3');
+  const { id, store, starts, host, http, rpc } = n3;
+  const grant = { member: id, store, start: 'old', attempts: starts, addresses: { host, http, rpc } };
+  await cluster.settle(metadata.propose({ kind: 'grant', ...grant, protocol: TOO_OLD }, 5000));
+
+  await cluster.stop('n1');
+  await cluster.launch('n1');
+  await cluster.pass(10_000);
+  expect(hasGrant('n1')).toBe(false);
+  expect(cluster.node('n1').api.health().problems).toContainEqual({
+    problem: 'n3 last ran a release before 0.5.0, which would misread the writes of this one',
+    effect: expect.any(String),
+    action: expect.stringContaining('Start n3 with 0.5.0 or a later release'),
+  });
+
+  await cluster.stop('n2');
+  cluster.versions.delete('n2');
+  await cluster.launch('n2');
+  await cluster.until(() => hasGrant('n1') && hasGrant('n2'), 'grants without a node of the previous release');
+});

@@ -1,0 +1,32 @@
+/**
+ * Protects a cluster that skips a release. This release refuses nodes from before the previous one. But a node of the
+ * previous release works with both, and would replicate the writes of this node to one that misreads them.
+ */
+import type { ClusterState } from '../core/cluster/cluster-state.ts';
+import { olderMember } from '../core/cluster/standing.ts';
+import type { NodeId } from '../core/ids.ts';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST, RELEASE_LEAST } from '../protocol.ts';
+
+/**
+ * A member that is too old for this release, and that may get its writes through another one. This node must not
+ * write meanwhile.
+ *
+ * Each start records its release with its grant. So there is no such path if no member has recorded the previous
+ * release, and a majority of the voters have recorded this one: a voter that has made a leader possible may have yet to
+ * get its own grant. This is why a cluster of any release can be stopped, and started with this one.
+ */
+export function endangeredMember({ members, metadata }: ClusterState): NodeId | undefined {
+  const tooOld = olderMember({ members }, PROTOCOL_VERSION_LEAST);
+  if (tooOld === undefined) return undefined;
+  const compatible = members.filter(({ protocol }) => protocol >= PROTOCOL_VERSION_LEAST);
+  const previous = olderMember({ members: compatible }, PROTOCOL_VERSION);
+  const voters = members.filter(({ raft }) => metadata.voters.includes(raft));
+  const upgraded = voters.filter(({ protocol }) => protocol >= PROTOCOL_VERSION);
+  return previous === undefined && upgraded.length > voters.length / 2 ? undefined : tooOld.id;
+}
+
+export const endangeredProblem = (id: NodeId): string =>
+  `${id} last ran a release before ${RELEASE_LEAST}, which would misread the writes of this one`;
+
+export const endangeredAction = (id: NodeId): string =>
+  `Start ${id} with ${RELEASE_LEAST} or a later release. If it is lost, return this node to ${RELEASE_LEAST}, and replace ${id} first`;
