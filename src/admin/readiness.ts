@@ -1,6 +1,7 @@
 /** Whether clients can be served through this node, what it has to catch up with, and the cost of stopping it. */
 import { requireView } from '../coordinator/own-node.ts';
 import type { ClusterState, Member } from '../core/cluster/cluster-state.ts';
+import { byEntry } from '../core/cluster/processes.ts';
 import { type NodeId, partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
@@ -125,7 +126,7 @@ export class Readiness {
     const { self } = node;
     const { state } = requireView(node);
     const isLeader = membership.leader === self && state.metadata.voters.length > 1;
-    const { waitsFor, withoutQuorum } = costsOfStop(self, state, members);
+    const { waitsFor, withoutQuorum } = costsOfStop(self, this.drainingProcesses(state), state, members);
     const hints = targets.map(({ target, count }) => {
       const why = members.shownAs(target) === 'down' ? ', which is down' : '';
       return `${target}${why}, to accept ${count} ${count === 1 ? 'hint' : 'hints'}`;
@@ -137,20 +138,34 @@ export class Readiness {
       ...(withoutQuorum === 0 ? {} : { withoutQuorum }),
     };
   }
+
+  /** This node, and the other processes of its entry that are draining too. They stop together. */
+  private drainingProcesses(state: ClusterState): readonly Member[] {
+    const { node, members } = this.here;
+    const entry = byEntry(state.members).find((processes) => processes.some(({ id }) => id === node.self)) ?? [];
+    return entry.filter((member) => {
+      const { isUp, hasGrant, condition } = members.see(member);
+      return member.id === node.self || (isUp && hasGrant && !condition.isCatchingUp && !condition.mayCoordinate);
+    });
+  }
 }
 
 interface StopCosts {
   /** Unreachable members that could keep a quorum, with what depends on them, as human-readable text. */
   readonly waitsFor: readonly string[];
-  /** Partitions with too few owners to keep the cluster's own levels without this node, whichever nodes are back. */
+  /**
+   * Partitions with too few owners to keep the cluster's own levels without this node, whichever nodes are back. Of the
+   * processes that stop together, only one counts a partition.
+   */
   readonly withoutQuorum: number;
 }
 
-/** Determines which quorums would be lost if a node stopped, so that its operator can wait for other nodes first. */
-function costsOfStop(self: NodeId, state: ClusterState, reach: Reach): StopCosts {
+/** Determines which quorums would be lost if the `stopping` nodes stopped, so that its operator can wait for other nodes first. */
+function costsOfStop(self: NodeId, stopping: readonly Member[], state: ClusterState, reach: Reach): StopCosts {
   const isSelf = ({ id }: Member): boolean => id === self;
-  const now: Reach = { ...reach, isAway: (member) => isSelf(member) || reach.isAway(member) };
-  const atBest: Reach = { ...reach, isAway: isSelf };
+  const stops = (member: Member): boolean => stopping.includes(member);
+  const now: Reach = { zone: reach.zone, isAway: (member) => stops(member) || reach.isAway(member) };
+  const atBest: Reach = { zone: reach.zone, isAway: stops };
 
   const levels = [...defaultLevels(state)];
   const sides = ownedSides(state, isSelf);
@@ -162,8 +177,10 @@ function costsOfStop(self: NodeId, state: ClusterState, reach: Reach): StopCosts
   const voters = state.members.filter(({ raft }) => state.metadata.voters.includes(raft));
   const isLeaderless = hasMajority(voters, atBest) && !hasMajority(voters, now);
 
+  const lacksQuorum = (owners: readonly Member[]): boolean =>
+    [state.settings.r, state.settings.w].some((level) => !hasQuorum(level, owners, atBest));
   const waitFor = (those: readonly Member[], what: string): string => {
-    const away = new Set(those.filter((member) => !isSelf(member) && reach.isAway(member)).map(({ id }) => id));
+    const away = new Set(those.filter((member) => !stops(member) && reach.isAway(member)).map(({ id }) => id));
     return `${[...away].join(' and ')} to be back: without ${self}, ${what} until then`;
   };
   return {
@@ -171,9 +188,7 @@ function costsOfStop(self: NodeId, state: ClusterState, reach: Reach): StopCosts
       ...(lost.length === 0 ? [] : [waitFor(lost.flat(2), `${lost.length} partitions have no quorum`)]),
       ...(isLeaderless ? [waitFor(voters, 'the metadata group has no majority')] : []),
     ],
-    withoutQuorum: sides.filter((each) =>
-      each.some((owners) => [state.settings.r, state.settings.w].some((one) => !hasQuorum(one, owners, atBest))),
-    ).length,
+    withoutQuorum: sides.filter((each) => each.some(lacksQuorum) && each.flat().find(stops)?.id === self).length,
   };
 }
 

@@ -33,6 +33,11 @@ async function drain({ timeout, cancel, ...options }: DrainOptions): Promise<num
   const cancelling = nextCommand('drain --cancel', options);
   const lines = new LiveLines();
   const endMs = performance.now() + timeout;
+  if (nodes.length > 1) {
+    // What a process reports depends on which others are draining, so they must have heard from each other.
+    await Promise.all(nodes.map(drainNode));
+    await setTimeout(LOOK_MS);
+  }
   for (;;) {
     const views = await Promise.all(nodes.map(drainNode));
     const waiting = views.flatMap(({ node, waitsFor }) => waitsFor.map((reason) => ({ node, reason })));
@@ -40,7 +45,6 @@ async function drain({ timeout, cancel, ...options }: DrainOptions): Promise<num
     lines.show(isOver ? [] : waiting.map(({ node, reason }) => `${node} waits for ${reason}`));
     if (waiting.length === 0) {
       const name = views.length === 1 ? views[0]?.node : `the machine of ${views[0]?.node}`;
-      // The sum counts nothing twice, since no two processes of a machine own the same partition.
       const withoutQuorum = views.reduce((sum, view) => sum + (view.withoutQuorum ?? 0), 0);
       if (withoutQuorum > 0)
         say(`${withoutQuorum} partitions have too few owners: they have no quorum while ${name} is stopped`);

@@ -2,6 +2,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/in-process-cluster.ts';
 import { put } from '../../test/requests.ts';
+import { nodeId } from '../core/ids.ts';
 
 let cluster: InProcessCluster;
 const api = (id: string) => cluster.node(id).api;
@@ -82,6 +83,21 @@ describe('a node without which partitions have no quorum', () => {
     await two.start();
     await two.until(() => two.node('n2').api.drain(true).waitsFor.length === 0, 'the lead to be handed over');
     expect(two.node('n2').api.draining().withoutQuorum).toBe(8);
+  });
+});
+
+describe('the processes of a machine that holds two replicas', () => {
+  it('drain together without waiting for each other, and count each partition once', async () => {
+    const two = new InProcessCluster({ nodes: 3, n: 3, partitions: 8 });
+    const ids = ['a', 'a.2', 'b'].map(nodeId);
+    const nodes = two.config.nodes.map((node, i) => ({ ...node, id: ids[i] ?? node.id }));
+    for (const id of ids) two.configs.set(id, { ...two.config, nodes });
+    await two.start(ids);
+    const drain = () => ['a', 'a.2'].map((id) => two.node(id).api.drain(true));
+    drain();
+    await two.pass(100);
+    await two.until(() => drain().every(({ waitsFor }) => waitsFor.length === 0), 'both to be drained');
+    expect(drain().reduce((sum, { withoutQuorum = 0 }) => sum + withoutQuorum, 0)).toBe(8);
   });
 });
 
