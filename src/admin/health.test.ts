@@ -166,7 +166,7 @@ it('a whole zone that cannot be reached is one problem, seen from both sides', a
   await says('The zone z2 cannot be reached (n3, n6): reads and writes continue');
   expect(health().problems).toHaveLength(1);
   expect(health().summary).toMatch(/Waiting loses no data/);
-  await says('The zones z0 and z1 cannot be reached (n1, n2, n4, n5): some reads', 'n3');
+  await says('The zones z0 and z1 cannot be reached (n1, n2, n4, n5): all reads', 'n3');
   for (const a of here) for (const b of there) cluster.mend(a, b);
   for (const id of cluster.ids) await says('All is well.', id);
   await cluster.crash('n6');

@@ -4,6 +4,7 @@ import type { BucketRecord } from '../core/cluster/bucket-properties.ts';
 import type { ClusterState, Member } from '../core/cluster/cluster-state.ts';
 import { type NodeId, type Partition, partition } from '../core/ids.ts';
 import { type QuorumLevel, requiredBy } from '../core/quorum/quorum-spec.ts';
+import type { Substitution } from '../core/ring/fallback-placement.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { hasQuorum, type SeenMember, type SeenMembers } from './seen-members.ts';
 
@@ -35,7 +36,6 @@ export type Share = 'none' | 'some' | 'all';
 /** Partitions with the same owners, for which requests have the same outcome. */
 interface Group {
   readonly place: Partition;
-  readonly partitions: number;
   /** The owners on both sides of an ownership change. */
   readonly owners: readonly Member[];
 }
@@ -58,17 +58,14 @@ export class ServedRequests {
 
   /** The share of requests for the member's partitions that fail for lack of a quorum. `all` refers to the requests of the whole cluster. */
   failing(quorum: DefaultQuorum, owner: NodeId): Share {
-    const failing = this.groupsOf(owner).filter((group) => !this.isServed(quorum, group));
-    if (failing.length === 0) return 'none';
-    const partitions = failing.reduce((sum, group) => sum + group.partitions, 0);
-    const isAll = partitions === this.view.state.ownership.length;
-    return isAll && failing.every((group) => !this.isServed(quorum, group, { isHopeful: true })) ? 'all' : 'some';
+    if (this.groupsOf(owner).every((group) => this.isServed(quorum, group))) return 'none';
+    return groupsIn(this.view).some((group) => this.isServed(quorum, group, { isHopeful: true })) ? 'some' : 'all';
   }
 
   /** Whether the loss of one more node could cost a partition of the member such a quorum. */
   hangsByOne(quorum: DefaultQuorum, owner: NodeId): boolean {
     return this.groupsOf(owner).some((group) =>
-      [...group.owners, ...this.standIns(group, undefined).slice(0, 1)].some(
+      [...group.owners, ...this.substitutions(group, undefined).map(({ fallback }) => fallback)].some(
         (lost) => this.can(lost, 'isThere') && !this.isServed(quorum, group, { lost }),
       ),
     );
@@ -82,9 +79,12 @@ export class ServedRequests {
     return this.abilities.get(member)?.[what] === true;
   }
 
-  private standIns({ place }: Group, lost: Member | undefined): readonly Member[] {
+  /** The fallbacks that a write would use for the owners that cannot store it. */
+  private substitutions({ place, owners }: Group, lost: Member | undefined): readonly Substitution<Member>[] {
     const fallbacks = this.view.preferenceOf(place).fallbacks.map((number) => this.view.withNumber(number));
-    return fallbacks.filter((member) => member !== lost && this.can(member, 'coordinates'));
+    const able = fallbacks.filter((member) => member !== lost && this.can(member, 'coordinates'));
+    const missing = owners.filter((owner) => owner === lost || !this.can(owner, 'stores'));
+    return this.view.fallbackPlacementOf(place).assign(missing, able);
   }
 
   /** `isHopeful`: assumes that members which lack the data of some partitions have that of these. */
@@ -119,8 +119,7 @@ export class ServedRequests {
       const isOfOne = requiredBy(demandsOf({ total: level, owners: 0 }, others, zone)) < 2;
       return others.length === 0 || isOfOne || has(level, others, (owner) => can(owner, 'stores'));
     }
-    const missing = group.owners.filter((owner) => !can(owner, 'stores'));
-    const replaced = missing.slice(0, this.standIns(group, lost).length);
+    const replaced = this.substitutions(group, lost).map(({ owner }) => owner);
     const canBegin = readers.some(
       (owner) => can(owner, 'coordinates') || (replaced.includes(owner) && !can(owner, 'isThere')),
     );
@@ -151,8 +150,7 @@ function groupsIn(view: MembershipView): readonly Group[] {
   for (const [index, { owners, change }] of view.state.ownership.entries()) {
     const name = `${owners.toSorted()} ${change?.others.toSorted()}`;
     const place = partition(index);
-    const { partitions = 0 } = found.get(name) ?? {};
-    found.set(name, { place, partitions: partitions + 1, owners: view.allOwnersOf(place) });
+    found.set(name, { place, owners: view.allOwnersOf(place) });
   }
   const all = [...found.values()];
   groups.set(view, all);

@@ -32,6 +32,8 @@ export interface Contact {
 
 export const isOwner = ({ node, owner }: Contact): boolean => node === owner;
 
+const ownerOf = ({ owner }: Contact): Member => owner;
+
 const isAway = ({ seen }: Contact): boolean => seen === 'suspect' || seen === 'down';
 
 /**
@@ -85,7 +87,8 @@ export interface Surroundings {
  *    writes go through the key's first owner, whichever node receives them, because two of them would leave siblings if they went through different
  *    ones. With last write wins, and for counters, that does not matter;
  * 2. owners that are stalled or flapping;
- * 3. fallbacks, one for each owner that is unreachable, stalled or full (Dynamo 4.6, only with a sloppy quorum);
+ * 3. fallbacks, one for each owner that is unreachable, stalled or full (Dynamo 4.6, only with a sloppy quorum), and none that would put
+ *    the copies on fewer machines (H34);
  * 4. owners that are suspected, have no grant yet, or are resyncing: they may refuse, or make the request wait.
  *
  * While the partition changes its owners, writes go to those of both sides, and one that serves reads coordinates them.
@@ -167,19 +170,24 @@ export class RequestPlan {
    */
   replacement(lost: Contact, tally: ReplyTally<Member>): Contact | undefined {
     if (!this.isSloppy || (isOwner(lost) && lost.seen !== 'up')) return undefined;
-    const node = this.fallbacks().find((fallback) => !tally.knows(fallback));
-    if (node === undefined) return undefined;
-    tally.standIn(node, lost.owner);
-    return { ...lost, node };
+    const placement = this.view.fallbackPlacementOf(this.partition);
+    const [next] = placement.assign([lost.owner], this.fallbacks(), tally.substitutions);
+    if (next === undefined) return undefined;
+    tally.standIn(next.fallback, lost.owner);
+    return { ...lost, node: next.fallback };
   }
 
   /** Returns fallbacks for these owners, as far as there are any. Unreachable owners get theirs first. */
   private standIns(missed: readonly Contact[]): readonly Contact[] {
     if (!this.isSloppy || missed.length === 0) return [];
     const away = missed.filter(isAway);
+    const impaired = without(missed, away);
     const fallbacks = this.fallbacks();
-    return [...away, ...without(missed, away)].flatMap((contact, index) => {
-      const node = fallbacks[index];
+    const placement = this.view.fallbackPlacementOf(this.partition);
+    const first = placement.assign(away.map(ownerOf), fallbacks);
+    const all = [...first, ...placement.assign(impaired.map(ownerOf), fallbacks, first)];
+    return [...away, ...impaired].flatMap((contact) => {
+      const node = all.find(({ owner }) => owner === contact.owner)?.fallback;
       return node === undefined ? [] : [{ ...contact, node }];
     });
   }

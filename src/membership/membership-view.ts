@@ -2,6 +2,7 @@ import type { ClusterState, Member } from '../core/cluster/cluster-state.ts';
 import { locationOf } from '../core/cluster/member-location.ts';
 import { type Epoch, type MemberNumber, type NodeId, type Partition, partition as partitionAt } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
+import { FallbackPlacement } from '../core/ring/fallback-placement.ts';
 import { type PreferenceList, preferenceList, type Ring } from '../core/ring/preference-list.ts';
 
 /** The cluster state of one epoch, indexed for requests. Immutable. */
@@ -12,6 +13,7 @@ export class MembershipView {
   private readonly otherSides: ReadonlyMap<Partition, readonly Member[]>;
   private readonly byNumber: ReadonlyMap<MemberNumber, Member>;
   private readonly byId: ReadonlyMap<NodeId, Member>;
+  private readonly machines: ReadonlyMap<Member, string>;
   /** The ring for fallbacks: only active members accept hints, and none of weight 0. */
   readonly ring: Ring;
   /** Computed on first use. */
@@ -25,6 +27,7 @@ export class MembershipView {
     this.epoch = state.epoch;
     this.byNumber = new Map(state.members.map((member) => [member.number, member]));
     this.byId = new Map(state.members.map((member) => [member.id, member]));
+    this.machines = new Map(state.members.map((member) => [member, locationOf(member).machine]));
     // Every request reads its partition's owners. Partitions with the same owners share a list, which then stays in the processor's cache.
     const lists = new Map<string, readonly Member[]>();
     this.readers = state.ownership.map(({ owners }) =>
@@ -76,6 +79,12 @@ export class MembershipView {
     const list = this.preferences[partition] ?? preferenceList(this.ring, partition, otherSide);
     this.preferences[partition] = list;
     return list;
+  }
+
+  /** Goes by machines alone: nodes that an operator has put into different zones may still share their disk. */
+  fallbackPlacementOf(partition: Partition): FallbackPlacement<Member> {
+    const sides = [this.readersOf(partition), this.otherSideOf(partition)];
+    return new FallbackPlacement(sides, (member) => this.machines.get(member) ?? member.id);
   }
 
   /** When the partition's owners last changed. A request from an older view is refused (H22). */

@@ -1,5 +1,5 @@
 import { type Dot, formatDot } from '../../src/core/causality/dot.ts';
-import { bucketOf, type ObjectKey } from '../../src/core/ids.ts';
+import { bucketOf, keyOf, type ObjectKey } from '../../src/core/ids.ts';
 import { isAgreed } from '../../src/core/kinds/encoded-version.ts';
 import type { Condition } from '../../src/core/paxos/agreed-write.ts';
 import { StoreError } from '../../src/errors.ts';
@@ -11,7 +11,7 @@ import { Dice, mix } from './chance.ts';
 import type { WriteEvent } from './history.ts';
 import type { Held, RegisterInput, RegisterOutput } from './linearizability/agreed-register.ts';
 import { type Operation, partitionBy } from './linearizability/model.ts';
-import type { Minted } from './observed-store.ts';
+import type { Minted, MintedChange } from './observed-store.ts';
 import type { ClusterShape } from './plan.ts';
 import {
   type Asks,
@@ -114,6 +114,8 @@ interface Seen {
 export class AgreedKeys {
   /** Versions that were proposed. */
   readonly events: WriteEvent[] = [];
+  /** The same, each by the last write of its round: only that one is stored. */
+  private readonly stored: WriteEvent[] = [];
   private readonly asked: Asked[] = [];
   /** The values that clients have been shown, by key. */
   private readonly shown = new Map<string, Seen[]>();
@@ -154,9 +156,11 @@ export class AgreedKeys {
     );
   }
 
-  minted(event: Minted): void {
+  minted(event: Minted, { added }: MintedChange): void {
     const atMs = this.simulation.world.nowMs;
     this.events.push({ ...event, atMs, name: formatDot(event.dot), operation: undefined });
+    for (const last of added)
+      this.stored.push({ ...event, ...last, atMs, name: formatDot(last.dot), operation: undefined });
     if (event.version !== undefined && !isAgreed(event.version))
       this.simulation.violated('agreement', `${event.key}: an ordinary write was carried out`);
   }
@@ -261,9 +265,12 @@ export class AgreedKeys {
       timeoutMs,
     )
       .then(
-        ({ written }) => {
+        ({ written, quorum }) => {
           asked.open--;
-          if (written !== undefined && kind === 'put') this.written.set(key, { value: `v${id}`, dot: written.dot });
+          if (written !== undefined && kind === 'put') {
+            this.written.set(key, { value: `v${id}`, dot: written.dot });
+            this.simulation.copies.acknowledged(this.storedFor(key, written.dot), quorum);
+          }
           // Nothing may have been there to delete, but when it arrives the other time.
           if (kind !== 'delete' || asked.open === 0) this.answered(asked, { kind: 'written' });
           this.simulation.tally.note('a write was agreed on');
@@ -279,6 +286,13 @@ export class AgreedKeys {
         },
       )
       .then(repeat);
+  }
+
+  /** The version that was stored for a write: that of the last write of its round. */
+  private storedFor(key: string, { actor, counter }: Dot): readonly WriteEvent[] {
+    return this.stored
+      .filter(({ key: other, dot }) => keyOf(other) === key && dot.actor === actor && dot.counter >= counter)
+      .slice(0, 1);
   }
 
   /** What a Redis client does with `GETSET`: its answer is the value before. */

@@ -201,6 +201,8 @@ export class Clients {
     this.noteExplanation(request, result);
     if (result.siblings !== undefined) this.simulation.tally.note('a write returned what is there');
     this.remember(request.operation, result.context);
+    const { copies, history } = this.simulation;
+    copies.acknowledged(history.eventsOfOperation(request.operation.id), result.quorum);
     return this.writtenAnswer(request.key, result);
   }
 

@@ -194,8 +194,10 @@ export class DataTypes {
     this.simulation.say(machine.id, () => `is asked for #${id} ${kind} ${key} ${JSON.stringify(steps)}`);
     if (isAgainAtOnce) repeat();
     send(machine, request, timeoutMs).then(
-      () => {
+      ({ quorum }) => {
         this.simulation.say(machine.id, () => `has done #${id}`);
+        const events = this.events.filter((event) => event.request === id);
+        this.simulation.copies.acknowledged(events, quorum);
         this.known.add(id);
         if (!isAgainAtOnce) repeat();
       },

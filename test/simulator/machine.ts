@@ -68,6 +68,9 @@ export class Machine {
   private lostFolder = false;
   /** How often its folder was lost. */
   losses = 0;
+  /** When its folder was last lost, and when its last process ended. */
+  lostMs = Number.NEGATIVE_INFINITY;
+  endedMs = Number.NEGATIVE_INFINITY;
   /** Raft ids under which this machine has made promises that its disk has forgotten. */
   readonly forsworn = new Set<number>();
   /** Down on purpose until the fault is over. */
@@ -129,6 +132,7 @@ export class Machine {
 
   loseFolder(): void {
     this.losses++;
+    this.lostMs = this.options.world.nowMs;
     this.lostFolder = true;
   }
 
@@ -267,6 +271,7 @@ export class Machine {
 
   private end(silently: boolean): void {
     this.life?.end();
+    this.endedMs = this.options.world.nowMs;
     this.life = undefined;
     this.current = undefined;
     this.options.network.ended(this.address, silently);

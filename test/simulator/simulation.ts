@@ -14,6 +14,7 @@ import type { Hashes } from '../../src/system/hash.ts';
 import { AgreedKeys, isOfAgreedBucket } from './agreed-keys.ts';
 import { RaftWatch } from './checkers/agreement.ts';
 import { CheckpointsAtRest, REST_MS, RepairsAtRest, undelivered, watchLostFolders } from './checkers/at-rest.ts';
+import { CopyWatch } from './checkers/copies.ts';
 import { arePartsForgotten } from './checkers/data-types.ts';
 import { unlikeReader, unlisted } from './checkers/listings.ts';
 import { remains, remembered } from './checkers/remains.ts';
@@ -82,6 +83,7 @@ export class Simulation {
   readonly history = new History();
   readonly raft = new RaftWatch();
   readonly retirements = new RetirementWatch();
+  readonly copies = new CopyWatch(this);
   readonly violations: Violation[] = [];
   readonly clients: Clients;
   readonly config: ClusterConfig;
@@ -166,6 +168,7 @@ export class Simulation {
       this.watchRaft();
       watchLostFolders(this);
       this.retirements.look(this);
+      this.copies.poll();
       this.moments.happened(EVENT);
     };
   }
@@ -539,7 +542,7 @@ export class Simulation {
   private minted(event: Minted, change: MintedChange): void {
     if (isTyped(event.key)) return this.dataTypes.minted(event, change);
     if (isSpecial(event.key)) return this.buckets.minted(event);
-    if (isOfAgreedBucket(event.key)) return this.agreed.minted(event);
+    if (isOfAgreedBucket(event.key)) return this.agreed.minted(event, change);
     if (isChurned(event.key)) return this.churn.minted(event);
     if (event.asFallback) this.tally.note('a fallback coordinated a write');
     if (event.replaced.length > 1) this.tally.note('a write replaced several siblings');

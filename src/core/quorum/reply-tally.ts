@@ -66,15 +66,16 @@ export class ReplyTally<N> {
 
   /** Adds a fallback to be asked in place of the owner. A fallback is not an owner, and replaces only one. */
   standIn(fallback: N, owner: N, state: 'unasked' | 'asked' = 'asked'): void {
-    invariant(!this.knows(fallback), 'a fallback is no owner, and is asked once');
+    invariant(!this.nodes.includes(fallback), 'a fallback is no owner, and is asked once');
     invariant(this.indexOf(owner) < this.ownerCount, 'a fallback stands in for an owner');
     this.nodes = [...this.nodes, fallback];
     this.replaced = [...this.replaced, owner];
     this.states.push(state);
   }
 
-  knows(node: N): boolean {
-    return this.nodes.includes(node);
+  /** The fallbacks so far, each with the owner that it replaces. */
+  get substitutions(): readonly { readonly owner: N; readonly fallback: N }[] {
+    return this.replaced.map((owner, index) => ({ owner, fallback: this.nodes[this.ownerCount + index] ?? owner }));
   }
 
   isUnasked(node: N): boolean {

@@ -85,6 +85,16 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     seedsMax: 30,
   },
   {
+    name: 'a fallback may share its machine with any owner',
+    rule: 'H34',
+    file: 'core/ring/fallback-placement.js',
+    find: 'this.keepsSpread([...all, { owner, fallback }])',
+    replace: 'true',
+    checkers: ['copies'],
+    seedsMax: 1,
+    scenario: 'each of three machines with two nodes is lost with its disks, one after another',
+  },
+  {
     name: 'a strict write takes fallbacks too',
     rule: 'H9',
     file: 'coordinator/request-plan.js',

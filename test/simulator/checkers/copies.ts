@@ -1,0 +1,113 @@
+import type { QuorumReport } from '../../../src/coordinator/api.ts';
+import { decodeContainer } from '../../../src/core/causality/container.ts';
+import { hasDot } from '../../../src/core/causality/dot-set.ts';
+import type { ClusterState } from '../../../src/core/cluster/cluster-state.ts';
+import type { Partition } from '../../../src/core/ids.ts';
+import { isAgreed } from '../../../src/core/kinds/encoded-version.ts';
+import { ballotOf, compareBallots } from '../../../src/core/paxos/ballot.ts';
+import type { Store } from '../../../src/ports.ts';
+import type { WriteEvent } from '../history.ts';
+import { hintsOf, type Machine } from '../machine.ts';
+import type { Simulation } from '../simulation.ts';
+
+const CHECK_INTERVAL_MS = 200;
+
+interface Watched {
+  readonly event: WriteEvent;
+  readonly required: number;
+  /** On how many hosts the write must be. Only a change of owners lowers that. */
+  hosts: number;
+}
+
+/**
+ * H34: from its acknowledgement on, a write is on as many hosts as any `w` of its owners are, less those that have lost
+ * a disk since. The fault injector spares the last copy of a write, so no other checker would notice a write that has
+ * too few copies.
+ */
+export class CopyWatch {
+  private watched: Watched[] = [];
+  private nextCheckMs = 0;
+
+  constructor(private readonly simulation: Simulation) {}
+
+  /** `events`: what the request has caused. It is watched only if that is one write: a duplicate may be dropped. */
+  acknowledged(events: readonly WriteEvent[], { required, epoch, timings }: QuorumReport): void {
+    const [event] = events;
+    const state = this.simulation.stateAt(epoch);
+    if (event === undefined || events.length > 1 || state === undefined) return;
+    if (this.simulation.plan.shape.durability === 'os') return;
+    const write = { event, required, hosts: this.fewestHosts(state, event.partition, required) };
+    // Other nodes may have the write by now, but not yet on disk.
+    const by = this.simulation.machines.filter(({ id }) => timings.some(({ node }) => node === id));
+    if (new Set(by.map((machine) => this.hostOf(machine))).size < write.hosts) this.report(write, 'was flushed by', by);
+    else if (this.check(write)) this.watched.push(write);
+  }
+
+  /** To be called after every event. Hints are delivered, and partitions move, long after an acknowledgement. */
+  poll(): void {
+    const { world, healed } = this.simulation;
+    if (world.nowMs < this.nextCheckMs) return;
+    this.nextCheckMs = world.nowMs + CHECK_INTERVAL_MS;
+    this.watched = this.watched.filter((write) => this.check(write) && !(healed && this.isOnAllOwners(write)));
+  }
+
+  private check(write: Watched): boolean {
+    const { machines, clusterState } = this.simulation;
+    const { event, required } = write;
+    if (clusterState !== undefined)
+      write.hosts = Math.min(write.hosts, this.fewestHosts(clusterState, event.partition, required));
+    const hosts = new Set<number>();
+    for (const machine of machines) {
+      if (this.mayHold(machine, event)) hosts.add(this.hostOf(machine));
+      if (hosts.size >= write.hosts) return true;
+    }
+    const holders = machines.filter((machine) => this.mayHold(machine, event));
+    this.report(write, 'is on', holders);
+    return false;
+  }
+
+  private report({ event, required, hosts }: Watched, finding: string, holders: readonly Machine[]): void {
+    const write = `${event.key}: ${event.name}, acknowledged with w=${required},`;
+    this.simulation.violated('copies', `${write} ${finding} [${holders.map(({ id }) => id)}], not ${hosts} hosts`);
+  }
+
+  /** A node that cannot be inspected counts if it ran after the write was made, and so does one that lost its disk. */
+  private mayHold(machine: Machine, event: WriteEvent): boolean {
+    const { key, partition, dot, atMs } = event;
+    const { store, disk, isDisplaced, lostMs, endedMs } = machine;
+    if (isDisplaced || lostMs >= atMs) return true;
+    if (store === undefined) return endedMs >= atMs;
+    if (hasDot(store.causalClock(partition), dot) || disk.weather.readErrors > 0) return true;
+    return hasLaterBallot(store, event) || hintsOf(machine, key).some(({ dots }) => hasDot(dots, dot));
+  }
+
+  private isOnAllOwners({ event: { partition, dot } }: Watched): boolean {
+    const owners = this.simulation.machines.filter(({ id }) => this.simulation.owns(id, partition));
+    return owners.every(({ store }) => store !== undefined && hasDot(store.causalClock(partition), dot));
+  }
+
+  /** The fewest hosts on which `required` owners are, on either side of a change of owners. */
+  private fewestHosts({ ownership, members }: ClusterState, partition: Partition, required: number): number {
+    const { owners = [], change } = ownership[partition] ?? {};
+    const fewestOf = (side: readonly number[]): number => {
+      const ids = members.filter(({ number }) => side.includes(number)).map(({ id }) => id);
+      const hosts = this.simulation.machines.filter(({ id }) => ids.includes(id)).map((one) => this.hostOf(one));
+      const shareOf = (host: number): number => hosts.filter((other) => other === host).length;
+      return new Set(hosts.toSorted((a, b) => shareOf(b) - shareOf(a) || a - b).slice(0, required)).size;
+    };
+    return Math.min(fewestOf(owners), fewestOf(change?.others ?? owners));
+  }
+
+  /** Unless the plan has hosts, each node has a disk of its own. */
+  private hostOf({ index }: Machine): number {
+    return index % (this.simulation.plan.shape.hosts ?? Number.POSITIVE_INFINITY);
+  }
+}
+
+/** In a linearizable bucket an owner may skip a version: it has accepted a later one, which follows from it. */
+function hasLaterBallot(store: Store, { partition, key, dot, version }: WriteEvent): boolean {
+  if (version === undefined || !isAgreed(version)) return false;
+  const stored = store.read(partition, key);
+  if (stored === undefined) return false;
+  return compareBallots(ballotOf(decodeContainer(stored).siblings[0]), ballotOf({ dot, version })) >= 0;
+}
