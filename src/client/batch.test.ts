@@ -86,7 +86,8 @@ describe('batch', () => {
     const items = ['short', 'far too long'].map((value) => ({ op: 'put', key: 'k', value }) as const);
     await expect(client.batch('b', items)).rejects.toMatchObject({ code: 'bad-body', message: /items\.1\.value/ });
     await expect(client.batch('b', [{ op: 'get', key: '..' }])).rejects.toMatchObject({ code: 'bad-key' });
-    expect(store.log).toEqual([]);
+    // The key is read because an oversized value may replace a larger one.
+    expect(store.log).toEqual(['get k r=undefined']);
   });
 
   it('of reads alone goes on to the next node', async () => {

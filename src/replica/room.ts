@@ -1,6 +1,7 @@
 import { type Container, hasSibling, versionBytes } from '../core/causality/container.ts';
 import { difference, type Siblings } from '../core/causality/sibling-list.ts';
 import { valueBytesIn } from '../core/cluster/bucket-properties.ts';
+import type { Member } from '../core/cluster/cluster-state.ts';
 import type { ObjectKey } from '../core/ids.ts';
 import { isDelete, isRemoval } from '../core/kinds/encoded-version.ts';
 import { contentBytes, figuresOf, partBytes, valuesIn } from '../core/kinds/figures.ts';
@@ -97,6 +98,11 @@ export class Room {
     throw new StoreError('overloaded', detail, { outcome: 'not_applied', retryable: true, retryAfterS: 60 });
   }
 }
+
+/** The first protocol version in which a node with a full disk accepts writes that add no data. */
+const FIRST_WITH_REDUCING_WRITES = 17;
+
+export const acceptsReducingWrites = ({ protocol }: Member): boolean => protocol >= FIRST_WITH_REDUCING_WRITES;
 
 /** Whether replacing the siblings adds data. */
 export const isGrowth = (before: Siblings, after: Siblings): boolean => reducingClaim(before, after) === undefined;

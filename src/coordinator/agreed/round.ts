@@ -11,7 +11,7 @@ import { type ErrorDetails, StoreError } from '../../errors.ts';
 import type { AnswerAfterFlush } from '../../replica/acceptors.ts';
 import { checkPace } from '../../replica/admission.ts';
 import type { KeyHistories } from '../../replica/key-histories.ts';
-import { isGrowth } from '../../replica/room.ts';
+import { acceptsReducingWrites, isGrowth } from '../../replica/room.ts';
 import { readAccepted, readTold, writeAcceptRequest, writePromiseRequest } from '../../replica/vote-messages.ts';
 import { isRefusal, notApplied, Refusal } from '../../rpc/refusal.ts';
 import type { TurnRequest } from './key-turns.ts';
@@ -235,12 +235,14 @@ export class AgreedRound extends OwnersQuestions {
   private ownersWithoutSpace(proposed: Sibling): readonly NodeId[] {
     const { self, detector, store, replica } = this.needs;
     const { owners } = this.electorate;
-    const full = owners.filter((owner) => owner !== self && detector.isFull(owner));
+    let full = owners.filter((owner) => owner !== self && detector.isFull(owner));
     if (isGone(proposed) || (full.length === 0 && store.hasRoomFor(proposed.version.length))) return NOBODY;
     const { present } = this.proposer;
     const before = present === undefined ? [] : [present];
-    if (!isGrowth(before, [proposed])) return NOBODY;
-    replica.room.checkDisk(EMPTY_CONTAINER, { ...EMPTY_CONTAINER, siblings: [proposed] });
+    if (isGrowth(before, [proposed]))
+      replica.room.checkDisk(EMPTY_CONTAINER, { ...EMPTY_CONTAINER, siblings: [proposed] });
+    else
+      full = full.filter((id) => !this.view.state.members.some((one) => one.id === id && acceptsReducingWrites(one)));
     if (this.electorate.isQuorum(owners.filter((owner) => !full.includes(owner)))) return full;
     throw new StoreError('disk-full', 'too few owners have free disk space', { retryable: true });
   }

@@ -1,5 +1,6 @@
 import { DELETE } from '../../core/key-change.ts';
 import { StoreError } from '../../errors.ts';
+import { acceptsReducingWrites } from '../../replica/room.ts';
 import { notApplied, Refusal } from '../../rpc/refusal.ts';
 import { isOwner, NO_ROOM } from '../request-plan.ts';
 import type { WriteNeeds, WriteTask } from './write-operation.ts';
@@ -14,9 +15,10 @@ export function withFullOwners({ permissions, replica, store, plans }: WriteNeed
   if (!plan.passedOver.some(({ seen }) => seen === NO_ROOM)) return task;
   const actor = permissions.actorOf(write.partition);
   if (plan.here === undefined || !isOwner(plan.here) || actor === undefined) return task;
+  const wouldAccept = plan.passedOver.every(({ seen, owner }) => seen !== NO_ROOM || acceptsReducingWrites(owner));
   try {
     replica.ownership.check({ epoch: view.epoch, partition: write.partition });
-    if (!replica.wouldGrow(write, actor))
+    if (wouldAccept && !replica.wouldGrow(write, actor))
       return { ...task, plan: plans.plan(view, write.partition, write.sloppy, { ...write, change: DELETE }) };
   } catch (error) {
     throw error instanceof StoreError ? notApplied(error) : error;
