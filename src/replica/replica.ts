@@ -136,7 +136,7 @@ export class Replica {
       const covered = context ?? EMPTY_DOTS;
       return { dot: firstDots[0], dots: firstDots, sums, filled, change: undefined, blind, covered, sequence };
     }
-    const dot = { actor, counter: copy.lastOwnCounter(actor) + 1 };
+    const dot = nextDot(copy, actor);
     const newWrite = versions.make(write, dot, current, causalClock, mayContinue);
     const { covered, dots, blind, change } = newWrite;
     const stored = copy.reduced(key, newWrite.stored);
@@ -155,7 +155,7 @@ export class Replica {
     const before = copy.container(key);
     const current = copy.reduced(key, before);
     if (versions.dotsOfFirstCopy(write, current) !== undefined) return false;
-    const dot = { actor, counter: copy.lastOwnCounter(actor) + 1 };
+    const dot = nextDot(copy, actor);
     const { stored } = versions.make(write, dot, current, copy.causalClock, mayContinue);
     return isGrowth(before.siblings, copy.reduced(key, stored).siblings);
   }
@@ -259,6 +259,8 @@ export class Replica {
     return copy;
   }
 }
+
+const nextDot = (copy: PartitionCopy, actor: Actor): Dot => ({ actor, counter: copy.lastOwnCounter(actor) + 1 });
 
 /**
  * Returns the older writes to the key that this owner knows and a blind write has yet to replace. Must be called before the write is merged.
