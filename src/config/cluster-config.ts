@@ -251,7 +251,10 @@ function trueOrFalse(text: string): boolean | undefined {
   return /^(?:true|false)$/i.test(text) ? text.toLowerCase() === 'true' : undefined;
 }
 
+/** An IPv6 address may be in brackets, as in a URL. */
 function host(text: string): string | undefined {
+  const bracketed = /^\[(.*)\]$/.exec(text)?.[1];
+  if (bracketed !== undefined) return isIP(bracketed) === 6 ? bracketed : undefined;
   if (text.length > 253) return undefined;
   const label = '[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?';
   // A name of only digits and dots is a mistyped address, not a host name.
@@ -261,7 +264,8 @@ function host(text: string): string | undefined {
 
 /** Refuses wildcard addresses: a node can listen on one, but no other node can connect to it. */
 function reachableHost(text: string): string | undefined {
-  return text === '0.0.0.0' || text === '::' ? undefined : host(text);
+  const found = host(text);
+  return found === '0.0.0.0' || found === '::' ? undefined : found;
 }
 
 /**

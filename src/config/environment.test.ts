@@ -51,6 +51,38 @@ describe('a setting in the environment', () => {
     });
   });
 
+  const SEEDS = {
+    join: [
+      { host: '::1', port: 1 },
+      { host: 'b', port: 2 },
+    ],
+  };
+  it.each([
+    ['QUORATE_STATSD', '[::1]:8125', { statsd: { host: '::1', port: 8125 } }],
+    ['QUORATE_HOST', 'fd00::', { nodes: [{ host: 'fd00::' }] }],
+    ['QUORATE_HOST', '[fd00::1]', { nodes: [{ host: 'fd00::1' }] }],
+    ['QUORATE_BIND', '[::]', { nodes: [{ bind: '::' }] }],
+    ['QUORATE_JOIN', '[::1]:1', { join: [{ host: '::1', port: 1 }] }],
+    ['QUORATE_JOIN', '[::1]:1,b:2', SEEDS],
+    ['QUORATE_JOIN', '[[::1]:1, "b:2"]', SEEDS],
+    ['QUORATE_JOIN', '["[::1]:1", b:2]', SEEDS],
+    ['QUORATE_JOIN', '- "[::1]:1"\n- b:2\n', SEEDS],
+    ['QUORATE_JOIN', '[]', { join: [] }],
+    ['QUORATE_HOSTS', '[fd00::, a]', { hosts: ['fd00::', 'a'] }],
+    ['QUORATE_HOSTS', '[::1], [::2]', { hosts: ['::1', '::2'] }],
+    ['QUORATE_ORIGINS', '[http://[::1]:3000, https://a]', { origins: ['http://[::1]:3000', 'https://a'] }],
+    ['QUORATE_DATA', '[old] #1: {a}', { nodes: [{ data: '/folder/[old] #1: {a}' }] }],
+    ['QUORATE_SECRET_FILE', '{a}', { secret: '/folder/{a}' }],
+    ['QUORATE_TLS', '{ cert: c, key: k }', { tls: { cert: '/folder/c', key: '/folder/k' } }],
+    ['QUORATE_TLS', 'off', { tls: 'off' }],
+    ['QUORATE_ZONE', 'null', { nodes: [{ zone: 'null' }] }],
+    ['QUORATE_CLUSTER', '007\r\n', { cluster: '007' }],
+    ['QUORATE_WEIGHT', ' ', { nodes: [{ weight: 1 }] }],
+  ])('is read as it is meant: %s=%j', (variable, value, expected) => {
+    const file = '{ cluster: c, secret: s, nodes: [{ id: n1, host: a }] }';
+    expect(configOf({ [variable]: value }, file)).toMatchObject(expected);
+  });
+
   it('needs no file', () => {
     const { nodes, secret } = configOf({
       ...CLUSTER,
@@ -111,7 +143,8 @@ describe('a mistake in the environment', () => {
     ],
     ['QUORATE_NODES: expected a list of nodes', { QUORATE_NODES: 'n1,n2', QUORATE_ID: 'n1' }],
     ['QUORATE_LIMITS_REQUESTS: expected a whole number 1..65536', { QUORATE_LIMITS_REQUESTS: 'many' }],
-    ['QUORATE_JOIN: expected a list of HOST:PORT', { QUORATE_JOIN: 'a:9081' }],
+    ['QUORATE_JOIN[1]: expected HOST:PORT, as other nodes reach a member', { QUORATE_JOIN: 'a:9081,b' }],
+    ['QUORATE_STATSD: expected HOST:PORT of a StatsD receiver', { QUORATE_STATSD: '[::1]' }],
     ['QUORATE_CLUSTER: expected a name of 1..64 letters, digits, ".", "_" or "-"', { QUORATE_CLUSTER: undefined }],
   ])('%s', (problem, change) => {
     expect(problemsOf({ ...CLUSTER, ...change })).toEqual([problem]);

@@ -1,8 +1,10 @@
 /** Merges the settings from environment variables into those of cluster.yaml, for validation by the same schema. */
-import { USUAL_RPC } from './cluster-config.ts';
+import { isIPv6 } from 'node:net';
+import { z } from 'zod';
+import { CONFIG_SCHEMA, USUAL_RPC } from './cluster-config.ts';
 import type { Problem } from './config-checks.ts';
 import { type Environment, ID_VARIABLE, SECRET_ITSELF, variableOf } from './environment.ts';
-import { parseYaml } from './yaml-text.ts';
+import { type ParsedYaml, parseYaml } from './yaml-text.ts';
 
 export interface MergedSettings {
   /** The merged settings, as if parsed from a file. */
@@ -22,7 +24,7 @@ export function withEnvironment(file: unknown, environment: Environment, paths: 
   const given = new Map<string, unknown>();
   for (const path of paths) {
     const variable = variableOf(path);
-    const { raw, problems: wrong = [] } = meaningOf(environment[variable] ?? '');
+    const { raw, problems: wrong = [] } = meaningOf(path, environment[variable] ?? '');
     problems.push(...wrong.map((problem) => `${variable}: ${problem}`));
     if (raw !== undefined) given.set(path, raw);
   }
@@ -43,10 +45,29 @@ export function withEnvironment(file: unknown, environment: Environment, paths: 
 
 const same = (problem: Problem): Problem => problem;
 
-/** Lists and mappings are parsed as YAML. Any other value is taken literally. */
-function meaningOf(text: string): ReturnType<typeof parseYaml> {
-  if (/^\s*[[{]/.test(text)) return parseYaml(text);
-  return text === '' ? {} : { raw: text };
+/** The settings that are lists of text. */
+const LISTS = Object.entries(CONFIG_SCHEMA.shape).flatMap(([path, schema]) =>
+  schema instanceof z.ZodDefault && schema.unwrap() instanceof z.ZodArray ? [path] : [],
+);
+const STRUCTURES = ['nodes', 'tls'];
+/** A space at either end may be part of a file name. */
+const FILE_NAMES = ['nodes[].data', 'secret'];
+
+/** The setting decides how its variable is read, since plain values such as `[::1]:8125` can look like YAML. */
+function meaningOf(path: string, value: string): ParsedYaml {
+  const text = FILE_NAMES.includes(path) ? value : value.trim();
+  if (text === '') return {};
+  if (LISTS.includes(path)) return { raw: itemsOf(text) };
+  return STRUCTURES.includes(path) && /^[[{]/.test(text) ? parseYaml(text) : { raw: text };
+}
+
+/** Reads a list in YAML, or else items between commas, with or without brackets around all of them. */
+function itemsOf(text: string): readonly unknown[] {
+  const { raw } = parseYaml(text);
+  if (isList(raw) && raw.every((item) => typeof item === 'string')) return raw;
+  // The brackets at both ends of `[::1], [::2]` are not a pair.
+  const items = text.replace(/^\[((?:[^[\]]|\[[^[\]]*\])*)\]$/, '$1').split(',');
+  return items.map((item) => item.trim().replace(/^(["'])(.*)\1$/, '$2')).filter((item) => item !== '');
 }
 
 function withSetting(fields: Fields, [key = '', ...rest]: readonly string[], value: unknown): Fields {
@@ -88,7 +109,7 @@ function withOwnNode(
 function peerAddress(node: unknown): readonly string[] {
   if (!isMapping(node)) return [];
   const { host, rpc = USUAL_RPC } = node;
-  return [`${String(host).includes(':') ? `[${host}]` : host}:${rpc}`];
+  return [`${isIPv6(String(host)) ? `[${host}]` : host}:${rpc}`];
 }
 
 /** Finds the setting of the problem: the longest path with which it begins. */

@@ -9,7 +9,7 @@ export interface ParsedYaml {
 
 /** Parses YAML, but leaves scalars as text: a cluster called 2026 or 1.10 is not a number. The schema converts each. */
 export function parseYaml(text: string): ParsedYaml {
-  const document = parseDocument(text, { schema: 'failsafe' });
+  const document = parseDocument(text, { schema: 'failsafe', logLevel: 'error' });
   const problems = [...document.errors, ...document.warnings].map((error) => firstLine(error.message));
   if (problems.length > 0) return { problems };
   try {
