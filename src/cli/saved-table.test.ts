@@ -55,6 +55,24 @@ it.each(FILES)('reads a table %s, however it arrives', async (_name, file, encod
   );
 });
 
+it.each([',', ';', '\t'])('finds the separator %j between quoted cells, and beside stray quotes', async (separator) => {
+  const cellsOf = async (...rows: readonly (readonly string[])[]) => {
+    const found = await rowsOf(Buffer.from(rows.map((row) => `${row.join(separator)}\n`).join('')));
+    return found.map(({ cells }) => cells);
+  };
+  const quoted = CELLS.map((row) => row.map((cell) => `"${cell.replaceAll('"', '""')}"`));
+  expect(await cellsOf(...quoted)).toEqual(CELLS);
+  expect(await cellsOf(['""', '"a"', '"b"'], ['', '', '"1,5;"'])).toEqual([
+    ['', 'a', 'b'],
+    ['', '', '1,5;'],
+  ]);
+  const inches = [
+    ['size 1"', 'id'],
+    ['2"', 'x'],
+  ];
+  expect(await cellsOf(...inches)).toEqual(inches);
+});
+
 it('counts the lines, whatever ends them within quotes', async () => {
   const file = 'id;note\r\n1;"a\r\nb\r\n\r\nc\rd\ne"\r\n2;"\r\n"\r\n\r\n3;x\r\n';
   expect((await rowsOf(Buffer.from(file))).map(({ line }) => line)).toEqual([1, 2, 8, 11]);

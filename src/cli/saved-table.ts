@@ -182,7 +182,7 @@ export class SavedTable implements TextReader {
  */
 function separatorOf(beginning: string): string {
   const lines = beginning
-    .replace(/"(?:[^"]|"")*"/g, '')
+    .replace(QUOTED_CELL, 'cell')
     .split(/\r\n?|\n/)
     .filter((line) => line.trim() !== '')
     .slice(0, LINES_LOOKED_AT);
@@ -198,6 +198,8 @@ const linesIn = (text: Buffer): number => text.toString('latin1').match(LINE_END
 
 const NO_TEXT: Buffer = Buffer.alloc(0);
 const LINE_ENDS = /\r\n?|\n/g;
+/** A quote within a cell, as in `1/2" pipe`, opens nothing. */
+const QUOTED_CELL = /"(?<=(?:^|[,;\t\r\n]) *")(?:[^"]|"")*"/g;
 const SEPARATORS = [',', ';', '\t'];
 /** More than any server accepts. Without this limit, a stray quote would buffer the rest of the file in memory. */
 const ROW_CHARACTERS_MAX = 64 * 1024 * 1024;
