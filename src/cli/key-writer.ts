@@ -61,6 +61,8 @@ export class KeyWriter {
   private ended = (): void => {};
   private pausing: Promise<void> | undefined;
   private hasWaited = false;
+  /** Whether the bucket is known to keep siblings. */
+  private keepsSiblings = false;
   private progressMs = performance.now();
   private readonly options: BatchOptions;
 
@@ -137,10 +139,11 @@ export class KeyWriter {
     let operation: Writes | undefined;
     for (let attempt = 1; ; attempt++) {
       try {
-        if (key.merged === undefined) await this.replace(key, deletesFirst);
+        const live = withoutExpired(key);
+        if (live.merged === undefined) await this.replace(live, deletesFirst);
         else {
           // The same operation in all attempts: nodes detect a retry by its idempotency key, and refuse a different operation with the same one.
-          operation ??= this.operationOf(key.key, key.merged, await this.find(key), deletesFirst);
+          operation ??= this.operationOf(key.key, live.merged, await this.find(key), deletesFirst);
           await allOf(operation());
         }
         this.progressMs = performance.now();
@@ -199,22 +202,34 @@ export class KeyWriter {
     const { context } = await this.find(key);
     const removed = deletesFirst ? [this.remove(key.key, context)] : [];
     await allOf([...removed, ...key.versions.map((version) => this.put(key.key, version, context))]);
+    if (key.versions.length > 1 && !this.keepsSiblings) await this.requireSiblings(key);
+  }
+
+  /** Reads the key back, because only a token with admin rights could ask for the bucket's `conflict`. */
+  private async requireSiblings(key: KeyToWrite): Promise<void> {
+    const found = await this.find(key);
+    // With small quorums, that read may have missed a write.
+    const confirmed = found.kind === 'value' ? await this.find(key, 'all').catch(() => found) : found;
+    this.keepsSiblings ||= confirmed.kind === 'siblings';
+    if (confirmed.kind !== 'value' || key.versions.some(hasExpired)) return;
+    const advice = 'merge them into one value, or use a bucket with `conflict: siblings`';
+    throw new Error(`only 1 of ${key.versions.length} siblings was stored: ${advice}`);
   }
 
   private operationOf(key: string, merged: DumpedOperation, found: ReadResult, deletesFirst: boolean): Writes {
     const { context } = found;
-    if (hasExpired(merged)) return () => [];
     const isAnew = deletesFirst || found.kind === 'siblings';
     const present = found.kind === 'value' ? jsonOf(found) : undefined;
     const operation = isAnew ? merged.operation : TYPES[merged.type].replace({ ...merged.operation }, present);
     const { ttl, expires } = merged;
     const options = { ...this.options, ttl, expires, context, idempotencyKey: randomUUID() };
     const operate = () => this.client.merged(merged.type, this.bucket, key).operate(operation, options);
-    return () => (isAnew ? [this.remove(key, context), operate()] : [operate()]);
+    // Reads of a linearizable bucket have no context. It refuses the operation, so its value must not be deleted.
+    return () => (isAnew && context ? [this.remove(key, context), operate()] : [operate()]);
   }
 
-  private find({ key }: KeyToWrite): Promise<ReadResult> {
-    return this.client.get(this.bucket, key, { timeoutMs: PATIENT_MS });
+  private find({ key }: KeyToWrite, r?: 'all'): Promise<ReadResult> {
+    return this.client.get(this.bucket, key, { r, timeoutMs: PATIENT_MS });
   }
 
   private remove(key: string, context?: string): Promise<unknown> {
@@ -223,7 +238,6 @@ export class KeyWriter {
   }
 
   private put(key: string, version: DumpedVersion, context?: string): Promise<unknown> {
-    if (hasExpired(version)) return Promise.resolve();
     const { value, contentType, meta, ttl, expires } = version;
     // Without a spread, which would take a tenth of the time of a load.
     const { w, pw, sloppy, timeoutMs } = this.options;
@@ -245,6 +259,13 @@ function jsonOf(content: Content): unknown {
   } catch {
     return undefined;
   }
+}
+
+/** Drops the values that have expired. A key that has none left is deleted, so that no older value stays. */
+function withoutExpired(key: KeyToWrite): KeyToWrite {
+  const { merged, versions } = key;
+  if (merged === undefined ? !versions.some(hasExpired) : !hasExpired(merged)) return key;
+  return { key: key.key, name: key.name, bytes: key.bytes, versions: versions.filter((one) => !hasExpired(one)) };
 }
 
 const hasExpired = ({ expires }: DumpedLife): boolean =>
