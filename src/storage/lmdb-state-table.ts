@@ -121,8 +121,9 @@ export class LmdbStateTable implements StateTable {
   }
 
   /**
-   * Allocates disk space before LMDB needs it: a write that fails on a full disk can overwrite the process's heap. So when the disk is nearly full,
-   * this first writes the blocks that the batch may need, and then those that a batch of removals may need after others have filled the disk.
+   * Allocates disk space before LMDB needs it, because even removals copy pages, and would fail on a full disk. When
+   * the disk is nearly full, this first writes the blocks that the batch may need, and then those that a batch of
+   * removals may need after others have filled the disk.
    */
   private async makeRoom(batch: readonly StateWrite[]): Promise<void> {
     const pages = this.pages();
