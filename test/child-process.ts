@@ -2,7 +2,7 @@ import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 
 export interface Finished {
   readonly code: number | null;
@@ -104,6 +104,12 @@ export class Program {
     for (const watcher of this.watchers) watcher();
     this.watchers.clear();
   }
+}
+
+/** The environment in which a program is killed at a step of its work on a folder: see `kill-at-step.ts`. */
+export function killedAt(step: number, folder: string): Readonly<Record<string, string>> {
+  const preload = pathToFileURL(compiled('test/kill-at-step.js'));
+  return { NODE_OPTIONS: `--import ${preload}`, KILL_STEP: `${step}`, KILL_FOLDER: folder };
 }
 
 /** Where the compiled script is: this file is itself run from its source, or compiled. */

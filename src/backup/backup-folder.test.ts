@@ -9,9 +9,10 @@ import { dotSetOf } from '../core/causality/dot-set.ts';
 import { type Partition, partition } from '../core/ids.ts';
 import { BACKUP } from '../membership/data-folder.ts';
 import type { StateTable } from '../storage/devices.ts';
+import { makeStateFolders, openStateFolder } from '../storage/state-folders.ts';
 import { clockKey, clockValue, metaStateKey, objectStateKey } from '../storage/state-format.ts';
 import { dot, key, p1, TestLogger } from '../storage/storage-builders.ts';
-import { makeStateFolder, openStateFolder, openStoreFolder } from '../storage/store-folder.ts';
+import { openStoreFolder } from '../storage/store-folder.ts';
 import { loadHashes } from '../system/hash.ts';
 import { systemClock } from '../system/system-clock.ts';
 import { atOnce, backupOf } from './backup-builders.ts';
@@ -24,6 +25,8 @@ const failed = (error: Error) => {
 };
 const openStore = (folder: string) =>
   openStoreFolder({ folder, clock: systemClock, logger: new TestLogger(), checksum32, failed });
+const makeStateFolder = (path: string, write: (state: StateTable) => Promise<void>) =>
+  makeStateFolders([path], (states) => Promise.all(states.map(write)));
 const p0 = partition(0);
 const objectOf = (place: Partition) => ({
   key: objectStateKey(place, key('k')),
@@ -80,6 +83,28 @@ describe('a folder that is made from a copy', () => {
     writeFileSync(join(folder, 'incomplete', 'state.mdb'), 'half');
     await makeStateFolder(folder, async () => undefined);
     expect(readdirSync(folder)).toEqual(['state']);
+  });
+
+  it('may be a mount point', async () => {
+    mkdirSync(join(folder, 'lost+found'), { recursive: true });
+    await makeStateFolder(folder, async () => undefined);
+    expect(readdirSync(folder).sort()).toEqual(['lost+found', 'state']);
+  });
+
+  it('is not replaced together with an unfinished folder of another attempt', async () => {
+    await makeStateFolder(folder, async () => undefined);
+    const other = join(parent, 'other');
+    mkdirSync(other);
+    writeFileSync(join(other, 'uncommitted'), '1 2\n');
+    await expect(makeStateFolders([other, folder], atOnce)).rejects.toThrow(/copy is not empty/);
+    expect([readdirSync(other), readdirSync(folder)]).toEqual([['uncommitted'], ['state']]);
+  });
+
+  it('stays in use if an earlier release has started a node on it while it was unfinished', async () => {
+    await (await openStore(folder)).close();
+    mkdirSync(join(folder, 'incomplete'));
+    await (await openStore(folder)).close();
+    await expect(makeStateFolder(folder, atOnce)).rejects.toThrow(/copy is not empty/);
   });
 
   it('does not replace anything', async () => {

@@ -1,3 +1,4 @@
+import { pack } from 'msgpackr';
 import { DecodeError } from '../core/bytes.ts';
 import { FatalError } from '../errors.ts';
 import { BACKUP, storedIdentity } from '../membership/data-folder.ts';
@@ -65,12 +66,19 @@ async function received(
   throw new FatalError(`the node has broken off the backup: ${end?.reason ?? 'the connection was closed'}`);
 }
 
-/** Undefined if the copy is not marked as a backup. Errors: FatalError (2), for one that this release cannot read. */
+/** Undefined if the copy is not a backup. Errors: FatalError (2), for one that this release cannot read. */
 export function foundBackup(copy: BackupCopy): FoundBackup | undefined {
   const mark = copy.meta(BACKUP);
   const identity = storedIdentity(copy);
-  return mark === undefined || identity === undefined ? undefined : { identity, facts: decodeFacts(mark) };
+  if (mark === undefined || identity === undefined || RESTORED.equals(mark)) return undefined;
+  const facts = decodeFacts(mark);
+  // `restore --new-cluster` gives its folders another cluster than that of the backup, whose mark they keep.
+  const { clusterId = facts.state.clusterId } = identity;
+  return clusterId === facts.state.clusterId ? { identity, facts } : undefined;
 }
+
+/** Replaces the facts in the mark of a restored folder. A node that starts on it only checks that there is a mark. */
+const RESTORED = pack('restored');
 
 /** Copies a backup to an empty table, and verifies every record on the way. Errors: FatalError, if it is damaged. */
 export async function restoreBackup(
@@ -82,6 +90,7 @@ export async function restoreBackup(
 ): Promise<void> {
   const copy = new BackupCopy(state, checksum32);
   requireWhole(await readThrough(source, step, (entries) => copy.takeEntries(entries)), backup);
+  copy.putMeta([{ key: BACKUP, value: RESTORED }]);
   await copy.flush();
 }
 

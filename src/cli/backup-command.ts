@@ -1,11 +1,11 @@
-import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { receiveBackup } from '../backup/backup-transfer.ts';
 import { credentialsOf } from '../client/credentials.ts';
 import { openStream } from '../client/open-stream.ts';
 import { FatalError } from '../errors.ts';
 import type { Checksum32, StateTable } from '../storage/devices.ts';
-import { makeStateFolders } from '../storage/store-folder.ts';
+import { namesIn } from '../storage/disk.ts';
+import { makeStateFolders } from '../storage/state-folders.ts';
 import { loadHashes } from '../system/hash.ts';
 import { EXIT } from './exit-codes.ts';
 import { interruptible, type Shown } from './interruptible.ts';
@@ -41,7 +41,7 @@ export async function backup(folder: string, options: UrlOptions): Promise<numbe
 
 /** `restore` would take anything else in a machine's backup for a part of it. Errors: FatalError (2). */
 async function requireOnly(folder: string, own: readonly string[]): Promise<void> {
-  const present = await readdir(folder).catch(() => []);
+  const present = await namesIn(folder).catch(() => []);
   if (present.some((name) => !own.includes(join(folder, name))))
     throw new FatalError(`${folder} is not empty: expected a new folder, or an empty one`, EXIT.usage);
 }

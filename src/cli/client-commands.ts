@@ -8,8 +8,9 @@ import { given } from '../client/given.ts';
 import type { QuorateClient } from '../client/quorate-client.ts';
 import type { ReadResult, WriteResult } from '../client/results.ts';
 import { deletePrefix } from './delete-prefix.ts';
+import { type DumpOptions, dump } from './dump-command.ts';
 import { EXIT, type ExitWith } from './exit-codes.ts';
-import { changes, dump, dumpTable, type ListCommandOptions, list, versionDocument } from './list-command.ts';
+import { changes, type ListCommandOptions, list, versionDocument } from './list-command.ts';
 import { load } from './load-command.ts';
 import { count, encoding, levelFrom, metaEntry, timeoutMs, trueOrFalse, ttl } from './option-values.ts';
 import { clientOf, clientOfNode, nodesMeant, remote, show, type UrlOptions } from './remote-command.ts';
@@ -109,11 +110,8 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
     .argument('<bucket>')
     .option('--prefix <prefix>', 'only keys with this prefix')
     .option('--csv', 'export a table for spreadsheets, with the fields of JSON objects as columns')
-    .action(
-      exitWith((bucket: string, { csv, ...options }: ListCommandOptions & { readonly csv?: true }) =>
-        csv ? dumpTable(bucket, options) : dump(bucket, options),
-      ),
-    );
+    .option('--output <file>', 'write to this file, which is created or replaced only once the dump is complete')
+    .action(exitWith((bucket: string, options: DumpOptions) => dump(bucket, options)));
   remote(program, 'changes', 'print the changes of a bucket, one JSON document per line, until Ctrl-C')
     .argument('<bucket>')
     .option('--prefix <prefix>', 'only keys with this prefix')

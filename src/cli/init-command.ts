@@ -1,8 +1,9 @@
 /** `init`: creates a cluster.yaml, and with it the cluster's secret. */
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parseConfig } from '../config/load-config.ts';
 import { FatalError } from '../errors.ts';
+import { leftoversOf, writeAtomically } from '../storage/atomic-file.ts';
 import { newSecret } from '../system/cluster-secret.ts';
 import { PACKAGED } from './cluster-file.ts';
 import { EXIT } from './exit-codes.ts';
@@ -23,11 +24,11 @@ const RPC_PORT = 9081;
 const OWNERS = 3;
 
 /** Writes a cluster.yaml to `file`. Returns the exit code. Errors: {@link FatalError}, also when a file exists: then nothing is written. */
-export function init(file: string, { hosts, processes }: InitOptions = {}): number {
+export async function init(file: string, { hosts, processes }: InitOptions = {}): Promise<number> {
   const command = `${ownCommand()} ${file === USUAL_FILE ? 'start' : `start --config ${file}`}`;
   if (hosts === undefined) {
     if (processes !== undefined) throw new FatalError('--processes needs --hosts', EXIT.usage);
-    create(file, readFileSync(PACKAGED));
+    await create(file, readFileSync(PACKAGED));
     say(`wrote ${file}: edit it if you like, then run \`${command}\``);
     return EXIT.ok;
   }
@@ -36,28 +37,29 @@ export function init(file: string, { hosts, processes }: InitOptions = {}): numb
   const flags = processes === undefined ? '--hosts' : '--hosts, --processes';
   if (parsed.kind === 'problems') throw new FatalError(`${flags}: ${parsed.problems.join('; ')}`, EXIT.usage);
   const secret = join(dirname(file), SECRET);
-  create(file, text);
-  try {
-    create(secret, newSecret(), 0o600);
-  } catch (error) {
-    rmSync(file);
-    throw error;
-  }
+  await create(file, text, secret);
   say(`wrote ${file} and ${secret}: copy both to every machine, then run \`${command}\` on each`);
   say(`anyone who has ${secret} has full access: keep it out of version control`);
   return EXIT.ok;
 }
 
-function create(file: string, content: string | Uint8Array, mode = 0o666): void {
-  try {
-    writeFileSync(file, content, { flag: 'wx', mode });
-  } catch (error) {
-    if (!(error instanceof Error)) throw error;
-    const exists = 'code' in error && error.code === 'EEXIST';
-    throw new FatalError(
-      exists ? `${file} exists already: nothing was written` : `cannot write ${file}: ${error.message}`,
-    );
-  }
+/**
+ * Creates the file, and a new secret in the file `secret`. The secret gets its name first, so the file never exists
+ * without it. If an earlier attempt was killed in between, its secret is kept.
+ */
+async function create(file: string, content: string | Uint8Array, secret?: string): Promise<void> {
+  requireMissing(file);
+  const isResumed = secret !== undefined && existsSync(secret) && (await leftoversOf(file)).length > 0;
+  const needsSecret = secret !== undefined && !isResumed;
+  if (needsSecret) requireMissing(secret);
+  await writeAtomically(file, 0o666, async (append) => {
+    await append(content);
+    if (needsSecret) await writeAtomically(secret, 0o600, (appendSecret) => appendSecret(newSecret()));
+  });
+}
+
+function requireMissing(file: string): void {
+  if (existsSync(file)) throw new FatalError(`${file} exists already: nothing was written`);
 }
 
 /** YAML would interpret the colons of an IPv6 address. */

@@ -1,5 +1,5 @@
 /** Tests the commands that transfer many keys against a real server with an in-memory store. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -207,11 +207,20 @@ describe('quorate dump', () => {
     expect(mixed.text).toMatch(/^\ufeffkey,id,name,n,note,list,value\n007,007,[\s\S]*\ntext,,,,,,"a,b"\n$/);
   });
 
+  it('replaces only a regular file', async () => {
+    const stderr = `quorate: cannot write ${folder}: it is not a regular file\n`;
+    expect(await run(['dump', 'b', '--output', folder])).toEqual({ code: 1, text: '', stderr });
+  });
+
   it('says when keys are missing, with exit code 5', async () => {
     const listing = { items: [], cursor: null, complete: false };
     const server = await CannedServer.start(() => ({ status: 200, body: JSON.stringify(listing) }));
     const { code, stderr } = await quorate(['dump', 'b', '--url', server.address]);
+    const file = join(folder, 'earlier.ndjson');
+    writeFileSync(file, 'earlier');
+    const toFile = await quorate(['dump', 'b', '--output', file, '--url', server.address]);
     await server.stop();
+    expect([toFile.code, readFileSync(file, 'utf8')]).toEqual([5, 'earlier']);
     expect([code, stderr]).toEqual([5, 'quorate: keys may be missing: too few owners of some partitions responded\n']);
   });
 });

@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, statSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { BackupCopy } from '../backup/backup-copy.ts';
 import { foundBackup, restoreBackup } from '../backup/backup-transfer.ts';
@@ -7,7 +7,9 @@ import { type FoundBackup, restoredCluster } from '../backup/restored-cluster.ts
 import { nodesNamed } from '../core/cluster/processes.ts';
 import { FatalError } from '../errors.ts';
 import type { Checksum32, StateTable } from '../storage/devices.ts';
-import { makeStateFolders, openStateFolder } from '../storage/store-folder.ts';
+import { namesIn } from '../storage/disk.ts';
+import { hasLoggedChanges } from '../storage/file-log-device.ts';
+import { isUnfinished, makeStateFolders, openStateFolder, requireFinished } from '../storage/state-folders.ts';
 import { loadHashes } from '../system/hash.ts';
 import { systemRandom } from '../system/system-random.ts';
 import { EXIT } from './exit-codes.ts';
@@ -29,6 +31,7 @@ interface OpenBackup extends FoundBackup {
 }
 
 const ONE_BACKUP = '--data takes one backup: expected --new-cluster FOLDER for several';
+const DATA_FOLDER = 'the data folder of a node, not a backup';
 
 /** Creates data folders from backups. Returns the exit code. Errors: FatalError. */
 export async function restore(
@@ -46,7 +49,8 @@ export async function restore(
   const { checksum32 } = hashes;
   const backups: OpenBackup[] = [];
   try {
-    for (const folder of folders.flatMap(backupsIn)) backups.push(await openBackup(folder, checksum32));
+    for (const folder of folders)
+      for (const inner of await backupsIn(folder)) backups.push(await openBackup(inner, checksum32));
     await interruptible((_, shown) =>
       newCluster === undefined
         ? restoreNode(backups, data ?? '', checksum32, shown)
@@ -61,28 +65,28 @@ export async function restore(
 const hasState = (folder: string): boolean => existsSync(join(folder, 'state', 'state.mdb'));
 
 /** The backup of a machine has a folder for each process. */
-function backupsIn(folder: string): readonly string[] {
-  if (hasState(folder) || !statSync(folder, { throwIfNoEntry: false })?.isDirectory()) return [folder];
-  const inner = readdirSync(folder)
-    .sort()
-    .map((name) => join(folder, name));
-  return inner.some(hasState) ? inner : [folder];
+async function backupsIn(folder: string): Promise<readonly string[]> {
+  if (hasState(folder) || (await isUnfinished(folder))) return [folder];
+  const inner = (await namesIn(folder)).map((name) => join(folder, name));
+  for (const one of inner) if (hasState(one) || (await isUnfinished(one))) return inner;
+  return [folder];
 }
 
-/** Errors: FatalError (2), if it is not a backup. */
+/** Errors: FatalError (2), if it is not a complete backup. */
 async function openBackup(folder: string, checksum32: Checksum32): Promise<OpenBackup> {
-  const none = new FatalError(
-    `${folder} is not a backup: expected a folder that \`quorate backup\` created`,
-    EXIT.usage,
-  );
+  const refusal = (reason: string) =>
+    new FatalError(`${folder} is ${reason}: expected a folder that \`quorate backup\` created`, EXIT.usage);
+  await requireFinished(folder);
   // Opening would make one.
-  if (!hasState(folder)) throw none;
+  if (!hasState(folder)) throw refusal('not a backup');
+  // The table of a node that was started on a backup has the mark until its first checkpoint, but lacks all changes.
+  if (await hasLoggedChanges(join(folder, 'log'))) throw refusal(DATA_FOLDER);
   const state = await openStateFolder(folder);
   const copy = new BackupCopy(state, checksum32);
   const found = foundBackup(copy);
   if (found !== undefined) return { state, copy, ...found };
   await state.close();
-  throw none;
+  throw refusal(DATA_FOLDER);
 }
 
 /** Restores one node into `data`, or the processes of a machine into `data`, `data.2` and so on. */

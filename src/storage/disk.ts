@@ -1,8 +1,8 @@
 /** File operations that Node.js lacks, for files that must survive a power cut and a full disk. */
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { type FileHandle, open, rm, stat, statfs, symlink, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { type FileHandle, mkdir, open, readdir, rm, stat, statfs, symlink, writeFile } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 
 /** The size of a disk in bytes. */
@@ -74,6 +74,25 @@ export async function syncFolder(folder: string): Promise<void> {
   } finally {
     await handle.close();
   }
+}
+
+/** The sorted names in a folder, without the `lost+found` of a mount point. Empty if there is no such folder. */
+export async function namesIn(folder: string): Promise<readonly string[]> {
+  try {
+    return (await readdir(folder)).filter((name) => name !== 'lost+found').sort();
+  } catch (error) {
+    if (error instanceof Error && 'code' in error && (error.code === 'ENOENT' || error.code === 'ENOTDIR')) return [];
+    throw error;
+  }
+}
+
+/** Creates a folder and its missing parents, so that they survive a power cut. Returns whether it is new. */
+export async function makeFolder(folder: string): Promise<boolean> {
+  const path = resolve(folder);
+  const first = await mkdir(path, { recursive: true });
+  if (first === undefined) return false;
+  for (let made = path; made.length >= first.length; made = dirname(made)) await syncFolder(dirname(made));
+  return true;
 }
 
 /** Writes zeros from `start` to `end`, so that these blocks are allocated to the file. If it fails, some are written. */

@@ -3,7 +3,7 @@ import { type FileHandle, mkdir, open, readdir, rename, rm } from 'node:fs/promi
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { LogDevice, LogSegment } from './devices.ts';
-import { checkSpace, isNoSpace, syncFolder, writeContent, writeZeros } from './disk.ts';
+import { checkSpace, isNoSpace, namesIn, syncFolder, writeContent, writeZeros } from './disk.ts';
 
 /** The log as numbered files in one folder: `0000000000000001.log` and so on. A file that is being created ends in `.new`. */
 export class FileLogDevice implements LogDevice {
@@ -70,6 +70,17 @@ async function createFile(
 /** Removes files whose creation was interrupted. No process must be using the log. */
 export async function removeHalfCreated(folder: string): Promise<void> {
   for (const name of await readdir(folder)) if (name.endsWith(NEW)) await rm(join(folder, name));
+}
+
+/** Whether a change was ever written to the log in this folder, if there is one. New segments contain only zeros. */
+export async function hasLoggedChanges(folder: string): Promise<boolean> {
+  for (const name of await namesIn(folder)) {
+    if (!SEGMENT_NAME.test(name)) continue;
+    const file = await open(join(folder, name), 'r');
+    const { buffer } = await file.read({ position: 0 }).finally(() => file.close());
+    if (buffer.some((byte) => byte !== 0)) return true;
+  }
+  return false;
 }
 
 class FileLogSegment implements LogSegment {

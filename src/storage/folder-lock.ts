@@ -35,6 +35,9 @@ export async function lockFolder(folder: string): Promise<() => Promise<void>> {
 
 const ATTEMPTS = 5;
 
+/** Whether this is the name of the lock, or of a file that a process left when it was killed while locking. */
+export const isLockFile = (name: string): boolean => /^lock(?:(?:\.dead)?\.\d+)?$/.test(name);
+
 async function clearDead(folder: string, path: string): Promise<void> {
   const found = await contentOf(path);
   if (found === undefined) return;

@@ -1,20 +1,20 @@
-import { mkdir, readdir, rename, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FatalError, messageOf, StoreError } from '../errors.ts';
 import type { LogDevice, StateTable } from './devices.ts';
-import { diskSpaceOf, isNoSpace, syncFolder } from './disk.ts';
+import { diskSpaceOf, isNoSpace, makeFolder, syncFolder } from './disk.ts';
 import type { StorageEngine } from './engine.ts';
 import { FileLogDevice, removeHalfCreated } from './file-log-device.ts';
 import { lockFolder } from './folder-lock.ts';
 import { LmdbStateTable } from './lmdb-state-table.ts';
 import { openStore } from './open-store.ts';
+import { requireFinished } from './state-folders.ts';
 import { STORE_LIMITS, type StoreOptions } from './store-options.ts';
 
 /**
  * Opens the store in a data folder, and creates the folder if necessary. It contains `lock`, `log/` and `state/`.
  *
- * Throws a `FatalError` that names the folder when it cannot be used: another process uses it, it cannot be written, it is damaged, or the
- * disk is full.
+ * Throws a `FatalError` that names the folder when it cannot be used: another process uses it, it cannot be written, it
+ * is damaged or unfinished, or the disk is full.
  */
 export async function openStoreFolder(options: StoreFolderOptions): Promise<StorageEngine> {
   const { folder, keptFreeBytes = 0, failed } = options;
@@ -22,6 +22,7 @@ export async function openStoreFolder(options: StoreFolderOptions): Promise<Stor
   const release = await takeFolder(folder, logFolder);
   const opened: { log?: LogDevice; state?: StateTable } = {};
   try {
+    await requireFinished(folder);
     const limits = limitsFor((await diskSpaceOf(folder)).total);
     const log = await FileLogDevice.open(logFolder, options.segmentBytes ?? limits.checkpointBytes);
     opened.log = log;
@@ -87,7 +88,7 @@ const SHARE_MIN = 1 / 8;
 /** Creates the folder if necessary, and locks it. */
 async function takeFolder(folder: string, logFolder: string): Promise<() => Promise<void>> {
   try {
-    await mkdir(folder, { recursive: true });
+    await makeFolder(folder);
     return await lockFolder(folder).catch(async (error: unknown) => {
       if (!isNoSpace(error)) throw error;
       // The last process may have filled the disk with an unfinished segment.
@@ -119,77 +120,4 @@ function fatal(folder: string, error: unknown, what = ''): FatalError {
   const reason = messageOf(error);
   const message = isNoSpace(error) ? `no space left on ${folder}` : `data folder ${folder}${what}: ${reason}`;
   return new FatalError(message, 1, { cause: error });
-}
-
-/** The suffix of an unfinished folder, which no start of a node reads. A killed process leaves it, and the next attempt removes it. */
-const INCOMPLETE = 'incomplete';
-
-/**
- * Creates a folder with a state table that `fill` writes, and no log. A store that opens it adopts the table's content. The table is moved into the
- * folder atomically once `fill` is done; if that fails, nothing is left of it, nor of a new folder.
- *
- * Errors: FatalError (2), if there is anything in the folder already; FatalError, if it cannot be written.
- */
-export async function makeStateFolder<T>(folder: string, fill: (state: StateTable) => Promise<T>): Promise<T> {
-  const first = await mkdir(folder, { recursive: true }).catch((error: unknown) => {
-    throw notWritten(folder, error);
-  });
-  const present = await readdir(folder);
-  if (present.some((name) => name !== INCOMPLETE && name !== 'lock'))
-    throw new FatalError(`${folder} is not empty: expected a new folder, or an empty one`, 2);
-  const release = await lockFolder(folder);
-  const incomplete = join(folder, INCOMPLETE);
-  try {
-    await rm(incomplete, { recursive: true, force: true });
-    const state = await LmdbStateTable.open(incomplete, true, 0);
-    const result = await fill(state).finally(() => state.close());
-    await syncFolder(incomplete);
-    await rename(incomplete, join(folder, 'state'));
-    await syncFolder(folder);
-    await release();
-    return result;
-  } catch (error) {
-    await rm(incomplete, { recursive: true, force: true });
-    await release();
-    if (first !== undefined) await rmdir(folder);
-    throw notWritten(folder, error);
-  }
-}
-
-/** Creates several folders like {@link makeStateFolder}, all or none of them. */
-export async function makeStateFolders<T>(
-  folders: readonly string[],
-  fill: (states: readonly StateTable[]) => Promise<T>,
-): Promise<T> {
-  const made: string[] = [];
-  const make = (states: readonly StateTable[]): Promise<T> => {
-    const folder = folders[states.length];
-    if (folder === undefined) return fill(states);
-    return makeStateFolder(folder, (state) => make([...states, state])).then((result) => {
-      made.push(folder);
-      return result;
-    });
-  };
-  try {
-    return await make([]);
-  } catch (error) {
-    for (const folder of made) await rm(folder, { recursive: true, force: true });
-    throw error;
-  }
-}
-
-/** Opens the state table of a folder that {@link makeStateFolder} has made. Errors: FatalError, if it cannot be read. */
-export async function openStateFolder(folder: string): Promise<StateTable> {
-  try {
-    return await LmdbStateTable.open(join(folder, 'state'), false, 0);
-  } catch (error) {
-    throw new FatalError(`${folder} cannot be read: ${messageOf(error)}`, 1, { cause: error });
-  }
-}
-
-/** Names the folder in errors of the operating system. Others do not concern the disk. */
-function notWritten(folder: string, error: unknown): unknown {
-  if (isNoSpace(error)) return new FatalError(`no space left on ${folder}`, 1, { cause: error });
-  if (!(error instanceof Error && 'syscall' in error)) return error;
-  return new FatalError(`${folder} cannot be written: ${error.message}`, 1, { cause: error });
 }

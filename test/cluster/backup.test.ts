@@ -70,10 +70,9 @@ it('copies a node that is written to, and brings it back from the copy', async (
   await expectAll('n2');
 });
 
-// Before n1 is restored: a restored folder is marked as a backup until its first checkpoint.
 describe('a wrong command', () => {
   it.each([
-    ['no backup', ['restore', 'n1', '--data', 'new'], /n1 is not a backup: expected a folder that/],
+    ['no backup', ['restore', 'n1', '--data', 'new'], /n1 is the data folder of a node, not a backup: expected/],
     ['a folder in use', ['restore', 'n2.backup', '--data', 'n1'], /n1 is not empty: expected a new folder/],
     ['an unclear wish', ['restore', 'n2.backup'], /expected --data FOLDER, for one node, or --new-cluster/],
   ])('is refused: %s', async (_, args, reason) => {
