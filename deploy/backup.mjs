@@ -11,7 +11,18 @@
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, openSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
@@ -39,10 +50,10 @@ function quorate(args, env = process.env) {
 
 async function backUp() {
   if (folder === undefined) throw new Error('expected the folder for backups');
-  const name = join(folder, new Date().toISOString().slice(0, 19).replaceAll(':', '-'));
+  const name = await unusedName();
   const unfinished = `${name}.unfinished`;
   mkdirSync(folder, { recursive: true });
-  for (const left of finished('.unfinished')) if (Date.now() - timeOf(left) > ABANDONED_MS) remove(left);
+  for (const left of finished('.unfinished')) if (Date.now() - timeOf(left) > ABANDONED_MS) discard(join(folder, left));
   mkdirSync(unfinished);
   try {
     const cluster = JSON.parse(quorate(['status', '--json']));
@@ -53,19 +64,28 @@ async function backUp() {
     const missing = cluster.members.filter((member) => !copied(member, join(unfinished, member.id)));
     await check(unfinished, cluster, name);
     if (missing.length === 0) {
-      renameSync(unfinished, name);
+      rename(unfinished, name);
       for (const old of finished('').slice(0, -Number(KEEP))) remove(old);
       quorate(['put', 'backups', 'done', name]);
       say(`${name} can be restored`);
       return;
     }
     // It takes the place of no other one, unless that lacks a node, too.
-    for (const old of finished('.partial')) remove(old);
-    renameSync(unfinished, `${name}.partial`);
+    const earlier = finished('.partial');
+    rename(unfinished, `${name}.partial`);
+    for (const old of earlier) remove(old);
     throw new Error(`${name}.partial can be restored, but lacks ${missing.map(({ id }) => id).join(', ')}`);
   } finally {
-    rmSync(unfinished, { recursive: true, force: true });
+    discard(unfinished);
   }
+}
+
+/** Names a backup after the current second, or after a later one if an earlier run has used that. */
+async function unusedName() {
+  const name = join(folder, new Date().toISOString().slice(0, 19).replaceAll(':', '-'));
+  if (!['', '.unfinished', '.partial'].some((end) => existsSync(name + end))) return name;
+  await setTimeout(1000);
+  return unusedName();
 }
 
 /** The backups whose names end so, the oldest first. */
@@ -77,7 +97,22 @@ function finished(end) {
 }
 
 const timeOf = (name) => Date.parse(name.slice(0, 19).replace(/-(\d\d)-(\d\d)$/, ':$1:$2Z'));
-const remove = (name) => rmSync(join(folder, name), { recursive: true, force: true });
+const discard = (path) => rmSync(path, { recursive: true, force: true });
+
+/** Renames the backup first, so that a half-removed one does not look finished. */
+function remove(name) {
+  const unfinished = join(folder, `${name.slice(0, 19)}.unfinished`);
+  rename(join(folder, name), unfinished);
+  discard(unfinished);
+}
+
+/** Renames a backup so that the new name survives a power cut. */
+function rename(from, to) {
+  renameSync(from, to);
+  const parent = openSync(folder, 'r');
+  fsyncSync(parent);
+  closeSync(parent);
+}
 
 function copied({ host, http }, target) {
   try {
@@ -109,6 +144,9 @@ async function check(backups, { cluster, members }, expected) {
     stdio: ['ignore', output, output],
   });
   const ended = once(program, 'exit');
+  // If this script is killed, the pipe closes without a line, and the shell stops the copy.
+  const guard = spawn('sh', ['-c', `read -r _ || kill ${program.pid}`], { stdio: ['pipe', 'ignore', 'ignore'] });
+  program.on('exit', () => guard.stdin.end('\n'));
   try {
     await served(() => quorate(['get', 'backups', 'begun', '--config', file], env) === expected, program);
   } catch (error) {

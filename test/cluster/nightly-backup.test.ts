@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { type Finished, Program } from '../child-process.ts';
+import { type Finished, killedAt, Program } from '../child-process.ts';
 import { mountSmallDisk, WHY_NO_SMALL_DISK } from '../small-disk.ts';
 import { RealCluster } from './real-cluster.ts';
 
@@ -44,6 +44,27 @@ it('keeps the latest backups, each of which was restored', async () => {
   const [old, latest = '', ...others] = readdirSync(backups);
   expect([old, latest, others]).toEqual(['2020-01-02T03-00-00', expect.stringMatching(FINISHED), ['mine']]);
   expect(readdirSync(join(backups, latest))).toEqual(MEMBERS);
+});
+
+it('leaves only whole backups under finished names, wherever it is killed', async () => {
+  const folder = join(cluster.folder, 'killed');
+  const old = join(folder, '2020-01-01T03-00-00');
+  // killed-commands.test.ts has the steps within a backup.
+  const settings = { KEEP: '1', KILL_IGNORE: '/(copy|n2)$|/n\\d/' };
+  for (let step = 1; ; step++) {
+    rmSync(folder, { recursive: true, force: true });
+    for (const id of MEMBERS) mkdirSync(join(old, id), { recursive: true });
+    const { code, signal } = await new Program(
+      SCRIPT,
+      [folder],
+      { ...settings, ...killedAt(step, folder) },
+      cluster.folder,
+    ).finish();
+    const finished = readdirSync(folder).filter((name) => FINISHED.test(name));
+    expect(finished).not.toEqual([]);
+    for (const name of finished) expect(readdirSync(join(folder, name))).toEqual(MEMBERS);
+    if (signal === null) return expect([code, step > 5]).toEqual([0, true]);
+  }
 });
 
 it('tells of a backup that cannot be restored, and removes no other', async () => {
