@@ -26,7 +26,7 @@ spec:
   ports:
     - { name: https, port: 8081 }
 ---
-# Maintenance stops one node at a time.
+# Maintenance and kubernetes-rollout.sh stop one node at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -44,8 +44,14 @@ metadata:
 spec:
   serviceName: quorate
   replicas: 3
-  # The first three create the cluster together: none would ever be ready if each had to wait for the one before.
+  # A node is ready only together with others. If each pod waited for the previous one, the cluster could neither form nor restart.
   podManagementPolicy: Parallel
+  # With `Parallel`, a rolling update deletes a pod even while another one is down, and ignores the disruption budget
+  # (kubernetes/kubernetes#96218). kubernetes-rollout.sh replaces the pods instead.
+  updateStrategy:
+    type: OnDelete
+    # Lets `kubectl apply` change a StatefulSet that had rolling updates.
+    rollingUpdate: null
   # After an update, a node has time to fetch what it missed before the next one stops.
   minReadySeconds: 10
   selector:
@@ -94,6 +100,10 @@ spec:
             - name: QUORATE_MACHINE
               valueFrom:
                 fieldRef: { fieldPath: spec.nodeName }
+            # Copies are spread over zones. Kubernetes gives pods the label of their machine from 1.35 on; without it, the zone is `default`.
+            - name: QUORATE_ZONE
+              valueFrom:
+                fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" }
             - { name: QUORATE_CLUSTER, value: main }
             # One for each core that a pod may use. Give it as many times the memory below.
             - { name: QUORATE_PROCESSES, value: "1" }

@@ -86,8 +86,9 @@ function manifestsIn(path: string): readonly Manifest[] {
 function typeErrors(manifests: readonly Manifest[]): string {
   const place = mkdtempSync(join(tmpdir(), 'quorate-manifests-'));
   const lines = manifests.map((manifest, i) => {
+    // A field that is null counts as absent.
     const type = `import('${ROOT}node_modules/kubernetes-types/${KINDS[manifest.kind]}').${manifest.kind}`;
-    return `export const m${i}: ${type} = ${JSON.stringify(manifest)};`;
+    return `export const m${i}: ${type} = ${JSON.stringify(manifest, (_, value) => value ?? undefined)};`;
   });
   writeFileSync(join(place, 'manifests.ts'), lines.join('\n'));
   const options = ['--ignoreConfig', '--noEmit', '--strict', '--skipLibCheck', '--module', 'nodenext', '--types', ''];
@@ -115,9 +116,13 @@ describe('kubernetes.yaml', () => {
   const [container] = pod.containers;
 
   /** The variables of the pod with this number, as Kubernetes fills them in. */
-  function environmentOf(number: number): Environment {
+  function environmentOf(number: number, zone = ''): Environment {
     const name = `${metadata.name}-${number}`;
-    const fields: Record<string, string> = { 'metadata.name': name, 'spec.nodeName': `machine-${number}` };
+    const fields: Record<string, string> = {
+      'metadata.name': name,
+      'spec.nodeName': `machine-${number}`,
+      "metadata.labels['topology.kubernetes.io/zone']": zone,
+    };
     const found: Record<string, string> = {};
     for (const { name: variable, value, valueFrom } of container.env) {
       const text: string = valueFrom === undefined ? value : fields[valueFrom.fieldRef.fieldPath];
@@ -136,6 +141,16 @@ describe('kubernetes.yaml', () => {
     }
     const later = configOf(environmentOf(3));
     expect(later.join).toEqual(founders.map((id) => ({ host: `${id}.${set.serviceName}`, port: 9081 })));
+  });
+
+  it('takes the zone from the label of the pod, if there is one', () => {
+    const zoneWith = (label: string) => nodeOf(configOf(environmentOf(1, label)), `${metadata.name}-1`).zone;
+    expect(['europe-west1-b', '1', ''].map(zoneWith)).toEqual(['europe-west1-b', '1', 'default']);
+  });
+
+  it('starts all pods together, and replaces none beyond the disruption budget', () => {
+    expect(set).toMatchObject({ podManagementPolicy: 'Parallel', updateStrategy: { type: 'OnDelete' } });
+    expect(ofKind('PodDisruptionBudget')).toMatchObject([{ spec: { maxUnavailable: 1 } }]);
   });
 
   it('has ports, folders and times that fit', () => {
@@ -198,7 +213,17 @@ describe('the units of systemd', () => {
     expect(text).toMatch(new RegExp(`^RestartPreventExitStatus=${EXIT.usage}$`, 'm'));
   });
 
-  it.skipIf(spawnSync('systemd-analyze', ['--version']).status !== 0)('are what systemd understands', () => {
+  const hasSystemd = spawnSync('systemd-analyze', ['--version']).status === 0;
+
+  it.runIf(hasSystemd).each(['quorate.service', 'quorate-backup.service'])('confine %s', (name) => {
+    const args = ['security', '--offline=true', join(ROOT, 'deploy', name)];
+    const exposure = /exposure level for \S+: ([\d.]+)/.exec(
+      execFileSync('systemd-analyze', args, { encoding: 'utf8' }),
+    );
+    expect(Number(exposure?.[1])).toBeLessThan(2.5);
+  });
+
+  it.runIf(hasSystemd)('are what systemd understands', () => {
     const place = mkdtempSync(join(tmpdir(), 'quorate-units-'));
     const files = ['quorate.service', 'quorate-backup.service', 'quorate-backup.timer'].map((name) => {
       // It also looks whether the program is there.
