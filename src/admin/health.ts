@@ -76,7 +76,7 @@ export function healthOf(here: Viewpoint): HealthView {
     ...ofMembers,
     ...ownTroubles(here, view).map((trouble) => graded(trouble, 'calm', '')),
   ];
-  const judgement = judged(problems, workIn(view.state));
+  const judgement = judged(problems, workIn(view.state, members));
   const shared = sharedMachines(view);
   const advice = shared === undefined ? '' : ` ${describeShared(shared, view.state.ownership.length)}`;
   return { node: self, epoch: view.epoch, ...judgement, summary: `${judgement.summary}${advice}` };
@@ -111,12 +111,12 @@ function sentences({ problem, effect, action }: HealthProblem): string {
 
 const capitalised = (text: string): string => `${text.slice(0, 1).toUpperCase()}${text.slice(1)}`;
 
-function workIn(state: ClusterState): string {
+function workIn(state: ClusterState, members: Viewpoint['members']): string {
   const { ownership, target, staged, waiting } = state;
   if (target !== undefined || ownership.some(({ change }) => change !== undefined))
     return ', and copies are on their way to other owners';
   if (staged.length > 0) return ', and staged changes wait for `quorate apply`';
-  const [newcomer] = waiting;
+  const newcomer = waiting.find(({ id }) => members.shownAs(id) !== 'down');
   if (newcomer !== undefined) return `, and ${newcomer.id} waits to be admitted: \`quorate join ${newcomer.id}\``;
   const older = olderMember(state, PROTOCOL_VERSION);
   return older === undefined ? '' : `, and ${older.id} has yet to be upgraded`;

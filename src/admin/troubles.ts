@@ -90,7 +90,7 @@ const MEMBERS: Kinds<SeenMember> = {
     effect: (requests, id, view) => (isMoving(id, view) ? `${requests}; pending transfers wait for ${id}` : requests),
     action: (id, _, view) =>
       isOneOfSeveral(id, view)
-        ? `Its machine starts ${id} again. See the log there if that does not help`
+        ? `See the log of its machine, which restarts ${id} after a crash. If ${id} was drained and stopped, restart \`quorate start\` there. If \`processes\` was lowered, raise it again until \`quorate leave ${id}\` has finished`
         : `Start ${id} again, even if its data is lost. If it is lost for good, replace it: \`quorate replace --dead ${id} --with ID\``,
   },
   'lost-folder': {
@@ -102,7 +102,9 @@ const MEMBERS: Kinds<SeenMember> = {
     holds: ({ seen, hasLostFolder }) => seen === 'suspect' && !hasLostFolder,
     problem: (id) => `${id} is connected but not responding: it hangs or is still starting`,
     action: (id, _, view) =>
-      `Wait a moment if ${id} has just been started, else ${isOneOfSeveral(id, view) ? 'kill its process: its machine starts it again' : 'restart it'}`,
+      isOneOfSeveral(id, view)
+        ? `Wait a minute: its machine restarts ${id} if it hangs. If that does not happen, see the log there`
+        : `Wait a moment if ${id} has just been started, else restart it`,
   },
   'disk-hangs': {
     holds: ({ seen, condition }) => seen === 'stalled' && condition.isStalled === true,

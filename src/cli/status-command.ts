@@ -157,7 +157,8 @@ function describe(
   const admitted = staged.map((change) =>
     change.kind === 'join' ? change.id : change.kind === 'replace' && change.with,
   );
-  const isWaiting = ({ id, state }: Member): boolean => state === 'waiting' && !admitted.includes(id);
+  const isWaiting = ({ id, state, seenAs }: Member): boolean =>
+    state === 'waiting' && seenAs !== 'down' && !admitted.includes(id);
   const command = (name: string): string => nextCommand(name, options);
   const hints = [
     ...problems,

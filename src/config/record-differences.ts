@@ -1,4 +1,5 @@
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
+import { nodesNamed } from '../core/cluster/processes.ts';
 import type { NodeId } from '../core/ids.ts';
 import { type ClusterConfig, NODE_SCHEMA } from './cluster-config.ts';
 
@@ -28,6 +29,14 @@ export function recordDifferences(config: ClusterConfig, self: NodeId, state: Cl
   const member = members.find(({ id }) => id === self);
   if (own === undefined || member === undefined) return differences;
   const { zone, weight } = own;
+  const entry = own.group?.id ?? self;
+  const omitted = nodesNamed(members, entry).filter(
+    ({ id, state }) => self === entry && state !== 'down' && !nodes.some((node) => node.id === id),
+  );
+  for (const { id } of omitted)
+    differences.push(
+      `${id} is a member of this cluster, but \`processes\` of ${entry} is too low to start it: raise the number again until \`quorate leave ${id} --yes\` has finished`,
+    );
   // The default means that the setting is not in the file.
   if (zone !== NODE_SCHEMA.shape.zone.parse(undefined))
     compare(`${self}'s zone`, zone, member.zone, `run \`quorate zone ${self} ${zone}\``);
