@@ -1,5 +1,6 @@
 /** `quorate bench` and `npm run bench`. Ends with 1 when something could not be measured, and with 2 when the options make no sense. */
 import { CommanderError } from 'commander';
+import { setSignalDefaults } from '../src/cli/process-signals.ts';
 import { addBatch } from './batch.ts';
 import { addCache } from './cache/command.ts';
 import { addChanges } from './changes.ts';
@@ -17,6 +18,8 @@ import { compareFiles } from './report/compare.ts';
 import { ofLongRuns, updateDocs } from './report/docs.ts';
 import { programHash, readLongRuns } from './report/long-runs.ts';
 import { addStaleness } from './staleness.ts';
+
+setSignalDefaults();
 
 const say = (text: string): void => void process.stdout.write(text);
 

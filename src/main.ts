@@ -1,8 +1,8 @@
 #!/usr/bin/env node
-import { endAtSignals } from './cli/first-process.ts';
+import { setSignalDefaults } from './cli/process-signals.ts';
 import { productVersion } from './product-version.ts';
 
-endAtSignals();
+setSignalDefaults();
 // Loaded after the signal handlers are set, because the other modules take time to load.
 const { runCli } = await import('./cli/program.ts');
 

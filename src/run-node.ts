@@ -1,7 +1,8 @@
 import { setFlagsFromString } from 'node:v8';
 import { Registry } from 'prom-client';
+import type { RunningNode } from './cli/node-process.ts';
 import { isSupervised } from './cli/stop-signals.ts';
-import { type ClusterConfig, clientUrl, hasHttps, type NodeConfig } from './config/cluster-config.ts';
+import { type ClusterConfig, clientUrl, hasHttps, machineUrl, type NodeConfig } from './config/cluster-config.ts';
 import { nodeOf } from './config/load-config.ts';
 import { recordDifferences } from './config/record-differences.ts';
 import type { NodeId } from './core/ids.ts';
@@ -23,6 +24,7 @@ import { Authorities, isExposed, readClusterSecret } from './system/cluster-secr
 import { loadHashes } from './system/hash.ts';
 import { LogOutput } from './system/log-output.ts';
 import { certificateInFiles, ownCertificate } from './system/node-certificate.ts';
+import { openFilesMax } from './system/open-files.ts';
 import { type LogLevel, limitedLogger, pinoLogger } from './system/pino-logger.ts';
 import { EventLoopDelay, UsageWatch } from './system/process-usage.ts';
 import { StatsdOutput } from './system/statsd-output.ts';
@@ -40,11 +42,7 @@ const OBJECT_FRAMES = 4;
  * `ready ID URL` when it is, and before that `waiting ID URL` with the command that admits the node, if it is not a member yet. A fatal error later
  * ends the process through an unhandled FatalError.
  */
-export async function runNode(
-  config: ClusterConfig,
-  id: NodeId,
-  logLevel: LogLevel,
-): Promise<{ stop(): Promise<void>; readonly left: Promise<string> }> {
+export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLevel): Promise<RunningNode> {
   keepHeapSmall();
   const own = nodeOf(config, id);
   const readSecret = () => (config.secret === undefined ? undefined : readClusterSecret(config.secret));
@@ -131,6 +129,7 @@ export async function runNode(
           ...{ node: id, group, metrics, channel: process },
           serve: (socket) => server.take(socket),
           isReady: () => server.isReady,
+          isFull: () => server.isFull,
         });
   const access = secret && { access: { operatorTokens: secret.operatorTokens, state } };
   const server = createHttpServer(
@@ -158,6 +157,7 @@ export async function runNode(
   const readyTimer = announce(node, config, own, logger);
   return {
     left,
+    isDrained: () => node.api.isDraining,
     async stop() {
       isStopping = true;
       readyTimer.cancel();
@@ -193,16 +193,6 @@ function keepHeapSmall(): void {
   setFlagsFromString('--heap-growing-percent=30');
 }
 
-/**
- * The maximum number of open files and sockets of this process (`ulimit -n`; Node raises the soft limit to the hard one when it starts). Infinity if
- * the system has no limit, or does not report it.
- */
-function openFilesMax(): number {
-  const report: { userLimits?: { open_files?: { soft?: unknown } } } = process.report.getReport();
-  const soft = report.userLimits?.open_files?.soft;
-  return typeof soft === 'number' ? soft : Number.POSITIVE_INFINITY;
-}
-
 /** Throws outside of the caller's stack, so that the process's own handlers report the error and end it. */
 function crash(error: unknown): void {
   process.nextTick(() => {
@@ -214,7 +204,8 @@ function crash(error: unknown): void {
 function announce(node: Node, config: ClusterConfig, own: NodeConfig, logger: Logger): { cancel(): void } {
   let isCompared = false;
   let admission: string | undefined;
-  const url = clientUrl(config, own);
+  // The address for clients: the machine's, unless this process was started alone.
+  const url = (isSupervised() ? machineUrl : clientUrl)(config, own);
   const timer = setInterval(() => {
     const record = node.membership.view?.state;
     if (record !== undefined && !isCompared) {

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { nodeFlags } from '../../src/cli/node-flags.ts';
+import { SIGNALS } from '../../src/cli/process-signals.ts';
 import { SUPERVISION } from '../../src/cli/stop-signals.ts';
 
 /** What is kept of a process's output, in characters. */
@@ -71,7 +72,7 @@ export function removedAtTheEnd(remove: () => void): () => void {
 
 /** While nothing is to be removed, a signal does what it does without us. */
 function watch(which: 'on' | 'off'): void {
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process[which](signal, endBy);
+  for (const signal of SIGNALS) process[which](signal, endBy);
   process[which]('exit', removeAll);
 }
 

@@ -3,37 +3,32 @@
 /** A process as seen by its supervisor. */
 export interface Candidate {
   readonly isReady: boolean;
+  /** Whether its heartbeats are missing. */
+  readonly isSilent: boolean;
+  /** Whether it has reached its limit of connections, including those to its own port. */
+  readonly isFull: boolean;
   /** Its open connections. */
   readonly open: number;
-  /** Connections sent to it that it has not accepted yet. */
+  /** Connections assigned to it that it has not accepted yet. */
   readonly waiting: number;
-  /** Since when it has accepted none although some are waiting. Undefined if none is waiting. */
-  readonly waitsSinceMs: number | undefined;
 }
 
-/** A process that has accepted nothing for this long is considered hung. */
-const SILENCE_MS = 1000;
-/** The maximum number of connections that wait for one process. Each takes a socket here. */
-const WAITING_MAX = 1024;
-
 /**
- * Least connections: selects the process with the fewest among those that are ready, or else among the others, which can at least report why they are
- * not ready. Of equal ones, the first. Undefined if none can accept a connection.
+ * Least connections: selects the process with the fewest among those that can serve, or else among the others, which can at least report why they
+ * cannot. Of equal ones, the first. Undefined if there is none.
  */
-export function chooseProcess<One extends Candidate>(candidates: Iterable<One>, nowMs: number): One | undefined {
+export function chooseProcess<One extends Candidate>(candidates: Iterable<One>): One | undefined {
   let best: One | undefined;
-  for (const one of candidates)
-    if (one.waiting < WAITING_MAX && (best === undefined || preference(one, best, nowMs) < 0)) best = one;
+  for (const one of candidates) if (best === undefined || preference(one, best) < 0) best = one;
   return best;
 }
 
 /** A comparator: negative if `a` is the better choice. */
-function preference(a: Candidate, b: Candidate, nowMs: number): number {
-  const standsStill = ({ waitsSinceMs }: Candidate): boolean =>
-    waitsSinceMs !== undefined && nowMs - waitsSinceMs > SILENCE_MS;
+function preference(a: Candidate, b: Candidate): number {
   return (
-    Number(standsStill(a)) - Number(standsStill(b)) ||
+    Number(a.isSilent) - Number(b.isSilent) ||
     Number(b.isReady) - Number(a.isReady) ||
+    Number(a.isFull) - Number(b.isFull) ||
     a.open + a.waiting - b.open - b.waiting
   );
 }

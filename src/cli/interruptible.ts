@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import type { Step } from '../backup/backup-transfer.ts';
 import { FatalError } from '../errors.ts';
-import { SIGNALS } from './first-process.ts';
+import { SIGNALS } from './process-signals.ts';
 import { progressText, readableCount } from './progress.ts';
 import { LiveLines } from './terminal.ts';
 

@@ -3,7 +3,7 @@ import type { FeedEvent } from '../client/change-feed.ts';
 import { jsonValue } from '../client/json-value.ts';
 import type { ListedEntry } from '../client/listing.ts';
 import { EXIT } from './exit-codes.ts';
-import { SIGNALS } from './first-process.ts';
+import { SIGNALS } from './process-signals.ts';
 import { clientOf, type UrlOptions } from './remote-command.ts';
 import { forTerminal, print, say } from './terminal.ts';
 

@@ -2,9 +2,11 @@ import type { ClusterConfig } from '../config/cluster-config.ts';
 import { nodeOf } from '../config/load-config.ts';
 import type { NodeId } from '../core/ids.ts';
 import { FatalError } from '../errors.ts';
+import type { ProcessMessage } from '../serving/machine-process.ts';
 import { endProcess, isThreadBusy } from '../system/end-process.ts';
 import type { LogLevel } from '../system/pino-logger.ts';
 import { EXIT } from './exit-codes.ts';
+import { HEARTBEAT_MS } from './hang-detector.ts';
 import { isSupervised, STOPPED_BY_SIGNAL, stopRequest } from './stop-signals.ts';
 import { tell } from './terminal.ts';
 
@@ -13,6 +15,8 @@ export interface RunningNode {
   stop(): Promise<void>;
   /** Resolves with a message once the node has left its cluster, and is no longer needed. */
   readonly left?: Promise<string>;
+  /** Whether an operator has prepared the node for a stop with `quorate drain`. */
+  isDrained?(): boolean;
 }
 
 /**
@@ -47,16 +51,37 @@ export async function runNodeProcess(
     if (!isSupervised()) tell(`${id}: stopping (${reason})`);
     limitTime();
   });
+  const isRestartable = isSupervised() && nodeOf(config, id).group !== undefined;
+  const reportStart = isRestartable ? sendHeartbeats() : undefined;
   const node = await runNode(config, id, logLevel);
+  reportStart?.();
   void node.left?.then((reason) => {
     tell(reason);
     limitTime();
   });
   const stopped = stop.then(() => false);
   const hasLeft = await Promise.race([stopped, node.left?.then(() => true) ?? stopped]);
+  const staysDown = hasLeft || node.isDrained?.() === true;
   await node.stop();
-  const code = !hasLeft && isSupervised() && nodeOf(config, id).group !== undefined ? STOPPED_BY_SIGNAL : EXIT.ok;
+  const code = isRestartable && isSupervised() && !staysDown ? STOPPED_BY_SIGNAL : EXIT.ok;
   return isThreadBusy() ? endProcess(code) : code;
+}
+
+/** Sends heartbeats to the supervisor until this process ends. Call the returned function once the node has started. */
+function sendHeartbeats(): () => void {
+  let hasStarted = false;
+  let unsent = 0;
+  const send = (): void => {
+    const message: ProcessMessage = { kind: 'heartbeat', hasStarted };
+    unsent++;
+    process.send?.(message, undefined, undefined, () => unsent--);
+  };
+  // Heartbeats must not pile up while the supervisor does not read them.
+  setInterval(() => unsent === 0 && send(), HEARTBEAT_MS).unref();
+  return () => {
+    hasStarted = true;
+    send();
+  };
 }
 
 function end(why: string): never {

@@ -1,5 +1,6 @@
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFileSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,11 +8,12 @@ import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { Program } from '../../test/child-process.ts';
 import { quorate } from '../../test/command-line.ts';
 import type { StubBehaviour } from '../../test/programs/stub-nodes.ts';
+import { lockFolder } from '../storage/folder-lock.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'quorate-start-'));
 const programs: Program[] = [];
-afterEach(() => {
-  for (const { child } of programs.splice(0)) child.kill('SIGKILL');
+afterEach(async () => {
+  for (const { child } of programs.splice(0)) if (child.kill('SIGKILL')) await once(child, 'exit');
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
@@ -54,8 +56,10 @@ async function pidOf(program: Program, id: string): Promise<number> {
   return Number(pid);
 }
 
+const RELOAD_SIGNALS = ['SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const;
+
 describe('start --node', () => {
-  it.each(['SIGTERM', 'SIGINT', 'SIGHUP'] as const)('drains on %s and ends with 0', async (signal) => {
+  it.each(['SIGTERM', 'SIGINT'] as const)('drains on %s and ends with 0', async (signal) => {
     const program = start(['--config', clusterFile(['n1', 'n2']), '--node', 'n2']);
     await program.until(/ready n2 /);
     program.child.kill(signal);
@@ -67,13 +71,28 @@ describe('start --node', () => {
     expect(stderr).toContain(`quorate: n2: stopping (${signal})`);
   });
 
-  it('passes over SIGHUP where nohup started it', async () => {
-    // As the shell sets it in the environment of its commands.
-    const program = start(['--config', clusterFile(['n1']), '--node', 'n1'], {}, undefined, { _: '/usr/bin/nohup' });
+  it('ignores reload signals without a terminal', async () => {
+    const program = start(['--config', clusterFile(['n1']), '--node', 'n1']);
     await program.until(/ready n1 /);
-    program.child.kill('SIGHUP');
-    program.child.kill('SIGTERM');
-    expect((await program.ended()).stderr).toContain('quorate: n1: stopping (SIGTERM)');
+    for (const signal of [...RELOAD_SIGNALS, 'SIGTERM'] as const) program.child.kill(signal);
+    expect(await program.ended()).toMatchObject({ code: 0, stderr: 'quorate: n1: stopping (SIGTERM)\n' });
+  });
+
+  it.runIf(spawnSync('script', ['--version']).status === 0).each([
+    ['drains on SIGHUP in a terminal', 'env', 'SIGHUP'],
+    ['ignores SIGHUP in a terminal where nohup started it', 'env _=/usr/bin/nohup', 'SIGTERM'],
+  ])('%s', async (_, prefix, reason) => {
+    const node = `'${process.execPath}' dist/test/programs/stub-nodes.js`;
+    const command = `exec ${prefix} ${node} start --config '${clusterFile(['n1'])}' --node n1`;
+    const terminal = spawn('script', ['-qec', command, '/dev/null']);
+    let output = '';
+    terminal.stdout.on('data', (chunk) => {
+      output += chunk;
+    });
+    await expect.poll(() => output, { timeout: 20_000 }).toMatch(/ready n1 pid \d+ /);
+    for (const signal of new Set(['SIGHUP', reason])) process.kill(Number(/pid (\d+)/.exec(output)?.[1]), signal);
+    expect(await once(terminal, 'close')).toEqual([0, null]);
+    expect(output).toContain(`n1: stopping (${reason})`);
   });
 
   it('gives notice of its stop where a process manager opens a channel to it, as pm2 does', async () => {
@@ -269,6 +288,42 @@ describe('an entry with several processes', () => {
     await program.until(/drained a\.2\nready a\.2 /);
     program.child.kill('SIGTERM');
     expect((await program.ended()).code).toBe(0);
+  });
+
+  it('ignores reload signals, in the supervisor and in its processes', async () => {
+    const program = await machine();
+    for (const pid of [Number(program.child.pid), await pidOf(program, 'a\\.2')])
+      for (const signal of RELOAD_SIGNALS) process.kill(pid, signal);
+    program.child.kill('SIGTERM');
+    const { code, stderr } = await program.ended();
+    expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringMatching(/stopping all nodes \(SIGTERM\)\n$/) });
+    expect(stderr).not.toMatch(/Debugger|starts again/);
+  });
+
+  it.runIf(process.platform === 'linux')('is started by only one of two concurrent commands', async () => {
+    const args = ['--config', machineFile(), '--node', 'a'];
+    const both = [start(args), start(args)];
+    const { code, stdout, stderr } = await Promise.race(both.map((program) => program.ended()));
+    expect({ code, stdout: stdout.toString() }).toEqual({ code: 1, stdout: '' });
+    expect(stderr).toMatch(/^quorate: a is already running: another `quorate start` is using \S+\/a\n$/);
+    expect(await both.find(({ isRunning }) => isRunning)?.until(/ready a\.2 /)).toBeDefined();
+  });
+
+  it('starts nothing while another process uses one of its folders', async () => {
+    const data = join(folder, 'a.2');
+    mkdirSync(data);
+    const release = await lockFolder(data);
+    const { code, stderr } = await start(['--config', machineFile(), '--node', 'a']).ended();
+    await release();
+    expect(code).toBe(1);
+    expect(stderr).toBe(`quorate: data folder ${data}: process ${process.pid} is using it\n`);
+  });
+
+  it('ends with 1 if no process can start, but keeps trying if one can', async () => {
+    const args = ['--config', machineFile(), '--node', 'a'];
+    const { code, stderr } = await start(args, { a: 'fails', 'a.2': 'fails' }).ended();
+    expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringContaining('no process could start') });
+    await start(args, { a: 'fails' }).until(/a ended with exit code 1: it starts again in 0\.2 s/);
   });
 
   it('ends a pause when it is told to stop', async () => {

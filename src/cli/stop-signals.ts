@@ -1,6 +1,6 @@
-import { constants, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { isatty } from 'node:tty';
+import { SIGNALS } from './process-signals.ts';
 
 /**
  * Signals within this time are one request: Ctrl-C reaches the whole process group, and the supervisor or npm forwards it; a service manager signals
@@ -12,7 +12,10 @@ const PARENT_CHECK_MS = 500;
 /** Added to the environment of the nodes that a supervisor starts, to identify it as the process that stops them all together. */
 export const SUPERVISION = { QUORATE_SUPERVISOR: String(process.pid) };
 
-/** The exit code by which one of several processes tells its supervisor that it has drained after a signal. With 0, it has left the cluster. */
+/**
+ * The exit code by which one of several processes tells its supervisor that it has stopped after a signal. With 0, it is meant to stay down: it has
+ * left the cluster, or an operator drained it before the signal.
+ */
 export const STOPPED_BY_SIGNAL = 143;
 
 /**
@@ -24,7 +27,7 @@ export function isSupervised(): boolean {
 }
 
 /**
- * Resolves with the first request to stop: SIGTERM, SIGINT, SIGHUP unless this process was started with `nohup`, or `disconnect` when the parent
+ * Resolves with the first request to stop: SIGTERM, SIGINT, SIGHUP if this process has a terminal, or `disconnect` when the parent
  * process has ended, if there is an IPC channel to it.
  * `again` is called for each later request that is not a duplicate of the first.
  */
@@ -44,7 +47,7 @@ export function stopRequest(again: () => void): Promise<string> {
     const passOver = () => {
       outlivesTerminal = true;
     };
-    process.on('SIGHUP', isSupervised() || isWithoutHangup() ? passOver : request);
+    process.on('SIGHUP', isSupervised() || !SIGNALS.includes('SIGHUP') ? passOver : request);
     endWithoutTerminal();
     // `connected` exists only if there is an IPC channel to the parent. It may have been closed while modules were loading.
     if (process.connected === false) request('disconnect');
@@ -56,21 +59,6 @@ export function stopRequest(again: () => void): Promise<string> {
       });
     }
   });
-}
-
-/**
- * Whether `nohup` started this process. An ignored SIGHUP cannot be detected, because Node resets it before any script runs. The remaining evidence
- * is the command that the shell has recorded in the environment, and a stdin that `nohup` has replaced by a write-only `/dev/null`.
- */
-function isWithoutHangup(): boolean {
-  if (basename(process.env._ ?? '') === 'nohup') return true;
-  try {
-    const flags = /^flags:\s*([0-7]+)$/m.exec(readFileSync('/proc/self/fdinfo/0', 'utf8'))?.[1] ?? '0';
-    return (Number.parseInt(flags, 8) & (constants.O_WRONLY | constants.O_RDWR)) === constants.O_WRONLY;
-  } catch {
-    // Only Linux provides this.
-    return false;
-  }
 }
 
 /**

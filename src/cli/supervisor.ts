@@ -3,9 +3,15 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { setTimeout as wait } from 'node:timers/promises';
 import { type ClusterConfig, machineUrl, type NodeConfig } from '../config/cluster-config.ts';
 import { ID_VARIABLE } from '../config/environment.ts';
+import type { ProcessGroup } from '../config/processes.ts';
+import type { ProcessMessage } from '../serving/machine-process.ts';
+import { openFilesMax } from '../system/open-files.ts';
 import type { LogLevel } from '../system/pino-logger.ts';
+import { activityOf } from '../system/process-activity.ts';
 import { EXIT } from './exit-codes.ts';
+import { HangDetector, HEARTBEAT_MS } from './hang-detector.ts';
 import { MachineAddress } from './machine-address.ts';
+import { lockMachines } from './machine-lock.ts';
 import { nodeFlags } from './node-flags.ts';
 import { restartPauseMs } from './restart-pause.ts';
 import { STOPPED_BY_SIGNAL, SUPERVISION, stopRequest } from './stop-signals.ts';
@@ -24,22 +30,30 @@ interface Ended {
 
 /** Added to the drain limit and the node's own margin (node-process.ts) before a process is killed. */
 const KILL_MARGIN_MS = 5000;
+/** The maximum number of connections that wait in the supervisor, for each process. */
+const WAITING_MAX = 1024;
+/** Descriptors that clients must leave to the supervisor, so that it can restart processes: its own, and more for each process. */
+const OWN_DESCRIPTORS = 48;
+const PROCESS_DESCRIPTORS = 4;
 
 /**
  * Runs every node of the configuration as a child process until all have ended for good. SIGTERM and SIGINT stop all of them: each gets SIGTERM, and
  * SIGKILL if it exceeds the drain limit or at a second signal. Each child has an IPC channel to this process and drains when it closes, so that no
  * child outlives `kill -9` of the supervisor.
  *
- * One of several `processes` of a machine is restarted when it dies, or is stopped alone. Any other node is not restarted, and the others continue.
+ * One of several `processes` of a machine is restarted when it dies, hangs, or is stopped alone without having been drained. Any other node is not
+ * restarted, and the others continue.
  *
  * Returns 0 when a stop was requested and every child ended with 0, otherwise 1. If no process of a machine can be restarted, the supervisor ends by
- * itself: with 0 if all have left the cluster, otherwise with 2.
+ * itself: with 0 if all have left the cluster or were drained, otherwise with 2. If all fail before any has started, it ends with 1, as a single node
+ * does. Errors: those of {@link lockMachines}.
  */
 export async function supervise(config: ClusterConfig, options: SuperviseOptions): Promise<number> {
+  await lockMachines(config.nodes);
   tell(`stop with Ctrl-C or \`kill ${process.pid}\``);
   const [first] = config.nodes;
   if (first !== undefined) tell(`Redis clients can use ${machineUrl(config, first).replace(/^http/, 'redis')}`);
-  const supervisor = new Supervisor(options);
+  const supervisor = new Supervisor(config.nodes, options);
   void stopRequest(() => supervisor.signalAll('SIGKILL')).then((reason) => {
     tell(`stopping all nodes (${reason})`);
     supervisor.stop();
@@ -57,10 +71,15 @@ class Supervisor {
   /** By entry. */
   private readonly addresses = new Map<string, MachineAddress>();
   private readonly stopping = new AbortController();
-  /** Listening on an address has failed, and everything was stopped because of that. */
+  /** The nodes that have ended before any process had started. Undefined once one has. */
+  private failedStarts: Set<string> | undefined = new Set();
+  /** Everything was stopped because no process could start, or an address is taken. */
   hasFailed = false;
 
-  constructor(private readonly options: SuperviseOptions) {}
+  constructor(
+    private readonly nodes: readonly NodeConfig[],
+    private readonly options: SuperviseOptions,
+  ) {}
 
   get isStopping(): boolean {
     return this.stopping.signal.aborted;
@@ -82,9 +101,12 @@ class Supervisor {
       const startedMs = performance.now();
       const child = startNode(node, this.options);
       this.children.set(id, child);
-      this.addressOf(node)?.add(child);
+      if (group !== undefined && child.pid !== undefined) this.watch(id, child, this.addressOf(node.bind, group));
       const end = await ended(child);
       if (this.isStopping && end.code === STOPPED_BY_SIGNAL) return EXIT.ok;
+      if (group !== undefined) this.failedStarts?.add(id);
+      if (this.failedStarts?.size === this.nodes.length && !this.isStopping && !isForGood(end))
+        this.fail('no process could start: see the causes above');
       if (group === undefined || this.isStopping || isForGood(end)) {
         this.tellEnd(node, end);
         return end.code;
@@ -96,21 +118,49 @@ class Supervisor {
     }
   }
 
-  private addressOf({ bind, group }: NodeConfig): MachineAddress | undefined {
-    if (group === undefined) return undefined;
-    const known = this.addresses.get(group.id);
-    if (known !== undefined) return known;
-    const address = new MachineAddress(bind, group.http, (error) => {
-      tell(error.message);
-      this.hasFailed = true;
-      this.stop();
+  /** Passes connections to the process while it responds, and kills it once it hangs. */
+  private watch(id: string, child: ChildProcess, address: MachineAddress): void {
+    const report = address.add(child);
+    const detector = new HangDetector(activityOf(child.pid));
+    child.on('message', (message: ProcessMessage) => {
+      if (message.kind !== 'heartbeat') return;
+      detector.heartbeat(message.hasStarted);
+      if (message.hasStarted) this.failedStarts = undefined;
     });
-    this.addresses.set(group.id, address);
+    let isKilled = false;
+    const timer = setInterval(() => {
+      const liveness = detector.check();
+      // The address learns of the kill at the next check, once the last messages of the process have been read.
+      if (liveness !== 'hung' || isKilled) return report(liveness);
+      tell(`${id} hangs: killing it after ${Math.round(detector.silentMs / 1000)} s without a heartbeat`);
+      isKilled = true;
+      child.kill('SIGKILL');
+    }, HEARTBEAT_MS);
+    child.once('exit', () => clearInterval(timer));
+  }
+
+  private addressOf(host: string, { id, http: port, processes }: ProcessGroup): MachineAddress {
+    const known = this.addresses.get(id);
+    if (known !== undefined) return known;
+    const spare = Math.floor((openFilesMax() - OWN_DESCRIPTORS) / this.nodes.length) - PROCESS_DESCRIPTORS;
+    const waitingMax = processes * Math.max(1, Math.min(WAITING_MAX, spare));
+    const address = new MachineAddress({ host, port, waitingMax, failed: (error) => this.fail(error.message) });
+    this.addresses.set(id, address);
     return address;
   }
 
+  private fail(reason: string): void {
+    tell(reason);
+    this.hasFailed = true;
+    this.stop();
+  }
+
   private tellEnd({ id, group }: NodeConfig, end: Ended): void {
-    if (end.code === EXIT.ok) return;
+    if (end.code === EXIT.ok) {
+      if (group !== undefined && !this.isStopping)
+        tell(`${id} was drained or has left the cluster: it stays down until ${group.id} is restarted as a whole`);
+      return;
+    }
     if (this.isStopping) return tell(describeEnd(id, end));
     if (group !== undefined) return tell(`${describeEnd(id, end)}: see the cause above. Other processes continue`);
     // The node has printed the cause, unless it was killed.
@@ -119,7 +169,7 @@ class Supervisor {
   }
 }
 
-/** Whether a restart would not help. A node ends with 0 by itself only when it has left the cluster, and with 2 if the error is permanent. */
+/** Whether a restart would not help. A node ends with 0 by itself only when it is meant to stay down, and with 2 if the error is permanent. */
 const isForGood = ({ code }: Ended): boolean => code === EXIT.ok || code === EXIT.usage;
 
 /** Starts this program again, with the same output. In the same folder it finds the same file, even if none was specified. */

@@ -9,10 +9,12 @@ import { StoreError } from '../errors.ts';
 
 /** A message from a process to its supervisor. */
 export type ProcessMessage =
+  /** Shows that the event loop runs. `hasStarted`: the node has opened its data folder, and listens. */
+  | { readonly kind: 'heartbeat'; readonly hasStarted: boolean }
   /** `open`: the number of open connections that came from the supervisor. */
-  | { readonly kind: 'state'; readonly isReady: boolean; readonly open: number }
-  /** Confirms the oldest connection that is not confirmed yet: the process is about to serve it. */
-  | { readonly kind: 'taken' }
+  | { readonly kind: 'state'; readonly isReady: boolean; readonly isFull: boolean; readonly open: number }
+  /** Confirms a connection: the process is about to serve it. */
+  | { readonly kind: 'taken'; readonly number: number }
   /** The process accepts no more connections, including those already sent to it. */
   | { readonly kind: 'closed' }
   /** Requests the metrics of all processes. */
@@ -22,7 +24,7 @@ export type ProcessMessage =
 /** A message from the supervisor to a process. */
 export type SupervisorMessage =
   /** Carries the socket, unless the client has closed it meanwhile. */
-  | { readonly kind: 'connection' }
+  | { readonly kind: 'connection'; readonly number: number }
   /** Whether any process of the machine is ready. */
   | { readonly kind: 'machine'; readonly isReady: boolean }
   /** Requests `own-metrics`. */
@@ -43,6 +45,8 @@ export interface MachineProcessNeeds {
   /** Serves a connection in the same way as those to the node's own port. */
   readonly serve: (socket: Socket) => void;
   readonly isReady: () => boolean;
+  /** Whether the node has reached its limit of connections. */
+  readonly isFull: () => boolean;
 }
 
 const REPORT_MS = 100;
@@ -118,7 +122,7 @@ export class MachineProcess {
   private receive(message: SupervisorMessage, socket: Socket | undefined): void {
     switch (message.kind) {
       case 'connection':
-        return this.take(socket);
+        return this.take(message.number, socket);
       case 'machine':
         this.isMachineReady = message.isReady;
         return;
@@ -130,11 +134,11 @@ export class MachineProcess {
     }
   }
 
-  private take(socket: Socket | undefined): void {
+  private take(number: number, socket: Socket | undefined): void {
     // Nothing has been read from it, and the supervisor still has a handle to it.
     if (this.isClosed) return void socket?.destroy();
     // Sent before anything is read, because the supervisor passes connections that were not accepted to another process.
-    this.send({ kind: 'taken' });
+    this.send({ kind: 'taken', number });
     if (socket === undefined) return;
     this.open++;
     socket.once('close', () => this.open--);
@@ -159,7 +163,8 @@ export class MachineProcess {
   }
 
   private report(): void {
-    const state: ProcessMessage = { kind: 'state', isReady: this.needs.isReady(), open: this.open };
+    const { isReady, isFull } = this.needs;
+    const state: ProcessMessage = { kind: 'state', isReady: isReady(), isFull: isFull(), open: this.open };
     const text = JSON.stringify(state);
     if (text === this.reported) return;
     this.reported = text;

@@ -105,7 +105,6 @@ describe('the benchmark', { timeout: 240_000 }, () => {
   it.each([
     ['SIGINT', 130],
     ['SIGTERM', 143],
-    ['SIGHUP', 129],
   ] as const)('ends by %s as shells say it, and leaves nothing behind', async (signal, code) => {
     const data = mkdtempSync(join(folder, 'data-'));
     const program = new Program('src/main.js', ['bench', '--nodes', '1', '--data', data]);

@@ -96,7 +96,7 @@ describe('the end of a benchmark', () => {
     return { program, pid: Number(pid) };
   };
 
-  it.each(['SIGINT', 'SIGTERM', 'SIGHUP'] as const)('by %s takes its nodes and their data with it', async (signal) => {
+  it.each(['SIGINT', 'SIGTERM'] as const)('by %s takes its nodes and their data with it', async (signal) => {
     const { program, pid } = await started('waits');
     program.child.kill(signal);
     expect(await program.ended()).toMatchObject({ signal, stderr: '' });

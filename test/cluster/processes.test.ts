@@ -41,6 +41,10 @@ it('the address of a machine leads to all of its processes, for HTTP and for Red
   redis.socket.destroy();
 });
 
+it('each process announces the address of its machine', async () => {
+  for (const id of ['a', 'a.2']) await first.until(new RegExp(`^ready ${id} ${machines.url('a')}$`, 'm'));
+});
+
 it('its metrics are those of all processes, each with its name', async () => {
   const metrics = await text('/metrics');
   expect(metrics.match(/^quorate_ready\{.*/gm)?.sort()).toEqual([

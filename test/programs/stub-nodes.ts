@@ -2,6 +2,8 @@
  * The whole command line with nodes that do nothing but behave: STUB_NODES maps a node's id to how. The supervisor starts this same
  * program for its children, so the tests see real processes, signals and exit codes.
  */
+
+import { setSignalDefaults } from '../../src/cli/process-signals.ts';
 import { runCli } from '../../src/cli/program.ts';
 import type { ClusterConfig } from '../../src/config/cluster-config.ts';
 import { nodeOf } from '../../src/config/load-config.ts';
@@ -10,20 +12,21 @@ import { FatalError } from '../../src/errors.ts';
 import type { ProcessMessage } from '../../src/serving/machine-process.ts';
 
 /**
- * `fatal`, `broken`, `rejects` fail at once; `stuck` never finishes stopping; `serves` has its supervisor open the address of the machine; the default
+ * `fatal`, `fails`, `broken`, `rejects` fail at once; `stuck` never finishes stopping; `serves` has its supervisor open the address of the machine; the default
  * drains when told to.
  */
-export type StubBehaviour = 'drains' | 'fatal' | 'broken' | 'rejects' | 'stuck' | 'serves';
+export type StubBehaviour = 'drains' | 'fatal' | 'fails' | 'broken' | 'rejects' | 'stuck' | 'serves';
 
 const behaviours: Readonly<Record<string, StubBehaviour>> = JSON.parse(process.env.STUB_NODES ?? '{}');
 
 async function runNode(config: ClusterConfig, id: string, logLevel: string): Promise<{ stop(): Promise<void> }> {
   const behaviour = behaviours[id] ?? 'drains';
   if (behaviour === 'fatal') throw new FatalError(`${id}: the data folder is of another cluster`, 2);
+  if (behaviour === 'fails') throw new FatalError(`${id}: the port is taken`);
   const alive = setInterval(() => undefined, 1000);
   if (behaviour === 'broken') setImmediate(() => invariant(false, `${id} has a broken invariant`));
   if (behaviour === 'rejects') void Promise.reject(new FatalError(`${id}: the disk failed`, 3));
-  const state: ProcessMessage = { kind: 'state', isReady: true, open: 0 };
+  const state: ProcessMessage = { kind: 'state', isReady: true, isFull: false, open: 0 };
   if (behaviour === 'serves') process.send?.(state);
   const { drainNoticeMs } = config.timeouts;
   const facts = `pid ${process.pid} data ${nodeOf(config, id).data} log ${logLevel} notice ${drainNoticeMs} memtable ${config.limits.memtableBytes}`;
@@ -37,4 +40,5 @@ async function runNode(config: ClusterConfig, id: string, logLevel: string): Pro
   };
 }
 
+setSignalDefaults();
 process.exit(await runCli(process.argv.slice(2), { runNode, version: '0.0.0-stub' }));
