@@ -58,7 +58,10 @@ async function identityOf(pid: number): Promise<string> {
   const stat = await contentOf(`/proc/${pid}/stat`);
   if (stat === undefined) return isRunning(pid) ? `${pid}` : '';
   // The program's name, in parentheses, may contain anything. The start time is the 20th field after it.
-  const start = stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? '';
+  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  const [state, threads, start = ''] = [fields[0], fields[17], fields[19]];
+  // A zombie has ended, but its parent has not noticed yet. Until its other threads are gone, one may still write.
+  if (state === 'Z' && Number(threads) <= 1) return '';
   const boot = (await contentOf('/proc/sys/kernel/random/boot_id')) ?? '';
   return `${pid} ${start} ${boot.trim()}`;
 }
