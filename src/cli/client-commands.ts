@@ -1,7 +1,7 @@
 /** The commands that send requests to a node. */
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
-import type { CatchUpView, KeyPlacement, RingView } from '../admin/api.ts';
+import type { KeyPlacement, RingView } from '../admin/api.ts';
 import type { PutOptions, ReadOptions } from '../client/call-options.ts';
 import { ClientError } from '../client/client-error.ts';
 import { given } from '../client/given.ts';
@@ -13,7 +13,7 @@ import { EXIT, type ExitWith } from './exit-codes.ts';
 import { changes, type ListCommandOptions, list, versionDocument } from './list-command.ts';
 import { load } from './load-command.ts';
 import { count, encoding, levelFrom, metaEntry, timeoutMs, trueOrFalse, ttl } from './option-values.ts';
-import { clientOf, clientOfNode, nodesMeant, remote, show, type UrlOptions } from './remote-command.ts';
+import { clientOf, remote, show, type UrlOptions } from './remote-command.ts';
 import { print, say, table } from './terminal.ts';
 
 interface KeyOptions extends UrlOptions {
@@ -33,25 +33,6 @@ export function addClusterCommands(program: Command, exitWith: ExitWith): void {
         if (bucket === undefined && key === undefined) return show(await client.ring(), json, describeRing);
         if (bucket === undefined || key === undefined) return command.error('--bucket and --key go together');
         return show(await client.placement(bucket, key), json, describePlacement);
-      }),
-    );
-  remote(program, 'catch-up', 'list the partitions that a node must resync before it serves them again')
-    .option(
-      '--except <id>',
-      'stop waiting for this owner, which will never return: reads may miss writes that only it has',
-    )
-    .option('--json', "print the server's JSON response")
-    .action(
-      exitWith(async ({ except, ...options }: UrlOptions & { readonly except?: string }) => {
-        const { json } = options;
-        if (except === undefined) {
-          for (const node of await nodesMeant(options))
-            await show(await clientOf(node.options).catchUp(), json, describeCatchUp);
-          return EXIT.ok;
-        }
-        const view = await clientOfNode(options).except(except);
-        say(`writes that only ${except} holds beside ${view.node} may be missed by reads from now on`);
-        return show(view, json, describeCatchUp);
       }),
     );
 }
@@ -179,13 +160,6 @@ function readDocument({ facts, ...result }: ReadResult): object {
   if (result.kind === 'missing') return { ...result, ...facts };
   if (result.kind === 'value') return { ...versionDocument(result), ...facts };
   return { ...result, siblings: result.siblings.map((sibling) => versionDocument(sibling)), ...facts };
-}
-
-function describeCatchUp({ node, partitions, excepted }: CatchUpView): string {
-  if (partitions.length === 0) return `${node} serves all its partitions\n`;
-  const rows = partitions.map(({ partition, waitsFor }) => [partition, waitsFor.join(' ')]);
-  const facts = table([['excepted', excepted.join(' ') || 'nobody']]);
-  return `${node} catches up\n${facts}\n${table([['PARTITION', 'WAITS FOR'], ...rows])}`;
 }
 
 function describeRing({ epoch, partitions }: RingView): string {

@@ -4,6 +4,7 @@ import { FatalError } from '../errors.ts';
 import { addApi } from './api-command.ts';
 import { addBackup } from './backup-commands.ts';
 import { addBucket } from './bucket-command.ts';
+import { addCatchUp } from './catch-up-command.ts';
 import { addChangeCommands } from './change-commands.ts';
 import { addClusterCommands, addDataCommands } from './client-commands.ts';
 import { addDataTypeCommands } from './data-type-commands.ts';
@@ -59,6 +60,7 @@ export function allCommands({ runNode, version }: CliDependencies, exitWith: Exi
   addStart(program, runNode, exitWith);
   addStatus(program, exitWith);
   addClusterCommands(program, exitWith);
+  addCatchUp(program, exitWith);
   addQuorums(program, exitWith);
   addChangeCommands(program, exitWith);
   addDrain(program, exitWith);

@@ -44,11 +44,6 @@ export function clientOf({ url }: UrlOptions, options: ClientOptions = {}): Quor
   return new QuorateClient(urls, { ...options, token, ca });
 }
 
-/** A client for commands that apply to a single node. Errors: FatalError (2) if it is ambiguous. */
-export function clientOfNode({ url }: UrlOptions): QuorateClient {
-  return clientOf({ url: { ...url, urls: [singleNode(url)] } });
-}
-
 /** A node to which a command applies. `id` is undefined if it is the only one. */
 export interface MeantNode {
   readonly id: string | undefined;

@@ -1,4 +1,5 @@
-/** When the supervisor of a machine restarts a process, and when it must not. */
+/** Failures on a machine with several processes: what its supervisor does, and what its operator does. */
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -80,4 +81,20 @@ it('a process that is omitted before it has left is reported, with the way back'
   await machines.stop('c');
   await machines.start('c', 2);
   await allAreUp();
+});
+
+it('catch-up --except applies to all processes of both machines', async () => {
+  await machines.stop('b');
+  await machines.stop('c');
+  for (const node of ['b', 'b.2']) rmSync(join(machines.folder, node), { recursive: true });
+  await machines.stop('a');
+  expect((await quorate(['recover', '--data', join(machines.folder, 'a'), '--yes'])).code).toBe(0);
+  await Promise.all([machines.start('a', 2), machines.start('b', 2)]);
+  const catchUp = async (machine: 'a' | 'b', ...args: string[]): Promise<string> =>
+    (await quorate(['catch-up', '--url', machines.url(machine), ...args])).stdout.toString();
+  for (const machine of ['a', 'b'] as const) {
+    await eventually(async () => (await catchUp(machine)).match(/catches up/g)?.length === 2);
+    await eventually(async () => (await catchUp(machine, '--except', 'c')) !== '');
+  }
+  await eventually(async () => (await catchUp('b')) === 'b serves all its partitions\nb.2 serves all its partitions\n');
 });

@@ -1,0 +1,60 @@
+import type { Command } from 'commander';
+import type { CatchUpView } from '../admin/api.ts';
+import { ClientError } from '../client/client-error.ts';
+import { nodesNamed } from '../core/cluster/processes.ts';
+import { EXIT, type ExitWith } from './exit-codes.ts';
+import { clientOf, type MeantNode, nodesMeant, remote, show, type UrlOptions } from './remote-command.ts';
+import { say, table } from './terminal.ts';
+
+interface CatchUpOptions extends UrlOptions {
+  readonly except?: string;
+}
+
+export function addCatchUp(program: Command, exitWith: ExitWith): void {
+  remote(program, 'catch-up', 'list the partitions that a node must resync before it serves them again')
+    .option(
+      '--except <id>',
+      'stop waiting for this owner, which will never return: reads may miss writes that only it has',
+    )
+    .option('--json', "print the server's JSON response")
+    .action(exitWith(catchUp));
+}
+
+async function catchUp({ except, ...options }: CatchUpOptions): Promise<number> {
+  const nodes = await nodesMeant(options);
+  if (except !== undefined) await stopWaiting(nodes, except);
+  for (const node of nodes) await show(await clientOf(node.options).catchUp(), options.json, describe);
+  return EXIT.ok;
+}
+
+/**
+ * Tells each node to stop waiting for each process that `name` stands for. Some processes of a machine may wait while others do not, so a refusal is
+ * an error only if all refuse.
+ */
+async function stopWaiting(nodes: readonly MeantNode[], name: string): Promise<void> {
+  const refusals: ClientError[] = [];
+  let isAccepted = false;
+  for (const node of nodes) {
+    const client = clientOf(node.options);
+    const named = nodesNamed((await client.cluster()).members, name).filter(({ state }) => state !== 'waiting');
+    // The node reports an unknown name.
+    for (const owner of named.length === 0 ? [name] : named.map(({ id }) => id)) {
+      try {
+        const view = await client.except(owner);
+        say(`writes that only ${owner} holds beside ${view.node} may be missed by reads from now on`);
+        isAccepted = true;
+      } catch (error) {
+        if (!(error instanceof ClientError) || error.code !== 'conflict') throw error;
+        refusals.push(error);
+      }
+    }
+  }
+  if (!isAccepted) throw refusals[0];
+}
+
+function describe({ node, partitions, excepted }: CatchUpView): string {
+  if (partitions.length === 0) return `${node} serves all its partitions\n`;
+  const rows = partitions.map(({ partition, waitsFor }) => [partition, waitsFor.join(' ')]);
+  const facts = table([['excepted', excepted.join(' ') || 'nobody']]);
+  return `${node} catches up\n${facts}\n${table([['PARTITION', 'WAITS FOR'], ...rows])}`;
+}
