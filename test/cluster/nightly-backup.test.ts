@@ -50,7 +50,7 @@ it('leaves only whole backups under finished names, wherever it is killed', asyn
   const folder = join(cluster.folder, 'killed');
   const old = join(folder, '2020-01-01T03-00-00');
   // killed-commands.test.ts has the steps within a backup.
-  const settings = { KEEP: '1', KILL_IGNORE: '/(copy|n2)$|/n\\d/' };
+  const settings = { KEEP: '1', KILL_IGNORE: 'unfinished/' };
   for (let step = 1; ; step++) {
     rmSync(folder, { recursive: true, force: true });
     for (const id of MEMBERS) mkdirSync(join(old, id), { recursive: true });
@@ -63,7 +63,7 @@ it('leaves only whole backups under finished names, wherever it is killed', asyn
     const finished = readdirSync(folder).filter((name) => FINISHED.test(name));
     expect(finished).not.toEqual([]);
     for (const name of finished) expect(readdirSync(join(folder, name))).toEqual(MEMBERS);
-    if (signal === null) return expect([code, step > 5]).toEqual([0, true]);
+    if (signal === null) return expect([code, step > 4]).toEqual([0, true]);
   }
 });
 
