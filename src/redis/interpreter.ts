@@ -17,6 +17,7 @@ import type { RedisMetrics } from './metrics.ts';
 import { carriedOut, type Procedure } from './procedures/procedure.ts';
 import { PROCEDURES } from './procedures/procedures.ts';
 import { Encoded, encodeReply, Failure, Members, OK, type Reply, Status } from './reply.ts';
+import { SCRIPT_NAMES, scriptPlan } from './scripts/script-plan.ts';
 import type { Scripts } from './scripts/scripts.ts';
 import { asksForKeyspace } from './server-info.ts';
 import type { Session } from './session.ts';
@@ -128,8 +129,11 @@ export class Interpreter {
     if (name in this.controls) {
       metrics.count(name);
       if (args.length > 0 && WITHOUT_ARGUMENTS.includes(name)) {
-        if (name === 'EXEC' && this.transaction !== undefined) this.forgetTransaction();
-        throw wrongNumber(name);
+        if (name !== 'EXEC') throw wrongNumber(name);
+        this.forgetTransaction();
+        throw new CommandError(
+          "EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command",
+        );
       }
       return this.controls[name as ControlCommand](args, done);
     }
@@ -149,7 +153,7 @@ export class Interpreter {
       metrics.count(name);
       return this.block(blocking, done);
     }
-    const plan = known === undefined ? planOf(name, args, this.needs.scripts) : undefined;
+    const plan = known === undefined ? this.planOf(name, args) : undefined;
     if (known === undefined && plan === undefined) {
       metrics.count('other');
       throw new CommandError(`ERR unknown command '${name.slice(0, 64)}'`);
@@ -163,6 +167,10 @@ export class Interpreter {
     if (this.transaction !== undefined) return this.enqueue(answer, args, done);
     // `HELLO` gets its reply in the protocol version that it selects.
     done(new Encoded(encodeReply(answer(), this.session.version)));
+  }
+
+  private planOf(name: string, args: readonly string[]): KeyPlan | undefined {
+    return SCRIPT_NAMES.includes(name) ? scriptPlan(name, args, this.needs.scripts) : planOf(name, args);
   }
 
   /** Queues a command without a key until `EXEC`. */

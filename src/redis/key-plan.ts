@@ -1,11 +1,9 @@
 /** Plans the steps of a command on each of its keys. Commands on several keys have one step per key, and are not atomic. */
 import { CROSS_SLOT } from './commands/blocking-call.ts';
-import { CommandError, type KeyCommand, numberIn, wrongNumber } from './commands/command.ts';
+import { CommandError, type KeyCommand, wrongNumber } from './commands/command.ts';
 import { keyCallOf } from './commands/key-call.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
 import { Encoded, Failure, Members, OK, type Reply } from './reply.ts';
-import { EVAL, EVAL_RO } from './scripts/lua-command.ts';
-import type { Scripts } from './scripts/scripts.ts';
 import type { Step } from './update.ts';
 
 export interface KeyStep extends Step {
@@ -20,10 +18,9 @@ export interface KeyPlan {
 }
 
 /** `name` is in upper case. Undefined if there is no such command on keys. Errors: {@link CommandError}. */
-export function planOf(name: string, args: readonly string[], scripts: Scripts): KeyPlan | undefined {
+export function planOf(name: string, args: readonly string[]): KeyPlan | undefined {
   const several = args.length > 1 || !COMMANDS_ON_KEYS.has(name) ? ON_SEVERAL_KEYS[name] : undefined;
   if (several !== undefined) return several(args, name);
-  if (SCRIPT_NAMES.includes(name)) return scriptPlan(name, args, scripts);
   const call = keyCallOf(name, args);
   const { key, args: rest } = call;
   const command = COMMANDS_ON_KEYS.get(call.name);
@@ -107,25 +104,6 @@ function combined(combine: (sets: readonly ReadonlySet<Reply>[]) => ReadonlySet<
     };
     return { steps: keys.map((key) => stepOf('SMEMBERS', key)), join };
   };
-}
-
-/** By the script's text or its hash. Those with `_RO` are read-only. */
-const SCRIPT_NAMES: readonly string[] = ['EVAL', 'EVALSHA', 'EVAL_RO', 'EVALSHA_RO'];
-
-/** `EVAL SCRIPT COUNT KEY... ARGUMENT...`. */
-function scriptPlan(name: string, [script, count, ...rest]: readonly string[], scripts: Scripts): KeyPlan {
-  if (script === undefined || count === undefined) throw wrongNumber(name);
-  const keys = numberIn(count);
-  if (keys < 0) throw new CommandError("ERR Number of keys can't be negative");
-  if (keys > rest.length) throw new CommandError("ERR Number of keys can't be greater than number of args");
-  const isNamed = name.startsWith('EVALSHA');
-  const text = isNamed ? scripts.textOf(script) : script;
-  if (!isNamed) scripts.keep(text);
-  const [key, ...args] = rest;
-  if (keys === 0 || key === undefined) return { steps: [], join: () => scripts.answerOf(text, rest) };
-  if (keys > 1) throw new CommandError(`${CROSS_SLOT}a script with ${keys} keys`);
-  const named = name.endsWith('_RO') ? { name: 'EVAL_RO', command: EVAL_RO } : { name: 'EVAL', command: EVAL };
-  return { steps: [{ key, ...named, args: [text, key, ...args] }] };
 }
 
 function membersIn(reply: Reply): readonly Reply[] {

@@ -9,11 +9,14 @@ export type Reply =
   | string
   | number
   | bigint
+  | boolean
   | null
   | readonly Reply[]
   | Status
   | Failure
   | Double
+  | BigNumber
+  | Verbatim
   | Pairs
   | Members
   | Rows
@@ -35,6 +38,19 @@ export class Failure {
 /** A floating-point number. */
 export class Double {
   constructor(readonly value: number) {}
+}
+
+/** An integer of any size. */
+export class BigNumber {
+  constructor(readonly digits: string) {}
+}
+
+/** A string with a format of three characters, such as `txt`. */
+export class Verbatim {
+  constructor(
+    readonly format: string,
+    readonly text: string,
+  ) {}
 }
 
 /** A map, as alternating keys and values. */
@@ -81,6 +97,12 @@ export function encodeReply(reply: Reply, version: RespVersion): string {
     return version === 2 ? encodeList('*', reply.flat, version) : encodeList('%', reply.flat, version, 2);
   if (reply instanceof Members) return encodeList(version === 2 ? '*' : '~', reply.all, version);
   if (reply instanceof Rows) return encodeList('*', version === 2 ? reply.all.flat() : reply.all, version);
+  if (typeof reply === 'boolean') return version === 2 ? `:${Number(reply)}\r\n` : `#${reply ? 't' : 'f'}\r\n`;
+  if (reply instanceof BigNumber) return version === 2 ? encodeReply(reply.digits, 2) : `(${reply.digits}\r\n`;
+  if (reply instanceof Verbatim)
+    return version === 2
+      ? encodeReply(reply.text, 2)
+      : `=${reply.text.length + 4}\r\n${reply.format}:${reply.text}\r\n`;
   return encodeList('*', reply, version);
 }
 
@@ -92,5 +114,6 @@ function encodeList(mark: string, items: readonly Reply[], version: RespVersion,
 
 export function formatDouble(value: number): string {
   if (Number.isFinite(value)) return String(value);
+  if (Number.isNaN(value)) return 'nan';
   return value > 0 ? 'inf' : '-inf';
 }

@@ -10,6 +10,7 @@ import { OK, Pairs, type Reply, Status } from './reply.ts';
 import type { Scripts } from './scripts/scripts.ts';
 import { type InfoSource, info } from './server-info.ts';
 import type { Session } from './session.ts';
+import { timeReply } from './time-reply.ts';
 
 export interface SessionContext extends InfoSource {
   readonly session: Session;
@@ -68,10 +69,7 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
   }),
   INFO: command(0, MANY, info),
   ROLE: command(0, 0, () => ['master', 0, []]),
-  TIME: command(0, 0, ({ service }) => {
-    const ms = service.options.clock.wallMs();
-    return [String(Math.floor(ms / 1000)), String(Math.floor((ms % 1000) * 1000))];
-  }),
+  TIME: command(0, 0, ({ service }) => timeReply(service.options.clock.wallMs())),
   SCRIPT: command(1, MANY, script),
   CLUSTER: command(1, MANY, cluster),
   SENTINEL: command(1, MANY, sentinel),

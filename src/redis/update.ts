@@ -4,7 +4,7 @@ import { UNLIMITED } from '../core/cluster/bucket-properties.ts';
 import { DELETE, type Delete, type PresentValue, type Put, type Update } from '../core/key-change.ts';
 import { messageOf } from '../errors.ts';
 import { TAKE } from './blocking/take.ts';
-import { type Call, CommandError, chanceAt, type KeyCommand } from './commands/command.ts';
+import { type Call, CommandError, chanceAt, type KeyCommand, withExpiry } from './commands/command.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
 import { entryAt, hasEnds, toStore } from './hash-ends.ts';
 import { Encoded, encodeReply, Failure, type Reply, type RespVersion } from './reply.ts';
@@ -119,10 +119,7 @@ class RedisUpdate implements Update {
 export const entryOf = (present: PresentValue, nowMs: number): Entry | undefined =>
   entryAt(nowMs, { value: valueIn(present), expiresMs: present.expiresMs ?? NEVER });
 
-export interface Moment extends Omit<Call, 'args' | 'drafts'> {
-  /** The expiry of new values whose step names none. Undefined for reads. */
-  readonly newEndMs?: number;
-}
+export type Moment = Omit<Call, 'args' | 'drafts'>;
 
 /**
  * Applies the steps in order. A step that fails does not affect the others, as in Redis. `isChecked`: the size of the value is checked after each
@@ -134,18 +131,18 @@ export function applied(
   moment: Moment,
   isChecked = false,
 ): readonly [replies: readonly Reply[], after: Entry | undefined, isChanged: boolean] {
-  const { nowMs, bytesMax } = moment;
+  const { nowMs, bytesMax, newEndMs } = moment;
   let entry = before;
   let isChanged = false;
   const drafts = {};
   const replies = steps.map(({ name, command, args }, index): Reply => {
     const chance = chanceAt(moment.chance, index);
     try {
-      const call = { args, nowMs, chance, bytesMax, drafts: isChecked ? {} : drafts };
+      const call = { args, nowMs, chance, bytesMax, newEndMs, drafts: isChecked ? {} : drafts };
       const [reply, after, isTouched = after !== entry] = command.apply(entry, call);
       if (isChecked && after !== undefined && after !== entry) checkSize(after, bytesMax);
       isChanged ||= isTouched;
-      entry = after && (after.expiresMs === undefined ? { ...after, expiresMs: moment.newEndMs } : after);
+      entry = withExpiry(after, newEndMs);
       return reply;
     } catch (error) {
       if (error instanceof CommandError) return error.reply;

@@ -11,9 +11,9 @@ import {
   Options,
   type Outcome,
   put,
-  rangeOf,
   read,
   SYNTAX,
+  stringRangeOf,
   write,
 } from './command.ts';
 import { textOf, tooLong, withText } from './strings.ts';
@@ -70,7 +70,7 @@ function isInBits(unit: string | undefined): boolean {
 /** Converts a range of bytes or bits to a range of bits. */
 function bitRange(length: number, start: string, stop: string, unit: string | undefined): readonly [number, number] {
   const isBits = isInBits(unit);
-  const [from, to] = rangeOf(isBits ? 8 * length : length, numberIn(start), numberIn(stop));
+  const [from, to] = stringRangeOf(isBits ? 8 * length : length, numberIn(start), numberIn(stop));
   return isBits ? [from, to] : [8 * from, 8 * to];
 }
 

@@ -33,7 +33,7 @@ export function drawn<T>(all: readonly T[], count: string | undefined, chance: n
 }
 
 /** A pseudorandom generator (mulberry32) with `chance` as its seed, so that commands remain pure functions. */
-function randomFrom(chance: number): () => number {
+export function randomFrom(chance: number): () => number {
   let state = Math.floor(chance * 2 ** 32) | 0;
   return () => {
     state = (state + 0x6d2b79f5) | 0;

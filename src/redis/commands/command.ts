@@ -15,6 +15,8 @@ export interface Call {
   readonly chance: number;
   /** Maximum size of a value. Only commands that write at an offset need to check it: all others grow by what they are given. */
   readonly bytesMax: number;
+  /** The expiry of new values whose command names none. Undefined for reads. */
+  readonly newEndMs?: number | undefined;
   /** See {@link draftOf}. */
   readonly drafts: { latest?: object | undefined };
 }
@@ -27,7 +29,7 @@ export const chanceAt = (chance: number, index: number): number => (chance + ind
 
 /**
  * The reply and the next entry. If that is the same object as before, nothing is written, unless `isChanged` says that
- * the key had another entry in between. Errors: {@link CommandError}.
+ * `WATCH` must notice the command: the key had another entry in between. Errors: {@link CommandError}.
  */
 export type Outcome = readonly [reply: Reply, after: Entry | undefined, isChanged?: boolean];
 
@@ -114,6 +116,10 @@ export function draftOf(
 /** Replaces the value and keeps its expiry. A new value expires as its bucket says. */
 export const changed = (before: Entry | undefined, value: Value): Entry => ({ value, expiresMs: before?.expiresMs });
 
+/** Gives a new value its bucket's expiry, so that the next command sees it. */
+export const withExpiry = (entry: Entry | undefined, newEndMs: number | undefined): Entry | undefined =>
+  entry === undefined || entry.expiresMs !== undefined ? entry : { ...entry, expiresMs: newEndMs };
+
 const LEAST = -(2n ** 63n);
 const MOST = 2n ** 63n - 1n;
 
@@ -189,6 +195,11 @@ export function rangeOf(length: number, start: number, stop: number): readonly [
   const from = start < 0 ? Math.max(0, length + start) : start;
   const to = (stop < 0 ? length + stop : Math.min(stop, length - 1)) + 1;
   return from < to ? [from, to] : [0, 0];
+}
+
+/** As {@link rangeOf}, for bytes or bits. Unlike in a list, a `stop` before the beginning selects the first one. */
+export function stringRangeOf(length: number, start: number, stop: number): readonly [from: number, to: number] {
+  return start < 0 && stop < start ? [0, 0] : rangeOf(length, start, Math.max(stop, -length));
 }
 
 /** Parses options: case-insensitive words, some of them followed by a value. */

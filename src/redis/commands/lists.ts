@@ -59,7 +59,8 @@ export const LIST_COMMANDS: KeyCommands = {
   LTRIM: put(2, 2, (before, { args: [start, stop] }) => {
     const items = itemsOf(before);
     const rest = items.slice(...rangeOf(items.length, numberIn(start), numberIn(stop)));
-    return [OK, rest.length === items.length ? before : withItems(before, rest)];
+    // As in Redis, it counts as a change for `WATCH` even if it removes nothing.
+    return [OK, withItems(before, rest)];
   }),
   LREM: write(2, 2, remove),
   LINSERT: write(3, 3, insert),
@@ -140,7 +141,7 @@ function rotate(before: Entry | undefined, call: Call): ReturnType<Apply> {
   const [from, to] = call.args.map(isLeft);
   const present = itemsOf(before);
   if (before === undefined) return [null, before];
-  if (from === to || present.length === 1) return [present.at(from ? 0 : -1) ?? null, before];
+  if (from === to || present.length === 1) return [present.at(from ? 0 : -1) ?? null, before, true];
   const items = draftOf(present, call);
   const [item = ''] = from ? takeFirst(items, 1) : takeLast(items, 1);
   if (to) items.unshift(item);

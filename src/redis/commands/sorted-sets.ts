@@ -55,6 +55,7 @@ export const SORTED_SET_COMMANDS: KeyCommands = {
   ZINCRBY: write(2, 2, (before, call) => {
     const [by, member = ''] = call.args;
     const score = sumOf(scoresOf(before).get(member) ?? 0, keptFloatIn(by));
+    if (score === scoresOf(before).get(member)) return [new Double(score), before];
     return [new Double(score), withScores(before, draftOf(scoresOf(before), call).set(member, score))];
   }),
   ZREM: put(1, ANY_NUMBER, (before, call) => without(before, call, call.args)),

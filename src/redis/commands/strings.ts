@@ -15,9 +15,9 @@ import {
   numberIn,
   Options,
   put,
-  rangeOf,
   read,
   SYNTAX,
+  stringRangeOf,
   write,
 } from './command.ts';
 import { isTimeUnit, type TimeUnit, timeIn } from './expiry.ts';
@@ -108,13 +108,13 @@ function getAndExpire(before: Entry | undefined, { args: [option, time], nowMs }
   if (unit !== undefined && !isTimed && !isKept) throw new CommandError(SYNTAX);
   if (before === undefined || unit === undefined) return [text, before];
   const expiresMs = isTimed ? timeIn(unit, time, nowMs, 'getex') : NEVER;
-  if (expiresMs === before.expiresMs) return [text, before];
+  if (isKept && before.expiresMs === NEVER) return [text, before];
   return [text, expiresMs <= nowMs ? undefined : { ...before, expiresMs }];
 }
 
 function getRange(before: Entry | undefined, { args: [start, stop] }: Call): string {
   const text = textOf(before) ?? '';
-  return text.slice(...rangeOf(text.length, numberIn(start), numberIn(stop)));
+  return text.slice(...stringRangeOf(text.length, numberIn(start), numberIn(stop)));
 }
 
 function setRange(before: Entry | undefined, { args: [place, part = ''], bytesMax }: Call): ReturnType<Apply> {

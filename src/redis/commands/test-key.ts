@@ -1,5 +1,17 @@
 import { entryAt, toStore } from '../hash-ends.ts';
-import { Double, Encoded, Failure, Members, NO_LIST, Pairs, type Reply, Rows, Status } from '../reply.ts';
+import {
+  BigNumber,
+  Double,
+  Encoded,
+  Failure,
+  Members,
+  NO_LIST,
+  Pairs,
+  type Reply,
+  Rows,
+  Status,
+  Verbatim,
+} from '../reply.ts';
 import { LUA_COMMANDS } from '../scripts/lua-command.ts';
 import { type Entry, NEVER, storedValue, valueIn } from '../value.ts';
 import { CommandError } from './command.ts';
@@ -52,7 +64,8 @@ export class TestKey {
 
 function plain(reply: Reply): unknown {
   if (reply === null || reply === NO_LIST || typeof reply !== 'object') return reply === NO_LIST ? 'no list' : reply;
-  if (reply instanceof Status || reply instanceof Failure) return reply.text;
+  if (reply instanceof Status || reply instanceof Failure || reply instanceof Verbatim) return reply.text;
+  if (reply instanceof BigNumber) return reply.digits;
   if (reply instanceof Double) return reply.value;
   if (reply instanceof Pairs) return Object.fromEntries(pairsIn(reply.flat.map(plain)));
   if (reply instanceof Members) return new Set(reply.all.map(plain));

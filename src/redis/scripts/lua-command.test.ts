@@ -38,7 +38,13 @@ describe('a script', () => {
     ['return #cmsgpack.pack({1, "x"}) + #struct.pack(">I2", 1) + bit.band(12, 10)', 14],
     ['return redis.call("TYPE", KEYS[1]).ok', 'none'],
     ['return {redis.call("GET", KEYS[1]) == false, KEYS[1], ARGV[1]}', [1, 'k', 'x']],
-    ['return redis.call("TIME")', ['1700000000', '0']],
+    ['return redis.call("TIME")[1]', '1700000000'],
+    ['return {redis.call("PING"), redis.call("ECHO", 1), redis.call("EXISTS", KEYS[1], KEYS[1])}', ['PONG', '1', 0]],
+    ['return {struct.unpack(">l", struct.pack(">i8", -2^40))}', [-(2 ** 40), 9]],
+    ['return redis.error_reply("no")', 'ERR no'],
+    ['return redis.pcall("GET", {}).err', 'ERR Lua redis lib command arguments must be strings or integers'],
+    ['redis.setresp(3) return type(redis.call("GET", KEYS[1]))', 'nil'],
+    ['return setmetatable({}, {__index = function() error("x") end})', []],
     ['redis.call("SET", KEYS[1], 1.7e15) return redis.call("GET", KEYS[1])', '1700000000000000'],
     ['redis.call("SET", KEYS[1], 1 / 3) return redis.call("GET", KEYS[1])', '0.3333333333333333'],
     ['local ok, text = pcall(redis.call, "INCR", "other") return ok', null],
@@ -70,8 +76,9 @@ describe('a script', () => {
     ['local t = {} for i = 1, 500 do t = {t} end return t', /^ERR reached lua stack limit/],
     ['local t = {} t[1] = t return t', /^ERR reached lua stack limit/],
     ['local t = {} t.map = {a = t} return t', /^ERR reached lua stack limit/],
-    ['struct.pack(">i8", 1)', /^ERR user_script:1: struct supports integers of at most 4 bytes/],
-    ['return setmetatable({}, {__index = function() error("x") end})', /^ERR the script was stopped by an error/],
+    ['struct.pack(">i9", 1)', /^ERR user_script:1: struct supports integers of at most 8 bytes/],
+    ['#!lua flags=no-such\nreturn 1', /^ERR Unexpected flag in script shebang: no-such$/],
+    ['\nlocal reply = redis.call("INCRBY", KEYS[1], "x")\n', /^ERR value is not an integer .*@user_script:2\.$/],
   ])('fails: %j', (script, problem) => {
     expect(run(script)).toMatch(problem);
     expect(key.entry).toBeUndefined();
@@ -89,6 +96,29 @@ describe('a script', () => {
     key.run('SADD a b c d e f g h');
     const drawn = run('local t = {} for i = 1, 20 do t[i] = redis.call("SRANDMEMBER", KEYS[1]) end return t');
     expect(new Set(drawn as string[]).size).toBeGreaterThan(1);
+  });
+
+  it('draws other numbers in each run, unless it sets a seed', () => {
+    const draws = (script: string): number => {
+      const results = Array.from({ length: 100 }, (_, index) => {
+        key.chance = index / 2 ** 32;
+        return run(script);
+      });
+      return new Set(results).size;
+    };
+    expect(draws('return math.random(1e9)')).toBe(100);
+    expect(draws('math.randomseed(7) return math.random(1e9)')).toBe(1);
+  });
+
+  it('sees a later time than the script before it, and the same time while it runs', () => {
+    const script = 'local a, b = redis.call("TIME"), redis.call("TIME") return {a[1] * 1e6 + a[2], b[2] - a[2]}';
+    const [first = 0] = run(script) as number[];
+    expect([run(script), run(script)]).toEqual([
+      [first + 1, 0],
+      [first + 2, 0],
+    ]);
+    key.nowMs -= 60_000;
+    expect(run(script)).toEqual([key.nowMs * 1000, 0]);
   });
 
   it('has the same result whatever has run before', () => {

@@ -1,13 +1,23 @@
-/** A Lua script as a single-key command: a pure function, like all others (`commands/command.ts`). */
+/** A Lua script as a single-key command, like all others (`commands/command.ts`). */
 import { createHash } from 'node:crypto';
-import { ANY_NUMBER, type Call, CommandError, chanceAt, type KeyCommand, type Outcome } from '../commands/command.ts';
-import { keyCallOf } from '../commands/key-call.ts';
-import { COMMANDS_ON_KEYS } from '../commands/table.ts';
-import { Failure, Members, Pairs, type Reply, Rows } from '../reply.ts';
-import { type Entry, sizeOf } from '../value.ts';
+import { randomFrom } from '../commands/collections.ts';
+import {
+  ANY_NUMBER,
+  type Call,
+  CommandError,
+  type KeyCommand,
+  type Outcome,
+  withExpiry,
+  wrongNumber,
+} from '../commands/command.ts';
+import { type KeyStep, planOf } from '../key-plan.ts';
+import { Failure, Members, Pairs, type Reply, Rows, Status } from '../reply.ts';
+import { timeReply } from '../time-reply.ts';
+import { type Entry, NEVER, sizeOf } from '../value.ts';
 import { type LuaHost, type LuaMachine, loadLua, OutOfSteps, Panic } from './lua-machine.ts';
-import { COMPILE, RUN } from './lua-prelude.ts';
-import { decodeArgs, decodeFromLua, encodeArgs, encodeForLua, type ScriptError } from './lua-values.ts';
+import { RUN } from './lua-prelude.ts';
+import { decodeArgs, decodeFromLua, encodeArgs, encodeForLua, ScriptError } from './lua-values.ts';
+import { bodyOf } from './shebang.ts';
 import { STEPS_MAX, StepBudget } from './step-budget.ts';
 import { RuntimeError } from './web-assembly.ts';
 
@@ -25,7 +35,7 @@ const OUT_OF_STEPS = 'ERR the script was stopped at its step limit: nothing was 
 const BUSY =
   'TRYAGAIN the script was stopped because long scripts take too much time on this node: nothing was changed';
 const OUT_OF_MEMORY = 'ERR the script was stopped at its memory or recursion limit: nothing was changed';
-const PANIC = 'ERR the script was stopped by an error in its reply: nothing was changed';
+const PANIC = 'ERR the script was stopped by an error of the interpreter: nothing was changed';
 
 /** Arguments: the script, its key, and what the script gets as `ARGV`. */
 const ARGS = { least: 2, most: ANY_NUMBER };
@@ -60,24 +70,27 @@ const budget = new StepBudget();
 /** As in Redis, a script that fails keeps its earlier changes. Errors: {@link CommandError} if it exceeds a limit; then nothing changes. */
 export function runScript({ text, key, args, ...script }: Script, before: Entry | undefined, call: Moment): Outcome {
   lua ??= loadLua();
-  const { lines, isReadOnly } = bodyOf(text);
-  const host = new ScriptHost(key, script.isReadOnly || isReadOnly, before, call, lua);
+  const { code, flags } = bodyOf(text);
+  const hasNoWrites = flags?.includes('no-writes');
+  if (script.isReadOnly && hasNoWrites === false)
+    throw new CommandError('ERR Can not execute a script with write flag using *_ro command.');
+  const host = new ScriptHost(key, script.isReadOnly || hasNoWrites === true, before, call, lua);
   const keys = key === undefined ? [] : [key];
-  const reply = decodeFromLua(runLimited(lua, RUN, [...keys, ...args, lines], keys.length, call.nowMs, host));
+  const seed = String(Math.floor(host.random() * 2 ** 32));
+  const reply = decodeFromLua(runLimited(lua, [...keys, ...args, code, seed], keys.length, call.nowMs, host));
   call.drafts.latest = host.drafts.latest ?? call.drafts.latest;
-  return [isError(reply) ? failureOf(reply, text) : reply, host.entry, host.isChanged];
+  return [reply instanceof ScriptError ? failureOf(reply, text) : reply, host.entry, host.isChanged];
 }
 
 /** Returns the compile error, if there is one. Errors: as {@link runScript}. */
 export function problemOf(text: string, nowMs: number): string | undefined {
   lua ??= loadLua();
-  const answer = decodeFromLua(runLimited(lua, COMPILE, [bodyOf(text).lines], 0, nowMs, undefined));
+  const answer = decodeFromLua(runLimited(lua, [bodyOf(text).code, ''], 0, nowMs, undefined));
   return answer instanceof Failure ? answer.text : undefined;
 }
 
 function runLimited(
   machine: LuaMachine,
-  text: Buffer,
   args: readonly string[],
   keys: number,
   nowMs: number,
@@ -87,7 +100,7 @@ function runLimited(
   // A script that is stopped has used all of them.
   let left = 0;
   try {
-    const ended = machine.run(text, encodeArgs(args), keys, steps, host);
+    const ended = machine.run(RUN, encodeArgs(args), keys, steps, host);
     left = ended.steps;
     return ended.reply;
   } catch (error) {
@@ -101,34 +114,15 @@ function runLimited(
   }
 }
 
-/** Strips the shebang line, which names the language and flags. Errors: `ERR` if the language is not Lua. */
-function bodyOf(text: string): { readonly lines: string; readonly isReadOnly: boolean } {
-  const [header, language, flags = ''] = /^#!(\S*)([^\n]*)/.exec(text) ?? [''];
-  if (header !== '' && language !== 'lua')
-    throw new CommandError(`ERR Unexpected engine in script shebang: #!${language?.slice(0, 64)}`);
-  return { lines: text.slice(header.length), isReadOnly: /\bno-writes\b/.test(flags) };
-}
-
-const isError = (reply: Reply | ScriptError): reply is ScriptError =>
-  typeof reply === 'object' && reply !== null && 'line' in reply;
-
-/** Redis' wording for the error codes of `lua-redis-wasm`. */
-const WORDINGS: readonly (readonly [RegExp, string])[] = [
-  [/__RLUA_E__:global-read:(.*)/, "Script attempted to access nonexistent global variable '$1'"],
-  [/__RLUA_E__:command-arg-type/, 'Lua redis lib command arguments must be strings or integers'],
-  [/\0/, ''],
-];
-
-/** Adds the script and line, as Redis does. A command error in a `return` has no line, unless there is only one: it is a tail call. */
+/** Adds the script and line, as Redis does. A command error in a `return` has no line: it is a tail call. */
 function failureOf({ line, text }: ScriptError, script: string): Failure {
-  const worded = WORDINGS.reduce((message, [pattern, wording]) => message.replace(pattern, wording), text);
-  const message = /^[A-Z]+ /.test(worded) ? worded : `ERR ${worded}`;
-  const named = /^user_script:(\d+):/.exec(worded)?.[1] ?? (line > 1 || !script.includes('\n') ? line : undefined);
-  return new Failure(`${message} script: ${sha1(script)}, on @user_script${named === undefined ? '' : `:${named}`}.`);
+  const message = text.replace(
+    /__RLUA_E__:global-read:(.*)/,
+    "Script attempted to access nonexistent global variable '$1'",
+  );
+  const known = script.includes('\n') ? line : '1';
+  return new Failure(`${message} script: ${sha1(script)}, on @user_script${known && `:${known}`}.`);
 }
-
-/** Multi-key commands that get only one key. */
-const ON_ONE_KEY: Readonly<Record<string, string>> = { MSET: 'SET', MSETNX: 'SETNX' };
 
 function stepsOfValue(name: string, entry: Entry | undefined): number {
   if (entry === undefined) return 0;
@@ -144,11 +138,15 @@ function stepsOfReply(reply: Reply): number {
   return reply.reduce<number>((steps, item) => steps + STEPS_PER_REPLY_ITEM + stepsOfReply(item), 0);
 }
 
+const WRONG_NUMBER = new Failure('ERR Wrong number of args calling Redis command from script');
+
 class ScriptHost implements LuaHost {
   readonly drafts: Call['drafts'] = {};
   isChanged = false;
   private version = 2;
-  private calls = 0;
+  readonly random: () => number;
+  /** As in Redis, the time stands still while a script runs. */
+  private time: Reply | undefined;
 
   constructor(
     private readonly key: string | undefined,
@@ -156,7 +154,9 @@ class ScriptHost implements LuaHost {
     public entry: Entry | undefined,
     private readonly moment: Moment,
     private readonly machine: LuaMachine,
-  ) {}
+  ) {
+    this.random = randomFrom(moment.chance);
+  }
 
   call(bytes: Buffer): Buffer {
     this.machine.charge(STEPS_PER_CALL + bytes.length / BYTES_PER_STEP);
@@ -166,10 +166,8 @@ class ScriptHost implements LuaHost {
       reply = this.answerTo(name?.toUpperCase(), args);
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
-      reply = error.reply;
+      reply = error.message === wrongNumber(name ?? '').message ? WRONG_NUMBER : error.reply;
     }
-    // Charged before it is encoded: a reply may name a long field thousands of times.
-    this.machine.charge(stepsOfReply(reply));
     return Buffer.from(encodeForLua(reply, this.version), 'latin1');
   }
 
@@ -181,35 +179,56 @@ class ScriptHost implements LuaHost {
     return createHash('sha1').update(text).digest('hex');
   }
 
-  private answerTo(first: string | undefined, words: readonly string[]): Reply {
-    if (first === undefined) throw new CommandError('ERR Please specify at least one argument for this redis lib call');
-    const { nowMs } = this.moment;
-    if (first === 'TIME') return [String(Math.floor(nowMs / 1000)), String(Math.floor((nowMs % 1000) * 1000))];
-    const { name, key, args } = keyCallOf(first, words);
-    if (name === 'MGET' && args.length === 0) return [this.apply('GET', key, args)];
-    return this.apply((args.length === 1 ? ON_ONE_KEY[name] : undefined) ?? name, key, args);
+  private answerTo(name: string | undefined, args: readonly string[]): Reply {
+    if (name === undefined) throw new CommandError('ERR Please specify at least one argument for this redis lib call');
+    if (name === 'PING') return args.length > 1 ? WRONG_NUMBER : (args[0] ?? new Status('PONG'));
+    if (name === 'ECHO') return args.length > 1 ? WRONG_NUMBER : (args[0] ?? WRONG_NUMBER);
+    if (name === 'TIME') {
+      this.time ??= timeReply(this.moment.nowMs);
+      return args.length > 0 ? WRONG_NUMBER : this.time;
+    }
+    const plan = planOf(name, args);
+    if (plan === undefined)
+      throw new CommandError(`ERR scripts cannot call ${name.slice(0, 64)} here, only commands on one key`);
+    const { steps, join = ([reply = null]) => reply } = plan;
+    for (const { key, command } of steps) {
+      if (command.isWrite && this.isReadOnly)
+        throw new CommandError('ERR Write commands are not allowed from read-only scripts.');
+      if (key !== this.key)
+        throw new CommandError(`ERR scripts can only access the one key that they declare, not '${key.slice(0, 64)}'`);
+    }
+    return join(steps.map((step) => this.replyTo(step)));
   }
 
-  private apply(name: string, key: string | undefined, args: readonly string[]): Reply {
-    const command = COMMANDS_ON_KEYS.get(name);
-    if (command === undefined)
-      throw new CommandError(`ERR scripts cannot call ${name.slice(0, 64)} here, only commands on one key`);
-    if (key === undefined || args.length < command.least || args.length > command.most)
-      throw new CommandError('ERR Wrong number of args calling Redis command from script');
-    if (key !== this.key)
-      throw new CommandError(`ERR scripts can only access the one key that they declare, not '${key.slice(0, 64)}'`);
-    if (command.isWrite && this.isReadOnly)
-      throw new CommandError('ERR Write commands are not allowed from read-only scripts.');
+  private replyTo(step: KeyStep): Reply {
+    try {
+      const reply = this.apply(step);
+      // Charged before it is encoded: a reply may name a long field thousands of times.
+      this.machine.charge(stepsOfReply(reply));
+      return reply;
+    } catch (error) {
+      if (error instanceof CommandError) return error.reply;
+      throw error;
+    }
+  }
+
+  private apply({ name, command, args }: KeyStep): Reply {
     this.machine.charge(stepsOfValue(name, this.entry));
     const { drafts } = this;
     const { nowMs, bytesMax } = this.moment;
-    const chance = chanceAt(this.moment.chance, this.calls++);
+    const chance = this.random();
     // Listed explicitly: a copy with `...` took a fifth of a script's time.
-    const [reply, after] = command.apply(this.entry, { args, nowMs, chance, bytesMax, drafts });
+    const [reply, after, isChanged = after !== this.entry] = command.apply(this.entry, {
+      args,
+      nowMs,
+      chance,
+      bytesMax,
+      drafts,
+    });
     if (after !== this.entry && after?.value.type === 'string' && after.value.text.length > bytesMax)
       throw new CommandError(`ERR the value would have more than ${bytesMax} bytes`);
-    this.isChanged ||= after !== this.entry;
-    this.entry = after;
+    this.isChanged ||= isChanged;
+    this.entry = withExpiry(after, this.moment.newEndMs ?? NEVER);
     return reply;
   }
 }

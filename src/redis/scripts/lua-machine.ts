@@ -2,10 +2,7 @@
  * The Lua interpreter of Redis, as WebAssembly. It has access only to its host, and starts each script with identical memory. So the same script with
  * the same arguments has the same result on every node, whatever ran before.
  */
-import { readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
-import { dirname, join } from 'node:path';
-import { PRELUDE, PROTECTED } from './lua-prelude.ts';
+import { LOAD, luaFile, PROTECTED, preludeChunks } from './lua-prelude.ts';
 import { encodeArgs } from './lua-values.ts';
 import { metered, STEPS } from './metered-module.ts';
 import { Instance, Module, type WasmModule } from './web-assembly.ts';
@@ -22,7 +19,7 @@ export interface LuaHost {
 /** The script has exceeded its step limit. */
 export class OutOfSteps extends Error {}
 
-/** Lua has tried to end the process, as it does after an error outside of the script: in a metamethod of its reply. */
+/** Lua has tried to end the process, as it does after an error outside of the script. */
 export class Panic extends Error {}
 
 interface Exports {
@@ -155,17 +152,20 @@ export class LuaMachine {
 
   /** Runs the prelude. It changes tables that a flag protects, as in Redis. */
   private extend(): void {
-    const none = encodeArgs([]);
+    const addresses = Buffer.from(`return ${PROTECTED.map((name) => `tostring(${name})`).join(' .. ')}`);
     const tables =
-      this.evaluate(PROTECTED, none, 0)
+      this.evaluate(addresses, encodeArgs([]), 0)
         .toString('latin1')
         .match(/0x[0-9a-f]+/g) ?? [];
     const flags = tables.map((address) => new Int32Array(this.exports.memory.buffer, Number(address) + FLAG_OFFSET, 1));
-    if (flags.length !== 4 || flags.some(([flag]) => flag !== 1))
+    if (flags.length !== PROTECTED.length || flags.some(([flag]) => flag !== 1))
       throw new Error('the tables of Lua have another form');
     for (const flag of flags) flag[0] = 0;
-    const reply = this.evaluate(PRELUDE, none, 0);
-    if (reply.some((byte) => byte !== 0)) throw new Error(`the prelude of Lua has failed: ${reply.toString('latin1')}`);
+    for (const chunk of preludeChunks()) {
+      const reply = this.evaluate(LOAD, encodeArgs(chunk), 0);
+      if (reply.some((byte) => byte !== 0))
+        throw new Error(`the prelude of Lua has failed: ${reply.toString('latin1')}`);
+    }
     for (const flag of flags) flag[0] = 1;
   }
 
@@ -220,7 +220,5 @@ const isEmpty = (memory: Uint8Array, at: number): boolean =>
 
 /** Takes some milliseconds, so it is called for the first script. */
 export function loadLua(): LuaMachine {
-  const require = createRequire(import.meta.url);
-  const file = join(dirname(require.resolve('lua-redis-wasm')), 'redis_lua.wasm');
-  return new LuaMachine(new Module(metered(readFileSync(file))));
+  return new LuaMachine(new Module(metered(luaFile('vendor/redis_lua.wasm'))));
 }

@@ -1,9 +1,21 @@
 /**
- * The format in which `lua-redis-wasm` exchanges replies and arguments: a type byte, a length or count of four bytes, then the content. It is written
+ * The format in which the interpreter exchanges replies and arguments: a type byte, a length or count of four bytes, then the content. It is written
  * as byte strings, as everywhere in this folder.
  */
-import { CommandError } from '../commands/command.ts';
-import { Double, Encoded, encodeReply, Failure, Members, NO_LIST, Pairs, type Reply, Rows, Status } from '../reply.ts';
+import {
+  BigNumber,
+  Double,
+  Encoded,
+  encodeReply,
+  Failure,
+  Members,
+  NO_LIST,
+  Pairs,
+  type Reply,
+  Rows,
+  Status,
+  Verbatim,
+} from '../reply.ts';
 
 const KIND = {
   null: 0,
@@ -14,13 +26,9 @@ const KIND = {
   error: 5,
   /** An error that has ended the script, preceded by its line number. */
   ended: 6,
-  boolean: 7,
   double: 8,
   pairs: 9,
   members: 10,
-  bigNumber: 11,
-  /** A string with a format prefix, such as `txt`. */
-  verbatim: 12,
 } as const;
 
 const scratch = Buffer.alloc(8);
@@ -72,71 +80,85 @@ export function encodeForLua(reply: Reply, version: number): string {
       : part(KIND.pairs, reply.flat.length / 2, all(reply.flat));
   if (reply instanceof Members) return part(version === 2 ? KIND.list : KIND.members, reply.all.length, all(reply.all));
   if (reply instanceof Rows) return encodeForLua(version === 2 ? reply.all.flat() : reply.all, version);
-  if (reply instanceof Encoded) throw new Error('no command on a key answers so');
+  if (typeof reply === 'boolean' || reply instanceof Encoded || reply instanceof BigNumber || reply instanceof Verbatim)
+    throw new Error('no command on a key has such a reply');
   return part(KIND.list, reply.length, all(reply));
 }
 
 /** The error that has ended a script. */
-export interface ScriptError {
-  /** 0 if the script did not start. */
-  readonly line: number;
-  readonly text: string;
-}
-
-/** Errors: `ERR` if lists are nested too deeply. */
-export function decodeFromLua(bytes: Buffer): Reply | ScriptError {
-  const length = bytes.readUInt32LE(1);
-  if (bytes[0] === KIND.ended) return { line: bytes.readUInt32LE(5), text: bytes.toString('latin1', 9, 5 + length) };
-  return new LuaReply(bytes).next();
+export class ScriptError {
+  constructor(
+    readonly text: string,
+    /** Empty if it is not known. */
+    readonly line: string,
+  ) {}
 }
 
 /** Maximum nesting of lists, which clients parse by recursion, as this node does. */
 export const DEPTH_MAX = 100;
-export const TOO_DEEP = 'ERR reached lua stack limit';
 
-class LuaReply {
-  private at = 0;
-  private depth = 0;
+/** Decodes the result of `run_script` in lua/redis-api.lua. */
+export function decodeFromLua(bytes: Buffer): Reply | ScriptError {
+  if (bytes[0] === KIND.list) return new FlatReply(bytes).whole();
+  const start = bytes[0] === KIND.ended ? 9 : 5;
+  return new ScriptError(`ERR ${bytes.toString('latin1', start).replace(/^ERR /, '')}`, '');
+}
+
+const oneLine = (line: string): string => line.replace(/[\r\n]/g, ' ');
+
+/**
+ * A reply as one list in prefix notation. Strings and integers stand for themselves. Every other value begins with a
+ * status that has its type character in RESP3, and the number of its items. `!` begins an error that ended the script.
+ */
+class FlatReply {
+  private at = 5;
 
   constructor(private readonly bytes: Buffer) {}
 
-  next(): Reply {
-    const { bytes } = this;
-    const kind = bytes[this.at];
-    const length = bytes.readUInt32LE(this.at + 1);
-    const start = this.at + 5;
+  whole(): Reply | ScriptError {
+    const start = this.at;
+    if (this.bytes[start] === KIND.status && this.text() === '!')
+      return new ScriptError(oneLine(this.text()), this.text());
     this.at = start;
-    if (kind === KIND.list) return this.several(length);
-    if (kind === KIND.pairs) return new Pairs(this.several(2 * length));
-    if (kind === KIND.members) return new Members(this.several(length));
-    this.at += length;
-    switch (kind) {
-      case KIND.integer: {
-        const value = bytes.readBigInt64LE(start);
-        return Number.isSafeInteger(Number(value)) ? Number(value) : value;
-      }
-      case KIND.boolean:
-        return bytes[start] === 0 ? null : 1;
-      case KIND.double:
-        return new Double(bytes.readDoubleLE(start));
-      case KIND.status:
-        return new Status(bytes.toString('latin1', start, this.at).replace(/[\r\n]/g, ' '));
-      case KIND.error:
-        return new Failure(bytes.toString('latin1', start, this.at));
-      case KIND.verbatim:
-        return bytes.toString('latin1', start + 4 + bytes.readUInt32LE(start), this.at);
-      case KIND.string:
-      case KIND.bigNumber:
-        return bytes.toString('latin1', start, this.at);
+    return this.next();
+  }
+
+  private next(): Reply {
+    const kind = this.bytes[this.at];
+    if (kind === KIND.string) return this.text();
+    if (kind === KIND.status) return this.typed(this.text());
+    const value = this.bytes.readBigInt64LE(this.at + 5);
+    this.at += 13;
+    return Number.isSafeInteger(Number(value)) ? Number(value) : value;
+  }
+
+  private typed(marker: string): Reply {
+    const items = (each: number) => Array.from({ length: each * Number(marker.slice(1)) }, () => this.next());
+    switch (marker[0]) {
+      case '*':
+        return items(1);
+      case '%':
+        return new Pairs(items(2));
+      case '~':
+        return new Members(items(1));
+      case '+':
+        return new Status(oneLine(this.text()));
+      case '-':
+        return new Failure(oneLine(this.text()));
+      case ',':
+        return new Double(Number(this.text().replace('inf', 'Infinity')));
+      case '(':
+        return new BigNumber(oneLine(this.text()));
+      case '=':
+        return new Verbatim(this.text().slice(0, 3).padEnd(3), this.text());
       default:
-        return null;
+        return marker === '_' ? null : marker === 't';
     }
   }
 
-  private several(count: number): readonly Reply[] {
-    if (++this.depth > DEPTH_MAX) throw new CommandError(TOO_DEEP);
-    const items = Array.from({ length: count }, () => this.next());
-    this.depth--;
-    return items;
+  private text(): string {
+    const start = this.at + 5;
+    this.at = start + this.bytes.readUInt32LE(this.at + 1);
+    return this.bytes.toString('latin1', start, this.at);
   }
 }

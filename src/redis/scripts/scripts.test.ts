@@ -76,6 +76,6 @@ it('is a step of a transaction', async () => {
   const none = ['EVAL', 'return 7', '0'];
   expect(await client.ask('MULTI', script, none, 'GET text', 'EXEC')).toMatch(/\*3\r\n:2\r\n:7\r\n\$2\r\nab\r\n$/);
   expect(await client.ask('MULTI', none, 'EXEC')).toMatch(/\*1\r\n:7\r\n$/);
-  const broken = ['EVAL', 'return setmetatable({}, {__index = error})', '0'];
+  const broken = ['EVAL', 'error("broken")', '0'];
   expect(await client.ask('MULTI', broken, 'GET text', 'EXEC')).toMatch(/\*2\r\n-ERR [^\r]*\r\n\$2\r\nab\r\n$/);
 });

@@ -21,14 +21,24 @@ export class Scripts {
 
   /** Caches the script and returns its hash. Errors: `ERR` if it does not compile. */
   load(text: string): string {
-    const problem = problemOf(text, this.service.options.clock.wallMs());
-    if (problem !== undefined) throw new CommandError(problem);
-    return this.keep(text);
-  }
-
-  keep(text: string): string {
     const sha = sha1(text);
     if (this.texts.has(sha)) return sha;
+    const problem = problemOf(text, this.service.options.clock.wallMs());
+    if (problem !== undefined) throw new CommandError(problem);
+    this.keep(sha, text);
+    return sha;
+  }
+
+  /** Caches the script of an `EVAL`, unless it does not compile: then running it returns the error. */
+  keepIfValid(text: string): void {
+    try {
+      this.load(text);
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+    }
+  }
+
+  private keep(sha: string, text: string): void {
     this.texts.set(sha, text);
     this.bytes += ENTRY_BYTES + text.length;
     for (const [first, oldest] of this.texts) {
@@ -36,7 +46,6 @@ export class Scripts {
       this.texts.delete(first);
       this.bytes -= ENTRY_BYTES + oldest.length;
     }
-    return sha;
   }
 
   has(sha: string): boolean {
@@ -56,11 +65,11 @@ export class Scripts {
   }
 
   /** Runs a script without keys on this node, since it changes nothing. */
-  answerOf(text: string, args: readonly string[]): Reply {
+  answerOf(text: string, args: readonly string[], isReadOnly: boolean): Reply {
     const { clock, random, limits } = this.service.options;
     const moment = { nowMs: clock.wallMs(), chance: random.next(), bytesMax: limits.valueBytes, drafts: {} };
     try {
-      return runScript({ text, key: undefined, args, isReadOnly: true }, undefined, moment)[0];
+      return runScript({ text, key: undefined, args, isReadOnly }, undefined, moment)[0];
     } catch (error) {
       if (error instanceof CommandError) return error.reply;
       throw error;
