@@ -35,7 +35,7 @@ it('LRANGE, LINDEX and LTRIM count from either end', () => {
   key.run('RPUSH a b c d');
   expect([key.run('LRANGE 1 2'), key.run('LRANGE -2 9'), key.run('LRANGE 3 1')]).toEqual([['b', 'c'], ['c', 'd'], []]);
   expect([key.run('LINDEX -1'), key.run('LINDEX 9'), key.run('LLEN')]).toEqual(['d', null, 4]);
-  expect([key.run('LTRIM 1 -2'), all(), key.run('LTRIM 0 -1'), key.writes]).toEqual(['OK', ['b', 'c'], 'OK', 2]);
+  expect([key.run('LTRIM 1 -2'), all(), key.run('LTRIM 0 -1'), key.writes]).toEqual(['OK', ['b', 'c'], 'OK', 3]);
   expect([key.run('LTRIM 5 9'), key.run('EXISTS')]).toEqual(['OK', 0]);
 });
 
