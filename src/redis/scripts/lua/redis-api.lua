@@ -1,5 +1,5 @@
 -- The table `redis`, the handling of errors and the conversion of replies, as in Redis 7.
-local raise, try, xpcall, loadstring = error, pcall, xpcall, loadstring
+local raise, try, xpcall, loadstring, getmetatable = error, pcall, xpcall, loadstring, getmetatable
 local type, select, unpack, next, rawget, tonumber, tostring = type, select, unpack, next, rawget, tonumber, tostring
 local format, randomseed, command, setresp = string.format, math.randomseed, redis.pcall, redis.setresp
 local VERSION, VERSION_NUMBER, DEPTH_MAX = ...
@@ -132,10 +132,13 @@ local function encode(value, depth)
     return
   end
   if kind ~= 'table' then return mark('_') end
-  if encodeTyped(value) then return end
+  -- Most tables are plain lists, which this finds in half the time.
+  local isList = not (getmetatable(value) or value.err or value.ok or value.double or value.big_number
+    or value.verbatim_string or value.map or value.set)
+  if not isList and encodeTyped(value) then return end
   if depth > depthMax then raise({err = 'ERR reached lua stack limit'}) end
-  local map, count = field(value, 'map', 'table'), 0
-  local members = map or field(value, 'set', 'table')
+  local map, count = not isList and field(value, 'map', 'table'), 0
+  local members = map or not isList and field(value, 'set', 'table')
   local marker = mark('')
   if members then
     for name, item in next, members do

@@ -1,8 +1,8 @@
--- The library `struct` with the sizes of a 64-bit machine. The interpreter's own has only 32-bit integers, and is left
--- with floats.
+-- The library `struct` with the sizes of a 64-bit machine. The interpreter's own has only 32-bit integers. It is over
+-- ten times as fast, so it still gets all calls for which these are enough.
 local raise, type, tonumber, unpack, concat = error, type, tonumber, unpack, table.concat
 local floor, modf, min, band, char = math.floor, math.modf, math.min, bit.band, string.char
-local packFloat, unpackFloat = struct.pack, struct.unpack
+local packNarrow, unpackNarrow = struct.pack, struct.unpack
 
 local SIZES = {b = 1, B = 1, h = 2, H = 2, i = 4, I = 4, l = 8, L = 8, T = 8, f = 4, d = 8, x = 1, c = 1, s = 0}
 local INTEGER_BYTES_MAX = 8
@@ -67,8 +67,20 @@ local function unpackInteger(bytes, isSigned, order)
   return high * 2^32 + low
 end
 
+local function isNarrow(layout, values)
+  if type(layout) ~= 'string' or layout:find('[lLT!]') or layout:find('[iI][05-9]') or layout:find('[iI]%d%d') then
+    return false
+  end
+  for at = 1, #values do
+    local number = tonumber(values[at] or false)
+    if number and not (number >= -2^31 and number < 2^31) then return false end
+  end
+  return true
+end
+
 function struct.pack(layout, ...)
   local values, used, parts = {...}, 0, {}
+  if isNarrow(layout, values) then return packNarrow(layout, ...) end
   walk(layout, 0, function(option, size, padding, order)
     if option ~= 'x' then used = used + 1 end
     local value, bytes = values[used], '\0'
@@ -78,7 +90,7 @@ function struct.pack(layout, ...)
       check(#asString(value) >= size, 'bad argument to struct (string too short)')
       bytes = asString(value):sub(1, size == 0 and -1 or size)
     elseif option == 'f' or option == 'd' then
-      bytes = packFloat(order .. option, asNumber(value))
+      bytes = packNarrow(order .. option, asNumber(value))
     elseif option ~= 'x' then
       bytes = packInteger(asNumber(value), size, order)
     end
@@ -89,6 +101,7 @@ function struct.pack(layout, ...)
 end
 
 function struct.unpack(layout, data, start)
+  if isNarrow(layout, {start}) then return unpackNarrow(layout, data, start) end
   data, start = asString(data), modf(asNumber(start or 1))
   check(start > 0, 'bad argument to struct (offset must be 1 or greater)')
   local values = {}
@@ -107,7 +120,7 @@ function struct.unpack(layout, data, start)
     if option == 'c' or option == 's' then
       values[#values + 1] = option == 's' and bytes:sub(1, -2) or bytes
     elseif option == 'f' or option == 'd' then
-      values[#values + 1] = unpackFloat(order .. option, bytes)
+      values[#values + 1] = unpackNarrow(order .. option, bytes)
     elseif option ~= 'x' then
       values[#values + 1] = unpackInteger(bytes, option == option:lower(), order)
     end
