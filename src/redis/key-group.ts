@@ -5,9 +5,10 @@ import type { Turns, Work } from '../serving/load-limits.ts';
 import type { Service } from '../serving/service.ts';
 import { valueBytesMax } from '../serving/value-limit.ts';
 import type { Buckets } from './buckets.ts';
+import type { Step } from './commands/command.ts';
 import { failureOf, wrongBucket } from './errors.ts';
 import type { Failure, Reply, RespVersion } from './reply.ts';
-import { applied, entryOf, readAnswers, type Step, summarised, updateOf } from './update.ts';
+import { applied, entryOf, readAnswers, summarised, updateOf } from './update.ts';
 import { FIRST_WITH_UNCHANGED, type WatchedKey } from './watched-key.ts';
 
 export interface Task extends Step {

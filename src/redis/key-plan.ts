@@ -1,10 +1,10 @@
 /** Plans the steps of a command on each of its keys. Commands on several keys have one step per key, and are not atomic. */
 import { CROSS_SLOT } from './commands/blocking-call.ts';
+import type { Step } from './commands/command.ts';
 import { CommandError, type KeyCommand, wrongNumber } from './commands/command.ts';
 import { keyCallOf } from './commands/key-call.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
 import { Encoded, Failure, Members, OK, type Reply } from './reply.ts';
-import type { Step } from './update.ts';
 
 export interface KeyStep extends Step {
   /** A byte string. */

@@ -1,8 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import type { PresentValue, Update } from '../core/key-change.ts';
+import type { Step } from './commands/command.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
 import { encodeReply } from './reply.ts';
-import { readAnswers, readUpdate, type Step, summarised, summaryOf, updateOf } from './update.ts';
+import { readAnswers, readUpdate, summarised, summaryOf, updateOf } from './update.ts';
 
 const NOW_MS = 1_700_000_000_000;
 const VALUE_BYTES_MAX = 20;

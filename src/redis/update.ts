@@ -4,20 +4,12 @@ import { UNLIMITED } from '../core/cluster/bucket-properties.ts';
 import { DELETE, type Delete, type PresentValue, type Put, type Update } from '../core/key-change.ts';
 import { messageOf } from '../errors.ts';
 import { TAKE } from './blocking/take.ts';
-import { type Call, CommandError, chanceAt, type KeyCommand, withExpiry } from './commands/command.ts';
+import { type Call, CommandError, chanceAt, type Step, withExpiry } from './commands/command.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
 import { entryAt, hasEnds, toStore } from './hash-ends.ts';
 import { Encoded, encodeReply, Failure, type Reply, type RespVersion } from './reply.ts';
 import { LUA_COMMANDS } from './scripts/lua-command.ts';
 import { type Entry, NEVER, storedValue, valueIn } from './value.ts';
-
-/** A command on a given key. */
-export interface Step {
-  /** The name in {@link COMMANDS_ON_KEYS}. */
-  readonly name: string;
-  readonly command: KeyCommand;
-  readonly args: readonly string[];
-}
 
 export interface StepsOptions {
   /** The protocol version of the replies. */

@@ -3,12 +3,12 @@ import { StoreError } from '../../errors.ts';
 import { pause, type Timer } from '../../ports.ts';
 import { turnOf } from '../../serving/load-limits.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
-import type { KeyCommand } from '../commands/command.ts';
+import type { KeyCommand, Step } from '../commands/command.ts';
 import { COMMANDS_ON_KEYS } from '../commands/table.ts';
 import { failureOf } from '../errors.ts';
 import type { GroupNeeds, Place } from '../key-group.ts';
 import { Encoded, encodeReply, Failure } from '../reply.ts';
-import { entryOf, readAnswers, type Step, summarised, updateOf } from '../update.ts';
+import { entryOf, readAnswers, summarised, updateOf } from '../update.ts';
 import { type Entry, sizeOf } from '../value.ts';
 import {
   attempt,

@@ -47,6 +47,14 @@ export interface KeyCommand {
   readonly apply: Apply;
 }
 
+/** A command on a given key. */
+export interface Step {
+  /** The name in the command table. */
+  readonly name: string;
+  readonly command: KeyCommand;
+  readonly args: readonly string[];
+}
+
 export type KeyCommands = Readonly<Record<string, KeyCommand>>;
 
 /** An error reply. Nothing was changed. */
