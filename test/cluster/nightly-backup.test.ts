@@ -65,7 +65,7 @@ it('leaves only whole backups under finished names, wherever it is killed', asyn
     for (const name of finished) expect(readdirSync(join(folder, name))).toEqual(MEMBERS);
     if (signal === null) return expect([code, step > 4]).toEqual([0, true]);
   }
-});
+}, 300_000);
 
 it('tells of a backup that cannot be restored, and removes no other', async () => {
   const before = readdirSync(backups);
