@@ -157,8 +157,7 @@ class Supervisor {
 
   private tellEnd({ id, group }: NodeConfig, end: Ended): void {
     if (end.code === EXIT.ok) {
-      if (group !== undefined && !this.isStopping)
-        tell(`${id} was drained or has left the cluster: it stays down until ${group.id} is restarted as a whole`);
+      if (group !== undefined && !this.isStopping) tell(`${id} was drained or has left the cluster: it stays down`);
       return;
     }
     if (this.isStopping) return tell(describeEnd(id, end));
