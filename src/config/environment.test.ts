@@ -168,7 +168,6 @@ describe('a mistake in the environment', () => {
       'QUORATE_URL',
       'QUORATE_TOKEN',
       'QUORATE_VECTORS',
-      'QUORATE_RELEASED',
       'QUORATE_REDIS_CLIENTS',
       'QUORATE_ID',
       'QUORATE_NODES',

@@ -11,8 +11,8 @@ import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual, parseArgs } from 'node:util';
 import { recorded } from '../../bench/report/long-runs.ts';
 import { newSecret } from '../../src/system/cluster-secret.ts';
+import { releasedProgram } from '../releases.ts';
 import { Dice } from '../simulator/chance.ts';
-import { releasedProgram } from '../vectors.ts';
 import { AgreedWorkload } from './faults/agreed-workload.ts';
 import { agreement } from './faults/agreement.ts';
 import { type FaultReport, Findings, outcomeOf, summary, type Workload } from './faults/fault-report.ts';
@@ -190,9 +190,7 @@ async function main(): Promise<void> {
   });
   const { minutes = '5', seed = String(Math.floor(Math.random() * 1e6)), nodes = String(NODES) } = values;
   const { encrypted = false, linearizable = false, keep = false, upgrade = false } = values;
-  const released = upgrade ? releasedProgram() : undefined;
-  if (upgrade && released === undefined)
-    throw new Error('--upgrade needs QUORATE_RELEASED: a folder with a built copy of the release before');
+  const released = upgrade ? await releasedProgram() : undefined;
   const say = (text: string): void => void process.stdout.write(`${text}\n`);
   const flags = Object.entries({ upgrade, linearizable, encrypted }).flatMap(([name, isOn]) =>
     isOn ? [`--${name}`] : [],

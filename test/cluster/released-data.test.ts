@@ -1,6 +1,6 @@
 /**
- * Earlier releases wrote these data folders, each of three nodes that were then stopped. What they hold was read with those releases. Skipped where they
- * are missing.
+ * Earlier releases wrote these data folders, each of three nodes that were then stopped. The expected
+ * contents were read with those releases.
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { createClient } from '@redis/client';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
-import { releasedData } from '../vectors.ts';
+import { releasedData } from '../releases.ts';
 import { type Answer, headerOf, jsonOf, send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';
 
@@ -68,10 +68,7 @@ function found(fact: Read, answer: Answer): Read {
   return Object.fromEntries(Object.keys(fact).map((name) => [name, facts[name as keyof Read]])) as unknown as Read;
 }
 
-const packed = releasedData();
-const releases = packed.length > 0 ? packed : [['earlier releases', ''] as const];
-
-describe.skipIf(packed.length === 0).each(releases)('data folders of %s', (_, file) => {
+describe.each(releasedData())('data folders of %s', (_, file) => {
   let cluster: RealCluster;
   let facts: Facts;
   beforeAll(async () => {

@@ -1,18 +1,15 @@
-/**
- * Nodes of the release before and of this one serve together, and nobody is sent what it cannot read. Skipped without QUORATE_RELEASED, a folder
- * in which the release before is built or installed.
- */
+/** Nodes of the previous release and of this one serve together, and none is sent a message that it cannot read. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { TestClient } from '../../src/redis/test-redis.ts';
 import { clusterSecret, newSecret } from '../../src/system/cluster-secret.ts';
-import { releasedProgram } from '../vectors.ts';
+import { releasedProgram } from '../releases.ts';
 import { send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';
 
-const released = releasedProgram();
+const released = await releasedProgram();
 
-describe.skipIf(released === undefined)('a rolling upgrade from the release before', () => {
+describe('a rolling upgrade from the release before', () => {
   let cluster: RealCluster;
   const secret = newSecret();
   beforeAll(async () => {

@@ -1,19 +1,19 @@
 /**
  * A cluster of the release before, whose nodes each name a machine of their own, is upgraded with the right machines,
- * warned and mended while it serves. Skipped without QUORATE_RELEASED, as the rolling upgrade is.
+ * warned and mended while it serves.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
-import { releasedProgram } from '../vectors.ts';
+import { releasedProgram } from '../releases.ts';
 import { keyOfEachPartition } from './partition-keys.ts';
 import { RealCluster } from './real-cluster.ts';
 
-const released = releasedProgram();
+const released = await releasedProgram();
 const MACHINES = 3;
 const WRITERS = 4;
 
-describe.skipIf(released === undefined)('two nodes on each of three machines', () => {
+describe('two nodes on each of three machines', () => {
   let cluster: RealCluster;
   let client: QuorateClient;
   beforeEach(async () => {

@@ -1,17 +1,14 @@
-/**
- * Each node can return to the release before, with its data and what was written since. Skipped without
- * QUORATE_RELEASED, a folder in which the release before is built or installed.
- */
+/** Each node can return to the previous release, with its data and what was written since. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { releasedProgram } from '../vectors.ts';
+import { releasedProgram } from '../releases.ts';
 import { eventually, headerOf, jsonOf, type Sent, send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';
 
-const released = releasedProgram();
+const released = await releasedProgram();
 const JSON_TYPE = { 'Content-Type': 'application/json' };
 const BUCKETS = { plain: {}, named: {}, last: { conflict: 'lww' }, locks: { conflict: 'refuse' } };
 
-describe.skipIf(released === undefined)('a node that returns to the release before', { timeout: 400_000 }, () => {
+describe('a node that returns to the release before', { timeout: 400_000 }, () => {
   let cluster: RealCluster;
   const rounds: string[] = [];
   beforeAll(async () => {
