@@ -1,6 +1,6 @@
-/** What a new user does first: the README's commands, on the cluster that `npm start` starts, here with ports of its own. Then a node is killed. */
+/** The README's commands and its program, on the cluster that `npm start` starts, but with free ports. */
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -24,6 +24,7 @@ function run(...args: readonly string[]): Program {
 
 function sh(code: string): string {
   const { status, stdout, stderr } = spawnSync('bash', ['-eo', 'pipefail', '-c', atFreePorts(code)], {
+    cwd: folder,
     encoding: 'utf8',
   });
   expect(status, `${code}\n${stdout}${stderr}`).toBe(0);
@@ -51,20 +52,24 @@ it('works as the README says, through the loss of a node and its return', async 
   const cluster = run('start');
   await areReady(cluster, IDS);
 
-  const { commands } = stepsOf(readFileSync(join(ROOT, 'README.md'), 'utf8'));
-  expect(commands.length).toBeGreaterThan(1);
-  // The commands after these need an installed package.
-  for (const { code, output } of commands.slice(0, 2)) expect(isPromised(output ?? 'no output', sh(code))).toBe(true);
+  const { commands, files } = stepsOf(readFileSync(join(ROOT, 'README.md'), 'utf8'));
+  expect(commands.length).toBeGreaterThan(2);
+  for (const { code, output = 'no output' } of commands) {
+    const printed = sh(code);
+    expect(isPromised(output, printed), `${code}\nprinted:\n${printed}`).toBe(true);
+  }
+  expect(sh('curl -s http://127.0.0.1:8081/v1/kv/carts/42')).toContain('"code":"not-found"');
+  await cluster.until(/n3 was ended by SIGKILL/);
 
-  // The lock of a data folder begins with the id of the process that uses it.
-  process.kill(Number.parseInt(readFileSync(join(folder, 'data/n2/lock'), 'utf8'), 10), 'SIGKILL');
-  await cluster.until(/n2 was ended by SIGKILL/);
-  expect(sh('curl -sf http://127.0.0.1:8083/v1/kv/carts/42')).toBe('milk');
-  sh('curl -sf -X PUT http://127.0.0.1:8081/v1/kv/carts/42 -d bread');
+  const returned = run('start', '--node', 'n3');
+  await areReady(returned, ['n3']);
+  expect(sh('curl -sf http://127.0.0.1:8083/v1/kv/orders/1')).toBe('paid');
+  sh('curl -sf --retry 5 -X PUT "http://127.0.0.1:8081/v1/kv/orders/1?w=3" -d shipped');
 
-  const returned = run('start', '--node', 'n2');
-  await areReady(returned, ['n2']);
-  expect(sh('curl -sf http://127.0.0.1:8082/v1/kv/carts/42')).toBe('bread');
+  mkdirSync(join(folder, 'node_modules'));
+  symlinkSync(ROOT, join(folder, 'node_modules/quorate'));
+  for (const { name, text } of files) writeFileSync(join(folder, name), atFreePorts(text));
+  expect(sh('NO_COLOR=1 node first.mjs')).toBe("[ 'milk' ]\n");
 
   for (const { child } of programs) child.kill('SIGTERM');
   expect((await returned.ended()).code).toBe(0);

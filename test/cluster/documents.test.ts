@@ -1,6 +1,7 @@
 /**
- * Every `sh` block of the README and of docs/, pasted page by page into a shell beside the packaged cluster, and what it must print.
+ * Every `sh` block of docs/, pasted page by page into a shell beside the packaged cluster, and what it must print.
  * `shell` blocks are for other machines, or do not end: they are tried by hand before a release.
+ * The README kills a node, so `first-minute.test.ts` runs it on a cluster of its own.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -26,6 +27,7 @@ const OPTIONAL = ['python3', 'go', 'java', 'redis-cli'];
 const KILLS = 'docs/recovery.md';
 
 const pages = documents()
+  .filter(({ path }) => path !== 'README.md')
   .map(({ path, text }) => ({ path, ...stepsOf(text) }))
   .filter(({ commands }) => commands.length > 0)
   .sort((a, b) => Number(a.path === KILLS) - Number(b.path === KILLS));

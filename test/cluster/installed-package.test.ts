@@ -1,5 +1,5 @@
 /** What `npm pack` puts into the package, in a folder of its own: all that a user has after `npm install`. */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import {
   chmodSync,
   existsSync,
@@ -16,6 +16,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { freePorts } from '../../bench/cluster/free-ports.ts';
 import { Program } from '../child-process.ts';
+import { stepsOf } from '../tidy/document-rules.ts';
 import { send } from './http-request.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -49,6 +50,17 @@ function quorate(...args: readonly string[]): Program {
   programs.push(program);
   return program;
 }
+
+it("has types with which the README's program compiles as strict TypeScript", () => {
+  const { files } = stepsOf(readFileSync(join(root, 'README.md'), 'utf8'));
+  expect(files.map(({ name }) => name)).toEqual(['first.mjs']);
+  writeFileSync(join(folder, 'first.mts'), files[0]?.text ?? '');
+  const types = ['--types', 'node', '--typeRoots', join(root, 'node_modules/@types')];
+  const options = ['--strict', '--noEmit', '--module', 'nodenext', '--target', 'es2022', ...types];
+  const tsc = join(root, 'node_modules/.bin/tsc');
+  const { status, stdout } = spawnSync(tsc, [...options, 'first.mts'], { cwd: folder, encoding: 'utf8' });
+  expect({ status, stdout }).toEqual({ status: 0, stdout: '' });
+});
 
 it('starts calmly with npx, and all nodes end with it', async () => {
   const { code, stderr } = await quorate('init').finish();
