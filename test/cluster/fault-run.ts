@@ -5,8 +5,6 @@
  * `node dist/test/cluster/fault-run.js`: docs/inside/correctness.md has the options. Prints what it does and one line of figures; exits 1 when something is
  * wrong. The seed fixes which faults come in which order and what clients ask for, not how the processes interleave.
  */
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual, parseArgs } from 'node:util';
 import { recorded } from '../../bench/report/long-runs.ts';
@@ -14,10 +12,11 @@ import { newSecret } from '../../src/system/cluster-secret.ts';
 import { releasedProgram } from '../releases.ts';
 import { Dice } from '../simulator/chance.ts';
 import { AgreedWorkload } from './faults/agreed-workload.ts';
-import { agreement } from './faults/agreement.ts';
-import { type FaultReport, Findings, outcomeOf, summary, type Workload } from './faults/fault-report.ts';
+import { type FaultReport, Findings, outcomeOf, summary } from './faults/fault-report.ts';
+import { FaultRounds, type Faults, keepLogs } from './faults/fault-rounds.ts';
 import { type FaultKind, Nemesis, PACES } from './faults/nemesis.ts';
 import { OrdinaryWorkload } from './faults/ordinary-workload.ts';
+import { powerCutCommand } from './faults/power-cut-command.ts';
 import { eventually, jsonOf, send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';
 
@@ -25,11 +24,8 @@ const NODES = 5;
 /** Of linearizable keys: beside the others, and alone. */
 const AGREED_CLIENTS = 6;
 const AGREED_CLIENTS_ALONE = 16;
-const AGREEMENT_MS = 30_000;
 /** A node whose folder was emptied fetches partition after partition: seconds on an idle machine, over a minute beside other long runs. */
 const READY_MS = 300_000;
-/** Beside the log. */
-const EXPECTED_LINE = /^$|: stopping \(SIGTERM\)$/;
 
 export interface FaultRunOptions {
   readonly seed: number;
@@ -59,7 +55,7 @@ export async function runFaults(options: FaultRunOptions): Promise<FaultReport> 
   try {
     await cluster.start(cluster.ids, options.released);
     if (options.isEncrypted === true) await encrypt(cluster, options.released);
-    const report = await new FaultRun(cluster, options).run();
+    const report = await runRounds(cluster, options, new Findings(say));
     isKept = keep || report.violations.length + report.surprises.length > 0;
     return report;
   } finally {
@@ -79,105 +75,17 @@ async function encrypt(cluster: RealCluster, released: string | undefined): Prom
   }
 }
 
-class FaultRun {
-  private readonly findings: Findings;
-
-  constructor(
-    private readonly cluster: RealCluster,
-    private readonly options: FaultRunOptions,
-  ) {
-    this.findings = new Findings(options.say ?? (() => undefined));
-  }
-
-  async run(): Promise<FaultReport> {
-    const { cluster, findings } = this;
-    const { seed, faultsMs, isLinearizable, pace = isLinearizable ? 'calm' : 'steady', kinds, released } = this.options;
-    const nemesis = new Nemesis(cluster, new Dice(seed), PACES[pace], findings.say);
-    const workloads = await this.workloads();
-    const endMs = performance.now() + faultsMs;
-    let agreementS = 0;
-    let isLast = false;
-    let faults = () => (released === undefined ? nemesis.round(kinds) : nemesis.upgrade(released));
-    while (!isLast) {
-      await this.round(faults, workloads);
-      faults = () => nemesis.round(kinds);
-      const healedMs = performance.now();
-      agreementS = Math.max(agreementS, await this.rest());
-      isLast = performance.now() >= endMs;
-      for (const workload of workloads) await workload.judge(isLast, healedMs + AGREEMENT_MS);
-    }
-    for (const id of cluster.ids) this.noteErrors(id);
-    const figures = workloads.map((workload) => workload.figures);
-    return {
-      seed,
-      operations: Object.assign({}, ...figures.map(({ operations }) => operations)),
-      faults: Object.fromEntries([...nemesis.totals].sort()),
-      keys: figures.reduce((sum, { keys }) => sum + keys, 0),
-      agreementS,
-      survivors: figures.reduce((sum, { survivors }) => sum + survivors, 0),
-      violations: findings.violations,
-      surprises: findings.surprises,
-    };
-  }
-
-  private async workloads(): Promise<readonly Workload[]> {
-    const { cluster, findings } = this;
-    const { seed, isLinearizable = false } = this.options;
-    const agreedClients = isLinearizable ? AGREED_CLIENTS_ALONE : AGREED_CLIENTS;
-    const agreed = await AgreedWorkload.begin(cluster, seed, findings, agreedClients);
-    return isLinearizable ? [agreed] : [new OrdinaryWorkload(cluster, seed, findings), agreed];
-  }
-
-  /** The clients are at work while there are faults, and have heard of all that they asked for when this resolves. */
-  private async round(faults: () => Promise<void>, workloads: readonly Workload[]): Promise<void> {
-    let isOver = false;
-    const working = Promise.all(workloads.flatMap(({ clients }) => clients.map((client) => client.run(() => isOver))));
-    // One that fails is heard below, once the nodes have been healed.
-    working.catch(() => undefined);
-    try {
-      await faults();
-    } finally {
-      isOver = true;
-      await working;
-    }
-  }
-
-  /** Resolves with how many seconds it took the nodes to agree. When they do not in time, the clients' records may still tell more. */
-  private async rest(): Promise<number> {
-    const { findings } = this;
-    const healedMs = performance.now();
-    findings.say('all is healed, the clients rest');
-    await agreement(this.cluster, AGREEMENT_MS).catch((error: Error) => findings.surprises.push(error.message));
-    const agreementS = Math.round(performance.now() - healedMs) / 1000;
-    findings.say(`agreement took ${agreementS} s`);
-    return agreementS;
-  }
-
-  /** Only faults end nodes, and what a node calls an error must not happen. */
-  private noteErrors(id: string): void {
-    const { surprises } = this.findings;
-    const lives = this.cluster.livesOf(id);
-    for (const [i, life] of lives.entries()) {
-      const { signalCode, exitCode } = life.child;
-      const wasEnded = (signalCode === 'SIGKILL' || exitCode === 0) && i < lives.length - 1;
-      if (!life.isRunning && !wasEnded) surprises.push(`${id} has ended by itself: ${life.stderr.slice(-1000)}`);
-      const errors = life.stderr.split('\n').filter((line) => !line.startsWith('{') || /"level":"error"/.test(line));
-      surprises.push(...errors.filter((line) => !EXPECTED_LINE.test(line)).map((line) => `${id} logged ${line}`));
-    }
-  }
-}
-
-/** What a node has said in all its lives. */
-function logOf(cluster: RealCluster, id: string): string {
-  return cluster
-    .livesOf(id)
-    .map(({ stderr }) => stderr)
-    .join('--- the next life ---\n');
-}
-
-function keepLogs(cluster: RealCluster, say: (text: string) => void): void {
-  for (const id of cluster.ids) writeFileSync(join(cluster.folder, `${id}.log`), logOf(cluster, id));
-  say(`data folders and logs are kept in ${cluster.folder}`);
+async function runRounds(cluster: RealCluster, options: FaultRunOptions, findings: Findings): Promise<FaultReport> {
+  const { seed, faultsMs, isLinearizable, pace = isLinearizable ? 'calm' : 'steady', kinds, released } = options;
+  const nemesis = new Nemesis(cluster, new Dice(seed), PACES[pace], findings.say);
+  const agreedClients = isLinearizable ? AGREED_CLIENTS_ALONE : AGREED_CLIENTS;
+  const agreed = await AgreedWorkload.begin(cluster, seed, findings, agreedClients);
+  const workloads = isLinearizable ? [agreed] : [new OrdinaryWorkload(cluster, seed, findings), agreed];
+  const faults: Faults = {
+    totals: nemesis.totals,
+    round: (index) => (index === 0 && released !== undefined ? nemesis.upgrade(released) : nemesis.round(kinds)),
+  };
+  return new FaultRounds(cluster, workloads, faults, findings).run(seed, faultsMs);
 }
 
 async function main(): Promise<void> {
@@ -210,4 +118,7 @@ async function main(): Promise<void> {
   process.exitCode = failures.length === 0 ? 0 : 1;
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) await main();
+if (process.argv[1] === fileURLToPath(import.meta.url)) {
+  if (process.argv.includes('--power-cuts')) process.exitCode = await powerCutCommand(process.argv.slice(2));
+  else await main();
+}

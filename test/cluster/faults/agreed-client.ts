@@ -86,11 +86,13 @@ export class AgreedClient {
 
   /** Whether it was answered. */
   async read(history: AgreedHistory, node: string, timeoutMs: number): Promise<boolean> {
-    const { dice, nowMs, keys } = this.needs;
+    const { cluster, dice, nowMs, keys } = this.needs;
     const known = this.known.get(history);
     const isHead = dice.chance(0.1);
     const request: KeyRequest = {
-      ...{ op: 'get', key: history.key, query: dice.pick(READS) },
+      op: 'get',
+      key: history.key,
+      query: dice.pick(cluster.ids.length > 1 ? READS : READS.filter((query) => query !== 'r=2')),
       ...(known !== undefined && dice.chance(0.2) && { ifNoneMatch: known.etag }),
     };
     const startMs = nowMs();

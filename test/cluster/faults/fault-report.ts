@@ -58,7 +58,7 @@ export class Findings {
 const KINDS = ['lost', 'back', 'kept', 'invented', 'stale', 'disagreement', 'not linearizable'] as const;
 
 /** Of those whose name has this part. */
-const sum = (counts: Readonly<Record<string, number>>, part: string): number =>
+export const sum = (counts: Readonly<Record<string, number>>, part: string): number =>
   Object.entries(counts).reduce((total, [what, count]) => (what.includes(part) ? total + count : total), 0);
 
 export function outcomeOf({ operations, faults, violations, surprises }: FaultReport): Outcome {

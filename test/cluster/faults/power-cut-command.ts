@@ -1,0 +1,101 @@
+/** `npm run faults -- --power-cuts`. docs/inside/correctness.md has the options. */
+import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { parseArgs } from 'node:util';
+import { type Outcome, recorded } from '../../../bench/report/long-runs.ts';
+import { messageOf } from '../../../src/errors.ts';
+import { FILE_SYSTEMS, type FileSystem } from './disk-image.ts';
+import { outcomeOf, sum, summary } from './fault-report.ts';
+import { canCreateNamespaces, isInOwnNamespaces, rerunInOwnNamespaces } from './namespaces.ts';
+import { runControl, runPowerCuts } from './power-cut-run.ts';
+
+const PACKAGES = { xfs: 'xfsprogs', ext4: 'e2fsprogs' } as const;
+
+const say = (text: string): void => void process.stdout.write(`${text}\n`);
+
+/** Resolves with the exit code: 1 if a check failed, 2 if the run could not begin. */
+export async function powerCutCommand(args: string[]): Promise<number> {
+  let options: Options;
+  try {
+    options = parseOptions(args);
+    const reason = whyNoPowerCuts(options.fileSystem);
+    if (reason !== undefined) throw new Error(reason);
+  } catch (error) {
+    process.stderr.write(`${messageOf(error)}\n`);
+    return 2;
+  }
+  if (!isInOwnNamespaces()) return rerunInOwnNamespaces();
+  const command = `npm run faults -- --power-cuts --file-system ${options.fileSystem}`;
+  const { failures } = await recorded(options.report, command, () => runAll(options));
+  return failures.length === 0 ? 0 : 1;
+}
+
+/** Returns what this machine lacks, if anything. */
+export function whyNoPowerCuts(fileSystem: FileSystem): string | undefined {
+  if (process.platform !== 'linux' || process.getuid?.() !== 0)
+    return 'power cuts need root on Linux, to mount disk images and shut them down';
+  const tools = { unshare: 'util-linux', xfs_io: 'xfsprogs', [`mkfs.${fileSystem}`]: PACKAGES[fileSystem] };
+  for (const [tool, name] of Object.entries(tools))
+    if (spawnSync(tool, ['-V']).error !== undefined) return `power cuts need ${tool}: install the package ${name}`;
+  if (!existsSync('/dev/loop-control') || !canCreateNamespaces())
+    return 'power cuts need root with loop devices and namespaces: a container must be privileged';
+  return undefined;
+}
+
+type Options = ReturnType<typeof parseOptions>;
+
+function parseOptions(args: string[]) {
+  const { values } = parseArgs({
+    args,
+    options: {
+      'power-cuts': { type: 'boolean' },
+      'file-system': { type: 'string', default: 'xfs' },
+      minutes: { type: 'string', default: '5' },
+      seed: { type: 'string', default: String(Math.floor(Math.random() * 1e6)) },
+      nodes: { type: 'string' },
+      keep: { type: 'boolean', default: false },
+      report: { type: 'string' },
+    },
+  });
+  const { 'file-system': name, minutes, seed, nodes, keep, report } = values;
+  const fileSystem = FILE_SYSTEMS.find((known) => known === name);
+  if (fileSystem === undefined) throw new Error(`--file-system: expected ${FILE_SYSTEMS.join(' or ')}, got "${name}"`);
+  if (!/^\d+(\.\d+)?$/.test(minutes)) throw new Error(`--minutes: expected a number from 0, got "${minutes}"`);
+  if (!/^\d{1,9}$/.test(seed)) throw new Error(`--seed: expected a whole number of up to 9 digits, got "${seed}"`);
+  if (nodes !== undefined && !/^[13-9]$/.test(nodes)) throw new Error(`--nodes: expected 1, or 3 to 9, got "${nodes}"`);
+  const clusterSizes = nodes === undefined ? [1, 3] : [Number(nodes)];
+  return { fileSystem, minutes: Number(minutes), seed: Number(seed), clusterSizes, keep, report };
+}
+
+/** The control's operations and cuts do not count in the outcome. */
+async function runAll({ fileSystem, minutes, seed, clusterSizes, keep }: Options): Promise<Outcome> {
+  const total = { operations: 0, faults: 0, failures: await controlFailures(fileSystem, seed) };
+  const faultsMs = (minutes * 60_000) / clusterSizes.length;
+  for (const nodes of clusterSizes) {
+    say(`\n${nodes === 1 ? 'one node' : `${nodes} nodes`} on ${fileSystem}, seed ${seed}`);
+    const report = await runPowerCuts({ fileSystem, nodes, seed, faultsMs, keep, say });
+    for (const surprise of new Set(report.surprises)) say(`surprise: ${surprise}`);
+    for (const [kind, count] of Object.entries(report.faults)) say(`cuts of ${kind}: ${count}`);
+    say(`deletes acknowledged: ${sum(report.operations, 'delete acknowledged')}`);
+    say(summary(report));
+    const { operations, faults = 0, failures } = outcomeOf(report);
+    total.operations += operations;
+    total.faults += faults;
+    total.failures.push(...failures);
+  }
+  say(`\n${total.faults} power cuts on ${fileSystem}: ${total.failures.length} failures`);
+  return total;
+}
+
+async function controlFailures(fileSystem: FileSystem, seed: number): Promise<string[]> {
+  say(`control on ${fileSystem}: a node that does not flush (durability: os) must lose writes`);
+  const report = await runControl(fileSystem, seed);
+  say(summary(report));
+  if (report.violations.some(({ kind }) => kind === 'lost')) {
+    say('the control lost writes, as it must');
+    return [];
+  }
+  const failure = 'the control lost no write, so these power cuts prove nothing';
+  say(failure);
+  return [failure];
+}
