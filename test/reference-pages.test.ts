@@ -27,7 +27,7 @@ it('docs/reference/metrics.md has every metric with its help text', async () => 
   metrics.sort((one, other) => (one.name < other.name ? -1 : 1));
   await isPage('metrics', [
     '# Metrics',
-    '`GET /metrics` returns these metrics. [Operations](../operations.md#metrics) lists those that need an alert. Metrics that begin with `process_` and `nodejs_` come from [prom-client](https://github.com/siimon/prom-client).',
+    '`GET /metrics` returns these metrics. [Monitoring](../monitoring.md#metrics) lists those that need an alert. Metrics that begin with `process_` and `nodejs_` come from [prom-client](https://github.com/siimon/prom-client).',
     table(
       ['metric', 'meaning'],
       metrics.map(({ name, help }) => [code(name), help]),
@@ -51,7 +51,7 @@ it('docs/reference/commands.md has every command with its options', async () => 
   });
   await isPage('commands', [
     '# Commands',
-    '`npx quorate COMMAND --help` prints the same. [Operations](../operations.md#commands) lists the exit codes.',
+    '`npx quorate COMMAND --help` prints the same. [Install](../install.md#commands) lists the exit codes.',
     'Commands that call a node accept these options:',
     table(['option', 'meaning'], shared),
     ...sections,

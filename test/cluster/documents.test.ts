@@ -39,9 +39,15 @@ until grep rains live.log; do sleep 1; done
 kill $!`;
 
 /** All commands of these pages are those of `quorate`: they must also work in a closed cluster, with a node on each machine. */
-const ALSO_CLOSED = ['operations', 'recovery', 'troubleshooting', 'backup', 'import', 'consistency'].map(
-  (name) => `docs/${name}.md`,
-);
+const ALSO_CLOSED = [
+  'cluster-changes',
+  'restart',
+  'recovery',
+  'troubleshooting',
+  'backup',
+  'import',
+  'consistency',
+].map((name) => `docs/${name}.md`);
 
 const folder = mkdtempSync(join(tmpdir(), 'quorate-docs-'));
 const closed = join(folder, 'closed-cluster');
