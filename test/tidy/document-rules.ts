@@ -58,9 +58,12 @@ function anchorsOf(text: string): ReadonlySet<string> {
   return new Set([...names, ...Array.from(text.matchAll(/<a id="([\w-]+)">/g), ([, name = '']) => name)]);
 }
 
-/** Rules as comments, tests and mutations cite them: `(rule C8, H1)`, `R5: ...`, `rule: 'W'`. An escape like `%C3` is none. */
+/**
+ * Rules as comments, tests and mutations cite them: `(rule C8, H1)`, `R5: ...`, `rule: 'W'`. An escape like `%C3` is
+ * not a citation, nor is an alternative like `i8|I8`.
+ */
 export function citedRules(files: readonly SourceFile[]): readonly string[] {
-  const names = files.flatMap(({ text }) => text.match(/(?<![\w%])[CHILR]\d{1,2}\b|(?<=\brule: ')\w+(?=')/g) ?? []);
+  const names = files.flatMap(({ text }) => text.match(/(?<![\w%|])[CHILR]\d{1,2}\b|(?<=\brule: ')\w+(?=')/g) ?? []);
   return [...new Set(names)].sort();
 }
 
