@@ -1,22 +1,72 @@
+import { existsSync } from 'node:fs';
 import { configDefaults, defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { ClosingLine } from './test/closing-line.ts';
 import type { Run } from './test/times.ts';
+import { VECTORS_TAG } from './test/vectors.ts';
 
-const source = (name: string): string => `src/${name}.test.ts`;
-
-/** What `npm test` leaves to `npm run test:all`: what starts real processes again and again, or computes for long. */
+/** Files that `npm test` leaves to `npm run test:all`: they start real processes repeatedly, or take long. */
 const ONLY_IN_ALL = [
   'bench/**',
   'test/cluster/**',
-  ...['centres', 'closing-line', 'mutations', 'random-schedule'].map((name) => `test/${name}.test.ts`),
+  'test/centres.test.ts',
+  'test/closing-line.test.ts',
+  'test/mutations.test.ts',
+  'test/random-schedule.test.ts',
   'test/simulator/command.test.ts',
-  ...['cli/start-command', 'client/http-node', 'http/browser', 'system/end-process', 'system/log-output'].map(source),
-  ...['core/raft/raft-random', 'recovery/damage-repair', 'replica/owners', 'storage/full-disk'].map(source),
+  'src/admin/local-changes.test.ts',
+  'src/admin/quorum-predictions.test.ts',
+  'src/backup/backup-folder.test.ts',
+  'src/backup/moved-partitions.test.ts',
+  'src/backup/restored-cluster.test.ts',
+  'src/backup/split-partitions.test.ts',
+  'src/cli/program.test.ts',
+  'src/cli/start-command.test.ts',
+  'src/client/batch.test.ts',
+  'src/client/http-exchange.test.ts',
+  'src/client/http-node.test.ts',
+  'src/coordinator/change-feed.test.ts',
+  'src/coordinator/missed-attempts.test.ts',
+  'src/core/raft/raft-random.test.ts',
+  'src/core/ring/planner.test.ts',
+  'src/http/browser.test.ts',
+  'src/http/request-body.test.ts',
+  'src/membership/command-codec.test.ts',
+  'src/membership/lost-folder.test.ts',
+  'src/recovery/damage-repair.test.ts',
+  'src/recovery/left-folder.test.ts',
+  'src/recovery/retirements.test.ts',
+  'src/redis/blocking/coordinated-waits.test.ts',
+  'src/repair/partition-pull.test.ts',
+  'src/replica/changing-owners.test.ts',
+  'src/replica/owners.test.ts',
+  'src/storage/crash.test.ts',
+  'src/storage/full-disk.test.ts',
+  'src/system/end-process.test.ts',
+  'src/system/log-output.test.ts',
 ];
 
-/** What even that leaves to `npm run test:long`: minutes of many processes, which a busy machine makes fail. */
+/** Files that only `npm run test:long` runs: minutes of many processes, which a busy machine makes fail. */
 const ONLY_IN_LONG = ['test/cluster/whole-machines.test.ts'];
+
+/** The tests that drive real processes. No other test is ever retried. */
+const REAL_PROCESSES = [
+  'test/cluster/**/*.test.ts',
+  'test/first-minute.test.ts',
+  'src/cli/program.test.ts',
+  'src/cli/start-command.test.ts',
+  'src/http/browser.test.ts',
+  'src/storage/folder-lock.test.ts',
+  'src/system/end-process.test.ts',
+  'src/system/log-output.test.ts',
+  'src/system/pino-logger.test.ts',
+  'src/system/process-activity.test.ts',
+];
+
+for (const path of [...ONLY_IN_ALL, ...ONLY_IN_LONG, ...REAL_PROCESSES]) {
+  if (!path.includes('*') && !existsSync(new URL(path, import.meta.url)))
+    throw new Error(`vitest.config.ts lists ${path}, which does not exist`);
+}
 
 /** The longest files, longest first: one that began last would leave the other cores without work, and a clean machine has no record of times. */
 const LONGEST = [
@@ -24,12 +74,15 @@ const LONGEST = [
     'simulation',
     'centres',
     'cluster/image',
+    'cluster/killed-commands',
+    'cluster/nightly-backup',
     'first-minute',
     'cluster/documents',
     'mutations',
     'cluster/growing',
     'cluster/whole-machines',
     'cluster/shared-machines',
+    'cluster/way-back',
     'cluster/counting',
     'cluster/costs',
   ],
@@ -49,27 +102,31 @@ class LongestFirst extends BaseSequencer {
 
 export default defineConfig(({ mode }) => {
   const run: Run = mode === 'all' || mode === 'long' ? mode : 'quick';
+  const exclude = [
+    ...configDefaults.exclude,
+    ...(run === 'quick' ? ONLY_IN_ALL : []),
+    ...(run === 'long' ? [] : ONLY_IN_LONG),
+  ];
+  const common = {
+    setupFiles: ['test/same-draw.ts'],
+    testTimeout: 120_000,
+    hookTimeout: 120_000,
+    expect: { poll: { timeout: 60_000 } },
+    // One process for each worker. With one for each file, a third of the time would go into starting them.
+    isolate: false,
+    tags: [{ name: VECTORS_TAG }],
+    provide: { run },
+  };
+  const parts = { name: 'parts', include: ['{src,test,bench}/**/*.test.ts'], exclude: [...exclude, ...REAL_PROCESSES] };
+  // On a busy machine a real node may miss a deadline that a test relies on. Each retry is named at the end.
+  const processes = { name: 'processes', include: REAL_PROCESSES, exclude, retry: run === 'quick' ? 0 : 1 };
   return {
     test: {
-      include: ['src/**/*.test.ts', 'test/**/*.test.ts', 'bench/**/*.test.ts'],
-      exclude: [
-        ...configDefaults.exclude,
-        ...(run === 'quick' ? ONLY_IN_ALL : []),
-        ...(run === 'long' ? [] : ONLY_IN_LONG),
-      ],
-      setupFiles: ['test/same-draw.ts'],
-      testTimeout: 120_000,
-      hookTimeout: 120_000,
-      expect: { poll: { timeout: 60_000 } },
-      // On a busy machine a real node may miss a deadline that a test relies on. What passes only then is named at the end.
-      retry: run === 'quick' ? 0 : 1,
+      projects: [parts, processes].map((project) => ({ test: { ...common, ...project } })),
       // One more than CI has cores: tests of clusters and of the benchmark wait for much of their time.
       maxWorkers: 3,
-      // One process for each worker. With one for each file, a third of the time would go into starting them.
-      isolate: false,
       sequence: { sequencer: LongestFirst },
-      provide: { run },
-      reporters: ['default', new ClosingLine(run === 'quick')],
+      reporters: ['default', new ClosingLine({ isQuick: run === 'quick', forbidsSkips: process.env.CI === 'true' })],
     },
   };
 });

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -15,7 +15,7 @@ function lastLine(output: string): string | undefined {
 }
 
 /** Runs vitest with our reporter on test files of these contents. */
-function runTests(name: string, files: readonly string[]) {
+function runTests(name: string, files: readonly string[], options = {}) {
   const root = join(folder, name);
   mkdirSync(root);
   files.forEach((text, index) => {
@@ -23,7 +23,9 @@ function runTests(name: string, files: readonly string[]) {
   });
   const reporter = pathToFileURL(join(ROOT, 'dist/test/closing-line.js')).href;
   const config = `import { ClosingLine } from '${reporter}';
-    export default { test: { include: ['*.test.js'], exclude: [], maxWorkers: 1, reporters: ['default', new ClosingLine()] } };`;
+    const reporters = ['default', new ClosingLine(${JSON.stringify(options)})];
+    const tags = [{ name: 'vectors' }];
+    export default { test: { include: ['*.test.js'], exclude: [], maxWorkers: 1, tags, reporters } };`;
   writeFileSync(join(root, 'vitest.config.js'), config);
   const vitest = join(ROOT, 'node_modules/vitest/vitest.mjs');
   return spawnSync(process.execPath, [vitest, 'run', '--root', root], {
@@ -52,18 +54,26 @@ describe('the closing line', () => {
     expect(tooLong(files.slice(0, 1))).toEqual([]);
   });
 
-  it('comes after the tests that passed only when they were tried again', () => {
+  it('comes after the tests that passed only on a retry', () => {
     const { stdout, status } = runTests('flaky', [
       "let n = 0; it('a', { retry: 1 }, () => expect(++n).toBe(2)); it('b', () => {});",
     ]);
     expect(status).toBe(0);
-    expect(stdout).toMatch(/^passed only when tried again:\n +0\.test\.js: a\n2 passed, 0 failed$/m);
+    expect(stdout).toMatch(/^passed only on a retry; each is a fault .*:\n +0\.test\.js: a\n2 passed, 0 failed$/m);
   });
 
   it('is the last line of a run, after the summary', () => {
     const { stdout, status } = runTests('sound', ["it('a', () => {}); it.skip('b', () => {});"]);
     expect({ status, last: lastLine(stdout) }).toEqual({ status: 0, last: '1 passed, 0 failed, 1 skipped' });
     expect(stdout).toMatch(/Tests +1 passed/);
+  });
+
+  it('counts skipped tests as failed where skips are forbidden, except those that need vectors', () => {
+    const file = `it('a', () => {}); it.skip('b', () => {}); it('c', ({ skip }) => skip());
+      describe.skip('d', { tags: 'vectors' }, () => it('e', () => {}));`;
+    const { stdout, status } = runTests('skips', [file], { forbidsSkips: true });
+    expect(status).toBe(1);
+    expect(stdout).toMatch(/^skipped, .*:\n +0\.test\.js: b\n +0\.test\.js: c\n1 passed, 2 failed, 1 skipped$/m);
   });
 
   it('counts failed tests, files that do not load, broken hooks and errors outside of tests', () => {
@@ -78,12 +88,13 @@ describe('the closing line', () => {
 });
 
 describe('.ci/run', () => {
-  /** Runs it with an `npm` whose `ci` and `test` end as told. */
-  function ciRun(ci: number, test: number, output: string) {
+  /** Runs it with installers that do nothing, and an `npm` that prints `output` and fails for these arguments. */
+  function ciRun(failing: string, output: string) {
     const bin = mkdtempSync(join(folder, 'bin-'));
-    const script = `#!/usr/bin/env bash\nif [ "$1" = ci ]; then exit ${ci}; fi\nprintf '%b' "${output}"\nexit ${test}\n`;
-    writeFileSync(join(bin, 'npm'), script);
-    chmodSync(join(bin, 'npm'), 0o755);
+    const stub = (name: string, script: string) =>
+      writeFileSync(join(bin, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+    for (const name of ['apt-get', 'git', 'micromamba', 'pip3']) stub(name, '');
+    stub('npm', `printf '%b' "${output}"; [ "$*" != "${failing}" ]`);
     const env = { ...process.env, PATH: `${bin}${delimiter}${process.env.PATH ?? ''}` };
     const { status, stdout } = spawnSync(join(ROOT, '.ci/run'), { encoding: 'utf8', env });
     return { status, last: lastLine(stdout) };
@@ -91,17 +102,19 @@ describe('.ci/run', () => {
 
   it('ends with the tally and succeeds when everything passed', () => {
     const output = 'Tests 3 passed\\n3 passed, 0 failed, 1 skipped\\nnpm notice\\n';
-    expect(ciRun(0, 0, output)).toEqual({ status: 0, last: '3 passed, 0 failed, 1 skipped' });
+    expect(ciRun('nothing', output)).toEqual({ status: 0, last: '3 passed, 0 failed, 1 skipped' });
   });
 
   it.each([
-    ['tests fail', 0, 1, '3 passed, 1 failed\\n'],
-    ['the runner fails though no test did', 0, 1, '3 passed, 0 failed\\n'],
-    ['the runner hides a failure', 0, 0, '3 passed, 1 failed\\n'],
-    ['there were no tests', 0, 0, '0 passed, 0 failed\\n'],
-    ['the tests did not run to their end', 0, 0, 'all well\\n'],
-    ['the installation fails', 1, 0, '3 passed, 0 failed\\n'],
-  ])('fails when %s', (_, ci, test, output) => {
-    expect(ciRun(ci, test, output).status).not.toBe(0);
+    ['tests fail', 'test', '3 passed, 1 failed\\n'],
+    ['the runner fails though no test did', 'test', '3 passed, 0 failed\\n'],
+    ['the runner hides a failure', 'nothing', '3 passed, 1 failed\\n'],
+    ['there were no tests', 'nothing', '0 passed, 0 failed\\n'],
+    ['the tests did not run to their end', 'nothing', 'all well\\n'],
+    ['the checks fail', 'run check', '3 passed, 0 failed\\n'],
+    ['only the longer run fails', 'run test:all', '3 passed, 0 failed\\n'],
+    ['the installation fails', 'ci', '3 passed, 0 failed\\n'],
+  ])('fails when %s', (_, failing, output) => {
+    expect(ciRun(failing, output).status).not.toBe(0);
   });
 });

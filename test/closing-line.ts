@@ -1,4 +1,5 @@
-import type { Reporter, SerializedError, TestModule } from 'vitest/node';
+import type { Reporter, SerializedError, TestCase, TestModule } from 'vitest/node';
+import { VECTORS_TAG } from './vectors.ts';
 
 /** What a run came to. A test file that could not be loaded, and an error outside of any test, count as failed. */
 export interface Tally {
@@ -12,25 +13,37 @@ interface TimedFile {
   readonly ms: number;
 }
 
+interface ClosingOptions {
+  /** Names only the files that are too long for `npm test`, instead of the slowest. */
+  readonly isQuick?: boolean;
+  /** Counts a skipped test as failed, unless it needs other projects' vectors. */
+  readonly forbidsSkips?: boolean;
+}
+
 const SLOWEST = 10;
 /** For one file of a quick run. */
 const QUICK_MS_MAX = 5000;
 
 /**
- * Ends a run with its longest test files, the tests that passed only when they were tried again, and the line `N passed, N failed` and, where
- * there are any, `, N skipped`, alone and without colours.
+ * Ends a run with its longest test files, the tests that passed only on a retry, any forbidden skips, and the line
+ * `N passed, N failed` (with `, N skipped` if there are any), alone and without colours.
  */
 export class ClosingLine implements Reporter {
-  /** `isQuick`: names only the files that are too long for the run. */
-  constructor(private readonly isQuick = false) {}
+  constructor(private readonly options: ClosingOptions = {}) {}
 
   onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly SerializedError[]): void {
     const files = modules.map((module) => ({ path: module.relativeModuleId, ms: module.diagnostic().duration }));
+    const tests = modules.flatMap((module) => [...module.children.allTests()]);
+    const retried = tests.filter((test) => test.diagnostic()?.flaky === true);
+    const forbidden = this.options.forbidsSkips ? tests.filter(isForbiddenSkip) : [];
+    const { passed, failed, skipped } = tallyOf(modules, unhandledErrors.length);
     const lines = [
-      ...(this.isQuick ? tooLong(files) : slowest(files)),
-      ...triedAgain(modules),
-      closingLine(tallyOf(modules, unhandledErrors.length)),
+      ...(this.options.isQuick ? tooLong(files) : slowest(files)),
+      ...namesOf('passed only on a retry; each is a fault to look into, in the test or in the product:', retried),
+      ...namesOf('skipped, which counts as failed in CI:', forbidden),
+      closingLine({ passed, failed: failed + forbidden.length, skipped: skipped - forbidden.length }),
     ];
+    if (forbidden.length > 0) process.exitCode = 1;
     process.stdout.write(`${lines.join('\n')}\n`);
   }
 }
@@ -52,14 +65,13 @@ function timesOf(title: string, files: readonly TimedFile[], count: number): rea
   return [title, ...longest.map(({ path, ms }) => `${(ms / 1000).toFixed(1).padStart(7)} ${path}`)];
 }
 
-/** Each of them is a fault, of the test or of the product. */
-function triedAgain(modules: readonly TestModule[]): readonly string[] {
-  const names = modules.flatMap((module) =>
-    [...module.children.allTests()]
-      .filter((test) => test.diagnostic()?.flaky === true)
-      .map((test) => `        ${module.relativeModuleId}: ${test.fullName}`),
-  );
-  return names.length === 0 ? [] : ['passed only when tried again:', ...names];
+function isForbiddenSkip(test: TestCase): boolean {
+  return test.result().state === 'skipped' && !test.tags.includes(VECTORS_TAG);
+}
+
+function namesOf(title: string, tests: readonly TestCase[]): readonly string[] {
+  const names = tests.map((test) => `        ${test.module.relativeModuleId}: ${test.fullName}`);
+  return names.length === 0 ? [] : [title, ...names];
 }
 
 export function closingLine({ passed, failed, skipped }: Tally): string {

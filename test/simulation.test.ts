@@ -1,6 +1,6 @@
 /** The whole cluster on virtual time: see test/simulator. All runs share a process, which gets faster with each. */
 import { randomInt } from 'node:crypto';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, inject, it } from 'vitest';
 import { readPlan } from './simulator/plan-file.ts';
 import { Pool } from './simulator/pool.ts';
 import { replayCommand } from './simulator/report.ts';
@@ -16,6 +16,8 @@ const drawn = Array.from({ length: times({ quick: 5, all: 50, long: 100 }) }, (_
   // Now and then, to see that it does the same again.
   twice: i % 10 === 0,
 }));
+/** Together they take a minute, which `npm test` does not have. */
+const saved = inject('run') === 'quick' ? [] : NAMED_RUNS;
 
 describe('simulated', () => {
   const pool = new Pool(1);
@@ -25,7 +27,7 @@ describe('simulated', () => {
     expect(await pool.run({ seed, twice }), replayCommand(seed)).toMatchObject({ violations: [], wasRepeated: twice });
   });
 
-  it.each(NAMED_RUNS)('$name ($file)', { timeout: 600_000 }, async ({ file }) => {
+  it.each(saved)('$name ($file)', { timeout: 600_000 }, async ({ file }) => {
     const plan = readPlan(`${PLANS}/${file}`);
     const report = await pool.run({ seed: plan.seed, plan, twice: isLong });
     expect(report, `npm run simulate -- --plan ${PLANS}/${file} --trace`).toMatchObject({ violations: [] });

@@ -85,7 +85,7 @@ interface ClockTable {
   ][];
 }
 
-describe.skipIf(folder === undefined)('a hybrid clock against the table of CockroachDB', () => {
+describe.skipIf(folder === undefined)("a hybrid clock against CockroachDB's table", { tags: 'vectors' }, () => {
   it('gives the same times', () => {
     const { clock_table: table } = JSON.parse(readFileSync(join(folder ?? '', 'hlc/hlc.json'), 'utf8')) as {
       clock_table: ClockTable;

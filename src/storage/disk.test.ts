@@ -1,11 +1,16 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, promises, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 
-/** Then no other program is run. */
-const tellsBlockBytes = 'frsize' in statfsSync('.');
+/** Hides `frsize`, which `statfs` reports only since Node.js 26. */
+function asOlderNode(): void {
+  vi.doMock('node:fs/promises', () => ({
+    ...promises,
+    statfs: async (path: string) => ({ ...(await promises.statfs(path)), frsize: undefined }),
+  }));
+}
 
 describe.skipIf(process.platform !== 'linux')('the space of a disk', () => {
   let folder: string;
@@ -16,6 +21,7 @@ describe.skipIf(process.platform !== 'linux')('the space of a disk', () => {
   });
   afterEach(() => {
     vi.unstubAllEnvs();
+    vi.doUnmock('node:fs/promises');
     rmSync(folder, { recursive: true });
   });
 
@@ -26,19 +32,18 @@ describe.skipIf(process.platform !== 'linux')('the space of a disk', () => {
     expect(await total()).toBe(Number(blocks));
   });
 
-  it.skipIf(tellsBlockBytes)(
-    'is counted in the blocks of the file system, not in those of a good transfer',
-    async () => {
-      const { blocks, bsize } = statfsSync(folder);
-      vi.stubEnv('PATH', `${folder}${delimiter}${process.env.PATH}`);
-      writeFileSync(join(folder, 'stat'), `#!/bin/sh\n[ "$*" = "-f -c %S ${folder}" ] && echo ${bsize / 256}\n`, {
-        mode: 0o755,
-      });
-      expect(await total()).toBe((blocks * bsize) / 256);
-    },
-  );
+  it('is counted in the blocks of the file system, not in those of a good transfer', async () => {
+    asOlderNode();
+    const { blocks, bsize } = statfsSync(folder);
+    vi.stubEnv('PATH', `${folder}${delimiter}${process.env.PATH}`);
+    writeFileSync(join(folder, 'stat'), `#!/bin/sh\n[ "$*" = "-f -c %S ${folder}" ] && echo ${bsize / 256}\n`, {
+      mode: 0o755,
+    });
+    expect(await total()).toBe((blocks * bsize) / 256);
+  });
 
-  it.skipIf(tellsBlockBytes)('is not overstated where nothing tells the size of a block', async () => {
+  it('is not overstated where nothing tells the size of a block', async () => {
+    asOlderNode();
     const { blocks, bsize } = statfsSync(folder);
     vi.stubEnv('PATH', folder);
     expect(await total()).toBe(blocks * Math.min(bsize, 4096));

@@ -107,10 +107,17 @@ describe('a data folder', () => {
     expect(error.message).toContain(`data folder ${folder} cannot be written: ENOTDIR`);
   });
 
-  it.skipIf(process.getuid?.() === 0)('without write permission is refused', async () => {
-    await chmod(base, 0o500);
-    expect((await refusal(openFolder(base))).message).toContain('EACCES');
-    await chmod(base, 0o700);
+  it('without write permission is refused', async () => {
+    // Permissions do not bind root.
+    const isRoot = process.geteuid?.() === 0;
+    await chmod(base, 0o555);
+    if (isRoot) process.seteuid?.('nobody');
+    try {
+      expect((await refusal(openFolder(base))).message).toContain('EACCES');
+    } finally {
+      if (isRoot) process.seteuid?.(0);
+      await chmod(base, 0o700);
+    }
   });
 
   it('with a state file that is not one is refused, and left unlocked', async () => {

@@ -45,7 +45,7 @@ describe('Hashes', () => {
   });
 });
 
-describe.skipIf(folder === undefined)('XXH64 against the official vectors', () => {
+describe.skipIf(folder === undefined)('XXH64 against the official vectors', { tags: 'vectors' }, () => {
   it('agrees with all of them, seeds included', () => {
     const text = readFileSync(join(folder ?? '', 'xxh64/xxh64.json'), 'utf8');
     const { vectors } = JSON.parse(text) as { vectors: [length: number, seed: number, hex: string][] };

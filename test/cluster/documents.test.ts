@@ -79,9 +79,8 @@ describe.each(pages)('$path', ({ path, commands }) => {
 
   it('does what it says when its commands are pasted', { timeout: PAGE_MS }, () => paste(plain));
 
-  it.runIf(ALSO_CLOSED.includes(path))('also does so in a closed cluster', { timeout: PAGE_MS }, () =>
-    paste(plain, closed),
-  );
+  if (ALSO_CLOSED.includes(path))
+    it('also does so in a closed cluster', { timeout: PAGE_MS }, () => paste(plain, closed));
 
   for (const command of commands) {
     const program = programOf(command);

@@ -137,8 +137,8 @@ describe('with two nodes killed', () => {
   });
 });
 
-// The deadlines are shorter than it takes to notice that the node stands still: a busy machine may miss them.
-describe('with one node paused', { retry: 3 }, () => {
+// The deadlines are shorter than it takes the others to suspect the paused node.
+describe('with one node paused', () => {
   it('a write that needs it is a 504 with an unknown outcome, whoever is asked, and says who has it', async () => {
     const key = await keyOf('n1');
     pause('n2');

@@ -82,7 +82,7 @@ class Replica extends ReplicaCopy {
 const folder = vectorsFolder();
 const read = (name: string): string => readFileSync(path.join(folder ?? '', 'dvvset', name), 'utf8');
 
-describe.skipIf(folder === undefined)('dotted version vector sets, against the reference implementation', () => {
+describe.skipIf(folder === undefined)('DVV sets, against the reference implementation', { tags: 'vectors' }, () => {
   const cases: Cases = folder === undefined ? undefined : JSON.parse(read('dvvset_eunit.json'));
 
   it('updates alike', () => {

@@ -45,7 +45,7 @@ function summary({ voters, learners }: MetadataConfiguration): string {
   return `voters=(${voters.join(' ')})${learners.length === 0 ? '' : ` learners=(${learners.join(' ')})`}`;
 }
 
-describe.skipIf(transcripts === undefined)('a change of the metadata group, as etcd-io/raft has it', () => {
+describe.skipIf(transcripts === undefined)('membership changes, as in etcd-io/raft', { tags: 'vectors' }, () => {
   const files = transcripts === undefined ? [] : readdirSync(transcripts);
 
   it.each(files.filter((file) => !file.startsWith('joint')))('%s', (file) => {

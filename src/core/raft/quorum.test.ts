@@ -19,7 +19,7 @@ interface Case {
   readonly result: string;
 }
 
-describe.skipIf(folder === undefined)('the quorum cases of etcd-io/raft', () => {
+describe.skipIf(folder === undefined)('the quorum cases of etcd-io/raft', { tags: 'vectors' }, () => {
   const cases: readonly Case[] =
     folder === undefined ? [] : JSON.parse(readFileSync(join(folder, 'raft/quorum.json'), 'utf8')).cases;
 

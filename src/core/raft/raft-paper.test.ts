@@ -86,7 +86,7 @@ function leader(host: RaftHost, size: number): readonly RaftMessage[] {
 const termsOf = (host: RaftHost): Terms => host.disk.entries.map((entry) => entry.term);
 const answers = (host: RaftHost): readonly RaftMessage[] => settle(host);
 
-describe.skipIf(folder === undefined)('the Raft paper', () => {
+describe.skipIf(folder === undefined)('the Raft paper', { tags: 'vectors' }, () => {
   it('has all its tables here', () => {
     const counts = Object.keys(tables).map((name) => rows(name).length);
     expect(counts.reduce((sum, count) => sum + count, 0)).toBeGreaterThan(50);
@@ -242,7 +242,7 @@ interface Figure7 {
   readonly followers: readonly Terms[];
 }
 
-describe.skipIf(folder === undefined)('fast log rejection (R9)', () => {
+describe.skipIf(folder === undefined)('fast log rejection (R9)', { tags: 'vectors' }, () => {
   type FastRow = [Terms, Terms, number, number, number, number, number];
   it.each(rows<FastRow>('fast_log_rejection'))(
     'leader %j, follower %j (compacted to %i): hint term %i at %i, then the append after term %i at %i',

@@ -24,7 +24,7 @@ const expected = (isLinearizable: boolean) => (isLinearizable ? 'linearizable' :
 describe.each([
   ['jepsen', verdicts.jepsen_etcd, etcdVerdict],
   ['kv', verdicts.kv, (text: string) => checkLinearizable(keyValue, parseKeyValueLog(text)).kind],
-] as const)('the published histories of %s', (name, known, verdictOf) => {
+] as const)('the published histories of %s', { tags: 'vectors' }, (name, known, verdictOf) => {
   const isThere = existsSync(join(folder, name));
   const files = isThere ? readdirSync(join(folder, name)) : [];
 
