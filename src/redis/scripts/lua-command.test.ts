@@ -20,6 +20,9 @@ describe('a script', () => {
     ['return table.getn({1, 2}) + math.mod(7, 4) + loadstring("return 1")()', 6],
     ['return string.gsub("hello", "l", "L")', 'heLLo'],
     ['return unpack({7, 8})', 7],
+    ['math.randomseed(7) math.random() return math.random(1e9)', 682_035_231],
+    ['math.randomseed(-5.5) math.random() return math.random(1e9)', 226_949_660],
+    ['math.randomseed(1700000000123) math.random() return math.random(1e9)', 645_602_940],
     ['return string.format("%d%% %s %i", 1700000000000.9, 2^40, -2^40)', '1700000000000% 1099511627776 -1099511627776'],
     [
       'return ("%015d|%-12d|%+12d|%.12d|%d"):format(-2^32, 2^32, 2^32, "4294967296", -3.9)',
@@ -130,11 +133,31 @@ describe('a script', () => {
   });
 });
 
+describe('a script finishes that was near the step limit of release 0.5.0:', () => {
+  let nowMs = 1_750_000_000_000;
+
+  it.each([
+    ['math.random()', 270_000],
+    ['math.random(5, i + 5)', 200_000],
+    ['struct.unpack(">I2", struct.pack(">I2", i))', 18_000],
+    ['struct.pack(">I4d", 2^31 + i, 1.7e12)', 25_000],
+    ['struct.pack("BBBBBBBB", 1, 2, 3, 4, 5, 6, 7, 8)', 21_000],
+    ['pcall(math.abs, 1)', 100_000],
+    ['tonumber("fffffffe", 16)', 80_000],
+    ['reply[i] = i', 71_000],
+    ['reply[i] = false', 66_000],
+  ])('%s, %i times', (statement, times) => {
+    nowMs += 2000;
+    key.nowMs = nowMs;
+    expect(run(`local reply = {} for i = 1, ${times} do ${statement} end return reply`)).toBeInstanceOf(Array);
+  });
+});
+
 describe('a script is stopped, and changes nothing, if it', () => {
   // The budget for long scripts refills over time.
   let nowMs = Date.now();
   beforeEach(() => {
-    nowMs += 1000;
+    nowMs += 2000;
     key.nowMs = nowMs;
   });
 
@@ -164,10 +187,10 @@ describe('a script is stopped, and changes nothing, if it', () => {
   const LONG = 'x'.repeat(500_000);
   const NUMBERS = Array.from({ length: 20_000 }, (_, index) => String(index));
   it.each([
-    ['counts the bits of a long string', ['SET', LONG], 'for i = 1, 20 do redis.call("BITCOUNT", KEYS[1]) end'],
-    ['searches the bits of a long string', ['SET', LONG], 'for i = 1, 20 do redis.call("BITPOS", KEYS[1], 1) end'],
+    ['counts the bits of a long string', ['SET', LONG], 'for i = 1, 50 do redis.call("BITCOUNT", KEYS[1]) end'],
+    ['searches the bits of a long string', ['SET', LONG], 'for i = 1, 50 do redis.call("BITPOS", KEYS[1], 1) end'],
     ['sorts a long list', ['RPUSH', ...NUMBERS], 'for i = 1, 20 do redis.call("SORT", KEYS[1], "LIMIT", 0, 1) end'],
-    ['asks for many members', ['SADD', ''], 'redis.call("SRANDMEMBER", KEYS[1], -320000)'],
+    ['asks for many members', ['SADD', ''], 'for i = 1, 3 do redis.call("SRANDMEMBER", KEYS[1], -320000) end'],
     [
       'asks for a long field very often',
       ['HSET', 'f', LONG],

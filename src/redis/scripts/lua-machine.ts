@@ -5,6 +5,7 @@
 import { LOAD, luaFile, PROTECTED, preludeChunks } from './lua-prelude.ts';
 import { encodeArgs } from './lua-values.ts';
 import { metered, STEPS } from './metered-module.ts';
+import { withRedisRandom } from './redis-random.ts';
 import { Instance, Module, type WasmModule } from './web-assembly.ts';
 
 /** The functions that scripts call. An exception ends the script immediately: no script can catch it. */
@@ -220,5 +221,5 @@ const isEmpty = (memory: Uint8Array, at: number): boolean =>
 
 /** Takes some milliseconds, so it is called for the first script. */
 export function loadLua(): LuaMachine {
-  return new LuaMachine(new Module(metered(luaFile('vendor/redis_lua.wasm'))));
+  return new LuaMachine(new Module(metered(luaFile('vendor/redis_lua.wasm'), withRedisRandom)));
 }

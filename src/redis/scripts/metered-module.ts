@@ -115,8 +115,13 @@ function leb(value: number): readonly number[] {
   return value < 0x80 ? [value] : [(value & 0x7f) | 0x80, ...leb(value >>> 7)];
 }
 
-/** Returns the module with a step counter. It must only import functions, and use neither exceptions nor vectors. */
-export function metered(module: Uint8Array): Uint8Array {
+type Patch = (code: Buffer) => Buffer;
+
+/**
+ * Returns the module with a step counter. It must only import functions, and use neither exceptions nor vectors.
+ * `patch` may change the code of each function first.
+ */
+export function metered(module: Uint8Array, patch: Patch = (code) => code): Uint8Array {
   const sections = new Map<number, Source>();
   const all = new Source(module, HEADER_BYTES, module.length);
   while (all.at < all.end) sections.set(all.byte(), all.part(all.number()));
@@ -141,7 +146,7 @@ export function metered(module: Uint8Array): Uint8Array {
     const more = added[id];
     out.add(id);
     out.sized(() => {
-      if (id === SECTION.code) return new MeteredCode(out, steps, functions).section(source);
+      if (id === SECTION.code) return new MeteredCode(out, steps, functions).section(source, patch);
       if (more !== undefined) out.add(...leb(source.number() + (id === SECTION.function ? 2 : 1)));
       out.copy(source, source.at, source.end);
       out.add(...(more ?? []));
@@ -178,13 +183,14 @@ class MeteredCode {
     this.count = [...trap, OP.getGlobal, ...steps, OP.i32, 1, OP.subtract, OP.setGlobal, ...steps];
   }
 
-  section(source: Source): void {
+  section(source: Source, patch: Patch): void {
     const { out } = this;
     const count = source.number();
     out.add(...leb(count + 2));
     for (let index = 0; index < count; index++) {
-      const body = source.part(source.number());
-      out.sized(() => this.body(body));
+      const { bytes, at, end } = source.part(source.number());
+      const code = patch(Buffer.from(bytes.subarray(at, end)));
+      out.sized(() => this.body(new Source(code, 0, code.length)));
     }
     out.sized(() => this.charged(MEMORY_COPY, 0, 0));
     out.sized(() => this.charged(MEMORY_FILL, 0));

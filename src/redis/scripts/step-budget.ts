@@ -19,10 +19,13 @@ export class StepBudget {
   }
 }
 
-/** About 50 ms. */
-export const STEPS_MAX = 5_000_000;
-/** Steps that every script may take, about 3 ms. Locks and rate limits take a tenth of them. */
-const STEPS_USUAL = 300_000;
+/**
+ * About 125 ms. Release 0.5.0 allowed 5 million steps. The prelude takes up to 2.5 times as many as it did there, for
+ * example for `pcall` and for replies, and the same scripts must still finish.
+ */
+export const STEPS_MAX = 12_500_000;
+/** Steps that every script may take, about 8 ms. Locks and rate limits take a twentieth of them. */
+const STEPS_USUAL = 750_000;
 /**
  * Refill rate. A processor executes 100,000 steps per ms. The rate must be far lower, or the bucket refills while a long script runs on a busy
  * machine.

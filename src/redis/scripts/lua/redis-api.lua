@@ -17,10 +17,19 @@ local function digits(number)
   return format('%.17g', number)
 end
 
+-- Whether the table is a list of strings and numbers.
+local function isFlat(list)
+  for at = 1, #list do
+    local kind = type(list[at])
+    if kind ~= 'string' and kind ~= 'number' then return false end
+  end
+  return #list > 0
+end
+
 -- A null is `false` in RESP2, and `nil` in RESP3.
 local function withNils(reply)
   if type(reply) ~= 'table' then return reply or nil end
-  if reply.set then return reply end
+  if reply.set or isFlat(reply) then return reply end
   local copy = {}
   for name, item in next, reply do copy[name] = withNils(item) end
   return copy
@@ -93,6 +102,8 @@ function redis.acl_check_cmd() return true end
 -- where no error can be caught, and overflows Lua's stack on nested tables.
 local parts, size = {}, 0
 
+local NULL = {ok = '_'}
+
 local function mark(text, ...)
   local marker = {ok = text}
   size = size + 1
@@ -126,12 +137,11 @@ local depthMax = tonumber(DEPTH_MAX)
 local function encode(value, depth)
   local kind = type(value)
   if kind == 'boolean' and version == 3 then return mark(value and 't' or 'f') end
-  if kind == 'string' or kind == 'number' or value == true then
+  if kind ~= 'table' then
     size = size + 1
-    parts[size] = value == true and 1 or value
+    parts[size] = (kind == 'string' or kind == 'number') and value or value == true and 1 or NULL
     return
   end
-  if kind ~= 'table' then return mark('_') end
   -- Most tables are plain lists, which this finds in half the time.
   local isList = not (getmetatable(value) or value.err or value.ok or value.double or value.big_number
     or value.verbatim_string or value.map or value.set)
@@ -180,7 +190,7 @@ function run_script()
   ARGV[last - 1], ARGV[last] = nil, nil
   local script, problem = loadstring(text, '@user_script')
   if not script then return {{ok = '-'}, 'ERR Error compiling script (new function): ' .. problem} end
-  if not seed then return {{ok = '_'}} end
+  if not seed then return {NULL} end
   randomseed(seed)
   local isDone, failure = xpcall(function() encode((script()), 1) end, describe)
   if isDone then return parts end

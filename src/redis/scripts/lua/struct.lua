@@ -2,7 +2,7 @@
 -- ten times as fast, so it still gets all calls for which these are enough.
 local raise, type, tonumber, unpack, concat = error, type, tonumber, unpack, table.concat
 local floor, modf, min, band, char = math.floor, math.modf, math.min, bit.band, string.char
-local packNarrow, unpackNarrow = struct.pack, struct.unpack
+local packNarrow, unpackNarrow, sizeNarrow = struct.pack, struct.unpack, struct.size
 
 local SIZES = {b = 1, B = 1, h = 2, H = 2, i = 4, I = 4, l = 8, L = 8, T = 8, f = 4, d = 8, x = 1, c = 1, s = 0}
 local INTEGER_BYTES_MAX = 8
@@ -67,20 +67,31 @@ local function unpackInteger(bytes, isSigned, order)
   return high * 2^32 + low
 end
 
-local function isNarrow(layout, values)
-  if type(layout) ~= 'string' or layout:find('[lLT!]') or layout:find('[iI][05-9]') or layout:find('[iI]%d%d') then
-    return false
+-- Maps a layout to the positions of its integers among the values, or to false if one of them has over 32 bits.
+local narrowLayouts = setmetatable({}, {__index = function(known, layout)
+  if type(layout) ~= 'string' then return false end
+  local positions = not (layout:find('[lLT]') or layout:find('[iI][05-9]') or layout:find('[iI]%d%d')) and {}
+  if positions then
+    local options = layout:gsub('[^bBhHiIfdcs]', '')
+    for position in options:gmatch('()[bBhHiI]') do positions[#positions + 1] = position end
   end
-  for at = 1, #values do
-    local number = tonumber(values[at] or false)
-    if number and not (number >= -2^31 and number < 2^31) then return false end
+  known[layout] = positions
+  return positions
+end})
+
+local function areNarrow(values, positions)
+  for at = 1, #positions do
+    local number = values[positions[at]]
+    if type(number) ~= 'number' then number = tonumber(number or false) end
+    if number and not (number >= -2^31 and number < 2^32) then return false end
   end
   return true
 end
 
 function struct.pack(layout, ...)
-  local values, used, parts = {...}, 0, {}
-  if isNarrow(layout, values) then return packNarrow(layout, ...) end
+  local values, positions = {...}, narrowLayouts[layout]
+  if positions and areNarrow(values, positions) then return packNarrow(layout, ...) end
+  local used, parts = 0, {}
   walk(layout, 0, function(option, size, padding, order)
     if option ~= 'x' then used = used + 1 end
     local value, bytes = values[used], '\0'
@@ -101,7 +112,7 @@ function struct.pack(layout, ...)
 end
 
 function struct.unpack(layout, data, start)
-  if isNarrow(layout, {start}) then return unpackNarrow(layout, data, start) end
+  if narrowLayouts[layout] then return unpackNarrow(layout, data, start) end
   data, start = asString(data), modf(asNumber(start or 1))
   check(start > 0, 'bad argument to struct (offset must be 1 or greater)')
   local values = {}
@@ -131,6 +142,7 @@ function struct.unpack(layout, data, start)
 end
 
 function struct.size(layout)
+  if narrowLayouts[layout] then return sizeNarrow(layout) end
   return walk(layout, 0, function(option, size)
     check(option ~= 's' and (option ~= 'c' or size > 0), "options 's' and 'c0' have no fixed size")
     return size

@@ -51,7 +51,8 @@ end
 
 function _G.tonumber(...)
   local number, text, base = tonumber(...), ...
-  if not number or tonumber(base or 10) == 10 then return number end
+  if not base or not number or tonumber(base) == 10 then return number end
+  if number < 2^32 - 1 and not string.find(text, '-', 1, true) then return number end
   -- Two exact halves, so that the result is rounded only once.
   local high, low = 0, 0
   for digit in string.gmatch(text, '%w') do
