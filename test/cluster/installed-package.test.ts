@@ -5,6 +5,7 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   rmSync,
   symlinkSync,
@@ -15,6 +16,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { freePorts } from '../../bench/cluster/free-ports.ts';
+import { TestClient } from '../../src/redis/test-redis.ts';
 import { Program } from '../child-process.ts';
 import { stepsOf } from '../tidy/document-rules.ts';
 import { send } from './http-request.ts';
@@ -62,6 +64,11 @@ it("has types with which the README's program compiles as strict TypeScript", ()
   expect({ status, stdout }).toEqual({ status: 0, stdout: '' });
 });
 
+it('has the licences of the Lua interpreter', () => {
+  const vendor = join(folder, 'node_modules/quorate/dist/src/redis/scripts/lua/vendor');
+  expect(readdirSync(vendor)).toEqual(readdirSync(join(root, 'src/redis/scripts/lua/vendor')));
+});
+
 it('starts calmly with npx, and all nodes end with it', async () => {
   const { code, stderr } = await quorate('init').finish();
   expect({ code, stderr }).toMatchObject({ code: 0, stderr: expect.stringContaining('`npx quorate start`') });
@@ -81,6 +88,9 @@ it('starts calmly with npx, and all nodes end with it', async () => {
   expect((await send(ports[0] ?? 0, '/v1/kv/b/k', { method: 'PUT', body: 'v' })).status).toBe(204);
   for (const file of ['', 'page.js', 'page.css']) expect((await send(ports[0] ?? 0, `/ui/${file}`)).status).toBe(200);
   expect(existsSync(join(folder, 'data/n3/log'))).toBe(true);
+  const redis = new TestClient(ports[0] ?? 0);
+  expect(await redis.ask(['EVAL', 'return struct.size("l")', '0'])).toBe(':8\r\n');
+  redis.close();
 
   cluster.child.kill('SIGTERM');
   // The output pipes close only when the nodes have ended too.
