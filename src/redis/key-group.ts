@@ -8,7 +8,7 @@ import type { Buckets } from './buckets.ts';
 import type { Step } from './commands/command.ts';
 import { failureOf, wrongBucket } from './errors.ts';
 import type { Failure, Reply, RespVersion } from './reply.ts';
-import { applied, entryOf, readAnswers, summarised, updateOf } from './update.ts';
+import { applied, areRefusedTogether, entryOf, readAnswers, summarised, updateOf } from './update.ts';
 import { FIRST_WITH_UNCHANGED, type WatchedKey } from './watched-key.ts';
 
 export interface Task extends Step {
@@ -64,9 +64,14 @@ export interface Terms {
   readonly seen?: (failure: Failure | undefined) => void;
 }
 
-/** A batch of tasks on one key, executed as one request. */
+/**
+ * A batch of tasks on one key, executed as one request. If a limit refuses that, they are executed one by one, unless
+ * they are a transaction: a command that frees space must not fail because of its neighbour in a pipeline.
+ */
 export class KeyGroup implements Work {
-  private readonly tasks: Task[] = [];
+  private tasks: Task[] = [];
+  /** The tasks after the current one, once they are executed one by one. */
+  private later: Task[] | undefined;
   private bytes = 0;
   private isWrite = false;
   private reads = 0;
@@ -161,9 +166,30 @@ export class KeyGroup implements Work {
       .then(({ updated, quorum }) => {
         this.queue.needs.written(quorum.owners);
         const { answer, summary = 0 } = updated ?? {};
-        this.answer(answer === undefined ? summarised(summary, this.tasks.length) : readAnswers(answer));
+        const replies = answer === undefined ? summarised(summary, this.tasks.length) : readAnswers(answer);
+        if (this.isDivisible && areRefusedTogether(this.tasks, replies)) this.divide();
+        else this.answer(replies);
       })
       .catch(this.failed);
+  }
+
+  private get isDivisible(): boolean {
+    return this.terms === undefined && this.tasks.length > 1;
+  }
+
+  private divide(): void {
+    this.later = this.tasks;
+    this.startNext();
+  }
+
+  /** Returns false if no task is left. */
+  private startNext(): boolean {
+    const task = this.later?.shift();
+    if (task === undefined) return false;
+    this.tasks = [task];
+    this.isWrite = task.command.isWrite;
+    this.start();
+    return true;
   }
 
   private read(): void {
@@ -204,6 +230,7 @@ export class KeyGroup implements Work {
       this.terms?.unmet?.();
       return this.end('served');
     }
+    if (this.isDivisible && isOutOfSpace(error)) return this.divide();
     if (!(error instanceof StoreError)) {
       const { logger } = this.queue.needs.service.options;
       logger.error({ err: error, commands: this.tasks.map(({ name }) => name) }, 'a command failed unexpectedly');
@@ -219,15 +246,19 @@ export class KeyGroup implements Work {
   }
 
   private end(fate: RequestFate): void {
-    this.isOver = true;
     const { service } = this.queue.needs;
     const nowMs = service.options.clock.monotonicMs();
     for (const { command } of this.tasks)
       service.api.requests.count(command.isWrite ? 'writes' : 'reads', fate, nowMs - this.startedMs, nowMs);
+    if (this.startNext()) return;
+    this.isOver = true;
     this.turns?.next();
     this.queue.ended(this, fate === 'served');
   }
 }
+
+const isOutOfSpace = (error: unknown): boolean =>
+  error instanceof StoreError && error.code === 'disk-full' && error.details.outcome === 'not_applied';
 
 const OWN: readonly ErrorCode[] = ['conflict', 'wrong-type', 'bad-parameter'];
 const MISSED: readonly ErrorCode[] = ['overloaded', 'quorum-not-met', 'deadline-exceeded'];

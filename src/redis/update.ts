@@ -3,7 +3,7 @@ import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { UNLIMITED } from '../core/cluster/bucket-properties.ts';
 import { DELETE, type Delete, type PresentValue, type Put, type Update } from '../core/key-change.ts';
 import { messageOf } from '../errors.ts';
-import { TAKE } from './blocking/take.ts';
+import { TAKE, UNTAKE } from './blocking/take.ts';
 import { type Call, CommandError, chanceAt, type Step, withExpiry } from './commands/command.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
 import { entryAt, hasEnds, toStore } from './hash-ends.ts';
@@ -18,12 +18,15 @@ export interface StepsOptions {
   readonly chance: number;
 }
 
+const INTERNAL_COMMANDS = new Map(Object.entries({ TAKE, UNTAKE }));
+
 const CHANCES = 2 ** 32;
 /**
  * Maximum number of steps that are checked one by one if the value becomes too large. Each check encodes the whole value, so more of them would block
  * the node.
  */
 const CHECKED_MAX = 8;
+const REFUSED_TOGETHER = ' after all these commands: nothing was changed';
 /** Maximum size of all replies to one update. They go to the client's node in one message. */
 const ANSWER_BYTES_MAX = 16 * 1024 * 1024;
 const TOO_LONG = new Failure('ERR the command was applied, but its reply and those before it are too long');
@@ -48,7 +51,7 @@ export function readUpdate(input: Uint8Array, valueBytesMax: number): Update {
   const chance = source.u32() / CHANCES;
   const steps = Array.from({ length: countIn(source) }, (): Step => {
     const name = source.string();
-    const command = COMMANDS_ON_KEYS.get(name) ?? LUA_COMMANDS.get(name) ?? (name === 'TAKE' ? TAKE : undefined);
+    const command = COMMANDS_ON_KEYS.get(name) ?? LUA_COMMANDS.get(name) ?? INTERNAL_COMMANDS.get(name);
     if (command === undefined) throw new DecodeError(`an unknown command: ${name}`);
     const args = Array.from({ length: countIn(source) }, () => Buffer.from(source.bytes()).toString('latin1'));
     return { name, command, args };
@@ -78,7 +81,8 @@ class RedisUpdate implements Update {
     const entry = before && entryOf(before, nowMs);
     const newEndMs = ttlMs === undefined ? NEVER : Math.floor(nowMs) + ttlMs;
     // A value above a limit that was lowered later may keep its size, or shrink.
-    const bytesMax = Math.max(this.valueBytesMax, before?.value.length ?? 0);
+    const limit = Math.max(this.valueBytesMax, before?.value.length ?? 0);
+    const bytesMax = this.steps[0]?.command === UNTAKE ? Number.POSITIVE_INFINITY : limit;
     const call = { nowMs, chance: this.chance, bytesMax, newEndMs };
     let [replies, after, isChanged] = applied(this.steps, entry, call, false);
     let change = isChanged ? changeTo(before, entry, after) : undefined;
@@ -102,9 +106,16 @@ class RedisUpdate implements Update {
   }
 
   private readsAlone(entry: Entry | undefined, call: Moment): readonly Reply[] {
-    const refused = new Failure(`${tooLong(call.bytesMax)} after all these commands: nothing was changed`);
+    const refused = new Failure(`${tooLong(call.bytesMax)}${REFUSED_TOGETHER}`);
     return this.steps.map((step) => (step.command.isWrite ? refused : (applied([step], entry, call)[0][0] ?? null)));
   }
+}
+
+/** Whether all writes were refused because the value would be too large, although some of them may fit alone. */
+export function areRefusedTogether(steps: readonly Step[], replies: readonly Reply[]): boolean {
+  const isRefused = (reply: Reply | undefined): boolean =>
+    reply instanceof Encoded && reply.text.startsWith('-') && reply.text.endsWith(`${REFUSED_TOGETHER}\r\n`);
+  return steps.length > CHECKED_MAX && steps.every(({ command }, at) => !command.isWrite || isRefused(replies[at]));
 }
 
 /** Returns undefined for a hash whose fields have all expired. */

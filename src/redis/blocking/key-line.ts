@@ -6,7 +6,7 @@ import { valueBytesMax } from '../../serving/value-limit.ts';
 import type { KeyCommand, Step } from '../commands/command.ts';
 import { COMMANDS_ON_KEYS } from '../commands/table.ts';
 import { failureOf } from '../errors.ts';
-import type { GroupNeeds, Place } from '../key-group.ts';
+import { bytesOf, type GroupNeeds, type Place } from '../key-group.ts';
 import { Encoded, encodeReply, Failure } from '../reply.ts';
 import { entryOf, readAnswers, summarised, updateOf } from '../update.ts';
 import { type Entry, sizeOf } from '../value.ts';
@@ -14,6 +14,7 @@ import {
   attempt,
   type End,
   endOf,
+  FIRST_WITH_UNTAKE,
   ITEMS_MAX,
   itemsFrom,
   markOf,
@@ -22,6 +23,7 @@ import {
   TAKE,
   type Taking,
   takenIn,
+  UNTAKE,
   without,
 } from './take.ts';
 import type { Line, Waiter } from './waiter.ts';
@@ -29,6 +31,8 @@ import type { Line, Waiter } from './waiter.ts';
 export interface LineNeeds extends Omit<GroupNeeds, 'written'> {
   /** Generates an idempotency key for each write. Writes whose keys a coordinator generates cannot be retried. */
   readonly nameOfWrite: () => string;
+  /** The size of this node's items that wait to be put back. */
+  readonly held: { bytes: number };
 }
 
 /** Maximum number of clients in a batch. */
@@ -42,6 +46,12 @@ const ATTEMPTS_MAX = 3;
 const SPARE = 32;
 /** How long an empty queue is kept: workers return soon after they have finished a job. */
 const LINGER_MS = 100;
+
+/** Limits for items that wait to be put back: their memory, and the pause between two attempts. */
+const HELD_BYTES_MAX = 64 * 1024 * 1024;
+const PAUSE_MS_MAX = 5000;
+/** Approximate overhead of the items of one client. */
+const HELD_ENTRY_BYTES = 4096;
 
 const NOTHING = encodeReply(null, 2);
 
@@ -241,13 +251,39 @@ export class KeyLine implements Line {
     }
   }
 
+  /** Keeps the items until the store accepts them, for example once a full disk has space again. */
   private async putBack(back: Taking): Promise<void> {
+    const { service, held } = this.needs;
+    const { clock, logger } = service.options;
+    const bytes = HELD_ENTRY_BYTES + bytesOf(back.args);
+    held.bytes += bytes;
     try {
-      const answer = await this.write({ ...back, command: COMMANDS_ON_KEYS.get(back.name) as KeyCommand });
-      if (answer.startsWith('-')) throw new StoreError('internal', answer.trim());
+      for (let pauseMs = RETRY_MS; !(await this.tryToPutBack(back)); pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+        if (held.bytes > HELD_BYTES_MAX) throw new StoreError('overloaded', 'too many items wait to be put back');
+        if (pauseMs === RETRY_MS) logger.warn(this.place, 'items of a disconnected client wait to be put back');
+        await pause(clock, pauseMs);
+      }
     } catch (error) {
-      const { logger } = this.needs.service.options;
       logger.error({ err: error, ...this.place }, 'what was taken for a client that has gone could not be put back');
+    } finally {
+      held.bytes -= bytes;
+    }
+  }
+
+  /** Returns false if nothing was changed, and a later attempt may succeed. */
+  private async tryToPutBack({ name, args }: Taking): Promise<boolean> {
+    const step =
+      this.needs.service.api.olderMember(FIRST_WITH_UNTAKE) === undefined
+        ? { name: 'UNTAKE', command: UNTAKE, args: [name, ...args] }
+        : { name, command: COMMANDS_ON_KEYS.get(name) as KeyCommand, args };
+    try {
+      const answer = await this.write(step);
+      if (answer.startsWith('-WRONGTYPE')) throw new StoreError('wrong-type', answer.trim());
+      return !answer.startsWith('-');
+    } catch (error) {
+      const { outcome, retryable = true } = error instanceof StoreError ? error.details : {};
+      if (outcome === 'not_applied' && retryable) return false;
+      throw error;
     }
   }
 

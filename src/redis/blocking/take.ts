@@ -72,11 +72,23 @@ export function replyWith({ name, args: [key = ''] }: Taking, items: readonly It
   return name === 'LMPOP' || name === 'ZMPOP' ? [key, parts] : [key, ...parts.flat()];
 }
 
-/** Returns the command that restores items whose client has disconnected. */
+/** Returns the command that restores items whose client has disconnected. A member that was added again keeps its score. */
 export function putBack(end: End, items: readonly Item[]): Taking {
   if (isOfList(end)) return { name: end === 'LEFT' ? 'LPUSH' : 'RPUSH', args: items.map(({ text }) => text).reverse() };
-  return { name: 'ZADD', args: items.flatMap(({ text, score = 0 }) => [formatDouble(score), text]) };
+  return { name: 'ZADD', args: ['NX', ...items.flatMap(({ text, score = 0 }) => [formatDouble(score), text])] };
 }
+
+/** The protocol version from which coordinators support {@link UNTAKE}. */
+export const FIRST_WITH_UNTAKE = 17;
+
+/** `COMMAND ARGUMENT...` applies the result of {@link putBack}. The size limit of values does not apply to it. */
+export const UNTAKE: KeyCommand = {
+  least: 2,
+  most: ANY_NUMBER,
+  isWrite: true,
+  isRepeatable: false,
+  apply: (before, { args: [name = '', ...args], ...call }) => attempt({ name, args }, before, call),
+};
 
 /** Maximum number of items that one {@link TAKE} names, and takes. */
 export const ITEMS_MAX = 2 ** 15 - 1;

@@ -16,10 +16,10 @@ export class WaitingClients {
   private waits = 0;
   count = 0;
 
-  constructor(needs: Omit<LineNeeds, 'nameOfWrite'>) {
+  constructor(needs: Omit<LineNeeds, 'nameOfWrite' | 'held'>) {
     let count = 0;
     const start = Buffer.from(needs.service.options.random.bytes(9)).toString('base64url');
-    this.needs = { ...needs, nameOfWrite: () => `${start}${(count++).toString(36)}` };
+    this.needs = { ...needs, held: { bytes: 0 }, nameOfWrite: () => `${start}${(count++).toString(36)}` };
   }
 
   /**
