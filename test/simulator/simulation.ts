@@ -546,8 +546,9 @@ export class Simulation {
     if (isChurned(event.key)) return this.churn.minted(event);
     if (event.asFallback) this.tally.note('a fallback coordinated a write');
     if (event.replaced.length > 1) this.tally.note('a write replaced several siblings');
-    const value = event.version === undefined ? undefined : Buffer.from(decodeVersion(event.version).value).toString();
-    const operation = value === undefined ? undefined : Number(value);
+    const version = event.version && decodeVersion(event.version);
+    const operation =
+      version === undefined || version.isDeletion ? undefined : Number(Buffer.from(version.value).toString());
     this.history.minted({ ...event, atMs: this.world.nowMs, name: formatDot(event.dot), operation });
   }
 

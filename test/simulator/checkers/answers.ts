@@ -246,7 +246,7 @@ export function checkDeadlines(simulation: Simulation): void {
     const asked = history
       .requestsOf(event.key)
       .filter(({ operation: { kind, id }, sent }) =>
-        event.version === undefined
+        event.operation === undefined
           ? kind === 'delete' || (kind === 'put' && sent === undefined)
           : id === event.operation,
       )
