@@ -1,6 +1,7 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, realpathSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { setTimeout as wait } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { isInOwnNamespaces } from './namespaces.ts';
 
@@ -9,6 +10,8 @@ export type FileSystem = (typeof FILE_SYSTEMS)[number];
 
 /** The file is sparse. */
 const IMAGE_BYTES = 4 * 2 ** 30;
+const UNMOUNT_ATTEMPTS_MAX = 100;
+const UNMOUNT_RETRY_MS = 100;
 
 const run = promisify(execFile);
 
@@ -43,8 +46,17 @@ export class DiskImage {
   async unmount(): Promise<void> {
     // A shutdown that was prepared but never triggered would keep the mount busy.
     if (this.tool?.kill() === true) await once(this.tool, 'close');
-    if (this.isMounted) await run('umount', [this.folder]);
-    this.isMounted = false;
+    // The mount can stay busy for a moment after its last process has ended. A lazy unmount would hide that, and the
+    // next mount might then get the file system that was shut down.
+    for (let attempt = 1; this.isMounted; attempt++) {
+      try {
+        await run('umount', [this.folder]);
+        this.isMounted = false;
+      } catch (error) {
+        if (attempt === UNMOUNT_ATTEMPTS_MAX) throw error;
+        await wait(UNMOUNT_RETRY_MS);
+      }
+    }
   }
 
   /**

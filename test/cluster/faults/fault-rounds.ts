@@ -13,8 +13,8 @@ const EXPECTED_LINE = /^$|: stopping \(SIGTERM\)$/;
 export interface Faults {
   /** The number of faults so far, by kind. */
   readonly totals: ReadonlyMap<string, number>;
-  /** Injects one round of faults. All nodes run again when it resolves. */
-  round(index: number): Promise<void>;
+  /** Injects one round of faults, and may stop the clients early. All nodes run again when it resolves. */
+  round(index: number, stopClients: () => Promise<void>): Promise<void>;
   /** For a process that lost its disk, and may therefore log errors and exit: its log up to that moment. */
   logBeforeDiskLoss?(process: Program): string | undefined;
 }
@@ -61,12 +61,11 @@ export class FaultRounds {
     const working = Promise.all(clients.map((client) => client.run(() => isOver)));
     // A client's failure is thrown below, once the nodes have been healed.
     working.catch(() => undefined);
-    try {
-      await this.faults.round(index);
-    } finally {
+    const stopClients = async (): Promise<void> => {
       isOver = true;
       await working;
-    }
+    };
+    await this.faults.round(index, stopClients).finally(stopClients);
   }
 
   /** Resolves with the seconds that the nodes took to agree. If they do not, the clients' records may tell why. */

@@ -5,13 +5,15 @@ import { DiskImage, type FileSystem } from './disk-image.ts';
 import { type FaultReport, Findings } from './fault-report.ts';
 import { FaultRounds, keepLogs } from './fault-rounds.ts';
 import { OrdinaryWorkload } from './ordinary-workload.ts';
-import { MOMENTS, PowerCuts } from './power-cuts.ts';
+import { MOMENTS, type Moment, PowerCuts } from './power-cuts.ts';
 
 const LINEARIZABLE_CLIENTS = 4;
 /** A small memtable makes checkpoints frequent. */
 const SETTINGS = 'limits: { valueBytes: 64KiB, objectBytes: 512KiB, memtableBytes: 1MiB }';
 /** Writes are acknowledged without a flush, and no early checkpoint saves them. */
 const CONTROL_SETTINGS = 'durability: os';
+/** The log is still flushed once a second, so a single cut may lose nothing. */
+const CONTROL_CUTS: readonly Moment[] = ['at random', 'at random', 'at random'];
 
 export interface PowerCutOptions {
   readonly fileSystem: FileSystem;
@@ -45,7 +47,7 @@ export function runControl(fileSystem: FileSystem, seed: number): Promise<FaultR
   const say = (): void => undefined;
   return onDiskImages({ fileSystem, nodes: 1, say }, CONTROL_SETTINGS, async (cluster, disks) => {
     const findings = new Findings(say);
-    const cuts = new PowerCuts(cluster, disks, ['at random', 'at random'], new Dice(seed), findings);
+    const cuts = new PowerCuts(cluster, disks, CONTROL_CUTS, new Dice(seed), findings);
     const rounds = new FaultRounds(cluster, [new OrdinaryWorkload(cluster, seed, findings)], cuts, findings);
     return { report: await rounds.run(seed, 0), keep: false };
   });

@@ -8,6 +8,7 @@ import type { Findings } from './fault-report.ts';
 import type { Faults } from './fault-rounds.ts';
 import { SettingsProbe } from './settings-probe.ts';
 
+/** In the order of a round. The last one needs the clients stopped. */
 export const MOMENTS = [
   'at random',
   'during a checkpoint',
@@ -21,7 +22,7 @@ const LOAD_MS_MAX = 2000;
 /** How long the other nodes serve without the one that was cut. */
 const OUTAGE_MS = 1000;
 /** A cut may miss the checkpoint that it aims at, and is then repeated. */
-const ATTEMPTS_MAX = 5;
+const ATTEMPTS_MAX = 8;
 /** A node under load begins a checkpoint at least every ten seconds. */
 const CHECKPOINT_TIMEOUT_MS = 60_000;
 
@@ -43,9 +44,11 @@ export class PowerCuts implements Faults {
   }
 
   /** Cuts all nodes at each kind of moment. If there are several nodes, it also cuts a single one at each. */
-  async round(): Promise<void> {
+  async round(_index: number, stopClients: () => Promise<void>): Promise<void> {
     const { ids } = this.cluster;
     for (const moment of this.moments) {
+      // Raft shares the write-ahead log with the data, so a client's flush would hide one that Raft has omitted.
+      if (moment === 'after a change of settings') await stopClients();
       await this.cutUntilHit(ids, moment);
       if (ids.length > 1) await this.cutUntilHit([this.dice.pick(ids)], moment);
     }
