@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { machine } from './cluster/machine.ts';
+import { checkMachine } from './cluster/machine.ts';
 import { positive, whole } from './command/options.ts';
 import { measurement } from './command/parts.ts';
 import { runnerOf } from './command/runner.ts';
@@ -49,7 +49,7 @@ const LAST_WINS = 'bench-last';
 
 async function batch(options: BatchOptions): Promise<void> {
   const { keys, size, connections, repetitions } = options;
-  const where = await machine(undefined);
+  const where = await checkMachine();
   const runner = runnerOf({ ...options, warmup: 2, generator: 'sessions' }, (text) => liveLine(text));
   const peer = options.peer && (await peerTarget(options.peer));
   const single = await ownTarget({});

@@ -3,7 +3,7 @@ import { get, type IncomingMessage } from 'node:http';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { QuorateClient } from '../src/client/quorate-client.ts';
-import { machine } from './cluster/machine.ts';
+import { checkMachine } from './cluster/machine.ts';
 import { ProcessMeter } from './cluster/process-meter.ts';
 import { positive, whole } from './command/options.ts';
 import { orderOf } from './command/runner.ts';
@@ -56,7 +56,7 @@ interface Turn {
 
 async function changes(options: ChangesOptions): Promise<void> {
   const { keys, value, connections, repetitions } = options;
-  const where = await machine(undefined);
+  const where = await checkMachine();
   const target = await ownTarget({});
   const turns = READERS.map((): Turn[] => []);
   await target.cluster.during(async () => {

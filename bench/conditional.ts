@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { machine } from './cluster/machine.ts';
+import { checkMachine } from './cluster/machine.ts';
 import { positive, whole } from './command/options.ts';
 import { measurement } from './command/parts.ts';
 import { runnerOf } from './command/runner.ts';
@@ -39,7 +39,7 @@ const REFUSING = 'bench-refuse';
 
 async function conditional(options: ConditionalOptions): Promise<void> {
   const { keys, connections, repetitions } = options;
-  const where = await machine(undefined);
+  const where = await checkMachine();
   const runner = runnerOf({ ...options, warmup: 1, generator: 'sessions' }, (text) => liveLine(text));
   const others = await Promise.all(options.peer.map(peerTarget));
   const ordinary = await ownTarget({});

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { QuorateClient } from '../src/client/quorate-client.ts';
-import { machine } from './cluster/machine.ts';
+import { checkMachine } from './cluster/machine.ts';
 import { ProcessMeter } from './cluster/process-meter.ts';
 import { whole } from './command/options.ts';
 import { ownTarget } from './command/target.ts';
@@ -23,6 +23,7 @@ const WARM_UP = 2000;
 
 /** Processor time, not a rate: what a node can take follows from it, and it says what a large key costs the others. */
 async function dataTypes({ operations }: { readonly operations: number }): Promise<void> {
+  const where = await checkMachine();
   const { cluster } = await ownTarget({});
   const rows = await cluster.during(async () => {
     const client = new QuorateClient(cluster.urls);
@@ -53,7 +54,7 @@ async function dataTypes({ operations }: { readonly operations: number }): Promi
   const head = ['members, or increments remembered', 'set: add, remove', 'get', 'counter: increment', 'get'];
   const setup = '3 nodes, n=3, w=2, r=1: processor time of all nodes for one operation, in ms';
   const table = formatTable({ rows: [head, ...rows], words: 1 });
-  process.stdout.write(`${machineText(await machine(undefined))}\n${setup}\n\n${table}`);
+  process.stdout.write(`${machineText(where)}\n${setup}\n\n${table}`);
 }
 
 /** By several clients. */

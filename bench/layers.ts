@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { freePorts } from './cluster/free-ports.ts';
-import { machine } from './cluster/machine.ts';
+import { checkMachine } from './cluster/machine.ts';
 import { serverTarget } from './command/memory-target.ts';
 import { positive, whole } from './command/options.ts';
 import { measurement } from './command/parts.ts';
@@ -35,6 +35,7 @@ const PROCESSES = 3;
 const VALUE_BYTES = 100;
 
 async function layers(options: LayersOptions): Promise<void> {
+  const where = await checkMachine();
   const runner = runnerOf({ ...options, warmup: Math.min(1, options.seconds), generator: 'sessions' }, (text) =>
     liveLine(text),
   );
@@ -69,7 +70,7 @@ async function layers(options: LayersOptions): Promise<void> {
     if (series.some((one) => failedOf(one) > 0)) throw new Error('not every GET was answered');
     const table = tableOf([WORKLOAD, FIGURES.serverCpu, FIGURES.clientCpu, FIGURES.rate], series);
     const setup = `${PROCESSES} processes each, medians of ${options.repetitions}, ${sharedSettings(series)}`;
-    process.stdout.write(`${machineText(await machine(undefined))}\n${setup}\n\n${formatTable(table)}`);
+    process.stdout.write(`${machineText(where)}\n${setup}\n\n${formatTable(table)}`);
   } finally {
     await Promise.allSettled(targets.map((target) => target.stop()));
   }

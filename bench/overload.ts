@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { Worker } from 'node:worker_threads';
 import type { Command } from 'commander';
-import { machine } from './cluster/machine.ts';
+import { checkMachine } from './cluster/machine.ts';
 import { readings } from './cluster/process-meter.ts';
 import { positive, whole } from './command/options.ts';
 import { filled, ownTarget } from './command/target.ts';
@@ -39,6 +39,7 @@ const MEASURED_SHARE = 0.5;
 type Found = Omit<Sample, 'serverCpuUs'>;
 
 async function overload(options: OverloadOptions): Promise<void> {
+  const where = await checkMachine();
   const { factor, connections, seconds, value: valueBytes, keys } = options;
   const target = await ownTarget({});
   const rows = await target.cluster.during(async () => {
@@ -86,7 +87,7 @@ async function overload(options: OverloadOptions): Promise<void> {
   ];
   const setup = `3 nodes, n=3, PUT w=2 of ${valueBytes} bytes; latencies are of what was served`;
   const table = formatTable({ rows: [head, ...rows] });
-  process.stdout.write(`${machineText(await machine(undefined))}\n${setup}\n\n${table}`);
+  process.stdout.write(`${machineText(where)}\n${setup}\n\n${table}`);
 }
 
 export async function inWorker(load: WriteLoad): Promise<Found> {

@@ -2,7 +2,7 @@ import { connect } from 'node:net';
 import type { Command } from 'commander';
 import { messageOf } from '../src/errors.ts';
 import { LocalCluster } from './cluster/local-cluster.ts';
-import { machine } from './cluster/machine.ts';
+import { checkMachine } from './cluster/machine.ts';
 import { positive, whole } from './command/options.ts';
 import { machineText } from './report/method.ts';
 import { formatTable, liveLine } from './report/table.ts';
@@ -50,7 +50,7 @@ const OWN = 'Quorate, 3 nodes';
 
 async function redis(options: RedisOptions): Promise<void> {
   const { peer, repetitions, pipeline, connections, keys } = options;
-  const where = await machine(undefined);
+  const where = await checkMachine();
   const peers = peer === undefined ? [] : [await peerAt(peer)];
   // A node that has just started is slow, and an error would end the measurement.
   const cluster = await LocalCluster.start({ settings: 'timeouts: { request: 20s }' });

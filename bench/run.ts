@@ -15,8 +15,7 @@ import { addRebalance } from './rebalance/command.ts';
 import { addRedis } from './redis.ts';
 import { addRepair } from './repair/command.ts';
 import { compareFiles } from './report/compare.ts';
-import { ofLongRuns, updateDocs } from './report/docs.ts';
-import { programHash, readLongRuns } from './report/long-runs.ts';
+import { type DocsOptions, updateDocs } from './report/docs.ts';
 import { addStaleness } from './staleness.ts';
 
 setSignalDefaults();
@@ -48,15 +47,12 @@ command
 command
   .command('docs')
   .alias('readme')
-  .description('in a clone: write the tables of docs/inside/benchmark.md and docs/inside/evidence.md')
+  .description('in a clone: write the measured parts of README.md, docs/inside/results.md and docs/inside/evidence.md')
   .option('--results <file>', 'the report of the benchmark', 'bench/results/report.json')
   .option('--runs <file>', 'what long runs have appended with --report', 'bench/results/long-runs.jsonl')
-  .option('--check', 'write nothing, and end with 1 when the page is not what would be written')
-  .action(async ({ results, runs, check = false }: { results: string; runs: string; check?: boolean }) => {
-    const benchmark = await updateDocs('docs/inside/benchmark.md', results, check, say);
-    process.exitCode = benchmark || (await updateDocs('docs/inside/evidence.md', runs, check, say, ofLongRuns));
-    if (readLongRuns(runs).at(-1)?.program !== programHash())
-      say(`${runs}: src/ has changed since the last run: repeat the long runs before a release\n`);
+  .option('--check', 'write nothing, and exit with 1 if a page is out of date')
+  .action(async (options: Omit<DocsOptions, 'root'>) => {
+    process.exitCode = await updateDocs({ ...options, root: '.' }, say);
   });
 
 try {

@@ -3,7 +3,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { QuorateClient } from '../src/client/quorate-client.ts';
 import { LocalCluster } from './cluster/local-cluster.ts';
-import { machine } from './cluster/machine.ts';
+import { checkMachine } from './cluster/machine.ts';
 import { SlowLink } from './cluster/slow-link.ts';
 import { positive, whole } from './command/options.ts';
 import { machineText } from './report/method.ts';
@@ -51,7 +51,7 @@ interface Way {
 }
 
 async function staleness({ delay, jitter, reads, connections }: StalenessOptions): Promise<void> {
-  const where = await machine(undefined);
+  const where = await checkMachine();
   const links: SlowLink[] = [];
   const delayMs = () => delay * (1 + (jitter / 100) * (2 * Math.random() - 1));
   const between = async (port: number) => void links.push(await SlowLink.listen(LINKS, port, port, delayMs));

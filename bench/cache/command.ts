@@ -1,7 +1,7 @@
 /** A cache, whose keys come and go, beside one whose keys stay: what its own clients feel, and those of another bucket. */
 import type { Command } from 'commander';
 import { STORE_LIMITS } from '../../src/storage/store-options.ts';
-import { machine } from '../cluster/machine.ts';
+import { checkMachine } from '../cluster/machine.ts';
 import { expectPackage, REDIS } from '../command/bench.ts';
 import { positive, whole } from '../command/options.ts';
 import { orderOf } from '../command/runner.ts';
@@ -41,7 +41,7 @@ async function cache(options: CacheOptions): Promise<void> {
   const { value, ttl, repetitions, connections } = options;
   const keys = options.keys ?? Math.ceil((MEMTABLES * STORE_LIMITS.checkpointBytes) / (value + KEY_BYTES));
   await expectPackage({ ...REDIS, option: 'quorate bench cache' });
-  const where = await machine(undefined);
+  const where = await checkMachine();
   const turns = KINDS.map((): CacheTurn[] => []);
   for (let round = 0; round < repetitions; round++)
     for (const place of orderOf(KINDS.length, round)) {

@@ -1,7 +1,7 @@
 /** Keys that come and go for a long time, and whether anything grows with that. */
 import type { Command } from 'commander';
 import { LocalCluster } from '../cluster/local-cluster.ts';
-import { machine } from '../cluster/machine.ts';
+import { checkMachine } from '../cluster/machine.ts';
 import { expectPackage, REDIS } from '../command/bench.ts';
 import { partOf, positive, several, whole } from '../command/options.ts';
 import { type Outcome, recorded } from '../report/long-runs.ts';
@@ -54,7 +54,7 @@ async function churn(options: ChurnOptions): Promise<Outcome> {
   const intervalS = Math.max(INTERVAL_S_MIN, Math.min(INTERVAL_S_MAX, seconds / INTERVALS));
   if (kinds.includes('redis')) await expectPackage({ ...REDIS, option: '--part redis' });
   const setup = `3 nodes, n=3, ${count(keys)} keys of ${count(value)} bytes in each bucket; figures are of all nodes`;
-  process.stdout.write(`${machineText(await machine(undefined))}\n${setup}\n\n`);
+  process.stdout.write(`${machineText(await checkMachine())}\n${setup}\n\n`);
   const cluster = await LocalCluster.start({ flags: COLLECTING_FLAGS });
   const { readings, buckets } = await cluster.during(async () => {
     const buckets = await Promise.all(kinds.map((kind) => ChurnedBucket.open(kind, cluster, options)));

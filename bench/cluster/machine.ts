@@ -2,14 +2,28 @@ import { closeSync, fdatasyncSync, mkdtempSync, openSync, rmSync, statfsSync, wr
 import { availableParallelism, cpus, loadavg, release, totalmem, type } from 'node:os';
 import { join } from 'node:path';
 import type { Machine } from '../report/bench-report.ts';
+import { isBusy } from '../report/method.ts';
+import { percent } from '../report/units.ts';
 import { quantile } from '../statistics.ts';
+import { measureBusyShare } from './busy-share.ts';
 import { removedAtTheEnd } from './server-process.ts';
 
 /** Before the benchmark adds its own. */
 const LOAD_AT_START = loadavg()[0] ?? 0;
 
+/** Describes the machine, and warns if it is busy. Call it before starting any node, which would count as load. */
+export async function checkMachine(folder?: string): Promise<Machine> {
+  const found = await machine(folder);
+  if (isBusy(found)) {
+    const used = percent(found.busyShare ?? 0);
+    // On stdout, so that the warning stays with the figures when they are redirected to a file.
+    process.stdout.write(`warning: other programs use ${used} of the processors, so the figures will be unreliable\n`);
+  }
+  return found;
+}
+
 /**
- * This machine, with the disk of `folder`, where the nodes keep their data: not measured when it is undefined. Takes up to 3 s, longer
+ * This machine, with the disk of `folder`, where the nodes keep their data: not measured when it is undefined. Takes up to 4 s, longer
  * on a slow disk.
  */
 export async function machine(folder: string | undefined): Promise<Machine> {
@@ -22,6 +36,7 @@ export async function machine(folder: string | undefined): Promise<Machine> {
     flush: folder === undefined ? undefined : await flushTimes(folder),
     isDiskInMemory: folder !== undefined && IN_MEMORY.includes(statfsSync(folder).type),
     load: Math.round(LOAD_AT_START * 100) / 100,
+    busyShare: await measureBusyShare(),
   };
 }
 

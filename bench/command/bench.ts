@@ -5,12 +5,12 @@ import { tmpdir } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { messageOf } from '../../src/errors.ts';
 import { productVersion } from '../../src/product-version.ts';
-import { machine } from '../cluster/machine.ts';
+import { checkMachine } from '../cluster/machine.ts';
 import type { BenchReport, TargetInfo } from '../report/bench-report.ts';
 import { htmlReport } from '../report/page.ts';
 import { writeReport } from '../report/report-file.ts';
 import { liveLine } from '../report/table.ts';
-import { formatReport, progressText } from '../report/terminal.ts';
+import { formatReport, formatSummary, progressText } from '../report/terminal.ts';
 import type { BenchOptions } from './options.ts';
 import { runParts } from './parts.ts';
 import { runnerOf } from './runner.ts';
@@ -22,7 +22,7 @@ export async function bench(options: BenchOptions): Promise<void> {
   for (const file of [json, html]) if (file !== undefined) await expectWritable(file);
   const report = await benchReport(options).finally(() => liveLine(''));
   if (report.failure === undefined) {
-    process.stdout.write(formatReport(report));
+    process.stdout.write(options.quick ? formatSummary(report) : formatReport(report));
     if (json !== undefined) await writeReport(json, report);
     if (html !== undefined) await writeFile(html, htmlReport(report));
     return;
@@ -43,7 +43,7 @@ async function benchReport(options: BenchOptions): Promise<BenchReport> {
   const runner = runnerOf(options, (text, now) =>
     liveLine(progressText({ done, all: part.length, text, elapsedS: elapsedS(), now })),
   );
-  const where = await machine(url.length === 0 ? (data ?? tmpdir()) : undefined);
+  const where = await checkMachine(url.length === 0 ? (data ?? tmpdir()) : undefined);
   let failure: string | undefined;
   try {
     await runParts(runner, options, (parts) => {

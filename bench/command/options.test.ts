@@ -37,6 +37,12 @@ describe('the options of the benchmark', () => {
     });
   });
 
+  it('are short with --quick, unless they are given', async () => {
+    expect(await parsed('--quick')).toMatchObject({ part: ['main'], keys: 5000, seconds: 2, repetitions: 1 });
+    expect(await parsed('--keys', '7', '--quick', '--part', 'ycsb')).toMatchObject({ part: ['ycsb'], keys: 7 });
+    expect((await refusal('--quick', '--full')).message).toContain("'--quick' cannot be used with option '--full'");
+  });
+
   it('keep at most as many copies as there are nodes', async () => {
     expect(await parsed('--nodes', '1')).toMatchObject({ nodes: 1, n: 1 });
     expect((await refusal('--nodes', '3', '--n', '4')).message).toContain('--n 4 is more than --nodes 3');

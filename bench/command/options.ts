@@ -23,6 +23,8 @@ export interface BenchOptions {
   readonly data?: string;
   readonly json?: string;
   readonly html?: string;
+  /** Print only the main figures. */
+  readonly quick?: true;
 }
 
 /** What is asked of the cluster in question, and of those it is compared with, in this order. */
@@ -33,7 +35,9 @@ export const OWN_PARTS = ['outage', 'durability', 'nodes', 'keys', 'costs'] as c
 export type Part = (typeof SHARED_PARTS)[number] | (typeof OWN_PARTS)[number];
 
 const PARTS: readonly Part[] = [...SHARED_PARTS, ...OWN_PARTS];
-const QUICK: readonly Part[] = ['main', 'open-loop'];
+const DEFAULT_PARTS: readonly Part[] = ['main', 'open-loop'];
+/** The defaults of `--quick`: seven measurements of 4 s, which leaves half a minute to start and fill the nodes. */
+const QUICK = { part: ['main'], keys: 5000, seconds: 2, warmup: 2, repetitions: 1 } satisfies Partial<BenchOptions>;
 /** One is killed, the others must reach their quorums. */
 const OUTAGE_NODES_MIN = 3;
 
@@ -47,7 +51,16 @@ export function benchCommand(run: (options: BenchOptions) => Promise<void>): Com
       'beside it, etcd=URL,... consul=URL,... or redis=HOST:PORT,...; again for more',
       several(parsePeer),
     )
-    .option('--part <part>', `what to measure; again for more (default: ${QUICK.join(', ')})`, several(partOf(PARTS)))
+    .option(
+      '--part <part>',
+      `what to measure; again for more (default: ${DEFAULT_PARTS.join(', ')})`,
+      several(partOf(PARTS)),
+    )
+    .addOption(
+      new Option('--quick', 'measure reads and writes within a minute, and print a short table')
+        .implies(QUICK)
+        .conflicts('full'),
+    )
     .option('--full', `everything: ${PARTS.join(', ')}`)
     .option('--nodes <count>', 'nodes to start', whole(1, 16), 3)
     .option('--n <count>', 'copies of each key (default: 3, or the number of nodes)', whole(1, 16))
@@ -88,7 +101,7 @@ function partsOf(command: Command, options: BenchOptions, isFull: boolean): read
   if (alien.length > 0) refuse(`--part ${alien.join(', ')} starts nodes of its own and goes without --url`);
   if (named.some(isTooSmall)) refuse(`--part outage needs --nodes ${OUTAGE_NODES_MIN} or more`);
   if (urls.length === 0 && n > nodes) refuse(`--n ${n} is more than --nodes ${nodes}`);
-  const asked = isFull ? PARTS : named.length > 0 ? named : QUICK;
+  const asked = isFull ? PARTS : named.length > 0 ? named : DEFAULT_PARTS;
   return PARTS.filter((part) => asked.includes(part) && !isAlien(part) && !isTooSmall(part));
 }
 

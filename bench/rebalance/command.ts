@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { until } from '../cluster/get.ts';
 import { LocalCluster } from '../cluster/local-cluster.ts';
-import { machine } from '../cluster/machine.ts';
+import { checkMachine } from '../cluster/machine.ts';
 import { positive, whole } from '../command/options.ts';
 import { each, type RepairCluster, repairCluster } from '../repair/cluster.ts';
 import { FOREGROUND_KEYS, type Latency, latencyDuring, round } from '../repair/foreground.ts';
@@ -52,7 +52,7 @@ export function addRebalance(bench: Command): void {
 
 async function rebalance(options: RebalanceOptions): Promise<void> {
   const { keys, value, json } = options;
-  const where = machineText(await machine(undefined));
+  const where = machineText(await checkMachine());
   const setup = `3 nodes and a fourth, n=3, ${keys} keys, ${value}-byte values, durability flush`;
   liveLine('starting three nodes');
   const nodes = await LocalCluster.start();

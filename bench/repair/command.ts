@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import type { Command } from 'commander';
-import { machine } from '../cluster/machine.ts';
+import { checkMachine } from '../cluster/machine.ts';
 import { partOf, positive, several, whole } from '../command/options.ts';
 import { machineText } from '../report/method.ts';
 import { formatTable, liveLine } from '../report/table.ts';
@@ -33,7 +33,7 @@ export function addRepair(bench: Command): void {
 
 async function repair(options: RepairOptions): Promise<void> {
   const { keys, value, json } = options;
-  const where = machineText(await machine(undefined));
+  const where = machineText(await checkMachine());
   const setup = `3 nodes, n=3, ${PARTITIONS} partitions, ${keys} keys, ${value}-byte values, durability flush`;
   const findings = await measureRepair(options);
   liveLine('');

@@ -87,8 +87,10 @@ const machine = z.object({
   flush: absent(z.object({ p50Ms: amount, p99Ms: amount })),
   /** The nodes' folder is in memory (tmpfs): flushes cost nothing there, and no figure with `flush` means anything. */
   isDiskInMemory: z.boolean(),
-  /** Load average at the start: what else the machine was doing. */
+  /** Load average at the start. It lags by minutes, so it does not decide whether the machine was busy. */
   load: amount,
+  /** Share of all processor time, 0 to 1, that other programs used just before the start. Absent before 0.6.0. */
+  busyShare: absent(z.number().min(0).max(1)),
 });
 
 const targetInfo = z.object({

@@ -1,18 +1,28 @@
 /** How a report was measured, and what a reader has to know to be fair to its figures. */
 import type { BenchReport, Machine } from './bench-report.ts';
 import { inSection } from './series.ts';
-import { count, decimalBytes, digits, duration, milliseconds, plural } from './units.ts';
+import { count, decimalBytes, digits, duration, milliseconds, percent, plural } from './units.ts';
 
 /** All that the figures depend on, in one line. */
-export function machineText({ cpu, cores, memoryBytes, kernel, node, flush, isDiskInMemory, load }: Machine): string {
+export function machineText(machine: Machine): string {
+  const { cpu, cores, memoryBytes, kernel, node, flush, isDiskInMemory, busyShare, load } = machine;
   const disk =
     flush === undefined
       ? 'flush not measured'
       : `a flush of 4 KiB takes ${milliseconds(flush.p50Ms)} (p99 ${milliseconds(flush.p99Ms)})`;
   const place = isDiskInMemory ? '; the disk of the nodes is in memory, so that nothing outlives a power cut' : '';
   const versions = `${kernel}, Node ${node.replace(/^v/, '')}`;
-  return `${cores} × ${cpu}, ${decimalBytes(memoryBytes)} of memory, ${versions}; ${disk}${place}; load average at the start ${digits(load)}`;
+  const others =
+    busyShare === undefined
+      ? `load average at the start ${digits(load)}`
+      : `${isBusy(machine) ? 'BUSY: ' : ''}other programs used ${percent(busyShare)} of the processors at the start`;
+  return `${cores} × ${cpu}, ${decimalBytes(memoryBytes)} of memory, ${versions}; ${disk}${place}; ${others}`;
 }
+
+/** Leaves room for idle peers and the system's own services. */
+export const BUSY_SHARE_MAX = 0.1;
+
+export const isBusy = ({ busyShare = 0 }: Machine): boolean => busyShare > BUSY_SHARE_MAX;
 
 /** "Each measurement was made 2 to 3 times, for 30 s, after a warm-up of 5 s. ..." */
 export function runText({ series, warmupS, generator }: Pick<BenchReport, 'series' | 'warmupS' | 'generator'>): string {

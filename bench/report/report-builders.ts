@@ -78,6 +78,7 @@ export function aReport(values: Partial<BenchReport> = {}): BenchReport {
       flush: { p50Ms: 0.42, p99Ms: 2.1 },
       isDiskInMemory: false,
       load: 0.35,
+      busyShare: 0.02,
     },
     command: 'quorate bench --full --peer etcd=http://127.0.0.1:2379',
     version: '0.1.0 (1a2b3c4)',

@@ -35,6 +35,11 @@ describe('a report in a file', () => {
     expect(parseReport(JSON.stringify({ ...aReport(), goals }), 'run.json')).toEqual(aReport());
   });
 
+  it('is read if it is older than the check for a busy machine', () => {
+    const { busyShare, ...machine } = aReport().machine;
+    expect(parseReport(JSON.stringify({ ...aReport(), machine }), 'run.json').machine).toEqual(machine);
+  });
+
   it('keeps pairs of numbers on one line', () => {
     expect(jsonReport(aReport())).toMatch(/^ *\[0,[\d.]+\],$/m);
   });

@@ -3,7 +3,7 @@ import { aFullReport } from './full-report-builder.ts';
 import { htmlReport } from './page.ts';
 import { aRate, aReport, aSample, aSeries, aTarget, someCosts } from './report-builders.ts';
 import { type LiveOutput, liveLine } from './table.ts';
-import { formatReport, progressText } from './terminal.ts';
+import { formatReport, formatSummary, progressText } from './terminal.ts';
 
 describe('a report in a terminal', () => {
   it('has a table for each section, and the costs', () => {
@@ -26,6 +26,17 @@ describe('a report in a terminal', () => {
       '2 × Example CPU @ 2.50GHz, 8.2 GB of memory, Linux 6.1.0, Node 20.20.2; a flush of 4 KiB takes 0.42 ms',
     );
     expect(text).toMatch(/quorate +quorate 0\.1\.0 +flush +3/);
+  });
+
+  it('says whether the machine was busy', () => {
+    const text = (busyShare: number) => formatReport(aReport({ machine: { ...aReport().machine, busyShare } }));
+    expect(text(0.6)).toContain('; BUSY: other programs used 60 % of the processors at the start');
+    expect(text(0.1)).toContain('; other programs used 10 % of the processors at the start');
+  });
+
+  it('has only the main figures in its summary', () => {
+    const text = formatSummary(aReport({ series: [aRate(900)] }));
+    expect(text).toMatch(/\ntarget +workload +ops\/s +p50 ms +p99 ms +errors\nquorate +PUT w=2 +900 /);
   });
 
   it('tells what all have in common once, and has columns for the rest', () => {

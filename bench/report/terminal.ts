@@ -1,6 +1,15 @@
 import { type BenchReport, SECTIONS, type Section, type TimelinePoint } from './bench-report.ts';
 import { machineText } from './method.ts';
-import { COSTS_TITLE, costTable, inSection, seriesTable, sharedSettings } from './series.ts';
+import {
+  COSTS_TITLE,
+  costTable,
+  FIGURES,
+  inSection,
+  seriesTable,
+  settingColumns,
+  sharedSettings,
+  tableOf,
+} from './series.ts';
 import { formatTable, printable } from './table.ts';
 import { count, duration, milliseconds, perSecond } from './units.ts';
 
@@ -18,6 +27,16 @@ export function formatReport(report: BenchReport): string {
     formatTable({ rows: [['target', 'store', 'durability', 'nodes'], ...stores], words: 3 }),
     ...sections,
     ...(costs === undefined ? [] : [`${COSTS_TITLE}\n${formatTable(costTable(costs))}`]),
+  ].join('\n');
+}
+
+/** The main figures, in one table that fits 80 columns. */
+export function formatSummary({ series, machine, tookS }: BenchReport): string {
+  const { rate, p50, p99, errors } = FIGURES;
+  return [
+    `${sharedSettings(series)}\n`,
+    formatTable(tableOf([...settingColumns(series), rate, p50, p99, errors], series)),
+    `${printable(machineText(machine))}\ntook ${duration(tookS)}\n`,
   ].join('\n');
 }
 

@@ -21,6 +21,9 @@ export function digits(value: number): string {
 export const milliseconds = (value: number): string =>
   value >= 1000 ? `${digits(value / 1000)} s` : `${digits(value)} ms`;
 
+/** 0.25 is 25 % */
+export const percent = (share: number): string => `${count(100 * share)} %`;
+
 export const times = (ratio: number): string => `${digits(ratio)}×`;
 
 /** Of values and pages, which come in powers of two: 100 B, 4 KiB, 1 MiB. */

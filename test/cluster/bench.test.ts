@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { BenchReport, Section } from '../../bench/report/bench-report.ts';
+import { isBusy } from '../../bench/report/method.ts';
 import { readReport } from '../../bench/report/report-file.ts';
 import { Program } from '../child-process.ts';
 import { eventually } from './http-request.ts';
@@ -66,6 +67,17 @@ describe('the benchmark', { timeout: 240_000 }, () => {
     expect(series.map(({ workload }) => workload)).toContain('one node down');
     const answered = story?.timeline.filter(({ operations }) => operations > 0) ?? [];
     expect(answered.length).toBeGreaterThan((story?.timeline.length ?? 0) / 2);
+  });
+
+  it('prints a short table with --quick, and warns exactly if its report says that the machine was busy', async () => {
+    const file = join(folder, 'quick.json');
+    const { code, stdout } = await run('--quick', ...SMALL, '--json', file);
+    expect(code).toBe(0);
+    expect(stdout.toString()).toMatch(/\ntarget +workload .*ops\/s +p50 ms +p99 ms +errors\n/);
+    const { machine, series } = await readReport(file);
+    expect(series).toHaveLength(7);
+    expect(machine.busyShare).toBeDefined();
+    expect(stdout.toString().startsWith('warning: other programs use ')).toBe(isBusy(machine));
   });
 
   it('drives a cluster that is there', async () => {

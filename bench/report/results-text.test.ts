@@ -1,0 +1,67 @@
+import { describe, expect, it } from 'vitest';
+import type { Series } from './bench-report.ts';
+import { aFullReport } from './full-report-builder.ts';
+import { aRate, aReport, aSeries, aTarget } from './report-builders.ts';
+import { headline, resultsSection } from './results-text.ts';
+
+describe('the table of results', () => {
+  const section = resultsSection(aFullReport(), '../report.json');
+
+  it('names the command, the machine, the stores and the method, but no date', () => {
+    expect(section).toContain('`quorate bench --full');
+    expect(section).toContain('Example CPU @ 2.50GHz');
+    expect(section).toContain('quorate (0.1.0, flush); etcd (3.4.23, fsync by a majority);');
+    expect(section).toContain('after a warm-up of 2 s');
+    expect(section).toContain('[report](../report.json)');
+    expect(section).not.toContain('2031');
+  });
+
+  it('has one rate for each request, even if other parts measured it again', () => {
+    const rows = section.split('\n').filter((line) => line.startsWith('| quorate | PUT w=2 |'));
+    expect(rows).toEqual([expect.stringContaining('| 9,820 | 9,133–10,311 |')]);
+  });
+
+  it('escapes text from other stores and from files', () => {
+    const name = 'a | b\n<!-- bench:end -->';
+    const targets = [aTarget({ name })];
+    const report = aReport({ command: `${name} \x1b[2J`, targets, series: [aSeries({ target: name })] });
+    const text = resultsSection(report, 'report.json');
+    expect(text).toContain('| a \\| b &lt;!-- bench:end --> |');
+    expect(text).toContain('�[2J');
+    expect(text).not.toContain('<');
+  });
+});
+
+describe('the headline', () => {
+  const rates = (target: string, writes: number, reads: number): readonly Series[] => [
+    aRate(writes, { target }),
+    aRate(99_999, { target, workload: 'a weaker write' }),
+    aRate(99_999, { target, kind: 'local-read' }),
+    aRate(reads, { target, kind: 'agreed-read' }),
+  ];
+
+  it('compares quorum writes and reads with those of each peer', () => {
+    const targets = ['quorate', 'memory', 'etcd', 'redis'].map((name) =>
+      aTarget({ name, store: name, durability: 'appendfsync always' }),
+    );
+    const series = [
+      rates('quorate', 4000, 9000),
+      rates('memory', 1, 1),
+      rates('etcd', 2000, 3000),
+      rates('redis', 8000, 30_000),
+    ];
+    const text = headline(aReport({ targets, series: series.flat() }));
+    expect(text).toContain('3 nodes that share 2 cores with their clients complete [4,000 writes or 9,000 reads');
+    expect(text).toContain(
+      'That is 2.0 and 3.0 times the rates of etcd through its JSON gateway, and 0.5 and 0.3 times the rates of Redis with `appendfsync always`.',
+    );
+  });
+
+  it('compares nothing without a peer', () => {
+    expect(headline(aReport({ series: rates('quorate', 4000, 9000) }))).not.toContain('That is');
+  });
+
+  it('needs both a write and a read', () => {
+    expect(() => headline(aReport({ series: [aRate(4000)] }))).toThrow('no quorum reads and writes');
+  });
+});
