@@ -1,7 +1,7 @@
 /** Backups as folders on a real disk. */
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/in-process-cluster.ts';
 import { encodeContainer } from '../core/causality/container.ts';
@@ -107,11 +107,22 @@ describe('a folder that is made from a copy', () => {
     await expect(makeStateFolder(folder, atOnce)).rejects.toThrow(/copy is not empty/);
   });
 
-  it('does not replace anything', async () => {
-    mkdirSync(folder);
-    writeFileSync(join(folder, 'notes'), 'mine');
+  it.each([
+    ['notes'],
+    ['incomplete'],
+    ['incomplete/notes'],
+    ['incomplete/state/state.mdb'],
+    ['uncommitted/notes'],
+    ['state/notes', 'incomplete/state.mdb'],
+  ])('does not replace a folder with the file %s', async (...files) => {
+    const paths = files.map((file) => join(folder, file));
+    for (const path of paths) {
+      mkdirSync(dirname(path), { recursive: true });
+      writeFileSync(path, 'mine');
+    }
+    const before = readdirSync(folder, { recursive: true });
     await expect(makeStateFolder(folder, async () => undefined)).rejects.toThrow(/copy is not empty: expected/);
-    expect(readdirSync(folder)).toEqual(['notes']);
+    expect(readdirSync(folder, { recursive: true })).toEqual(before);
   });
 });
 

@@ -11,7 +11,7 @@
  * a mark is either untouched, or complete like all the others. The next attempt replaces marked folders, and those
  * that their lists name.
  */
-import { mkdir, readFile, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
+import { lstat, mkdir, readFile, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FatalError, messageOf } from '../errors.ts';
 import type { StateTable } from './devices.ts';
@@ -24,6 +24,7 @@ const INCOMPLETE = 'incomplete';
 const UNCOMMITTED = 'uncommitted';
 /** In the order of their removal: the marks last. */
 const ENTRIES = [STATE, UNCOMMITTED, INCOMPLETE];
+const TABLE_FILES = ['state.mdb', 'state.mdb-lock'];
 
 type Fill<T> = (states: readonly StateTable[]) => Promise<T>;
 
@@ -86,9 +87,19 @@ async function requireReplaceable(folders: readonly string[]): Promise<void> {
         (id) => listed.includes(id),
         () => false,
       );
-    if (names.every((name) => ENTRIES.includes(name)) && ((await isUnfinished(folder)) || (await isListed()))) return;
+    const areOwn = await Promise.all(names.map((name) => isOwn(folder, name)));
+    if (areOwn.every(Boolean) && ((await isUnfinished(folder)) || (await isListed()))) return;
     throw new FatalError(`${folder} is not empty: expected a new folder, or an empty one`, 2);
   });
+}
+
+/** Whether this module has made an entry of the folder. The name does not prove that: users have `incomplete/` too. */
+async function isOwn(folder: string, name: string): Promise<boolean> {
+  if (!ENTRIES.includes(name)) return false;
+  const path = join(folder, name);
+  const entry = await lstat(path);
+  if (name === UNCOMMITTED) return entry.isFile();
+  return entry.isDirectory() && (await namesIn(path)).every((file) => TABLE_FILES.includes(file));
 }
 
 /** Identifies the table in this folder, across a rename, for as long as it is not changed. */
