@@ -1,6 +1,7 @@
 /** Parses lines of NDJSON with a key and its values: those of a dump or a listing, and simple ones written by hand. */
 import { isUtf8 } from 'node:buffer';
 import { decodeBase64 } from '../client/json-value.ts';
+import type { ListedEntry } from '../client/listing.ts';
 import type { StoredValue } from '../client/stored-value.ts';
 import { hasUtf8 } from '../core/bytes.ts';
 import { TYPES } from '../core/kinds/typed/data-types.ts';
@@ -50,6 +51,8 @@ const VERSION_FIELDS = ['value', 'valueBase64', 'json', 'contentType', 'meta', '
 /** Fields of a listing that refer to writes of the listed bucket. They have no meaning in another one, and are ignored. */
 const PASSED_OVER = ['dot', 'lastModified', 'context'];
 
+const WITH_YEAR_AND_DAY = /\d{4}\D+\d|\d\D+\d{4}/;
+
 /** Undefined for the last line of a listing, and for a blank line. Errors: an Error that says what is malformed. */
 export function readDumpLine(line: Uint8Array): DumpedKey | undefined {
   const text = textOfLine(line);
@@ -70,6 +73,16 @@ export function readDumpLine(line: Uint8Array): DumpedKey | undefined {
   if (!Array.isArray(siblings) || siblings.length === 0) throw new Error('siblings: expected a list of values');
   refuseUnknown(version, PASSED_OVER);
   return { key, ...contentOf(siblings.map(fieldsOf)) };
+}
+
+/** A stored key, as its line in a dump would be parsed. */
+export function dumpedKeyOf({ key, siblings }: ListedEntry): DumpedKey {
+  for (const { type, operation = {}, expires = 'never' } of siblings)
+    if (type !== undefined) return { key, versions: [], merged: { type, operation, ttl: undefined, expires } };
+  const versions = siblings.map(({ value, contentType, meta, expires = 'never' }) => {
+    return { value, contentType, meta, ttl: undefined, expires };
+  });
+  return { key, versions };
 }
 
 function contentOf(siblings: readonly Fields[]): Omit<DumpedKey, 'key'> {
@@ -150,7 +163,9 @@ function lifeOf(fields: Fields): DumpedLife {
   if (hasNoEnd) return { ttl: undefined, expires: 'never' };
   if (time === undefined) return { ttl, expires: undefined };
   const ms = Date.parse(time);
-  if (Number.isNaN(ms)) throw new Error('expires: expected a date');
+  // A past date deletes the key, so it must not be a guess: `Date.parse` reads "300" as a year, and "May 5" as in 2001.
+  if (Number.isNaN(ms) || (ms <= Date.now() && !WITH_YEAR_AND_DAY.test(time)))
+    throw new Error('expires: expected a date, such as 2030-05-01T12:00:00Z. A duration goes into the field "ttl"');
   return { ttl: undefined, expires: new Date(ms).toISOString() };
 }
 

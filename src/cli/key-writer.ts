@@ -8,7 +8,7 @@ import type { Content, ReadResult } from '../client/results.ts';
 import { TYPES } from '../core/kinds/typed/data-types.ts';
 import { FatalError, messageOf } from '../errors.ts';
 import { type Hashes, loadHashes } from '../system/hash.ts';
-import type { DumpedKey, DumpedLife, DumpedOperation, DumpedVersion } from './dump-line.ts';
+import { type DumpedKey, type DumpedLife, type DumpedOperation, type DumpedVersion, dumpedKeyOf } from './dump-line.ts';
 import { KeyCount } from './key-count.ts';
 import { say } from './terminal.ts';
 
@@ -47,7 +47,7 @@ type Writes = () => readonly Promise<unknown>[];
 /**
  * Writes many keys idempotently: afterwards each has exactly the given values, however often this is repeated. Keys without values are deleted. A
  * single value replaces the existing ones, and siblings replace those from before, but not each other. A counter, set or map is set in one operation.
- * Only a value of another type is deleted first.
+ * Only a value of another type is deleted first, and it is written back if the new one is refused.
  *
  * So writes can be retried even if they may have been applied, which the client never does by itself.
  */
@@ -57,6 +57,9 @@ export class KeyWriter {
   /** Keys whose writes are in flight. */
   private readonly open = new Set<string>();
   private openBytes = 0;
+  /** The earlier values of those that are deleted first. */
+  private readonly earlier = new Map<string, DumpedKey>();
+  private isClosed = false;
   /** Called when a key's writes have ended. */
   private ended = (): void => {};
   private pausing: Promise<void> | undefined;
@@ -103,6 +106,16 @@ export class KeyWriter {
     await this.until(() => this.open.size === 0);
   }
 
+  /** Waits until no key is deleted without its new value or its old one. Call it before exiting, even after an error. */
+  async close(): Promise<void> {
+    this.isClosed = true;
+    while (this.earlier.size > 0) {
+      await new Promise<void>((resolve) => {
+        this.ended = resolve;
+      });
+    }
+  }
+
   /** The free share of the limits. */
   private get room(): number {
     return 1 - Math.max(this.open.size / KEYS_MAX, this.openBytes / BYTES_MAX);
@@ -143,7 +156,7 @@ export class KeyWriter {
         if (live.merged === undefined) await this.replace(live, deletesFirst);
         else {
           // The same operation in all attempts: nodes detect a retry by its idempotency key, and refuse a different operation with the same one.
-          operation ??= this.operationOf(key.key, live.merged, await this.find(key), deletesFirst);
+          operation ??= await this.operationOf(key.key, live.merged, await this.find(key), deletesFirst);
           await allOf(operation());
         }
         this.progressMs = performance.now();
@@ -156,7 +169,7 @@ export class KeyWriter {
           continue;
         }
         if (!this.mayPass(error, attempt, beganMs)) {
-          this.failed(key.name, error);
+          this.failed(key.name, await this.writeBack(key.key, error));
           break;
         }
         if (attempt >= ATTEMPTS_UNSAID) this.waits(key.name, error);
@@ -165,8 +178,34 @@ export class KeyWriter {
       }
     }
     this.open.delete(key.key);
+    this.earlier.delete(key.key);
     this.openBytes -= key.bytes;
     this.ended();
+  }
+
+  /** Saves the key's values before it is deleted. A listing tells how to create a counter, set or map; a read does not. */
+  private async remember(key: string): Promise<void> {
+    if (this.earlier.has(key)) return;
+    const options = { prefix: key, limit: 1, values: true, r: 'quorum', timeoutMs: PATIENT_MS } as const;
+    const [first] = (await this.client.list(this.bucket, options)).entries;
+    if (this.isClosed) throw new Error('not written, because the command has stopped');
+    this.earlier.set(key, first?.key === key ? dumpedKeyOf(first) : { key, versions: [] });
+  }
+
+  /** Undoes the deletion, if any, of a key whose new value has failed with `error`. Returns the error to report. */
+  private async writeBack(key: string, error: unknown): Promise<unknown> {
+    const earlier = this.earlier.get(key);
+    if (earlier === undefined) return error;
+    const { merged, versions } = earlier;
+    try {
+      const found = await this.find(earlier);
+      if (found.kind !== 'missing') return error;
+      if (merged !== undefined) await allOf((await this.operationOf(key, merged, found, false))());
+      else await allOf(versions.map((version) => this.put(key, version, found.context)));
+      return error;
+    } catch (cause) {
+      return new Error(`${messageOf(error)}. The earlier value may have been deleted: ${messageOf(cause)}`, { cause });
+    }
   }
 
   private mayPass(error: unknown, attempt: number, beganMs: number): error is ClientError {
@@ -200,6 +239,7 @@ export class KeyWriter {
   /** Replaces the existing values by writes that do not replace each other. */
   private async replaceSeen(key: KeyToWrite, deletesFirst: boolean): Promise<void> {
     const { context } = await this.find(key);
+    if (deletesFirst) await this.remember(key.key);
     const removed = deletesFirst ? [this.remove(key.key, context)] : [];
     await allOf([...removed, ...key.versions.map((version) => this.put(key.key, version, context))]);
     if (key.versions.length > 1 && !this.keepsSiblings) await this.requireSiblings(key);
@@ -216,7 +256,12 @@ export class KeyWriter {
     throw new Error(`only 1 of ${key.versions.length} siblings was stored: ${advice}`);
   }
 
-  private operationOf(key: string, merged: DumpedOperation, found: ReadResult, deletesFirst: boolean): Writes {
+  private async operationOf(
+    key: string,
+    merged: DumpedOperation,
+    found: ReadResult,
+    deletesFirst: boolean,
+  ): Promise<Writes> {
     const { context } = found;
     const isAnew = deletesFirst || found.kind === 'siblings';
     const present = found.kind === 'value' ? jsonOf(found) : undefined;
@@ -225,10 +270,12 @@ export class KeyWriter {
     const options = { ...this.options, ttl, expires, context, idempotencyKey: randomUUID() };
     const operate = () => this.client.merged(merged.type, this.bucket, key).operate(operation, options);
     // Reads of a linearizable bucket have no context. It refuses the operation, so its value must not be deleted.
-    return () => (isAnew && context ? [this.remove(key, context), operate()] : [operate()]);
+    if (!isAnew || !context) return () => [operate()];
+    await this.remember(key);
+    return () => [this.remove(key, context), operate()];
   }
 
-  private find({ key }: KeyToWrite, r?: 'all'): Promise<ReadResult> {
+  private find({ key }: DumpedKey, r?: 'all'): Promise<ReadResult> {
     return this.client.get(this.bucket, key, { r, timeoutMs: PATIENT_MS });
   }
 

@@ -40,6 +40,7 @@ export async function load(bucket: string, file: string | undefined, options: Lo
   try {
     await loadAll(source, writer, options, (text) => shown.show([`loading ${bucket}: ${text}`]), shown.isTerminal);
   } finally {
+    await writer.close();
     shown.show([]);
   }
   const { written, errors } = writer;

@@ -37,11 +37,12 @@ const TYPED = {
   'map of other fields': map({ a: { increment: 0 }, c: { assign: {} } }),
 };
 
-async function bucketWith(conflict: string) {
+async function bucketWith(conflict: string, valueBytes?: number) {
   const cluster = await sharedCluster();
-  const bucket = `replaced-${conflict}`;
+  const bucket = `replaced-${conflict}${valueBytes ?? ''}`;
+  const limit = valueBytes === undefined ? [] : ['--value-bytes', `${valueBytes}`];
   const url = ['--url', cluster.url('n1')];
-  expect(await quorate(['bucket', bucket, '--conflict', conflict, ...url])).toMatchObject({ code: 0 });
+  expect(await quorate(['bucket', bucket, '--conflict', conflict, ...limit, ...url])).toMatchObject({ code: 0 });
   const client = new QuorateClient([cluster.url('n2')]);
   const load = async (lines: readonly object[]) => {
     const input = lines.map((line) => JSON.stringify(line)).join('\n');
@@ -88,4 +89,31 @@ it('keeps the old value if a linearizable bucket refuses a counter', async () =>
   await load([{ key: 'kept', value: 'old' }]);
   expect(await load([{ key: 'kept', ...TYPED.counter }])).toMatchObject({ code: 1 });
   expect(await read('kept')).toEqual([expect.stringContaining('old')]);
+});
+
+const LARGE_SET = set(...Array.from({ length: 100 }, (_, i) => `${i}`));
+
+it.each([
+  ['set', LARGE_SET],
+  ['value', { value: 'x'.repeat(1000) }],
+])('keeps the old value if the new %s is too large', async (kind, large) => {
+  const { load, read } = await bucketWith('siblings', 500);
+  const old = Object.entries({ ...PLAIN, ...SIBLINGS, ...TYPED }).map(([name, line]) => ({
+    key: kind + name,
+    ...line,
+  }));
+  const readAll = () => Promise.all(old.map(({ key }) => read(key)));
+  expect(await load(old)).toEqual({ code: 0, stderr: '' });
+  const before = await readAll();
+  expect(await load(old.map(({ key }) => ({ key, ...large })))).toMatchObject({ code: 1 });
+  expect(await readAll()).toEqual(before);
+});
+
+it('keeps all old values if it stops after many errors', async () => {
+  const { load, read } = await bucketWith('siblings', 500);
+  const keys = Array.from({ length: 300 }, (_, i) => `many-${i}`);
+  await load(keys.map((key) => ({ key, ...TYPED.set })));
+  const { stderr } = await load(keys.map((key) => ({ key, ...LARGE_SET })));
+  expect(stderr).toContain('stopped after 100 errors');
+  expect((await Promise.all(keys.map(read))).flat()).toHaveLength(keys.length);
 });
