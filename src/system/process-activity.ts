@@ -1,27 +1,36 @@
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 
 /** Positions in `/proc/PID/stat` after the program's name: proc_pid_stat(5). */
 const [STATE, USER_TIME, SYSTEM_TIME] = [0, 11, 12];
 
 /**
- * Returns a function that tells whether another process has used a processor since the previous call, or waits for one or for a disk. It always
- * returns true where the system has no `/proc`.
+ * Returns a function that tells whether another process has used a processor since the previous call, or any of its
+ * threads waits for one or for a disk. It always returns true where the system has no `/proc`.
  */
 export function activityOf(pid: number | undefined): () => boolean {
   let previous: string | undefined;
   return () => {
-    const fields = statOf(pid);
+    const fields = statOf(`/proc/${pid}`);
     if (fields === undefined) return true;
     const times = `${fields[USER_TIME]} ${fields[SYSTEM_TIME]}`;
     const hasRun = previous !== undefined && times !== previous;
     previous = times;
-    return hasRun || fields[STATE] === 'R' || fields[STATE] === 'D';
+    return hasRun || threadsOf(pid).some((thread) => /^[RD]$/.test(statOf(thread)?.[STATE] ?? ''));
   };
 }
 
-function statOf(pid: number | undefined): readonly string[] | undefined {
+/** The times of a process include all its threads, but its state is that of the main one, which may wait for another. */
+function threadsOf(pid: number | undefined): readonly string[] {
   try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
+    return readdirSync(`/proc/${pid}/task`).map((thread) => `/proc/${pid}/task/${thread}`);
+  } catch {
+    return [];
+  }
+}
+
+function statOf(folder: string): readonly string[] | undefined {
+  try {
+    const stat = readFileSync(`${folder}/stat`, 'utf8');
     // The name, in parentheses, may contain anything.
     return stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   } catch {
