@@ -6,7 +6,7 @@
  * each backup, and needs room for another one and its copy. Ends with 0 only if everything was done. Variables change it:
  *
  * - TELL: a command that gets the report on its stdin if something failed, such as `mail -s "Quorate backup" ops@example.org`
- * - KEEP: how many backups to keep
+ * - KEEP: how many backups to keep; 0 keeps all
  * - PATIENCE: how many seconds the copy may take until it serves
  */
 import { spawn, spawnSync } from 'node:child_process';
@@ -24,9 +24,10 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { createServer } from 'node:net';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { setSignalDefaults } from '../dist/src/cli/process-signals.js';
 
 const { TELL, KEEP = '7', PATIENCE = '900' } = process.env;
 const [folder] = process.argv.slice(2);
@@ -50,6 +51,7 @@ function quorate(args, env = process.env) {
 
 async function backUp() {
   if (folder === undefined) throw new Error('expected the folder for backups');
+  if (!/^\d*$/.test(KEEP)) throw new Error(`KEEP: expected a number of backups, and found "${KEEP}"`);
   const name = await unusedName();
   const unfinished = `${name}.unfinished`;
   mkdirSync(folder, { recursive: true });
@@ -65,7 +67,9 @@ async function backUp() {
     await check(unfinished, cluster, name);
     if (missing.length === 0) {
       rename(unfinished, name);
-      for (const old of finished('').slice(0, -Number(KEEP))) remove(old);
+      // After the clock was set back, the new backup does not have the latest name.
+      const others = finished('').filter((other) => other !== basename(name));
+      if (Number(KEEP) > 0) for (const old of others.reverse().slice(Number(KEEP) - 1)) remove(old);
       quorate(['put', 'backups', 'done', name]);
       say(`${name} can be restored`);
       return;
@@ -145,7 +149,9 @@ async function check(backups, { cluster, members }, expected) {
   });
   const ended = once(program, 'exit');
   // If this script is killed, the pipe closes without a line, and the shell stops the copy.
-  const guard = spawn('sh', ['-c', `read -r _ || kill ${program.pid}`], { stdio: ['pipe', 'ignore', 'ignore'] });
+  const guard = spawn('sh', ['-c', `trap '' HUP USR1 USR2; read -r _ || kill ${program.pid}`], {
+    stdio: ['pipe', 'ignore', 'ignore'],
+  });
   program.on('exit', () => guard.stdin.end('\n'));
   try {
     await served(() => quorate(['get', 'backups', 'begun', '--config', file], env) === expected, program);
@@ -163,7 +169,7 @@ ${readFileSync(log, 'utf8').split('\n').slice(-10).join('\n')}`);
 async function served(isThere, program) {
   const endMs = Date.now() + Number(PATIENCE) * 1000;
   let problem = new Error('there was no time for it');
-  while (Date.now() < endMs && program.exitCode === null) {
+  while (Date.now() < endMs && program.exitCode === null && program.signalCode === null) {
     try {
       if (isThere()) return;
       problem = new Error('it has another value');
@@ -183,6 +189,7 @@ async function freePorts(count) {
   return ports;
 }
 
+setSignalDefaults();
 try {
   await backUp();
 } catch (error) {

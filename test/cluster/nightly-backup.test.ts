@@ -2,7 +2,7 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { type Finished, killedAt, Program } from '../child-process.ts';
 import { mountSmallDisk, WHY_NO_SMALL_DISK } from '../small-disk.ts';
 import { RealCluster } from './real-cluster.ts';
@@ -46,23 +46,42 @@ it('keeps the latest backups, each of which was restored', async () => {
   expect(readdirSync(join(backups, latest))).toEqual(MEMBERS);
 });
 
+it('ignores reload signals, and keeps the new backup even if others have later names', async () => {
+  const folder = join(cluster.folder, 'signalled');
+  mkdirSync(join(folder, '2999-01-01T03-00-00'), { recursive: true });
+  const program = new Program(SCRIPT, [folder], { KEEP: '1' }, cluster.folder);
+  await program.until(/verified/);
+  for (const signal of ['SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const) program.child.kill(signal);
+  expect(await program.finish()).toMatchObject({ code: 0, stderr: '' });
+  expect(readdirSync(folder).map((name) => readdirSync(join(folder, name)))).toEqual([MEMBERS]);
+});
+
+it('refuses a KEEP that is not a number of backups', async () => {
+  expect(await backUp({ KEEP: '-1' })).toMatchObject({ code: 1, told: expect.stringContaining('KEEP: expected') });
+});
+
 it('leaves only whole backups under finished names, wherever it is killed', async () => {
-  const folder = join(cluster.folder, 'killed');
+  // Each step takes a run of the script, which starts processes for each node.
+  const single = await RealCluster.create({ nodes: 1 });
+  onTestFinished(() => single.remove());
+  await single.start(['n1']);
+  const folder = join(single.folder, 'killed');
   const old = join(folder, '2020-01-01T03-00-00');
   // killed-commands.test.ts has the steps within a backup.
   const settings = { KEEP: '1', KILL_IGNORE: 'unfinished/' };
   for (let step = 1; ; step++) {
     rmSync(folder, { recursive: true, force: true });
-    for (const id of MEMBERS) mkdirSync(join(old, id), { recursive: true });
+    for (const id of ['n1', 'n2']) mkdirSync(join(old, id), { recursive: true });
     const { code, signal } = await new Program(
       SCRIPT,
       [folder],
       { ...settings, ...killedAt(step, folder) },
-      cluster.folder,
+      single.folder,
     ).finish();
     const finished = readdirSync(folder).filter((name) => FINISHED.test(name));
     expect(finished).not.toEqual([]);
-    for (const name of finished) expect(readdirSync(join(folder, name))).toEqual(MEMBERS);
+    for (const name of finished)
+      expect(readdirSync(join(folder, name))).toEqual(join(folder, name) === old ? ['n1', 'n2'] : ['n1']);
     if (signal === null) return expect([code, step > 4]).toEqual([0, true]);
   }
 }, 300_000);
