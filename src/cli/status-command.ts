@@ -4,6 +4,7 @@ import type { AccessView, ClusterView, Transfer } from '../admin/api.ts';
 import type { HealthView } from '../admin/health.ts';
 import type { NodesView } from '../admin/node-states.ts';
 import { ClientError } from '../client/client-error.ts';
+import { memberUrl, nodeUrls } from '../client/node-order.ts';
 import type { QuorateClient } from '../client/quorate-client.ts';
 import { byEntry } from '../core/cluster/processes.ts';
 import { EXIT, type ExitWith } from './exit-codes.ts';
@@ -42,8 +43,8 @@ export function addStatus(program: Command, exitWith: ExitWith): void {
 }
 
 async function status(options: StatusOptions): Promise<number> {
-  const client = clientOf(options, { deadlineMs: ANSWER_MS });
   const { wait, check } = options;
+  const client = clientOf(wait === undefined ? options : await withSuccessors(options), { deadlineMs: ANSWER_MS });
   if (check) return checkHealth(client, options.json);
   const isInPlace = wait === undefined || (await allInPlace(client, wait === true ? Number.POSITIVE_INFINITY : wait));
   if (!isInPlace) say('--wait timed out: transfers or changes of members are still in progress');
@@ -69,6 +70,18 @@ async function status(options: StatusOptions): Promise<number> {
     return health === undefined ? all : `${health.summary}\n\n${all}`;
   });
   return isInPlace ? EXIT.ok : EXIT.error;
+}
+
+/** A leaving node exits when its data has moved. Adds the members that stay, so that they can answer from then on. */
+async function withSuccessors(options: UrlOptions): Promise<UrlOptions> {
+  const { url } = options;
+  const client = clientOf(options, { deadlineMs: ANSWER_MS });
+  // The wait that follows reports a node that does not respond.
+  const [health, view] = await Promise.all([client.health(), client.cluster()]).catch(() => []);
+  if (!view?.members.some(({ id, state }) => id === health?.node && state === 'leaving')) return options;
+  const scheme = nodeUrls(url.urls)[0]?.startsWith('https:') ? 'https' : 'http';
+  const staying = view.members.filter(({ state }) => state === 'active').map((member) => memberUrl(member, scheme));
+  return { ...options, url: { ...url, urls: [...url.urls, ...staying] } };
 }
 
 const LOOK_MS = 1000;

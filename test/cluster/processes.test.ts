@@ -216,3 +216,16 @@ it('a machine gets more processes, and has fewer again, while the cluster serves
   const { members } = await operator.cluster();
   expect(members.map(({ id, state }) => `${id} ${state}`)).not.toContain('a.3 active');
 });
+
+it('a whole machine leaves, and `status --wait` at its address outlasts it', async () => {
+  await machines.stop('c');
+  const leaving = await machines.start('c', 2);
+  await machines.ready();
+  const operator = new QuorateClient([machines.url('b')]);
+  await eventually(async () => (await operator.health()).status === 'ok');
+  const url = ['--url', machines.url('c')];
+  expect(await quorate(['leave', 'c', '--yes', ...url])).toMatchObject({ code: 0 });
+  expect(await quorate(['status', '--wait', ...url])).toMatchObject({ code: 0 });
+  expect(await leaving.ended()).toMatchObject({ code: 0 });
+  await eventually(async () => (await operator.cluster()).members.every(({ id }) => !id.startsWith('c')));
+});
