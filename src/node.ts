@@ -150,7 +150,16 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
   const { metadataLog, digestBytes, antiEntropy: exchanges = true } = ports;
   let isStopped = false;
   const membership = new Membership({
-    ...{ self, config, store, transport, security, clock, random, logger, onFatal, metadataLog },
+    self,
+    config,
+    store,
+    transport,
+    security,
+    clock,
+    random,
+    logger,
+    onFatal,
+    metadataLog,
     protocol: ports.protocol ?? PROTOCOL_VERSION,
     onAffiliation: (affiliation, isConfirmed) => transport.affiliate(affiliation, isConfirmed),
     examine: (state) => recovery.examine(state),
@@ -176,14 +185,23 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     calls.notify(node, METHOD.changed, new ByteWriter().string(name).view()),
   );
   const versions = new NewVersions({
-    ...{ stamps, nowMs, checksum32: ports.checksum32, hash64: ports.hash64, lastWinsUntil: lastWins },
+    stamps,
+    nowMs,
+    checksum32: ports.checksum32,
+    hash64: ports.hash64,
+    lastWinsUntil: lastWins,
     receiptMs: config.timeouts.idempotencyMs,
   });
   const replica = new Replica({
-    ...{ self, store, clock, currentView },
+    self,
+    store,
+    clock,
+    currentView,
     limits: config.limits,
     hashOf: siblingHash(ports.checksum32),
-    ...{ versions, nowMs, lastWinsUntil: lastWins },
+    versions,
+    nowMs,
+    lastWinsUntil: lastWins,
     settingsKnownUntil: () => stampAt(membership.settingsKnownMs),
     ownActor: () => permissions.actor,
     forgot: (partition) => membership.forgot(partition),
@@ -205,7 +223,17 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
   const scan = new ContentScan({ store, replica, clock, logger, keys: limits.keys });
   const equals = new EqualOwners({ store, scan, currentView });
   const recovery = new Recovery({
-    ...{ self, store, replica, hints, catchUp, permissions, detector, currentView, clock, random, logger },
+    self,
+    store,
+    replica,
+    hints,
+    catchUp,
+    permissions,
+    detector,
+    currentView,
+    clock,
+    random,
+    logger,
     isStopped: () => isStopped,
     isLeader: () => membership.raftMetrics?.isLeader ?? false,
     propose: (...agreed) => membership.retire(...agreed),
@@ -249,7 +277,15 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
         [METHOD.vacancy, vacancyHandler({ store, hints, currentView })],
         [METHOD.readHint, readHintHandler({ fallback, hints, replica, versions, store, admit })],
         ...syncHandlers({
-          ...{ replica, store, clock, admit, digest, life, limits, contents, equals },
+          replica,
+          store,
+          clock,
+          admit,
+          digest,
+          life,
+          limits,
+          contents,
+          equals,
           retirements: () => membership.view?.state.retirements.values() ?? [],
           isGranted: () => permissions.actor !== undefined,
           isEqual: (peer) => antiEntropy.isEqual(peer),
@@ -279,22 +315,47 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
   const readRepairs = new ReadRepairs({ self, calls, clock, takeIn });
   const latencies = new RequestLatencies();
   const distances = new NodeDistances({
-    ...{ self, clock, calls, detector, latencies, currentView },
+    self,
+    clock,
+    calls,
+    detector,
+    latencies,
+    currentView,
     onChange: () => plans.forget(),
   });
   const plans = new RequestPlans({ self, clock, store, permissions, detector, distances });
   const own: OwnNode = {
-    ...{ self, clock, random, currentView, whyNoView, permissions, detector, peerClocks, plans },
+    self,
+    clock,
+    random,
+    currentView,
+    whyNoView,
+    permissions,
+    detector,
+    peerClocks,
+    plans,
     partitionOf: partitionerOfView({ currentView, whyNoView }, ports),
     tokenMac: tokenMacOfView(ports),
-    ...{ calls, gathered: gatheredCalls(calls), hedge, latencies },
+    calls,
+    gathered: gatheredCalls(calls),
+    hedge,
+    latencies,
     slowLog: new SlowLog(config.timeouts.slowMs, logger, clock),
-    ...{ store, replica, hints, stamps, admit },
+    store,
+    replica,
+    hints,
+    stamps,
+    admit,
   };
   const eventual: EventualNeeds = { ...own, fallback, readRepairs, versions, counts: { missed: 0 } };
   const agreed: AgreedNeeds = {
-    ...{ ...own, acceptors, histories, versions },
-    ...{ turns: new KeyTurns(clock), electorates: new Electorates(self), ownVersions: new OwnVersions() },
+    ...own,
+    acceptors,
+    histories,
+    versions,
+    turns: new KeyTurns(clock),
+    electorates: new Electorates(self),
+    ownVersions: new OwnVersions(),
     readUpdate: (input, key) => readUpdate(input, replica.room.valueBytesOf(key)),
     nameOfWrite: namesOfWrites(() => random.bytes(6)),
   };
@@ -304,22 +365,48 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
   const agreedExpiry = new AgreedExpiry(agreed);
   const stability = new CausalStability({ self, clock, nowMs, currentView, detector, hints, replica });
   const expiry = new Expiry({
-    ...{ replica, clock, hints, lastWinsUntil: lastWins },
+    replica,
+    clock,
+    hints,
+    lastWinsUntil: lastWins,
     nowMs: () => (peerClocks.agrees && permissions.actor !== undefined ? nowMs() : undefined),
     isStable: (...write) => stability.isStable(...write),
     waits: (partition, key) => agreedExpiry.ended(partition, key),
   });
   const steps = new OwnershipSteps({
-    ...{ self, store, replica, hints, clock, logger, currentView },
-    ...{ drain: (isDraining) => membership.drain(isDraining), drainNoticeMs: config.timeouts.drainNoticeMs },
+    self,
+    store,
+    replica,
+    hints,
+    clock,
+    logger,
+    currentView,
+    drain: (isDraining) => membership.drain(isDraining),
+    drainNoticeMs: config.timeouts.drainNoticeMs,
     propose: (...done) => membership.step(...done),
   });
   const antiEntropy = new AntiEntropy({
-    ...{ self, replica, store, calls, clock, random, logger, detector, currentView, digest, recovery },
-    ...{ catchUp, permissions, scan, steps, stability },
+    self,
+    replica,
+    store,
+    calls,
+    clock,
+    random,
+    logger,
+    detector,
+    currentView,
+    digest,
+    recovery,
+    catchUp,
+    permissions,
+    scan,
+    steps,
+    stability,
     waitsFor: (view, partition) => membership.waitsFor(view, partition),
     caughtUp: (partition) => promises.lost(partition, floorAfterLoss(stamps.last, nowMs())),
-    ...{ contents, limits, equals },
+    contents,
+    limits,
+    equals,
   });
   const feeds = new ChangeFeeds(agreed, followed);
   const watch = new KeyWatch(own, followed);
@@ -327,10 +414,26 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
   const { valueBytes } = config.limits;
   const api = new LocalApi(keys, own, membership, valueBytes, incoming, { feeds, watch }, security, ports.program);
   const delivery = new HintDelivery({
-    ...{ self, calls, clock, random, logger, store, hints, takeIn, detector, currentView },
+    self,
+    calls,
+    clock,
+    random,
+    logger,
+    store,
+    hints,
+    takeIn,
+    detector,
+    currentView,
   });
   const backups = new BackupSource({
-    ...{ store, hints, catchUp, permissions, clock, logger, currentView, checksum32: ports.checksum32 },
+    store,
+    hints,
+    catchUp,
+    permissions,
+    clock,
+    logger,
+    currentView,
+    checksum32: ports.checksum32,
     appliedIndex: () => membership.raftMetrics?.applied ?? 0,
   });
   return {

@@ -99,7 +99,13 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
   const program = { usage: () => usage.read(), loopDelayMs: () => delay.oftenLateMs() };
   const node = await blamingFolder(own.data, () =>
     createNode(config, id, {
-      ...{ ...ports, transport, store, hash64, checksum32, tokenMacs, onFatal },
+      ...ports,
+      transport,
+      store,
+      hash64,
+      checksum32,
+      tokenMacs,
+      onFatal,
       security: secret && transport,
       program: { ...program, version, secrets: () => authorities?.ids },
     }),
@@ -126,7 +132,10 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
     group === undefined || !isSupervised()
       ? undefined
       : new MachineProcess({
-          ...{ node: id, group, metrics, channel: process },
+          node: id,
+          group,
+          metrics,
+          channel: process,
           serve: (socket) => server.take(socket),
           isReady: () => server.isReady,
           isFull: () => server.isFull,

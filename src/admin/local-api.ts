@@ -105,7 +105,14 @@ export class LocalApi implements StoreApi {
       settings,
       ...(isLocal && { localQuorums: isLocal }),
       members: [...state.members, ...waiting].map(({ id, number, weight, host, http, rpc, state, ...place }) => ({
-        ...{ id, number, ...locationOf({ id, host, ...place }), weight, host, http, rpc, state },
+        id,
+        number,
+        ...locationOf({ id, host, ...place }),
+        weight,
+        host,
+        http,
+        rpc,
+        state,
         // A node that waits for admission sends no heartbeats.
         seenAs: state === 'waiting' && this.members.shownAs(id) !== 'down' ? 'up' : this.members.shownAs(id),
       })),

@@ -85,9 +85,13 @@ export function ownState({ node, membership, requestsPerS, startedMs, program }:
   const secrets = program?.secrets();
   const owned = currentView()?.partitionsOf(self) ?? [];
   return {
-    ...{ requestsPerS: requestsPerS(), cpu, memoryBytes, objects },
+    requestsPerS: requestsPerS(),
+    cpu,
+    memoryBytes,
+    objects,
     dataBytes: [...store.partitionBytes().values()].reduce((sum, bytes) => sum + bytes, 0),
-    ...{ diskFreeBytes, diskBytes },
+    diskFreeBytes,
+    diskBytes,
     hints: hints.count,
     divergentPartitions: new Set(syncView(node).partitions.map(({ partition }) => partition)).size,
     catchingUp: owned.filter((partition) => membership.catchUp.isOpen(partition)).length,

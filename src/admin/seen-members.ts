@@ -52,8 +52,13 @@ export class SeenMembers implements Reach {
       const seen = store.stalled ? 'stalled' : 'up';
       const hasGrant = permissions.actor !== undefined;
       return {
-        ...{ member, seen, isUp: true, condition, hasGrant },
-        ...{ hasLostFolder: false, clockLeadMs: peerClocks.leadMs },
+        member,
+        seen,
+        isUp: true,
+        condition,
+        hasGrant,
+        hasLostFolder: false,
+        clockLeadMs: peerClocks.leadMs,
       };
     }
     const seen = detector.seenAs(member.id, clock.monotonicMs());

@@ -24,7 +24,13 @@ export async function list(bucket: string, options: ListCommandOptions): Promise
   do {
     const left = limit - count;
     const page = await client.list(bucket, {
-      ...{ prefix, start, end, r, values, cursor, timeoutMs: timeout },
+      prefix,
+      start,
+      end,
+      r,
+      values,
+      cursor,
+      timeoutMs: timeout,
       ...(left < LIST_LIMIT_MAX ? { limit: left } : {}),
     });
     const lines = values ? page.entries.map(entryDocument) : page.keys;

@@ -67,9 +67,19 @@ export interface SentItem extends Partial<TypedOperation>, Pick<VersionOptions, 
 
 /** The fields of all kinds of items: programs may convert one kind into another. */
 const ITEM_FIELDS = Object.keys({
-  ...{ op: true, key: true, value: true, type: true, operation: true },
-  ...{ ifMatch: true, ifAbsent: true },
-  ...{ context: true, idempotencyKey: true, contentType: true, meta: true, ttl: true, expires: true },
+  op: true,
+  key: true,
+  value: true,
+  type: true,
+  operation: true,
+  ifMatch: true,
+  ifAbsent: true,
+  context: true,
+  idempotencyKey: true,
+  contentType: true,
+  meta: true,
+  ttl: true,
+  expires: true,
 } satisfies Record<NamesOf<BatchItem>, true>);
 
 const OPS = Object.keys({ get: true, put: true, delete: true, update: true } satisfies Record<BatchItem['op'], true>);

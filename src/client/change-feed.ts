@@ -215,8 +215,12 @@ function lineOf(line: Uint8Array, bucket: string, url: string): Line | undefined
     if (typeof part !== 'number') throw badAnswer(answer, 'a change without its part');
     const found = siblings === undefined ? [] : siblingsOf(siblings, answer, `${bucket}/${key}`);
     return {
-      ...{ kind: 'change', key, part, context: typeof context === 'string' ? context : '' },
-      ...{ siblings: found, deleted: siblings === undefined ? deleted === true : found.length === 0 },
+      kind: 'change',
+      key,
+      part,
+      context: typeof context === 'string' ? context : '',
+      siblings: found,
+      deleted: siblings === undefined ? deleted === true : found.length === 0,
     };
   }
   if (typeof cursor === 'string') return { kind: 'cursor', cursor };

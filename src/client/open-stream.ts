@@ -41,7 +41,9 @@ export async function openStream(
     document === undefined
       ? { method: 'GET', target, headers }
       : {
-          ...{ method: 'POST', target, headers: { ...headers, 'content-type': 'application/json' } },
+          method: 'POST',
+          target,
+          headers: { ...headers, 'content-type': 'application/json' },
           body: Buffer.from(JSON.stringify(document)),
         };
   const sent = new HttpRequest(connections, message, life);

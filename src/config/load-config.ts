@@ -77,8 +77,13 @@ function complete(file: z.infer<typeof CONFIG_SCHEMA>, raw: unknown, folder: str
     nodes: inTurns(file.nodes.map((entry) => nodesOf(entry, folder))),
     given: new Set(RECORDED_SETTINGS.filter((setting) => isGiven(raw, setting))),
     timeouts: {
-      ...{ requestMs: request, progressMs: progress, idleMs: idle, drainMs: drain, drainNoticeMs: drainNotice },
-      ...{ slowMs: slow, idempotencyMs: idempotency },
+      requestMs: request,
+      progressMs: progress,
+      idleMs: idle,
+      drainMs: drain,
+      drainNoticeMs: drainNotice,
+      slowMs: slow,
+      idempotencyMs: idempotency,
     },
   };
 }

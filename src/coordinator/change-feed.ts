@@ -246,7 +246,10 @@ export class ChangeFeeds {
     const { owner, clock } = begun;
     const isBeginning = from?.next === undefined;
     const request: ListRequest = {
-      ...{ epoch: view.epoch, partitions: [partition], limit: PAGE_KEYS, listed: 'values' },
+      epoch: view.epoch,
+      partitions: [partition],
+      limit: PAGE_KEYS,
+      listed: 'values',
       range: { from: from?.next ?? range.from, to: range.to },
     };
     const page = await askForKeys(this.needs, owner, request, CALL_MS);

@@ -258,7 +258,10 @@ class KeySearch {
     const questions = open
       .filter(({ owners }) => owners[0] === self && owners.length >= this.required)
       .map(({ partition, owners }) => ({
-        ...{ partition, clock: undefined, asked: 0, missing: this.required - 1 },
+        partition,
+        clock: undefined,
+        asked: 0,
+        missing: this.required - 1,
         owners: owners.slice(1, this.required),
       }));
     const withinMs = this.leftMs / CLOCKS_PART;

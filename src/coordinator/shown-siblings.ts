@@ -41,8 +41,13 @@ const isMerged = ({ merged }: SiblingView): boolean => merged !== undefined;
 function mergedView({ type, json, operation, latest, dots, sums }: MergedValue): SiblingView {
   const { sibling, stamp, expiresMs } = latest;
   return {
-    ...{ dot: sibling.dot, value: Buffer.from(json), contentType: 'application/json', meta: [] },
-    ...{ stampMs: stampMs(stamp), expiresMs, merged: { type, operation, dots, sums } },
+    dot: sibling.dot,
+    value: Buffer.from(json),
+    contentType: 'application/json',
+    meta: [],
+    stampMs: stampMs(stamp),
+    expiresMs,
+    merged: { type, operation, dots, sums },
   };
 }
 

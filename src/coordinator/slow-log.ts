@@ -63,7 +63,11 @@ export class SlowLog {
     }
     if (!this.isLogged(tookMs)) return;
     const line = {
-      ...{ bucket, key, tookMs: Math.round(tookMs), code, traceparent },
+      bucket,
+      key,
+      tookMs: Math.round(tookMs),
+      code,
+      traceparent,
       get explain() {
         return explain();
       },

@@ -134,8 +134,12 @@ function shownRights({ read, write, metrics, admin }: AccessRules): TokenRights 
 export function shownRequests({ api, options }: Edge): RequestsView {
   const { fromMs, ...steps } = api.requests.lastHour();
   const slow = api.slowest().map(({ atMs, kind, bucket, key, tookMs, code, explain }) => ({
-    ...{ at: new Date(atMs).toISOString(), kind, bucket, key },
-    ...{ ms: Math.round(tookMs * 1000) / 1000, outcome: code ?? 'ok' },
+    at: new Date(atMs).toISOString(),
+    kind,
+    bucket,
+    key,
+    ms: Math.round(tookMs * 1000) / 1000,
+    outcome: code ?? 'ok',
     ...(explain && { explain }),
   }));
   return { node: options.node, from: new Date(fromMs).toISOString(), ...steps, slow };

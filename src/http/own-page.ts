@@ -60,14 +60,29 @@ const WELCOME = pageFile(
  * referrer. `trusted-types 'none'` makes the browser refuse any text that is used as markup.
  */
 const POLICY = [
-  ...["default-src 'none'", "script-src 'self'", "style-src 'self'", "connect-src 'self'", 'img-src blob: data:'],
-  ...["base-uri 'none'", "form-action 'none'", "frame-ancestors 'none'"],
-  ...["require-trusted-types-for 'script'", "trusted-types 'none'"],
+  "default-src 'none'",
+  "script-src 'self'",
+  "style-src 'self'",
+  "connect-src 'self'",
+  'img-src blob: data:',
+  "base-uri 'none'",
+  "form-action 'none'",
+  "frame-ancestors 'none'",
+  "require-trusted-types-for 'script'",
+  "trusted-types 'none'",
 ].join('; ');
 
 const HEADERS = [
-  ...['Cache-Control', 'no-cache', 'X-Content-Type-Options', 'nosniff', 'Content-Security-Policy', POLICY],
-  ...['Referrer-Policy', 'no-referrer', 'X-Frame-Options', 'DENY'],
+  'Cache-Control',
+  'no-cache',
+  'X-Content-Type-Options',
+  'nosniff',
+  'Content-Security-Policy',
+  POLICY,
+  'Referrer-Policy',
+  'no-referrer',
+  'X-Frame-Options',
+  'DENY',
 ];
 
 /** Like the other routes. Everyone who can reach the node may load the web UI. */

@@ -133,8 +133,10 @@ function unexpected(edge: Edge, { method, path, headers }: Exchange, error: unkn
 
 /** Programs send `Bearer`; browsers ask their user for `Basic` credentials. */
 const CHALLENGES = [
-  ...['WWW-Authenticate', 'Bearer realm="quorate"'],
-  ...['WWW-Authenticate', 'Basic realm="quorate: any user, and a token as password"'],
+  'WWW-Authenticate',
+  'Bearer realm="quorate"',
+  'WWW-Authenticate',
+  'Basic realm="quorate: any user, and a token as password"',
 ];
 
 function answer(edge: Edge, exchange: Exchange, error: StoreError): void {

@@ -145,7 +145,11 @@ export class GroupMembership {
   /** Resolves when this node has a grant, or was stopped. Errors: FatalError if it must not take part. */
   async join(calls: Calls): Promise<void> {
     const needs = {
-      ...{ ...this.options, folder: this.folder, calls, isStopped: () => this.isStopped, gone: () => this.gone() },
+      ...this.options,
+      folder: this.folder,
+      calls,
+      isStopped: () => this.isStopped,
+      gone: () => this.gone(),
       onWaiting: (admission: string | undefined) => {
         this.admission = admission;
         this.isNewcomer ||= admission !== undefined;
@@ -236,7 +240,16 @@ export class GroupMembership {
     const own = members.find(({ id }) => id === self);
     if (own === undefined) throw new FatalError(`${self} is not a member of the cluster`, 2);
     const options = {
-      ...{ self, store, storage, calls, clock, random, logger, onFatal, metadataLog, mayLead },
+      self,
+      store,
+      storage,
+      calls,
+      clock,
+      random,
+      logger,
+      onFatal,
+      metadataLog,
+      mayLead,
       nodes: new Map(members.map(({ id, raft }) => [raft, id])),
       // The founders have agreed on the number of partitions. An upgrade before the cluster is created must not change the default.
       creation: () =>

@@ -25,9 +25,14 @@ export interface HeartbeatNeeds {
 const LEADER_LATE_MS = 50;
 /** In the order of their bits, the lowest first. */
 const FLAGS = [
-  ...(['mayCoordinate', 'isStalled', 'isFull', 'hasHints'] as const),
-  ...(['isCatchingUp', 'awaitsGrant', 'lacksQuorums'] as const),
-];
+  'mayCoordinate',
+  'isStalled',
+  'isFull',
+  'hasHints',
+  'isCatchingUp',
+  'awaitsGrant',
+  'lacksQuorums',
+] as const;
 
 /**
  * Sends every peer a heartbeat with this node's {@link Condition}, every {@link HEARTBEAT_MS}.
@@ -100,7 +105,8 @@ export class Heartbeats {
       isCatchingUp: has('isCatchingUp'),
       awaitsGrant: has('awaitsGrant'),
       lacksQuorums: has('lacksQuorums'),
-      ...{ slowWritesMs, loopDelayMs },
+      slowWritesMs,
+      loopDelayMs,
     });
     if (from === leader() && this.timer !== undefined) this.follow(nowMs);
   }

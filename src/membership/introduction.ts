@@ -168,8 +168,12 @@ async function answerToMember(
   // This node may have lost its own place meanwhile.
   if (clusterId === undefined || recoveries === undefined || state === undefined) return { kind: 'unsure' };
   return {
-    ...{ kind: 'member', store: known() === store ? '' : known(), clusterId, recoveries },
-    ...{ partitions: state.ownership.length, founders: membersIn(state, folder) },
+    kind: 'member',
+    store: known() === store ? '' : known(),
+    clusterId,
+    recoveries,
+    partitions: state.ownership.length,
+    founders: membersIn(state, folder),
   };
 }
 
@@ -203,7 +207,8 @@ function isSame(one: WaitingNode, other: WaitingNode): boolean {
 
 /** What a node says about itself, and the cluster needs for planning. */
 export const placeOf = ({ zone, weight, machine }: NodeConfig): z.infer<typeof place> => ({
-  ...{ zone, weight },
+  zone,
+  weight,
   ...(machine !== undefined && { machine }),
 });
 

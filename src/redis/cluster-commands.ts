@@ -37,8 +37,12 @@ export function cluster({ service, session }: Context, [word = '', key]: readonl
     case 'INFO':
       return Object.entries({
         cluster_state: 'ok',
-        ...{ cluster_slots_assigned: SLOTS, cluster_slots_ok: SLOTS, cluster_slots_pfail: 0, cluster_slots_fail: 0 },
-        ...{ cluster_known_nodes: nodes.length, cluster_size: nodes.length },
+        cluster_slots_assigned: SLOTS,
+        cluster_slots_ok: SLOTS,
+        cluster_slots_pfail: 0,
+        cluster_slots_fail: 0,
+        cluster_known_nodes: nodes.length,
+        cluster_size: nodes.length,
       })
         .map(([field, value]) => `${field}:${value}\r\n`)
         .join('');

@@ -106,7 +106,11 @@ async function page({ service, buckets, bucket }: KeySpace, { pattern, type, par
   await buckets.settled(bucket);
   const isOrdinary = !buckets.isRefusing(bucket);
   const found = await service.api.keys.list({
-    ...{ bucket, prefix, partition, cursor, timeoutMs },
+    bucket,
+    prefix,
+    partition,
+    cursor,
+    timeoutMs,
     limit: PAGE_KEYS,
     values: type !== undefined,
   });

@@ -50,7 +50,9 @@ export class RedisServer implements OtherProtocol {
     const buckets = new Buckets(service.api, service.options.clock);
     const turns = { reads: new Turns(AT_ONCE), writes: new Turns(AT_ONCE) };
     this.needs = {
-      ...{ service, buckets, turns },
+      service,
+      buckets,
+      turns,
       scripts: new Scripts(service),
       waiting: new WaitingClients({ service, buckets, turns }),
       metrics: new RedisMetrics(service.options.metrics, () => connections.size),

@@ -94,8 +94,12 @@ export class Fallback {
     const firstDots = versions.dotsOfFirstCopy(write, before);
     if (firstDots?.[0] !== undefined)
       return {
-        ...{ dot: firstDots[0], dots: firstDots, sums: write.sums ?? NO_STATES, covered: context ?? EMPTY_DOTS },
-        ...{ filled: before, change: undefined },
+        dot: firstDots[0],
+        dots: firstDots,
+        sums: write.sums ?? NO_STATES,
+        covered: context ?? EMPTY_DOTS,
+        filled: before,
+        change: undefined,
         blind: versions.blindAgain(write, firstDots[0], before),
         sequence: hint?.sequence ?? 0,
       };

@@ -68,7 +68,11 @@ export class Operations {
     if (concerned === undefined) this.checkType(key, container, type);
     const stamp = stamps.next(concerned?.lastStamp ?? lastStamp(container.siblings));
     const { covered, added, sums, unseen } = operated(concerned?.siblings ?? container.siblings, operation, {
-      ...{ dot, causalClock, context, nowMs, stamp },
+      dot,
+      causalClock,
+      context,
+      nowMs,
+      stamp,
       sums: seen,
       expiresMs: ttlMs === undefined ? undefined : endMs(stamp, nowMs, ttlMs),
       continues: (earlier) => mayContinue(causalClock, dot, earlier),
@@ -76,7 +80,8 @@ export class Operations {
         idempotencyKey === undefined
           ? undefined
           : {
-              ...{ fingerprint: this.fingerprint(idempotencyKey), digest: this.digest(write) },
+              fingerprint: this.fingerprint(idempotencyKey),
+              digest: this.digest(write),
               expiresMs: Math.ceil(endMs(stamp, nowMs, receiptMs) / FORGOTTEN_MS) * FORGOTTEN_MS,
             },
     });

@@ -89,7 +89,8 @@ export class Room {
     if (bytes > valueBytes) bytes = partBytes(visibleParts(after.siblings, this.nowMs()));
     if (bytes > valueBytes && bytes > partBytes(before.siblings))
       throw new StoreError('value-too-large', `the value would take ${bytes} bytes, the limit is ${valueBytes}`, {
-        ...{ outcome: 'not_applied', retryable: false },
+        outcome: 'not_applied',
+        retryable: false,
       });
     const all = figuresOf(after.siblings).bytes;
     if (all <= objectBytes || all <= figuresOf(before.siblings).bytes) return;

@@ -38,7 +38,8 @@ export async function openStoreFolder(options: StoreFolderOptions): Promise<Stor
       );
     return await openStore({
       ...options,
-      ...{ log, state },
+      log,
+      state,
       limits: { ...limits, ...options.limits },
       disk: {
         name: folder,

@@ -39,8 +39,12 @@ function nextStop(event: KeyboardEvent, stops: readonly HTMLElement[], columns: 
   const at = stops.indexOf(event.target as HTMLElement);
   if (at < 0 || event.altKey || event.ctrlKey || event.metaKey) return undefined;
   const places: Readonly<Record<string, number>> = {
-    ...{ ArrowDown: at + columns, ArrowUp: at - columns, ArrowRight: at + 1, ArrowLeft: at - 1 },
-    ...{ Home: 0, End: stops.length - 1 },
+    ArrowDown: at + columns,
+    ArrowUp: at - columns,
+    ArrowRight: at + 1,
+    ArrowLeft: at - 1,
+    Home: 0,
+    End: stops.length - 1,
   };
   return stops[places[event.key] ?? -1];
 }

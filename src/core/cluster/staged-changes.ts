@@ -126,7 +126,12 @@ function withJoined(changed: ChangedMembers, id: NodeId, more: Partial<Member> =
   const number = memberNumber(lastNumber + 1);
   const member: Member = {
     ...node,
-    ...{ number, state: 'joining', grant: 0 as LogIndex, starts: [], protocol: 0, raft: firstRaftId(number) },
+    number,
+    state: 'joining',
+    grant: 0 as LogIndex,
+    starts: [],
+    protocol: 0,
+    raft: firstRaftId(number),
     ...more,
   };
   return {

@@ -65,7 +65,9 @@ export interface Version extends RememberingHead {
 
 /** The content of a delete, and of everything else without a value. */
 export const NO_CONTENT: Pick<Version, 'value' | 'contentType' | 'meta'> = {
-  ...{ value: new Uint8Array(0), contentType: '', meta: [] },
+  value: new Uint8Array(0),
+  contentType: '',
+  meta: [],
 };
 
 const scratch = new ByteWriter();
@@ -200,6 +202,12 @@ function readPartOf(source: ByteReader): PartOf {
 const NO_META: Version['meta'] = [];
 const NO_RECEIPTS: readonly Receipt[] = [];
 const UNKNOWN_HEAD: RememberingHead = {
-  ...{ stamp: NO_STAMP, written: undefined, isOrdered: false, expiresMs: undefined, isDeletion: false },
-  ...{ partOf: undefined, receipts: NO_RECEIPTS, round: 1 },
+  stamp: NO_STAMP,
+  written: undefined,
+  isOrdered: false,
+  expiresMs: undefined,
+  isDeletion: false,
+  partOf: undefined,
+  receipts: NO_RECEIPTS,
+  round: 1,
 };

@@ -229,7 +229,10 @@ export class KeyLine implements Line {
     const { service, nameOfWrite } = this.needs;
     const { clock, limits } = service.options;
     const request: WriteRequest = {
-      ...{ ...this.place, idempotencyKey: nameOfWrite(), context: undefined, returnValue: false },
+      ...this.place,
+      idempotencyKey: nameOfWrite(),
+      context: undefined,
+      returnValue: false,
       change: updateOf([step], { version: 2, chance: 0 }, valueBytesMax(service, this.place.bucket)),
       timeoutMs: limits.requestTimeoutMs,
     };

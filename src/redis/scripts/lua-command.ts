@@ -40,11 +40,15 @@ const PANIC = 'ERR the script was stopped by an error of the interpreter: nothin
 /** Arguments: the script, its key, and what the script gets as `ARGV`. */
 const ARGS = { least: 2, most: ANY_NUMBER };
 export const EVAL: KeyCommand = {
-  ...{ ...ARGS, isWrite: true, isRepeatable: false },
+  ...ARGS,
+  isWrite: true,
+  isRepeatable: false,
   apply: (before, call) => run(before, call, false),
 };
 export const EVAL_RO: KeyCommand = {
-  ...{ ...ARGS, isWrite: false, isRepeatable: true },
+  ...ARGS,
+  isWrite: false,
+  isRepeatable: true,
   apply: (before, call) => run(before, call, true),
 };
 export const LUA_COMMANDS: ReadonlyMap<string, KeyCommand> = new Map(Object.entries({ EVAL, EVAL_RO }));

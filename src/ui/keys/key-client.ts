@@ -43,7 +43,9 @@ export async function change(
   const present = await readKey(bucket, key, '?r=quorum');
   if (!areSame(present.versions, seen.versions)) return isDone(present, draft) ? undefined : present;
   const item = {
-    ...{ op: draft === undefined ? 'delete' : 'put', key, idempotencyKey: name },
+    op: draft === undefined ? 'delete' : 'put',
+    key,
+    idempotencyKey: name,
     ...(draft !== undefined && fieldsOf(draft)),
     ...conditionOf(present),
   };

@@ -144,7 +144,9 @@ function Fields({ place, made, action, apply }: PartProps): VNode {
         <tbody>
           {Object.entries(fieldsIn(made)).map(([field, part]) => {
             const own: PartProps = {
-              ...{ place: `${place} ${field}`, made: part, action },
+              place: `${place} ${field}`,
+              made: part,
+              action,
               apply: (operation, done, check) =>
                 apply({ update: { [field]: operation } }, done, (present) => check?.(fieldsIn(present)[field] ?? {})),
             };

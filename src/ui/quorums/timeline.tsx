@@ -69,11 +69,12 @@ const ROLES = {
 function toldOfRead({ replicas, required, quorumMs, merged, writtenBack, repaired }: ReadExplanation): Told {
   const answers = replicas.map(spanOf);
   const returns = writtenBack.map(({ node, askedMs, durableMs, failed }) => ({
-    ...{ node, role: 'given the result', fromMs: askedMs, toMs: durableMs },
-    ...{
-      outcome: failed ?? (durableMs === undefined ? 'no response yet' : `has it after ${ms(durableMs)}`),
-      hasFailed: failed !== undefined,
-    },
+    node,
+    role: 'given the result',
+    fromMs: askedMs,
+    toMs: durableMs,
+    outcome: failed ?? (durableMs === undefined ? 'no response yet' : `has it after ${ms(durableMs)}`),
+    hasFailed: failed !== undefined,
   }));
   const found = merged === undefined || merged.length === 0 ? 'no value' : count(merged.length, 'value');
   return {
@@ -120,14 +121,17 @@ function spanOf({
 function toldOfWrite({ coordinators, replicas, required, dot }: WriteExplanation): Told {
   const startedMs = coordinators.at(-1)?.askedMs ?? 0;
   const asked = coordinators.map(({ node, askedMs, endedMs, refused }) => ({
-    ...{ node, role: 'asked to coordinate', fromMs: askedMs, toMs: endedMs },
-    ...{
-      outcome: refused ?? (endedMs === undefined ? 'no response yet' : `done after ${ms(endedMs)}`),
-      hasFailed: refused !== undefined,
-    },
+    node,
+    role: 'asked to coordinate',
+    fromMs: askedMs,
+    toMs: endedMs,
+    outcome: refused ?? (endedMs === undefined ? 'no response yet' : `done after ${ms(endedMs)}`),
+    hasFailed: refused !== undefined,
   }));
   const stored = replicas.map(({ node, fallback, durableMs, acked, failed }) => ({
-    ...{ node, role: fallback ? 'keeps it as a hint' : 'stores it', fromMs: startedMs },
+    node,
+    role: fallback ? 'keeps it as a hint' : 'stores it',
+    fromMs: startedMs,
     toMs: durableMs === undefined ? undefined : startedMs + durableMs,
     outcome:
       failed ??
