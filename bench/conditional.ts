@@ -42,8 +42,8 @@ async function conditional(options: ConditionalOptions): Promise<void> {
   const where = await checkMachine();
   const runner = runnerOf({ ...options, warmup: 1, generator: 'sessions' }, (text) => liveLine(text));
   const others = await Promise.all(options.peer.map(peerTarget));
-  const ordinary = await ownTarget({});
-  const { cluster } = ordinary;
+  const eventual = await ownTarget({});
+  const { cluster } = eventual;
   const series = await cluster.during(async () => {
     const properties = {
       method: 'PUT',
@@ -52,12 +52,12 @@ async function conditional(options: ConditionalOptions): Promise<void> {
     };
     const changed = await fetch(`${cluster.urls[0]}/v1/buckets/${REFUSING}`, properties);
     if (!changed.ok) throw new Error(`the bucket ${REFUSING} cannot be set up: ${await changed.text()}`);
-    const agreed = { ...ordinary, store: refusing(cluster.n, REFUSING) };
-    const targets = [{ ...ordinary, store: quorate(cluster.n) }, agreed, ...others];
+    const linearizable = { ...eventual, store: refusing(cluster.n, REFUSING) };
+    const targets = [{ ...eventual, store: quorate(cluster.n) }, linearizable, ...others];
     for (const target of targets) await filled(target, keys, VALUE_BYTES, runner.say);
     const of = (target: Target, mix: Mix) => {
       const ways = { read: wayOf(target.store.reads, 'quorum'), write: wayOf(target.store.writes, 'quorum') };
-      const workload = `${mix.name}${target === agreed ? ', conflicts refused' : ''}`;
+      const workload = `${mix.name}${target === linearizable ? ', conflicts refused' : ''}`;
       return measurement({ keys, value: VALUE_BYTES, connections }, target, 'main', mix, { ...ways, workload });
     };
     return runner.run([PUT, CREATE, GET, READ_MODIFY_WRITE].flatMap((mix) => targets.map((target) => of(target, mix))));

@@ -4,17 +4,17 @@ import { latencyHandler } from './admin/quorum-predictions.ts';
 import { type IncomingTransfer, incomingTransfers, reportHandler } from './admin/transfers.ts';
 import { BackupSource } from './backup/backup-source.ts';
 import type { ClusterConfig } from './config/cluster-config.ts';
-import { AgreedExpiry } from './coordinator/agreed/expiry.ts';
-import { KeyTurns } from './coordinator/agreed/key-turns.ts';
-import { Electorates } from './coordinator/agreed/owners-questions.ts';
-import { type AgreedNeeds, agreeHandler } from './coordinator/agreed/requests.ts';
-import { OwnVersions } from './coordinator/agreed/round.ts';
-import { AgreedUpkeep } from './coordinator/agreed/upkeep.ts';
 import { ChangeFeeds } from './coordinator/change-feed.ts';
-import { type EventualNeeds, writeHandler } from './coordinator/eventual/ordinary-writes.ts';
+import { type EventualNeeds, writeHandler } from './coordinator/eventual/eventual-writes.ts';
 import { ReadRepairs } from './coordinator/eventual/read-repairs.ts';
 import { KeyWatch } from './coordinator/key-watch.ts';
 import { Keys } from './coordinator/keys.ts';
+import { LinearizableExpiry } from './coordinator/linearizable/expiry.ts';
+import { KeyTurns } from './coordinator/linearizable/key-turns.ts';
+import { Electorates } from './coordinator/linearizable/owners-questions.ts';
+import { type LinearizableDeps, linearizableHandler } from './coordinator/linearizable/requests.ts';
+import { OwnVersions } from './coordinator/linearizable/round.ts';
+import { AgreedUpkeep } from './coordinator/linearizable/upkeep.ts';
 import { NodeDistances } from './coordinator/node-distances.ts';
 import { type KnownCluster, type OwnNode, requireView } from './coordinator/own-node.ts';
 import { RequestLatencies } from './coordinator/request-latencies.ts';
@@ -27,7 +27,7 @@ import { lastWinsUntil } from './core/cluster/bucket-properties.ts';
 import { type Epoch, epoch, type NodeId, type ObjectKey } from './core/ids.ts';
 import type { TokenMac } from './core/kinds/context-token.ts';
 import { floorAfterLoss } from './core/paxos/acceptor.ts';
-import { namesOfWrites } from './core/paxos/agreed-write.ts';
+import { namesOfWrites } from './core/paxos/linearizable-write.ts';
 import { HedgeDelay } from './core/quorum/hedge-delay.ts';
 import { partitioner } from './core/ring/partitioner.ts';
 import { FatalError } from './errors.ts';
@@ -60,6 +60,7 @@ import { admission } from './replica/admission.ts';
 import { ChangeSignal, ChangeWatch } from './replica/change-signal.ts';
 import { changesHandler } from './replica/changed-keys.ts';
 import { siblingHash } from './replica/content-hash.ts';
+import { emptyBucketHandler } from './replica/empty-bucket.ts';
 import { Expiry } from './replica/expiry.ts';
 import { Fallback, hintHandler, readHintHandler } from './replica/fallback.ts';
 import { HintStore } from './replica/hint-store.ts';
@@ -71,7 +72,6 @@ import { readHandler } from './replica/read-handler.ts';
 import { Replica } from './replica/replica.ts';
 import { replicateHandler, writeIntake } from './replica/replicate.ts';
 import { Stamps } from './replica/stamps.ts';
-import { vacancyHandler } from './replica/vacancy.ts';
 import { Calls } from './rpc/calls.ts';
 import { gatheredCalls } from './rpc/gathered-calls.ts';
 import { afterLaterView, type RequestHandler } from './rpc/incoming.ts';
@@ -236,7 +236,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     logger,
     isStopped: () => isStopped,
     isLeader: () => membership.raftMetrics?.isLeader ?? false,
-    propose: (...agreed) => membership.retire(...agreed),
+    propose: (...args) => membership.retire(...args),
     lookMs: ports.retirementMs,
   });
   const checkStart = (write: ReplicateRequest): void => recovery.check(write);
@@ -273,8 +273,8 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
         [METHOD.promise, promiseHandler(acceptors, store)],
         [METHOD.accept, acceptHandler(acceptors, store)],
         [METHOD.floor, floorHandler(acceptors, store)],
-        [METHOD.agree, (body, request) => agree(body, request)],
-        [METHOD.vacancy, vacancyHandler({ store, hints, currentView })],
+        [METHOD.agree, (body, request) => linearizableWrite(body, request)],
+        [METHOD.vacancy, emptyBucketHandler({ store, hints, currentView })],
         [METHOD.readHint, readHintHandler({ fallback, hints, replica, versions, store, admit })],
         ...syncHandlers({
           replica,
@@ -348,7 +348,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     admit,
   };
   const eventual: EventualNeeds = { ...own, fallback, readRepairs, versions, counts: { missed: 0 } };
-  const agreed: AgreedNeeds = {
+  const linearizable: LinearizableDeps = {
     ...own,
     acceptors,
     histories,
@@ -357,12 +357,12 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     electorates: new Electorates(self),
     ownVersions: new OwnVersions(),
     readUpdate: (input, key) => readUpdate(input, replica.room.valueBytesOf(key)),
-    nameOfWrite: namesOfWrites(() => random.bytes(6)),
+    newIdempotencyKey: namesOfWrites(() => random.bytes(6)),
   };
   const write = writeHandler(eventual);
-  const agree = agreeHandler(agreed);
-  const upkeep = new AgreedUpkeep(agreed, promises);
-  const agreedExpiry = new AgreedExpiry(agreed);
+  const linearizableWrite = linearizableHandler(linearizable);
+  const upkeep = new AgreedUpkeep(linearizable, promises);
+  const linearizableExpiry = new LinearizableExpiry(linearizable);
   const stability = new CausalStability({ self, clock, nowMs, currentView, detector, hints, replica });
   const expiry = new Expiry({
     replica,
@@ -371,7 +371,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     lastWinsUntil: lastWins,
     nowMs: () => (peerClocks.agrees && permissions.actor !== undefined ? nowMs() : undefined),
     isStable: (...write) => stability.isStable(...write),
-    waits: (partition, key) => agreedExpiry.ended(partition, key),
+    waits: (partition, key) => linearizableExpiry.onExpired(partition, key),
   });
   const steps = new OwnershipSteps({
     self,
@@ -408,9 +408,9 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     limits,
     equals,
   });
-  const feeds = new ChangeFeeds(agreed, followed);
+  const feeds = new ChangeFeeds(linearizable, followed);
   const watch = new KeyWatch(own, followed);
-  const keys = new Keys(eventual, agreed);
+  const keys = new Keys(eventual, linearizable);
   const { valueBytes } = config.limits;
   const api = new LocalApi(keys, own, membership, valueBytes, incoming, { feeds, watch }, security, ports.program);
   const delivery = new HintDelivery({
@@ -489,7 +489,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
       delivery.stop();
       distances.stop();
       expiry.stop();
-      agreedExpiry.stop();
+      linearizableExpiry.stop();
       upkeep.stop();
       recovery.stop();
       await calls.stop();

@@ -153,5 +153,5 @@ function failure(own: readonly { readonly quorum: DefaultQuorum; readonly share:
 }
 
 /** Does not name the buckets, because the reader may have no right to see them. */
-const inBuckets = ({ kind, level, isAgreed }: DefaultQuorum): string =>
-  `${kind} in buckets ${isAgreed ? 'that are linearizable' : `with ${kind === 'reads' ? 'r' : 'w'}=${level}`}`;
+const inBuckets = ({ kind, level, isLinearizable }: DefaultQuorum): string =>
+  `${kind} in buckets ${isLinearizable ? 'that are linearizable' : `with ${kind === 'reads' ? 'r' : 'w'}=${level}`}`;

@@ -2,7 +2,7 @@ import type { KeyApi } from '../coordinator/api.ts';
 import { type OwnNode, requireView } from '../coordinator/own-node.ts';
 import type { SlowRequest } from '../coordinator/slow-log.ts';
 import type { AccessToken } from '../core/cluster/access.ts';
-import { type BucketProperties, propertiesIn, refusalIn } from '../core/cluster/bucket-properties.ts';
+import { type BucketProperties, consistencyOf, propertiesIn } from '../core/cluster/bucket-properties.ts';
 import type { ClusterSettings, PartitionOwners } from '../core/cluster/cluster-state.ts';
 import { locationOf } from '../core/cluster/member-location.ts';
 import { olderMember } from '../core/cluster/standing.ts';
@@ -24,13 +24,13 @@ import type {
   StoreApi,
 } from './api.ts';
 import { type HealthView, healthOf } from './health.ts';
+import { putLinearizableBucket } from './linearizable-bucket.ts';
 import { LocalChanges } from './local-changes.ts';
 import { askForStates, type NodesView, ownState, type StateSources } from './node-states.ts';
 import { asAsked } from './plan-view.ts';
 import { QuorumPredictions } from './quorum-predictions.ts';
 import type { QuorumAim, QuorumsView } from './quorums-view.ts';
 import { Readiness } from './readiness.ts';
-import { putRefusingBucket } from './refusing-bucket.ts';
 import { RequestHistory } from './request-history.ts';
 import { SeenMembers } from './seen-members.ts';
 import { sharedMachines } from './shared-machines.ts';
@@ -205,8 +205,8 @@ export class LocalApi implements StoreApi {
   }
 
   putBucket(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void> {
-    if (properties.conflict === 'refuse' || refusalIn(requireView(this.needs).state, bucket) === 'conflicts')
-      return putRefusingBucket(this.needs, this.membership, bucket, properties, timeoutMs);
+    if (properties.conflict === 'refuse' || consistencyOf(requireView(this.needs).state, bucket) === 'conflicts')
+      return putLinearizableBucket(this.needs, this.membership, bucket, properties, timeoutMs);
     return this.membership.putBucket(bucket, properties, timeoutMs);
   }
 

@@ -25,7 +25,7 @@ export interface DefaultQuorum {
   readonly kind: 'reads' | 'writes';
   readonly level: QuorumLevel;
   /** Whether it is for linearizable buckets, where a majority of the owners must agree, and there are no fallbacks. */
-  readonly isAgreed: boolean;
+  readonly isLinearizable: boolean;
   /** Whether it is the cluster's own, and not only that of some buckets. */
   readonly isOwn: boolean;
 }
@@ -89,7 +89,7 @@ export class ServedRequests {
 
   /** `isHopeful`: assumes that members which lack the data of some partitions have that of these. */
   private isServed(
-    { kind, level, isAgreed }: DefaultQuorum,
+    { kind, level, isLinearizable }: DefaultQuorum,
     group: Group,
     { lost, isHopeful = false }: { readonly lost?: Member; readonly isHopeful?: boolean } = {},
   ): boolean {
@@ -107,7 +107,7 @@ export class ServedRequests {
     const hasOnBothSides = (wanted: QuorumLevel, serves: (owner: Member) => boolean): boolean =>
       has(wanted, readers, serves) && (others.length === 0 || has(wanted, others, serves));
 
-    if (isAgreed) {
+    if (isLinearizable) {
       const votes = (owner: Member): boolean => reads(owner) && (kind === 'reads' || can(owner, 'stores'));
       const canBegin = readers.some((owner) => can(owner, 'coordinates'));
       return canBegin && hasOnBothSides('quorum', votes) && hasOnBothSides(level, votes);
@@ -161,10 +161,10 @@ function groupsIn(view: MembershipView): readonly Group[] {
 function defaultQuorums({ settings, buckets }: ClusterState): readonly DefaultQuorum[] {
   const found = new Map<string, DefaultQuorum>();
   const add = ({ r = settings.r, w = settings.w, conflict }: BucketRecord, isOwn = false): void => {
-    const isAgreed = conflict === 'refuse';
+    const isLinearizable = conflict === 'refuse';
     for (const [kind, level] of [['reads', r] as const, ['writes', w] as const]) {
-      const name = `${kind} ${level} ${isAgreed}`;
-      if (!found.has(name)) found.set(name, { kind, level, isAgreed, isOwn });
+      const name = `${kind} ${level} ${isLinearizable}`;
+      if (!found.has(name)) found.set(name, { kind, level, isLinearizable, isOwn });
     }
   };
   add(settings, true);

@@ -5,7 +5,7 @@ import { EXIT } from './exit-codes.ts';
 import { KeyWriter, PATIENT_MS } from './key-writer.ts';
 import { countOf, progressText, readableCount } from './progress.ts';
 import { clientOf, type UrlOptions } from './remote-command.ts';
-import { forTerminal, isAgreed, LiveLines, print, say } from './terminal.ts';
+import { confirm, forTerminal, LiveLines, print, say } from './terminal.ts';
 
 export interface DeletePrefixOptions extends Pick<DeleteOptions, 'w' | 'pw' | 'sloppy'>, UrlOptions {
   readonly yes?: true;
@@ -33,7 +33,7 @@ export async function deletePrefix(bucket: string, prefix: string, options: Dele
   // An empty prefix is more likely an empty variable.
   if (yes && prefix === '') throw new FatalError(`--yes needs a prefix: this would delete ${which}`, EXIT.usage);
   if (!yes && !process.stdin.isTTY) throw new FatalError(`this would delete ${which}: --yes does it`, EXIT.usage);
-  if (!yes && !(await isAgreed(`Delete ${which}?`))) {
+  if (!yes && !(await confirm(`Delete ${which}?`))) {
     say('nothing was deleted');
     return EXIT.error;
   }

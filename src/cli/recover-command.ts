@@ -15,7 +15,7 @@ import { systemRandom } from '../system/system-random.ts';
 import { clusterHere } from './cluster-file.ts';
 import { EXIT } from './exit-codes.ts';
 import { returningTokens } from './returning-tokens.ts';
-import { isAgreed, print, say } from './terminal.ts';
+import { confirm, print, say } from './terminal.ts';
 
 export interface RecoverOptions {
   /** The data folder of a remaining member, whose node must not be running. */
@@ -43,7 +43,7 @@ export async function recover({ data, config, withoutTokens = false, yes = false
     await checkMajorityIsLost(left, left.state.access.isClosed ? keysNamedBy(config) : []);
     const access = { ...left.state.access, ...(withoutTokens && { tokens: [] }) };
     await print(announcement(data, left, access));
-    if (!yes && !(await isAgreed('\nBootstrap a new metadata group?'))) {
+    if (!yes && !(await confirm('\nBootstrap a new metadata group?'))) {
       say('nothing was changed');
       return EXIT.error;
     }

@@ -37,7 +37,7 @@ export function tell(line: string): void {
 }
 
 /** Asks for confirmation, which only `y` or `yes` gives. */
-export async function isAgreed(question: string): Promise<boolean> {
+export async function confirm(question: string): Promise<boolean> {
   const lines = createInterface({ input: process.stdin, output: process.stdout });
   try {
     const closed = new Promise<string>((resolve) => lines.once('close', () => resolve('')));

@@ -5,7 +5,7 @@ import type { KeyChange, Update, Updated } from '../core/key-change.ts';
 import type { KeyBounds } from '../core/key-range.ts';
 import type { SumState } from '../core/kinds/typed/sum-states.ts';
 import type { DataType } from '../core/kinds/version.ts';
-import type { Condition } from '../core/paxos/agreed-write.ts';
+import type { Condition } from '../core/paxos/linearizable-write.ts';
 import type { CountLevel, QuorumLevel } from '../core/quorum/quorum-spec.ts';
 import type { Durability } from '../ports.ts';
 import type { ReadExplanation, WriteExplanation } from './explanation.ts';
@@ -101,7 +101,7 @@ export interface SiblingView {
   /** When the value expires, in ms since 1970. */
   readonly expiresMs?: number | undefined;
   /** Only in linearizable buckets: a fencing token, which grows with each write to the key. */
-  readonly fence?: number | undefined;
+  readonly fencingToken?: number | undefined;
   /** Set for a counter, set or map. Its value is JSON, merged from parts; `dot` and the times are those of the part written last. */
   readonly merged?: MergedFrom;
 }

@@ -9,7 +9,7 @@
  * 3. Readers at the same position share the work: each step is computed once.
  */
 import type { DotSet } from '../core/causality/dot-set.ts';
-import { refusalIn } from '../core/cluster/bucket-properties.ts';
+import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { keyOf, type ObjectKey, type Partition, partition as partitionAt } from '../core/ids.ts';
 import { type KeyRange, keyRange } from '../core/key-range.ts';
 import { StoreError } from '../errors.ts';
@@ -18,9 +18,9 @@ import { pause } from '../ports.ts';
 import type { ChangeSignal } from '../replica/change-signal.ts';
 import type { PartKnown } from '../replica/changed-keys.ts';
 import type { ListedKey, ListRequest } from '../replica/key-listing.ts';
-import { type AgreedNeeds, readAgreed } from './agreed/requests.ts';
 import type { ListedEntry } from './api.ts';
 import { openFeedCursor, sealFeedCursor } from './cursors.ts';
+import { type LinearizableDeps, readLinearizable } from './linearizable/requests.ts';
 import { askForKeys, listedEntry } from './listing.ts';
 import { requireView } from './own-node.ts';
 import { type AbleOwner, ChangeQuestions, type Told } from './told-changes.ts';
@@ -82,7 +82,7 @@ export class ChangeFeeds {
   private readonly questions: ChangeQuestions;
 
   constructor(
-    private readonly needs: AgreedNeeds,
+    private readonly needs: LinearizableDeps,
     private readonly signal: ChangeSignal,
   ) {
     this.questions = new ChangeQuestions(needs);
@@ -271,7 +271,7 @@ export class ChangeFeeds {
     entries: readonly ListedKey[],
   ): Promise<readonly FeedEvent[] | undefined> {
     const shown = (entry: ListedEntry): FeedEvent => ({ kind: 'change', partition, entry });
-    if (refusalIn(view.state, bucket) === 'none')
+    if (consistencyOf(view.state, bucket) === 'none')
       return entries.map((entry) => shown(listedEntry(this.needs, view, entry)));
     // A single owner may have a version that was not agreed on. It may still be, under the same dot. Until then, the reader must not count as having
     // seen it.
@@ -279,7 +279,7 @@ export class ChangeFeeds {
     for (let at = 0; at < entries.length; at += READS_MAX) {
       const reads = entries.slice(at, at + READS_MAX).map(async ({ key: stored, container }) => {
         const request = { bucket, key: keyOf(stored), timeoutMs: CALL_MS, r: 'quorum' } as const;
-        const found = await readAgreed(this.needs, request, container?.siblings[0]);
+        const found = await readLinearizable(this.needs, request, container?.siblings[0]);
         return shown({ key: request.key, found });
       });
       try {

@@ -9,15 +9,15 @@ import { type Epoch, epoch, memberNumber, type NodeId } from '../core/ids.ts';
 import { DELETE, type Put, type ReadUpdate, type Update } from '../core/key-change.ts';
 import { NO_STATES, readSumStates, writeSumStates } from '../core/kinds/typed/sum-states.ts';
 import { decodeVersion, encodeVersion, NO_CONTENT } from '../core/kinds/version.ts';
-import { type AgreedWrite, type Condition, VERDICTS } from '../core/paxos/agreed-write.ts';
+import { type Condition, type LinearizableWrite, VERDICTS } from '../core/paxos/linearizable-write.ts';
 import { LEVEL_WORDS, parseLevel } from '../core/quorum/quorum-spec.ts';
 import { ERROR_CODES, type ErrorDetails, StoreError } from '../errors.ts';
 import { unpackOrFail } from '../membership/command-codec.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { readAddress, writeAddress } from '../protocol.ts';
-import type { AgreedOutcome, AgreedTask } from './agreed/key-turns.ts';
 import type { QuorumReport } from './api.ts';
 import type { AppliedWrite } from './eventual/write-operation.ts';
+import type { LinearizableOutcome, LinearizableTask } from './linearizable/key-turns.ts';
 
 const DONE = 0;
 const FAILED = 1;
@@ -68,7 +68,7 @@ const IS_UPDATE = 64;
 /** A condition is encoded as the index of its kind. */
 const CONDITIONS = ['none', 'absent', 'present', 'written-by', 'unchanged'] as const;
 
-export interface ForwardedTask extends Omit<AgreedTask, 'timeoutMs'> {
+export interface ForwardedTask extends Omit<LinearizableTask, 'timeoutMs'> {
   readonly epoch: Epoch;
   /** Whether the response must include the value. */
   readonly withValue: boolean;
@@ -104,7 +104,7 @@ export function readForwardedTask(source: ByteReader, readUpdate: ReadUpdate): F
   return { epoch, partition, key, write, level, sent, mayHaveBegun, withValue };
 }
 
-function writeWrite(out: ByteWriter, { change, condition, ttlMs, idempotencyKey, digest }: AgreedWrite): void {
+function writeWrite(out: ByteWriter, { change, condition, ttlMs, idempotencyKey, digest }: LinearizableWrite): void {
   out.string(idempotencyKey).u32(digest);
   if (ttlMs !== undefined) out.varint(ttlMs);
   out.u8(CONDITIONS.indexOf(condition?.kind ?? 'none'));
@@ -124,7 +124,7 @@ function writeWrite(out: ByteWriter, { change, condition, ttlMs, idempotencyKey,
   out.raw(change.value);
 }
 
-function readWrite(source: ByteReader, flags: number, readUpdate: (input: Uint8Array) => Update): AgreedWrite {
+function readWrite(source: ByteReader, flags: number, readUpdate: (input: Uint8Array) => Update): LinearizableWrite {
   const [idempotencyKey, digest] = [source.string(), source.u32()];
   const ttlMs = (flags & HAS_TTL) === 0 ? undefined : source.varint();
   const condition = readCondition(source);
@@ -168,10 +168,10 @@ function countIn(source: ByteReader): number {
   return count;
 }
 
-export function writeAgreedOutcome(
+export function writeLinearizableOutcome(
   out: ByteWriter,
   view: MembershipView,
-  { verdict, present, durable, quorum, answer }: AgreedOutcome,
+  { verdict, present, durable, quorum, answer }: LinearizableOutcome,
   withValue: boolean,
 ): void {
   out
@@ -189,7 +189,7 @@ export function writeAgreedOutcome(
 }
 
 /** Errors: the StoreError that the coordinator has sent; DecodeError. */
-export function readAgreedOutcome(source: ByteReader, view: MembershipView): AgreedOutcome {
+export function readLinearizableOutcome(source: ByteReader, view: MembershipView): LinearizableOutcome {
   const kind = source.u8();
   if (kind === FAILED) throw readForwardedError(source.rest());
   const verdict = VERDICTS[source.u8()];

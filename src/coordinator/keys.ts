@@ -1,5 +1,4 @@
-import { refusalIn } from '../core/cluster/bucket-properties.ts';
-import { type AgreedNeeds, readAgreed, writeAgreed } from './agreed/requests.ts';
+import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import type {
   GetRequest,
   GetResult,
@@ -10,32 +9,35 @@ import type {
   WriteRequest,
   WriteResult,
 } from './api.ts';
-import { type EventualNeeds, writeKey } from './eventual/ordinary-writes.ts';
-import { readKey } from './eventual/read-operation.ts';
+import { type EventualNeeds, writeEventual } from './eventual/eventual-writes.ts';
+import { readEventual } from './eventual/read-operation.ts';
+import { type LinearizableDeps, readLinearizable, writeLinearizable } from './linearizable/requests.ts';
 import { listKeys, otherBuckets } from './listing.ts';
 
 /** Serves the keys of all buckets to clients of this node, whichever nodes own them. A bucket's `conflict` selects the protocol of its keys. */
 export class Keys implements KeyApi {
   constructor(
     private readonly eventual: EventualNeeds,
-    private readonly agreed: AgreedNeeds,
+    private readonly linearizable: LinearizableDeps,
   ) {}
 
   get(request: GetRequest): Promise<GetResult> {
-    return this.isAgreed(request.bucket) ? readAgreed(this.agreed, request) : readKey(this.eventual, request);
+    return this.isLinearizable(request.bucket)
+      ? readLinearizable(this.linearizable, request)
+      : readEventual(this.eventual, request);
   }
 
   write(request: WriteRequest, isOfBatch = false): Promise<WriteResult> {
-    return this.isAgreed(request.bucket)
-      ? writeAgreed(this.agreed, request, isOfBatch)
-      : writeKey(this.eventual, request, isOfBatch);
+    return this.isLinearizable(request.bucket)
+      ? writeLinearizable(this.linearizable, request, isOfBatch)
+      : writeEventual(this.eventual, request, isOfBatch);
   }
 
   /** Each write has its own outcome, but all of them share messages between nodes, flushes and acknowledgements. */
   writeAll(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[] {
     const results = requests.map((request) => this.write(request, true));
     this.eventual.gathered.write.sendAll();
-    this.agreed.gathered.agree.sendAll();
+    this.linearizable.gathered.agree.sendAll();
     return results;
   }
 
@@ -48,8 +50,8 @@ export class Keys implements KeyApi {
   }
 
   /** Whether the owners of a key agree on each version of it: the bucket is linearizable, or about to be. */
-  private isAgreed(bucket: string): boolean {
+  private isLinearizable(bucket: string): boolean {
     const view = this.eventual.currentView();
-    return view !== undefined && refusalIn(view.state, bucket) !== 'none';
+    return view !== undefined && consistencyOf(view.state, bucket) !== 'none';
   }
 }

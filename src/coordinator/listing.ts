@@ -1,7 +1,7 @@
 import { ByteWriter } from '../core/bytes.ts';
 import { sameSiblings } from '../core/causality/container.ts';
 import { type DotSet, hasDot, isSubset } from '../core/causality/dot-set.ts';
-import { refusalIn } from '../core/cluster/bucket-properties.ts';
+import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import {
   bucketOf,
   compareKeys,
@@ -57,11 +57,11 @@ export async function listKeys(
   const start = cursor === undefined ? range.from : openListCursor(bucket, cursor, macOf);
   if (start === undefined)
     throw new StoreError('bad-parameter', 'the cursor is not from this bucket', { field: 'cursor' });
-  const isPlain = refusalIn(view.state, bucket) === 'none';
-  const r = resolveLevel(request.r ?? (isPlain ? 1 : 'quorum'), view.state.n);
+  const isEventual = consistencyOf(view.state, bucket) === 'none';
+  const r = resolveLevel(request.r ?? (isEventual ? 1 : 'quorum'), view.state.n);
   if (r === undefined) throw new StoreError('bad-parameter', `r: expected 1..${view.state.n}`, { field: 'r' });
   const partitions = partitionsOf(view, request.partition);
-  const search = new KeySearch(needs, values ? 'values' : 'keys', timeoutMs, r, partitions, isPlain);
+  const search = new KeySearch(needs, values ? 'values' : 'keys', timeoutMs, r, partitions, isEventual);
   const from = laterKey(range.from, start);
   const { entries, next, isComplete } = await search.find({ from, to: range.to }, limit);
   const doubtful = isComplete ? entries.filter((entry) => search.isDoubtful(entry)) : [];
@@ -107,8 +107,8 @@ export function listedEntry(needs: OwnNode, view: MembershipView, { key, contain
   if (container === undefined) return { key: keyOf(key) };
   const siblings = shownSiblings(needs, key, container.siblings);
   // Writes to linearizable buckets have no context.
-  const isRefusing = siblings[0]?.fence !== undefined;
-  const token = isRefusing ? '' : contextOfRead(needs, view, key, container, siblings);
+  const hasFencingToken = siblings[0]?.fencingToken !== undefined;
+  const token = hasFencingToken ? '' : contextOfRead(needs, view, key, container, siblings);
   return { key: keyOf(key), found: { context: token, siblings } };
 }
 

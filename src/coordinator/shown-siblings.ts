@@ -56,5 +56,5 @@ export function siblingView(sibling: Sibling): SiblingView {
   const { value, contentType, meta, stamp, written, expiresMs } = version;
   if (written === undefined) return { dot: sibling.dot, value, contentType, meta, stampMs: stampMs(stamp), expiresMs };
   const dot = dotOfWrite(sibling.dot, version);
-  return { dot, value, contentType, meta, stampMs: stampMs(written), expiresMs, fence: written };
+  return { dot, value, contentType, meta, stampMs: stampMs(written), expiresMs, fencingToken: written };
 }

@@ -3,7 +3,11 @@ import { batchMessagePack, type ItemOutcome } from './batch-runner.ts';
 import { noHeaders } from './request-headers.ts';
 
 const fence = 2 ** 41 + 1;
-const outcome = { kind: 'written', names: { etag: '"e"', fence }, result: { context: '' } } as unknown as ItemOutcome;
+const outcome = {
+  kind: 'written',
+  fencing: { etag: '"e"', fencingToken: fence },
+  result: { context: '' },
+} as unknown as ItemOutcome;
 
 test('a fence is an integer in MessagePack, but for clients that read floats alone', () => {
   const bytes = (userAgent: string | undefined) => batchMessagePack([outcome], { ...noHeaders(), userAgent });

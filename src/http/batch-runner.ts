@@ -1,10 +1,10 @@
 import { jsonValue } from '../client/json-value.ts';
 import { packDocument } from '../client/message-pack.ts';
-import { PreconditionFailed } from '../coordinator/agreed/requests.ts';
 import type { GetResult, SiblingView, WriteRequest, WriteResult } from '../coordinator/api.ts';
+import { PreconditionFailed } from '../coordinator/linearizable/requests.ts';
 import { bufferOf } from '../core/bytes.ts';
 import { formatDot } from '../core/causality/dot.ts';
-import type { Condition } from '../core/paxos/agreed-write.ts';
+import type { Condition } from '../core/paxos/linearizable-write.ts';
 import { StoreError } from '../errors.ts';
 import type { Work } from '../serving/load-limits.ts';
 import { PROBLEMS } from './answer.ts';
@@ -24,7 +24,7 @@ export type ItemOutcome = (
   | { readonly kind: 'failed'; readonly error: StoreError }
 ) & {
   /** The names of the value in a linearizable bucket. */
-  readonly names?: { readonly etag: string; readonly fence: number } | undefined;
+  readonly fencing?: { readonly etag: string; readonly fence: number } | undefined;
 };
 
 export type ItemDone = (outcome: ItemOutcome) => void;
@@ -160,14 +160,14 @@ class RunningItem implements Work {
     const fate = outcome.kind === 'failed' ? fateOf(PROBLEMS[outcome.error.code].status) : 'served';
     api.requests.count(this.item.change === undefined ? 'reads' : 'writes', fate, nowMs - this.queuedMs, nowMs);
     this.runner.ended(this);
-    const value = agreedValue(outcome);
-    if (value?.fence === undefined) return this.done(outcome);
+    const value = linearizableValue(outcome);
+    if (value?.fencingToken === undefined) return this.done(outcome);
     const etag = etagOf(this.runner.edge.creation, [value], 'value');
-    this.done({ ...outcome, names: { etag, fence: value.fence } });
+    this.done({ ...outcome, fencing: { etag, fence: value.fencingToken } });
   }
 }
 
-function agreedValue(outcome: ItemOutcome): SiblingView | undefined {
+function linearizableValue(outcome: ItemOutcome): SiblingView | undefined {
   if (outcome.kind === 'failed') return outcome.error instanceof PreconditionFailed ? outcome.error.present : undefined;
   const [first] = outcome.result.siblings ?? [];
   return outcome.kind === 'written' ? (outcome.result.written ?? first) : first;
@@ -227,11 +227,11 @@ function itemAnswer(outcome: ItemOutcome, valueFields: (value: Uint8Array) => ob
     const { code, message: detail, details } = outcome.error;
     const { outcome: became, explain } = details;
     const error = { code, detail, ...(became && { outcome: became }), ...(explain && { explain }) };
-    return { status: PROBLEMS[code].status, ...outcome.names, error };
+    return { status: PROBLEMS[code].status, ...outcome.fencing, error };
   }
   const { siblings = [], explanation: explain } = outcome.result;
   const [first] = siblings;
-  const context = outcome.result.context === '' ? outcome.names : { context: outcome.result.context };
+  const context = outcome.result.context === '' ? outcome.fencing : { context: outcome.result.context };
   if (first === undefined && outcome.kind === 'read')
     return { status: 404, ...context, error: explain === undefined ? NOT_FOUND : { ...NOT_FOUND, explain } };
   if (explain !== undefined) return { status: 200, ...context, explain };

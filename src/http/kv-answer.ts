@@ -58,7 +58,7 @@ export function answerWrite(edge: Edge, exchange: Exchange, result: WriteResult,
   const siblings = (isShown && result.siblings) || [];
   addFacts(headers, result.context, `w=${reportedQuorum(quorum)}; durable=${result.durable}`, quorum);
   if (location !== undefined) headers.push('Location', location);
-  if (result.written !== undefined && siblings.length === 0) headers.push(...namesOf(edge, result.written));
+  if (result.written !== undefined && siblings.length === 0) headers.push(...fencingHeaders(edge, result.written));
   if (result.explanation !== undefined) {
     sendJson(exchange, headers, result.explanation);
   } else if (siblings.length > 0) {
@@ -74,8 +74,8 @@ export function answerWrite(edge: Edge, exchange: Exchange, result: WriteResult,
 }
 
 /** The names of a value in a linearizable bucket. */
-export function namesOf(edge: Edge, value: SiblingView): FlatHeaders {
-  return ['ETag', etagOf(edge.creation, [value], 'value'), 'Quorate-Fence', String(value.fence)];
+export function fencingHeaders(edge: Edge, value: SiblingView): FlatHeaders {
+  return ['ETag', etagOf(edge.creation, [value], 'value'), 'Quorate-Fence', String(value.fencingToken)];
 }
 
 function preferredForm(accept: string | undefined): Representation | undefined {
@@ -115,7 +115,7 @@ function addValidators(
   const etag = etagOf(edge.creation, siblings, form);
   headers.push('ETag', etag, 'Last-Modified', httpDate(Math.min(modifiedMs, nowMs)));
   if (modifiedMs > nowMs - NEW_MS) headers.push('Date', httpDate(nowMs));
-  const [{ expiresMs, fence } = {}] = siblings;
+  const [{ expiresMs, fencingToken: fence } = {}] = siblings;
   if (fence !== undefined) headers.push('Quorate-Fence', String(fence));
   if (form !== 'value') headers.push('Vary', 'Accept');
   else if (expiresMs !== undefined) headers.push('Expires', httpDate(expiresMs));

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { GetRequest, WriteRequest } from '../coordinator/api.ts';
 import type { Need } from '../core/access/access-rules.ts';
 import { DELETE, type KeyChange, type Put } from '../core/key-change.ts';
-import type { Condition } from '../core/paxos/agreed-write.ts';
+import type { Condition } from '../core/paxos/linearizable-write.ts';
 import { StoreError } from '../errors.ts';
 import type { Clock, Random } from '../ports.ts';
 import { valueBytesMax, valueBytesMaxOfKey } from '../serving/value-limit.ts';

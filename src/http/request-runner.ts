@@ -1,13 +1,13 @@
 import type { RequestFate, RequestKind } from '../admin/request-history.ts';
 import { jsonValue } from '../client/json-value.ts';
-import { PreconditionFailed } from '../coordinator/agreed/requests.ts';
+import { PreconditionFailed } from '../coordinator/linearizable/requests.ts';
 import type { Need } from '../core/access/access-rules.ts';
 import { InvariantViolation } from '../core/invariant.ts';
 import { StoreError } from '../errors.ts';
 import { type FlatHeaders, sendEmpty, sendErrorEvent, sendProblem } from './answer.ts';
 import type { Edge } from './edge.ts';
 import type { Exchange } from './exchange.ts';
-import { namesOf } from './kv-answer.ts';
+import { fencingHeaders } from './kv-answer.ts';
 import { versionFields } from './representations.ts';
 import { ClientGone } from './request-body.ts';
 import { isKnownHeader, readHeaders, traceparentOf } from './request-headers.ts';
@@ -146,7 +146,8 @@ function answer(edge: Edge, exchange: Exchange, error: StoreError): void {
   if (error.details.epoch !== undefined) headers.push('Quorate-Epoch', String(error.details.epoch));
   if (exchange.allow !== undefined) headers.push('Allow', exchange.allow);
   if (error.code === 'unauthorized') headers.push(...CHALLENGES);
-  if (error instanceof PreconditionFailed && error.present !== undefined) headers.push(...namesOf(edge, error.present));
+  if (error instanceof PreconditionFailed && error.present !== undefined)
+    headers.push(...fencingHeaders(edge, error.present));
   try {
     sendProblem(exchange, withPresent(edge, exchange, error), headers);
   } catch (cause) {
@@ -158,7 +159,7 @@ function answer(edge: Edge, exchange: Exchange, error: StoreError): void {
 
 /** Adds the present value for a client that has asked for it, and may still see it. */
 function withPresent(edge: Edge, exchange: Exchange, error: StoreError): StoreError {
-  if (!(error instanceof PreconditionFailed) || error.present === undefined || !error.isShown) return error;
+  if (!(error instanceof PreconditionFailed) || error.present === undefined || !error.returnsValue) return error;
   if (edge.guard?.refusal(exchange) !== undefined) return error;
   const { code, message, details, present } = error;
   return new StoreError(code, message, { ...details, present: versionFields(present, jsonValue) });

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { MemoryStore } from '../../bench/memory-store.ts';
 import { parseDot } from '../core/causality/dot.ts';
-import type { Condition } from '../core/paxos/agreed-write.ts';
+import type { Condition } from '../core/paxos/linearizable-write.ts';
 import { StoreError } from '../errors.ts';
 import { Edge } from './edge.ts';
 import { noHeaders } from './request-headers.ts';

@@ -1,5 +1,5 @@
 import { type Dot, parseDot } from '../core/causality/dot.ts';
-import type { Condition } from '../core/paxos/agreed-write.ts';
+import type { Condition } from '../core/paxos/linearizable-write.ts';
 import { StoreError } from '../errors.ts';
 import type { Edge } from './edge.ts';
 import { etagsIn, givenEtag } from './representations.ts';

@@ -1,6 +1,6 @@
 import { stampAt } from '../core/causality/stamp.ts';
 import type { AccessChange } from '../core/cluster/access.ts';
-import type { BucketProperties, RefusalStage } from '../core/cluster/bucket-properties.ts';
+import type { BucketProperties, ConversionStage } from '../core/cluster/bucket-properties.ts';
 import type { ClusterSettings, ClusterState, Member, Origin, StagedChange } from '../core/cluster/cluster-state.ts';
 import type { Command, RetireCommand } from '../core/cluster/command.ts';
 import type { Epoch, NodeId, Partition } from '../core/ids.ts';
@@ -283,7 +283,7 @@ export class Membership {
   }
 
   /** `stage`: set if the bucket is to become linearizable. */
-  putBucket(bucket: string, properties: BucketProperties, timeoutMs: number, stage?: RefusalStage): Promise<void> {
+  putBucket(bucket: string, properties: BucketProperties, timeoutMs: number, stage?: ConversionStage): Promise<void> {
     // Later than any write by which a node may have dropped siblings before it learns of this: see `settingsKnownMs`.
     const stamp = stampAt(this.peerClocks.nowMs() + 2 * SKEW_MS_MAX);
     const change = { bucket, properties, stamp, ...(stage && { stage }) };

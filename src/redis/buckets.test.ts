@@ -12,7 +12,7 @@ it('opens a bucket in the place of a node that was lost while it did, or says wh
   while (api.bucket('cache').conflict !== 'refuse') await cluster.pass(1);
   await cluster.crash('n1');
   const buckets = new Buckets(api, cluster.clock);
-  expect(await cluster.settle(errorOf(buckets.opened('cache')))).toMatchObject({
+  expect(await cluster.settle(errorOf(buckets.whenWritable('cache')))).toMatchObject({
     message: expect.stringMatching(/^cache cannot become linearizable: n1/),
   });
   await cluster.launch('n1');
@@ -22,8 +22,8 @@ it('opens a bucket in the place of a node that was lost while it did, or says wh
     await putBucket.apply(api, change);
     throw new StoreError('conflict', 'the bucket must never have been used');
   };
-  await cluster.settle(buckets.opened('cache'));
-  expect(buckets.isOpen('cache')).toBe(true);
+  await cluster.settle(buckets.whenWritable('cache'));
+  expect(buckets.isReady('cache')).toBe(true);
 });
 
 it('has reads wait while another client has the bucket created', async () => {
@@ -31,12 +31,12 @@ it('has reads wait while another client has the bucket created', async () => {
   await cluster.start();
   const { api } = cluster.node('n2');
   const buckets = new Buckets(api, cluster.clock);
-  expect(buckets.settled('cache')).toBeUndefined();
+  expect(buckets.whenReadable('cache')).toBeUndefined();
   const creation = cluster.node('n1').api.putBucket('cache', { conflict: 'refuse' }, 5000);
   while (api.bucket('cache').conflict !== 'refuse') await cluster.pass(1);
   const read = { bucket: 'cache', key: 'a', timeoutMs: 1000 };
   expect(await cluster.settle(errorOf(api.keys.get(read)))).toMatchObject({ code: 'not-ready' });
-  await cluster.settle(Promise.all([creation, buckets.settled('cache')]));
+  await cluster.settle(Promise.all([creation, buckets.whenReadable('cache')]));
   expect((await cluster.settle(api.keys.get(read))).siblings).toEqual([]);
-  expect(buckets.settled('cache')).toBeUndefined();
+  expect(buckets.whenReadable('cache')).toBeUndefined();
 });

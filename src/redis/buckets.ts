@@ -17,8 +17,8 @@ const CREATE_MS = 10_000;
  */
 export class Buckets {
   /** Buckets known to be linearizable, which is permanent. */
-  private readonly open = new Set<string>();
-  private readonly opening = new Map<string, Promise<void>>();
+  private readonly ready = new Set<string>();
+  private readonly converting = new Map<string, Promise<void>>();
   /** Negative cache of unsuitable buckets, since clients keep retrying. */
   private readonly refused = new Map<string, { readonly error: StoreError; readonly atMs: number }>();
 
@@ -27,56 +27,58 @@ export class Buckets {
     private readonly clock: Clock,
   ) {}
 
-  isOpen(bucket: string): boolean {
-    return this.open.has(bucket);
+  isReady(bucket: string): boolean {
+    return this.ready.has(bucket);
   }
 
   /** Whether the bucket is linearizable, or about to be. Reads of any other find nothing, or values that are not for Redis clients. */
-  isRefusing(bucket: string): boolean {
-    return this.open.has(bucket) || this.api.bucket(bucket).conflict === 'refuse';
+  isLinearizable(bucket: string): boolean {
+    return this.ready.has(bucket) || this.api.bucket(bucket).conflict === 'refuse';
   }
 
   /**
    * Waits while another client has the bucket created: it refuses all requests for a moment. Undefined if reads need not wait. Errors: those of a
    * read.
    */
-  settled(bucket: string): Promise<void> | undefined {
-    if (this.open.has(bucket) || !this.isRefusing(bucket)) return undefined;
-    return this.refusalOf(bucket, CREATE_MS).then((refusal) => {
+  whenReadable(bucket: string): Promise<void> | undefined {
+    if (this.ready.has(bucket) || !this.isLinearizable(bucket)) return undefined;
+    return this.awaitServing(bucket, CREATE_MS).then((refusal) => {
       if (refusal !== undefined) throw refusal;
-      this.open.add(bucket);
+      this.ready.add(bucket);
     });
   }
 
   /** Resolves once the bucket accepts writes. Errors: `conflict` if it is used in another way; those of `putBucket`. */
-  opened(bucket: string): Promise<void> {
+  whenWritable(bucket: string): Promise<void> {
     const refused = this.refused.get(bucket);
     if (refused !== undefined && this.clock.monotonicMs() < refused.atMs + REFUSED_MS)
       return Promise.reject(refused.error);
     this.refused.delete(bucket);
-    let opening = this.opening.get(bucket);
-    if (opening === undefined) {
-      opening = this.begin(bucket).finally(() => this.opening.delete(bucket));
-      this.opening.set(bucket, opening);
+    let converting = this.converting.get(bucket);
+    if (converting === undefined) {
+      converting = this.convert(bucket).finally(() => this.converting.delete(bucket));
+      this.converting.set(bucket, converting);
     }
-    return opening;
+    return converting;
   }
 
-  private async begin(bucket: string): Promise<void> {
+  private async convert(bucket: string): Promise<void> {
     const { api } = this;
     if (api.bucket(bucket).conflict !== 'refuse') await this.create(bucket);
     // Another node may have closed the bucket for a moment, to make it linearizable.
-    if ((await this.refusalOf(bucket, CREATE_MS)) !== undefined) {
+    if ((await this.awaitServing(bucket, CREATE_MS)) !== undefined) {
       // That node was lost. This one completes the change, unless another has.
-      const failure = await api.putBucket(bucket, this.refusing(bucket), CREATE_MS).then(() => undefined, storeError);
-      const refusal = await this.refusalOf(bucket, failure === undefined ? CREATE_MS : 0);
+      const failure = await api
+        .putBucket(bucket, this.linearizableProperties(bucket), CREATE_MS)
+        .then(() => undefined, storeError);
+      const refusal = await this.awaitServing(bucket, failure === undefined ? CREATE_MS : 0);
       if (refusal !== undefined) throw failure ?? refusal;
     }
-    this.open.add(bucket);
+    this.ready.add(bucket);
   }
 
   /** Returns why the bucket does not serve keys, if that persists for `withinMs`. */
-  private async refusalOf(bucket: string, withinMs: number): Promise<StoreError | undefined> {
+  private async awaitServing(bucket: string, withinMs: number): Promise<StoreError | undefined> {
     const { api, clock } = this;
     const endMs = clock.monotonicMs() + withinMs;
     for (;;) {
@@ -88,7 +90,7 @@ export class Buckets {
     }
   }
 
-  private refusing(bucket: string): BucketProperties {
+  private linearizableProperties(bucket: string): BucketProperties {
     return { ...this.api.buckets().find((one) => one.bucket === bucket)?.properties, conflict: 'refuse' };
   }
 
@@ -97,7 +99,7 @@ export class Buckets {
     if (conflict === 'siblings' || conflict === 'lww')
       throw this.refuse(bucket, conflict === 'lww' ? 'the last write wins there' : 'it keeps siblings');
     try {
-      await this.api.putBucket(bucket, this.refusing(bucket), CREATE_MS);
+      await this.api.putBucket(bucket, this.linearizableProperties(bucket), CREATE_MS);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       // Two nodes may create it concurrently: the slower one then finds the first keys.

@@ -239,7 +239,7 @@ export class Interpreter {
         // Earlier commands may have created some of them.
         const used = allBuckets
           .map((one, database) => [database, one] as const)
-          .filter(([, one]) => one === bucket || (isForAll && buckets.isRefusing(one)));
+          .filter(([, one]) => one === bucket || (isForAll && buckets.isLinearizable(one)));
         for (const [, one] of used) check(one);
         return await run({ service, buckets, clients, waiting, bucket, used: new Map(used) }, args);
       } catch (error) {

@@ -129,9 +129,10 @@ export class KeyGroup implements Work {
     const { buckets } = this.queue.needs;
     const { bucket } = this.place;
     const run = (): void => (this.isWrite ? this.write() : this.read());
-    const opening = this.isWrite && !buckets.isOpen(bucket) ? buckets.opened(bucket) : buckets.settled(bucket);
-    if (opening === undefined) return run();
-    opening.then(run).catch(this.failed);
+    const ready =
+      this.isWrite && !buckets.isReady(bucket) ? buckets.whenWritable(bucket) : buckets.whenReadable(bucket);
+    if (ready === undefined) return run();
+    ready.then(run).catch(this.failed);
   }
 
   refuse(error: StoreError): void {
@@ -198,11 +199,11 @@ export class KeyGroup implements Work {
     // A stale read would miss a change of a watched key.
     const r = this.terms?.watched !== undefined ? 'quorum' : isReadOnly ? 1 : undefined;
     const askedMs = service.options.clock.wallMs();
-    const isOrdinary = !buckets.isRefusing(bucket);
+    const isEventual = !buckets.isLinearizable(bucket);
     service.api.keys
       .get({ bucket, key, timeoutMs: Math.max(1, this.timeoutMs), r })
       .then((found) => {
-        if (isOrdinary && found.siblings.length > 0) throw wrongBucket(bucket, 'it is used over HTTP already');
+        if (isEventual && found.siblings.length > 0) throw wrongBucket(bucket, 'it is used over HTTP already');
         this.show(found, askedMs);
       })
       .catch(this.failed);

@@ -103,8 +103,8 @@ async function page({ service, buckets, bucket }: KeySpace, { pattern, type, par
   // Other prefixes may end within a UTF-8 character.
   const prefix = isAscii(pattern.prefix) ? pattern.prefix : undefined;
   const timeoutMs = service.options.limits.requestTimeoutMs;
-  await buckets.settled(bucket);
-  const isOrdinary = !buckets.isRefusing(bucket);
+  await buckets.whenReadable(bucket);
+  const isEventual = !buckets.isLinearizable(bucket);
   const found = await service.api.keys.list({
     bucket,
     prefix,
@@ -116,7 +116,7 @@ async function page({ service, buckets, bucket }: KeySpace, { pattern, type, par
   });
   if (!found.isComplete)
     throw new StoreError('quorum-impossible', 'too few owners of some keys can be reached: some keys may be missing');
-  if (isOrdinary && found.entries.length > 0) throw wrongBucket(bucket, 'it is used over HTTP already');
+  if (isEventual && found.entries.length > 0) throw wrongBucket(bucket, 'it is used over HTTP already');
   return found;
 }
 

@@ -1,6 +1,6 @@
 import type { GetResult } from '../coordinator/api.ts';
 import type { Dot } from '../core/causality/dot.ts';
-import { type Condition, REQUEST_MS_MAX } from '../core/paxos/agreed-write.ts';
+import { type Condition, REQUEST_MS_MAX } from '../core/paxos/linearizable-write.ts';
 import { isUnchanged, type KeyState, type WatchedState } from '../core/paxos/watched-state.ts';
 import { typeOf, valueIn } from './value.ts';
 

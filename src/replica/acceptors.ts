@@ -4,11 +4,11 @@ import type { Dot } from '../core/causality/dot.ts';
 import { type DotSet, dotSetOf, writeDotSet } from '../core/causality/dot-set.ts';
 import type { Sibling } from '../core/causality/sibling-list.ts';
 import { NO_STAMP } from '../core/causality/stamp.ts';
-import { refusalIn } from '../core/cluster/bucket-properties.ts';
+import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { bucketOf, type ObjectKey } from '../core/ids.ts';
 import { type Acceptor, acceptObstacle, promiseObstacle, sameVersion, type Told } from '../core/paxos/acceptor.ts';
-import { dotsWith, isMadeFrom } from '../core/paxos/agreed-receipts.ts';
 import { type Ballot, ballotOf, isObstacle, NO_BALLOT } from '../core/paxos/ballot.ts';
+import { dotsWith, isMadeFrom } from '../core/paxos/linearizable-receipts.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Permissions } from '../membership/permissions.ts';
@@ -95,7 +95,7 @@ export class Acceptors {
       const sequence = this.replace(copy, key, before, version, dots);
       return { answer: undefined, sequence: this.accepted(address, ballot, version, sequence) };
     }
-    // The merge keeps the later one of the version before and this one (`agreedKind`). It may know that this one was replaced too.
+    // The merge keeps the later one of the version before and this one (`linearizableKind`). It may know that this one was replaced too.
     const sequence = copy.merge(key, before, container, dots, this.claimOf(before, version));
     const [held] = copy.container(key).siblings;
     return {
@@ -179,7 +179,7 @@ export class Acceptors {
     const { partition } = address;
     replica.ownership.check(address);
     const view = currentView();
-    if (view !== undefined && refusalIn(view.state, bucketOf(address.key)) !== 'conflicts')
+    if (view !== undefined && consistencyOf(view.state, bucketOf(address.key)) !== 'conflicts')
       throw new StoreError('conflict', 'the bucket does not refuse conflicts, as far as this node knows');
     if (permissions.actorOf(partition) === undefined)
       throw new StoreError('not-ready', permissions.whyNot(partition), { retryable: true });

@@ -1,6 +1,6 @@
-import { refusalIn } from '../core/cluster/bucket-properties.ts';
+import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { bucketOf } from '../core/ids.ts';
-import { areAgreed } from '../core/kinds/agreed.ts';
+import { areLinearizable } from '../core/kinds/linearizable.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { NO_GRANT, type Permissions } from '../membership/permissions.ts';
@@ -59,19 +59,19 @@ export function admission({ ownership, permissions, store, checkStart, currentVi
     ownership.check(address, place);
     if (data !== undefined && !isReady[data](address.partition)) throw new StoreError('not-ready', NO_GRANT);
     if (isWrite !== true) return;
-    refuseOrdinary(currentView(), address as ReplicateRequest);
+    rejectEventualWrite(currentView(), address as ReplicateRequest);
     checkStart(address as ReplicateRequest);
     checkPace(store);
   };
 }
 
 /** Refuses ordinary writes to a bucket that is linearizable, or becoming so (rule L9): their sender does not know that yet. Errors: conflict. */
-export function refuseOrdinary(
+export function rejectEventualWrite(
   view: MembershipView | undefined,
   { key, container }: Pick<ReplicateRequest, 'key' | 'container'>,
 ): void {
-  if (view === undefined || refusalIn(view.state, bucketOf(key)) === 'none') return;
-  if (!areAgreed(container.siblings))
+  if (view === undefined || consistencyOf(view.state, bucketOf(key)) === 'none') return;
+  if (!areLinearizable(container.siblings))
     throw new StoreError('conflict', 'the bucket refuses conflicts, and takes no ordinary writes');
 }
 

@@ -8,7 +8,7 @@ const KINDS: readonly FaultKind[] = ['kill in a split', 'split 2 from 3', 'cut w
 
 /** Enough of each for the run to mean something. */
 const ACKNOWLEDGED_MIN = 50;
-const AGREED_MIN = 5;
+const LINEARIZABLE_MIN = 5;
 
 it('five nodes lose nothing and agree again after links were cut between them', { timeout: 300_000 }, async () => {
   const report = await runFaults({ seed: SEED, faultsMs: 0, kinds: KINDS, pace: 'brisk' });
@@ -25,5 +25,5 @@ it('five nodes lose nothing and agree again after links were cut between them', 
   expect(operations['get answered']).toBeGreaterThan(ACKNOWLEDGED_MIN);
   // Their time-outs are short, and most requests fail where the machine has other work.
   for (const kind of ['put acknowledged', 'get answered'])
-    expect(operations[`agreed ${kind}`], kind).toBeGreaterThan(AGREED_MIN);
+    expect(operations[`agreed ${kind}`], kind).toBeGreaterThan(LINEARIZABLE_MIN);
 });

@@ -11,19 +11,19 @@ import { recorded } from '../../bench/report/long-runs.ts';
 import { newSecret } from '../../src/system/cluster-secret.ts';
 import { releasedProgram } from '../releases.ts';
 import { Dice } from '../simulator/chance.ts';
-import { AgreedWorkload } from './faults/agreed-workload.ts';
+import { LinearizableWorkload } from './faults/agreed-workload.ts';
 import { type FaultReport, Findings, outcomeOf, summary } from './faults/fault-report.ts';
 import { FaultRounds, type Faults, keepLogs } from './faults/fault-rounds.ts';
 import { type FaultKind, Nemesis, PACES } from './faults/nemesis.ts';
-import { OrdinaryWorkload } from './faults/ordinary-workload.ts';
+import { EventualWorkload } from './faults/ordinary-workload.ts';
 import { powerCutCommand } from './faults/power-cut-command.ts';
 import { eventually, jsonOf, send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';
 
 const NODES = 5;
 /** Of linearizable keys: beside the others, and alone. */
-const AGREED_CLIENTS = 6;
-const AGREED_CLIENTS_ALONE = 16;
+const LINEARIZABLE_CLIENTS = 6;
+const LINEARIZABLE_CLIENTS_ALONE = 16;
 /** A node whose folder was emptied fetches partition after partition: seconds on an idle machine, over a minute beside other long runs. */
 const READY_MS = 300_000;
 
@@ -78,9 +78,9 @@ async function encrypt(cluster: RealCluster, released: string | undefined): Prom
 async function runRounds(cluster: RealCluster, options: FaultRunOptions, findings: Findings): Promise<FaultReport> {
   const { seed, faultsMs, isLinearizable, pace = isLinearizable ? 'calm' : 'steady', kinds, released } = options;
   const nemesis = new Nemesis(cluster, new Dice(seed), PACES[pace], findings.say);
-  const agreedClients = isLinearizable ? AGREED_CLIENTS_ALONE : AGREED_CLIENTS;
-  const agreed = await AgreedWorkload.begin(cluster, seed, findings, agreedClients);
-  const workloads = isLinearizable ? [agreed] : [new OrdinaryWorkload(cluster, seed, findings), agreed];
+  const linearizableClients = isLinearizable ? LINEARIZABLE_CLIENTS_ALONE : LINEARIZABLE_CLIENTS;
+  const linearizable = await LinearizableWorkload.begin(cluster, seed, findings, linearizableClients);
+  const workloads = isLinearizable ? [linearizable] : [new EventualWorkload(cluster, seed, findings), linearizable];
   const faults: Faults = {
     totals: nemesis.totals,
     round: (index) => (index === 0 && released !== undefined ? nemesis.upgrade(released) : nemesis.round(kinds)),

@@ -13,10 +13,10 @@ import {
   type Told,
   toldBeside,
 } from '../../src/core/paxos/acceptor.ts';
-import { changedVersion, type PlainWrite } from '../../src/core/paxos/agreed-write.ts';
 import { type Ballot, ballotOf, NO_BALLOT } from '../../src/core/paxos/ballot.ts';
 import { Electorate } from '../../src/core/paxos/electorate.ts';
 import { KeyHistory } from '../../src/core/paxos/key-history.ts';
+import { changedVersion, type PlainWrite } from '../../src/core/paxos/linearizable-write.ts';
 import { type ProposedRequest, Proposer, type Step } from '../../src/core/paxos/proposer.ts';
 import { swapFor } from './paxos-request.ts';
 

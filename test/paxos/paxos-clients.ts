@@ -4,7 +4,7 @@ import { type Stamp, stampAt } from '../../src/core/causality/stamp.ts';
 import type { ObjectKey } from '../../src/core/ids.ts';
 import { DELETE, type Delete, type Put } from '../../src/core/key-change.ts';
 import { decodeVersion, headOf } from '../../src/core/kinds/version.ts';
-import { type AgreedWrite, REQUEST_MS_MAX, UNNAMED, writtenAs } from '../../src/core/paxos/agreed-write.ts';
+import { type LinearizableWrite, REQUEST_MS_MAX, UNNAMED, writtenAs } from '../../src/core/paxos/linearizable-write.ts';
 import type { Dice } from '../simulator/chance.ts';
 import type { Held, RegisterInput, RegisterOutput } from '../simulator/linearizability/agreed-register.ts';
 import type { Operation } from '../simulator/linearizability/model.ts';
@@ -18,7 +18,7 @@ type Record = {
 
 export interface Client {
   readonly key: ObjectKey;
-  readonly write: AgreedWrite | undefined;
+  readonly write: LinearizableWrite | undefined;
   readonly record: Record;
   /** A request of it may have been carried out, or may still be. */
   mayHaveBegun: boolean;
@@ -135,7 +135,12 @@ export class Clients {
     return this.begin(key, { kind: 'write', to, when: 'always' }, { ...common, condition: undefined });
   }
 
-  private begin(key: ObjectKey, input: RegisterInput, write: AgreedWrite | undefined, isFollowed = false): Client {
+  private begin(
+    key: ObjectKey,
+    input: RegisterInput,
+    write: LinearizableWrite | undefined,
+    isFollowed = false,
+  ): Client {
     const record: Record = { process: this.all.length, input, calledAt: this.time++, returned: undefined };
     const isNamed = write?.idempotencyKey.startsWith(UNNAMED) === false;
     const endMs = this.nowMs() + (isNamed ? 8 * MINUTE_MS : REQUEST_MS_MAX);

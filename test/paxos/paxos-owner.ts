@@ -1,4 +1,4 @@
-import { OwnVersions } from '../../src/coordinator/agreed/round.ts';
+import { OwnVersions } from '../../src/coordinator/linearizable/round.ts';
 import { type Container, EMPTY_CONTAINER, isVoid } from '../../src/core/causality/container.ts';
 import { type Actor, actorOf, type Dot } from '../../src/core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, lastCounter } from '../../src/core/causality/dot-set.ts';

@@ -1,5 +1,5 @@
 import { Dice } from '../simulator/chance.ts';
-import { agreedRegister } from '../simulator/linearizability/agreed-register.ts';
+import { linearizableRegister } from '../simulator/linearizability/agreed-register.ts';
 import { checkLinearizable, describeViolation } from '../simulator/linearizability/check-linearizable.ts';
 import { KEYS } from './paxos-owner.ts';
 import { PaxosWorld, type WorldOptions } from './paxos-world.ts';
@@ -24,8 +24,8 @@ export interface PaxosRun {
 export function runPaxos(seed: number): PaxosRun {
   const world = new PaxosWorld(new Dice(seed), WORLDS[seed % WORLDS.length]);
   world.run(12);
-  const verdicts = KEYS.map((key) => checkLinearizable(agreedRegister, world.clients.historyOf(key)));
+  const verdicts = KEYS.map((key) => checkLinearizable(linearizableRegister, world.clients.historyOf(key)));
   const found = verdicts.find((verdict) => verdict.kind === 'violation');
-  const violation = found && describeViolation(agreedRegister, found);
+  const violation = found && describeViolation(linearizableRegister, found);
   return { reached: { ...world.reached, answered: world.clients.answered }, violation };
 }

@@ -339,7 +339,7 @@ export class PaxosWorld {
     owner.loseDisk(++this.restarts);
   }
 
-  /** What `src/coordinator/agreed/upkeep.ts` does. */
+  /** What `src/coordinator/linearizable/upkeep.ts` does. */
   private endDoubt(owner: Owner): void {
     const { life, promises, stage } = owner;
     promises.restarted([PARTITION]);

@@ -1,7 +1,7 @@
 import { type Dot, formatDot } from '../../src/core/causality/dot.ts';
 import { bucketOf, keyOf, type ObjectKey } from '../../src/core/ids.ts';
-import { isAgreed } from '../../src/core/kinds/encoded-version.ts';
-import type { Condition } from '../../src/core/paxos/agreed-write.ts';
+import { isLinearizable } from '../../src/core/kinds/encoded-version.ts';
+import type { Condition } from '../../src/core/paxos/linearizable-write.ts';
 import { StoreError } from '../../src/errors.ts';
 import { COMMANDS_ON_KEYS } from '../../src/redis/commands/table.ts';
 import { encodeReply } from '../../src/redis/reply.ts';
@@ -35,10 +35,10 @@ const SETUP_MS = 2000;
 /** A client that has heard nothing for so long repeats its write elsewhere. */
 const PATIENCE_MS = 2500;
 /** Mixed into the seed. */
-const AGREED = 771_203;
+const LINEARIZABLE = 771_203;
 const UNNAMED = 'some value';
 
-export interface AgreedOperation extends Asks {
+export interface LinearizableOperation extends Asks {
   readonly id: number;
   readonly atMs: number;
   readonly node: number;
@@ -49,17 +49,17 @@ export interface AgreedOperation extends Asks {
 }
 
 /** In most runs: of these buckets clients expect most. */
-export function drawAgreedOperations(
+export function drawLinearizableOperations(
   seed: number,
   { nodes, n, durability }: ClusterShape,
   healMs: number,
-): readonly AgreedOperation[] {
-  const dice = new Dice(mix(seed, AGREED));
+): readonly LinearizableOperation[] {
+  const dice = new Dice(mix(seed, LINEARIZABLE));
   // A power cut may take what was promised, where the disk is not waited for.
   if (!dice.chance(0.6) || durability === 'os') return [];
   const manners = drawManners(dice);
   const [reads, deletes] = [0.3 + 0.3 * dice.next(), dice.chance(0.6) ? 0 : 0.3];
-  const drawn: AgreedOperation[] = [];
+  const drawn: LinearizableOperation[] = [];
   const count = dice.whole(20, 200);
   for (let id = 0; id < count; id++) {
     const last = drawn.at(-1);
@@ -77,7 +77,7 @@ export function drawAgreedOperations(
 }
 
 /** For a fraction of a second everybody reads and overwrites one key, which is never missing, however soon its writers give up. */
-function drawRush(dice: Dice, firstId: number, nodes: number, healMs: number): readonly AgreedOperation[] {
+function drawRush(dice: Dice, firstId: number, nodes: number, healMs: number): readonly LinearizableOperation[] {
   const startMs = dice.next() * healMs * 0.9;
   return Array.from({ length: 150 }, (_, i) => {
     const isRead = i > 0 && dice.chance(0.5);
@@ -110,8 +110,8 @@ interface Seen {
   readonly dot: Dot;
 }
 
-/** The clients of a bucket that refuses conflicts. The end of a run is judged by `checkAgreedKeys`. */
-export class AgreedKeys {
+/** The clients of a bucket that refuses conflicts. The end of a run is judged by `checkLinearizableKeys`. */
+export class LinearizableKeys {
   /** Versions that were proposed. */
   readonly events: WriteEvent[] = [];
   /** The same, each by the last write of its round: only that one is stored. */
@@ -125,7 +125,7 @@ export class AgreedKeys {
 
   constructor(
     private readonly simulation: Simulation,
-    readonly operations: readonly AgreedOperation[],
+    readonly operations: readonly LinearizableOperation[],
   ) {}
 
   /** By key. A write that is known not to have been carried out is left out, so that the check fails if it was. */
@@ -161,11 +161,11 @@ export class AgreedKeys {
     this.events.push({ ...event, atMs, name: formatDot(event.dot), operation: undefined });
     for (const last of added)
       this.stored.push({ ...event, ...last, atMs, name: formatDot(last.dot), operation: undefined });
-    if (event.version !== undefined && !isAgreed(event.version))
+    if (event.version !== undefined && !isLinearizable(event.version))
       this.simulation.violated('agreement', `${event.key}: an ordinary write was carried out`);
   }
 
-  private run(operation: AgreedOperation, send = sendAlone): void {
+  private run(operation: LinearizableOperation, send = sendAlone): void {
     const { kind, id, node, again = [] } = operation;
     const ttlMs = operation.expires === 'never' ? undefined : operation.ttlMs;
     const key = `k${operation.key}`;
@@ -180,7 +180,7 @@ export class AgreedKeys {
   }
 
   private conditionOf(
-    { condition }: AgreedOperation,
+    { condition }: LinearizableOperation,
     key: string,
   ): [Extract<RegisterInput, { kind: 'write' }>['when'], Condition | undefined] {
     if (condition === undefined) return ['always', undefined];
@@ -204,7 +204,7 @@ export class AgreedKeys {
     asked.returned ??= { at: this.moment++, output };
   }
 
-  private read(operation: AgreedOperation, key: string): void {
+  private read(operation: LinearizableOperation, key: string): void {
     const { node, timeoutMs, level } = operation;
     const machine = this.simulation.machine(node);
     // What one owner has may be outdated, or not agreed on yet.
@@ -231,7 +231,7 @@ export class AgreedKeys {
   }
 
   private write(
-    operation: AgreedOperation,
+    operation: LinearizableOperation,
     asked: Asked,
     condition: Condition | undefined,
     node: number,
@@ -296,7 +296,7 @@ export class AgreedKeys {
   }
 
   /** What a Redis client does with `GETSET`: its answer is the value before. */
-  private swap({ node, timeoutMs, id }: AgreedOperation, key: string, to: string, send: Send): void {
+  private swap({ node, timeoutMs, id }: LinearizableOperation, key: string, to: string, send: Send): void {
     const machine = this.simulation.machine(node);
     if (machine.node?.membership.view === undefined) return;
     const asked = this.note(key, { kind: 'swap', to });
@@ -350,4 +350,4 @@ function namesIn({ input, returned }: Operation<RegisterInput, RegisterOutput>):
   return returned?.output.kind === 'value' ? [returned.output.value] : [];
 }
 
-export const isOfAgreedBucket = (key: ObjectKey): boolean => bucketOf(key) === BUCKET;
+export const isOfLinearizableBucket = (key: ObjectKey): boolean => bucketOf(key) === BUCKET;

@@ -1,7 +1,7 @@
 import type { WriteRequest } from '../../src/coordinator/api.ts';
 import { formatDot } from '../../src/core/causality/dot.ts';
 import { bucketOf, type ObjectKey, objectKey } from '../../src/core/ids.ts';
-import type { Condition } from '../../src/core/paxos/agreed-write.ts';
+import type { Condition } from '../../src/core/paxos/linearizable-write.ts';
 import { StoreError } from '../../src/errors.ts';
 import { changeTo } from '../requests.ts';
 import { Dice, mix } from './chance.ts';

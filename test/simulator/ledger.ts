@@ -94,8 +94,8 @@ export class Ledger {
   }
 
   private events(): readonly { readonly key: ObjectKey; readonly event: WriteEvent }[] {
-    const { history, dataTypes, agreed } = this.simulation;
-    const typed = [...dataTypes.events, ...agreed.events]
+    const { history, dataTypes, linearizable } = this.simulation;
+    const typed = [...dataTypes.events, ...linearizable.events]
       .filter((event) => this.isSomewhere(event))
       .map((event) => ({ key: event.key, event }));
     return [

@@ -1,7 +1,7 @@
 import type { CountLevel, QuorumLevel } from '../../src/core/quorum/quorum-spec.ts';
 import type { MetadataLogLimits } from '../../src/membership/raft-storage.ts';
 import type { ExchangeLimits } from '../../src/repair/sync-messages.ts';
-import { type AgreedOperation, drawAgreedOperations } from './agreed-keys.ts';
+import { drawLinearizableOperations, type LinearizableOperation } from './agreed-keys.ts';
 import { Dice, mix, roll } from './chance.ts';
 import { drawWaves, type Wave, withSteadyClocks } from './churn.ts';
 import { withHosts } from './draw-hosts.ts';
@@ -22,7 +22,7 @@ export interface Plan {
   /** Requests for counters, sets and maps. Left out: none. */
   readonly typedOperations?: readonly TypedOperation[];
   /** Requests for a bucket that refuses conflicts. Left out: none. */
-  readonly agreedOperations?: readonly AgreedOperation[];
+  readonly agreedOperations?: readonly LinearizableOperation[];
   /** Requests for keys that come and go by the thousand. Left out: none. */
   readonly waves?: readonly Wave[];
   /** When the faults end, in ms after the cluster was first ready. */
@@ -213,7 +213,7 @@ export function drawPlan(seed: number): Plan {
     ].sort((a, b) => a.atMs - b.atMs),
     bucketOperations: drawBucketOperations(seed, shape, healMs),
     typedOperations,
-    agreedOperations: drawAgreedOperations(seed, shape, healMs),
+    agreedOperations: drawLinearizableOperations(seed, shape, healMs),
     waves,
     hasLastingLinks: true,
   };

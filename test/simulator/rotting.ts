@@ -3,7 +3,7 @@ import { hasDot } from '../../src/core/causality/dot-set.ts';
 import { type ObjectKey, type Partition, partition as partitionOf } from '../../src/core/ids.ts';
 import type { StateEntry } from '../../src/storage/devices.ts';
 import { objectKeyText } from '../../src/storage/state-format.ts';
-import { isOfAgreedBucket } from './agreed-keys.ts';
+import { isOfLinearizableBucket } from './agreed-keys.ts';
 import { isChurned } from './churn.ts';
 import { isTyped } from './data-types.ts';
 import { hintsOf, type Machine } from './machine.ts';
@@ -77,7 +77,7 @@ export class Rotting {
     const { history, machines, plan } = this.simulation;
     const causalClock = machine.store?.causalClock(partition);
     // Of these nobody knows who else has the writes.
-    if (isSpecial(key) || isTyped(key) || isOfAgreedBucket(key) || isChurned(key)) return false;
+    if (isSpecial(key) || isTyped(key) || isOfLinearizableBucket(key) || isChurned(key)) return false;
     if (causalClock === undefined || machine.isLost || plan.shape.durability === 'os') return false;
     const isOwner = ({ id }: Machine): boolean => this.simulation.owns(id, partition);
     if (!isOwner(machine) || this.left().some((one) => one.partition === partition && one.key === key)) return false;

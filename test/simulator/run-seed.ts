@@ -1,5 +1,5 @@
 import { type Hashes, loadHashes } from '../../src/system/hash.ts';
-import { checkAgreedKeys, checkMetadata } from './checkers/agreement.ts';
+import { checkLinearizableKeys, checkMetadata } from './checkers/agreement.ts';
 import {
   checkDeadlines,
   checkExplanations,
@@ -55,7 +55,7 @@ const STATE_CHECKERS = [
 ];
 
 const CHECKERS = [
-  checkAgreedKeys,
+  checkLinearizableKeys,
   checkMinting,
   checkDeadlines,
   checkQuorums,

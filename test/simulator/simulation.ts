@@ -11,7 +11,7 @@ import { HEDGE_MS_MAX } from '../../src/core/quorum/hedge-delay.ts';
 import { partitioner } from '../../src/core/ring/partitioner.ts';
 import { FatalError, messageOf } from '../../src/errors.ts';
 import type { Hashes } from '../../src/system/hash.ts';
-import { AgreedKeys, isOfAgreedBucket } from './agreed-keys.ts';
+import { isOfLinearizableBucket, LinearizableKeys } from './agreed-keys.ts';
 import { RaftWatch } from './checkers/agreement.ts';
 import { CheckpointsAtRest, REST_MS, RepairsAtRest, undelivered, watchLostFolders } from './checkers/at-rest.ts';
 import { CopyWatch } from './checkers/copies.ts';
@@ -90,7 +90,7 @@ export class Simulation {
   readonly faults: Faults;
   readonly buckets: SpecialBuckets;
   readonly dataTypes: DataTypes;
-  readonly agreed: AgreedKeys;
+  readonly linearizable: LinearizableKeys;
   readonly churn: Churn;
   readonly feeds: FeedReaders;
   readonly moments: Moments;
@@ -121,8 +121,8 @@ export class Simulation {
     const jumping = plan.faults.flatMap((fault) => (fault.kind === 'clock' ? [fault.node] : []));
     this.areClocksRight = new Set(jumping).size < 2;
     const offsets = plan.shape.clocks.map(({ offsetMs }) => offsetMs);
-    const isAgreed = Math.max(...offsets) - Math.min(...offsets) < CLOCKS_MARGIN_MS;
-    this.isTimeSteady = this.areClocksRight && isAgreed;
+    const isLinearizable = Math.max(...offsets) - Math.min(...offsets) < CLOCKS_MARGIN_MS;
+    this.isTimeSteady = this.areClocksRight && isLinearizable;
     this.partitionOf = partitioner(plan.shape.partitions, hashes.hash64);
     const observer: NetworkObserver = {
       message: (from, to, bytes, fate, delayMs) => {
@@ -161,7 +161,7 @@ export class Simulation {
     this.faults = new Faults(this);
     this.buckets = new SpecialBuckets(this, plan.bucketOperations ?? []);
     this.dataTypes = new DataTypes(this, plan.typedOperations ?? []);
-    this.agreed = new AgreedKeys(this, plan.agreedOperations ?? []);
+    this.linearizable = new LinearizableKeys(this, plan.agreedOperations ?? []);
     this.churn = new Churn(this, plan.waves ?? []);
     this.feeds = new FeedReaders(this);
     this.world.afterEvent = () => {
@@ -287,7 +287,7 @@ export class Simulation {
       this.world.schedule(first.atMs, LABEL.operation, () => this.clients.run(first, others));
     this.buckets.begin();
     this.dataTypes.begin();
-    this.agreed.begin();
+    this.linearizable.begin();
     this.churn.begin();
     this.feeds.begin();
     for (const fault of this.plan.faults) this.world.schedule(fault.atMs, LABEL.fault, () => this.faults.strike(fault));
@@ -542,7 +542,7 @@ export class Simulation {
   private minted(event: Minted, change: MintedChange): void {
     if (isTyped(event.key)) return this.dataTypes.minted(event, change);
     if (isSpecial(event.key)) return this.buckets.minted(event);
-    if (isOfAgreedBucket(event.key)) return this.agreed.minted(event, change);
+    if (isOfLinearizableBucket(event.key)) return this.linearizable.minted(event, change);
     if (isChurned(event.key)) return this.churn.minted(event);
     if (event.asFallback) this.tally.note('a fallback coordinated a write');
     if (event.replaced.length > 1) this.tally.note('a write replaced several siblings');

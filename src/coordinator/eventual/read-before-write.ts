@@ -21,13 +21,13 @@ import { type QuorumLevel, requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { messageOf, StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { type ForwardedWrite, readForwardedWrite, writeForwardedWrite } from '../../protocol.ts';
-import { refuseOrdinary } from '../../replica/admission.ts';
+import { rejectEventualWrite } from '../../replica/admission.ts';
 import { notApplied, Refusal } from '../../rpc/refusal.ts';
 import type { OutcomeListener } from '../api.ts';
 import { zoneHere } from '../own-node.ts';
 import { demandsOf } from '../request-plan.ts';
 import { withFullOwners } from './full-owners.ts';
-import { lookUp, type ReadNeeds, readKey } from './read-operation.ts';
+import { lookUp, type ReadNeeds, readEventual } from './read-operation.ts';
 import { type AppliedWrite, type WriteNeeds, WriteOperation, type WriteTask } from './write-operation.ts';
 
 type Needs = ReadNeeds & WriteNeeds;
@@ -91,7 +91,7 @@ async function findFirstAttempt(needs: Needs, task: WriteTask): Promise<void> {
   if (!remembers(container, write)) return;
   const found = { epoch: view.epoch, partition, key, dots: [], container };
   orRefuse(() => {
-    refuseOrdinary(needs.currentView(), found);
+    rejectEventualWrite(needs.currentView(), found);
     needs.replica.ownership.check(found);
     needs.replica.merge(found);
   });
@@ -135,7 +135,7 @@ function mustCatchUp(needs: Needs, { view, write }: WriteTask): boolean {
 /** Repairs this node's copy by an ordinary read. The write may need fewer nodes, so it keeps half of its time, and goes on if the read fails. */
 function catchUp(needs: Needs, { write: { key }, timeoutMs }: WriteTask): Promise<unknown> {
   const read = { bucket: bucketOf(key), key: keyOf(key), r: 'quorum', timeoutMs: timeoutMs / 2 } as const;
-  return readKey(needs, read).catch(() => undefined);
+  return readEventual(needs, read).catch(() => undefined);
 }
 
 /**

@@ -34,7 +34,7 @@ export interface ReadNeeds extends OwnNode {
 }
 
 /** Reads a key for a client of this node, whichever nodes own it. */
-export function readKey(needs: ReadNeeds, request: GetRequest): Promise<GetResult> {
+export function readEventual(needs: ReadNeeds, request: GetRequest): Promise<GetResult> {
   return new Promise((resolve, reject) => new ReadOperation(needs, request, resolve, reject).start());
 }
 

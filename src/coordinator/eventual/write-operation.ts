@@ -23,7 +23,7 @@ import {
   writeHintRequest,
   writeReplicateRequest,
 } from '../../protocol.ts';
-import { checkPace, refuseOrdinary } from '../../replica/admission.ts';
+import { checkPace, rejectEventualWrite } from '../../replica/admission.ts';
 import type { LocalRequest } from '../../replica/client-write.ts';
 import type { Fallback } from '../../replica/fallback.ts';
 import type { LocalWrite } from '../../replica/replica.ts';
@@ -161,7 +161,7 @@ export class WriteOperation {
     const before = store.lastSequence;
     try {
       // While another node was asked to coordinate the write, the partition may have moved, or its bucket may have become linearizable.
-      refuseOrdinary(this.needs.currentView(), { key: write.key, container: EMPTY_CONTAINER });
+      rejectEventualWrite(this.needs.currentView(), { key: write.key, container: EMPTY_CONTAINER });
       if (isOwner(here)) replica.ownership.check(this.address);
       else fallback.check(this.address);
       return isOwner(here) ? replica.coordinate(write, actor) : fallback.coordinate(write, here.owner.number, actor);

@@ -87,11 +87,11 @@ describe('a folder that had no say in a retirement', () => {
 
   it('never has any that the entries themselves name, and has each that is stray', () => {
     fc.assert(
-      fc.property(anyClock, anyClock, (causalClock, agreed) => {
-        const told = retirement(inPartitions(agreed));
+      fc.property(anyClock, anyClock, (causalClock, linearizable) => {
+        const told = retirement(inPartitions(linearizable));
         const named = [...dotsIn(withoutFloors(causalClock))];
         const isSafe = !mayHaveStrays(causalClock, p0, [told]);
-        expect(mayHaveStrays(withoutFloors(agreed), p0, [told])).toBe(false);
+        expect(mayHaveStrays(withoutFloors(linearizable), p0, [told])).toBe(false);
         if (isSafe) expect(named.some((one) => isStray(told, p0, one))).toBe(false);
       }),
     );
@@ -191,12 +191,15 @@ describe('agreement', () => {
   const answers = (...each: readonly EndedWrites[]) => new Map(each.map((one, i) => [memberNumber(i + 1), one]));
 
   it('is on what all owners of each partition hold', () => {
-    const agreed = answers(
+    const linearizable = answers(
       told(inPartitions(entries)),
       told(inPartitions(entries, dots('1.3.7'))),
       told(inPartitions(EMPTY_DOTS, dots('1.3.7'))),
     );
-    expect(agreementOf(agreed, ownership)).toEqual({ kind: 'agreed', entries: inPartitions(entries, dots('1.3.7')) });
+    expect(agreementOf(linearizable, ownership)).toEqual({
+      kind: 'agreed',
+      entries: inPartitions(entries, dots('1.3.7')),
+    });
   });
 
   it('is not reached while one owner holds more, or less', () => {

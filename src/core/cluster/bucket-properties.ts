@@ -34,7 +34,7 @@ export function propertiesIn({ lastWonUntil: _, isClosed: __, ...properties }: B
 }
 
 /** Whether the bucket refuses conflicts, because it is linearizable, or all requests, because it is becoming so (`closed`). */
-export function refusalIn(
+export function consistencyOf(
   { buckets }: { readonly buckets: ReadonlyMap<string, BucketRecord> },
   bucket: string,
 ): 'none' | 'closed' | 'conflicts' {
@@ -61,7 +61,7 @@ export function valueBytesIn(
 }
 
 /** The progress of a bucket that is becoming linearizable. */
-export type RefusalStage = 'closed' | 'opened';
+export type ConversionStage = 'closed' | 'opened';
 
 /**
  * The record after a change at the time `stamp`. Undefined if there is nothing to record. `stage` comes with changes to `conflict: refuse`, which is
@@ -71,7 +71,7 @@ export function nextRecord(
   before: BucketRecord | undefined,
   properties: BucketProperties,
   stamp: Stamp,
-  stage?: RefusalStage,
+  stage?: ConversionStage,
 ): BucketRecord | undefined {
   if (before?.conflict === 'refuse' && before.isClosed === undefined) return { ...properties, conflict: 'refuse' };
   if (stage === 'opened') return { ...properties, conflict: 'refuse' };

@@ -3,7 +3,7 @@ import type { Stamp } from '../causality/stamp.ts';
 import type { Epoch, LogIndex, MemberNumber, NodeId, Partition } from '../ids.ts';
 import type { OwnershipTable } from '../ring/planner.ts';
 import type { AccessChange } from './access.ts';
-import type { BucketProperties, RefusalStage } from './bucket-properties.ts';
+import type { BucketProperties, ConversionStage } from './bucket-properties.ts';
 import type {
   Addresses,
   ClusterSettings,
@@ -116,7 +116,7 @@ export interface BucketCommand {
   /** The time of the change. No write under the earlier properties has a later stamp. */
   readonly stamp: Stamp;
   /** Set if the bucket is to refuse conflicts. */
-  readonly stage?: RefusalStage;
+  readonly stage?: ConversionStage;
 }
 
 /** Retires ended actors of one member, with the entries that the owners of every partition agree on (C9). */

@@ -11,14 +11,14 @@ export const EXPIRES = 1;
 export const IS_DELETION = 2;
 export const HAS_RECEIPTS = 4;
 export const IS_PART = 8;
-export const IS_AGREED = 16;
+export const IS_LINEARIZABLE = 16;
 /** The receipts have stamps. Those of earlier releases have none: before 0.4.0, and in versions that were agreed on before 0.5.0. */
 export const HAS_STAMPS = 32;
 /** The offset of the stamp. In a version that was agreed on, the stamp of its write comes next; if it expires, the time of that follows. */
 const STAMP_AT = 2;
 /** Varint continuation bit. */
 const CONTINUED = 0x80;
-export const FLAGS_ALL = EXPIRES | IS_DELETION | HAS_RECEIPTS | IS_PART | IS_AGREED | HAS_STAMPS;
+export const FLAGS_ALL = EXPIRES | IS_DELETION | HAS_RECEIPTS | IS_PART | IS_LINEARIZABLE | HAS_STAMPS;
 
 /** The type number of `receipts` among the parts. */
 export const RECEIPTS = 0;
@@ -49,8 +49,8 @@ export function mayExpire(version: Uint8Array): boolean {
 }
 
 /** Whether the version was agreed on, in a linearizable bucket. */
-export function isAgreed(version: Uint8Array): boolean {
-  return version[0] === FORMAT && ((version[1] ?? 0) & IS_AGREED) !== 0;
+export function isLinearizable(version: Uint8Array): boolean {
+  return version[0] === FORMAT && ((version[1] ?? 0) & IS_LINEARIZABLE) !== 0;
 }
 
 /** Whether the version is a delete that must be remembered. */
@@ -77,7 +77,7 @@ export function isReceipts(version: Uint8Array): boolean {
 /** The expiry time. Only for versions of which {@link mayExpire} is true. */
 export function expiryIn(version: Uint8Array): number {
   const next = afterNumber(version, STAMP_AT);
-  return numberAt(version, isAgreed(version) ? afterNumber(version, next) : next);
+  return numberAt(version, isLinearizable(version) ? afterNumber(version, next) : next);
 }
 
 /** The stamp of a version that was agreed on: that of its ballot. */
@@ -85,7 +85,7 @@ export const agreedStampOf = (version: Uint8Array): Stamp => numberAt(version, S
 
 /** When the coordinator accepted the client's write, in a version that was agreed on. In all others it is {@link NO_STAMP}. */
 export const writtenStampOf = (version: Uint8Array): Stamp =>
-  isAgreed(version) ? (numberAt(version, afterNumber(version, STAMP_AT)) as Stamp) : NO_STAMP;
+  isLinearizable(version) ? (numberAt(version, afterNumber(version, STAMP_AT)) as Stamp) : NO_STAMP;
 
 function numberAt(version: Uint8Array, first: number): number {
   let number = 0;
@@ -110,11 +110,11 @@ export const roundPlace = (version: Uint8Array): number =>
 
 /** 0 if the version was not agreed on, or has no receipts. */
 function afterTimes(version: Uint8Array): number {
-  if (version[0] !== FORMAT || ((version[1] ?? 0) & AGREED_RECEIPTS) !== AGREED_RECEIPTS) return 0;
+  if (version[0] !== FORMAT || ((version[1] ?? 0) & LINEARIZABLE_RECEIPTS) !== LINEARIZABLE_RECEIPTS) return 0;
   const next = afterNumber(version, afterNumber(version, STAMP_AT));
   return mayExpire(version) ? afterNumber(version, next) : next;
 }
-const AGREED_RECEIPTS = IS_AGREED | HAS_RECEIPTS;
+const LINEARIZABLE_RECEIPTS = IS_LINEARIZABLE | HAS_RECEIPTS;
 
 export const roundIn = (version: Uint8Array): number => numberAt(version, roundPlace(version));
 

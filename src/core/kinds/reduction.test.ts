@@ -124,12 +124,12 @@ describe('siblings of several kinds', () => {
   });
 
   it('lose to what was agreed on, but for parts', () => {
-    const [agreed, earlier] = [7, 6].map((at) => sibling(`3.1.${at}`, { stamp: stamp(at), written: stamp(at) }));
+    const [linearizable, earlier] = [7, 6].map((at) => sibling(`3.1.${at}`, { stamp: stamp(at), written: stamp(at) }));
     const later = sibling('4.1.1', { stamp: stamp(8) });
     expect(
       names(
         reduce(
-          [value, part, earlier, agreed, later].flatMap((one) => one ?? []),
+          [value, part, earlier, linearizable, later].flatMap((one) => one ?? []),
           NO_STAMP,
         ),
       ),

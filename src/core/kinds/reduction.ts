@@ -21,10 +21,10 @@ import {
   type Siblings,
 } from '../causality/sibling-list.ts';
 import { NO_STAMP, type Stamp, stampMs } from '../causality/stamp.ts';
-import { agreedKind } from './agreed.ts';
-import { expiryIn, isAgreed, isDelete, isLasting, mayEnd, mayExpire } from './encoded-version.ts';
+import { expiryIn, isDelete, isLasting, isLinearizable, mayEnd, mayExpire } from './encoded-version.ts';
 import { partsIn, valuesIn } from './figures.ts';
 import type { IsStable, Kind, Remaining } from './kind.ts';
+import { linearizableKind } from './linearizable.ts';
 import { onlyReceiptsEnd, partKind } from './typed/ended-parts.ts';
 import { valueKind } from './value.ts';
 import { headOf } from './version.ts';
@@ -83,8 +83,9 @@ export function areLasting(siblings: Siblings): boolean {
 function byKind(siblings: Siblings): readonly (readonly [Kind, Siblings])[] {
   const values = valuesIn(siblings);
   if (values.length === 0) return [[partKind, siblings]];
-  const agreed = values.filter(({ version }) => isAgreed(version));
-  const ofValues = agreed.length > 0 ? ([agreedKind, agreed] as const) : ([valueKind, values] as const);
+  const linearizable = values.filter(({ version }) => isLinearizable(version));
+  const ofValues =
+    linearizable.length > 0 ? ([linearizableKind, linearizable] as const) : ([valueKind, values] as const);
   return values === siblings ? [ofValues] : [ofValues, [partKind, partsIn(siblings)]];
 }
 

@@ -9,8 +9,8 @@ import {
   FORMAT_1,
   HAS_RECEIPTS,
   HAS_STAMPS,
-  IS_AGREED,
   IS_DELETION,
+  IS_LINEARIZABLE,
   IS_PART,
 } from './encoded-version.ts';
 import { type Receipt, type ReceiptBytes, readReceipts, writeReceipts } from './receipt.ts';
@@ -88,7 +88,7 @@ export function encodeVersion(version: NewVersion): Uint8Array {
       (isDeletion ? IS_DELETION : 0) |
       (receipts.length === 0 ? 0 : HAS_RECEIPTS | HAS_STAMPS) |
       (partOf === undefined ? 0 : IS_PART) |
-      (written === undefined ? 0 : IS_AGREED),
+      (written === undefined ? 0 : IS_LINEARIZABLE),
   );
   out.varint(stamp);
   if (written !== undefined) out.varint(written);
@@ -179,7 +179,7 @@ function readHead(source: ByteReader, receiptsMost = Number.POSITIVE_INFINITY): 
   if (flags > FLAGS_ALL || (flags & (HAS_RECEIPTS | HAS_STAMPS)) === HAS_STAMPS)
     throw new DecodeError(`a version with the flags ${flags}`);
   const stamp = source.varint() as Stamp;
-  const written = (flags & IS_AGREED) === 0 ? undefined : (source.varint() as Stamp);
+  const written = (flags & IS_LINEARIZABLE) === 0 ? undefined : (source.varint() as Stamp);
   const expiresMs = (flags & EXPIRES) === 0 ? undefined : source.varint();
   const hasReceipts = (flags & HAS_RECEIPTS) !== 0;
   const areStamped = (flags & HAS_STAMPS) !== 0;

@@ -1,8 +1,8 @@
 import { sameDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { NO_STAMP, type Stamp, stampAt, stampMs } from '../causality/stamp.ts';
-import { isGone } from '../kinds/agreed.ts';
-import { isAgreed, writtenStampOf } from '../kinds/encoded-version.ts';
+import { isLinearizable, writtenStampOf } from '../kinds/encoded-version.ts';
+import { isGone } from '../kinds/linearizable.ts';
 import { type Ballot, ballotAt, ballotOf, compareBallots, laterBallot, NO_BALLOT, nextBallot } from './ballot.ts';
 
 /** An owner's answer to the coordinator of a key. */
@@ -41,7 +41,7 @@ export function acceptObstacle(acceptor: Acceptor, ballot: Ballot): Ballot | und
  * version was not agreed on.
  */
 export function floorWithout({ dot, version }: Sibling): Stamp {
-  if (!isAgreed(version)) return NO_STAMP;
+  if (!isLinearizable(version)) return NO_STAMP;
   const { stamp } = nextBallot({ dot, version });
   return Math.max(stamp, writtenStampOf(version)) as Stamp;
 }

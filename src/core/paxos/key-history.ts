@@ -13,7 +13,7 @@ import {
 import { type Receipt, readReceipt, readReceipts } from '../kinds/receipt.ts';
 import { RECEIPTS_MS } from '../kinds/receipts.ts';
 import { CLOCKS_MARGIN_MS } from './acceptor.ts';
-import { RECEIPTS_KEPT, receiptsIn, rememberedBy } from './agreed-receipts.ts';
+import { RECEIPTS_KEPT, receiptsIn, rememberedBy } from './linearizable-receipts.ts';
 
 /** After this many new receipts, the history checks whether it can drop some. */
 const UNREAD_MANY = 64;

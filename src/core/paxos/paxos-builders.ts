@@ -1,10 +1,10 @@
 import { actor } from '../causality/causality-builders.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { type Stamp, stampAt } from '../causality/stamp.ts';
-import type { AgreedWrite, PlainWrite } from './agreed-write.ts';
-import { changedVersion } from './agreed-write.ts';
 import type { Ballot } from './ballot.ts';
 import { Electorate } from './electorate.ts';
+import type { LinearizableWrite, PlainWrite } from './linearizable-write.ts';
+import { changedVersion } from './linearizable-write.ts';
 import type { ProposedRequest } from './proposer.ts';
 
 /** Values for tests, written short. */
@@ -18,7 +18,7 @@ export function put(text: string, more: Partial<PlainWrite> = {}): PlainWrite {
 export const remove = (name: string): PlainWrite => put(name, { change: { kind: 'delete' } });
 
 /** The request of a client that has sent its write just now, and only once. */
-export const request = (write: AgreedWrite | undefined): ProposedRequest => ({
+export const request = (write: LinearizableWrite | undefined): ProposedRequest => ({
   ...{ write, sent: stampAt(3_600_000), mayHaveBegun: false },
 });
 

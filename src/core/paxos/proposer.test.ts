@@ -3,10 +3,10 @@ import { swapFor } from '../../../test/paxos/paxos-request.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { stampAt } from '../causality/stamp.ts';
 import { decodeVersion, headOf } from '../kinds/version.ts';
-import { receiptsIn } from './agreed-receipts.ts';
-import { type AgreedWrite, UNNAMED, type Verdict, writtenAs } from './agreed-write.ts';
 import { NO_BALLOT, nextBallot } from './ballot.ts';
 import { KeyHistory } from './key-history.ts';
+import { receiptsIn } from './linearizable-receipts.ts';
+import { type LinearizableWrite, UNNAMED, type Verdict, writtenAs } from './linearizable-write.ts';
 import { ballot, electorate, put, request, versionBy } from './paxos-builders.ts';
 import { type ProposedRequest, Proposer } from './proposer.ts';
 
@@ -16,7 +16,7 @@ const dot = (counter: number) => ({ actor: ballot(1).actor, counter });
 const told = (held?: Sibling, promised = NO_BALLOT) => ({ held, promised });
 const answer = (verdict: Verdict, present: Sibling) => ({ kind: 'answer', answers: [{ verdict, present }] });
 
-function begun(write: AgreedWrite | undefined): Proposer<string> {
+function begun(write: LinearizableWrite | undefined): Proposer<string> {
   const proposer = new Proposer('a', [request(write)]);
   proposer.begin(ballot(10), owners);
   return proposer;

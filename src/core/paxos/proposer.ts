@@ -28,18 +28,18 @@ import { NO_STAMP, type Stamp } from '../causality/stamp.ts';
 import { invariant } from '../invariant.ts';
 import type { Receipt } from '../kinds/receipt.ts';
 import type { Told } from './acceptor.ts';
+import { type Ballot, laterBallot, NO_BALLOT } from './ballot.ts';
+import type { Electorate } from './electorate.ts';
+import { KeyHistory } from './key-history.ts';
 import {
-  type AgreedWrite,
   hasExpired,
   isPlain,
+  type LinearizableWrite,
   UNNAMED,
   type Verdict,
   verdictOn,
   withReceipt,
-} from './agreed-write.ts';
-import { type Ballot, laterBallot, NO_BALLOT } from './ballot.ts';
-import type { Electorate } from './electorate.ts';
-import { KeyHistory } from './key-history.ts';
+} from './linearizable-write.ts';
 import { Updates } from './updates.ts';
 import { VersionChain } from './version-chain.ts';
 
@@ -75,7 +75,7 @@ interface Basis {
 
 export interface ProposedRequest {
   /** Undefined for a read. */
-  readonly write: AgreedWrite | undefined;
+  readonly write: LinearizableWrite | undefined;
   /** When the client first sent it, as far as that is known. */
   readonly sent: Stamp;
   /** Another node may have proposed the write. */
@@ -253,7 +253,7 @@ export class Proposer<N> {
    * A first attempt may have been delayed until another coordinator has taken the write over. Its deadline should stop it then (H33), but comes too
    * late if the clocks of the two nodes run at different rates. This node cannot be that coordinator: no request is forwarded to a node twice.
    */
-  private receiptIfTakenOver(index: number, { idempotencyKey }: AgreedWrite): Receipt | undefined {
+  private receiptIfTakenOver(index: number, { idempotencyKey }: LinearizableWrite): Receipt | undefined {
     return this.isNew(index) ? this.knownWrites.receiptByOther(idempotencyKey, this.ballot.actor) : undefined;
   }
 

@@ -4,7 +4,7 @@ import { UNLIMITED } from '../cluster/bucket-properties.ts';
 import { invariant } from '../invariant.ts';
 import type { Update, Updated } from '../key-change.ts';
 import { decodeVersion } from '../kinds/version.ts';
-import { type AgreedWrite, isValue, type PlainWrite } from './agreed-write.ts';
+import { isValue, type LinearizableWrite, type PlainWrite } from './linearizable-write.ts';
 
 /**
  * The read-modify-write updates of a round, and their results (rule L12).
@@ -28,7 +28,7 @@ export class Updates {
   }
 
   /** Turns the update into a write that replaces this version, as `dot`. Its receipt keeps the summary of the answer. */
-  carryOut(write: AgreedWrite, present: Sibling | undefined, dot: Dot, nowMs: number): PlainWrite {
+  carryOut(write: LinearizableWrite, present: Sibling | undefined, dot: Dot, nowMs: number): PlainWrite {
     const { change: update } = write;
     invariant(update.kind === 'update', 'all other writes are carried out as they are');
     const { change, lifeMs = write.ttlMs, summary, answer } = this.of(update, present, nowMs, write.ttlMs);

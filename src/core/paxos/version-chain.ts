@@ -4,9 +4,9 @@ import { invariant } from '../invariant.ts';
 import { writtenStampOf } from '../kinds/encoded-version.ts';
 import type { Receipt } from '../kinds/receipt.ts';
 import { decodeVersion, encodeVersion } from '../kinds/version.ts';
-import { passedOn, rememberedBy } from './agreed-receipts.ts';
-import { changedVersion, hasExpired, type PlainWrite, sameVersionAgain } from './agreed-write.ts';
 import type { Ballot } from './ballot.ts';
+import { passedOn, rememberedBy } from './linearizable-receipts.ts';
+import { changedVersion, hasExpired, type PlainWrite, sameVersionAgain } from './linearizable-write.ts';
 
 /**
  * The versions that the writes of one round make, one after the other. Each has a dot of its own, and so an `ETag`.

@@ -188,7 +188,7 @@ export class KeyLine implements Line {
   private async look(): Promise<Entry | undefined> {
     const { service, buckets } = this.needs;
     const { clock, limits } = service.options;
-    if (!buckets.isOpen(this.place.bucket)) await buckets.opened(this.place.bucket);
+    if (!buckets.isReady(this.place.bucket)) await buckets.whenWritable(this.place.bucket);
     const { siblings } = await service.api.keys.get({ ...this.place, timeoutMs: limits.requestTimeoutMs });
     return siblings[0] && entryOf(siblings[0], clock.wallMs());
   }

@@ -2,7 +2,7 @@
 import type { SiblingView } from '../../coordinator/api.ts';
 import { type Dot, sameDot } from '../../core/causality/dot.ts';
 import { UNLIMITED } from '../../core/cluster/bucket-properties.ts';
-import type { Condition } from '../../core/paxos/agreed-write.ts';
+import type { Condition } from '../../core/paxos/linearizable-write.ts';
 import { asType, CommandError, SYNTAX, wrongNumber } from '../commands/command.ts';
 import { Failure, OK, type Reply } from '../reply.ts';
 import { entryOf } from '../update.ts';

@@ -4,7 +4,7 @@
  */
 import type { SiblingView, WriteResult } from '../../coordinator/api.ts';
 import { DELETE } from '../../core/key-change.ts';
-import type { Condition } from '../../core/paxos/agreed-write.ts';
+import type { Condition } from '../../core/paxos/linearizable-write.ts';
 import { StoreError } from '../../errors.ts';
 import { turnOf } from '../../serving/load-limits.ts';
 import type { Service } from '../../serving/service.ts';
@@ -93,9 +93,10 @@ export class KeyAccess {
   async read(name: string): Promise<SiblingView | undefined> {
     const { buckets, service } = this.needs;
     const { bucket, key } = this.placeOf(name);
-    await buckets.settled(bucket);
+    await buckets.whenReadable(bucket);
     const { siblings } = await service.api.keys.get({ bucket, key, timeoutMs: this.leftMs() });
-    if (siblings.length > 0 && !buckets.isRefusing(bucket)) throw wrongBucket(bucket, 'it is used over HTTP already');
+    if (siblings.length > 0 && !buckets.isLinearizable(bucket))
+      throw wrongBucket(bucket, 'it is used over HTTP already');
     this.largest.set(name, Math.max(this.largest.get(name) ?? 0, siblings[0]?.value.length ?? 0));
     return siblings[0];
   }
@@ -107,7 +108,7 @@ export class KeyAccess {
     const { contentType = '', value = new Uint8Array(), meta = [], lifeMs } = content ?? {};
     const limit = valueBytesMax(service, bucket);
     if (value.length > limit && value.length > (await this.largestOf(name))) throw new CommandError(tooLong(limit));
-    if (!buckets.isOpen(bucket)) await buckets.opened(bucket);
+    if (!buckets.isReady(bucket)) await buckets.whenWritable(bucket);
     const change = content === undefined ? DELETE : ({ kind: 'put', contentType, value, meta } as const);
     const terms = { condition, context: undefined, returnValue: false, ttlMs: lifeMs, timeoutMs: this.leftMs() };
     try {

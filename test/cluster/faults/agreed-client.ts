@@ -2,13 +2,20 @@ import { Agent } from 'node:http';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Dice } from '../../simulator/chance.ts';
 import type { Condition } from '../../simulator/linearizability/agreed-register.ts';
-import type { AgreedHistory, AgreedKeys, AgreedWrite, Attempt, Outcome, Shown } from './agreed-history.ts';
+import type {
+  Attempt,
+  LinearizableHistory,
+  LinearizableKeys,
+  LinearizableWrite,
+  Outcome,
+  Shown,
+} from './agreed-history.ts';
 import { askAlone, askInBatch, type KeyAnswer, type KeyRequest } from './key-request.ts';
 import { isRefusal, outcomeOfError, type Serving } from './store-client.ts';
 
-export interface AgreedClientNeeds {
+export interface LinearizableClientDeps {
   readonly cluster: Serving;
-  readonly keys: AgreedKeys;
+  readonly keys: LinearizableKeys;
   readonly dice: Dice;
   readonly nowMs: () => number;
   /** Answers that no fault explains. */
@@ -16,7 +23,7 @@ export interface AgreedClientNeeds {
 }
 
 /** The bucket refuses conflicts. */
-export const AGREED_BUCKET = 'agreed';
+export const LINEARIZABLE_BUCKET = 'agreed';
 
 const THINK_MS_MAX = 10;
 /** After a request that failed: the next one would, too. */
@@ -42,14 +49,14 @@ const ROLES_WITH_DELETES: readonly Role[] = [...ROLES, 'create', 'delete', 'dele
 type Known = Shown & { readonly id: string; readonly etag: string };
 
 /** One client of keys that are linearizable. It sends one request after another, each to a node drawn at random. */
-export class AgreedClient {
+export class LinearizableClient {
   private readonly agent = new Agent({ keepAlive: true });
-  private readonly known = new Map<AgreedHistory, Known>();
+  private readonly known = new Map<LinearizableHistory, Known>();
   private written = 0;
 
   constructor(
     private readonly name: string,
-    private readonly needs: AgreedClientNeeds,
+    private readonly needs: LinearizableClientDeps,
   ) {}
 
   async run(isOver: () => boolean): Promise<void> {
@@ -66,7 +73,7 @@ export class AgreedClient {
     this.known.clear();
   }
 
-  private async turn(): Promise<AgreedHistory> {
+  private async turn(): Promise<LinearizableHistory> {
     const { dice, keys } = this.needs;
     const history = keys.at(dice.next());
     const role = dice.pick(history.isKept ? ROLES : ROLES_WITH_DELETES);
@@ -77,7 +84,7 @@ export class AgreedClient {
   }
 
   /** Changes the value that the client knows, which may be outdated. */
-  private async change(history: AgreedHistory, isDelete: boolean): Promise<void> {
+  private async change(history: LinearizableHistory, isDelete: boolean): Promise<void> {
     const { dice } = this.needs;
     if (dice.chance(0.7)) await this.read(history, this.anyNode(), this.readMs());
     const known = this.known.get(history);
@@ -85,7 +92,7 @@ export class AgreedClient {
   }
 
   /** Whether it was answered. */
-  async read(history: AgreedHistory, node: string, timeoutMs: number): Promise<boolean> {
+  async read(history: LinearizableHistory, node: string, timeoutMs: number): Promise<boolean> {
     const { cluster, dice, nowMs, keys } = this.needs;
     const known = this.known.get(history);
     const isHead = dice.chance(0.1);
@@ -115,11 +122,16 @@ export class AgreedClient {
     return undefined;
   }
 
-  private async write(history: AgreedHistory, isDelete: boolean, condition: Condition, etag?: string): Promise<void> {
+  private async write(
+    history: LinearizableHistory,
+    isDelete: boolean,
+    condition: Condition,
+    etag?: string,
+  ): Promise<void> {
     const { dice, keys } = this.needs;
     const id = `${this.name}-${this.written++}`;
     const ttlS = !isDelete && !history.isKept && dice.chance(0.1) ? dice.whole(1, TTL_S_MAX) : undefined;
-    const write: AgreedWrite = {
+    const write: LinearizableWrite = {
       ...{ id, client: this.name, isDelete, condition, ttlMs: ttlS === undefined ? undefined : ttlS * 1000 },
       attempts: [],
     };
@@ -168,14 +180,14 @@ export class AgreedClient {
     return outcome ?? 'unknown';
   }
 
-  private remember(history: AgreedHistory, { id, etag, fence }: Shown): void {
+  private remember(history: LinearizableHistory, { id, etag, fence }: Shown): void {
     if (typeof id === 'string' && etag !== undefined) this.known.set(history, { id, etag, fence });
   }
 
   private ask(node: string, request: KeyRequest, timeoutMs: number, isHead = false): Promise<KeyAnswer> {
     const { dice, cluster } = this.needs;
     const withinMs = timeoutMs + (dice.chance(0.7) ? PATIENCE_MS : 0);
-    const way = { port: cluster.httpPort(node), bucket: AGREED_BUCKET, agent: this.agent, withinMs };
+    const way = { port: cluster.httpPort(node), bucket: LINEARIZABLE_BUCKET, agent: this.agent, withinMs };
     const query = `timeout=${timeoutMs}ms${request.query === '' ? '' : `&${request.query}`}`;
     // Reads have no conditions there.
     const isOfBatch = !isHead && dice.chance(0.2) && !(request.op === 'get' && request.ifNoneMatch !== undefined);

@@ -24,7 +24,7 @@ export interface Attempt {
   readonly answer?: string;
 }
 
-export interface AgreedWrite {
+export interface LinearizableWrite {
   readonly id: string;
   readonly client: string;
   readonly isDelete: boolean;
@@ -33,7 +33,7 @@ export interface AgreedWrite {
   readonly attempts: Attempt[];
 }
 
-export interface AgreedRead {
+export interface LinearizableRead {
   readonly client: string;
   readonly node: string;
   readonly startMs: number;
@@ -49,9 +49,9 @@ const OPEN_MAX = 30;
 /** How much later than its deadline a request may begin: the node counts from when it arrives. */
 const LATE_MS = 200;
 
-export class AgreedHistory {
-  readonly writes: AgreedWrite[] = [];
-  readonly reads: AgreedRead[] = [];
+export class LinearizableHistory {
+  readonly writes: LinearizableWrite[] = [];
+  readonly reads: LinearizableRead[] = [];
 
   /** `isKept`: nobody deletes the value. So no write that may have been carried out explains a read that misses it. */
   constructor(
@@ -71,26 +71,26 @@ export class AgreedHistory {
 }
 
 /** Whether a node may still have a request before it that nobody waits for. */
-export function mayBegin({ attempts }: AgreedWrite, nowMs: number): boolean {
+export function mayBegin({ attempts }: LinearizableWrite, nowMs: number): boolean {
   return attempts.some(
     ({ outcome, startMs, timeoutMs }) => outcome === 'unanswered' && startMs + timeoutMs + LATE_MS > nowMs,
   );
 }
 
 /** The keys that clients choose from. Histories are checked whole, so a place begins a new key after some hundred requests. */
-export class AgreedKeys {
-  readonly histories: AgreedHistory[] = [];
+export class LinearizableKeys {
+  readonly histories: LinearizableHistory[] = [];
   /** `kind outcome` of each request that has ended: how many. */
   readonly totals = new Map<string, number>();
-  private places: AgreedHistory[] = [];
+  private places: LinearizableHistory[] = [];
 
   /** `chance`: from 0 to 1. */
-  at(chance: number): AgreedHistory {
+  at(chance: number): LinearizableHistory {
     const place = Math.floor(chance * PLACES);
     const present = this.places[place];
     if (present !== undefined && !present.isFull) return present;
     const isKept = place % 2 === 0;
-    const next = new AgreedHistory(`${isKept ? 'kept' : 'changed'}-${this.histories.length}`, isKept);
+    const next = new LinearizableHistory(`${isKept ? 'kept' : 'changed'}-${this.histories.length}`, isKept);
     this.places[place] = next;
     this.histories.push(next);
     return next;

@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { Dice } from '../../simulator/chance.ts';
 import { eventually, send } from '../http-request.ts';
 import type { RealCluster } from '../real-cluster.ts';
-import { AGREED_BUCKET, AgreedClient } from './agreed-client.ts';
-import { type AgreedHistory, AgreedKeys } from './agreed-history.ts';
-import { checkAgreedKey } from './check-agreed.ts';
+import { LINEARIZABLE_BUCKET, LinearizableClient } from './agreed-client.ts';
+import { type LinearizableHistory, LinearizableKeys } from './agreed-history.ts';
+import { checkLinearizableKey } from './check-agreed.ts';
 import type { Findings, Workload } from './fault-report.ts';
 
 const IN_FLIGHT = 8;
@@ -13,9 +13,9 @@ const IN_FLIGHT = 8;
 const LAST_LOOK_MS = 20_000;
 
 /** Clients of a bucket that refuses conflicts: what they were told has to be linearizable, key by key. */
-export class AgreedWorkload implements Workload {
-  readonly clients: readonly AgreedClient[];
-  private readonly keys = new AgreedKeys();
+export class LinearizableWorkload implements Workload {
+  readonly clients: readonly LinearizableClient[];
+  private readonly keys = new LinearizableKeys();
   private judged = 0;
 
   private constructor(
@@ -28,12 +28,17 @@ export class AgreedWorkload implements Workload {
   }
 
   /** While all nodes are up: before the first fault. */
-  static async begin(cluster: RealCluster, seed: number, findings: Findings, clients: number): Promise<AgreedWorkload> {
+  static async begin(
+    cluster: RealCluster,
+    seed: number,
+    findings: Findings,
+    clients: number,
+  ): Promise<LinearizableWorkload> {
     const headers = { 'Content-Type': 'application/json' };
     const sent = { method: 'PUT', headers, body: '{"conflict":"refuse"}' };
-    const path = `/v1/buckets/${AGREED_BUCKET}`;
+    const path = `/v1/buckets/${LINEARIZABLE_BUCKET}`;
     await eventually(async () => (await send(cluster.httpPort('n1'), path, sent)).status < 300);
-    return new AgreedWorkload(cluster, seed, findings, clients);
+    return new LinearizableWorkload(cluster, seed, findings, clients);
   }
 
   get figures(): Workload['figures'] {
@@ -51,7 +56,7 @@ export class AgreedWorkload implements Workload {
     keys.renew();
     await this.lookAt(histories);
     for (const history of histories) {
-      const { violation: text, isTooLong } = checkAgreedKey(history);
+      const { violation: text, isTooLong } = checkLinearizableKey(history);
       if (text === undefined && !isTooLong) continue;
       const file = join(this.cluster.folder, `${history.key}.json`);
       writeFileSync(file, JSON.stringify(history, null, 1));
@@ -67,9 +72,9 @@ export class AgreedWorkload implements Workload {
   }
 
   /** Reads each key through each node once more: whatever was lost by now is missed. */
-  private async lookAt(histories: readonly AgreedHistory[]): Promise<void> {
+  private async lookAt(histories: readonly LinearizableHistory[]): Promise<void> {
     const left = histories.flatMap((history) => this.cluster.ids.map((node) => ({ history, node })));
-    const look = async (client: AgreedClient): Promise<void> => {
+    const look = async (client: LinearizableClient): Promise<void> => {
       for (let next = left.pop(); next !== undefined; next = left.pop()) {
         const { history, node } = next;
         const endMs = performance.now() + LAST_LOOK_MS;
@@ -84,10 +89,10 @@ export class AgreedWorkload implements Workload {
     await Promise.all(Array.from({ length: IN_FLIGHT }, (_, i) => look(this.client(`end${i + 1}`, -i - 1))));
   }
 
-  private client(name: string, number: number): AgreedClient {
+  private client(name: string, number: number): LinearizableClient {
     const { cluster, keys, findings, seed } = this;
     const surprised = (text: string): void => void findings.surprises.push(text);
     const dice = new Dice(seed * 1000 + number);
-    return new AgreedClient(name, { cluster, keys, dice, nowMs: findings.nowMs, surprised });
+    return new LinearizableClient(name, { cluster, keys, dice, nowMs: findings.nowMs, surprised });
   }
 }

@@ -1,7 +1,7 @@
 /** The checker finds what it is there to find, and nothing else. */
 import { describe, expect, it } from 'vitest';
-import type { AgreedRead, AgreedWrite, Attempt, Shown } from './agreed-history.ts';
-import { checkAgreedKey } from './check-agreed.ts';
+import type { Attempt, LinearizableRead, LinearizableWrite, Shown } from './agreed-history.ts';
+import { checkLinearizableKey } from './check-agreed.ts';
 
 const attempt = (
   startMs: number,
@@ -11,19 +11,19 @@ const attempt = (
   ...{ node: 'n1', startMs, timeoutMs: 20, endMs: startMs + 5, outcome, shown: undefined },
   ...more,
 });
-const write = (id: string, attempts: Attempt[], more: Partial<AgreedWrite> = {}): AgreedWrite => ({
+const write = (id: string, attempts: Attempt[], more: Partial<LinearizableWrite> = {}): LinearizableWrite => ({
   ...{ id, client: 'c', isDelete: false, condition: 'always', ttlMs: undefined, attempts },
   ...more,
 });
-const remove = (id: string, attempts: Attempt[], more: Partial<AgreedWrite> = {}): AgreedWrite =>
+const remove = (id: string, attempts: Attempt[], more: Partial<LinearizableWrite> = {}): LinearizableWrite =>
   write(id, attempts, { isDelete: true, ...more });
-const read = (startMs: number, id: string | null, names: Partial<Shown> = {}): AgreedRead => ({
+const read = (startMs: number, id: string | null, names: Partial<Shown> = {}): LinearizableRead => ({
   ...{ client: 'r', node: 'n2', startMs, endMs: startMs + 5, shown: { id, ...names } },
 });
 const named = (id: string, fence: number): { shown: Shown } => ({ shown: { id, etag: `"${id}"`, fence } });
 
-const violationIn = (writes: AgreedWrite[], reads: AgreedRead[] = []): string | undefined =>
-  checkAgreedKey({ writes, reads }).violation;
+const violationIn = (writes: LinearizableWrite[], reads: LinearizableRead[] = []): string | undefined =>
+  checkLinearizableKey({ writes, reads }).violation;
 
 describe('answers of a key that are linearizable', () => {
   it('may show a write from its start, or an unknown one at any time after it', () => {

@@ -1,11 +1,17 @@
-import { agreedRegister, type RegisterOperation } from '../../simulator/linearizability/agreed-register.ts';
+import { linearizableRegister, type RegisterOperation } from '../../simulator/linearizability/agreed-register.ts';
 import {
   checkLinearizable,
   describeViolation,
   type Violation,
 } from '../../simulator/linearizability/check-linearizable.ts';
 import type { Defined, Model, Operation } from '../../simulator/linearizability/model.ts';
-import { type AgreedHistory, type AgreedWrite, type Attempt, mayBegin, type Shown } from './agreed-history.ts';
+import {
+  type Attempt,
+  type LinearizableHistory,
+  type LinearizableWrite,
+  mayBegin,
+  type Shown,
+} from './agreed-history.ts';
 
 /** By how much the nodes may be wrong about the end of a value: they estimate each other's clocks. */
 const CLOCK_MS = 500;
@@ -16,22 +22,22 @@ export interface KeyVerdict {
   readonly isTooLong: boolean;
 }
 
-export function checkAgreedKey(history: Pick<AgreedHistory, 'writes' | 'reads'>): KeyVerdict {
+export function checkLinearizableKey(history: Pick<LinearizableHistory, 'writes' | 'reads'>): KeyVerdict {
   const names = new Names(history);
   if (names.contradiction !== undefined) return { violation: names.contradiction, isTooLong: false };
   const operations = [
     ...history.reads.flatMap((read) => shownTo(read, `${read.client} at ${read.node}`, { kind: 'read' }, names)),
     ...history.writes.flatMap((write) => writeOperations(write, names)),
   ];
-  const verdict = checkLinearizable(agreedRegister, operations);
+  const verdict = checkLinearizable(linearizableRegister, operations);
   if (verdict.kind !== 'violation') return { violation: undefined, isTooLong: verdict.kind === 'unknown' };
-  const shortest = shortestViolation(agreedRegister, operations, verdict);
-  const text = describeViolation(agreedRegister, shortest).replace('not linearizable: ', '');
+  const shortest = shortestViolation(linearizableRegister, operations, verdict);
+  const text = describeViolation(linearizableRegister, shortest).replace('not linearizable: ', '');
   return { violation: [text, ...originOf(shortest.blocked, history)].join('\n'), isTooLong: false };
 }
 
 /** What became of the write whose value could not be explained. */
-function originOf({ returned }: RegisterOperation, { writes }: Pick<AgreedHistory, 'writes'>): readonly string[] {
+function originOf({ returned }: RegisterOperation, { writes }: Pick<LinearizableHistory, 'writes'>): readonly string[] {
   const output = returned?.output;
   const write = output?.kind === 'written' ? undefined : writes.find(({ id }) => id === output?.value);
   if (write === undefined) return [];
@@ -50,7 +56,7 @@ class Names {
   private readonly idOf = new Map<string, string>();
   private readonly etagOf = new Map<string, string>();
 
-  constructor({ writes, reads }: Pick<AgreedHistory, 'writes' | 'reads'>) {
+  constructor({ writes, reads }: Pick<LinearizableHistory, 'writes' | 'reads'>) {
     const shown = [...writes.flatMap(({ attempts }) => attempts), ...reads].flatMap((one) => one.shown ?? []);
     this.contradiction = shown.map((one) => this.add(one)).find((text) => text !== undefined);
   }
@@ -93,7 +99,7 @@ function shownTo(
  * All attempts of a write are one operation, because the key remembers it. It was not carried out if all were refused, or if the last one found that
  * its condition did not hold: the answer to a repetition is that of the write.
  */
-function writeOperations(write: AgreedWrite, names: Names): readonly RegisterOperation[] {
+function writeOperations(write: LinearizableWrite, names: Names): readonly RegisterOperation[] {
   const { id, client, isDelete, condition, attempts, ttlMs } = write;
   const sent = attempts.filter(({ outcome }) => outcome !== 'refused');
   const [first, last] = [sent[0], sent.at(-1)];

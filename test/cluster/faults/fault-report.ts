@@ -19,8 +19,8 @@ export interface FaultReport {
 /** Clients of one kind, and what they were told. */
 export interface Workload {
   readonly clients: readonly { run(isOver: () => boolean): Promise<void> }[];
-  /** Compares the cluster, and the answers, with what was promised. `agreedMs`: when all copies must be equal at the latest. */
-  judge(isLast: boolean, agreedMs: number): Promise<void>;
+  /** Compares the cluster, and the answers, with what was promised. `linearizableMs`: when all copies must be equal at the latest. */
+  judge(isLast: boolean, linearizableMs: number): Promise<void>;
   /** What they have asked, as the report has it. */
   readonly figures: Pick<FaultReport, 'operations' | 'keys' | 'survivors'>;
 }

@@ -18,7 +18,7 @@ const DELAY_MS = 10_000;
 const LATE_MS = FAULT_MS_MAX + REQUEST_MS_MAX + FAULT_MS_MAX + DELAY_MS;
 
 /** Clients of a bucket that keeps siblings, with a ledger of all that they were told. */
-export class OrdinaryWorkload implements Workload {
+export class EventualWorkload implements Workload {
   readonly clients: readonly StoreClient[];
   private readonly ledger = new Ledger();
   private readonly survivors = new Set<string>();
@@ -44,12 +44,12 @@ export class OrdinaryWorkload implements Workload {
     return { operations, keys: ledger.histories().length, survivors: survivors.size };
   }
 
-  async judge(isLast: boolean, agreedMs: number): Promise<void> {
+  async judge(isLast: boolean, linearizableMs: number): Promise<void> {
     const { findings } = this;
     const histories = this.ledger.histories().filter(({ key }) => isLast || isShared(key));
     const inspection = new Inspection(this.cluster);
     const keys = histories.map(({ key }) => key);
-    const copies = await inspection.ownCopies(keys, agreedMs);
+    const copies = await inspection.ownCopies(keys, linearizableMs);
     findings.say(`${keys.length} keys were read from every owner`);
     const answers = await inspection.throughNodes(keys);
     findings.say('and through the nodes');

@@ -1,10 +1,10 @@
 import { Dice } from '../../simulator/chance.ts';
 import { RealCluster } from '../real-cluster.ts';
-import { AgreedWorkload } from './agreed-workload.ts';
+import { LinearizableWorkload } from './agreed-workload.ts';
 import { DiskImage, type FileSystem } from './disk-image.ts';
 import { type FaultReport, Findings } from './fault-report.ts';
 import { FaultRounds, keepLogs } from './fault-rounds.ts';
-import { OrdinaryWorkload } from './ordinary-workload.ts';
+import { EventualWorkload } from './ordinary-workload.ts';
 import { MOMENTS, type Moment, PowerCuts } from './power-cuts.ts';
 
 const LINEARIZABLE_CLIENTS = 4;
@@ -31,8 +31,8 @@ export function runPowerCuts(options: PowerCutOptions): Promise<FaultReport> {
   const { seed, faultsMs, say } = options;
   return onDiskImages(options, SETTINGS, async (cluster, disks) => {
     const findings = new Findings(say);
-    const linearizable = await AgreedWorkload.begin(cluster, seed, findings, LINEARIZABLE_CLIENTS);
-    const workloads = [new OrdinaryWorkload(cluster, seed, findings), linearizable];
+    const linearizable = await LinearizableWorkload.begin(cluster, seed, findings, LINEARIZABLE_CLIENTS);
+    const workloads = [new EventualWorkload(cluster, seed, findings), linearizable];
     const cuts = new PowerCuts(cluster, disks, MOMENTS, new Dice(seed), findings);
     const report = await new FaultRounds(cluster, workloads, cuts, findings).run(seed, faultsMs);
     return { report, keep: options.keep || report.violations.length + report.surprises.length > 0 };
@@ -48,7 +48,7 @@ export function runControl(fileSystem: FileSystem, seed: number): Promise<FaultR
   return onDiskImages({ fileSystem, nodes: 1, say }, CONTROL_SETTINGS, async (cluster, disks) => {
     const findings = new Findings(say);
     const cuts = new PowerCuts(cluster, disks, CONTROL_CUTS, new Dice(seed), findings);
-    const rounds = new FaultRounds(cluster, [new OrdinaryWorkload(cluster, seed, findings)], cuts, findings);
+    const rounds = new FaultRounds(cluster, [new EventualWorkload(cluster, seed, findings)], cuts, findings);
     return { report: await rounds.run(seed, 0), keep: false };
   });
 }

@@ -3,8 +3,8 @@ import type { MetadataGroup } from '../../../src/membership/metadata-group.ts';
 import { RaftSafety } from '../../raft/raft-safety.ts';
 import { REGISTER_INITIAL, type RegisterCall } from '../clients.ts';
 import {
-  agreedRegister,
   type Held,
+  linearizableRegister,
   type RegisterInput,
   type RegisterOutput,
 } from '../linearizability/agreed-register.ts';
@@ -51,21 +51,21 @@ function operationOf({
 type Asked = Operation<RegisterInput, RegisterOutput>;
 
 /** Reads and writes of each key in a bucket that refuses conflicts are linearizable. */
-export function checkAgreedKeys(simulation: Simulation): void {
-  const { agreed, tally } = simulation;
+export function checkLinearizableKeys(simulation: Simulation): void {
+  const { linearizable, tally } = simulation;
   // What only lost folders had is lost with them.
   if (tally.count(RECOVERED) > 0) return;
-  for (const history of agreed.histories) {
+  for (const history of linearizable.histories) {
     const key = history[0]?.key;
     const stale = staleRead(history);
     if (stale !== undefined) {
       simulation.violated('agreement', `${key}: ${stale}`);
       continue;
     }
-    const verdict = checkLinearizable(agreedRegister, history);
+    const verdict = checkLinearizable(linearizableRegister, history);
     if (verdict.kind === 'unknown') tally.note('the history of an agreed key was too long to judge');
     if (verdict.kind === 'violation')
-      simulation.violated('agreement', `${key}: ${describeViolation(agreedRegister, verdict)}`);
+      simulation.violated('agreement', `${key}: ${describeViolation(linearizableRegister, verdict)}`);
   }
 }
 

@@ -122,11 +122,11 @@ export class RepairsAtRest {
 
   constructor(private readonly simulation: Simulation) {
     this.before = new Map(simulation.machines.map((machine) => [machine, repairsOf(machine)]));
-    this.roundsBefore = simulation.agreed.events.length;
+    this.roundsBefore = simulation.linearizable.events.length;
   }
 
   check(): void {
-    const rounds = this.simulation.agreed.events.length - this.roundsBefore;
+    const rounds = this.simulation.linearizable.events.length - this.roundsBefore;
     for (const [machine, before] of this.before) {
       const after = repairsOf(machine);
       if (!Array.from({ length: rounds + 1 }, (_, pulled) => repairsOf(machine, pulled)).includes(before))

@@ -3,7 +3,7 @@ import { decodeContainer } from '../../../src/core/causality/container.ts';
 import { hasDot } from '../../../src/core/causality/dot-set.ts';
 import type { ClusterState } from '../../../src/core/cluster/cluster-state.ts';
 import type { Partition } from '../../../src/core/ids.ts';
-import { isAgreed } from '../../../src/core/kinds/encoded-version.ts';
+import { isLinearizable } from '../../../src/core/kinds/encoded-version.ts';
 import { ballotOf, compareBallots } from '../../../src/core/paxos/ballot.ts';
 import type { Store } from '../../../src/ports.ts';
 import type { WriteEvent } from '../history.ts';
@@ -106,7 +106,7 @@ export class CopyWatch {
 
 /** In a linearizable bucket an owner may skip a version: it has accepted a later one, which follows from it. */
 function hasLaterBallot(store: Store, { partition, key, dot, version }: WriteEvent): boolean {
-  if (version === undefined || !isAgreed(version)) return false;
+  if (version === undefined || !isLinearizable(version)) return false;
   const stored = store.read(partition, key);
   if (stored === undefined) return false;
   return compareBallots(ballotOf(decodeContainer(stored).siblings[0]), ballotOf({ dot, version })) >= 0;

@@ -16,7 +16,7 @@ import { headOf } from '../../../src/core/kinds/version.ts';
 import type { Store } from '../../../src/ports.ts';
 import { type DueKey, DueKeys } from '../../../src/replica/due-keys.ts';
 import { HINTS } from '../../../src/replica/hint-records.ts';
-import { isOfAgreedBucket } from '../agreed-keys.ts';
+import { isOfLinearizableBucket } from '../agreed-keys.ts';
 import { isChurned } from '../churn.ts';
 import { isTyped } from '../data-types.ts';
 import type { Simulation } from '../simulation.ts';
@@ -149,7 +149,7 @@ export function checkRemains(simulation: Simulation): void {
   for (const partition of partitionsOf(simulation)) {
     for (const { id, store } of storesOf(simulation, partition).owners) {
       for (const { key } of store.scan(partition, undefined, ALL)) {
-        if (isSpecial(key) || isTyped(key) || isOfAgreedBucket(key) || isChurned(key)) continue;
+        if (isSpecial(key) || isTyped(key) || isOfLinearizableBucket(key) || isChurned(key)) continue;
         const isWritten = simulation.history.eventsOf(key).some((event) => event.partition === partition);
         if (!isWritten) simulation.violated('remains', `${id} ${key}: stored, and nobody wrote it`);
       }

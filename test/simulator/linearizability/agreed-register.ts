@@ -33,7 +33,7 @@ export type RegisterOperation = Operation<RegisterInput, RegisterOutput>;
  * One key of a bucket that refuses conflicts, as its clients see it. The fences grow from write to write: that is promised too, and leaves few orders to
  * try.
  */
-export const agreedRegister: Model<RegisterState, RegisterInput, RegisterOutput> = {
+export const linearizableRegister: Model<RegisterState, RegisterInput, RegisterOutput> = {
   initial: { value: null, fence: 0 },
   equal: (a, b) => a.value === b.value && a.fence === b.fence,
   step(state, input, output) {

@@ -17,7 +17,7 @@ export const CHURN_MUTATIONS: readonly Mutation[] = [
   {
     name: 'deletes that were agreed on are remembered for ever',
     rule: 'L6',
-    file: 'core/kinds/agreed.js',
+    file: 'core/kinds/linearizable.js',
     find: 'if (head.isDeletion && isStable(head.stamp, sibling.dot))',
     replace: 'if (false)',
     checkers: ['remains'],

@@ -244,7 +244,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a damaged or made-up context is taken for an empty one',
     rule: 'H4',
-    file: 'coordinator/eventual/ordinary-writes.js',
+    file: 'coordinator/eventual/eventual-writes.js',
     find: 'const opened = openContext(key, token, this.needs.tokenMac(this.view));',
     replace: 'const opened = openContext(key, token, this.needs.tokenMac(this.view)) ?? { context: [], stamp: 0 };',
     checkers: ['refusals', 'convergence'],
@@ -262,7 +262,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a context of another key is accepted',
     rule: 'H4',
-    file: 'coordinator/eventual/ordinary-writes.js',
+    file: 'coordinator/eventual/eventual-writes.js',
     find: 'const opened = openContext(key, token, this.needs.tokenMac(this.view));',
     replace: `const keys = [key, ...Array.from({ length: 100 }, (_, i) => key.replace(/[0-9]+$/, String(i)))];
         const opened = keys.map((other) => openContext(other, token, this.needs.tokenMac(this.view))).find((one) => one !== undefined);`,
@@ -282,7 +282,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     name: 'a forwarded write is begun however long it was under way',
     rule: 'H33',
     file: 'node.js',
-    find: 'dueMethods: [METHOD.write, METHOD.agree]',
+    find: 'dueMethods: [METHOD.write, METHOD.linearizableWrite]',
     replace: 'dueMethods: []',
     checkers: ['deadlines'],
     seedsMax: 60,

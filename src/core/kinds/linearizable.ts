@@ -1,12 +1,12 @@
 import { compareDots } from '../causality/dot.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
-import { agreedStampOf, isAgreed, isDelete } from './encoded-version.ts';
+import { agreedStampOf, isDelete, isLinearizable } from './encoded-version.ts';
 import type { Kind } from './kind.ts';
 import { valueKind } from './value.ts';
 import { headOf, isExpired } from './version.ts';
 
 /** Versions that owners have agreed on by Paxos, in linearizable buckets. The one with the latest ballot wins. */
-export const agreedKind: Kind = {
+export const linearizableKind: Kind = {
   reduce: (siblings) => [latestOf(siblings)],
   visible: (siblings, until, nowMs) => valueKind.visible([latestOf(siblings)], until, nowMs),
   lasting: valueKind.lasting,
@@ -33,6 +33,6 @@ export function isGone(held: Sibling | undefined): boolean {
 }
 
 /** Whether owners have agreed on the siblings. Ordinary writes leave others, or none. */
-export function areAgreed(siblings: Siblings): boolean {
-  return siblings.length > 0 && siblings.every(({ version }) => isAgreed(version));
+export function areLinearizable(siblings: Siblings): boolean {
+  return siblings.length > 0 && siblings.every(({ version }) => isLinearizable(version));
 }

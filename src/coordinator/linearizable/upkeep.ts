@@ -1,17 +1,17 @@
 import { ByteWriter, decoded } from '../../core/bytes.ts';
 import { type DotSet, isSubset, readDotSet } from '../../core/causality/dot-set.ts';
 import type { Stamp } from '../../core/causality/stamp.ts';
-import { refusalIn } from '../../core/cluster/bucket-properties.ts';
+import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
 import { bucketOf, type Epoch, keyOf, type NodeId, type ObjectKey, type Partition } from '../../core/ids.ts';
-import { REQUEST_MS_MAX } from '../../core/paxos/agreed-write.ts';
 import { ballotOf, compareBallots } from '../../core/paxos/ballot.ts';
+import { REQUEST_MS_MAX } from '../../core/paxos/linearizable-write.ts';
 import { StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { Timer } from '../../ports.ts';
 import { METHOD } from '../../protocol.ts';
 import type { Promises } from '../../replica/promises.ts';
 import { writeFloorRequest } from '../../replica/vote-messages.ts';
-import { type AgreedNeeds, readAgreed } from './requests.ts';
+import { type LinearizableDeps, readLinearizable } from './requests.ts';
 
 /** Poll interval. It starts short, since promises may be in doubt after a crash, and doubles each time. */
 const LOOK_MS_MIN = 1000;
@@ -30,7 +30,7 @@ export class AgreedUpkeep {
   private readonly doubts: PromiseDoubts;
 
   constructor(
-    private readonly needs: AgreedNeeds,
+    private readonly needs: LinearizableDeps,
     private readonly promises: Promises,
   ) {
     this.doubts = new PromiseDoubts(needs, promises);
@@ -67,8 +67,8 @@ export class AgreedUpkeep {
   private readFromAll(key: ObjectKey): void {
     const bucket = bucketOf(key);
     const view = this.needs.currentView();
-    if (view === undefined || refusalIn(view.state, bucket) !== 'conflicts') return;
-    readAgreed(this.needs, { bucket, key: keyOf(key), timeoutMs: READ_MS, r: 'all' }).catch((error: unknown) => {
+    if (view === undefined || consistencyOf(view.state, bucket) !== 'conflicts') return;
+    readLinearizable(this.needs, { bucket, key: keyOf(key), timeoutMs: READ_MS, r: 'all' }).catch((error: unknown) => {
       // The next poll retries it.
       if (!(error instanceof StoreError)) throw error;
     });
@@ -93,7 +93,7 @@ class PromiseDoubts {
   private readonly inquiries = new Map<Partition, Inquiry>();
 
   constructor(
-    private readonly needs: AgreedNeeds,
+    private readonly needs: LinearizableDeps,
     private readonly promises: Promises,
   ) {}
 

@@ -3,8 +3,8 @@ import { expect, it } from 'vitest';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { stampAt } from '../causality/stamp.ts';
 import { asBefore050 } from '../kinds/earlier-receipts-builders.ts';
-import { passedOn, receiptsIn, rememberedBy } from './agreed-receipts.ts';
-import { sameVersionAgain } from './agreed-write.ts';
+import { passedOn, receiptsIn, rememberedBy } from './linearizable-receipts.ts';
+import { sameVersionAgain } from './linearizable-write.ts';
 import { ballot, put, remove, versionBy } from './paxos-builders.ts';
 import { VersionChain } from './version-chain.ts';
 

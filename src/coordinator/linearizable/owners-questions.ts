@@ -13,7 +13,7 @@ import type { GatheredCalls } from '../../rpc/gathered-calls.ts';
 import type { QuorumReport } from '../api.ts';
 import { type OwnNode, requireView } from '../own-node.ts';
 import { MALFORMED, NO_ROOM } from '../request-plan.ts';
-import type { AgreedKey } from './key-turns.ts';
+import type { LinearizableKey } from './key-turns.ts';
 
 export interface QuestionNeeds extends OwnNode {
   readonly acceptors: Acceptors;
@@ -36,7 +36,7 @@ export abstract class OwnersQuestions {
 
   constructor(
     protected readonly needs: QuestionNeeds,
-    protected readonly key: AgreedKey,
+    protected readonly key: LinearizableKey,
     protected readonly deadlineMs: number,
   ) {
     this.startedMs = needs.clock.monotonicMs();

@@ -1,6 +1,6 @@
 import type { Sibling } from '../../core/causality/sibling-list.ts';
 import type { ObjectKey } from '../../core/ids.ts';
-import type { Verdict } from '../../core/paxos/agreed-write.ts';
+import type { Verdict } from '../../core/paxos/linearizable-write.ts';
 import type { ProposedRequest } from '../../core/paxos/proposer.ts';
 import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { StoreError } from '../../errors.ts';
@@ -79,17 +79,17 @@ export class KeyTurns {
 }
 
 /** A key of a linearizable bucket. */
-export interface AgreedKey extends Omit<KeyAddress, 'epoch'> {
+export interface LinearizableKey extends Omit<KeyAddress, 'epoch'> {
   /** How many owners must agree, if more than a majority. */
   readonly level: QuorumLevel;
 }
 
 /** A request for a key of a linearizable bucket. */
-export interface AgreedTask extends AgreedKey, ProposedRequest {
+export interface LinearizableTask extends LinearizableKey, ProposedRequest {
   readonly timeoutMs: number;
 }
 
-export interface AgreedOutcome {
+export interface LinearizableOutcome {
   readonly verdict: Verdict;
   /** The version after the request, which may be a delete. */
   readonly present: Sibling | undefined;
@@ -110,14 +110,14 @@ export class TurnRequest {
 
   constructor(
     clock: Clock,
-    readonly task: AgreedTask,
-    private readonly listener: OutcomeListener<AgreedOutcome>,
+    readonly task: LinearizableTask,
+    private readonly listener: OutcomeListener<LinearizableOutcome>,
   ) {
     this.deadlineMs = clock.monotonicMs() + task.timeoutMs;
     this.timer = clock.after(task.timeoutMs, () => this.expire());
   }
 
-  done(outcome: AgreedOutcome): void {
+  done(outcome: LinearizableOutcome): void {
     if (this.end()) this.listener.done(outcome);
   }
 

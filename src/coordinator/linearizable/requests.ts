@@ -3,13 +3,13 @@ import type { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import { sameDot } from '../../core/causality/dot.ts';
 import type { Sibling } from '../../core/causality/sibling-list.ts';
 import { endMs, stampAt, stampMs } from '../../core/causality/stamp.ts';
-import { refusalIn } from '../../core/cluster/bucket-properties.ts';
+import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
 import { objectKey } from '../../core/ids.ts';
 import { DELETE, type Delete, type Put, type ReadUpdate } from '../../core/key-change.ts';
-import { isGone } from '../../core/kinds/agreed.ts';
+import { isGone } from '../../core/kinds/linearizable.ts';
 import { NO_CONTENT } from '../../core/kinds/version.ts';
 import { mayStillShow } from '../../core/paxos/acceptor.ts';
-import { type AgreedWrite, lastWriteOf, receiptOf } from '../../core/paxos/agreed-write.ts';
+import { type LinearizableWrite, lastWriteOf, receiptOf } from '../../core/paxos/linearizable-write.ts';
 import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { StoreError } from '../../errors.ts';
 import type { NewVersions } from '../../replica/new-versions.ts';
@@ -17,19 +17,24 @@ import type { RequestHandler } from '../../rpc/incoming.ts';
 import { isRefusal, notApplied, type Unanswered } from '../../rpc/refusal.ts';
 import type { GetRequest, GetResult, OutcomeListener, SiblingView, WriteRequest, WriteResult } from '../api.ts';
 import { coordinatorHandler, Forwarding } from '../forward.ts';
-import { readAgreedOutcome, readForwardedTask, writeAgreedOutcome, writeForwardedTask } from '../forwarded-messages.ts';
+import {
+  readForwardedTask,
+  readLinearizableOutcome,
+  writeForwardedTask,
+  writeLinearizableOutcome,
+} from '../forwarded-messages.ts';
 import { lifeMsOf, requireView } from '../own-node.ts';
 import { type PlannedWrite, type RequestPlan, requireKnownQuorum, requireQuorum } from '../request-plan.ts';
 import { siblingView } from '../shown-siblings.ts';
-import { type AgreedOutcome, type AgreedTask, type KeyTurns, TurnRequest } from './key-turns.ts';
+import { type KeyTurns, type LinearizableOutcome, type LinearizableTask, TurnRequest } from './key-turns.ts';
 import { AgreedRead } from './read.ts';
 import { AgreedRound, asUnknown, type RoundNeeds } from './round.ts';
 
 /** The dependencies of requests for linearizable buckets. */
-export interface AgreedNeeds extends RoundNeeds {
+export interface LinearizableDeps extends RoundNeeds {
   readonly turns: KeyTurns;
   /** Generates the name of a write without an `Idempotency-Key`. */
-  readonly nameOfWrite: () => string;
+  readonly newIdempotencyKey: () => string;
   readonly versions: Pick<NewVersions, 'digest'>;
   readonly readUpdate: ReadUpdate;
 }
@@ -38,23 +43,23 @@ export interface AgreedNeeds extends RoundNeeds {
  * Errors: not-ready while the bucket is becoming linearizable. It serves no requests then, so that eventually consistent writes never mix with agreed
  * ones.
  */
-function requireOpen(needs: AgreedNeeds, bucket: string): void {
-  if (refusalIn(requireView(needs).state, bucket) !== 'closed') return;
+function requireNotConverting(needs: LinearizableDeps, bucket: string): void {
+  if (consistencyOf(requireView(needs).state, bucket) !== 'closed') return;
   const detail = `${bucket} is becoming linearizable: if that change was interrupted, repeat it`;
   throw new StoreError('not-ready', detail, { outcome: 'not_applied', retryable: true });
 }
 
 /** `seen`: an owner's version of the key. Errors: quorum-impossible while that may still replace what the owners have agreed on. */
-export async function readAgreed(
-  needs: AgreedNeeds,
+export async function readLinearizable(
+  needs: LinearizableDeps,
   request: GetRequest,
   seen?: Sibling | undefined,
 ): Promise<GetResult> {
-  requireOpen(needs, request.bucket);
-  refuse(request.explain === true, 'explain');
-  refuse(request.dot !== undefined, 'dot');
+  requireNotConverting(needs, request.bucket);
+  rejectParameter(request.explain === true, 'explain');
+  rejectParameter(request.dot !== undefined, 'dot');
   const { total } = requireQuorum(requireView(needs), 'r', request.bucket, request.r, request.pr);
-  const { present, quorum } = await agreedOutcome(needs, request, total);
+  const { present, quorum } = await coordinate(needs, request, total);
   if (mayStillShow(seen, present))
     throw new StoreError('quorum-impossible', 'the owners have yet to agree on the latest version', {
       retryable: true,
@@ -63,9 +68,13 @@ export async function readAgreed(
   return { siblings: valueIn(present), context: '', quorum, lastWrite };
 }
 
-export async function writeAgreed(needs: AgreedNeeds, request: WriteRequest, isOfBatch: boolean): Promise<WriteResult> {
-  requireOpen(needs, request.bucket);
-  refuse(request.explain === true, 'explain');
+export async function writeLinearizable(
+  needs: LinearizableDeps,
+  request: WriteRequest,
+  isOfBatch: boolean,
+): Promise<WriteResult> {
+  requireNotConverting(needs, request.bucket);
+  rejectParameter(request.explain === true, 'explain');
   const { bucket, change, returnValue } = request;
   if (change.kind === 'operate') {
     const detail = `${bucket} is linearizable: counters, sets and maps need another bucket`;
@@ -77,16 +86,16 @@ export async function writeAgreed(needs: AgreedNeeds, request: WriteRequest, isO
   }
   const view = requireView(needs);
   const { total } = requireQuorum(view, 'w', bucket, request.w, request.pw);
-  const write: AgreedWrite = {
+  const write: LinearizableWrite = {
     change,
     condition: request.condition,
     ttlMs: lifeMsOf(view, request),
     // The coordinator must also recognize this node's own retries.
-    idempotencyKey: request.idempotencyKey ?? needs.nameOfWrite(),
+    idempotencyKey: request.idempotencyKey ?? needs.newIdempotencyKey(),
     // No other write has a name that this node has generated.
     digest: request.idempotencyKey === undefined || change.kind === 'update' ? 0 : needs.versions.digest({ change }),
   };
-  const outcome = await agreedOutcome(needs, request, total, write, isOfBatch);
+  const outcome = await coordinate(needs, request, total, write, isOfBatch);
   const { verdict, present, durable, quorum } = outcome;
   const [found] = valueIn(present);
   if (change.kind === 'update' && verdict !== 'unmet') {
@@ -100,32 +109,32 @@ export async function writeAgreed(needs: AgreedNeeds, request: WriteRequest, isO
     const details = { field: 'Idempotency-Key', outcome: 'not_applied', retryable: false } as const;
     throw new StoreError('idempotency-mismatch', detail, details);
   }
-  const shown = verdict === 'repeated' ? writtenBy(write, present) : found;
-  if (shown === undefined) return { context: '', durable, quorum };
-  const result = { context: '', durable, quorum, written: shown };
-  return returnValue ? { ...result, siblings: [shown] } : result;
+  const returned = verdict === 'repeated' ? valueWrittenBy(write, present) : found;
+  if (returned === undefined) return { context: '', durable, quorum };
+  const result = { context: '', durable, quorum, written: returned };
+  return returnValue ? { ...result, siblings: [returned] } : result;
 }
 
-function agreedOutcome(
-  needs: AgreedNeeds,
+function coordinate(
+  needs: LinearizableDeps,
   request: GetRequest | WriteRequest,
   level: QuorumLevel,
-  write?: AgreedWrite,
+  write?: LinearizableWrite,
   isOfBatch = false,
-): Promise<AgreedOutcome> {
+): Promise<LinearizableOutcome> {
   return new Promise((resolve, reject) =>
-    new AgreedForwarding(needs, request, level, write, isOfBatch, resolve, reject).start(),
+    new LinearizableForwarding(needs, request, level, write, isOfBatch, resolve, reject).start(),
   );
 }
 
 /** The condition of a write does not hold. Nothing was changed. */
 export class PreconditionFailed extends StoreError {
   constructor(
-    { condition }: AgreedWrite,
+    { condition }: LinearizableWrite,
     /** The current value. Undefined if there is none. */
     readonly present: SiblingView | undefined,
     /** Whether the client has asked for it. */
-    readonly isShown: boolean,
+    readonly returnsValue: boolean,
   ) {
     const found = present === undefined ? 'the key has no value' : 'the key has another value';
     const detail = condition?.kind === 'absent' ? 'the key already has a value' : found;
@@ -133,8 +142,8 @@ export class PreconditionFailed extends StoreError {
   }
 }
 
-function refuse(isAsked: boolean, field: string): void {
-  if (!isAsked) return;
+function rejectParameter(isSet: boolean, field: string): void {
+  if (!isSet) return;
   throw new StoreError('bad-parameter', `${field}: not available in linearizable buckets`, { field });
 }
 
@@ -142,17 +151,17 @@ function refuse(isAsked: boolean, field: string): void {
  * Returns the value that the write left when it was applied. Other writes may have followed, or it may have expired: a client that retries must not
  * mistake their result for its own.
  */
-function writtenBy(write: AgreedWrite, present: Sibling | undefined): SiblingView | undefined {
+function valueWrittenBy(write: LinearizableWrite, present: Sibling | undefined): SiblingView | undefined {
   const receipt = receiptOf(present, write);
   const { change, ttlMs } = write;
   if (receipt === undefined || change.kind !== 'put') return undefined;
-  const { dot, stamp: fence } = receipt;
+  const { dot, stamp: fencingToken } = receipt;
   const [found] = valueIn(present);
   if (found !== undefined && sameDot(found.dot, dot)) return found;
   const { value, contentType, meta } = change;
-  const writtenMs = stampMs(fence);
-  const expiresMs = ttlMs === undefined ? undefined : endMs(fence, writtenMs, ttlMs);
-  return { dot, value, contentType, meta, stampMs: writtenMs, expiresMs, fence };
+  const writtenMs = stampMs(fencingToken);
+  const expiresMs = ttlMs === undefined ? undefined : endMs(fencingToken, writtenMs, ttlMs);
+  return { dot, value, contentType, meta, stampMs: writtenMs, expiresMs, fencingToken };
 }
 
 function valueIn(present: Sibling | undefined): readonly SiblingView[] {
@@ -160,28 +169,28 @@ function valueIn(present: Sibling | undefined): readonly SiblingView[] {
 }
 
 /** The choice of a coordinator only depends on whether the write needs disk space. */
-const plannedChange = (written: AgreedWrite | undefined): Put | Delete =>
-  written?.change.kind === 'update' ? SOMETHING : (written?.change ?? DELETE);
-const SOMETHING: Put = { kind: 'put', ...NO_CONTENT };
+const plannedChange = (written: LinearizableWrite | undefined): Put | Delete =>
+  written?.change.kind === 'update' ? ANY_PUT : (written?.change ?? DELETE);
+const ANY_PUT: Put = { kind: 'put', ...NO_CONTENT };
 
 /**
  * The coordinator is the key's first live owner, so that requests through all nodes are serialized there. If this node is an owner and the owners
  * agree, it serves reads itself.
  */
-class AgreedForwarding extends Forwarding<AgreedOutcome> {
-  declare protected readonly needs: AgreedNeeds;
+class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
+  declare protected readonly needs: LinearizableDeps;
   protected readonly planned: PlannedWrite;
-  private readonly task: Omit<AgreedTask, 'timeoutMs' | 'mayHaveBegun'>;
+  private readonly task: Omit<LinearizableTask, 'timeoutMs' | 'mayHaveBegun'>;
   private readonly withValue: boolean;
   private mayHaveBegun = false;
 
   constructor(
-    needs: AgreedNeeds,
+    needs: LinearizableDeps,
     request: GetRequest | WriteRequest,
     level: QuorumLevel,
-    private readonly written: AgreedWrite | undefined,
+    private readonly written: LinearizableWrite | undefined,
     isOfBatch: boolean,
-    private readonly resolve: (outcome: AgreedOutcome) => void,
+    private readonly resolve: (outcome: LinearizableOutcome) => void,
     private readonly reject: (error: unknown) => void,
   ) {
     const withValue = !('change' in request) || request.returnValue;
@@ -209,9 +218,9 @@ class AgreedForwarding extends Forwarding<AgreedOutcome> {
   }
 
   /** A lost coordinator may still apply the write, so nobody can say that it was not applied. */
-  done(outcome: AgreedOutcome): void {
-    const isDone = outcome.verdict === 'change' || outcome.verdict === 'repeated';
-    if (this.mayHaveBegun && !isDone) return this.ended(this.noCoordinator());
+  done(outcome: LinearizableOutcome): void {
+    const isApplied = outcome.verdict === 'change' || outcome.verdict === 'repeated';
+    if (this.mayHaveBegun && !isApplied) return this.ended(this.noCoordinator());
     this.log(undefined, {});
     this.resolve(outcome);
   }
@@ -233,8 +242,8 @@ class AgreedForwarding extends Forwarding<AgreedOutcome> {
     writeForwardedTask(out, { epoch, partition, key, write, level, sent, mayHaveBegun, withValue });
   }
 
-  protected readOutcome(answer: ByteReader): AgreedOutcome {
-    return readAgreedOutcome(answer, this.view);
+  protected readOutcome(answer: ByteReader): LinearizableOutcome {
+    return readLinearizableOutcome(answer, this.view);
   }
 
   /** All but the last candidate get half of the remaining time, in case they hang. */
@@ -264,8 +273,8 @@ class AgreedForwarding extends Forwarding<AgreedOutcome> {
     const outcome = written === undefined ? {} : ({ outcome: 'not_applied' } as const);
     // Soon after a start, owners know everything that has followed a new write, but not what has followed an old one.
     const isNew = written !== undefined && ageMs === 0;
-    const isTold = code === 'disk-full' || code === 'overloaded' || (isNew && code === 'not-ready');
-    return new StoreError(isTold ? code : 'quorum-impossible', reason, { ...outcome, retryable: true });
+    const isReported = code === 'disk-full' || code === 'overloaded' || (isNew && code === 'not-ready');
+    return new StoreError(isReported ? code : 'quorum-impossible', reason, { ...outcome, retryable: true });
   }
 
   /** The age of the write since the client first sent it, as far as the client says. */
@@ -275,7 +284,11 @@ class AgreedForwarding extends Forwarding<AgreedOutcome> {
 }
 
 /** Coordinates the request on this node, in the next round for its key. */
-export function beginInTurn(needs: AgreedNeeds, task: AgreedTask, listener: OutcomeListener<AgreedOutcome>): void {
+export function beginInTurn(
+  needs: LinearizableDeps,
+  task: LinearizableTask,
+  listener: OutcomeListener<LinearizableOutcome>,
+): void {
   needs.turns.join(new TurnRequest(needs.clock, task, listener), (requests, ended) => {
     try {
       const round = new AgreedRound(needs, requests, ended);
@@ -290,14 +303,14 @@ export function beginInTurn(needs: AgreedNeeds, task: AgreedTask, listener: Outc
 }
 
 /** Coordinates requests that other nodes have forwarded. */
-export function agreeHandler(needs: AgreedNeeds): RequestHandler {
-  return coordinatorHandler<AgreedOutcome>(needs, (body, view) => {
+export function linearizableHandler(needs: LinearizableDeps): RequestHandler {
+  return coordinatorHandler<LinearizableOutcome>(needs, (body, view) => {
     const task = readForwardedTask(body, needs.readUpdate);
     needs.replica.ownership.check(task);
     requireKnownQuorum(view, { total: task.level, owners: 0 });
     return {
       begin: (timeoutMs, listener) => beginInTurn(needs, { ...task, timeoutMs }, listener),
-      writeOutcome: (out, outcome) => writeAgreedOutcome(out, view, outcome, task.withValue),
+      writeOutcome: (out, outcome) => writeLinearizableOutcome(out, view, outcome, task.withValue),
     };
   });
 }

@@ -1,12 +1,12 @@
 import { type OwnNode, requireView } from '../coordinator/own-node.ts';
 import { ByteWriter, decoded } from '../core/bytes.ts';
-import { type BucketProperties, propertiesIn, refusalIn } from '../core/cluster/bucket-properties.ts';
+import { type BucketProperties, consistencyOf, propertiesIn } from '../core/cluster/bucket-properties.ts';
 import { decodedObjectKey, keyOf } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import { askMembers, type MemberAnswer } from '../membership/ask-members.ts';
 import type { Membership } from '../membership/membership.ts';
 import { METHOD } from '../protocol.ts';
-import { heldKeyOnDisk, readVacancyAnswer, writeVacancyRequest } from '../replica/vacancy.ts';
+import { firstKeyOnDisk, readEmptyBucketReply, writeEmptyBucketRequest } from '../replica/empty-bucket.ts';
 
 /**
  * Sets the properties of a linearizable bucket (`conflict=refuse`), or makes a bucket linearizable. The latter takes two steps:
@@ -17,7 +17,7 @@ import { heldKeyOnDisk, readVacancyAnswer, writeVacancyRequest } from '../replic
  * So eventually consistent writes never mix with those agreed on by Paxos: neither would keep its guarantees (rule L9).
  * Errors: conflict; and those of {@link Membership.putBucket}.
  */
-export async function putRefusingBucket(
+export async function putLinearizableBucket(
   needs: OwnNode,
   membership: Membership,
   bucket: string,
@@ -28,7 +28,7 @@ export async function putRefusingBucket(
   const deadlineMs = clock.monotonicMs() + timeoutMs;
   const leftMs = (): number => Math.max(1, deadlineMs - clock.monotonicMs());
   const { state } = requireView(needs);
-  if (refusalIn(state, bucket) === 'conflicts') {
+  if (consistencyOf(state, bucket) === 'conflicts') {
     const { conflict = 'refuse' } = properties;
     if (conflict !== 'refuse')
       throw conflictError(`${bucket} is linearizable, which cannot be changed: use another bucket`);
@@ -36,10 +36,10 @@ export async function putRefusingBucket(
   }
   const before = state.buckets.get(bucket);
   // A bucket in use is not changed.
-  const inUse = await heldSomewhere(needs, membership, bucket, leftMs);
+  const inUse = await whyNotEmpty(needs, membership, bucket, leftMs);
   if (inUse !== undefined) throw conflictError(`${bucket} cannot become linearizable: ${inUse}`);
   await membership.putBucket(bucket, properties, leftMs(), 'closed');
-  const found = await heldSomewhere(needs, membership, bucket, leftMs);
+  const found = await whyNotEmpty(needs, membership, bucket, leftMs);
   if (found === undefined) return membership.putBucket(bucket, properties, leftMs(), 'opened');
   await membership.putBucket(bucket, before?.isClosed === true ? {} : propertiesIn(before), leftMs());
   throw conflictError(`${bucket} cannot become linearizable: ${found}`);
@@ -48,7 +48,7 @@ export async function putRefusingBucket(
 const conflictError = (detail: string): StoreError => new StoreError('conflict', detail, { retryable: false });
 
 /** Why some member may have data of the bucket. */
-async function heldSomewhere(
+async function whyNotEmpty(
   needs: OwnNode,
   membership: Membership,
   bucket: string,
@@ -57,25 +57,25 @@ async function heldSomewhere(
   await membership.refresh(leftMs());
   const { epoch, state } = requireView(needs);
   const request = new ByteWriter();
-  writeVacancyRequest(request, bucket, epoch);
+  writeEmptyBucketRequest(request, bucket, epoch);
   const members = state.members.filter((member) => member.state !== 'down');
   const answers = await askMembers(needs, members, {
     method: METHOD.vacancy,
     body: request.view(),
     withinMs: leftMs() / 2,
-    own: async () => ({ key: await heldKeyOnDisk(needs, bucket, epoch) }),
-    read: (body) => decoded(() => ({ key: readVacancyAnswer(body) })),
+    own: async () => ({ key: await firstKeyOnDisk(needs, bucket, epoch) }),
+    read: (body) => decoded(() => ({ key: readEmptyBucketReply(body) })),
   });
-  return answers.map(heldText).find((text) => text !== undefined);
+  return answers.map(describeReply).find((text) => text !== undefined);
 }
 
-function heldText(asked: MemberAnswer<{ readonly key: string | undefined }>): string | undefined {
-  const { node } = asked;
-  if ('failure' in asked)
-    return asked.failure.kind === 'unreadable'
+function describeReply(result: MemberAnswer<{ readonly key: string | undefined }>): string | undefined {
+  const { node } = result;
+  if ('failure' in result)
+    return result.failure.kind === 'unreadable'
       ? `${node} has sent a malformed answer`
       : `${node} cannot be asked whether it has keys of the bucket`;
-  const { key } = asked.answer;
+  const { key } = result.answer;
   if (key === undefined) return undefined;
   return `it must never have been used, but ${node} has the key ${keyOf(decodedObjectKey(key))}, or remembers that it was deleted`;
 }

@@ -2,13 +2,13 @@ import type { Sibling } from '../../core/causality/sibling-list.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Told } from '../../core/paxos/acceptor.ts';
 import { namedVersion } from '../../core/paxos/acceptor.ts';
-import { hasExpired } from '../../core/paxos/agreed-write.ts';
 import { ballotOf, isObstacle, NO_BALLOT } from '../../core/paxos/ballot.ts';
+import { hasExpired } from '../../core/paxos/linearizable-write.ts';
 import { StoreError } from '../../errors.ts';
 import type { Timer } from '../../ports.ts';
 import { readTold, writePromiseRequest } from '../../replica/vote-messages.ts';
 import type { QuorumReport } from '../api.ts';
-import type { AgreedKey } from './key-turns.ts';
+import type { LinearizableKey } from './key-turns.ts';
 import { OwnersQuestions, type QuestionNeeds } from './owners-questions.ts';
 
 /** Exactly one of these is called, once. */
@@ -27,7 +27,7 @@ export class AgreedRead extends OwnersQuestions {
   /** `isOneEnough`: the client accepts the version of a single owner, which may be stale, or not agreed on yet. */
   constructor(
     needs: QuestionNeeds,
-    key: AgreedKey,
+    key: LinearizableKey,
     deadlineMs: number,
     private readonly isOneEnough: boolean,
     private readonly listener: ReadListener,

@@ -7,15 +7,19 @@ import type { Store } from '../ports.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import type { HintStore } from './hint-store.ts';
 
-export interface VacancyNeeds {
+export interface EmptyBucketDeps {
   readonly store: Pick<Store, 'scan' | 'durable' | 'lastSequence'>;
   readonly hints: Pick<HintStore, 'totals' | 'keysFor'>;
   readonly currentView: () => MembershipView | undefined;
 }
 
-/** Returns {@link heldKey} once it is certain after a power cut too, which could bring back what was removed just now. */
-export async function heldKeyOnDisk(needs: VacancyNeeds, bucket: string, from: Epoch): Promise<ObjectKey | undefined> {
-  const key = heldKey(needs, bucket, from);
+/** Returns {@link firstKey} once it is certain after a power cut too, which could bring back what was removed just now. */
+export async function firstKeyOnDisk(
+  needs: EmptyBucketDeps,
+  bucket: string,
+  from: Epoch,
+): Promise<ObjectKey | undefined> {
+  const key = firstKey(needs, bucket, from);
   if (key === undefined) await needs.store.durable(needs.store.lastSequence, 'flush');
   return key;
 }
@@ -24,7 +28,7 @@ export async function heldKeyOnDisk(needs: VacancyNeeds, bucket: string, from: E
  * The first key of the bucket of which this node has a value, a remembered delete, or a hint. Undefined if there is none, and none can come: from the
  * view of that epoch on, this node refuses ordinary writes to the bucket. Errors: conflict, if it does not know that view yet.
  */
-function heldKey({ store, hints, currentView }: VacancyNeeds, bucket: string, from: Epoch): ObjectKey | undefined {
+function firstKey({ store, hints, currentView }: EmptyBucketDeps, bucket: string, from: Epoch): ObjectKey | undefined {
   const view = currentView();
   if (view === undefined || view.epoch < from) throw new StoreError('conflict', `epoch ${from} is not known here yet`);
   const first = objectKey(bucket, '');
@@ -38,22 +42,22 @@ function heldKey({ store, hints, currentView }: VacancyNeeds, bucket: string, fr
   return undefined;
 }
 
-export function writeVacancyRequest(out: ByteWriter, bucket: string, from: Epoch): void {
+export function writeEmptyBucketRequest(out: ByteWriter, bucket: string, from: Epoch): void {
   out.varint(from).string(bucket);
 }
 
 /** The key that the node has; undefined if it has none. */
-export function readVacancyAnswer(source: ByteReader): string | undefined {
+export function readEmptyBucketReply(source: ByteReader): string | undefined {
   const key = source.string();
   source.end();
   return key === '' ? undefined : key;
 }
 
-export function vacancyHandler(needs: VacancyNeeds): RequestHandler {
+export function emptyBucketHandler(needs: EmptyBucketDeps): RequestHandler {
   const out = new ByteWriter();
   return async (body, request) => {
     const from = epoch(body.varint());
-    const key = await heldKeyOnDisk(needs, body.string(), from);
+    const key = await firstKeyOnDisk(needs, body.string(), from);
     request.reply(
       out
         .reset()

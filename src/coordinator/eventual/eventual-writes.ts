@@ -29,11 +29,11 @@ export interface EventualNeeds extends ReadNeeds, WriteNeeds {
 }
 
 /** Writes or deletes a key for a client of this node. This node or another one coordinates the write: see {@link Forwarding}. */
-export function writeKey(needs: EventualNeeds, request: WriteRequest, isOfBatch: boolean): Promise<WriteResult> {
-  return new Promise((resolve, reject) => new WriteForwarding(needs, request, isOfBatch, resolve, reject).tryNext());
+export function writeEventual(needs: EventualNeeds, request: WriteRequest, isOfBatch: boolean): Promise<WriteResult> {
+  return new Promise((resolve, reject) => new EventualForwarding(needs, request, isOfBatch, resolve, reject).tryNext());
 }
 
-class WriteForwarding extends Forwarding<AppliedWrite> {
+class EventualForwarding extends Forwarding<AppliedWrite> {
   declare protected readonly needs: EventualNeeds;
   declare protected readonly request: WriteRequest;
   protected readonly planned: ForwardedWrite;
@@ -63,7 +63,7 @@ class WriteForwarding extends Forwarding<AppliedWrite> {
     const key = objectKey(request.bucket, request.key);
     const quorum = requireQuorum(view, 'w', request.bucket, request.w, request.pw);
     const partition = needs.partitionOf(key);
-    const opened = request.context === undefined ? undefined : this.open(key, request.context);
+    const opened = request.context === undefined ? undefined : this.openToken(key, request.context);
     this.planned = {
       epoch: view.epoch,
       partition,
@@ -173,7 +173,7 @@ class WriteForwarding extends Forwarding<AppliedWrite> {
     return [{ idempotencyKey, digest, dot, stamp: this.needs.stamps.last }, ...others];
   }
 
-  private open(key: ObjectKey, token: string): OpenedContext {
+  private openToken(key: ObjectKey, token: string): OpenedContext {
     const opened = openContext(key, token, this.needs.tokenMac(this.view));
     if (opened !== undefined) {
       this.needs.stamps.heard(opened.stamp);

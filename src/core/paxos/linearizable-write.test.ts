@@ -3,8 +3,15 @@ import type { Sibling } from '../causality/sibling-list.ts';
 import { stampAt } from '../causality/stamp.ts';
 import { RECEIPTS_MS } from '../kinds/receipts.ts';
 import { decodeVersion, headOf } from '../kinds/version.ts';
-import { receiptsIn } from './agreed-receipts.ts';
-import { type AgreedWrite, receiptOf, sameVersionAgain, UNNAMED, verdictOn, writtenAs } from './agreed-write.ts';
+import { receiptsIn } from './linearizable-receipts.ts';
+import {
+  type LinearizableWrite,
+  receiptOf,
+  sameVersionAgain,
+  UNNAMED,
+  verdictOn,
+  writtenAs,
+} from './linearizable-write.ts';
 import { ballot, put, remove, versionBy } from './paxos-builders.ts';
 
 const first = versionBy(put('a'), ballot(1));
@@ -16,11 +23,11 @@ const again = (present: Sibling | undefined, nowMs = 0): Sibling => {
   return { dot: { actor: by.actor, counter: 9 }, version: sameVersionAgain(present, by, nowMs) };
 };
 
-const verdict = (write: AgreedWrite, present: Sibling | undefined, nowMs: number) =>
+const verdict = (write: LinearizableWrite, present: Sibling | undefined, nowMs: number) =>
   verdictOn(write, present, nowMs, receiptOf(present, write));
 
 describe('the verdict', () => {
-  const judged = (condition: AgreedWrite['condition'], present: Sibling | undefined, nowMs = 0) =>
+  const judged = (condition: LinearizableWrite['condition'], present: Sibling | undefined, nowMs = 0) =>
     verdict(put('new', { condition }), present, nowMs);
 
   it('is that of the condition', () => {

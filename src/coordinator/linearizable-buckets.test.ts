@@ -78,7 +78,7 @@ describe('a bucket that refuses conflicts', () => {
     const [one] = (await read(get('cas', inNames), 'n2')).siblings;
     const condition = { kind: 'written-by', dots: one === undefined ? [] : [one.dot] } as const;
     const { written } = await write(put('cas', 'two', { ...inNames, condition }), 'n3');
-    expect(written?.fence).toBeGreaterThan(one?.fence ?? 0);
+    expect(written?.fencingToken).toBeGreaterThan(one?.fencingToken ?? 0);
     expect((await failure(put('cas', 'three', { ...inNames, condition }))).code).toBe('precondition-failed');
     expect(await values('cas')).toEqual(['two']);
   });
@@ -170,10 +170,10 @@ describe('a bucket that refuses conflicts', () => {
   it('tells a repeated create that it was its own', async () => {
     const mine = create('again', 'mine', { idempotencyKey: 'a' });
     const { written } = await write(mine, 'n1');
-    const names = { dot: written?.dot, fence: written?.fence };
+    const names = { dot: written?.dot, fencingToken: written?.fencingToken };
     expect((await write(mine, 'n2')).written).toMatchObject(names);
     const { written: later } = await write(put('again', 'later', inNames));
-    expect(later?.fence).toBeGreaterThan(written?.fence ?? 0);
+    expect(later?.fencingToken).toBeGreaterThan(written?.fencingToken ?? 0);
     for (const returnValue of [false, true])
       expect((await write({ ...mine, returnValue }, 'n3')).written).toMatchObject(names);
     expect(valuesOf({ siblings: (await write({ ...mine, returnValue: true })).siblings ?? [] })).toEqual(['mine']);
@@ -187,11 +187,11 @@ describe('a bucket that refuses conflicts', () => {
   it('tells whoever repeats the create of a lock that has expired that it was its own, and not that of the next holder', async () => {
     const mine = create('lock', 'mine', { idempotencyKey: 'a', ttlMs: 1000 });
     const { written } = await write(mine);
-    const names = { dot: written?.dot, fence: written?.fence };
+    const names = { dot: written?.dot, fencingToken: written?.fencingToken };
     await cluster.pass(1500);
     expect((await write(mine, 'n2')).written).toMatchObject(names);
     const next = await write(create('lock', 'next', { idempotencyKey: 'b' }), 'n3');
-    expect(next.written?.fence).toBeGreaterThan(written?.fence ?? 0);
+    expect(next.written?.fencingToken).toBeGreaterThan(written?.fencingToken ?? 0);
     expect((await write(mine)).written).toMatchObject(names);
     expect(await values('lock')).toEqual(['next']);
   });

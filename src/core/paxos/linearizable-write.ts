@@ -9,8 +9,8 @@ import { type Dot, sameDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { endMs, NO_STAMP, type Stamp, stampAfter, stampMs } from '../causality/stamp.ts';
 import type { Delete, Put, Update } from '../key-change.ts';
-import { isGone } from '../kinds/agreed.ts';
 import { mayExpire, writtenStampOf } from '../kinds/encoded-version.ts';
+import { isGone } from '../kinds/linearizable.ts';
 import type { Receipt } from '../kinds/receipt.ts';
 import { RECEIPTS_MS } from '../kinds/receipts.ts';
 import {
@@ -23,8 +23,8 @@ import {
   rememberingHeadOf,
 } from '../kinds/version.ts';
 import { CLOCKS_MARGIN_MS } from './acceptor.ts';
-import { followingReceipts, RECEIPTS_KEPT, receiptsIn, rememberedBy } from './agreed-receipts.ts';
 import type { Ballot } from './ballot.ts';
+import { followingReceipts, RECEIPTS_KEPT, receiptsIn, rememberedBy } from './linearizable-receipts.ts';
 import { isUnchanged, type WatchedState } from './watched-state.ts';
 
 /** The precondition of a write. */
@@ -36,7 +36,7 @@ export type Condition =
   /** The key was not written since it had this state. */
   | ({ readonly kind: 'unchanged' } & WatchedState);
 
-export interface AgreedWrite {
+export interface LinearizableWrite {
   readonly change: Put | Delete | Update;
   readonly condition: Condition | undefined;
   readonly ttlMs: number | undefined;
@@ -46,11 +46,11 @@ export interface AgreedWrite {
 }
 
 /** A write whose new value does not depend on the present one. */
-export interface PlainWrite extends AgreedWrite {
+export interface PlainWrite extends LinearizableWrite {
   readonly change: Put | Delete;
 }
 
-export const isPlain = (write: AgreedWrite): write is PlainWrite => write.change.kind !== 'update';
+export const isPlain = (write: LinearizableWrite): write is PlainWrite => write.change.kind !== 'update';
 
 /** The maximum duration of a request. */
 export const REQUEST_MS_MAX = 60_000;
@@ -81,7 +81,7 @@ export const VERDICTS = ['change', 'shown', 'repeated', 'mismatch', 'unmet', 'un
 
 /** `receipt`: left by the write before, if the key remembers that. */
 export function verdictOn(
-  write: AgreedWrite,
+  write: LinearizableWrite,
   present: Sibling | undefined,
   nowMs: number,
   receipt: Receipt | undefined,
@@ -182,7 +182,7 @@ const DELETE_MS_MIN = REQUEST_MS_MAX + 2 * CLOCKS_MARGIN_MS;
 /** The receipt which shows that the write was applied, although others may have followed. */
 export function receiptOf(
   version: Sibling | undefined,
-  { idempotencyKey }: Pick<AgreedWrite, 'idempotencyKey'>,
+  { idempotencyKey }: Pick<LinearizableWrite, 'idempotencyKey'>,
 ): Receipt | undefined {
   return receiptsIn(version).find((receipt) => receipt.idempotencyKey === idempotencyKey);
 }

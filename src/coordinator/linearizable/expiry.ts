@@ -1,12 +1,12 @@
 import type { Sibling } from '../../core/causality/sibling-list.ts';
 import { NO_STAMP } from '../../core/causality/stamp.ts';
-import { refusalIn } from '../../core/cluster/bucket-properties.ts';
+import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
 import { bucketOf, type ObjectKey, type Partition } from '../../core/ids.ts';
 import { DELETE } from '../../core/key-change.ts';
-import { areAgreed } from '../../core/kinds/agreed.ts';
-import { hasExpired } from '../../core/paxos/agreed-write.ts';
+import { areLinearizable } from '../../core/kinds/linearizable.ts';
+import { hasExpired } from '../../core/paxos/linearizable-write.ts';
 import type { Timer } from '../../ports.ts';
-import { type AgreedNeeds, beginInTurn } from './requests.ts';
+import { beginInTurn, type LinearizableDeps } from './requests.ts';
 
 /** Maximum number of rounds in a batch, which shares messages and flushes. */
 const ROUNDS_MAX = 64;
@@ -14,7 +14,7 @@ const ROUNDS_MAX = 64;
 const WAITING_MAX = 20_000;
 const ROUND_MS = 2000;
 /** How long the other owners leave an expired value to the key's coordinator. */
-const COORDINATOR_MS = 30_000;
+const TAKEOVER_MS = 30_000;
 
 /**
  * Deletes expired values in linearizable buckets, where an expiry is a write (rule L8). One owner does it for all: the one that coordinates the key's
@@ -22,15 +22,15 @@ const COORDINATOR_MS = 30_000;
  *
  * Thousands may expire at the same moment. They take at most half of the time: after each batch of rounds, clients get as long as it took.
  */
-export class AgreedExpiry {
+export class LinearizableExpiry {
   private readonly waiting = new Map<ObjectKey, Partition>();
   /** Number of rounds in flight. */
-  private open = 0;
-  private begunMs = 0;
+  private inFlight = 0;
+  private startedMs = 0;
   private timer: Timer | undefined;
   private readonly listener = { done: () => this.roundEnded(), failed: () => this.roundEnded() };
 
-  constructor(private readonly needs: AgreedNeeds) {}
+  constructor(private readonly needs: LinearizableDeps) {}
 
   stop(): void {
     this.waiting.clear();
@@ -38,51 +38,52 @@ export class AgreedExpiry {
   }
 
   /** Call this when something in the key has expired. */
-  ended(partition: Partition, key: ObjectKey): void {
-    if (this.waiting.size >= WAITING_MAX || !this.isToEnd(partition, key)) return;
+  onExpired(partition: Partition, key: ObjectKey): void {
+    if (this.waiting.size >= WAITING_MAX || !this.shouldDelete(partition, key)) return;
     this.waiting.set(key, partition);
-    if (this.open === 0) this.timer ??= this.needs.clock.after(0, () => this.beginSome());
+    if (this.inFlight === 0) this.timer ??= this.needs.clock.after(0, () => this.startBatch());
   }
 
-  private isToEnd(partition: Partition, key: ObjectKey): boolean {
+  private shouldDelete(partition: Partition, key: ObjectKey): boolean {
     const { self, plans, currentView, peerClocks } = this.needs;
     const view = currentView();
-    const held = this.expired(partition, key);
-    if (view === undefined || held === undefined || refusalIn(view.state, bucketOf(key)) !== 'conflicts') return false;
+    const held = this.expiredVersion(partition, key);
+    if (view === undefined || held === undefined || consistencyOf(view.state, bucketOf(key)) !== 'conflicts')
+      return false;
     if (!view.owns(self, partition)) return false;
     const write = { partition, key, change: DELETE, context: undefined, sloppy: false };
     const [coordinator] = plans.plan(view, partition, false, write).coordinators;
-    return coordinator?.node.id === self || hasExpired(held, peerClocks.nowMs() - COORDINATOR_MS);
+    return coordinator?.node.id === self || hasExpired(held, peerClocks.nowMs() - TAKEOVER_MS);
   }
 
-  private expired(partition: Partition, key: ObjectKey): Sibling | undefined {
+  private expiredVersion(partition: Partition, key: ObjectKey): Sibling | undefined {
     const { replica, peerClocks } = this.needs;
     const { siblings } = replica.copy(partition).container(key);
     const [held] = siblings;
-    return areAgreed(siblings) && hasExpired(held, peerClocks.nowMs()) ? held : undefined;
+    return areLinearizable(siblings) && hasExpired(held, peerClocks.nowMs()) ? held : undefined;
   }
 
-  private beginSome(): void {
+  private startBatch(): void {
     this.timer = undefined;
-    this.begunMs = this.needs.clock.monotonicMs();
-    this.open = Math.min(ROUNDS_MAX, this.waiting.size);
-    let left = this.open;
+    this.startedMs = this.needs.clock.monotonicMs();
+    this.inFlight = Math.min(ROUNDS_MAX, this.waiting.size);
+    let left = this.inFlight;
     for (const [key, partition] of this.waiting) {
       if (left-- === 0) break;
       this.waiting.delete(key);
-      this.begin(partition, key);
+      this.startRound(partition, key);
     }
   }
 
   /** A read of an expired value writes its deletion. What fails is found overdue later. */
-  private begin(partition: Partition, key: ObjectKey): void {
+  private startRound(partition: Partition, key: ObjectKey): void {
     const read = { write: undefined, level: 'quorum', sent: NO_STAMP, mayHaveBegun: false } as const;
     beginInTurn(this.needs, { partition, key, ...read, timeoutMs: ROUND_MS }, this.listener);
   }
 
   private roundEnded(): void {
-    if (--this.open > 0 || this.waiting.size === 0) return;
+    if (--this.inFlight > 0 || this.waiting.size === 0) return;
     const { clock } = this.needs;
-    this.timer = clock.after(clock.monotonicMs() - this.begunMs, () => this.beginSome());
+    this.timer = clock.after(clock.monotonicMs() - this.startedMs, () => this.startBatch());
   }
 }
