@@ -11,10 +11,10 @@ import { KeyWatch } from './coordinator/key-watch.ts';
 import { Keys } from './coordinator/keys.ts';
 import { LinearizableExpiry } from './coordinator/linearizable/expiry.ts';
 import { KeyTurns } from './coordinator/linearizable/key-turns.ts';
-import { Electorates } from './coordinator/linearizable/owners-questions.ts';
+import { Electorates } from './coordinator/linearizable/paxos-operation.ts';
+import { OwnVersions } from './coordinator/linearizable/paxos-round.ts';
+import { PromiseResolver } from './coordinator/linearizable/promise-resolver.ts';
 import { type LinearizableDeps, linearizableHandler } from './coordinator/linearizable/requests.ts';
-import { OwnVersions } from './coordinator/linearizable/round.ts';
-import { AgreedUpkeep } from './coordinator/linearizable/upkeep.ts';
 import { NodeDistances } from './coordinator/node-distances.ts';
 import { type KnownCluster, type OwnNode, requireView } from './coordinator/own-node.ts';
 import { RequestLatencies } from './coordinator/request-latencies.ts';
@@ -27,7 +27,7 @@ import { lastWinsUntil } from './core/cluster/bucket-properties.ts';
 import { type Epoch, epoch, type NodeId, type ObjectKey } from './core/ids.ts';
 import type { TokenMac } from './core/kinds/context-token.ts';
 import { floorAfterLoss } from './core/paxos/acceptor.ts';
-import { namesOfWrites } from './core/paxos/linearizable-write.ts';
+import { idempotencyKeyGenerator } from './core/paxos/linearizable-write.ts';
 import { HedgeDelay } from './core/quorum/hedge-delay.ts';
 import { partitioner } from './core/ring/partitioner.ts';
 import { FatalError } from './errors.ts';
@@ -55,7 +55,7 @@ import { HintDelivery } from './repair/hint-delivery.ts';
 import { OwnershipSteps } from './repair/ownership-steps.ts';
 import { syncHandlers } from './repair/sync-handlers.ts';
 import { EXCHANGE_LIMITS, type ExchangeLimits } from './repair/sync-messages.ts';
-import { Acceptors, acceptHandler, floorHandler, promiseHandler } from './replica/acceptors.ts';
+import { Acceptors, acceptHandler, floorHandler, prepareHandler } from './replica/acceptors.ts';
 import { admission } from './replica/admission.ts';
 import { ChangeSignal, ChangeWatch } from './replica/change-signal.ts';
 import { changesHandler } from './replica/changed-keys.ts';
@@ -67,7 +67,7 @@ import { HintStore } from './replica/hint-store.ts';
 import { KeyHistories } from './replica/key-histories.ts';
 import { listHandler } from './replica/key-listing.ts';
 import { NewVersions } from './replica/new-versions.ts';
-import { Promises } from './replica/promises.ts';
+import { PromiseStore } from './replica/promise-store.ts';
 import { readHandler } from './replica/read-handler.ts';
 import { Replica } from './replica/replica.ts';
 import { replicateHandler, writeIntake } from './replica/replicate.ts';
@@ -119,7 +119,7 @@ export interface Node {
   readonly writes: Readonly<EventualNeeds['counts']>;
   readonly hedge: HedgeDelay;
   readonly hints: HintStore;
-  readonly promises: Promises;
+  readonly promises: PromiseStore;
   readonly delivery: HintDelivery;
   readonly recovery: Recovery;
   readonly backups: BackupSource;
@@ -177,7 +177,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     const view = currentView();
     return view === undefined ? NO_STAMP : lastWinsUntil(view.state, key);
   };
-  const promises = new Promises(store, stamps);
+  const promises = new PromiseStore(store, stamps);
   const followed = new ChangeSignal();
   // Only changes on this node, because those reported by other nodes must not be forwarded.
   const changedHere = new ChangeSignal();
@@ -270,7 +270,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
         [METHOD.changes, changesHandler({ replica, store, admit, permissions, currentView })],
         [METHOD.replicate, replicateHandler(takeIn, store)],
         [METHOD.hint, hintHandler({ fallback, hints, replica, versions, store, admit })],
-        [METHOD.promise, promiseHandler(acceptors, store)],
+        [METHOD.promise, prepareHandler(acceptors, store)],
         [METHOD.accept, acceptHandler(acceptors, store)],
         [METHOD.floor, floorHandler(acceptors, store)],
         [METHOD.agree, (body, request) => linearizableWrite(body, request)],
@@ -357,11 +357,11 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     electorates: new Electorates(self),
     ownVersions: new OwnVersions(),
     readUpdate: (input, key) => readUpdate(input, replica.room.valueBytesOf(key)),
-    newIdempotencyKey: namesOfWrites(() => random.bytes(6)),
+    newIdempotencyKey: idempotencyKeyGenerator(() => random.bytes(6)),
   };
   const write = writeHandler(eventual);
   const linearizableWrite = linearizableHandler(linearizable);
-  const upkeep = new AgreedUpkeep(linearizable, promises);
+  const upkeep = new PromiseResolver(linearizable, promises);
   const linearizableExpiry = new LinearizableExpiry(linearizable);
   const stability = new CausalStability({ self, clock, nowMs, currentView, detector, hints, replica });
   const expiry = new Expiry({
@@ -403,7 +403,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     steps,
     stability,
     waitsFor: (view, partition) => membership.waitsFor(view, partition),
-    caughtUp: (partition) => promises.lost(partition, floorAfterLoss(stamps.last, nowMs())),
+    caughtUp: (partition) => promises.onDataLoss(partition, floorAfterLoss(stamps.last, nowMs())),
     contents,
     limits,
     equals,
@@ -495,7 +495,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
       await calls.stop();
       await exchangesEnded;
       hints.close();
-      promises.keepAll();
+      promises.persistAll();
       replica.keep();
       await store.close();
     },

@@ -37,7 +37,7 @@ export class Keys implements KeyApi {
   writeAll(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[] {
     const results = requests.map((request) => this.write(request, true));
     this.eventual.gathered.write.sendAll();
-    this.linearizable.gathered.agree.sendAll();
+    this.linearizable.gathered.linearizableWrite.sendAll();
     return results;
   }
 

@@ -6,9 +6,9 @@ import type { Sibling } from '../core/causality/sibling-list.ts';
 import { NO_STAMP } from '../core/causality/stamp.ts';
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { bucketOf, type ObjectKey } from '../core/ids.ts';
-import { type Acceptor, acceptObstacle, promiseObstacle, sameVersion, type Told } from '../core/paxos/acceptor.ts';
-import { type Ballot, ballotOf, isObstacle, NO_BALLOT } from '../core/paxos/ballot.ts';
-import { dotsWith, isMadeFrom } from '../core/paxos/linearizable-receipts.ts';
+import { type AcceptorState, acceptNack, type PromiseReply, prepareNack, sameVersion } from '../core/paxos/acceptor.ts';
+import { type Ballot, ballotOf, isNack, NO_BALLOT } from '../core/paxos/ballot.ts';
+import { dotsOfRound, isSuccessorOf } from '../core/paxos/linearizable-receipts.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Permissions } from '../membership/permissions.ts';
@@ -18,22 +18,22 @@ import type { RequestHandler } from '../rpc/incoming.ts';
 import { type Admit, checkPace } from './admission.ts';
 import type { KeyHistories } from './key-histories.ts';
 import type { PartitionCopy } from './partition-copy.ts';
-import type { Promises } from './promises.ts';
-import type { Replica } from './replica.ts';
-import type { Stamps } from './stamps.ts';
 import {
   type FloorRequest,
   readAcceptRequest,
   readFloorRequest,
-  readPromiseRequest,
-  writeRefusal,
-  writeTold,
-} from './vote-messages.ts';
+  readPrepareRequest,
+  writeNack,
+  writePromiseReply,
+} from './paxos-messages.ts';
+import type { PromiseStore } from './promise-store.ts';
+import type { Replica } from './replica.ts';
+import type { Stamps } from './stamps.ts';
 
 export interface AcceptorsNeeds {
   readonly replica: Replica;
   readonly store: Store;
-  readonly promises: Promises;
+  readonly promises: PromiseStore;
   readonly histories: KeyHistories;
   readonly stamps: Stamps;
   readonly permissions: Permissions;
@@ -52,27 +52,27 @@ export class Acceptors {
   constructor(private readonly needs: AcceptorsNeeds) {}
 
   /** What this node has of the key. Errors, also of the other methods: conflict, not-ready, storage-failed; nothing was changed. */
-  tell(address: KeyAddress): AnswerAfterFlush<Told> {
+  read(address: KeyAddress): AnswerAfterFlush<PromiseReply> {
     this.check(address);
     const { partition, key } = address;
-    return { answer: this.acceptor(address), sequence: this.needs.store.unflushed(partition, key) };
+    return { answer: this.acceptorState(address), sequence: this.needs.store.unflushed(partition, key) };
   }
 
   /**
    * Phase 1: promises to accept no earlier ballot than this one. Returns what this node had, or the ballot that forbids the promise. Errors:
    * clock-skew, overloaded.
    */
-  promise(address: KeyAddress, ballot: Ballot): AnswerAfterFlush<Told | Ballot> {
+  prepare(address: KeyAddress, ballot: Ballot): AnswerAfterFlush<PromiseReply | Ballot> {
     this.check(address);
-    this.checkTime(ballot);
+    this.checkClockSkew(ballot);
     const { promises, store } = this.needs;
     const { partition, key } = address;
-    const acceptor = this.acceptor(address);
-    const told = store.unflushed(partition, key);
-    const obstacle = promiseObstacle(acceptor, ballot);
-    if (obstacle !== undefined) return { answer: obstacle, sequence: told };
+    const acceptorState = this.acceptorState(address);
+    const unflushed = store.unflushed(partition, key);
+    const nack = prepareNack(acceptorState, ballot);
+    if (nack !== undefined) return { answer: nack, sequence: unflushed };
     checkPace(store);
-    return { answer: acceptor, sequence: Math.max(told, promises.give(partition, key, ballot)) };
+    return { answer: acceptorState, sequence: Math.max(unflushed, promises.add(partition, key, ballot)) };
   }
 
   /**
@@ -83,24 +83,24 @@ export class Acceptors {
     const { replica, admit, store } = this.needs;
     const { epoch, partition, key } = address;
     const ballot = ballotOf(version);
-    this.checkTime(ballot);
+    this.checkClockSkew(ballot);
     const copy = replica.copy(partition);
     const before = copy.container(key);
-    const obstacle = acceptObstacle(this.acceptor(address, before), ballot);
-    if (obstacle !== undefined) return { answer: obstacle, sequence: store.unflushed(partition, key) };
-    const dots = dotsWith(version, copy.causalClock);
+    const nack = acceptNack(this.acceptorState(address, before), ballot);
+    if (nack !== undefined) return { answer: nack, sequence: store.unflushed(partition, key) };
+    const dots = dotsOfRound(version, copy.causalClock);
     const container = { siblings: [version], context: dotSetOf(dots) };
     admit('replicate', { epoch, partition, key, dots, container });
     if (!copy.mayKnow(version.dot)) {
       const sequence = this.replace(copy, key, before, version, dots);
-      return { answer: undefined, sequence: this.accepted(address, ballot, version, sequence) };
+      return { answer: undefined, sequence: this.afterAccept(address, ballot, version, sequence) };
     }
     // The merge keeps the later one of the version before and this one (`linearizableKind`). It may know that this one was replaced too.
-    const sequence = copy.merge(key, before, container, dots, this.claimOf(before, version));
-    const [held] = copy.container(key).siblings;
+    const sequence = copy.merge(key, before, container, dots, this.spaceClaimOf(before, version));
+    const [accepted] = copy.container(key).siblings;
     return {
-      answer: sameVersion(held, version) ? undefined : ballotOf(held),
-      sequence: this.accepted(address, ballot, held, sequence),
+      answer: sameVersion(accepted, version) ? undefined : ballotOf(accepted),
+      sequence: this.afterAccept(address, ballot, accepted, sequence),
     };
   }
 
@@ -115,11 +115,11 @@ export class Acceptors {
     const { partition, key } = address;
     const copy = replica.copy(partition);
     const before = copy.container(key);
-    const obstacle = acceptObstacle(this.acceptor(address, before), ballot);
-    if (obstacle !== undefined) return { answer: obstacle, sequence: store.unflushed(partition, key) };
+    const nack = acceptNack(this.acceptorState(address, before), ballot);
+    if (nack !== undefined) return { answer: nack, sequence: store.unflushed(partition, key) };
     const version = propose(copy.lastOwnCounter(ballot.actor) + 1);
-    const sequence = this.replace(copy, key, before, version, dotsWith(version, copy.causalClock));
-    return { answer: version, sequence: this.accepted(address, ballot, version, sequence) };
+    const sequence = this.replace(copy, key, before, version, dotsOfRound(version, copy.causalClock));
+    return { answer: version, sequence: this.afterAccept(address, ballot, version, sequence) };
   }
 
   /** Stores the version in place of the one before. */
@@ -131,7 +131,7 @@ export class Acceptors {
     dots: readonly Dot[],
   ): Sequence {
     const after = { siblings: [version], context: before.context };
-    this.needs.replica.room.checkDisk(before, after, this.claimOf(before, version));
+    this.needs.replica.room.checkDisk(before, after, this.spaceClaimOf(before, version));
     return copy.apply(key, before, after, dots);
   }
 
@@ -139,8 +139,10 @@ export class Acceptors {
    * An owner that has missed a version may have to store more than it had, even for a read or a write that shrinks the
    * value. If it refused, a key whose last write only a minority had space for could be neither read nor shrunk.
    */
-  private claimOf({ siblings: [held] }: Container, version: Sibling): 'growing' | 'awaited' {
-    return this.needs.store.hasRoomFor(version.version.length) || isMadeFrom(version, held) ? 'growing' : 'awaited';
+  private spaceClaimOf({ siblings: [accepted] }: Container, version: Sibling): 'growing' | 'awaited' {
+    return this.needs.store.hasRoomFor(version.version.length) || isSuccessorOf(version, accepted)
+      ? 'growing'
+      : 'awaited';
   }
 
   /** Refuses all ballots up to the floor from now on, and returns the causal clock. Errors: conflict, not-ready. */
@@ -152,25 +154,25 @@ export class Acceptors {
     return replica.copy(partition).causalClock;
   }
 
-  private accepted(
+  private afterAccept(
     { partition, key }: KeyAddress,
     ballot: Ballot,
-    held: Sibling | undefined,
+    accepted: Sibling | undefined,
     sequence: Sequence,
   ): Sequence {
     const { promises, histories, stamps } = this.needs;
-    promises.accepted(partition, key, ballot);
-    histories.accepted(key, held);
+    promises.onAccepted(partition, key, ballot);
+    histories.onAccepted(key, accepted);
     return stamps.reserve(sequence);
   }
 
-  private acceptor(
+  private acceptorState(
     { partition, key }: KeyAddress,
     stored = this.needs.replica.copy(partition).container(key),
-  ): Acceptor {
+  ): AcceptorState {
     const { promises } = this.needs;
-    const [held] = stored.siblings;
-    return { promised: promises.of(partition, key), held, floor: promises.floorOf(partition) };
+    const [accepted] = stored.siblings;
+    return { promised: promises.of(partition, key), accepted, floor: promises.floorOf(partition) };
   }
 
   /** Only an owner that has all of its data votes, and only on the view of its stage: a quorum of one stage need not meet that of a later one. */
@@ -190,20 +192,20 @@ export class Acceptors {
   }
 
   /** This node adopts the clocks of all others, unless they are far ahead. A ballot from such a clock would make all later ones wait until then. */
-  private checkTime({ stamp }: Ballot): void {
+  private checkClockSkew({ stamp }: Ballot): void {
     if (stamp > this.needs.stamps.last)
       throw new StoreError('clock-skew', 'the ballot is ahead of the clocks of most nodes');
   }
 }
 
 /** Serves `METHOD.promise`. */
-export function promiseHandler(acceptors: Acceptors, store: Pick<Store, 'durable'>): RequestHandler {
+export function prepareHandler(acceptors: Acceptors, store: Pick<Store, 'durable'>): RequestHandler {
   return (body, request) => {
-    const asked = readPromiseRequest(body);
-    const { ballot } = asked;
-    const { answer, sequence } = ballot === NO_BALLOT ? acceptors.tell(asked) : acceptors.promise(asked, ballot);
-    if (isObstacle(answer)) writeRefusal(out.reset(), answer);
-    else writeTold(out.reset(), answer, asked.named);
+    const message = readPrepareRequest(body);
+    const { ballot } = message;
+    const { answer, sequence } = ballot === NO_BALLOT ? acceptors.read(message) : acceptors.prepare(message, ballot);
+    if (isNack(answer)) writeNack(out.reset(), answer);
+    else writePromiseReply(out.reset(), answer, message.baseline);
     if (sequence === 0) return request.reply(out.view());
     return request.replyAfter(durable(store, sequence), out.copy());
   };
@@ -212,9 +214,9 @@ export function promiseHandler(acceptors: Acceptors, store: Pick<Store, 'durable
 /** Serves `METHOD.accept`. */
 export function acceptHandler(acceptors: Acceptors, store: Pick<Store, 'durable'>): RequestHandler {
   return (body, request) => {
-    const asked = readAcceptRequest(body);
-    const { answer, sequence } = acceptors.accept(asked, asked.version);
-    if (answer !== undefined) writeRefusal(out.reset(), answer);
+    const message = readAcceptRequest(body);
+    const { answer, sequence } = acceptors.accept(message, message.version);
+    if (answer !== undefined) writeNack(out.reset(), answer);
     return request.replyAfter(durable(store, sequence), answer === undefined ? ACCEPTED : out.copy());
   };
 }

@@ -16,19 +16,19 @@ it('remembers the writes of a limited number, the latest of all keys', () => {
   let present: Sibling | undefined;
   const write = (key: typeof first, i: number) => {
     present = versionBy(put(`w${i}`), ballot(stampAt(1000 + i)), present);
-    histories.accepted(key, present);
-    return histories.follow(key, present);
+    histories.onAccepted(key, present);
+    return histories.historyOf(key, present);
   };
   for (let i = 0; i < 60; i++) write(first, i);
   expect(write(first, 60).receiptOf('w0')).toBeDefined();
   const before = present;
   present = undefined;
   for (let i = 0; i < 90; i++) write(second, i);
-  expect(histories.follow(second, present).receiptOf('w0')).toBeDefined();
-  const left = histories.follow(first, before);
+  expect(histories.historyOf(second, present).receiptOf('w0')).toBeDefined();
+  const left = histories.historyOf(first, before);
   expect([left.receiptOf('w0'), left.receiptOf('w60')]).toEqual([undefined, expect.anything()]);
   for (let i = 90; i < 300; i++) write(second, i);
-  expect(histories.follow(second, present).size).toBeLessThanOrEqual(100);
+  expect(histories.historyOf(second, present).size).toBeLessThanOrEqual(100);
 });
 
 /** `count` writes of a key, one after the other. */
@@ -41,20 +41,20 @@ function versionsOf(count: number): readonly Sibling[] {
 it('has room for new keys, however many others were asked about', () => {
   const histories = new KeyHistories(100);
   const [version] = versionsOf(12).slice(-1);
-  for (let i = 0; i < 500; i++) histories.follow(objectKey('b', `k${i}`), version).receiptOf('w11');
-  for (const version of versionsOf(30)) histories.accepted(first, version);
-  expect(histories.follow(first, versionsOf(30).at(-1)).receiptOf('w15')).toBeDefined();
+  for (let i = 0; i < 500; i++) histories.historyOf(objectKey('b', `k${i}`), version).receiptOf('w11');
+  for (const version of versionsOf(30)) histories.onAccepted(first, version);
+  expect(histories.historyOf(first, versionsOf(30).at(-1)).receiptOf('w15')).toBeDefined();
 });
 
 it.each(['accepts', 'proposes'])('keeps the writes of a key in constant use, while it %s one of many others', (how) => {
   const histories = new KeyHistories(1000);
   const versions = versionsOf(60);
   for (let i = 0; i < 500; i++) {
-    if (i % 10 === 0) histories.accepted(first, versions[9 + i / 10]);
-    if (how === 'proposes') histories.follow(objectKey('b', `cold${i}`), versions[10]);
-    histories.accepted(objectKey('b', `cold${i}`), versions[11]);
+    if (i % 10 === 0) histories.onAccepted(first, versions[9 + i / 10]);
+    if (how === 'proposes') histories.historyOf(objectKey('b', `cold${i}`), versions[10]);
+    histories.onAccepted(objectKey('b', `cold${i}`), versions[11]);
   }
-  expect(histories.follow(first, versions[58]).receiptOf('w9')).toBeDefined();
+  expect(histories.historyOf(first, versions[58]).receiptOf('w9')).toBeDefined();
 });
 
 it('takes no longer for a malformed version than for others', () => {
@@ -66,12 +66,12 @@ it('takes no longer for a malformed version than for others', () => {
     .varint(2 ** 50)
     .copy();
   expect(receiptCountIn(version)).toBeLessThanOrEqual(version.length);
-  new KeyHistories().accepted(first, { dot: { actor: actor(1), counter: 1 }, version });
+  new KeyHistories().onAccepted(first, { dot: { actor: actor(1), counter: 1 }, version });
 });
 
 it('knows the writes that have led to versions of an earlier release, too', () => {
   const histories = new KeyHistories();
   const versions = versionsOf(20).map(({ dot, version }) => ({ dot, version: asBefore050(version) }));
-  for (const version of versions) histories.accepted(first, version);
-  expect(histories.follow(first, versions.at(-1)).receiptOf('w8')).toBeDefined();
+  for (const version of versions) histories.onAccepted(first, version);
+  expect(histories.historyOf(first, versions.at(-1)).receiptOf('w8')).toBeDefined();
 });

@@ -6,16 +6,16 @@ import { KeyHistory } from '../core/paxos/key-history.ts';
 /** The maximum number of remembered writes, of all keys. Each takes about 200 bytes. */
 const WRITES_MAX = 50_000;
 /** The fraction that is forgotten beyond the maximum. */
-const PART_FORGOTTEN = 1 / 16;
+const EVICTED_FRACTION = 1 / 16;
 /** Up to this number, the versions of a key remember all writes themselves, even if this node misses some of them. */
-const WRITES_LEAST = 4;
+const WRITES_MIN = 4;
 
-interface Kept {
+interface CachedHistory {
   readonly history: KeyHistory;
   /** The size when it was last counted: a history shrinks when it is queried. */
   size: number;
   /** The number of accepted versions. Those before the last eviction count as one. */
-  accepted: number;
+  acceptCount: number;
 }
 
 /**
@@ -23,48 +23,48 @@ interface Kept {
  * the other owners know more.
  */
 export class KeyHistories {
-  private readonly histories = new Map<ObjectKey, Kept>();
+  private readonly histories = new Map<ObjectKey, CachedHistory>();
   private writes = 0;
 
   constructor(private readonly writesMax = WRITES_MAX) {}
 
   /** Call it for each version that this node accepts. */
-  accepted(key: ObjectKey, version: Sibling | undefined): void {
+  onAccepted(key: ObjectKey, version: Sibling | undefined): void {
     if (version === undefined) return;
-    if (this.histories.has(key) || receiptCountIn(version.version) > WRITES_LEAST) this.follow(key, version, 1);
+    if (this.histories.has(key) || receiptCountIn(version.version) > WRITES_MIN) this.historyOf(key, version, 1);
   }
 
   /** The history of this version, which this node has accepted, or is about to change. */
-  follow(key: ObjectKey, version: Sibling | undefined, accepted = 0): KeyHistory {
+  historyOf(key: ObjectKey, version: Sibling | undefined, acceptCount = 0): KeyHistory {
     const known = this.histories.get(key);
-    const history = (known?.history ?? new KeyHistory()).follow(version);
-    const size = history.size < WRITES_LEAST ? 0 : history.size;
+    const history = (known?.history ?? new KeyHistory()).advanceTo(version);
+    const size = history.size < WRITES_MIN ? 0 : history.size;
     this.writes += size - (known?.size ?? 0);
     if (size === 0) this.histories.delete(key);
-    else if (known === undefined) this.histories.set(key, { history, size, accepted });
+    else if (known === undefined) this.histories.set(key, { history, size, acceptCount });
     else {
       known.size = size;
-      known.accepted += accepted;
+      known.acceptCount += acceptCount;
     }
-    if (this.writes > this.writesMax) this.forget();
+    if (this.writes > this.writesMax) this.evict();
     return history;
   }
 
   /** Second-chance eviction of histories that were not used since the last time. LRU order would cost more than adding a write to a history. */
-  private forget(): void {
-    const part = this.writesMax * PART_FORGOTTEN;
-    for (const [key, kept] of this.histories) {
-      if (this.writes <= this.writesMax - part) return;
+  private evict(): void {
+    const evictCount = this.writesMax * EVICTED_FRACTION;
+    for (const [key, cached] of this.histories) {
+      if (this.writes <= this.writesMax - evictCount) return;
       this.histories.delete(key);
-      this.writes -= kept.size;
-      const wasUsed = kept.accepted > 1;
+      this.writes -= cached.size;
+      const wasUsed = cached.acceptCount > 1;
       // A key with this many writes will have more.
-      if (!wasUsed && kept.size <= part) continue;
-      if (!wasUsed) kept.history.forgetOldest(kept.size / 2);
-      kept.accepted = 1;
-      kept.size = kept.history.size;
-      this.writes += kept.size;
-      this.histories.set(key, kept);
+      if (!wasUsed && cached.size <= evictCount) continue;
+      if (!wasUsed) cached.history.forgetOldest(cached.size / 2);
+      cached.acceptCount = 1;
+      cached.size = cached.history.size;
+      this.writes += cached.size;
+      this.histories.set(key, cached);
     }
   }
 }

@@ -19,7 +19,7 @@ import type { IsStable } from '../core/kinds/kind.ts';
 import { isGuard, reduce, withoutEnded } from '../core/kinds/reduction.ts';
 import { moveIndex } from '../core/kinds/typed/part-index.ts';
 import { withoutContinued } from '../core/kinds/typed/sums.ts';
-import { floorWithout } from '../core/paxos/acceptor.ts';
+import { floorAfterDrop } from '../core/paxos/acceptor.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Clock, Sequence, Store } from '../ports.ts';
@@ -200,7 +200,7 @@ export class PartitionCopy {
   private replace(key: ObjectKey, before: Container, after: Container, added: readonly Dot[]): Sequence {
     const { containers, due } = this.needs;
     const [gone] = before.siblings;
-    const floor = gone !== undefined && after.siblings.length === 0 ? floorWithout(gone) : NO_STAMP;
+    const floor = gone !== undefined && after.siblings.length === 0 ? floorAfterDrop(gone) : NO_STAMP;
     if (floor !== NO_STAMP) this.needs.forgets?.(this.partition, floor);
     const sequence = containers.replace(this.partition, key, before, after, added);
     const changed = difference(before.siblings, after.siblings);

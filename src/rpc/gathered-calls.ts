@@ -76,12 +76,12 @@ export function gatheredCalls(calls: Pick<Calls, 'call'>) {
   return {
     /** To a coordinator. Only the writes of one batch may share a message, since they get one reply. */
     write: new GatheredCalls(calls, METHOD.write),
-    agree: new GatheredCalls(calls, METHOD.agree),
+    linearizableWrite: new GatheredCalls(calls, METHOD.agree),
     replicate: new GatheredCalls(calls, METHOD.replicate),
     hint: new GatheredCalls(calls, METHOD.hint),
     /** Requests no promise, so no flush delays the reply. */
-    tell: new GatheredCalls(calls, METHOD.promise),
-    promise: new GatheredCalls(calls, METHOD.promise),
+    query: new GatheredCalls(calls, METHOD.promise),
+    prepare: new GatheredCalls(calls, METHOD.promise),
     accept: new GatheredCalls(calls, METHOD.accept),
   };
 }

@@ -4,19 +4,19 @@ import { NO_STAMP, type Stamp, stampAt } from '../../src/core/causality/stamp.ts
 import { logIndex, memberNumber } from '../../src/core/ids.ts';
 import { rememberingHeadOf } from '../../src/core/kinds/version.ts';
 import {
-  type Acceptor,
-  acceptObstacle,
-  comparedWith,
+  type AcceptorState,
+  acceptNack,
+  baselineVersion,
+  compareToBaseline,
+  expandReply,
   floorAfterLoss,
-  namedVersion,
-  promiseObstacle,
-  type Told,
-  toldBeside,
+  type PromiseReply,
+  prepareNack,
 } from '../../src/core/paxos/acceptor.ts';
 import { type Ballot, ballotOf, NO_BALLOT } from '../../src/core/paxos/ballot.ts';
 import { Electorate } from '../../src/core/paxos/electorate.ts';
 import { KeyHistory } from '../../src/core/paxos/key-history.ts';
-import { changedVersion, type PlainWrite } from '../../src/core/paxos/linearizable-write.ts';
+import { type PlainWrite, versionAfterWrite } from '../../src/core/paxos/linearizable-write.ts';
 import { type ProposedRequest, Proposer, type Step } from '../../src/core/paxos/proposer.ts';
 import { swapFor } from './paxos-request.ts';
 
@@ -35,22 +35,26 @@ function create(name: string, ttlMs?: number): PlainWrite {
 }
 
 function versionBy(write: PlainWrite, by: Ballot, present?: Sibling): Sibling {
-  return { dot: dotOf(by), version: changedVersion(write, present, by, dotOf(by), 0) };
+  return { dot: dotOf(by), version: versionAfterWrite(write, present, by, dotOf(by), 0) };
 }
 
 const request = (write: PlainWrite | undefined): ProposedRequest => ({
   ...{ write, sent: stampAt(MINUTE_MS), mayHaveBegun: false },
 });
-const isUnknown = (step: Step): boolean => step.kind === 'answer' && step.answers[0]?.verdict === 'unknown';
-const told = (held?: Sibling, promised = NO_BALLOT): Told => ({ held, promised });
-const acceptor = (floor: Stamp): Acceptor => ({ ...told(), floor });
+const isUnknown = (step: Step): boolean => step.kind === 'answer' && step.results[0]?.verdict === 'unknown';
+const told = (held?: Sibling, promised = NO_BALLOT): PromiseReply => ({ accepted: held, promised });
+const acceptor = (floor: Stamp): AcceptorState => ({ ...told(), floor });
 
 /** What `a` does as the coordinator once these owners have told of the key. */
-function decided(write: PlainWrite | undefined, answers: readonly (readonly [string, Told])[], nowMs = 0): Step {
+function decided(
+  write: PlainWrite | undefined,
+  answers: readonly (readonly [string, PromiseReply])[],
+  nowMs = 0,
+): Step {
   const proposer = new Proposer<string>('a', [request(write)]);
-  proposer.begin(ballot(100), electorate);
+  proposer.prepare(ballot(100), electorate);
   let step: Step = { kind: 'wait' };
-  for (const [owner, state] of answers) step = proposer.promised(owner, state, nowMs);
+  for (const [owner, state] of answers) step = proposer.onPromise(owner, state, nowMs);
   return step;
 }
 
@@ -76,11 +80,11 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
     'a write was acknowledged without the vote of its coordinator',
     () => {
       const proposer = new Proposer<string>('a', [request(create('x'))]);
-      proposer.begin(ballot(100), electorate);
-      for (const owner of ['a', 'b']) proposer.promised(owner, told(), 0);
+      proposer.prepare(ballot(100), electorate);
+      for (const owner of ['a', 'b']) proposer.onPromise(owner, told(), 0);
       proposer.propose(dotOf(ballot(100)));
-      proposer.accepted('b');
-      return proposer.accepted('c').kind === 'answer';
+      proposer.onAccepted('b');
+      return proposer.onAccepted('c').kind === 'answer';
     },
   ],
   [
@@ -105,15 +109,15 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
     'a write of which nothing is known any more was carried out again',
     () => {
       const proposer = new Proposer<string>('a', [request(create('x'))]);
-      proposer.begin(ballot(100), electorate);
-      for (const owner of ['a', 'b']) proposer.promised(owner, told(), 0);
+      proposer.prepare(ballot(100), electorate);
+      for (const owner of ['a', 'b']) proposer.onPromise(owner, told(), 0);
       proposer.propose(dotOf(ballot(100)));
       let present = versionBy(create('0'), ballot(101, 2));
       for (let i = 1; i < 10; i++)
         present = versionBy({ ...create(`${i}`), condition: undefined }, ballot(101 + i, 2), present);
-      proposer.begin(ballot(200), electorate);
-      proposer.promised('a', told(present), 0);
-      return !isUnknown(proposer.promised('b', told(present), 0));
+      proposer.prepare(ballot(200), electorate);
+      proposer.onPromise('a', told(present), 0);
+      return !isUnknown(proposer.onPromise('b', told(present), 0));
     },
   ],
   [
@@ -124,7 +128,7 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
       for (let i = 1; i < 10; i++)
         present = versionBy({ ...create(`${i}`), condition: undefined }, ballot(101 + i, 2), present);
       const late = { ...request({ ...create('x'), condition: undefined }), sent: stampAt(1) };
-      return new Proposer<string>('a', [late]).judge(present, 0)[0]?.verdict !== 'unknown';
+      return new Proposer<string>('a', [late]).evaluate(present, 0)[0]?.verdict !== 'unknown';
     },
   ],
   [
@@ -132,9 +136,9 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
     'a write counts as done whose version has lost to another one',
     () => {
       const before = versionBy(create('0'), ballot(5));
-      const history = new KeyHistory().follow(before).follow(versionBy(create('x'), ballot(7), before));
-      const proposer = new Proposer<string>('a', [request(create('x'))], (present) => history.follow(present));
-      return proposer.judge(versionBy(create('y'), ballot(8, 2), before), 0)[0]?.verdict === 'repeated';
+      const history = new KeyHistory().advanceTo(before).advanceTo(versionBy(create('x'), ballot(7), before));
+      const proposer = new Proposer<string>('a', [request(create('x'))], (present) => history.advanceTo(present));
+      return proposer.evaluate(versionBy(create('y'), ballot(8, 2), before), 0)[0]?.verdict === 'repeated';
     },
   ],
   [
@@ -142,36 +146,36 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
     'an owner that has accepted a version has promised an earlier ballot than the next one',
     () => {
       const x = versionBy(create('x'), ballot(5));
-      return promiseObstacle({ ...told(x), floor: NO_STAMP }, ballot(5, 2)) === undefined;
+      return prepareNack({ ...told(x), floor: NO_STAMP }, ballot(5, 2)) === undefined;
     },
   ],
   [
     // A message that was under way since before the delete that the owner has forgotten.
     'an owner has voted for a write from before what it has forgotten',
-    () => acceptObstacle(acceptor(9 as Stamp), ballot(8)) === undefined,
+    () => acceptNack(acceptor(9 as Stamp), ballot(8)) === undefined,
   ],
   [
     'an owner has promised a ballot from before what it has forgotten',
-    () => promiseObstacle(acceptor(9 as Stamp), ballot(8)) === undefined,
+    () => prepareNack(acceptor(9 as Stamp), ballot(8)) === undefined,
   ],
   [
     // Before the loss it may have promised any ballot that the other owners know of. Their clocks may be a second ahead.
     'an owner that has lost its data votes for ballots from before the loss',
-    () => acceptObstacle(acceptor(floorAfterLoss(NO_STAMP, 5000)), ballot(stampAt(6000))) === undefined,
+    () => acceptNack(acceptor(floorAfterLoss(NO_STAMP, 5000)), ballot(stampAt(6000))) === undefined,
   ],
   [
     // a has proposed a version, and not flushed it yet. The others have the one before.
     'a value that two owners have is missing for a third one',
     () => {
       const x = versionBy(create('x'), ballot(5));
-      const named = namedVersion(versionBy(create('y'), ballot(7), x), false);
-      const comparison = comparedWith(ballotOf(named), x);
-      const answer = comparison === 'later' ? told(x) : toldBeside(named, comparison, NO_BALLOT);
+      const named = baselineVersion(versionBy(create('y'), ballot(7), x), false);
+      const comparison = compareToBaseline(ballotOf(named), x);
+      const answer = comparison === 'later' ? told(x) : expandReply(named, comparison, NO_BALLOT);
       const others = new Map([
         ['b', answer],
         ['c', answer],
       ] as const);
-      return electorate.presentVersion(others).present === undefined;
+      return electorate.highestAccepted(others).present === undefined;
     },
   ],
   [
@@ -182,16 +186,16 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
       const write = { ...create('y'), change: swapFor('y'), condition: undefined };
       const proposer = new Proposer<string>('a', [{ ...request(undefined), write }]);
       const begin = (stamp: number, present: Sibling): Step => {
-        proposer.begin(ballot(stamp), electorate);
-        proposer.promised('a', told(present), 0);
-        return proposer.promised('b', told(present), 0);
+        proposer.prepare(ballot(stamp), electorate);
+        proposer.onPromise('a', told(present), 0);
+        return proposer.onPromise('b', told(present), 0);
       };
       begin(100, x);
       const first = proposer.propose(dotOf(ballot(100)));
       begin(200, versionBy({ ...create('z'), condition: undefined }, ballot(150, 2), x));
       proposer.propose(dotOf(ballot(200)));
       const step = begin(300, first);
-      const answer = step.kind === 'answer' ? step.answers[0]?.answer : undefined;
+      const answer = step.kind === 'answer' ? step.results[0]?.answer : undefined;
       return answer === undefined || Buffer.from(answer).toString() !== 'x';
     },
   ],
@@ -200,9 +204,9 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
     () => {
       const x = versionBy(create('x'), ballot(5));
       const proposer = new Proposer<string>('a', [request(undefined)]);
-      proposer.begin(ballot(100), electorate);
-      proposer.promised('a', told(x), 0);
-      proposer.promised('b', told(), 0);
+      proposer.prepare(ballot(100), electorate);
+      proposer.onPromise('a', told(x), 0);
+      proposer.onPromise('b', told(), 0);
       const again = rememberingHeadOf(proposer.propose(dotOf(ballot(100))).version);
       return again.receipts[0]?.dot.counter !== 5 || again.written !== 5;
     },

@@ -4,7 +4,12 @@ import { type Stamp, stampAt } from '../../src/core/causality/stamp.ts';
 import type { ObjectKey } from '../../src/core/ids.ts';
 import { DELETE, type Delete, type Put } from '../../src/core/key-change.ts';
 import { decodeVersion, headOf } from '../../src/core/kinds/version.ts';
-import { type LinearizableWrite, REQUEST_MS_MAX, UNNAMED, writtenAs } from '../../src/core/paxos/linearizable-write.ts';
+import {
+  GENERATED_PREFIX,
+  type LinearizableWrite,
+  REQUEST_MS_MAX,
+  writeDotOf,
+} from '../../src/core/paxos/linearizable-write.ts';
 import type { Dice } from '../simulator/chance.ts';
 import type { Held, RegisterInput, RegisterOutput } from '../simulator/linearizability/agreed-register.ts';
 import type { Operation } from '../simulator/linearizability/model.ts';
@@ -92,7 +97,7 @@ export class Clients {
 
   private changing(key: ObjectKey, name: string, change: Put | Delete, found: Found | undefined): Client {
     const to = change.kind === 'put' ? name : null;
-    const idempotencyKey = this.areBrief ? UNNAMED + name : name;
+    const idempotencyKey = this.areBrief ? GENERATED_PREFIX + name : name;
     const common = { change, ttlMs: undefined, idempotencyKey, digest: this.writes };
     const [present] = found ?? [];
     const is = present === undefined ? null : heldIn(present);
@@ -100,7 +105,7 @@ export class Clients {
       return this.begin(key, { kind: 'write', to, when: 'always' }, { ...common, condition: undefined });
     if (present === undefined || is === null)
       return this.begin(key, { kind: 'write', to, when: 'absent' }, { ...common, condition: { kind: 'absent' } });
-    const condition = { kind: 'written-by', dots: [writtenAs(present)] } as const;
+    const condition = { kind: 'written-by', dots: [writeDotOf(present)] } as const;
     return this.begin(key, { kind: 'write', to, when: { is } }, { ...common, condition }, true);
   }
 
@@ -117,7 +122,7 @@ export class Clients {
       const input = { kind: 'expire', value: name } as const;
       this.ends.push({ key, record: { process: name, input, calledAt: this.time++, returned: undefined } });
     }
-    const idempotencyKey = this.areBrief ? UNNAMED + name : name;
+    const idempotencyKey = this.areBrief ? GENERATED_PREFIX + name : name;
     const common = { change, ttlMs, idempotencyKey, digest: this.writes };
     const shown = this.shown.filter((one) => one.key === key);
     const known = shown.length > 0 ? shown[dice.whole(Math.max(0, shown.length - 3), shown.length - 1)] : undefined;
@@ -142,7 +147,7 @@ export class Clients {
     isFollowed = false,
   ): Client {
     const record: Record = { process: this.all.length, input, calledAt: this.time++, returned: undefined };
-    const isNamed = write?.idempotencyKey.startsWith(UNNAMED) === false;
+    const isNamed = write?.idempotencyKey.startsWith(GENERATED_PREFIX) === false;
     const endMs = this.nowMs() + (isNamed ? 8 * MINUTE_MS : REQUEST_MS_MAX);
     const client = {
       key,
@@ -175,7 +180,7 @@ export class Clients {
   learned(key: ObjectKey, present: Sibling | undefined): Held {
     const value = present === undefined ? null : heldIn(present);
     if (present === undefined || value === null) return null;
-    const dot = writtenAs(present);
+    const dot = writeDotOf(present);
     if (!this.shown.some((one) => sameDot(one.dot, dot))) this.shown.push({ key, value, dot });
     return value;
   }

@@ -1,13 +1,13 @@
-import { OwnVersions } from '../../src/coordinator/linearizable/round.ts';
+import { OwnVersions } from '../../src/coordinator/linearizable/paxos-round.ts';
 import { type Container, EMPTY_CONTAINER, isVoid } from '../../src/core/causality/container.ts';
 import { type Actor, actorOf, type Dot } from '../../src/core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, lastCounter } from '../../src/core/causality/dot-set.ts';
 import type { Stamp } from '../../src/core/causality/stamp.ts';
 import { logIndex, memberNumber, type ObjectKey, objectKey, partition } from '../../src/core/ids.ts';
-import { type Acceptor, floorWithout } from '../../src/core/paxos/acceptor.ts';
+import { type AcceptorState, floorAfterDrop } from '../../src/core/paxos/acceptor.ts';
 import type { MetaChange, Sequence, Store } from '../../src/ports.ts';
 import { KeyHistories } from '../../src/replica/key-histories.ts';
-import { Promises } from '../../src/replica/promises.ts';
+import { PromiseStore } from '../../src/replica/promise-store.ts';
 import { Stamps } from '../../src/replica/stamps.ts';
 
 /** Both keys are in it. */
@@ -76,7 +76,7 @@ export class OwnerStore implements Pick<Store, 'meta' | 'visitMeta' | 'applyMeta
 export class Owner {
   store = new OwnerStore();
   stamps: Stamps;
-  promises: Promises;
+  promises: PromiseStore;
   /** Run by the next flush. */
   waiting: (() => void)[] = [];
   /** The stage of the change of owners that it knows, and the earliest that it still serves. */
@@ -99,7 +99,7 @@ export class Owner {
     readonly wallMs: () => number,
   ) {
     this.stamps = new Stamps(this.store, wallMs);
-    this.promises = new Promises(this.store, this.stamps);
+    this.promises = new PromiseStore(this.store, this.stamps);
   }
 
   get actor(): Actor {
@@ -111,16 +111,17 @@ export class Owner {
     return { actor, counter: lastCounter(store.memory.causalClock, actor) + 1 };
   }
 
-  acceptorOf(key: ObjectKey): Acceptor {
+  acceptorOf(key: ObjectKey): AcceptorState {
     const { promises, store } = this;
     const stored = store.container(key);
     const held = isVoid(stored) ? undefined : stored.siblings[0];
-    return { promised: promises.of(PARTITION, key), held, floor: promises.floorOf(PARTITION) };
+    return { promised: promises.of(PARTITION, key), accepted: held, floor: promises.floorOf(PARTITION) };
   }
 
   put(key: ObjectKey, container: Container, causalClock?: DotSet): Sequence {
     const [gone] = this.store.container(key).siblings;
-    if (gone !== undefined && container.siblings.length === 0) this.promises.raiseFloor(PARTITION, floorWithout(gone));
+    if (gone !== undefined && container.siblings.length === 0)
+      this.promises.raiseFloor(PARTITION, floorAfterDrop(gone));
     return this.store.put(key, container, causalClock);
   }
 
@@ -136,7 +137,7 @@ export class Owner {
     this.store.memory = this.store.disk;
     this.life = life;
     this.stamps = new Stamps(this.store, this.wallMs);
-    this.promises = new Promises(this.store, this.stamps);
+    this.promises = new PromiseStore(this.store, this.stamps);
     this.waiting = [];
     this.covered = new Map();
     this.ownVersions = new OwnVersions();

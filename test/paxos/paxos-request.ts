@@ -1,9 +1,9 @@
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { epoch, type ObjectKey } from '../../src/core/ids.ts';
 import type { Update } from '../../src/core/key-change.ts';
-import type { Told } from '../../src/core/paxos/acceptor.ts';
-import { comparedWith, namedVersion, toldBeside } from '../../src/core/paxos/acceptor.ts';
-import { type Ballot, ballotOf, isObstacle, NO_BALLOT, nextBallot } from '../../src/core/paxos/ballot.ts';
+import type { PromiseReply } from '../../src/core/paxos/acceptor.ts';
+import { baselineVersion, compareToBaseline, expandReply } from '../../src/core/paxos/acceptor.ts';
+import { type Ballot, ballotOf, isNack, NO_BALLOT, nextBallot } from '../../src/core/paxos/ballot.ts';
 import { hasExpired } from '../../src/core/paxos/linearizable-write.ts';
 import { Proposer, type Step } from '../../src/core/paxos/proposer.ts';
 import type { RegisterOutput } from '../simulator/linearizability/agreed-register.ts';
@@ -29,7 +29,7 @@ export class Request {
   ) {
     const [{ key }] = clients;
     this.key = key;
-    this.proposer = new Proposer(at.id, clients, (present) => at.histories.follow(key, present));
+    this.proposer = new Proposer(at.id, clients, (present) => at.histories.historyOf(key, present));
     this.open = new Set(clients);
     for (const client of clients) world.begun(this, client);
   }
@@ -39,7 +39,7 @@ export class Request {
     this.clients.forEach((client, index) => {
       if (!this.open.has(client) || client.endMs > this.world.nowMs) return;
       this.end(client, this.proposer.hasProposed(index) ? 'unknown' : 'not applied');
-      this.proposer.leaveOut(index);
+      this.proposer.exclude(index);
     });
     return this.open.size === 0;
   }
@@ -54,7 +54,7 @@ export class Request {
     const isOwn = held?.dot.actor === at.actor && at.ownVersions.has(key, held.dot, epoch(at.stage));
     if (isRead && this.world.dice.chance(0.7)) this.askWithoutBallot();
     else if (held && isOwn && !mayHaveBegun) {
-      const answers = this.proposer.judge(held, at.wallMs());
+      const answers = this.proposer.evaluate(held, at.wallMs());
       if (answers.some(({ verdict }) => verdict === 'change')) this.proposeNext(held);
       else this.askForPromises(NO_BALLOT);
     } else this.askForPromises(NO_BALLOT);
@@ -65,7 +65,7 @@ export class Request {
     world.reached.followed++;
     const ballot = nextBallot(held);
     at.stamps.heard(ballot.stamp);
-    proposer.beginPromised(ballot, world.electorateAt(at.stage), held, at.wallMs());
+    proposer.skipPrepare(ballot, world.electorateAt(at.stage), held, at.wallMs());
     this.propose(at.stage, ballot);
   }
 
@@ -85,16 +85,16 @@ export class Request {
     const { world, at } = this;
     const { stage } = at;
     const electorate = world.electorateAt(stage);
-    const told = new Map<number, Told>();
+    const told = new Map<number, PromiseReply>();
     const phase = ++this.phase;
-    const named = namedVersion(at.acceptorOf(this.key).held, at.store.unflushed(this.key) === 0);
+    const named = baselineVersion(at.acceptorOf(this.key).accepted, at.store.unflushed(this.key) === 0);
     const tell = (owner: Owner) => ({ answer: owner.acceptorOf(this.key), sequence: owner.store.unflushed(this.key) });
     world.ask(at, stage, tell, (by, answer) => {
       if (phase !== this.phase || this.isOver || answer === undefined) return;
-      const comparison = comparedWith(ballotOf(named), answer.held);
+      const comparison = compareToBaseline(ballotOf(named), answer.accepted);
       const isWhole = by === at.id || comparison === 'later';
-      told.set(by, isWhole ? answer : toldBeside(named, comparison, answer.promised));
-      const { present, isSettled } = electorate.presentVersion(told);
+      told.set(by, isWhole ? answer : expandReply(named, comparison, answer.promised));
+      const { present, isChosen: isSettled } = electorate.highestAccepted(told);
       if (isSettled && !hasExpired(present, at.wallMs()))
         for (const client of this.clients)
           this.end(client, { kind: 'value', value: world.clients.learned(this.key, present) });
@@ -110,7 +110,7 @@ export class Request {
     const electorate = world.electorateAt(stage);
     if (!electorate.owners.includes(at.id)) return this.abandon();
     const ballot = { stamp: at.stamps.next(after.stamp), actor: at.actor };
-    proposer.begin(ballot, electorate);
+    proposer.prepare(ballot, electorate);
     const phase = ++this.phase;
     world.ask(
       at,
@@ -118,9 +118,9 @@ export class Request {
       (owner) => world.promise(owner, this.key, ballot),
       (by, answer) => {
         if (phase !== this.phase || this.isOver) return;
-        if (answer === undefined) this.follow(proposer.lost(by), stage, ballot);
-        else if (isObstacle(answer)) this.follow(proposer.refused(by, answer), stage, ballot);
-        else this.follow(proposer.promised(by, answer, at.wallMs()), stage, ballot);
+        if (answer === undefined) this.follow(proposer.onUnreachable(by), stage, ballot);
+        else if (isNack(answer)) this.follow(proposer.onNack(by, answer), stage, ballot);
+        else this.follow(proposer.onPromise(by, answer, at.wallMs()), stage, ballot);
       },
     );
   }
@@ -149,15 +149,15 @@ export class Request {
       (owner) => world.accept(owner, this.key, version),
       (by, answer) => {
         if (phase !== this.phase || this.isOver) return;
-        if (answer === undefined) return this.follow(proposer.lost(by), stage, ballot);
-        const step = answer === 'accepted' ? proposer.accepted(by) : proposer.refused(by, answer);
-        if (step.kind === 'answer') at.ownVersions.accepted(this.key, version.dot, epoch(stage));
+        if (answer === undefined) return this.follow(proposer.onUnreachable(by), stage, ballot);
+        const step = answer === 'accepted' ? proposer.onAccepted(by) : proposer.onNack(by, answer);
+        if (step.kind === 'answer') at.ownVersions.onChosen(this.key, version.dot, epoch(stage));
         this.follow(step, stage, ballot);
       },
     );
   }
 
-  private answer({ answers }: Extract<Step, { kind: 'answer' }>): void {
+  private answer({ results: answers }: Extract<Step, { kind: 'answer' }>): void {
     const { world, proposer } = this;
     this.clients.forEach((client, index) => {
       const { verdict, present, answer } = answers[index] ?? { verdict: 'unknown', present: undefined };

@@ -14,13 +14,13 @@ import { NO_STAMP } from '../../src/core/causality/stamp.ts';
 import type { ObjectKey } from '../../src/core/ids.ts';
 import { reduce, withoutEnded } from '../../src/core/kinds/reduction.ts';
 import {
-  acceptObstacle,
+  acceptNack,
   floorAfterLoss,
-  promiseObstacle,
+  type PromiseReply,
+  prepareNack,
   sameVersion,
-  type Told,
 } from '../../src/core/paxos/acceptor.ts';
-import { type Ballot, ballotOf, isObstacle } from '../../src/core/paxos/ballot.ts';
+import { type Ballot, ballotOf, isNack } from '../../src/core/paxos/ballot.ts';
 import { Electorate } from '../../src/core/paxos/electorate.ts';
 import type { Sequence } from '../../src/ports.ts';
 import type { AnswerAfterFlush } from '../../src/replica/acceptors.ts';
@@ -67,7 +67,7 @@ export class PaxosWorld {
     stages: 0,
     repeated: 0,
     followed: 0,
-    doubts: 0,
+    partitionsInDoubt: 0,
     impatient: 0,
     bursts: 0,
     undecided: 0,
@@ -247,7 +247,7 @@ export class PaxosWorld {
   }
 
   private stop(owner: Owner): void {
-    owner.promises.keepAll();
+    owner.promises.persistAll();
     owner.store.disk = owner.store.memory;
     this.restart(owner);
   }
@@ -307,7 +307,7 @@ export class PaxosWorld {
     if (to.fetched === undefined) return this.endDoubt(to);
     to.fetched.add(from.id);
     if (!this.othersOf(to).every(({ id }) => to.fetched?.has(id))) return;
-    to.promises.lost(PARTITION, floorAfterLoss(to.stamps.last, to.wallMs()));
+    to.promises.onDataLoss(PARTITION, floorAfterLoss(to.stamps.last, to.wallMs()));
     to.fetched = undefined;
   }
 
@@ -339,20 +339,20 @@ export class PaxosWorld {
     owner.loseDisk(++this.restarts);
   }
 
-  /** What `src/coordinator/linearizable/upkeep.ts` does. */
+  /** What `src/coordinator/linearizable/promise-resolver.ts` does. */
   private endDoubt(owner: Owner): void {
     const { life, promises, stage } = owner;
-    promises.restarted([PARTITION]);
-    const [, stamp = NO_STAMP] = promises.doubts()[0] ?? [];
+    promises.onRestart([PARTITION]);
+    const [, stamp = NO_STAMP] = promises.partitionsInDoubt()[0] ?? [];
     const [side = [], ...otherSide] = SIDES[stage] ?? [];
     if (stamp === NO_STAMP || stamp >= owner.stamps.last || otherSide.length > 0 || !side.includes(owner.id)) return;
     const others = this.owners.filter((one) => one !== owner && side.includes(one.id));
     const { doubtful } = owner;
     if (doubtful?.stamp === stamp && doubtful.stage === stage && others.every(({ id }) => doubtful.clocks.has(id))) {
       if (![...doubtful.clocks.values()].every((clock) => isSubset(clock, owner.store.memory.causalClock))) return;
-      this.reached.doubts++;
+      this.reached.partitionsInDoubt++;
       owner.doubtful = undefined;
-      return promises.endDoubt(PARTITION, stamp);
+      return promises.resolveDoubt(PARTITION, stamp);
     }
     const clocks = new Map<number, DotSet>();
     owner.doubtful = { stamp, stage, clocks };
@@ -485,7 +485,7 @@ export class PaxosWorld {
       return result;
     };
     const own = serve(from, (result) => heard(from.id, result));
-    if (own === undefined || (typeof own.answer === 'object' && own.answer !== null && isObstacle(own.answer))) return;
+    if (own === undefined || (typeof own.answer === 'object' && own.answer !== null && isNack(own.answer))) return;
     for (const id of this.electorateAt(stage).owners) {
       const owner = this.owners[id];
       if (owner === undefined || owner === from) continue;
@@ -503,21 +503,21 @@ export class PaxosWorld {
 
   // As `src/replica/acceptors.ts` does.
 
-  promise(owner: Owner, key: ObjectKey, ballot: Ballot): AnswerAfterFlush<Told | Ballot> | undefined {
+  promise(owner: Owner, key: ObjectKey, ballot: Ballot): AnswerAfterFlush<PromiseReply | Ballot> | undefined {
     const { promises, stamps, store } = owner;
     if (ballot.stamp > stamps.last) return undefined;
     const answer = owner.acceptorOf(key);
     const sequence = store.unflushed(key);
-    const obstacle = promiseObstacle(answer, ballot);
+    const obstacle = prepareNack(answer, ballot);
     if (obstacle !== undefined) return { answer: obstacle, sequence };
-    return { answer, sequence: Math.max(sequence, promises.give(PARTITION, key, ballot)) };
+    return { answer, sequence: Math.max(sequence, promises.add(PARTITION, key, ballot)) };
   }
 
   accept(owner: Owner, key: ObjectKey, version: Sibling): AnswerAfterFlush<'accepted' | Ballot> | undefined {
     const { promises, histories, stamps, store } = owner;
     const ballot = ballotOf(version);
     if (ballot.stamp > stamps.last) return undefined;
-    const obstacle = acceptObstacle(owner.acceptorOf(key), ballot);
+    const obstacle = acceptNack(owner.acceptorOf(key), ballot);
     if (obstacle !== undefined) return { answer: obstacle, sequence: store.unflushed(key) };
     const { causalClock } = store.memory;
     const stored = store.container(key);
@@ -526,8 +526,8 @@ export class PaxosWorld {
     const siblings = reduce((merged?.stored ?? stored).siblings, NO_STAMP);
     const sequence = owner.put(key, { siblings, context: EMPTY_DOTS }, addDots(causalClock, merged?.added ?? []));
     const [held] = siblings;
-    promises.accepted(PARTITION, key, ballot);
-    histories.accepted(key, held);
+    promises.onAccepted(PARTITION, key, ballot);
+    histories.onAccepted(key, held);
     return { answer: sameVersion(held, version) ? 'accepted' : ballotOf(held), sequence: stamps.reserve(sequence) };
   }
 }

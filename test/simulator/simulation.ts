@@ -6,7 +6,7 @@ import { mayOwn } from '../../src/core/cluster/staged-changes.ts';
 import type { Epoch, NodeId, ObjectKey, Partition } from '../../src/core/ids.ts';
 import { InvariantViolation } from '../../src/core/invariant.ts';
 import { decodeVersion } from '../../src/core/kinds/version.ts';
-import { CLOCKS_MARGIN_MS } from '../../src/core/paxos/acceptor.ts';
+import { CLOCK_SKEW_MS_MAX } from '../../src/core/paxos/acceptor.ts';
 import { HEDGE_MS_MAX } from '../../src/core/quorum/hedge-delay.ts';
 import { partitioner } from '../../src/core/ring/partitioner.ts';
 import { FatalError, messageOf } from '../../src/errors.ts';
@@ -121,7 +121,7 @@ export class Simulation {
     const jumping = plan.faults.flatMap((fault) => (fault.kind === 'clock' ? [fault.node] : []));
     this.areClocksRight = new Set(jumping).size < 2;
     const offsets = plan.shape.clocks.map(({ offsetMs }) => offsetMs);
-    const isLinearizable = Math.max(...offsets) - Math.min(...offsets) < CLOCKS_MARGIN_MS;
+    const isLinearizable = Math.max(...offsets) - Math.min(...offsets) < CLOCK_SKEW_MS_MAX;
     this.isTimeSteady = this.areClocksRight && isLinearizable;
     this.partitionOf = partitioner(plan.shape.partitions, hashes.hash64);
     const observer: NetworkObserver = {

@@ -47,20 +47,20 @@ export class LinearizableExpiry {
   private shouldDelete(partition: Partition, key: ObjectKey): boolean {
     const { self, plans, currentView, peerClocks } = this.needs;
     const view = currentView();
-    const held = this.expiredVersion(partition, key);
-    if (view === undefined || held === undefined || consistencyOf(view.state, bucketOf(key)) !== 'conflicts')
+    const accepted = this.expiredVersion(partition, key);
+    if (view === undefined || accepted === undefined || consistencyOf(view.state, bucketOf(key)) !== 'conflicts')
       return false;
     if (!view.owns(self, partition)) return false;
     const write = { partition, key, change: DELETE, context: undefined, sloppy: false };
     const [coordinator] = plans.plan(view, partition, false, write).coordinators;
-    return coordinator?.node.id === self || hasExpired(held, peerClocks.nowMs() - TAKEOVER_MS);
+    return coordinator?.node.id === self || hasExpired(accepted, peerClocks.nowMs() - TAKEOVER_MS);
   }
 
   private expiredVersion(partition: Partition, key: ObjectKey): Sibling | undefined {
     const { replica, peerClocks } = this.needs;
     const { siblings } = replica.copy(partition).container(key);
-    const [held] = siblings;
-    return areLinearizable(siblings) && hasExpired(held, peerClocks.nowMs()) ? held : undefined;
+    const [accepted] = siblings;
+    return areLinearizable(siblings) && hasExpired(accepted, peerClocks.nowMs()) ? accepted : undefined;
   }
 
   private startBatch(): void {

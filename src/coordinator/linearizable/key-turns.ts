@@ -105,7 +105,7 @@ export class TurnRequest {
   isOver = false;
   /** The request must not share its round. */
   isAlone = false;
-  round: { expired(request: TurnRequest): StoreError } | undefined;
+  round: { onTimeout(request: TurnRequest): StoreError } | undefined;
   private readonly timer: Timer;
 
   constructor(
@@ -127,7 +127,7 @@ export class TurnRequest {
 
   expire(): void {
     if (this.isOver) return;
-    this.failed(this.round?.expired(this) ?? this.hadNoTurn());
+    this.failed(this.round?.onTimeout(this) ?? this.hadNoTurn());
   }
 
   private hadNoTurn(): StoreError {

@@ -6,9 +6,9 @@ import { endMs, stampAt, stampMs } from '../../core/causality/stamp.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
 import { objectKey } from '../../core/ids.ts';
 import { DELETE, type Delete, type Put, type ReadUpdate } from '../../core/key-change.ts';
-import { isGone } from '../../core/kinds/linearizable.ts';
+import { isAbsent } from '../../core/kinds/linearizable.ts';
 import { NO_CONTENT } from '../../core/kinds/version.ts';
-import { mayStillShow } from '../../core/paxos/acceptor.ts';
+import { mayBeChosenLater } from '../../core/paxos/acceptor.ts';
 import { type LinearizableWrite, lastWriteOf, receiptOf } from '../../core/paxos/linearizable-write.ts';
 import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { StoreError } from '../../errors.ts';
@@ -26,12 +26,12 @@ import {
 import { lifeMsOf, requireView } from '../own-node.ts';
 import { type PlannedWrite, type RequestPlan, requireKnownQuorum, requireQuorum } from '../request-plan.ts';
 import { siblingView } from '../shown-siblings.ts';
+import { FastRead } from './fast-read.ts';
 import { type KeyTurns, type LinearizableOutcome, type LinearizableTask, TurnRequest } from './key-turns.ts';
-import { AgreedRead } from './read.ts';
-import { AgreedRound, asUnknown, type RoundNeeds } from './round.ts';
+import { PaxosRound, type PaxosRoundDeps, withUnknownOutcome } from './paxos-round.ts';
 
 /** The dependencies of requests for linearizable buckets. */
-export interface LinearizableDeps extends RoundNeeds {
+export interface LinearizableDeps extends PaxosRoundDeps {
   readonly turns: KeyTurns;
   /** Generates the name of a write without an `Idempotency-Key`. */
   readonly newIdempotencyKey: () => string;
@@ -60,11 +60,11 @@ export async function readLinearizable(
   rejectParameter(request.dot !== undefined, 'dot');
   const { total } = requireQuorum(requireView(needs), 'r', request.bucket, request.r, request.pr);
   const { present, quorum } = await coordinate(needs, request, total);
-  if (mayStillShow(seen, present))
+  if (mayBeChosenLater(seen, present))
     throw new StoreError('quorum-impossible', 'the owners have yet to agree on the latest version', {
       retryable: true,
     });
-  const lastWrite = isGone(present) ? lastWriteOf(present) : undefined;
+  const lastWrite = isAbsent(present) ? lastWriteOf(present) : undefined;
   return { siblings: valueIn(present), context: '', quorum, lastWrite };
 }
 
@@ -165,7 +165,7 @@ function valueWrittenBy(write: LinearizableWrite, present: Sibling | undefined):
 }
 
 function valueIn(present: Sibling | undefined): readonly SiblingView[] {
-  return present === undefined || isGone(present) ? [] : [siblingView(present)];
+  return present === undefined || isAbsent(present) ? [] : [siblingView(present)];
 }
 
 /** The choice of a coordinator only depends on whether the write needs disk space. */
@@ -194,7 +194,7 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
     private readonly reject: (error: unknown) => void,
   ) {
     const withValue = !('change' in request) || request.returnValue;
-    super(needs, requireView(needs), request, needs.gathered.agree, isOfBatch && !withValue);
+    super(needs, requireView(needs), request, needs.gathered.linearizableWrite, isOfBatch && !withValue);
     this.withValue = withValue;
     const key = objectKey(request.bucket, request.key);
     const partition = needs.partitionOf(key);
@@ -210,9 +210,9 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
     if (task.write !== undefined || !isOwner || needs.permissions.actorOf(task.partition) === undefined)
       return this.tryNext();
     const isOneEnough = task.level === 1 || task.level === 'one';
-    new AgreedRead(needs, task, this.endMs, isOneEnough, {
-      settled: (present, quorum) => this.done({ verdict: 'shown', present, durable: 'flush', quorum }),
-      unsettled: () => this.tryNext(),
+    new FastRead(needs, task, this.endMs, isOneEnough, {
+      onChosen: (present, quorum) => this.done({ verdict: 'shown', present, durable: 'flush', quorum }),
+      onUndecided: () => this.tryNext(),
       failed: (error) => this.failed(isRefusal(error.code) ? notApplied(error) : error),
     }).start();
   }
@@ -227,7 +227,7 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
 
   protected ended(error: unknown): void {
     this.log(error instanceof StoreError ? error.code : undefined, {});
-    this.reject(this.mayHaveBegun && error instanceof StoreError ? asUnknown(error) : error);
+    this.reject(this.mayHaveBegun && error instanceof StoreError ? withUnknownOutcome(error) : error);
   }
 
   protected beginHere(_plan: RequestPlan, timeoutMs: number): void {
@@ -291,7 +291,7 @@ export function beginInTurn(
 ): void {
   needs.turns.join(new TurnRequest(needs.clock, task, listener), (requests, ended) => {
     try {
-      const round = new AgreedRound(needs, requests, ended);
+      const round = new PaxosRound(needs, requests, ended);
       for (const request of requests) request.round = round;
       round.start();
     } catch (error) {

@@ -18,8 +18,8 @@ const [a, b] = [receipt('a', '1.1.121', stampAt(5)), receipt('b', '1.1.1', stamp
 const [c, d, e] = ['c', 'd', 'e'].map((name, i) => receipt(name, `1.1.${20 + i}`, stampAt(8000) + i));
 
 it('are read with their stamps, and with the size of their round', () => {
-  expect(decodeVersion(bytes(SECOND))).toMatchObject({ receipts: [b, a], round: 1 });
-  expect(decodeVersion(bytes(ROUND))).toMatchObject({ receipts: [e, d, c, b, a], round: 3 });
+  expect(decodeVersion(bytes(SECOND))).toMatchObject({ receipts: [b, a], roundSize: 1 });
+  expect(decodeVersion(bytes(ROUND))).toMatchObject({ receipts: [e, d, c, b, a], roundSize: 3 });
   expect(decodeVersion(bytes(ROUND), 1)).toMatchObject({ receipts: [e], value: Buffer.from('e') });
 });
 
@@ -36,5 +36,5 @@ it('have the only stamp that is known where release 0.3.0 has left others withou
   const [own, before] = [receipt('b', '1.1.1', stampAt(7000)), receipt('a', '1.1.121', 0)];
   // As above, without the last receipt.
   const left = `${SECOND.slice(0, 20)}02${SECOND.slice(22, 58)}0000`;
-  expect(decodeVersion(bytes(left))).toMatchObject({ receipts: [own, before], round: 1 });
+  expect(decodeVersion(bytes(left))).toMatchObject({ receipts: [own, before], roundSize: 1 });
 });

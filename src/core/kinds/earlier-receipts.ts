@@ -17,7 +17,7 @@ export function withStamps(
   stored: readonly Receipt[],
   written: Stamp,
   most: number,
-): { readonly receipts: readonly Receipt[]; readonly round: number } {
+): { readonly receipts: readonly Receipt[]; readonly roundSize: number } {
   const last = stored.at(-1);
   const stamps = last?.idempotencyKey.startsWith(STAMPS) === true ? stampsIn(last.idempotencyKey) : undefined;
   const receipts = stamps === undefined ? stored : stored.slice(0, -1);
@@ -26,7 +26,7 @@ export function withStamps(
     receipts: receipts.slice(0, most).map((receipt, index) => {
       return { ...receipt, stamp: stamps?.[index - first] ?? (index === 0 ? written : NO_STAMP) };
     }),
-    round: stamps === undefined ? 1 : Math.max(1, last?.digest ?? 1),
+    roundSize: stamps === undefined ? 1 : Math.max(1, last?.digest ?? 1),
   };
 }
 

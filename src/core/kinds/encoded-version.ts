@@ -81,7 +81,7 @@ export function expiryIn(version: Uint8Array): number {
 }
 
 /** The stamp of a version that was agreed on: that of its ballot. */
-export const agreedStampOf = (version: Uint8Array): Stamp => numberAt(version, STAMP_AT) as Stamp;
+export const ballotTimestampOf = (version: Uint8Array): Stamp => numberAt(version, STAMP_AT) as Stamp;
 
 /** When the coordinator accepted the client's write, in a version that was agreed on. In all others it is {@link NO_STAMP}. */
 export const writtenStampOf = (version: Uint8Array): Stamp =>
@@ -116,7 +116,7 @@ function afterTimes(version: Uint8Array): number {
 }
 const LINEARIZABLE_RECEIPTS = IS_LINEARIZABLE | HAS_RECEIPTS;
 
-export const roundIn = (version: Uint8Array): number => numberAt(version, roundPlace(version));
+export const roundSizeIn = (version: Uint8Array): number => numberAt(version, roundPlace(version));
 
 /** The number of receipts in a version that was agreed on, even if an earlier release has written it. For a malformed one, at most its length. */
 export function receiptCountIn(version: Uint8Array): number {

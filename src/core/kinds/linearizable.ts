@@ -1,6 +1,6 @@
 import { compareDots } from '../causality/dot.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
-import { agreedStampOf, isDelete, isLinearizable } from './encoded-version.ts';
+import { ballotTimestampOf, isDelete, isLinearizable } from './encoded-version.ts';
 import type { Kind } from './kind.ts';
 import { valueKind } from './value.ts';
 import { headOf, isExpired } from './version.ts';
@@ -18,18 +18,18 @@ export const linearizableKind: Kind = {
     if (head.isDeletion && isStable(head.stamp, sibling.dot)) return { siblings: [], waitsSinceMs: undefined };
     return { siblings: [sibling], waitsSinceMs: head.expiresMs };
   },
-  isGuard: isGone,
+  isGuard: isAbsent,
 };
 
 const latestOf = (siblings: Siblings): Sibling =>
   siblings.reduce((latest, one) => (isLater(one, latest) ? one : latest));
 
 const isLater = (one: Sibling, other: Sibling): boolean =>
-  (agreedStampOf(one.version) - agreedStampOf(other.version) || compareDots(one.dot, other.dot)) > 0;
+  (ballotTimestampOf(one.version) - ballotTimestampOf(other.version) || compareDots(one.dot, other.dot)) > 0;
 
 /** Whether the key has no value: it has no version, or a delete. */
-export function isGone(held: Sibling | undefined): boolean {
-  return held === undefined || isDelete(held.version);
+export function isAbsent(sibling: Sibling | undefined): boolean {
+  return sibling === undefined || isDelete(sibling.version);
 }
 
 /** Whether owners have agreed on the siblings. Ordinary writes leave others, or none. */

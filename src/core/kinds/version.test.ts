@@ -24,10 +24,10 @@ const anyVersion: fc.Arbitrary<Version> = fc
     isDeletion: fc.boolean(),
     partOf: fc.constantFrom(undefined, 'receipts' as const, ...DATA_TYPES),
     receipts: fc.array(anyReceipt, { maxLength: 3 }),
-    round: fc.nat(),
+    roundSize: fc.nat(),
   })
   .map((version) =>
-    version.written === undefined || version.receipts.length === 0 ? { ...version, round: 1 } : version,
+    version.written === undefined || version.receipts.length === 0 ? { ...version, roundSize: 1 } : version,
   );
 
 describe('version', () => {

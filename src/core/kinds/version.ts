@@ -51,7 +51,7 @@ export interface RememberingHead extends VersionHead {
   /** The receipts of this write and of earlier ones that it has replaced, the latest first. */
   readonly receipts: readonly Receipt[];
   /** How many of the writes went in the round that made the version. 1 if it was not agreed on. */
-  readonly round: number;
+  readonly roundSize: number;
 }
 
 /** A client's value with its metadata. */
@@ -73,15 +73,15 @@ export const NO_CONTENT: Pick<Version, 'value' | 'contentType' | 'meta'> = {
 const scratch = new ByteWriter();
 
 /** A version to be encoded: always ordered, and a part only where it says so. */
-export type NewVersion = Omit<Version, 'isOrdered' | 'partOf' | 'receipts' | 'round'> & {
+export type NewVersion = Omit<Version, 'isOrdered' | 'partOf' | 'receipts' | 'roundSize'> & {
   readonly partOf?: PartOf | undefined;
-  readonly round?: number;
+  readonly roundSize?: number;
   readonly receipts: readonly Receipt[] | ReceiptBytes;
 };
 
 /** Encodes in the newest format. An encoded version is never empty. */
 export function encodeVersion(version: NewVersion): Uint8Array {
-  const { stamp, written, expiresMs, isDeletion, partOf, receipts, round = 1, contentType, meta, value } = version;
+  const { stamp, written, expiresMs, isDeletion, partOf, receipts, roundSize = 1, contentType, meta, value } = version;
   const out = scratch.reset().u8(FORMAT);
   out.u8(
     (expiresMs === undefined ? 0 : EXPIRES) |
@@ -93,7 +93,7 @@ export function encodeVersion(version: NewVersion): Uint8Array {
   out.varint(stamp);
   if (written !== undefined) out.varint(written);
   if (expiresMs !== undefined) out.varint(expiresMs);
-  if (receipts.length > 0) writeReceipts(written === undefined ? out : out.varint(round), receipts);
+  if (receipts.length > 0) writeReceipts(written === undefined ? out : out.varint(roundSize), receipts);
   if (partOf !== undefined) out.u8(PARTS_OF.indexOf(partOf));
   out.string(contentType).varint(meta.length);
   for (const [name, text] of meta) out.string(name).string(text);
@@ -108,7 +108,7 @@ export function decodeVersion(bytes: Uint8Array, receiptsMost = Number.POSITIVE_
   const count = source.varint();
   if (count > source.remaining) throw new DecodeError('more metadata than bytes');
   const meta = count === 0 ? NO_META : Array.from({ length: count }, () => [source.string(), source.string()] as const);
-  const { stamp, written, isOrdered, expiresMs, isDeletion, partOf, receipts, round } = head;
+  const { stamp, written, isOrdered, expiresMs, isDeletion, partOf, receipts, roundSize } = head;
   return {
     stamp,
     written,
@@ -117,7 +117,7 @@ export function decodeVersion(bytes: Uint8Array, receiptsMost = Number.POSITIVE_
     isDeletion,
     partOf,
     receipts,
-    round,
+    roundSize,
     contentType,
     meta,
     value: source.rest(),
@@ -184,12 +184,12 @@ function readHead(source: ByteReader, receiptsMost = Number.POSITIVE_INFINITY): 
   const hasReceipts = (flags & HAS_RECEIPTS) !== 0;
   const areStamped = (flags & HAS_STAMPS) !== 0;
   const isOfBefore050 = written !== undefined && hasReceipts && !areStamped && receiptsMost > 0;
-  let round = written !== undefined && areStamped ? source.varint() : 1;
+  let roundSize = written !== undefined && areStamped ? source.varint() : 1;
   let receipts = hasReceipts ? readReceipts(source, areStamped, isOfBefore050 ? undefined : receiptsMost) : NO_RECEIPTS;
-  if (isOfBefore050) ({ receipts, round } = withStamps(receipts, written, receiptsMost));
+  if (isOfBefore050) ({ receipts, roundSize } = withStamps(receipts, written, receiptsMost));
   const partOf = (flags & IS_PART) === 0 ? undefined : readPartOf(source);
   const isDeletion = (flags & IS_DELETION) !== 0;
-  return { stamp, written, isOrdered: true, expiresMs, isDeletion, partOf, receipts, round };
+  return { stamp, written, isOrdered: true, expiresMs, isDeletion, partOf, receipts, roundSize };
 }
 
 function readPartOf(source: ByteReader): PartOf {
@@ -209,5 +209,5 @@ const UNKNOWN_HEAD: RememberingHead = {
   isDeletion: false,
   partOf: undefined,
   receipts: NO_RECEIPTS,
-  round: 1,
+  roundSize: 1,
 };

@@ -2,7 +2,7 @@ import type { ByteReader, ByteWriter } from '../bytes.ts';
 import { type Actor, readActor, writeActor } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { NO_STAMP, type Stamp } from '../causality/stamp.ts';
-import { agreedStampOf } from '../kinds/encoded-version.ts';
+import { ballotTimestampOf } from '../kinds/encoded-version.ts';
 
 /**
  * A Paxos ballot: the number of one attempt to agree on the next version of a key. Ballots are ordered by stamp, then by the actor that coordinates
@@ -21,14 +21,14 @@ export const NO_BALLOT: Ballot = { stamp: NO_STAMP, actor: 0 as Actor };
 
 export const compareBallots = (a: Ballot, b: Ballot): number => a.stamp - b.stamp || a.actor - b.actor;
 
-export const laterBallot = (a: Ballot, b: Ballot): Ballot => (compareBallots(a, b) < 0 ? b : a);
+export const maxBallot = (a: Ballot, b: Ballot): Ballot => (compareBallots(a, b) < 0 ? b : a);
 
 /** Whether an owner has refused, with the ballot that is in the way, and not answered with what it has or has stored. */
-export const isObstacle = (answer: object): answer is Ballot => 'stamp' in answer;
+export const isNack = (answer: object): answer is Ballot => 'stamp' in answer;
 
 /** The ballot under which the version was proposed. */
 export function ballotOf(version: Sibling | undefined): Ballot {
-  return version === undefined ? NO_BALLOT : { stamp: agreedStampOf(version.version), actor: version.dot.actor };
+  return version === undefined ? NO_BALLOT : { stamp: ballotTimestampOf(version.version), actor: version.dot.actor };
 }
 
 /**
@@ -46,9 +46,9 @@ export const ballotAt = (stamp: Stamp): Ballot => ({ ...NO_BALLOT, stamp });
 export function writeBallot(out: ByteWriter, { stamp, actor }: Ballot): void {
   out.varint(stamp);
   if (stamp === NO_STAMP) return;
-  const isOfActor = actor !== NO_BALLOT.actor;
-  out.u8(isOfActor ? 1 : 0);
-  if (isOfActor) writeActor(out, actor);
+  const hasActor = actor !== NO_BALLOT.actor;
+  out.u8(hasActor ? 1 : 0);
+  if (hasActor) writeActor(out, actor);
 }
 
 /** Errors: DecodeError. */

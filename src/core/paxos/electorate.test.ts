@@ -6,8 +6,8 @@ import { ballot, electorate, put, versionBy } from './paxos-builders.ts';
 
 const [old, later] = [versionBy(put('old'), ballot(5)), versionBy(put('later'), ballot(7, 2))];
 type Owners = readonly (readonly [string, Sibling | undefined, Ballot?])[];
-const told = (...owners: Owners) =>
-  new Map(owners.map(([name, held, promised = NO_BALLOT]) => [name, { held, promised }]));
+const promises = (...owners: Owners) =>
+  new Map(owners.map(([name, accepted, promised = NO_BALLOT]) => [name, { accepted, promised }]));
 
 describe('a quorum', () => {
   it('is a majority, or more if the request demands that', () => {
@@ -33,17 +33,17 @@ describe('a quorum', () => {
 });
 
 describe('the present version', () => {
-  const found = (...owners: Owners) => electorate('abc').presentVersion(told(...owners));
+  const found = (...owners: Owners) => electorate('abc').highestAccepted(promises(...owners));
 
   it('is the latest, and settled if a quorum has it', () => {
-    expect(found(['a', old], ['b', later], ['c', later])).toEqual({ present: later, isSettled: true });
-    expect(found(['a', old], ['b', later])).toEqual({ present: later, isSettled: false });
-    expect(found(['a', undefined], ['c', undefined])).toEqual({ present: undefined, isSettled: true });
+    expect(found(['a', old], ['b', later], ['c', later])).toEqual({ present: later, isChosen: true });
+    expect(found(['a', old], ['b', later])).toEqual({ present: later, isChosen: false });
+    expect(found(['a', undefined], ['c', undefined])).toEqual({ present: undefined, isChosen: true });
   });
 
   it('is not settled while one of them has promised a later ballot', () => {
-    expect(found(['a', old, ballot(6)], ['b', old]).isSettled).toBe(false);
-    expect(found(['a', old, ballot(6)], ['b', old], ['c', old]).isSettled).toBe(true);
-    expect(found(['a', undefined, ballot(6)], ['b', undefined]).isSettled).toBe(false);
+    expect(found(['a', old, ballot(6)], ['b', old]).isChosen).toBe(false);
+    expect(found(['a', old, ballot(6)], ['b', old], ['c', old]).isChosen).toBe(true);
+    expect(found(['a', undefined, ballot(6)], ['b', undefined]).isChosen).toBe(false);
   });
 });

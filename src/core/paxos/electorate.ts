@@ -1,6 +1,6 @@
 import type { Sibling } from '../causality/sibling-list.ts';
 import { type Demand, demandsOn, type Quorum } from '../quorum/quorum-spec.ts';
-import { sameVersion, type Told } from './acceptor.ts';
+import { type PromiseReply, sameVersion } from './acceptor.ts';
 import { ballotOf, compareBallots, NO_BALLOT } from './ballot.ts';
 
 /**
@@ -38,21 +38,21 @@ export class Electorate<N> {
    * The latest version that the owners have told of. It is settled if a quorum has it, and none of these has promised a later ballot: then every later
    * attempt finds it, and no version can turn up that was proposed without having seen it.
    */
-  presentVersion(told: ReadonlyMap<N, Told>): {
+  highestAccepted(promises: ReadonlyMap<N, PromiseReply>): {
     readonly present: Sibling | undefined;
-    readonly isSettled: boolean;
+    readonly isChosen: boolean;
   } {
     let present: Sibling | undefined;
     let ballot = NO_BALLOT;
-    for (const { held } of told.values()) {
-      const own = ballotOf(held);
-      if (compareBallots(own, ballot) <= 0) continue;
-      present = held;
-      ballot = own;
+    for (const { accepted } of promises.values()) {
+      const acceptedBallot = ballotOf(accepted);
+      if (compareBallots(acceptedBallot, ballot) <= 0) continue;
+      present = accepted;
+      ballot = acceptedBallot;
     }
     const voters: N[] = [];
-    for (const [owner, { promised, held }] of told)
-      if (sameVersion(held, present) && compareBallots(promised, ballot) <= 0) voters.push(owner);
-    return { present, isSettled: this.isQuorum(voters) };
+    for (const [owner, { promised, accepted }] of promises)
+      if (sameVersion(accepted, present) && compareBallots(promised, ballot) <= 0) voters.push(owner);
+    return { present, isChosen: this.isQuorum(voters) };
   }
 }

@@ -19,14 +19,14 @@ function writes(count: number, name = 'w', before?: Sibling, firstMs = SECOND_MS
 
 function historyOf(versions: readonly Sibling[]): KeyHistory {
   const history = new KeyHistory();
-  for (const version of versions) history.follow(version);
+  for (const version of versions) history.advanceTo(version);
   return history;
 }
 
 const at = (second: number) => stampAt(second * SECOND_MS);
 /** Whether the history has all writes since each of these seconds. */
 const reaches = (history: KeyHistory, ...seconds: readonly number[]) =>
-  seconds.map((second) => history.reachesBackTo(at(second), 1_100_000));
+  seconds.map((second) => history.isCompleteSinceTime(at(second), 1_100_000));
 
 /** Except for the latest, which is that of the version. */
 function withoutStamps(version: Sibling | undefined): Sibling {
@@ -58,7 +58,7 @@ describe('the history of a key', () => {
     const history = historyOf([...versions, lost, other]);
     expect(history.receiptOf('lost')).toBeUndefined();
     expect(history.receiptOf('other')).toBeDefined();
-    expect(history.follow(versions[1]).receiptOf('w2')).toBeUndefined();
+    expect(history.advanceTo(versions[1]).receiptOf('w2')).toBeUndefined();
     expect(history.receiptOf('w1')).toBeDefined();
   });
 
@@ -69,14 +69,14 @@ describe('the history of a key', () => {
     expect(reaches(short, 24, 25)).toEqual([false, true]);
     for (const whole of [versions, writes(8), []]) expect(reaches(historyOf(whole), 0)).toEqual([true]);
     // The clocks were set back to second 10.
-    expect(short.reachesBackTo(at(10), 10 * SECOND_MS)).toBe(true);
+    expect(short.isCompleteSinceTime(at(10), 10 * SECOND_MS)).toBe(true);
   });
 
   it('says whether it has all writes since a version', () => {
     const versions = writes(30);
     const short = historyOf(versions.slice(-1));
-    expect([short.reachesTo(versions[20]), short.reachesTo(versions[21])]).toEqual([false, true]);
-    expect([short.reachesTo(undefined), historyOf(versions).reachesTo(undefined)]).toEqual([false, true]);
+    expect([short.isCompleteSince(versions[20]), short.isCompleteSince(versions[21])]).toEqual([false, true]);
+    expect([short.isCompleteSince(undefined), historyOf(versions).isCompleteSince(undefined)]).toEqual([false, true]);
   });
 
   it('forgets what is older than ten minutes, and knows that', () => {
@@ -97,7 +97,7 @@ describe('the history of a key', () => {
     const history = historyOf([old]);
     expect(history.receiptOf('w0')).toMatchObject({ stamp: 0 });
     // It may lack writes from before second 9, the only one that it knows.
-    expect(reaches(history.follow(writes(1, 'x', old, 1_000_000)[0]), 11, 12)).toEqual([false, true]);
+    expect(reaches(history.advanceTo(writes(1, 'x', old, 1_000_000)[0]), 11, 12)).toEqual([false, true]);
     expect(history.receiptOf('w1')).toBeDefined();
   });
 });

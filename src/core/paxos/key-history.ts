@@ -12,11 +12,11 @@ import {
 } from '../kinds/encoded-version.ts';
 import { type Receipt, readReceipt, readReceipts } from '../kinds/receipt.ts';
 import { RECEIPTS_MS } from '../kinds/receipts.ts';
-import { CLOCKS_MARGIN_MS } from './acceptor.ts';
-import { RECEIPTS_KEPT, receiptsIn, rememberedBy } from './linearizable-receipts.ts';
+import { CLOCK_SKEW_MS_MAX } from './acceptor.ts';
+import { RECEIPTS_KEPT, receiptLogOf, receiptsIn } from './linearizable-receipts.ts';
 
 /** After this many new receipts, the history checks whether it can drop some. */
-const UNREAD_MANY = 64;
+const UNDECODED_BATCH = 64;
 /** A shared empty map, since most histories are never read. */
 const NO_WRITES = new Map<string, Receipt>();
 
@@ -34,27 +34,27 @@ export class KeyHistory {
   private dot: Dot | undefined;
   private stamp = NO_STAMP;
   /** All writes with a later stamp are known. */
-  private reach = NO_STAMP;
+  private completeAfter = NO_STAMP;
   /** The receipts of the version with which the history begins, from {@link roundPlace}. */
-  private first = '';
-  private firstCount = 0;
+  private initial = '';
+  private initialCount = 0;
   /** The receipts of the versions after that, the earliest first. They follow {@link writes}, and all are of the actor of {@link dot}. */
-  private unread: string[] = [];
+  private undecoded: string[] = [];
 
   /** The approximate number of known writes. */
   get size(): number {
-    return this.writes.size + this.unread.length + this.firstCount;
+    return this.writes.size + this.undecoded.length + this.initialCount;
   }
 
   /** Makes this the history of that version, which need not be later than the one before. */
-  follow(version: Sibling | undefined): this {
-    if (version !== undefined && (this.isNext(version.version) || this.isFirst(version.version))) return this;
-    this.read();
-    const { receipts, round } = rememberedBy(version);
+  advanceTo(version: Sibling | undefined): this {
+    if (version !== undefined && (this.tryAppend(version.version) || this.tryInitialize(version.version))) return this;
+    this.decode();
+    const { receipts, roundSize } = receiptLogOf(version);
     const known = receipts.findIndex((receipt) => this.has(receipt));
     const shared = receipts[known];
-    if (shared === undefined) this.beginAnew(receipts, round);
-    else if (this.dot !== undefined && !sameDot(shared.dot, this.dot)) this.forgetBehind(shared);
+    if (shared === undefined) this.restart(receipts, roundSize);
+    else if (this.dot !== undefined && !sameDot(shared.dot, this.dot)) this.forgetAfter(shared);
     this.dot = shared?.dot;
     this.stamp = shared?.stamp ?? NO_STAMP;
     for (const receipt of receipts.slice(0, shared === undefined ? receipts.length : known).reverse())
@@ -64,55 +64,55 @@ export class KeyHistory {
   }
 
   /** Fast path for nearly every vote: the version is the latest one, or the one right after it, which is added. */
-  private isNext(version: Uint8Array): boolean {
+  private tryAppend(version: Uint8Array): boolean {
     if (this.dot === undefined || roundPlace(version) === 0) return false;
     const own = firstReceiptIn(version);
     const dot = dotInReceipt(version, own);
     if (sameDot(dot, this.dot)) return true;
     const end = afterReceipts(version, own, 1);
     if (receiptCountIn(version) === 1 || !sameDot(dotInReceipt(version, end), this.dot)) return false;
-    if (dot.actor !== this.dot.actor && this.unread.length > 0) this.read();
-    this.unread.push(textOf(version, own, end));
+    if (dot.actor !== this.dot.actor && this.undecoded.length > 0) this.decode();
+    this.undecoded.push(textOf(version, own, end));
     this.dot = dot;
     this.stamp = stampBefore(version, end);
-    const [oldest = ''] = this.unread;
-    const isLong = this.unread.length % UNREAD_MANY === 0;
-    if (isLong && stampMs(readReceipt(sourceOf(oldest)).stamp) < stampMs(this.stamp) - RECEIPTS_MS) this.read();
+    const [oldest = ''] = this.undecoded;
+    const isLong = this.undecoded.length % UNDECODED_BATCH === 0;
+    if (isLong && stampMs(readReceipt(sourceOf(oldest)).stamp) < stampMs(this.stamp) - RECEIPTS_MS) this.decode();
     return true;
   }
 
   /** Whether this is the first version of the history, which has been empty. */
-  private isFirst(version: Uint8Array): boolean {
-    if (this.dot !== undefined || this.reach !== NO_STAMP || roundPlace(version) === 0) return false;
+  private tryInitialize(version: Uint8Array): boolean {
+    if (this.dot !== undefined || this.completeAfter !== NO_STAMP || roundPlace(version) === 0) return false;
     const count = receiptCountIn(version);
     const own = firstReceiptIn(version);
     this.dot = dotInReceipt(version, own);
     this.stamp = stampBefore(version, afterReceipts(version, own, 1));
-    this.first = textOf(version, roundPlace(version), afterReceipts(version, own, count));
-    this.firstCount = count;
+    this.initial = textOf(version, roundPlace(version), afterReceipts(version, own, count));
+    this.initialCount = count;
     return true;
   }
 
   /** Decodes the receipts. Call it before any query. */
-  private read(): void {
-    const { first, unread } = this;
-    if (first !== '') {
-      this.first = '';
-      this.firstCount = 0;
-      const source = sourceOf(first);
-      const round = source.varint();
+  private decode(): void {
+    const { initial, undecoded } = this;
+    if (initial !== '') {
+      this.initial = '';
+      this.initialCount = 0;
+      const source = sourceOf(initial);
+      const roundSize = source.varint();
       const receipts = readReceipts(source);
-      this.beginAnew(receipts, round);
+      this.restart(receipts, roundSize);
       for (const receipt of [...receipts].reverse()) this.add(receipt);
     }
-    if (unread.length === 0) return;
-    this.unread = [];
-    for (const receipt of unread) this.add(readReceipt(sourceOf(receipt)));
+    if (undecoded.length === 0) return;
+    this.undecoded = [];
+    for (const receipt of undecoded) this.add(readReceipt(sourceOf(receipt)));
     this.forgetOld();
   }
 
   receiptOf(idempotencyKey: string): Receipt | undefined {
-    this.read();
+    this.decode();
     return this.writes.get(idempotencyKey);
   }
 
@@ -121,29 +121,29 @@ export class KeyHistory {
    * writes to the key.
    */
   receiptByOther(name: string, own: Actor): Receipt | undefined {
-    const mayBeEncoded = this.first.includes(name) || (this.unread.length > 0 && this.dot?.actor !== own);
+    const mayBeEncoded = this.initial.includes(name) || (this.undecoded.length > 0 && this.dot?.actor !== own);
     return mayBeEncoded ? this.receiptOf(name) : this.writes.get(name);
   }
 
   /** Whether all writes are known that have followed this version. */
-  reachesTo(version: Sibling | undefined): boolean {
-    this.read();
+  isCompleteSince(version: Sibling | undefined): boolean {
+    this.decode();
     const [last] = receiptsIn(version);
-    return last === undefined ? this.reach === NO_STAMP : this.has(last);
+    return last === undefined ? this.completeAfter === NO_STAMP : this.has(last);
   }
 
   /** Whether all writes are known that were proposed after this moment, whatever the difference between the nodes' clocks. */
-  reachesBackTo(moment: Stamp, nowMs: number): boolean {
-    this.read();
-    const reachMs = stampMs(this.reach);
+  isCompleteSinceTime(moment: Stamp, nowMs: number): boolean {
+    this.decode();
+    const completeAfterMs = stampMs(this.completeAfter);
     // If the clocks of the nodes were set back, stamps say nothing about time until the clocks have caught up. Waiting for that would be worse than a
     // write that is applied twice.
-    const isTime = reachMs <= nowMs + CLOCKS_MARGIN_MS;
-    return this.reach === NO_STAMP || !isTime || reachMs < stampMs(moment) - CLOCKS_MARGIN_MS;
+    const isClockSane = completeAfterMs <= nowMs + CLOCK_SKEW_MS_MAX;
+    return this.completeAfter === NO_STAMP || !isClockSane || completeAfterMs < stampMs(moment) - CLOCK_SKEW_MS_MAX;
   }
 
   forgetOldest(count: number): void {
-    this.read();
+    this.decode();
     let left = count;
     for (const receipt of this.writes.values()) {
       if (left-- <= 0) return;
@@ -165,12 +165,12 @@ export class KeyHistory {
     return known !== undefined && sameDot(known.dot, dot);
   }
 
-  private beginAnew(receipts: readonly Receipt[], round: number): void {
+  private restart(receipts: readonly Receipt[], roundSize: number): void {
     this.writes.clear();
     const earliest = receipts.findLast(({ stamp }) => stamp !== NO_STAMP);
     // With fewer earlier ones than a version keeps, it has all.
-    const areAll = receipts.length - round < RECEIPTS_KEPT;
-    this.reach = areAll || earliest === undefined ? NO_STAMP : earliest.stamp;
+    const isComplete = receipts.length - roundSize < RECEIPTS_KEPT;
+    this.completeAfter = isComplete || earliest === undefined ? NO_STAMP : earliest.stamp;
   }
 
   /** Versions have receipts of their latest writes, however old these are. */
@@ -184,20 +184,20 @@ export class KeyHistory {
 
   private forget({ idempotencyKey, stamp }: Receipt): void {
     this.writes.delete(idempotencyKey);
-    this.reach = Math.max(this.reach, stamp === NO_STAMP ? this.earliestFence : stamp) as Stamp;
+    this.completeAfter = Math.max(this.completeAfter, stamp === NO_STAMP ? this.earliestTimestamp : stamp) as Stamp;
   }
 
-  private get earliestFence(): Stamp {
+  private get earliestTimestamp(): Stamp {
     for (const { stamp } of this.writes.values()) if (stamp !== NO_STAMP) return stamp;
     return NO_STAMP;
   }
 
   /** Drops the writes after this one: their version has lost to another. */
-  private forgetBehind({ idempotencyKey }: Receipt): void {
-    let isBehind = false;
+  private forgetAfter({ idempotencyKey }: Receipt): void {
+    let isAfter = false;
     for (const name of this.writes.keys()) {
-      if (isBehind) this.writes.delete(name);
-      isBehind ||= name === idempotencyKey;
+      if (isAfter) this.writes.delete(name);
+      isAfter ||= name === idempotencyKey;
     }
   }
 }

@@ -3,8 +3,8 @@ import { expect, it } from 'vitest';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { stampAt } from '../causality/stamp.ts';
 import { asBefore050 } from '../kinds/earlier-receipts-builders.ts';
-import { passedOn, receiptsIn, rememberedBy } from './linearizable-receipts.ts';
-import { sameVersionAgain } from './linearizable-write.ts';
+import { inheritedReceipts, receiptLogOf, receiptsIn } from './linearizable-receipts.ts';
+import { reproposedVersion } from './linearizable-write.ts';
 import { ballot, put, remove, versionBy } from './paxos-builders.ts';
 import { VersionChain } from './version-chain.ts';
 
@@ -21,7 +21,7 @@ it('tell when each write was taken', () => {
 
 it('stay as they are when an expired value ends', () => {
   const short = versionBy(put('s', { ttlMs: 10 }), at(5));
-  const ended = { dot: short.dot, version: sameVersionAgain(short, at(9000), 9000) };
+  const ended = { dot: short.dot, version: reproposedVersion(short, at(9000), 9000) };
   expect(stampsOf(ended)).toEqual([stampAt(5)]);
 });
 
@@ -41,17 +41,17 @@ it('are passed on from version to version, whatever has made the version before'
         nowMs += Math.abs(ms);
         const by = ballot(Math.max(stampAt(nowMs + Math.min(0, ms)), stamp));
         stamp = by.stamp + 100;
-        const earlier = passedOn(rememberedBy(present));
+        const earlier = inheritedReceipts(receiptLogOf(present));
         const chain = new VersionChain(present, by, { actor: by.actor, counter: by.stamp }, nowMs);
         const names = Array.from({ length: writes }, (_, i) => `${name}-${i}`);
         for (const one of names) chain.write(put(one));
-        const next = chain.stored();
-        const { receipts, round } = rememberedBy(next);
+        const next = chain.toProposal();
+        const { receipts, roundSize } = receiptLogOf(next);
         expect(receipts.slice(0, writes).map(({ idempotencyKey }) => idempotencyKey)).toEqual(names.toReversed());
-        expect([receipts.slice(writes), round]).toEqual([earlier, writes]);
-        present = again ? { ...next, version: sameVersionAgain(next, at(nowMs + 1), nowMs) } : next;
+        expect([receipts.slice(writes), roundSize]).toEqual([earlier, writes]);
+        present = again ? { ...next, version: reproposedVersion(next, at(nowMs + 1), nowMs) } : next;
         if (isBefore050) present = { ...present, version: asBefore050(present.version) };
-        expect(rememberedBy(present)).toMatchObject({ receipts, round });
+        expect(receiptLogOf(present)).toMatchObject({ receipts, roundSize });
       }
     }),
   );

@@ -6,7 +6,7 @@ import { ByteWriter } from '../bytes.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
 import { type DotSet, hasDot } from '../causality/dot-set.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
-import { afterReceipts, firstReceiptIn, receiptCountIn, roundIn, roundPlace } from '../kinds/encoded-version.ts';
+import { afterReceipts, firstReceiptIn, receiptCountIn, roundPlace, roundSizeIn } from '../kinds/encoded-version.ts';
 import { type Receipt, type ReceiptBytes, writeReceipt } from '../kinds/receipt.ts';
 import { type RememberingHead, rememberingHeadOf } from '../kinds/version.ts';
 
@@ -14,39 +14,39 @@ import { type RememberingHead, rememberingHeadOf } from '../kinds/version.ts';
 export const RECEIPTS_KEPT = 8;
 
 /** What a version knows of the writes that have led to it. */
-type Remembered = Pick<RememberingHead, 'receipts' | 'round'>;
+type ReceiptLog = Pick<RememberingHead, 'receipts' | 'roundSize'>;
 
-const NOTHING_REMEMBERED: Remembered = { receipts: [], round: 1 };
+const EMPTY_LOG: ReceiptLog = { receipts: [], roundSize: 1 };
 
-export const rememberedBy = (version: Pick<Sibling, 'version'> | undefined): Remembered =>
-  version === undefined ? NOTHING_REMEMBERED : rememberingHeadOf(version.version);
+export const receiptLogOf = (version: Pick<Sibling, 'version'> | undefined): ReceiptLog =>
+  version === undefined ? EMPTY_LOG : rememberingHeadOf(version.version);
 
 /** The receipts of the version, the latest first. */
-export const receiptsIn = (version: Sibling | undefined): readonly Receipt[] => rememberedBy(version).receipts;
+export const receiptsIn = (version: Sibling | undefined): readonly Receipt[] => receiptLogOf(version).receipts;
 
 /** Whether the version is the result of new writes to `before`, or to a key without a history. */
-export function isMadeFrom(version: Sibling, before: Sibling | undefined): boolean {
-  const { receipts, round } = rememberedBy(version);
-  const [own, previous, [held]] = [receipts[0], receipts[round], receiptsIn(before)];
+export function isSuccessorOf(version: Sibling, before: Sibling | undefined): boolean {
+  const { receipts, roundSize } = receiptLogOf(version);
+  const [own, previous, [latest]] = [receipts[0], receipts[roundSize], receiptsIn(before)];
   if (own === undefined || !sameDot(own.dot, version.dot)) return false;
-  return previous === undefined || (held !== undefined && sameDot(previous.dot, held.dot));
+  return previous === undefined || (latest !== undefined && sameDot(previous.dot, latest.dot));
 }
 
 /** The receipts that the next version inherits. An owner that has missed one version, however many writes have led to it, still knows all of them. */
-export function passedOn({ receipts, round }: Remembered): readonly Receipt[] {
-  return receipts.slice(0, keptAfter(round));
+export function inheritedReceipts({ receipts, roundSize }: ReceiptLog): readonly Receipt[] {
+  return receipts.slice(0, inheritedCount(roundSize));
 }
 
-const keptAfter = (round: number): number => Math.max(RECEIPTS_KEPT, round);
+const inheritedCount = (roundSize: number): number => Math.max(RECEIPTS_KEPT, roundSize);
 
 /**
  * The receipts of a version that follows `present` and was made by one write: the write's own, and the latest before it. These are copied in encoded
  * form: decoding and encoding them takes as long as storing the version.
  */
-export function followingReceipts(own: Receipt, present: Sibling | undefined): readonly Receipt[] | ReceiptBytes {
+export function nextReceipts(own: Receipt, present: Sibling | undefined): readonly Receipt[] | ReceiptBytes {
   const version = present?.version;
-  if (version === undefined || roundPlace(version) === 0) return [own, ...passedOn(rememberedBy(present))];
-  const kept = Math.min(receiptCountIn(version), keptAfter(roundIn(version)));
+  if (version === undefined || roundPlace(version) === 0) return [own, ...inheritedReceipts(receiptLogOf(present))];
+  const kept = Math.min(receiptCountIn(version), inheritedCount(roundSizeIn(version)));
   const first = firstReceiptIn(version);
   writeReceipt(out.reset(), own).raw(version.subarray(first, afterReceipts(version, first, kept)));
   return { length: 1 + kept, bytes: out.view() };
@@ -58,11 +58,11 @@ const out = new ByteWriter();
  * The dots that a clock adds with the version, in order. Of the writes in a round, only the last has left a version: the others' dots are known by
  * the receipts.
  */
-export function dotsWith({ dot, version }: Sibling, causalClock: DotSet): readonly Dot[] {
+export function dotsOfRound({ dot, version }: Sibling, causalClock: DotSet): readonly Dot[] {
   const before = (distance: number): Dot => ({ actor: dot.actor, counter: dot.counter - distance });
   if (dot.counter === 1 || hasDot(causalClock, before(1))) return [dot];
   const { receipts } = rememberingHeadOf(version);
   const end = receipts.findIndex((receipt, distance) => !sameDot(receipt.dot, before(distance)));
-  const round = receipts.slice(1, end < 0 ? receipts.length : Math.max(1, end)).map((receipt) => receipt.dot);
-  return [...round.filter((one) => !hasDot(causalClock, one)).reverse(), dot];
+  const roundDots = receipts.slice(1, end < 0 ? receipts.length : Math.max(1, end)).map((receipt) => receipt.dot);
+  return [...roundDots.filter((one) => !hasDot(causalClock, one)).reverse(), dot];
 }

@@ -5,12 +5,12 @@ import { RECEIPTS_MS } from '../kinds/receipts.ts';
 import { decodeVersion, headOf } from '../kinds/version.ts';
 import { receiptsIn } from './linearizable-receipts.ts';
 import {
+  GENERATED_PREFIX,
   type LinearizableWrite,
   receiptOf,
-  sameVersionAgain,
-  UNNAMED,
+  reproposedVersion,
   verdictOn,
-  writtenAs,
+  writeDotOf,
 } from './linearizable-write.ts';
 import { ballot, put, remove, versionBy } from './paxos-builders.ts';
 
@@ -20,7 +20,7 @@ const deleted = versionBy(remove('d'), ballot(3), second);
 const short = versionBy(put('s', { ttlMs: 10 }), ballot(1));
 const again = (present: Sibling | undefined, nowMs = 0): Sibling => {
   const by = ballot(9, 2);
-  return { dot: { actor: by.actor, counter: 9 }, version: sameVersionAgain(present, by, nowMs) };
+  return { dot: { actor: by.actor, counter: 9 }, version: reproposedVersion(present, by, nowMs) };
 };
 
 const verdict = (write: LinearizableWrite, present: Sibling | undefined, nowMs: number) =>
@@ -36,8 +36,8 @@ describe('the verdict', () => {
     expect(judged({ kind: 'absent' }, first)).toBe('unmet');
     expect(judged({ kind: 'present' }, first)).toBe('change');
     expect(judged({ kind: 'present' }, deleted)).toBe('unmet');
-    expect(judged({ kind: 'written-by', dots: [writtenAs(second)] }, second)).toBe('change');
-    expect(judged({ kind: 'written-by', dots: [writtenAs(first)] }, second)).toBe('unmet');
+    expect(judged({ kind: 'written-by', dots: [writeDotOf(second)] }, second)).toBe('change');
+    expect(judged({ kind: 'written-by', dots: [writeDotOf(first)] }, second)).toBe('unmet');
     expect(judged(undefined, undefined)).toBe('change');
   });
 
@@ -69,12 +69,12 @@ describe('a delete is remembered', () => {
   const written = (count: number, named: number): Sibling | undefined => {
     let present: Sibling | undefined;
     for (let i = 1; i <= count; i++) {
-      const idempotencyKey = i <= named ? `a${i}` : `${UNNAMED}${i}`;
+      const idempotencyKey = i <= named ? `a${i}` : `${GENERATED_PREFIX}${i}`;
       present = versionBy(put('', { idempotencyKey }), ballot(stampAt(1000 * i)), present, 1000 * i);
     }
     return present;
   };
-  const lifeMs = (before: Sibling | undefined, nowMs: number, idempotencyKey = `${UNNAMED}d`): number => {
+  const lifeMs = (before: Sibling | undefined, nowMs: number, idempotencyKey = `${GENERATED_PREFIX}d`): number => {
     const one = { ...remove(''), idempotencyKey };
     return (headOf(versionBy(one, ballot(stampAt(nowMs)), before, nowMs).version).expiresMs ?? 0) - nowMs;
   };
@@ -104,7 +104,7 @@ describe('a version that is agreed on again', () => {
   it('has another ballot, and the same name and content', () => {
     const copy = again(second);
     expect(headOf(copy.version)).toMatchObject({ stamp: 9, written: 2 });
-    expect(writtenAs(copy)).toEqual(writtenAs(second));
+    expect(writeDotOf(copy)).toEqual(writeDotOf(second));
     expect(Buffer.from(decodeVersion(copy.version).value).toString()).toBe('b');
   });
 

@@ -10,7 +10,7 @@ import type { Sibling } from '../causality/sibling-list.ts';
 import { endMs, NO_STAMP, type Stamp, stampAfter, stampMs } from '../causality/stamp.ts';
 import type { Delete, Put, Update } from '../key-change.ts';
 import { mayExpire, writtenStampOf } from '../kinds/encoded-version.ts';
-import { isGone } from '../kinds/linearizable.ts';
+import { isAbsent } from '../kinds/linearizable.ts';
 import type { Receipt } from '../kinds/receipt.ts';
 import { RECEIPTS_MS } from '../kinds/receipts.ts';
 import {
@@ -22,9 +22,9 @@ import {
   NO_CONTENT,
   rememberingHeadOf,
 } from '../kinds/version.ts';
-import { CLOCKS_MARGIN_MS } from './acceptor.ts';
+import { CLOCK_SKEW_MS_MAX } from './acceptor.ts';
 import type { Ballot } from './ballot.ts';
-import { followingReceipts, RECEIPTS_KEPT, receiptsIn, rememberedBy } from './linearizable-receipts.ts';
+import { nextReceipts, RECEIPTS_KEPT, receiptLogOf, receiptsIn } from './linearizable-receipts.ts';
 import { isUnchanged, type WatchedState } from './watched-state.ts';
 
 /** The precondition of a write. */
@@ -50,20 +50,20 @@ export interface PlainWrite extends LinearizableWrite {
   readonly change: Put | Delete;
 }
 
-export const isPlain = (write: LinearizableWrite): write is PlainWrite => write.change.kind !== 'update';
+export const isPlainWrite = (write: LinearizableWrite): write is PlainWrite => write.change.kind !== 'update';
 
 /** The maximum duration of a request. */
 export const REQUEST_MS_MAX = 60_000;
 
 /** The prefix of names that coordinators give to writes without an `Idempotency-Key`. No client can send it. */
-export const UNNAMED = '\0';
+export const GENERATED_PREFIX = '\0';
 
 /** Gives each write a name of its own. `start` must be one that no other node has, and none of this node's earlier processes. */
-export function namesOfWrites(start: () => Uint8Array): () => string {
+export function idempotencyKeyGenerator(start: () => Uint8Array): () => string {
   let prefix: string | undefined;
   let count = 0;
   return () => {
-    prefix ??= UNNAMED + Buffer.from(start()).toString('base64url');
+    prefix ??= GENERATED_PREFIX + Buffer.from(start()).toString('base64url');
     return prefix + (count++).toString(36);
   };
 }
@@ -89,12 +89,12 @@ export function verdictOn(
   // An update has a name of its own, and its receipt another digest: see `Updates.carryOut`.
   const isSame = receipt?.digest === write.digest || write.change.kind === 'update';
   if (receipt !== undefined) return isSame ? 'repeated' : 'mismatch';
-  const value = isValue(present, nowMs) ? present : undefined;
-  if (!holds(write.condition, present, value, nowMs)) return 'unmet';
+  const value = isLive(present, nowMs) ? present : undefined;
+  if (!conditionHolds(write.condition, present, value, nowMs)) return 'unmet';
   return write.change.kind === 'delete' && value === undefined ? 'unneeded' : 'change';
 }
 
-function holds(
+function conditionHolds(
   condition: Condition | undefined,
   present: Sibling | undefined,
   value: Sibling | undefined,
@@ -102,33 +102,33 @@ function holds(
 ): boolean {
   if (condition === undefined) return true;
   if (condition.kind === 'unchanged') {
-    const lastWrite = value === undefined ? lastWriteOf(present) : writtenAs(value);
+    const lastWrite = value === undefined ? lastWriteOf(present) : writeDotOf(value);
     return isUnchanged(condition, { hasValue: value !== undefined, lastWrite }, nowMs);
   }
   if (condition.kind === 'absent') return value === undefined;
   if (value === undefined || condition.kind === 'present') return value !== undefined;
-  const written = writtenAs(value);
+  const written = writeDotOf(value);
   return condition.dots.some((dot) => sameDot(dot, written));
 }
 
 /** Whether there is a value: neither deleted nor expired. */
-export function isValue(present: Sibling | undefined, nowMs: number): boolean {
-  return !isGone(present) && !hasExpired(present, nowMs);
+export function isLive(present: Sibling | undefined, nowMs: number): boolean {
+  return !isAbsent(present) && !hasExpired(present, nowMs);
 }
 
 /** Whether the version is a value that has expired, without a delete that says so. */
 export function hasExpired(present: Sibling | undefined, nowMs: number): boolean {
-  if (present === undefined || isGone(present) || !mayExpire(present.version)) return false;
+  if (present === undefined || isAbsent(present) || !mayExpire(present.version)) return false;
   return isExpired(headOf(present.version), nowMs);
 }
 
-export const writtenAs = ({ dot, version }: Sibling): Dot => dotOfWrite(dot, rememberingHeadOf(version, 1));
+export const writeDotOf = ({ dot, version }: Sibling): Dot => dotOfWrite(dot, rememberingHeadOf(version, 1));
 
 /** The dot of the last write that a version remembers. A delete that no client has written may remember none. */
 export const lastWriteOf = (present: Sibling | undefined): Dot | undefined => receiptsIn(present)[0]?.dot;
 
 /** The version that a write puts in place of the present one. */
-export function changedVersion(
+export function versionAfterWrite(
   { change, ttlMs, idempotencyKey, digest }: PlainWrite,
   present: Sibling | undefined,
   { stamp }: Ballot,
@@ -137,13 +137,13 @@ export function changedVersion(
 ): Uint8Array {
   const isDeletion = change.kind === 'delete';
   const { value, contentType, meta } = isDeletion ? NO_CONTENT : change;
-  const lifeMs = isDeletion ? deleteLifeMs(present, nowMs, idempotencyKey) : ttlMs;
+  const lifeMs = isDeletion ? tombstoneTtlMs(present, nowMs, idempotencyKey) : ttlMs;
   const before = present === undefined ? NO_STAMP : writtenStampOf(present.version);
   // Ballots that follow each other without a new promise fall behind the clock.
   const written = Math.max(stamp, stampAfter(before, nowMs)) as Stamp;
   const own: Receipt = { idempotencyKey, digest, dot, stamp: written };
   const expiresMs = lifeMs === undefined ? undefined : endMs(stamp, nowMs, lifeMs);
-  const receipts = followingReceipts(own, present);
+  const receipts = nextReceipts(own, present);
   return encodeVersion({ stamp, written, isDeletion, expiresMs, receipts, value, contentType, meta });
 }
 
@@ -151,33 +151,33 @@ export function changedVersion(
  * The present version, proposed again under another ballot. An expired value becomes a delete: whoever finds it expired writes that first, since
  * other nodes' clocks may still show it. So does a key without a version, to void what an earlier ballot may have left somewhere.
  */
-export function sameVersionAgain(present: Sibling | undefined, { stamp }: Ballot, nowMs: number): Uint8Array {
+export function reproposedVersion(present: Sibling | undefined, { stamp }: Ballot, nowMs: number): Uint8Array {
   if (present !== undefined && !hasExpired(present, nowMs))
     return encodeVersion({ ...decodeVersion(present.version), stamp });
-  const expiresMs = endMs(stamp, nowMs, deleteLifeMs(present, nowMs));
-  const remembered = rememberedBy(present);
-  return encodeVersion({ ...remembered, ...NO_CONTENT, stamp, written: stamp, isDeletion: true, expiresMs });
+  const expiresMs = endMs(stamp, nowMs, tombstoneTtlMs(present, nowMs));
+  const receiptLog = receiptLogOf(present);
+  return encodeVersion({ ...receiptLog, ...NO_CONTENT, stamp, written: stamp, isDeletion: true, expiresMs });
 }
 
 /**
  * How long a delete is remembered at least (rule L6): as long as a write may be retried that must not be applied twice, or a round that has begun may
  * end. Clients retry writes that have an `Idempotency-Key`, up to minutes later. All other writes end with their request.
  */
-function deleteLifeMs(before: Sibling | undefined, nowMs: number, idempotencyKey = UNNAMED): number {
-  const { receipts, round } = rememberedBy(before);
-  const areNamed = [idempotencyKey, ...receipts.map((one) => one.idempotencyKey)].some(
-    (one) => !one.startsWith(UNNAMED),
+function tombstoneTtlMs(before: Sibling | undefined, nowMs: number, idempotencyKey = GENERATED_PREFIX): number {
+  const { receipts, roundSize } = receiptLogOf(before);
+  const hasClientKey = [idempotencyKey, ...receipts.map((one) => one.idempotencyKey)].some(
+    (one) => !one.startsWith(GENERATED_PREFIX),
   );
-  if (areNamed) return RECEIPTS_MS;
-  const earliest = receipts.length - round < RECEIPTS_KEPT ? undefined : receipts.at(-1);
-  if (earliest === undefined) return DELETE_MS_MIN;
+  if (hasClientKey) return RECEIPTS_MS;
+  const earliest = receipts.length - roundSize < RECEIPTS_KEPT ? undefined : receipts.at(-1);
+  if (earliest === undefined) return TOMBSTONE_MS_MIN;
   // Those before it are not known, and may have had a name.
   const leftMs = earliest.stamp === NO_STAMP ? RECEIPTS_MS : stampMs(earliest.stamp) + RECEIPTS_MS - Math.floor(nowMs);
-  return Math.min(RECEIPTS_MS, Math.max(DELETE_MS_MIN, leftMs));
+  return Math.min(RECEIPTS_MS, Math.max(TOMBSTONE_MS_MIN, leftMs));
 }
 
 /** Allows for the clock skew between nodes. */
-const DELETE_MS_MIN = REQUEST_MS_MAX + 2 * CLOCKS_MARGIN_MS;
+const TOMBSTONE_MS_MIN = REQUEST_MS_MAX + 2 * CLOCK_SKEW_MS_MAX;
 
 /** The receipt which shows that the write was applied, although others may have followed. */
 export function receiptOf(

@@ -4,7 +4,7 @@ import { type Stamp, stampAt } from '../causality/stamp.ts';
 import type { Ballot } from './ballot.ts';
 import { Electorate } from './electorate.ts';
 import type { LinearizableWrite, PlainWrite } from './linearizable-write.ts';
-import { changedVersion } from './linearizable-write.ts';
+import { versionAfterWrite } from './linearizable-write.ts';
 import type { ProposedRequest } from './proposer.ts';
 
 /** Values for tests, written short. */
@@ -25,7 +25,7 @@ export const request = (write: LinearizableWrite | undefined): ProposedRequest =
 /** The version that the write leaves if it is agreed on under this ballot. Its dot has the same number. */
 export function versionBy(write: PlainWrite, by: Ballot, present?: Sibling, nowMs = 0): Sibling {
   const dot = { actor: by.actor, counter: by.stamp };
-  return { dot, version: changedVersion(write, present, by, dot, nowMs) };
+  return { dot, version: versionAfterWrite(write, present, by, dot, nowMs) };
 }
 
 /** Owners with names of one letter. */

@@ -6,96 +6,96 @@ import { decodeVersion, headOf } from '../kinds/version.ts';
 import { NO_BALLOT, nextBallot } from './ballot.ts';
 import { KeyHistory } from './key-history.ts';
 import { receiptsIn } from './linearizable-receipts.ts';
-import { type LinearizableWrite, UNNAMED, type Verdict, writtenAs } from './linearizable-write.ts';
+import { GENERATED_PREFIX, type LinearizableWrite, type Verdict, writeDotOf } from './linearizable-write.ts';
 import { ballot, electorate, put, request, versionBy } from './paxos-builders.ts';
 import { type ProposedRequest, Proposer } from './proposer.ts';
 
 const owners = electorate('abc');
 const create = put('mine', { condition: { kind: 'absent' } });
 const dot = (counter: number) => ({ actor: ballot(1).actor, counter });
-const told = (held?: Sibling, promised = NO_BALLOT) => ({ held, promised });
-const answer = (verdict: Verdict, present: Sibling) => ({ kind: 'answer', answers: [{ verdict, present }] });
+const told = (accepted?: Sibling, promised = NO_BALLOT) => ({ accepted, onPromise: promised });
+const answer = (verdict: Verdict, present: Sibling) => ({ kind: 'answer', results: [{ verdict, present }] });
 
 function begun(write: LinearizableWrite | undefined): Proposer<string> {
   const proposer = new Proposer('a', [request(write)]);
-  proposer.begin(ballot(10), owners);
+  proposer.prepare(ballot(10), owners);
   return proposer;
 }
 
 describe('a round', () => {
   it('proposes the change once a quorum has promised, and answers once a quorum has accepted it', () => {
     const proposer = begun(create);
-    expect(proposer.promised('a', told(), 0).kind).toBe('wait');
-    expect(proposer.promised('b', told(), 0).kind).toBe('propose');
+    expect(proposer.onPromise('a', told(), 0).kind).toBe('wait');
+    expect(proposer.onPromise('b', told(), 0).kind).toBe('propose');
     const version = proposer.propose(dot(1));
     expect(headOf(version.version).stamp).toBe(10);
-    expect(proposer.accepted('c').kind).toBe('wait');
-    expect(proposer.accepted('a')).toEqual(answer('change', version));
+    expect(proposer.onAccepted('c').kind).toBe('wait');
+    expect(proposer.onAccepted('a')).toEqual(answer('change', version));
   });
 
   it('needs no promises after a version of its own that the same owners have accepted', () => {
-    const held = versionBy(put('before'), ballot(5));
+    const accepted = versionBy(put('before'), ballot(5));
     const proposer = new Proposer('a', [request(put('mine'))]);
-    proposer.beginPromised(nextBallot(held), owners, held, 0);
+    proposer.skipPrepare(nextBallot(accepted), owners, accepted, 0);
     const version = proposer.propose(dot(1));
     expect(headOf(version.version).stamp).toBe(6);
     expect(receiptsIn(version)).toHaveLength(2);
-    proposer.accepted('a');
-    expect(proposer.accepted('b')).toEqual(answer('change', version));
+    proposer.onAccepted('a');
+    expect(proposer.onAccepted('b')).toEqual(answer('change', version));
   });
 
   it('answers a repeated update by the version that it has made, not by one that nobody has accepted (L12)', () => {
     const theirs = versionBy(put('theirs'), ballot(5));
     const proposer = begun({ ...put('mine'), change: swapFor('mine') });
-    for (const owner of 'ab') proposer.promised(owner, told(), 0);
+    for (const owner of 'ab') proposer.onPromise(owner, told(), 0);
     proposer.propose(dot(1));
-    proposer.begin(ballot(20), owners);
-    for (const owner of 'ab') proposer.promised(owner, told(theirs), 0);
+    proposer.prepare(ballot(20), owners);
+    for (const owner of 'ab') proposer.onPromise(owner, told(theirs), 0);
     const version = proposer.propose(dot(1));
-    proposer.begin(ballot(30), owners);
-    proposer.promised('a', told(version), 0);
-    expect(proposer.promised('b', told(theirs), 0).kind).toBe('propose');
+    proposer.prepare(ballot(30), owners);
+    proposer.onPromise('a', told(version), 0);
+    expect(proposer.onPromise('b', told(theirs), 0).kind).toBe('propose');
     proposer.propose(dot(2));
-    proposer.accepted('a');
-    const step = proposer.accepted('b');
-    const [{ verdict, answer = '' } = {}] = step.kind === 'answer' ? step.answers : [];
+    proposer.onAccepted('a');
+    const step = proposer.onAccepted('b');
+    const [{ verdict, answer = '' } = {}] = step.kind === 'answer' ? step.results : [];
     expect([verdict, Buffer.from(answer).toString()]).toEqual(['repeated', 'theirs']);
   });
 
   it("needs the coordinator's own promise and vote: others may give theirs, lose their disks, and give them again", () => {
     const proposer = begun(create);
-    proposer.promised('b', told(), 0);
-    expect(proposer.promised('c', told(), 0).kind).toBe('wait');
-    proposer.promised('a', told(), 0);
+    proposer.onPromise('b', told(), 0);
+    expect(proposer.onPromise('c', told(), 0).kind).toBe('wait');
+    proposer.onPromise('a', told(), 0);
     proposer.propose(dot(1));
-    proposer.accepted('b');
-    expect(proposer.accepted('c').kind).toBe('wait');
-    expect(proposer.accepted('a').kind).toBe('answer');
+    proposer.onAccepted('b');
+    expect(proposer.onAccepted('c').kind).toBe('wait');
+    expect(proposer.onAccepted('a').kind).toBe('answer');
   });
 
   it('answers at once if nothing is to be changed and the present version is settled', () => {
-    const held = versionBy(put('theirs'), ballot(5));
+    const accepted = versionBy(put('theirs'), ballot(5));
     const proposer = begun(create);
-    proposer.promised('a', told(held), 0);
-    expect(proposer.promised('b', told(held), 0)).toEqual(answer('unmet', held));
+    proposer.onPromise('a', told(accepted), 0);
+    expect(proposer.onPromise('b', told(accepted), 0)).toEqual(answer('unmet', accepted));
   });
 
   it('has a version that only a minority has agreed on before it answers from it', () => {
-    const held = versionBy(put('theirs'), ballot(5));
+    const accepted = versionBy(put('theirs'), ballot(5));
     const proposer = begun(undefined);
-    proposer.promised('a', told(), 0);
-    expect(proposer.promised('b', told(held), 0).kind).toBe('propose');
+    proposer.onPromise('a', told(), 0);
+    expect(proposer.onPromise('b', told(accepted), 0).kind).toBe('propose');
     const version = proposer.propose(dot(1));
-    proposer.accepted('a');
-    expect(proposer.accepted('b')).toEqual(answer('shown', version));
+    proposer.onAccepted('a');
+    expect(proposer.onAccepted('b')).toEqual(answer('shown', version));
     expect(proposer.hasProposed(0)).toBe(false);
   });
 
   it('writes the end of an expired value before it says that nothing is there', () => {
-    const held = versionBy(put('theirs', { ttlMs: 5 }), ballot(5));
+    const accepted = versionBy(put('theirs', { ttlMs: 5 }), ballot(5));
     const proposer = begun(undefined);
-    proposer.promised('a', told(held), 6);
-    expect(proposer.promised('b', told(held), 6).kind).toBe('propose');
+    proposer.onPromise('a', told(accepted), 6);
+    expect(proposer.onPromise('b', told(accepted), 6).kind).toBe('propose');
     expect(headOf(proposer.propose(dot(1)).version).isDeletion).toBe(true);
   });
 });
@@ -105,47 +105,47 @@ describe('a round of several requests', () => {
   const shown = request(undefined);
 
   /** The answers to the requests, and the version that the owners accept. */
-  function carriedOut(requests: readonly ProposedRequest[], held?: Sibling) {
+  function carriedOut(requests: readonly ProposedRequest[], accepted?: Sibling) {
     const proposer = new Proposer('a', requests);
-    proposer.begin(ballot(10), owners);
-    for (const owner of ['a', 'b']) proposer.promised(owner, told(held), 0);
+    proposer.prepare(ballot(10), owners);
+    for (const owner of ['a', 'b']) proposer.onPromise(owner, told(accepted), 0);
     const version = proposer.propose(dot(1));
-    proposer.accepted('a');
-    const step = proposer.accepted('b');
+    proposer.onAccepted('a');
+    const step = proposer.onAccepted('b');
     if (step.kind !== 'answer') throw new Error(step.kind);
-    return { version, answers: step.answers };
+    return { version, results: step.results };
   }
 
   it('carries them out one after the other, each on what those before it have left', () => {
-    const { answers } = carriedOut([
+    const { results } = carriedOut([
       shown,
       write('x', { condition: { kind: 'absent' } }),
       shown,
       write('y', { condition: { kind: 'absent' } }),
     ]);
-    expect(answers.map(({ verdict }) => verdict)).toEqual(['shown', 'change', 'shown', 'unmet']);
+    expect(results.map(({ verdict }) => verdict)).toEqual(['shown', 'change', 'shown', 'unmet']);
     expect(
-      answers.map(({ present }) => present && Buffer.from(decodeVersion(present.version).value).toString()),
+      results.map(({ present }) => present && Buffer.from(decodeVersion(present.version).value).toString()),
     ).toEqual([undefined, 'x', 'x', 'x']);
   });
 
   it('gives each write a dot of its own, so that a condition on one does not hold for the next', () => {
-    const { version, answers } = carriedOut([write('x'), write('y')]);
-    expect(answers.map(({ present }) => present && writtenAs(present).counter)).toEqual([1, 2]);
+    const { version, results } = carriedOut([write('x'), write('y')]);
+    expect(results.map(({ present }) => present && writeDotOf(present).counter)).toEqual([1, 2]);
     expect(version.dot).toEqual(dot(2));
   });
 
   it('learns of a version that this node has missed, though nobody asks for earlier writes', () => {
     const learned: (Sibling | undefined)[] = [];
-    const proposer = new Proposer('a', [request(put(`${UNNAMED}1`))], (present) => {
+    const proposer = new Proposer('a', [request(put(`${GENERATED_PREFIX}1`))], (present) => {
       learned.push(present);
-      return new KeyHistory().follow(present);
+      return new KeyHistory().advanceTo(present);
     });
-    proposer.begin(ballot(10), owners);
-    const held = versionBy(put('x'), ballot(1));
-    const missed = versionBy(put('y'), ballot(2), held);
-    proposer.promised('a', told(held), 0);
-    expect(proposer.promised('b', told(missed), 0).kind).toBe('propose');
+    proposer.prepare(ballot(10), owners);
+    const accepted = versionBy(put('x'), ballot(1));
+    const missed = versionBy(put('y'), ballot(2), accepted);
+    proposer.onPromise('a', told(accepted), 0);
+    expect(proposer.onPromise('b', told(missed), 0).kind).toBe('propose');
     expect(learned).toEqual([missed]);
   });
 
@@ -153,29 +153,29 @@ describe('a round of several requests', () => {
   it.each(['L', 'AL', 'LA', 'ALA', 'BLB', `AL${'A'.repeat(20)}`, `BL${'B'.repeat(20)}`, `ALB${'A'.repeat(20)}`])(
     'does not apply a write again that arrives after another coordinator has taken it over: %s',
     (coordinators) => {
-      const late = put(`${UNNAMED}late`);
+      const late = put(`${GENERATED_PREFIX}late`);
       const history = new KeyHistory();
-      let held: Sibling | undefined;
+      let accepted: Sibling | undefined;
       for (const [i, by] of [...coordinators].entries()) {
-        held = versionBy(by === 'L' ? late : put(`w${i}`), ballot(i + 1, by === 'A' ? 1 : 2), held);
-        history.follow(held);
+        accepted = versionBy(by === 'L' ? late : put(`w${i}`), ballot(i + 1, by === 'A' ? 1 : 2), accepted);
+        history.advanceTo(accepted);
       }
-      const proposer = new Proposer('a', [request(late)], (present) => history.follow(present));
-      proposer.begin(ballot(100), owners);
-      for (const owner of ['a', 'b']) proposer.promised(owner, told(held), 0);
-      expect(receiptsIn(proposer.propose(dot(100)))).toEqual(receiptsIn(held));
-      proposer.accepted('a');
-      expect(proposer.accepted('b')).toMatchObject({ answers: [{ verdict: 'repeated' }] });
+      const proposer = new Proposer('a', [request(late)], (present) => history.advanceTo(present));
+      proposer.prepare(ballot(100), owners);
+      for (const owner of ['a', 'b']) proposer.onPromise(owner, told(accepted), 0);
+      expect(receiptsIn(proposer.propose(dot(100)))).toEqual(receiptsIn(accepted));
+      proposer.onAccepted('a');
+      expect(proposer.onAccepted('b')).toMatchObject({ results: [{ verdict: 'repeated' }] });
     },
   );
 
   it('remembers all of its writes, however many they are, and the latest before them', () => {
     const names = Array.from({ length: 40 }, (_, i) => `w${i}`);
-    let held = versionBy(put('0'), ballot(1));
-    for (let i = 1; i < 9; i++) held = versionBy(put(`${i}`), ballot(i + 1), held);
+    let accepted = versionBy(put('0'), ballot(1));
+    for (let i = 1; i < 9; i++) accepted = versionBy(put(`${i}`), ballot(i + 1), accepted);
     const { version } = carriedOut(
       names.map((name) => write(name)),
-      held,
+      accepted,
     );
     const remembered = receiptsIn(version).map(({ idempotencyKey }) => idempotencyKey);
     expect(remembered).toEqual([...names].reverse().concat(['8', '7', '6', '5', '4', '3', '2', '1']));
@@ -184,31 +184,31 @@ describe('a round of several requests', () => {
   it('leaves all writes known, so that the next ones need not wait until nobody can have sent them before', () => {
     const { version } = carriedOut(Array.from({ length: 40 }, (_, i) => write(`w${i}`)));
     const next = new Proposer('a', [{ ...write('next'), sent: stampAt(1) }]);
-    expect(next.judge(version, 1)).toMatchObject([{ verdict: 'change' }]);
+    expect(next.evaluate(version, 1)).toMatchObject([{ verdict: 'change' }]);
     const { version: later } = carriedOut([write('x'), write('y')], version);
-    expect(next.judge(later, 1)).toMatchObject([{ verdict: 'unknown' }]);
+    expect(next.evaluate(later, 1)).toMatchObject([{ verdict: 'unknown' }]);
   });
 
   it('recognises a write that comes twice in it', () => {
-    const { answers } = carriedOut([write('x'), write('y'), write('x')]);
-    expect(answers.map(({ verdict }) => verdict)).toEqual(['change', 'change', 'repeated']);
+    const { results } = carriedOut([write('x'), write('y'), write('x')]);
+    expect(results.map(({ verdict }) => verdict)).toEqual(['change', 'change', 'repeated']);
   });
 });
 
 describe('refusals and losses', () => {
   it('begin another attempt after the ballot that was in the way, while a quorum can be reached', () => {
     const proposer = begun(create);
-    expect(proposer.refused('b', ballot(12, 2)).kind).toBe('wait');
-    expect(proposer.refused('c', ballot(11, 2))).toEqual({ kind: 'begin', after: ballot(12, 2) });
-    proposer.begin(ballot(13), owners);
-    expect(proposer.lost('b').kind).toBe('wait');
-    expect(proposer.lost('c').kind).toBe('fail');
+    expect(proposer.onNack('b', ballot(12, 2)).kind).toBe('wait');
+    expect(proposer.onNack('c', ballot(11, 2))).toEqual({ kind: 'begin', after: ballot(12, 2) });
+    proposer.prepare(ballot(13), owners);
+    expect(proposer.onUnreachable('b').kind).toBe('wait');
+    expect(proposer.onUnreachable('c').kind).toBe('fail');
   });
 
   it('leave the outcome open once the write was proposed', () => {
     const proposer = begun(create);
     expect(proposer.hasProposed(0)).toBe(false);
-    for (const owner of ['a', 'b']) proposer.promised(owner, told(), 0);
+    for (const owner of ['a', 'b']) proposer.onPromise(owner, told(), 0);
     proposer.propose(dot(1));
     expect(proposer.hasProposed(0)).toBe(true);
   });
@@ -216,7 +216,7 @@ describe('refusals and losses', () => {
 
 it('has proposed nothing if its version could not be stored', () => {
   const proposer = begun(create);
-  for (const owner of ['a', 'b']) proposer.promised(owner, told(), 0);
+  for (const owner of ['a', 'b']) proposer.onPromise(owner, told(), 0);
   proposer.propose(dot(1));
   proposer.withdraw();
   expect(proposer.hasProposed(0)).toBe(false);
@@ -225,11 +225,11 @@ it('has proposed nothing if its version could not be stored', () => {
 describe('another attempt', () => {
   function secondOf(present: Sibling | undefined) {
     const proposer = begun(create);
-    for (const owner of ['a', 'b']) proposer.promised(owner, told(), 0);
+    for (const owner of ['a', 'b']) proposer.onPromise(owner, told(), 0);
     const own = proposer.propose(dot(1));
-    proposer.begin(ballot(30), owners);
-    proposer.promised('a', told(present ?? own), 0);
-    return proposer.promised('c', told(), 0);
+    proposer.prepare(ballot(30), owners);
+    proposer.onPromise('a', told(present ?? own), 0);
+    return proposer.onPromise('c', told(), 0);
   }
 
   it('finds its own write, and has it agreed on', () => {
@@ -245,14 +245,14 @@ describe('another attempt', () => {
     let present = versionBy(put('0'), ballot(1));
     for (let i = 2; i < 12; i++) present = versionBy(put(`${i}`), ballot(i), present);
     const proposer = new Proposer('a', [request(undefined)]);
-    proposer.begin(ballot(40), owners);
-    proposer.promised('a', told(present), 0);
-    expect(proposer.promised('b', told(present), 0).kind).toBe('answer');
+    proposer.prepare(ballot(40), owners);
+    proposer.onPromise('a', told(present), 0);
+    expect(proposer.onPromise('b', told(present), 0).kind).toBe('answer');
   });
 
   it('cannot tell the outcome if more writes have followed than are remembered', () => {
     let other = versionBy(put('other 0'), ballot(15, 2));
     for (let i = 1; i < 9; i++) other = versionBy(put(`other ${i}`), ballot(15 + i, 2), other);
-    expect(secondOf(other)).toMatchObject({ kind: 'answer', answers: [{ verdict: 'unknown' }] });
+    expect(secondOf(other)).toMatchObject({ kind: 'answer', results: [{ verdict: 'unknown' }] });
   });
 });

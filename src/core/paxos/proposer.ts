@@ -27,15 +27,15 @@ import type { Sibling } from '../causality/sibling-list.ts';
 import { NO_STAMP, type Stamp } from '../causality/stamp.ts';
 import { invariant } from '../invariant.ts';
 import type { Receipt } from '../kinds/receipt.ts';
-import type { Told } from './acceptor.ts';
-import { type Ballot, laterBallot, NO_BALLOT } from './ballot.ts';
+import type { PromiseReply } from './acceptor.ts';
+import { type Ballot, maxBallot, NO_BALLOT } from './ballot.ts';
 import type { Electorate } from './electorate.ts';
 import { KeyHistory } from './key-history.ts';
 import {
+  GENERATED_PREFIX,
   hasExpired,
-  isPlain,
+  isPlainWrite,
   type LinearizableWrite,
-  UNNAMED,
   type Verdict,
   verdictOn,
   withReceipt,
@@ -49,7 +49,7 @@ export type Step =
   /** Call {@link Proposer.propose}. */
   | { readonly kind: 'propose' }
   /** One answer for each request, in order. */
-  | { readonly kind: 'answer'; readonly answers: readonly Answer[] }
+  | { readonly kind: 'answer'; readonly results: readonly RequestResult[] }
   /** Begin again under a ballot later than this one. */
   | { readonly kind: 'begin'; readonly after: Ballot }
   /** Too few owners are left. */
@@ -58,7 +58,7 @@ export type Step =
 const WAIT: Step = { kind: 'wait' };
 
 /** The outcome of a request. */
-export interface Answer {
+export interface RequestResult {
   /** `unknown`: nobody can tell whether the write was applied before. It is not applied now. */
   readonly verdict: Verdict | 'unknown';
   /** The version after the request, with the receipt of a write that was applied before. */
@@ -68,7 +68,7 @@ export interface Answer {
 }
 
 /** The state that the requests are applied to. */
-interface Basis {
+interface BaseState {
   readonly present: Sibling | undefined;
   readonly nowMs: number;
 }
@@ -85,69 +85,70 @@ export interface ProposedRequest {
 export class Proposer<N> {
   private ballot = NO_BALLOT;
   private electorate: Electorate<N> | undefined;
-  private told: Map<N, Told> | undefined;
-  private voters: N[] = [];
-  private refusers: N[] = [];
-  private absent: N[] = [];
+  private promises: Map<N, PromiseReply> | undefined;
+  private acceptedBy: N[] = [];
+  private nackedBy: N[] = [];
+  private unreachable: N[] = [];
   /** The latest ballot that was in the way. */
-  private obstacle = NO_BALLOT;
-  private basis: Basis | undefined;
-  private answers: readonly Answer[] = [];
+  private highestNack = NO_BALLOT;
+  private baseState: BaseState | undefined;
+  private results: readonly RequestResult[] = [];
   /** For each request of which a version was proposed, the latest that this was to replace. */
-  private bases: readonly (Pick<Basis, 'present'> | undefined)[] = [];
-  private basesBefore = this.bases;
-  private leftOut: readonly number[] = [];
+  private proposalBases: readonly (Pick<BaseState, 'present'> | undefined)[] = [];
+  private previousBases = this.proposalBases;
+  private excluded: readonly number[] = [];
   /** Most rounds have none. */
-  private foundUpdates: Updates | undefined;
+  private lazyUpdates: Updates | undefined;
   /**
    * The history of the version that was judged last, read only if needed: most writes are new. What the version leads to is proposed in the same
    * step.
    */
-  private history: { readonly present: Sibling | undefined; found: KeyHistory | undefined } | undefined;
+  private history: { readonly present: Sibling | undefined; loaded: KeyHistory | undefined } | undefined;
 
   /** `historyOf`: what this node knows of the writes that have led to a version. */
   constructor(
     private readonly self: N,
     private readonly requests: readonly ProposedRequest[],
-    private readonly historyOf = (present: Sibling | undefined) => new KeyHistory().follow(present),
+    private readonly historyOf = (present: Sibling | undefined) => new KeyHistory().advanceTo(present),
   ) {}
 
   /** Whether a version of the request was proposed, so that it may be applied at any later time. */
   hasProposed(index: number): boolean {
-    return this.bases[index] !== undefined;
+    return this.proposalBases[index] !== undefined;
   }
 
   /** The version that a proposal under the current ballot replaces. */
   get present(): Sibling | undefined {
-    return this.basis?.present;
+    return this.baseState?.present;
   }
 
   /** Excludes a request whose time is over: it is not applied from now on. */
-  leaveOut(index: number): void {
-    this.leftOut = [...this.leftOut, index];
+  exclude(index: number): void {
+    this.excluded = [...this.excluded, index];
   }
 
   /** What each request would do to the version if it were the first. */
-  judge(present: Sibling | undefined, nowMs: number): readonly Answer[] {
-    this.history = { present, found: undefined };
-    return this.requests.map((_, index) => this.answerTo(index, present, nowMs));
+  evaluate(present: Sibling | undefined, nowMs: number): readonly RequestResult[] {
+    this.history = { present, loaded: undefined };
+    return this.requests.map((_, index) => this.resultOf(index, present, nowMs));
   }
 
   /** The history of the version that the round begins with. */
   private get knownWrites(): KeyHistory {
     const { history } = this;
     invariant(history !== undefined, 'a version is judged');
-    history.found ??= this.historyOf(history.present);
-    return history.found;
+    history.loaded ??= this.historyOf(history.present);
+    return history.loaded;
   }
 
   /** `given`: the receipt of the write, if it is known already. */
-  private answerTo(index: number, present: Sibling | undefined, nowMs: number, given?: Receipt): Answer {
+  private resultOf(index: number, present: Sibling | undefined, nowMs: number, knownReceipt?: Receipt): RequestResult {
     const { write } = this.requests[index] ?? {};
-    if (this.leftOut.includes(index)) return { verdict: 'unknown', present };
+    if (this.excluded.includes(index)) return { verdict: 'unknown', present };
     if (write === undefined) return { verdict: 'shown', present };
-    const receipt = given ?? (this.isNew(index) ? undefined : this.knownWrites.receiptOf(write.idempotencyKey));
-    if (receipt === undefined && !this.isDecided(index, nowMs)) return { verdict: 'unknown', present };
+    const receipt =
+      knownReceipt ?? (this.isFirstAttempt(index) ? undefined : this.knownWrites.receiptOf(write.idempotencyKey));
+    if (receipt === undefined && !this.isHistoryComplete(index, nowMs)) return { verdict: 'unknown', present };
     const verdict = verdictOn(write, present, nowMs, receipt);
     const { change } = write;
     if (receipt !== undefined && verdict === 'repeated') {
@@ -160,59 +161,61 @@ export class Proposer<N> {
   }
 
   /** Whether the write has certainly not been applied if it is not in the history. */
-  private isDecided(index: number, nowMs: number): boolean {
-    const base = this.bases[index];
+  private isHistoryComplete(index: number, nowMs: number): boolean {
+    const base = this.proposalBases[index];
     // All that came before was known when the write was proposed.
-    if (base !== undefined) return this.knownWrites.reachesTo(base.present);
-    return this.isNew(index) || this.knownWrites.reachesBackTo(this.requests[index]?.sent ?? NO_STAMP, nowMs);
+    if (base !== undefined) return this.knownWrites.isCompleteSince(base.present);
+    return (
+      this.isFirstAttempt(index) || this.knownWrites.isCompleteSinceTime(this.requests[index]?.sent ?? NO_STAMP, nowMs)
+    );
   }
 
   /** Whether this is the first attempt at the write: no client can retry it, and no other coordinator had it before. */
-  private isNew(index: number): boolean {
+  private isFirstAttempt(index: number): boolean {
     const { write, mayHaveBegun } = this.requests[index] ?? {};
-    const isUnnamed = write?.idempotencyKey.startsWith(UNNAMED) === true;
-    return isUnnamed && mayHaveBegun === false && !this.hasProposed(index);
+    const hasGeneratedKey = write?.idempotencyKey.startsWith(GENERATED_PREFIX) === true;
+    return hasGeneratedKey && mayHaveBegun === false && !this.hasProposed(index);
   }
 
   /**
    * Begins phase 1: ask all owners for their promise, this one first. Answers to earlier attempts must not be passed on. The owners must stay the
    * same until it ends, or quorums of its two phases may not intersect.
    */
-  begin(ballot: Ballot, electorate: Electorate<N>): void {
+  prepare(ballot: Ballot, electorate: Electorate<N>): void {
     invariant(electorate.owners.includes(this.self), 'the coordinator is an owner');
     this.ballot = ballot;
     this.electorate = electorate;
-    this.told = undefined;
-    this.voters = [];
-    this.refusers = [];
-    this.absent = [];
-    this.basis = undefined;
-    this.answers = [];
+    this.promises = undefined;
+    this.acceptedBy = [];
+    this.nackedBy = [];
+    this.unreachable = [];
+    this.baseState = undefined;
+    this.results = [];
   }
 
   /**
    * Skips phase 1. {@link Proposer.propose} is next. Call it only if this node has proposed the present version, the same owners have accepted it,
-   * the ballot is the next one, and a write is to be applied: one of which {@link Proposer.judge} says so, or the end of a value that has expired.
+   * the ballot is the next one, and a write is to be applied: one of which {@link Proposer.evaluate} says so, or the end of a value that has expired.
    */
-  beginPromised(ballot: Ballot, electorate: Electorate<N>, present: Sibling, nowMs: number): void {
-    this.begin(ballot, electorate);
-    this.basis = { present, nowMs };
+  skipPrepare(ballot: Ballot, electorate: Electorate<N>, present: Sibling, nowMs: number): void {
+    this.prepare(ballot, electorate);
+    this.baseState = { present, nowMs };
   }
 
   /** The owner has promised the ballot. `state` is what it had before. */
-  promised(by: N, state: Told, nowMs: number): Step {
-    if (this.basis !== undefined || this.electorate === undefined) return WAIT;
-    const told = this.told ?? new Map<N, Told>();
-    this.told = told.set(by, state);
-    if (!this.isQuorum([...told.keys()])) return WAIT;
-    const { present, isSettled } = this.electorate.presentVersion(told);
-    this.basis = { present, nowMs };
-    const answers = this.judge(present, nowMs);
+  onPromise(by: N, state: PromiseReply, nowMs: number): Step {
+    if (this.baseState !== undefined || this.electorate === undefined) return WAIT;
+    const promises = this.promises ?? new Map<N, PromiseReply>();
+    this.promises = promises.set(by, state);
+    if (!this.isQuorum([...promises.keys()])) return WAIT;
+    const { present, isChosen } = this.electorate.highestAccepted(promises);
+    this.baseState = { present, nowMs };
+    const results = this.evaluate(present, nowMs);
     // This node may have missed the version, which alone ties what it knows to what follows.
-    if (present !== this.told.get(this.self)?.held) this.historyOf(present);
-    const isEnough = isSettled && !hasExpired(present, nowMs);
-    const isEnd = answers.every(({ verdict }) => verdict === 'unknown' || (isEnough && verdict !== 'change'));
-    return isEnd ? { kind: 'answer', answers } : { kind: 'propose' };
+    if (present !== this.promises.get(this.self)?.accepted) this.historyOf(present);
+    const canSkipAccept = isChosen && !hasExpired(present, nowMs);
+    const isDone = results.every(({ verdict }) => verdict === 'unknown' || (canSkipAccept && verdict !== 'change'));
+    return isDone ? { kind: 'answer', results } : { kind: 'propose' };
   }
 
   /**
@@ -220,33 +223,33 @@ export class Proposer<N> {
    * takes one, and the version has the last of them. Late promises must not be passed on after this.
    */
   propose(first: Dot): Sibling {
-    invariant(this.basis !== undefined && this.answers.length === 0, 'a version is proposed once for each ballot');
-    const { present, nowMs } = this.basis;
+    invariant(this.baseState !== undefined && this.results.length === 0, 'a version is proposed once for each ballot');
+    const { present, nowMs } = this.baseState;
     const chain = new VersionChain(present, this.ballot, first, nowMs);
-    this.basesBefore = this.bases;
-    this.answers = this.carryOut(chain, this.basis);
+    this.previousBases = this.proposalBases;
+    this.results = this.applyRequests(chain, this.baseState);
     if (chain.length === 0) {
-      chain.agreeAgain();
-      this.answers = this.carryOut(chain, this.basis);
+      chain.repropose();
+      this.results = this.applyRequests(chain, this.baseState);
     }
-    this.refusers = [];
-    this.absent = [];
-    return chain.stored();
+    this.nackedBy = [];
+    this.unreachable = [];
+    return chain.toProposal();
   }
 
-  private carryOut(chain: VersionChain, { present, nowMs }: Basis): readonly Answer[] {
-    if (this.history === undefined || this.history.present !== present) this.history = { present, found: undefined };
-    const bases = [...this.bases];
-    const answers = this.requests.map(({ write }, index) => {
-      const given = write && (chain.receiptOf(write.idempotencyKey) ?? this.receiptIfTakenOver(index, write));
-      const answer = this.answerTo(index, chain.present, nowMs, given);
+  private applyRequests(chain: VersionChain, { present, nowMs }: BaseState): readonly RequestResult[] {
+    if (this.history === undefined || this.history.present !== present) this.history = { present, loaded: undefined };
+    const proposalBases = [...this.proposalBases];
+    const results = this.requests.map(({ write }, index) => {
+      const knownReceipt = write && (chain.receiptOf(write.idempotencyKey) ?? this.receiptIfTakenOver(index, write));
+      const answer = this.resultOf(index, chain.present, nowMs, knownReceipt);
       if (write === undefined || answer.verdict !== 'change') return answer;
-      bases[index] = { present };
-      const plain = isPlain(write) ? write : this.updates.carryOut(write, chain.present, chain.next, nowMs);
+      proposalBases[index] = { present };
+      const plain = isPlainWrite(write) ? write : this.updates.toPlainWrite(write, chain.present, chain.next, nowMs);
       return { ...answer, present: chain.write(plain) };
     });
-    this.bases = bases;
-    return answers;
+    this.proposalBases = proposalBases;
+    return results;
   }
 
   /**
@@ -254,47 +257,47 @@ export class Proposer<N> {
    * late if the clocks of the two nodes run at different rates. This node cannot be that coordinator: no request is forwarded to a node twice.
    */
   private receiptIfTakenOver(index: number, { idempotencyKey }: LinearizableWrite): Receipt | undefined {
-    return this.isNew(index) ? this.knownWrites.receiptByOther(idempotencyKey, this.ballot.actor) : undefined;
+    return this.isFirstAttempt(index) ? this.knownWrites.receiptByOther(idempotencyKey, this.ballot.actor) : undefined;
   }
 
   private get updates(): Updates {
-    this.foundUpdates ??= new Updates();
-    return this.foundUpdates;
+    this.lazyUpdates ??= new Updates();
+    return this.lazyUpdates;
   }
 
   /** Withdraws the proposed version. Call it if not even this node could store it, and no other node was sent it. */
   withdraw(): void {
-    this.bases = this.basesBefore;
+    this.proposalBases = this.previousBases;
   }
 
   /** The owner has accepted the proposed version. */
-  accepted(by: N): Step {
-    if (!this.voters.includes(by)) this.voters.push(by);
-    if (this.answers.length === 0 || !this.isQuorum(this.voters)) return WAIT;
-    return { kind: 'answer', answers: this.answers };
+  onAccepted(by: N): Step {
+    if (!this.acceptedBy.includes(by)) this.acceptedBy.push(by);
+    if (this.results.length === 0 || !this.isQuorum(this.acceptedBy)) return WAIT;
+    return { kind: 'answer', results: this.results };
   }
 
   /** The owner has promised the ballot `obstacle` to another attempt, or has a version of it. */
-  refused(by: N, obstacle: Ballot): Step {
-    this.obstacle = laterBallot(this.obstacle, obstacle);
-    this.refusers.push(by);
-    return this.withoutThese();
+  onNack(by: N, highestNack: Ballot): Step {
+    this.highestNack = maxBallot(this.highestNack, highestNack);
+    this.nackedBy.push(by);
+    return this.stepAfterFailure();
   }
 
   /** The owner is unreachable, or has no vote at present. */
-  lost(by: N): Step {
-    this.absent.push(by);
-    return this.withoutThese();
+  onUnreachable(by: N): Step {
+    this.unreachable.push(by);
+    return this.stepAfterFailure();
   }
 
-  private withoutThese(): Step {
-    const present = (this.electorate?.owners ?? []).filter((owner) => !this.absent.includes(owner));
+  private stepAfterFailure(): Step {
+    const present = (this.electorate?.owners ?? []).filter((owner) => !this.unreachable.includes(owner));
     if (!this.isQuorum(present)) return { kind: 'fail' };
-    const willing = present.filter((owner) => !this.refusers.includes(owner));
-    return this.isQuorum(willing) ? WAIT : { kind: 'begin', after: this.obstacle };
+    const notNacked = present.filter((owner) => !this.nackedBy.includes(owner));
+    return this.isQuorum(notNacked) ? WAIT : { kind: 'begin', after: this.highestNack };
   }
 
-  private isQuorum(voters: readonly N[]): boolean {
-    return voters.includes(this.self) && this.electorate?.isQuorum(voters) === true;
+  private isQuorum(acceptedBy: readonly N[]): boolean {
+    return acceptedBy.includes(this.self) && this.electorate?.isQuorum(acceptedBy) === true;
   }
 }

@@ -4,7 +4,7 @@ import { UNLIMITED } from '../cluster/bucket-properties.ts';
 import { invariant } from '../invariant.ts';
 import type { Update, Updated } from '../key-change.ts';
 import { decodeVersion } from '../kinds/version.ts';
-import { isValue, type LinearizableWrite, type PlainWrite } from './linearizable-write.ts';
+import { isLive, type LinearizableWrite, type PlainWrite } from './linearizable-write.ts';
 
 /**
  * The read-modify-write updates of a round, and their results (rule L12).
@@ -15,30 +15,30 @@ import { isValue, type LinearizableWrite, type PlainWrite } from './linearizable
  */
 export class Updates {
   private readonly latest = new Map<Update, { readonly present: Sibling | undefined; readonly updated: Updated }>();
-  private readonly made: { readonly update: Update; readonly dot: Dot; readonly answer: Uint8Array }[] = [];
+  private readonly applied: { readonly update: Update; readonly dot: Dot; readonly answer: Uint8Array }[] = [];
 
   /** The result of the update on this version. */
   of(update: Update, present: Sibling | undefined, nowMs: number, ttlMs?: number): Updated {
     const latest = this.latest.get(update);
     if (latest !== undefined && latest.present === present) return latest.updated;
-    const value = isValue(present, nowMs) && present !== undefined ? decodeVersion(present.version, 0) : undefined;
+    const value = isLive(present, nowMs) && present !== undefined ? decodeVersion(present.version, 0) : undefined;
     const updated = update.apply(value, nowMs, ttlMs);
     this.latest.set(update, { present, updated });
     return updated;
   }
 
   /** Turns the update into a write that replaces this version, as `dot`. Its receipt keeps the summary of the answer. */
-  carryOut(write: LinearizableWrite, present: Sibling | undefined, dot: Dot, nowMs: number): PlainWrite {
+  toPlainWrite(write: LinearizableWrite, present: Sibling | undefined, dot: Dot, nowMs: number): PlainWrite {
     const { change: update } = write;
     invariant(update.kind === 'update', 'all other writes are carried out as they are');
     const { change, lifeMs = write.ttlMs, summary, answer } = this.of(update, present, nowMs, write.ttlMs);
     invariant(change !== undefined, 'an update that changes nothing makes no version');
-    this.made.push({ update, dot, answer });
+    this.applied.push({ update, dot, answer });
     return { ...write, change, ttlMs: lifeMs === UNLIMITED ? undefined : lifeMs, digest: summary };
   }
 
   /** Undefined if another coordinator has applied the write. A version that not even this node has accepted leaves its dot to the next one. */
   answerOf(update: Update, dot: Dot): Uint8Array | undefined {
-    return this.made.findLast((one) => one.update === update && sameDot(one.dot, dot))?.answer;
+    return this.applied.findLast((one) => one.update === update && sameDot(one.dot, dot))?.answer;
   }
 }

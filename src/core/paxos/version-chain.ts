@@ -5,8 +5,8 @@ import { writtenStampOf } from '../kinds/encoded-version.ts';
 import type { Receipt } from '../kinds/receipt.ts';
 import { decodeVersion, encodeVersion } from '../kinds/version.ts';
 import type { Ballot } from './ballot.ts';
-import { passedOn, rememberedBy } from './linearizable-receipts.ts';
-import { changedVersion, hasExpired, type PlainWrite, sameVersionAgain } from './linearizable-write.ts';
+import { inheritedReceipts, receiptLogOf } from './linearizable-receipts.ts';
+import { hasExpired, type PlainWrite, reproposedVersion, versionAfterWrite } from './linearizable-write.ts';
 
 /**
  * The versions that the writes of one round make, one after the other. Each has a dot of its own, and so an `ETag`.
@@ -26,7 +26,7 @@ export class VersionChain {
     private readonly nowMs: number,
   ) {
     this.before = present;
-    if (hasExpired(present, nowMs)) this.agreeAgain();
+    if (hasExpired(present, nowMs)) this.repropose();
   }
 
   /** The number of new versions. */
@@ -35,8 +35,8 @@ export class VersionChain {
   }
 
   /** Proposes the present version again, under this ballot. An expired value becomes a delete. */
-  agreeAgain(): void {
-    this.present = { dot: this.first, version: sameVersionAgain(this.present, this.ballot, this.nowMs) };
+  repropose(): void {
+    this.present = { dot: this.first, version: reproposedVersion(this.present, this.ballot, this.nowMs) };
   }
 
   /** The receipt of a write of this round. */
@@ -52,18 +52,21 @@ export class VersionChain {
   write(write: PlainWrite): Sibling {
     const { present, ballot, nowMs, next: dot } = this;
     const { idempotencyKey, digest } = write;
-    const version = changedVersion(write, present, ballot, dot, nowMs);
+    const version = versionAfterWrite(write, present, ballot, dot, nowMs);
     this.receipts = [{ idempotencyKey, digest, dot, stamp: writtenStampOf(version) }, ...this.receipts];
     this.present = { dot, version };
     return this.present;
   }
 
   /** The last version, with the receipts of all. */
-  stored(): Sibling {
+  toProposal(): Sibling {
     const { present, length } = this;
     invariant(present !== undefined, 'there is a version of this ballot');
     if (length < 2) return present;
-    const receipts = [...this.receipts, ...passedOn(rememberedBy(this.before))];
-    return { ...present, version: encodeVersion({ ...decodeVersion(present.version, 0), receipts, round: length }) };
+    const receipts = [...this.receipts, ...inheritedReceipts(receiptLogOf(this.before))];
+    return {
+      ...present,
+      version: encodeVersion({ ...decodeVersion(present.version, 0), receipts, roundSize: length }),
+    };
   }
 }

@@ -37,8 +37,8 @@ export const CHURN_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a promise outlives the version that it was given for',
     rule: 'L2',
-    file: 'replica/promises.js',
-    find: 'this.given.delete(record);\n        if',
+    file: 'replica/promise-store.js',
+    find: 'this.open.delete(record);\n        if',
     replace: 'if',
     checkers: ['remains'],
     seedsMax: 1,

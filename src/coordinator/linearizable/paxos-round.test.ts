@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { StoreError } from '../../errors.ts';
-import { asUnknown } from './round.ts';
+import { withUnknownOutcome } from './paxos-round.ts';
 
 it.each([
   ['overloaded', 'quorum-not-met'],
@@ -9,7 +9,9 @@ it.each([
   ['quorum-not-met', 'quorum-not-met'],
   ['internal', 'internal'],
 ] as const)('a write that may have been carried out does not end with a promise of the opposite: %s', (code, told) => {
-  const error = asUnknown(new StoreError(code, 'why', { outcome: 'not_applied', retryable: true, retryAfterS: 1 }));
+  const error = withUnknownOutcome(
+    new StoreError(code, 'why', { outcome: 'not_applied', retryable: true, retryAfterS: 1 }),
+  );
   expect(error).toMatchObject({ code: told, message: 'why' });
   expect(error.details).toEqual({ outcome: 'unknown', retryable: true });
 });

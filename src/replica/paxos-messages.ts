@@ -11,63 +11,63 @@ import { readDot, writeDot } from '../core/causality/dot.ts';
 import type { Sibling } from '../core/causality/sibling-list.ts';
 import type { Stamp } from '../core/causality/stamp.ts';
 import { epoch, partition } from '../core/ids.ts';
-import type { Told } from '../core/paxos/acceptor.ts';
-import { comparedWith, toldBeside } from '../core/paxos/acceptor.ts';
+import type { PromiseReply } from '../core/paxos/acceptor.ts';
+import { compareToBaseline, expandReply } from '../core/paxos/acceptor.ts';
 import { type Ballot, readBallot, writeBallot } from '../core/paxos/ballot.ts';
 import { type KeyAddress, readAddress, writeAddress } from '../protocol.ts';
 
-export interface PromiseRequest extends KeyAddress {
+export interface PrepareRequest extends KeyAddress {
   /** {@link NO_BALLOT}: only return the state. */
   readonly ballot: Ballot;
   /** The ballot of the version that the coordinator names, see `acceptor.ts`. */
-  readonly named: Ballot;
+  readonly baseline: Ballot;
 }
 
 export interface AcceptRequest extends KeyAddress {
   readonly version: Sibling;
 }
 
-/** The arguments are the parts of a {@link PromiseRequest}. */
-export function writePromiseRequest(out: ByteWriter, address: KeyAddress, ballot: Ballot, named: Ballot): void {
+/** The arguments are the parts of a {@link PrepareRequest}. */
+export function writePrepareRequest(out: ByteWriter, address: KeyAddress, ballot: Ballot, baseline: Ballot): void {
   writeAddress(out, address);
   writeBallot(out, ballot);
-  writeBallot(out, named);
+  writeBallot(out, baseline);
 }
 
 /** One literal: a spread takes longer than all the rest. */
-export function readPromiseRequest(source: ByteReader): PromiseRequest {
+export function readPrepareRequest(source: ByteReader): PrepareRequest {
   const { epoch, partition, key } = readAddress(source);
-  const request = { epoch, partition, key, ballot: readBallot(source), named: readBallot(source) };
+  const request = { epoch, partition, key, ballot: readBallot(source), baseline: readBallot(source) };
   source.end();
   return request;
 }
 
-const REFUSED = 0;
+const NACK = 0;
 const EARLIER = 1;
 const SAME = 2;
 const LATER = 3;
 
-export function writeRefusal(out: ByteWriter, obstacle: Ballot): void {
-  writeBallot(out.u8(REFUSED), obstacle);
+export function writeNack(out: ByteWriter, nack: Ballot): void {
+  writeBallot(out.u8(NACK), nack);
 }
 
-export function writeTold(out: ByteWriter, { promised, held }: Told, named: Ballot): void {
-  const comparison = comparedWith(named, held);
-  if (held !== undefined && comparison === 'later') {
+export function writePromiseReply(out: ByteWriter, { promised, accepted }: PromiseReply, baseline: Ballot): void {
+  const comparison = compareToBaseline(baseline, accepted);
+  if (accepted !== undefined && comparison === 'later') {
     writeBallot(out.u8(LATER), promised);
-    writeDot(out, held.dot);
-    out.raw(held.version);
+    writeDot(out, accepted.dot);
+    out.raw(accepted.version);
   } else writeBallot(out.u8(comparison === 'same' ? SAME : EARLIER), promised);
 }
 
 /** `named`: the version of which the request told the ballot. Errors: DecodeError. */
-export function readTold(source: ByteReader, named: Sibling | undefined): Told | Ballot {
+export function readPromiseReply(source: ByteReader, baseline: Sibling | undefined): PromiseReply | Ballot {
   const kind = source.u8();
   const ballot = readBallot(source);
-  if (kind === REFUSED) return ballot;
+  if (kind === NACK) return ballot;
   if (kind > LATER) throw new DecodeError(`a vote of kind ${kind}`);
-  if (kind !== LATER) return toldBeside(named, kind === SAME ? 'same' : 'earlier', ballot);
-  return { promised: ballot, held: { dot: readDot(source), version: Uint8Array.from(source.rest()) } };
+  if (kind !== LATER) return expandReply(baseline, kind === SAME ? 'same' : 'earlier', ballot);
+  return { promised: ballot, accepted: { dot: readDot(source), version: Uint8Array.from(source.rest()) } };
 }
 
 /** The arguments are the parts of an {@link AcceptRequest}. */
@@ -84,7 +84,7 @@ export function readAcceptRequest(source: ByteReader): AcceptRequest {
 }
 
 /** The answer to an accepted version is empty. */
-export function readAccepted(source: ByteReader): Ballot | undefined {
+export function readAcceptReply(source: ByteReader): Ballot | undefined {
   if (source.remaining === 0) return undefined;
   source.u8();
   return readBallot(source);

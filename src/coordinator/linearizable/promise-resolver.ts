@@ -9,8 +9,8 @@ import { StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { Timer } from '../../ports.ts';
 import { METHOD } from '../../protocol.ts';
-import type { Promises } from '../../replica/promises.ts';
-import { writeFloorRequest } from '../../replica/vote-messages.ts';
+import { writeFloorRequest } from '../../replica/paxos-messages.ts';
+import type { PromiseStore } from '../../replica/promise-store.ts';
 import { type LinearizableDeps, readLinearizable } from './requests.ts';
 
 /** Poll interval. It starts short, since promises may be in doubt after a crash, and doubles each time. */
@@ -18,22 +18,22 @@ const LOOK_MS_MIN = 1000;
 const LOOK_MS_MAX = 10_000;
 const KEYS_PER_LOOK = 100;
 const READ_MS = 5000;
-const ANSWER_MS = 5000;
+const CALL_MS = 5000;
 
 /**
  * Resolves promises of interrupted requests by reading the key: the read makes the owners agree on the current version again if a promise is in its
  * way. Promises never just time out.
  */
-export class AgreedUpkeep {
+export class PromiseResolver {
   private timer: Timer | undefined;
 
-  private readonly doubts: PromiseDoubts;
+  private readonly recovery: AcceptorRecovery;
 
   constructor(
     private readonly needs: LinearizableDeps,
-    private readonly promises: Promises,
+    private readonly promises: PromiseStore,
   ) {
-    this.doubts = new PromiseDoubts(needs, promises);
+    this.recovery = new AcceptorRecovery(needs, promises);
   }
 
   start(ms = LOOK_MS_MIN): void {
@@ -52,13 +52,13 @@ export class AgreedUpkeep {
     const view = currentView();
     if (view === undefined) return;
     // All changes of owners before the grant have arrived with it.
-    if (permissions.actor !== undefined) this.promises.restarted(view.partitionsOf(self));
-    this.doubts.look(view);
-    for (const { partition, key } of this.promises.before(peerClocks.nowMs() - REQUEST_MS_MAX, KEYS_PER_LOOK)) {
-      const [held] = replica.copy(partition).container(key).siblings;
+    if (permissions.actor !== undefined) this.promises.onRestart(view.partitionsOf(self));
+    this.recovery.look(view);
+    for (const { partition, key } of this.promises.olderThan(peerClocks.nowMs() - REQUEST_MS_MAX, KEYS_PER_LOOK)) {
+      const [accepted] = replica.copy(partition).container(key).siblings;
       // A repair may have brought the promised version, or a later one.
-      const isKept = compareBallots(this.promises.of(partition, key), ballotOf(held)) <= 0;
-      if (isKept || !view.owns(self, partition)) this.promises.discard(partition, key);
+      const isFulfilled = compareBallots(this.promises.of(partition, key), ballotOf(accepted)) <= 0;
+      if (isFulfilled || !view.owns(self, partition)) this.promises.discard(partition, key);
       // If only a majority were asked, the others could agree without this node, and its promise would remain.
       else this.readFromAll(key);
     }
@@ -76,9 +76,9 @@ export class AgreedUpkeep {
 }
 
 /** The causal clocks of the other owners, since they refuse the ballots in doubt. */
-interface Inquiry {
+interface FloorRound {
   readonly since: Epoch;
-  readonly doubt: Stamp;
+  readonly inDoubtUntil: Stamp;
   readonly clocks: Map<NodeId, DotSet>;
 }
 
@@ -89,52 +89,52 @@ interface Inquiry {
  * So the node makes all other owners refuse ballots from before the loss. Once it has everything that they had accepted by then, nothing that it has
  * forgotten can take effect.
  */
-class PromiseDoubts {
-  private readonly inquiries = new Map<Partition, Inquiry>();
+class AcceptorRecovery {
+  private readonly rounds = new Map<Partition, FloorRound>();
 
   constructor(
     private readonly needs: LinearizableDeps,
-    private readonly promises: Promises,
+    private readonly promises: PromiseStore,
   ) {}
 
   /** Call this periodically. */
   look(view: MembershipView): void {
     if (![...view.state.buckets.values()].some(({ conflict }) => conflict === 'refuse')) return;
     const { self, stamps, permissions } = this.needs;
-    for (const [partition, doubt] of this.promises.doubts()) {
+    for (const [partition, inDoubtUntil] of this.promises.partitionsInDoubt()) {
       const isStable = view.owns(self, partition) && view.otherSideOf(partition).length === 0;
       // The others would refuse all ballots until their clocks have passed it.
-      if (!isStable || permissions.actorOf(partition) === undefined || doubt >= stamps.last) continue;
+      if (!isStable || permissions.actorOf(partition) === undefined || inDoubtUntil >= stamps.last) continue;
       const others = view.readersOf(partition).filter(({ id }) => id !== self);
-      const inquiry = this.inquiryFor(partition, view.since(partition), doubt);
-      const silent = others.filter(({ id }) => !inquiry.clocks.has(id));
-      for (const { id } of silent) this.ask(id, view.epoch, partition, inquiry);
-      if (silent.length === 0) this.conclude(partition, inquiry);
+      const round = this.roundFor(partition, view.since(partition), inDoubtUntil);
+      const unconfirmed = others.filter(({ id }) => !round.clocks.has(id));
+      for (const { id } of unconfirmed) this.requestFloor(id, view.epoch, partition, round);
+      if (unconfirmed.length === 0) this.finishIfCaughtUp(partition, round);
     }
   }
 
-  private inquiryFor(partition: Partition, since: Epoch, doubt: Stamp): Inquiry {
-    const known = this.inquiries.get(partition);
-    if (known?.since === since && known.doubt === doubt) return known;
-    const inquiry = { since, doubt, clocks: new Map<NodeId, DotSet>() };
-    this.inquiries.set(partition, inquiry);
-    return inquiry;
+  private roundFor(partition: Partition, since: Epoch, inDoubtUntil: Stamp): FloorRound {
+    const known = this.rounds.get(partition);
+    if (known?.since === since && known.inDoubtUntil === inDoubtUntil) return known;
+    const round = { since, inDoubtUntil, clocks: new Map<NodeId, DotSet>() };
+    this.rounds.set(partition, round);
+    return round;
   }
 
-  private ask(owner: NodeId, epoch: Epoch, partition: Partition, { doubt, clocks }: Inquiry): void {
-    writeFloorRequest(message.reset(), { epoch, partition, floor: doubt });
-    this.needs.calls.call(owner, METHOD.floor, message.view(), ANSWER_MS, (answer) => {
+  private requestFloor(owner: NodeId, epoch: Epoch, partition: Partition, { inDoubtUntil, clocks }: FloorRound): void {
+    writeFloorRequest(message.reset(), { epoch, partition, floor: inDoubtUntil });
+    this.needs.calls.call(owner, METHOD.floor, message.view(), CALL_MS, (answer) => {
       // Owners that do not answer are asked again.
       const clock = answer.kind === 'reply' ? decoded(() => readDotSet(answer.body)) : undefined;
       if (clock !== undefined) clocks.set(owner, clock);
     });
   }
 
-  private conclude(partition: Partition, { doubt, clocks }: Inquiry): void {
+  private finishIfCaughtUp(partition: Partition, { inDoubtUntil, clocks }: FloorRound): void {
     const own = this.needs.replica.copy(partition).causalClock;
     if (![...clocks.values()].every((clock) => isSubset(clock, own))) return;
-    this.promises.endDoubt(partition, doubt);
-    this.inquiries.delete(partition);
+    this.promises.resolveDoubt(partition, inDoubtUntil);
+    this.rounds.delete(partition);
   }
 }
 

@@ -15,7 +15,7 @@ import { type OwnNode, requireView } from '../own-node.ts';
 import { MALFORMED, NO_ROOM } from '../request-plan.ts';
 import type { LinearizableKey } from './key-turns.ts';
 
-export interface QuestionNeeds extends OwnNode {
+export interface PaxosOperationDeps extends OwnNode {
   readonly acceptors: Acceptors;
   readonly electorates: Electorates;
 }
@@ -23,31 +23,31 @@ export interface QuestionNeeds extends OwnNode {
 export const NOBODY: readonly NodeId[] = [];
 
 /** Asks the owners of a key one question after another. Late answers to an earlier question are dropped. */
-export abstract class OwnersQuestions {
+export abstract class PaxosOperation {
   protected view: MembershipView;
   protected electorate: Electorate<NodeId>;
   protected isOver = false;
   private readonly startedMs: number;
-  private poll: OwnersPoll | undefined;
+  private call: QuorumCall | undefined;
   /** Incremented with each question, to ignore flushes for earlier ones. */
   private phase = 0;
   private timings: QuorumReport['timings'] = [];
   private failures: NonNullable<ErrorDetails['failed']> = [];
 
   constructor(
-    protected readonly needs: QuestionNeeds,
+    protected readonly needs: PaxosOperationDeps,
     protected readonly key: LinearizableKey,
     protected readonly deadlineMs: number,
   ) {
     this.startedMs = needs.clock.monotonicMs();
     this.view = requireView(needs);
-    this.electorate = this.electorateNow();
+    this.electorate = this.currentElectorate();
   }
 
   /** Called when a step has failed as a whole. */
   protected abstract failed(error: StoreError): void;
 
-  protected safely(step: () => void): void {
+  protected guarded(step: () => void): void {
     try {
       step();
     } catch (error) {
@@ -57,21 +57,21 @@ export abstract class OwnersQuestions {
   }
 
   /** Refreshes the view, as the owners may have changed since the last attempt. */
-  protected renewView(): void {
+  protected refreshView(): void {
     this.view = requireView(this.needs);
-    this.electorate = this.electorateNow();
+    this.electorate = this.currentElectorate();
   }
 
   /**
    * Prepares the next question to the other owners. Steady ones are asked first, and among them those that get a message in this event-loop tick
    * anyway: so the reads of a pipeline share a message, and get their answers together. Owners that are `full` are not asked.
    */
-  protected newPoll(
+  protected newCall(
     calls: GatheredCalls,
     write: (out: ByteWriter) => void,
-    listener: PollListener,
+    listener: QuorumCallListener,
     full = NOBODY,
-  ): OwnersPoll {
+  ): QuorumCall {
     this.newPhase();
     this.timings = [];
     const { self, detector, clock } = this.needs;
@@ -81,51 +81,51 @@ export abstract class OwnersQuestions {
     const inOrder = this.electorate.owners
       .filter((owner) => owner !== self && !full.includes(owner))
       .sort((one, other) => rankOf(one) - rankOf(other));
-    const lost = (by: NodeId, reason: string): void => {
+    const onFailure = (by: NodeId, reason: string): void => {
       this.failures = [...this.failures.filter(({ node }) => node !== by), { node: by, reason }];
-      this.safely(() => listener.lost(by));
+      this.guarded(() => listener.onFailure(by));
     };
-    for (const owner of full) lost(owner, NO_ROOM);
-    this.poll = new OwnersPoll(this.needs, inOrder, calls, write, this.deadlineMs, (by, outcome) => {
-      if (outcome.kind !== 'reply') return lost(by, outcome.kind === 'failed' ? outcome.reason : outcome.message);
-      this.noteTime(by);
+    for (const owner of full) onFailure(owner, NO_ROOM);
+    this.call = new QuorumCall(this.needs, inOrder, calls, write, this.deadlineMs, (by, outcome) => {
+      if (outcome.kind !== 'reply') return onFailure(by, outcome.kind === 'failed' ? outcome.reason : outcome.message);
+      this.recordTiming(by);
       try {
-        this.safely(() => listener.answered(by, outcome.body));
+        this.guarded(() => listener.onReply(by, outcome.body));
       } catch (error) {
         if (!(error instanceof DecodeError)) throw error;
-        lost(by, MALFORMED);
+        onFailure(by, MALFORMED);
       }
     });
-    return this.poll;
+    return this.call;
   }
 
   /** Ends the current question. The returned function tells whether another one has followed. */
   protected newPhase(): () => boolean {
-    this.poll?.stop();
+    this.call?.stop();
     const phase = ++this.phase;
     return () => phase !== this.phase || this.isOver;
   }
 
   /** Waits until this node's own answer is durable. */
-  protected ownAnswer<T>({ answer, sequence }: AnswerAfterFlush<T>, done: (answer: T) => void): void {
+  protected awaitLocalReply<T>({ answer, sequence }: AnswerAfterFlush<T>, done: (answer: T) => void): void {
     const { phase, needs } = this;
-    const heard = (): void => {
+    const onDurable = (): void => {
       if (phase !== this.phase || this.isOver) return;
-      this.noteTime(needs.self);
-      this.safely(() => done(answer));
+      this.recordTiming(needs.self);
+      this.guarded(() => done(answer));
     };
-    if (sequence === 0) return heard();
-    needs.store.durable(sequence, 'flush').then(heard, (error: unknown) => {
-      if (!this.isOver) this.unanswered(`because ${messageOf(error)}`);
+    if (sequence === 0) return onDurable();
+    needs.store.durable(sequence, 'flush').then(onDurable, (error: unknown) => {
+      if (!this.isOver) this.onNoQuorum(`because ${messageOf(error)}`);
     });
   }
 
   /** Called when the question can no longer be decided. */
-  protected abstract unanswered(why: string): void;
+  protected abstract onNoQuorum(reason: string): void;
 
   protected end(): void {
     this.isOver = true;
-    this.poll?.stop();
+    this.call?.stop();
   }
 
   /** How many other owners must answer. While the partition changes its owners, all are asked. */
@@ -155,35 +155,35 @@ export abstract class OwnersQuestions {
     return { required: electorate.required, acked, failed, epoch: view.epoch, retryable: true };
   }
 
-  private electorateNow(): Electorate<NodeId> {
+  private currentElectorate(): Electorate<NodeId> {
     const { partition, level } = this.key;
     return this.needs.electorates.of(this.view, partition, level);
   }
 
-  private noteTime(node: NodeId): void {
+  private recordTiming(node: NodeId): void {
     this.timings = appended(this.timings, { node, ms: this.needs.clock.monotonicMs() - this.startedMs });
   }
 }
 
-export interface PollListener {
+export interface QuorumCallListener {
   /** Errors: DecodeError if the answer is malformed. The owner then counts as lost. */
-  answered(by: NodeId, body: ByteReader): void;
-  lost(by: NodeId): void;
+  onReply(by: NodeId, body: ByteReader): void;
+  onFailure(by: NodeId): void;
 }
 
 const request = new ByteWriter();
 
 /** One question to several owners: first to as many as must answer, then to the others if one is lost or slow (hedging). */
-class OwnersPoll {
+class QuorumCall {
   /** Owners that were asked, and have neither answered nor been lost. */
-  open = 0;
+  inFlight = 0;
   private next = 0;
   private hedge: Timer | undefined;
   private isOver = false;
 
   /** `others`: the other owners, best first. `write` encodes the question. */
   constructor(
-    private readonly needs: Pick<QuestionNeeds, 'clock' | 'hedge'>,
+    private readonly needs: Pick<PaxosOperationDeps, 'clock' | 'hedge'>,
     private readonly others: readonly NodeId[],
     private readonly calls: GatheredCalls,
     private readonly write: (out: ByteWriter) => void,
@@ -196,32 +196,32 @@ class OwnersPoll {
   }
 
   /** Asks `count` more owners, and the rest after the hedging delay. */
-  ask(count: number): void {
+  send(count: number): void {
     const { clock, hedge } = this.needs;
-    const asked = this.others.slice(this.next, this.next + count);
-    this.next += asked.length;
-    this.open += asked.length;
+    const targets = this.others.slice(this.next, this.next + count);
+    this.next += targets.length;
+    this.inFlight += targets.length;
     // If all are asked, a slow answer delays nothing, and may be waiting for a disk: it must not influence the hedging delay.
     const mayHedge = !this.isExhausted;
-    const askedMs = clock.monotonicMs();
-    if (asked.length > 0) this.write(request.reset());
-    for (const owner of asked)
-      this.calls.call(owner, request.view(), this.deadlineMs - askedMs, (outcome) => {
-        if (mayHedge && outcome.kind === 'reply') hedge.answered(clock.monotonicMs() - askedMs);
-        if (outcome.kind === 'refused' && outcome.code === 'internal') this.askAlone(owner);
-        else this.heard(owner, outcome);
+    const sentMs = clock.monotonicMs();
+    if (targets.length > 0) this.write(request.reset());
+    for (const owner of targets)
+      this.calls.call(owner, request.view(), this.deadlineMs - sentMs, (outcome) => {
+        if (mayHedge && outcome.kind === 'reply') hedge.answered(clock.monotonicMs() - sentMs);
+        if (outcome.kind === 'refused' && outcome.code === 'internal') this.resendAlone(owner);
+        else this.onOutcome(owner, outcome);
       });
     this.hedge?.cancel();
-    this.hedge = mayHedge && !this.isOver ? clock.after(hedge.delayMs, () => this.askRestLater()) : undefined;
+    this.hedge = mayHedge && !this.isOver ? clock.after(hedge.delayMs, () => this.sendToRestNextTick()) : undefined;
   }
 
-  askRest(): void {
-    this.ask(this.others.length);
+  sendToRest(): void {
+    this.send(this.others.length);
   }
 
   /** A busy process runs its timers before it reads its sockets. So the answer may have arrived already: wait for one more event-loop tick. */
-  private askRestLater(): void {
-    this.hedge = this.needs.clock.after(0, () => this.askRest());
+  private sendToRestNextTick(): void {
+    this.hedge = this.needs.clock.after(0, () => this.sendToRest());
   }
 
   /** Drops later answers. */
@@ -231,16 +231,16 @@ class OwnersPoll {
   }
 
   /** Retries a question alone: the answers to all questions of a message may have been too large together. */
-  private askAlone(owner: NodeId): void {
+  private resendAlone(owner: NodeId): void {
     if (this.isOver) return;
     this.write(request.reset());
     const leftMs = this.deadlineMs - this.needs.clock.monotonicMs();
-    this.calls.callAlone(owner, request.view(), leftMs, (outcome) => this.heard(owner, outcome));
+    this.calls.callAlone(owner, request.view(), leftMs, (outcome) => this.onOutcome(owner, outcome));
   }
 
-  private heard(owner: NodeId, outcome: CallOutcome): void {
+  private onOutcome(owner: NodeId, outcome: CallOutcome): void {
     if (this.isOver) return;
-    this.open--;
+    this.inFlight--;
     this.done(owner, outcome);
   }
 }
@@ -248,24 +248,24 @@ class OwnersPoll {
 /** The voters for the keys of each partition, cached until the view changes, as every request needs them. */
 export class Electorates {
   private view: MembershipView | undefined;
-  private readonly ofLevels = new Map<QuorumLevel, Electorate<NodeId>[]>();
+  private readonly byLevel = new Map<QuorumLevel, Electorate<NodeId>[]>();
 
   constructor(private readonly self: NodeId) {}
 
   /** `level`: how many owners must agree, if more than a majority. */
   of(view: MembershipView, partition: Partition, level: QuorumLevel): Electorate<NodeId> {
-    if (view !== this.view) this.ofLevels.clear();
+    if (view !== this.view) this.byLevel.clear();
     this.view = view;
-    let electorates = this.ofLevels.get(level);
+    let electorates = this.byLevel.get(level);
     if (electorates === undefined) {
       electorates = [];
-      this.ofLevels.set(level, electorates);
+      this.byLevel.set(level, electorates);
     }
-    electorates[partition] ??= this.made(view, partition, level);
+    electorates[partition] ??= this.create(view, partition, level);
     return electorates[partition];
   }
 
-  private made(view: MembershipView, partition: Partition, level: QuorumLevel): Electorate<NodeId> {
+  private create(view: MembershipView, partition: Partition, level: QuorumLevel): Electorate<NodeId> {
     const sides = [view.readersOf(partition), view.otherSideOf(partition)].filter((side) => side.length > 0);
     const names = sides.map((side) => side.map(({ id }) => id));
     const zoneOf = (owner: NodeId): string => view.member(owner)?.zone ?? '';

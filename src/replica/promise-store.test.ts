@@ -4,7 +4,7 @@ import { objectKey, partition } from '../core/ids.ts';
 import { type Ballot, NO_BALLOT } from '../core/paxos/ballot.ts';
 import { ballot } from '../core/paxos/paxos-builders.ts';
 import { openTestStore, type TestStore } from '../storage/storage-builders.ts';
-import { Promises } from './promises.ts';
+import { PromiseStore } from './promise-store.ts';
 import { Stamps } from './stamps.ts';
 
 const [owned, other] = [partition(1), partition(2)];
@@ -15,9 +15,9 @@ let wallMs: number;
 let stamps: Stamps;
 
 /** Opens the promises, as a node does at its start. */
-function open(): Promises {
+function open(): PromiseStore {
   stamps = new Stamps(disk.store, () => wallMs);
-  return new Promises(disk.store, stamps);
+  return new PromiseStore(disk.store, stamps);
 }
 
 function nextBallot(passedMs = 0): Ballot {
@@ -33,35 +33,35 @@ beforeEach(async () => {
 describe('promises', () => {
   it('need no record of their own below the stamps that are reserved anyway', async () => {
     const promises = open();
-    const first = promises.give(owned, a, nextBallot());
-    expect([first > 0, promises.give(owned, b, nextBallot(1))]).toEqual([true, first]);
+    const first = promises.add(owned, a, nextBallot());
+    expect([first > 0, promises.add(owned, b, nextBallot(1))]).toEqual([true, first]);
     await disk.store.durable(first, 'flush');
-    expect(promises.give(other, a, nextBallot(1))).toBe(0);
-    const next = promises.give(other, b, nextBallot(1000));
+    expect(promises.add(other, a, nextBallot(1))).toBe(0);
+    const next = promises.add(other, b, nextBallot(1000));
     expect(next).toBeGreaterThan(first);
     await disk.store.durable(next, 'flush');
-    expect([promises.give(owned, a, nextBallot()), disk.store.metaWithPrefix('promise/')]).toEqual([0, []]);
+    expect([promises.add(owned, a, nextBallot()), disk.store.metaWithPrefix('promise/')]).toEqual([0, []]);
   });
 
   it('are in doubt after a crash, and get no earlier ballot (L2)', () => {
     const before = open();
     const given = nextBallot();
-    before.give(owned, a, given);
+    before.add(owned, a, given);
     const promises = open();
     for (const key of [a, b]) expect(promises.of(owned, key).stamp).toBeGreaterThan(given.stamp);
     expect(promises.floorOf(owned)).toBeGreaterThan(given.stamp);
-    promises.restarted([owned]);
+    promises.onRestart([owned]);
     expect(promises.of(other, a)).toEqual(NO_BALLOT);
-    const [[found, doubt] = [other, NO_STAMP]] = promises.doubts();
+    const [[found, doubt] = [other, NO_STAMP]] = promises.partitionsInDoubt();
     expect([found, doubt > given.stamp]).toEqual([owned, true]);
-    promises.endDoubt(owned, doubt);
+    promises.resolveDoubt(owned, doubt);
     expect(promises.of(owned, a)).toEqual(NO_BALLOT);
     expect(promises.floorOf(owned)).toBe(doubt);
   });
 
   it('hold up nobody after a crash, though the clocks of all nodes were set back', () => {
     const before = open();
-    before.give(owned, a, nextBallot());
+    before.add(owned, a, nextBallot());
     wallMs -= 3_600_000;
     const promises = open();
     expect(promises.floorOf(owned)).toBeLessThan(nextBallot().stamp);
@@ -75,31 +75,31 @@ describe('promises', () => {
       visitMeta: { value: (prefix: string, visit: (key: string) => void) => prefix === 'promise/' && visit(prefix) },
     });
     stamps = new Stamps(store, () => wallMs);
-    expect(new Promises(store, stamps).floorOf(owned)).toBeGreaterThan(last.stamp);
+    expect(new PromiseStore(store, stamps).floorOf(owned)).toBeGreaterThan(last.stamp);
   });
 
   it('are all known after a stop, and end with the version that follows', () => {
     const before = open();
     const given = nextBallot();
-    before.give(owned, a, given);
-    before.keepAll();
+    before.add(owned, a, given);
+    before.persistAll();
     const promises = open();
     expect([promises.of(owned, a), promises.of(owned, b), promises.floorOf(owned)]).toEqual([given, NO_BALLOT, 0]);
-    promises.accepted(owned, a, given);
+    promises.onAccepted(owned, a, given);
     expect([promises.size, disk.store.metaWithPrefix('promise/')]).toEqual([0, []]);
   });
 
   it('that a stop has stored are in doubt after a crash, once a later one has replaced them', () => {
     const before = open();
     const given = nextBallot();
-    before.give(owned, a, given);
-    before.keepAll();
+    before.add(owned, a, given);
+    before.persistAll();
     expect(disk.store.metaWithPrefix('promise/')).toHaveLength(1);
     const promises = open();
     expect([promises.of(owned, a), promises.of(owned, b)]).toEqual([given, NO_BALLOT]);
     // A later promise replaces it, and is not on disk.
     const later = nextBallot(1000);
-    promises.give(owned, a, later);
+    promises.add(owned, a, later);
     expect(open().of(owned, a).stamp).toBeGreaterThan(later.stamp);
   });
 });

@@ -1,0 +1,104 @@
+import type { Sibling } from '../../core/causality/sibling-list.ts';
+import type { NodeId } from '../../core/ids.ts';
+import type { PromiseReply } from '../../core/paxos/acceptor.ts';
+import { baselineVersion } from '../../core/paxos/acceptor.ts';
+import { ballotOf, isNack, NO_BALLOT } from '../../core/paxos/ballot.ts';
+import { hasExpired } from '../../core/paxos/linearizable-write.ts';
+import { StoreError } from '../../errors.ts';
+import type { Timer } from '../../ports.ts';
+import { readPromiseReply, writePrepareRequest } from '../../replica/paxos-messages.ts';
+import type { QuorumReport } from '../api.ts';
+import type { LinearizableKey } from './key-turns.ts';
+import { PaxosOperation, type PaxosOperationDeps } from './paxos-operation.ts';
+
+/** Exactly one of these is called, once. */
+export interface FastReadListener {
+  /** The owners agree on this version, which may be a delete. */
+  onChosen(present: Sibling | undefined, quorum: QuorumReport): void;
+  /** The owners disagree, or cannot tell: a ballot is needed. */
+  onUndecided(): void;
+  failed(error: StoreError): void;
+}
+
+/** Reads a key without a ballot, as its owners nearly always agree. */
+export class FastRead extends PaxosOperation {
+  private readonly timer: Timer;
+
+  /** `isOneEnough`: the client accepts the version of a single owner, which may be stale, or not agreed on yet. */
+  constructor(
+    needs: PaxosOperationDeps,
+    key: LinearizableKey,
+    deadlineMs: number,
+    private readonly isOneEnough: boolean,
+    private readonly listener: FastReadListener,
+  ) {
+    super(needs, key, deadlineMs);
+    const { clock } = needs;
+    this.timer = clock.after(deadlineMs - clock.monotonicMs(), () => {
+      this.failed(new StoreError('quorum-impossible', 'the owners have not agreed in time', this.details));
+    });
+  }
+
+  start(): void {
+    this.guarded(() => this.query());
+  }
+
+  stop(): void {
+    this.end();
+  }
+
+  protected override end(): void {
+    super.end();
+    this.timer.cancel();
+  }
+
+  private query(): void {
+    const { address, electorate, isOneEnough, needs } = this;
+    const own = needs.acceptors.read(address);
+    const baseline = baselineVersion(own.answer.accepted, own.sequence === 0);
+    const replies = new Map<NodeId, PromiseReply>();
+    const evaluate = (): void => {
+      if (!isOneEnough && replies.size < electorate.required && call.inFlight > 0) return;
+      const { present, isChosen } = electorate.highestAccepted(replies);
+      const hasLocalReply = replies.has(needs.self);
+      // If another owner lacks the key, that means nothing: it may have just restarted.
+      const isSingleEnough = isOneEnough && (hasLocalReply || present !== undefined);
+      if ((isChosen && !hasExpired(present, this.nowMs)) || isSingleEnough) return this.onChosen(present);
+      if (!electorate.isQuorum([...replies.keys()]) && (call.inFlight > 0 || !hasLocalReply)) return;
+      if (!call.isExhausted) call.sendToRest();
+      else if (call.inFlight === 0) this.onNoQuorum();
+    };
+    const call = this.newCall(
+      needs.gathered.query,
+      (out) => writePrepareRequest(out, address, NO_BALLOT, ballotOf(baseline)),
+      {
+        onReply: (by, body) => {
+          const answer = readPromiseReply(body, baseline);
+          if (!isNack(answer)) replies.set(by, answer);
+          evaluate();
+        },
+        onFailure: evaluate,
+      },
+    );
+    call.send(isOneEnough ? 0 : this.othersNeeded);
+    this.awaitLocalReply(own, (answer) => {
+      replies.set(needs.self, answer);
+      evaluate();
+    });
+  }
+
+  private onChosen(present: Sibling | undefined): void {
+    this.end();
+    this.listener.onChosen(present, this.report(this.isOneEnough ? 1 : undefined));
+  }
+
+  protected failed(error: StoreError): void {
+    this.end();
+    this.listener.failed(error);
+  }
+
+  protected onNoQuorum(): void {
+    this.end();
+    this.listener.onUndecided();
+  }
+}

@@ -1,0 +1,214 @@
+import { ByteReader, ByteWriter } from '../core/bytes.ts';
+import { NO_STAMP, type Stamp, stampMs } from '../core/causality/stamp.ts';
+import { decodedObjectKey, type ObjectKey, type Partition, partition as partitionOf } from '../core/ids.ts';
+import { invariant } from '../core/invariant.ts';
+import {
+  type Ballot,
+  ballotAt,
+  compareBallots,
+  maxBallot,
+  NO_BALLOT,
+  readBallot,
+  writeBallot,
+} from '../core/paxos/ballot.ts';
+import type { MetaChange, Sequence, Store } from '../ports.ts';
+import type { Stamps } from './stamps.ts';
+
+/** `promise/PARTITION/OBJECT-KEY`: the ballot that this node has promised, until it accepts a version of it or of a later one. */
+const PROMISE = 'promise/';
+/** `ballots/PARTITION`: two stamps, see {@link BallotFloor}. */
+const FLOORS = 'ballots/';
+/** Exists while promises may have been given that have no record. */
+const DIRTY_MARKER = 'promised';
+
+/** Stands for promises and versions that this node has forgotten. */
+interface BallotFloor {
+  /** No ballot up to this stamp gets a promise or a vote. */
+  readonly floor: Stamp;
+  /** Promises up to this stamp may have been lost with the data. */
+  readonly inDoubtUntil: Stamp;
+}
+
+const NO_FLOOR: BallotFloor = { floor: NO_STAMP, inDoubtUntil: NO_STAMP };
+
+interface OpenPromise {
+  readonly ballot: Ballot;
+  readonly isPersisted: boolean;
+}
+
+/**
+ * The Paxos promises that this node has given for keys in linearizable buckets. They do not expire: a write whose ballot was promised may be in
+ * flight for as long as a message can take.
+ *
+ * They are kept in memory, so that a promise needs no flush of its own. None has a later stamp than this node's reserved ones, which are on disk. After a
+ * crash, all partitions are in doubt up to there, as one is that has lost its data (L7).
+ */
+export class PromiseStore {
+  private readonly open = new Map<string, OpenPromise>();
+  private readonly floors = new Map<Partition, BallotFloor>();
+  /** Up to here promises may have been forgotten, in a crash or with a damaged record, until {@link PromiseStore.onRestart} knows of which partitions. */
+  private lostUntil = NO_STAMP;
+  /** Of the record {@link DIRTY_MARKER}, until that is on disk. Undefined if this process has not needed it. */
+  private dirtyMarker: Sequence | undefined;
+
+  /** `stamps` must be as it was opened. */
+  constructor(
+    private readonly store: Pick<Store, 'visitMeta' | 'applyMeta' | 'meta' | 'durable'>,
+    private readonly stamps: Stamps,
+  ) {
+    if (store.meta(DIRTY_MARKER) !== undefined) this.lostUntil = stamps.last;
+    store.visitMeta(PROMISE, (record, value) => {
+      if (value === undefined) this.lostUntil = stamps.last;
+      else this.open.set(record, { ballot: readBallot(new ByteReader(value)), isPersisted: true });
+    });
+    store.visitMeta(FLOORS, (record, value) => {
+      if (value === undefined) {
+        this.lostUntil = stamps.last;
+        return;
+      }
+      const source = new ByteReader(value);
+      const floors = { floor: source.varint() as Stamp, inDoubtUntil: source.varint() as Stamp };
+      this.floors.set(partitionOf(Number(record.slice(FLOORS.length))), floors);
+    });
+  }
+
+  /** The number of remembered promises. */
+  get size(): number {
+    return this.open.size;
+  }
+
+  of(partition: Partition, key: ObjectKey): Ballot {
+    const inDoubtUntil = Math.max(this.floorRecordOf(partition).inDoubtUntil, this.lostUntil) as Stamp;
+    // Nearly always there is none: a promise ends with the version that follows.
+    const promised = (this.open.size === 0 ? undefined : this.open.get(recordOf(partition, key)))?.ballot ?? NO_BALLOT;
+    return inDoubtUntil === NO_STAMP ? promised : maxBallot(promised, ballotAt(inDoubtUntil));
+  }
+
+  floorOf(partition: Partition): Stamp {
+    return Math.max(this.floorRecordOf(partition).floor, this.lostUntil) as Stamp;
+  }
+
+  /** The returned sequence must be durable before the promise is answered. */
+  add(partition: Partition, key: ObjectKey, ballot: Ballot): Sequence {
+    invariant(ballot.stamp <= this.stamps.last, 'a promise is no later than the clock of its node');
+    const record = recordOf(partition, key);
+    // A record of an earlier promise is left, and removed with this one.
+    this.open.set(record, { ballot, isPersisted: this.open.get(record)?.isPersisted === true });
+    return this.stamps.reserve(this.markDirty());
+  }
+
+  private markDirty(): Sequence {
+    if (this.dirtyMarker !== undefined) return this.dirtyMarker;
+    this.dirtyMarker = this.store.applyMeta([{ key: DIRTY_MARKER, value: new Uint8Array(0) }]);
+    // Disk errors are reported when the sequence is awaited.
+    this.store.durable(this.dirtyMarker, 'flush').then(
+      () => {
+        this.dirtyMarker = 0;
+      },
+      () => {},
+    );
+    return this.dirtyMarker;
+  }
+
+  /** Call it with the partitions that this node owns, as soon as it knows them. For others, it has promised nothing that still counts. */
+  onRestart(owned: readonly Partition[]): void {
+    if (this.lostUntil === NO_STAMP) return;
+    for (const partition of owned) {
+      const { floor, inDoubtUntil } = this.floorRecordOf(partition);
+      const atLeast = (stamp: Stamp): Stamp => Math.max(stamp, this.lostUntil) as Stamp;
+      this.persist(partition, { floor: atLeast(floor), inDoubtUntil: atLeast(inDoubtUntil) });
+    }
+    this.lostUntil = NO_STAMP;
+  }
+
+  /** Stores all promises before the node stops, so that none is in doubt after the start. No promise may follow. */
+  persistAll(): void {
+    if (this.lostUntil !== NO_STAMP || this.store.meta(DIRTY_MARKER) === undefined) return;
+    const changes = Array.from(this.open, ([record, { ballot }]) => recordFor(record, ballot));
+    this.store.applyMeta([...changes, { key: DIRTY_MARKER, value: undefined }]);
+  }
+
+  /** Ends the promise once this node has a version of this ballot. */
+  onAccepted(partition: Partition, key: ObjectKey, ballot: Ballot): void {
+    if (this.open.size === 0) return;
+    const record = recordOf(partition, key);
+    const promised = this.open.get(record);
+    if (promised !== undefined && compareBallots(promised.ballot, ballot) <= 0) this.remove(record);
+  }
+
+  /** At most `limit` promises whose ballot is earlier than that time. The next call begins with others. */
+  olderThan(wallMs: number, limit: number): readonly { readonly partition: Partition; readonly key: ObjectKey }[] {
+    const found: (readonly [record: string, given: OpenPromise])[] = [];
+    for (const [record, open] of this.open) {
+      if (found.length === limit) break;
+      if (stampMs(open.ballot.stamp) < wallMs) found.push([record, open]);
+    }
+    for (const [record, open] of found) {
+      this.open.delete(record);
+      this.open.set(record, open);
+    }
+    return found.map(([record]) => parse(record));
+  }
+
+  /** Drops a promise that is of no use any more, since this node has no vote on the key. */
+  discard(partition: Partition, key: ObjectKey): void {
+    this.remove(recordOf(partition, key));
+  }
+
+  private remove(record: string): void {
+    const open = this.open.get(record);
+    this.open.delete(record);
+    if (open?.isPersisted === true) this.store.applyMeta([{ key: record, value: undefined }]);
+  }
+
+  /** Call it before a version is dropped without a successor: late messages may bring earlier ones. */
+  raiseFloor(partition: Partition, stamp: Stamp): void {
+    const { floor, inDoubtUntil } = this.floorRecordOf(partition);
+    if (stamp > floor) this.persist(partition, { floor: stamp, inDoubtUntil });
+  }
+
+  /** Call it when the partition has lost its data and fetched it again, before it is served. */
+  onDataLoss(partition: Partition, floor: Stamp): void {
+    this.persist(partition, { floor, inDoubtUntil: floor });
+  }
+
+  /** The partitions that were lost and fetched again, with the stamp up to which promises may have been forgotten. */
+  partitionsInDoubt(): readonly (readonly [partition: Partition, doubt: Stamp])[] {
+    return [...this.floors].flatMap(([partition, { inDoubtUntil }]) =>
+      inDoubtUntil === NO_STAMP ? [] : [[partition, inDoubtUntil]],
+    );
+  }
+
+  /** Call it once no ballot up to this doubt can have an effect. */
+  resolveDoubt(partition: Partition, inDoubtUntil: Stamp): void {
+    const floors = this.floorRecordOf(partition);
+    if (floors.inDoubtUntil === inDoubtUntil) this.persist(partition, { ...floors, inDoubtUntil: NO_STAMP });
+  }
+
+  private floorRecordOf(partition: Partition): BallotFloor {
+    return this.floors.get(partition) ?? NO_FLOOR;
+  }
+
+  private persist(partition: Partition, floors: BallotFloor): void {
+    this.floors.set(partition, floors);
+    const value = out.reset().varint(floors.floor).varint(floors.inDoubtUntil).copy();
+    this.store.applyMeta([{ key: FLOORS + partition, value }]);
+  }
+}
+
+const out = new ByteWriter();
+
+function parse(record: string): { readonly partition: Partition; readonly key: ObjectKey } {
+  const end = record.indexOf('/', PROMISE.length);
+  return {
+    partition: partitionOf(Number(record.slice(PROMISE.length, end))),
+    key: decodedObjectKey(record.slice(end + 1)),
+  };
+}
+
+function recordFor(key: string, ballot: Ballot): MetaChange {
+  writeBallot(out.reset(), ballot);
+  return { key, value: out.copy() };
+}
+
+const recordOf = (partition: Partition, key: ObjectKey): string => `${PROMISE}${partition}/${key}`;
