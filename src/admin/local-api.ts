@@ -104,10 +104,10 @@ export class LocalApi implements StoreApi {
       partitions: state.ownership.length,
       settings,
       ...(isLocal && { localQuorums: isLocal }),
-      members: [...state.members, ...waiting].map(({ id, number, weight, host, http, rpc, state, ...place }) => ({
+      members: [...state.members, ...waiting].map(({ id, number, weight, host, http, rpc, state, ...location }) => ({
         id,
         number,
-        ...locationOf({ id, host, ...place }),
+        ...locationOf({ id, host, ...location }),
         weight,
         host,
         http,
@@ -167,10 +167,15 @@ export class LocalApi implements StoreApi {
 
   ringOf(bucket: string, key: string): KeyPlacement {
     const view = requireView(this.needs);
-    const place = this.needs.partitionOf(objectKey(bucket, key));
-    const { owners, fallbacks } = view.preferenceOf(place);
+    const partitionId = this.needs.partitionOf(objectKey(bucket, key));
+    const { owners, fallbacks } = view.preferenceOf(partitionId);
     const preference = [...owners, ...fallbacks].map((number) => view.withNumber(number).id);
-    return { epoch: view.epoch, partition: place, owners: ownersOf(view, place), preferenceList: preference };
+    return {
+      epoch: view.epoch,
+      partition: partitionId,
+      owners: ownersOf(view, partitionId),
+      preferenceList: preference,
+    };
   }
 
   hints(): HintsView {
@@ -291,6 +296,6 @@ function nextOwners(
   return String(wanted) === String(owners) ? undefined : wanted;
 }
 
-function ownersOf(view: MembershipView, place: Partition): readonly NodeId[] {
-  return view.readersOf(place).map(({ id }) => id);
+function ownersOf(view: MembershipView, partitionId: Partition): readonly NodeId[] {
+  return view.readersOf(partitionId).map(({ id }) => id);
 }

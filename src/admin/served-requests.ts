@@ -35,7 +35,7 @@ export type Share = 'none' | 'some' | 'all';
 
 /** Partitions with the same owners, for which requests have the same outcome. */
 interface Group {
-  readonly place: Partition;
+  readonly partitionId: Partition;
   /** The owners on both sides of an ownership change. */
   readonly owners: readonly Member[];
 }
@@ -80,11 +80,11 @@ export class ServedRequests {
   }
 
   /** The fallbacks that a write would use for the owners that cannot store it. */
-  private substitutions({ place, owners }: Group, lost: Member | undefined): readonly Substitution<Member>[] {
-    const fallbacks = this.view.preferenceOf(place).fallbacks.map((number) => this.view.withNumber(number));
+  private substitutions({ partitionId, owners }: Group, lost: Member | undefined): readonly Substitution<Member>[] {
+    const fallbacks = this.view.preferenceOf(partitionId).fallbacks.map((number) => this.view.withNumber(number));
     const able = fallbacks.filter((member) => member !== lost && this.can(member, 'coordinates'));
     const missing = owners.filter((owner) => owner === lost || !this.can(owner, 'stores'));
-    return this.view.fallbackPlacementOf(place).assign(missing, able);
+    return this.view.fallbackPlacementOf(partitionId).assign(missing, able);
   }
 
   /** `isHopeful`: assumes that members which lack the data of some partitions have that of these. */
@@ -94,8 +94,8 @@ export class ServedRequests {
     { lost, isHopeful = false }: { readonly lost?: Member; readonly isHopeful?: boolean } = {},
   ): boolean {
     const { view, zone } = this;
-    const readers = view.readersOf(group.place);
-    const others = view.otherSideOf(group.place);
+    const readers = view.readersOf(group.partitionId);
+    const others = view.otherSideOf(group.partitionId);
     const can = (member: Member, what: 'isThere' | 'stores' | 'coordinates'): boolean =>
       member !== lost && this.can(member, what);
     const reads = (member: Member): boolean => {
@@ -149,8 +149,8 @@ function groupsIn(view: MembershipView): readonly Group[] {
   const found = new Map<string, Group>();
   for (const [index, { owners, change }] of view.state.ownership.entries()) {
     const name = `${owners.toSorted()} ${change?.others.toSorted()}`;
-    const place = partition(index);
-    found.set(name, { place, owners: view.allOwnersOf(place) });
+    const partitionId = partition(index);
+    found.set(name, { partitionId, owners: view.allOwnersOf(partitionId) });
   }
   const all = [...found.values()];
   groups.set(view, all);

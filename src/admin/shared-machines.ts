@@ -57,11 +57,11 @@ function find(state: ClusterState): SharedMachines | undefined {
     }
   }
   if (partitions === 0) return undefined;
-  const places = new Set(members.map((member) => `${machineOf(member)} ${member.zone}`));
+  const locations = new Set(members.map((member) => `${machineOf(member)} ${member.zone}`));
   return {
     partitions,
     withoutQuorum: Math.max(0, ...withoutQuorum.values()),
-    hasMixedZones: places.size > new Set(members.map(machineOf)).size,
+    hasMixedZones: locations.size > new Set(members.map(machineOf)).size,
   };
 }
 

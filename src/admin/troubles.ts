@@ -12,7 +12,7 @@ import type { MembershipView } from '../membership/membership-view.ts';
 import { SKEW_MS_MAX } from '../membership/peer-clocks.ts';
 import { COMPARES } from '../membership/permissions.ts';
 import { endangeredAction, endangeredMember, endangeredProblem } from '../membership/skipped-release.ts';
-import { type LostPlace, lostPlaces } from './lost-places.ts';
+import { type Outage, outagesOf } from './outages.ts';
 import type { RequestHistory } from './request-history.ts';
 import type { SeenMember, SeenMembers } from './seen-members.ts';
 import { hasCorruptCopies, ownersAhead } from './sync-view.ts';
@@ -235,16 +235,16 @@ export function groupTroubles(here: Viewpoint, view: MembershipView): readonly T
 
 export function memberTroubles({ members }: Viewpoint, view: MembershipView): readonly Trouble[] {
   const present = members.all().filter(({ member }) => member.state !== 'down');
-  const places = lostPlaces(present.filter(hasServed));
-  const others = present.filter(({ member }) => !places.some(({ nodes }) => nodes.includes(member.id)));
-  return [...places.map(placeTrouble), ...others.flatMap((one) => troubles(MEMBERS, one.member.id, one, view))];
+  const outages = outagesOf(present.filter(hasServed));
+  const others = present.filter(({ member }) => !outages.some(({ nodes }) => nodes.includes(member.id)));
+  return [...outages.map(outageProblem), ...others.flatMap((one) => troubles(MEMBERS, one.member.id, one, view))];
 }
 
 /** Whether no other cause is known for the member's silence. */
 const hasServed = ({ member, needs, hasLostFolder }: SeenMember): boolean =>
   member.grant !== 0 && !isRestored(member) && needs === undefined && !hasLostFolder;
 
-function placeTrouble({ name, nodes, members }: LostPlace): Trouble {
+function outageProblem({ name, nodes, members }: Outage): Trouble {
   return {
     ids: nodes,
     problem: `${name} cannot be reached (${members})`,

@@ -157,20 +157,20 @@ export class CopyCheck implements Contents {
   }
 
   private look(key: Uint8Array, value: Uint8Array): boolean {
-    const place = parseStateKey(key);
-    if (place.kind === 'clock') {
+    const parsed = parseStateKey(key);
+    if (parsed.kind === 'clock') {
       const causalClock = readClock(value);
-      this.clocks.set(place.partition, causalClock);
+      this.clocks.set(parsed.partition, causalClock);
       this.note(causalClock);
-    } else if (place.kind === 'object') {
-      const causalClock = this.clockOf(place.partition);
+    } else if (parsed.kind === 'object') {
+      const causalClock = this.clockOf(parsed.partition);
       if (causalClock.length === 0) return false;
       this.objects++;
       const { siblings, context } = decodeContainer(value);
       if (!siblings.every(({ dot }) => hasDot(causalClock, dot)))
-        throw damagedCopy(`the clock of partition ${place.partition} lacks a write that is there`);
+        throw damagedCopy(`the clock of partition ${parsed.partition} lacks a write that is there`);
       this.note(context);
-    } else if (place.kind === 'meta' && place.key.startsWith(HINTS)) {
+    } else if (parsed.kind === 'meta' && parsed.key.startsWith(HINTS)) {
       const { dots, container } = decodeHint(value).writes;
       this.note(dots);
       this.note(container.context);

@@ -31,10 +31,10 @@ function seeded(seed: number): (limit: number) => number {
 }
 
 /** Puts or removes an object, with its dot, in one change. */
-function change(place: Partition, key: ObjectKey, bytes: number | undefined): void {
-  const dot: Dot = { actor, counter: lastCounter(store().causalClock(place), actor) + 1 };
+function change(partitionId: Partition, key: ObjectKey, bytes: number | undefined): void {
+  const dot: Dot = { actor, counter: lastCounter(store().causalClock(partitionId), actor) + 1 };
   const siblings = bytes === undefined ? [] : [{ dot, version: Buffer.alloc(bytes, dot.counter) }];
-  store().apply(place, key, bytes === undefined ? undefined : encodeContainer({ siblings, context: [] }), [dot]);
+  store().apply(partitionId, key, bytes === undefined ? undefined : encodeContainer({ siblings, context: [] }), [dot]);
 }
 
 interface Moment {
@@ -42,9 +42,9 @@ interface Moment {
   readonly causalClock: DotSet;
 }
 
-const present = (place: Partition): Moment => ({
-  objects: store().scan(place, undefined, Number.POSITIVE_INFINITY),
-  causalClock: store().causalClock(place),
+const present = (partitionId: Partition): Moment => ({
+  objects: store().scan(partitionId, undefined, Number.POSITIVE_INFINITY),
+  causalClock: store().causalClock(partitionId),
 });
 
 beforeEach(async () => {
@@ -83,17 +83,19 @@ describe('a copy of a store that is written to', () => {
     const check = new CopyCheck();
     for (const entry of [...copy.entries()].flat()) {
       check.take(entry);
-      const place = parseStateKey(entry.key);
-      if (place.kind !== 'object') continue;
-      const objects = copied.get(place.partition) ?? [];
-      copied.set(place.partition, objects);
-      objects.push({ key: place.key, object: Buffer.from(entry.value) });
+      const partitionId = parseStateKey(entry.key);
+      if (partitionId.kind !== 'object') continue;
+      const objects = copied.get(partitionId.partition) ?? [];
+      copied.set(partitionId.partition, objects);
+      objects.push({ key: partitionId.key, object: Buffer.from(entry.value) });
     }
-    for (const [place, { objects }] of moments)
-      expect(copied.get(place)?.map(({ key }) => key)).toEqual(objects.map(({ key }) => key));
-    for (const [place, { objects }] of moments)
+    for (const [partitionId, { objects }] of moments)
+      expect(copied.get(partitionId)?.map(({ key }) => key)).toEqual(objects.map(({ key }) => key));
+    for (const [partitionId, { objects }] of moments)
       for (const [i, { object }] of objects.entries())
-        expect(Buffer.compare(copied.get(place)?.[i]?.object ?? Buffer.alloc(0), object ?? Buffer.alloc(0))).toBe(0);
+        expect(Buffer.compare(copied.get(partitionId)?.[i]?.object ?? Buffer.alloc(0), object ?? Buffer.alloc(0))).toBe(
+          0,
+        );
     expect([...state.range(...EVERYTHING)].length).toBe(check.objects + PARTITIONS);
   });
 

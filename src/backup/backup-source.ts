@@ -128,26 +128,29 @@ export class BackupSource {
     if (changes.length > 0) yield [{ kind: 'meta', changes }];
   }
 
-  private *partition(place: Partition): Generator<readonly LogRecord[], void> {
+  private *partition(partitionId: Partition): Generator<readonly LogRecord[], void> {
     const { store } = this.needs;
     const changed = new Set<ObjectKey>();
     let passed: ObjectKey | undefined;
     let isPassed = false;
-    const unwatch = store.watch(place, (key) => {
+    const unwatch = store.watch(partitionId, (key) => {
       if (isPassed || (passed !== undefined && compareKeys(key, passed) <= 0)) changed.add(key);
     });
     try {
       // After the pass each step may read twice as much as the one before, so this converges however fast keys change.
       for (let bytesMax = STEP_BYTES; ; bytesMax *= isPassed ? 2 : 1) {
-        const records = this.readAgain(place, changed, bytesMax);
+        const records = this.readAgain(partitionId, changed, bytesMax);
         if (!isPassed) {
-          const found = store.scan(place, passed, KEYS_PER_STEP, STEP_BYTES);
-          for (const { key, object } of found) records.push(present(place, key, object));
+          const found = store.scan(partitionId, passed, KEYS_PER_STEP, STEP_BYTES);
+          for (const { key, object } of found) records.push(present(partitionId, key, object));
           passed = found.at(-1)?.key ?? passed;
           isPassed = found.length === 0;
         }
         if (isPassed && changed.size === 0) {
-          yield [...records, { kind: 'new-clock', partition: place, causalClock: store.causalClock(place) }];
+          yield [
+            ...records,
+            { kind: 'new-clock', partition: partitionId, causalClock: store.causalClock(partitionId) },
+          ];
           return;
         }
         if (records.length > 0) yield records;
@@ -159,14 +162,14 @@ export class BackupSource {
     }
   }
 
-  private readAgain(place: Partition, changed: Set<ObjectKey>, bytesMax: number): LogRecord[] {
+  private readAgain(partitionId: Partition, changed: Set<ObjectKey>, bytesMax: number): LogRecord[] {
     const records: LogRecord[] = [];
     let bytes = 0;
     for (const key of changed) {
       if (bytes >= bytesMax) break;
       changed.delete(key);
-      const object = this.needs.store.read(place, key);
-      records.push({ kind: 'object', partition: place, key, object, dots: [] });
+      const object = this.needs.store.read(partitionId, key);
+      records.push({ kind: 'object', partition: partitionId, key, object, dots: [] });
       bytes += KEY_BYTES + (object?.length ?? 0);
     }
     return records;
@@ -190,7 +193,7 @@ export class BackupSource {
   private gaps(self: NodeId): readonly string[] {
     const { catchUp, hints } = this.needs;
     const owned = this.view.partitionsOf(self);
-    const open = owned.filter((place) => catchUp.isOpen(place)).length;
+    const open = owned.filter((partitionId) => catchUp.isOpen(partitionId)).length;
     const gaps: string[] = [];
     if (open > 0) gaps.push(`${open} of ${owned.length} partitions were catching up: other owners may have more`);
     if (hints.damaged.count > 0) gaps.push(`${hints.damaged.count} writes kept for other nodes could not be read`);
@@ -214,7 +217,10 @@ export class BackupSource {
 
 const RETRY_S = 10;
 
-function present(place: Partition, key: ObjectKey, object: Uint8Array | undefined): LogRecord {
-  if (object !== undefined) return { kind: 'object', partition: place, key, object, dots: [] };
-  throw new StoreError('storage-failed', `a record of partition ${place} is damaged: try again once it is restored`);
+function present(partitionId: Partition, key: ObjectKey, object: Uint8Array | undefined): LogRecord {
+  if (object !== undefined) return { kind: 'object', partition: partitionId, key, object, dots: [] };
+  throw new StoreError(
+    'storage-failed',
+    `a record of partition ${partitionId} is damaged: try again once it is restored`,
+  );
 }

@@ -53,15 +53,15 @@ export async function mergeBackups(
   const clocks = new Map<Partition, DotSet>();
   let keys = 0;
   for (let key = firstKey(copies); key !== undefined; key = firstKey(copies)) {
-    const place = parseStateKey(key);
+    const parsed = parseStateKey(key);
     const values = copies.map((copy) => copy.take(key));
-    if (place.kind === 'own' || place.kind === 'meta') {
+    if (parsed.kind === 'own' || parsed.kind === 'meta') {
       for (const [i, copy] of copies.entries()) copy.put(key, values[i]);
     } else {
-      const { partition } = place;
-      if (place.kind === 'clock') clocks.set(partition, copies.map((copy) => copy.clockOf(partition)).reduce(union));
+      const { partition } = parsed;
+      if (parsed.kind === 'clock') clocks.set(partition, copies.map((copy) => copy.clockOf(partition)).reduce(union));
       const causalClock = clocks.get(partition) ?? EMPTY_DOTS;
-      const value = place.kind === 'clock' ? clockValue(causalClock) : merged(copies, partition, values, causalClock);
+      const value = parsed.kind === 'clock' ? clockValue(causalClock) : merged(copies, partition, values, causalClock);
       for (const copy of copies) if (copy.holds(partition)) copy.put(key, value);
     }
     const full = copies.filter(({ target }) => target.isFull);

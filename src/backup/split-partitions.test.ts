@@ -20,9 +20,9 @@ const places = BUCKETS.flatMap((bucket) => KEYS.map((key) => ({ bucket, key })))
 
 let cluster: InProcessCluster;
 let drill: InProcessCluster;
-const read = (of: InProcessCluster, place: { readonly bucket: string; readonly key: string }, r: 1 | 'all' = 'all') =>
+const read = (of: InProcessCluster, parsed: { readonly bucket: string; readonly key: string }, r: 1 | 'all' = 'all') =>
   // An owner that started without a backup does not count towards quorums at first.
-  of.settle(of.node('n2').api.keys.get(get(place.key, place.bucket === 'agreed' ? place : { ...place, r })));
+  of.settle(of.node('n2').api.keys.get(get(parsed.key, parsed.bucket === 'agreed' ? parsed : { ...parsed, r })));
 const write = (of: InProcessCluster, request: WriteRequest, node = 'n1') =>
   of.settle(of.node(node).api.keys.write(request));
 /** All that a client sees, except what is signed for one cluster. */
@@ -87,7 +87,7 @@ describe('a cluster that is restored with more partitions', () => {
       }
       const last = await backupOf(cluster, 'n1');
       const backups = [last, ...taken.slice(1)];
-      const before = await Promise.all(places.map(async (place) => shown(await read(cluster, place))));
+      const before = await Promise.all(places.map(async (parsed) => shown(await read(cluster, parsed))));
 
       drill = new InProcessCluster({ partitions, beside: cluster });
       await restoreFolders(drill, backups, partitions);
@@ -97,14 +97,14 @@ describe('a cluster that is restored with more partitions', () => {
         () => drill.ids.every((id) => drill.node(id).membership.permissions.isWhole),
         'all to be whole',
       );
-      for (const [i, place] of places.entries())
-        expect([place, shown(await read(drill, place))]).toEqual([place, before[i]]);
+      for (const [i, parsed] of places.entries())
+        expect([parsed, shown(await read(drill, parsed))]).toEqual([parsed, before[i]]);
 
-      for (const place of places) {
-        const { context } = await read(drill, place);
-        const how = place.bucket === 'agreed' ? {} : { context, w: 'all' as const };
-        await write(drill, remove(place.key, { ...place, ...how }), 'n3');
-        expect([place, shown(await read(drill, place, 1))]).toEqual([place, []]);
+      for (const parsed of places) {
+        const { context } = await read(drill, parsed);
+        const how = parsed.bucket === 'agreed' ? {} : { context, w: 'all' as const };
+        await write(drill, remove(parsed.key, { ...parsed, ...how }), 'n3');
+        expect([parsed, shown(await read(drill, parsed, 1))]).toEqual([parsed, []]);
       }
     },
   );

@@ -34,12 +34,12 @@ export class SplitPartitions {
 
   /** Returns the entries that replace one entry of the state table. */
   entriesFor({ key, value }: CopiedEntry): readonly CopiedEntry[] {
-    const place = parseStateKey(key);
-    if (this.into === 1 || place.kind === 'own') return [{ key, value }];
-    if (place.kind === 'clock')
-      return partsOf(place.partition, this.into).map((part) => ({ key: clockKey(part), value }));
-    if (place.kind === 'object') return [{ key: objectStateKey(this.partitionOf(place.key), place.key), value }];
-    return [{ key, value: place.key.startsWith(HINTS) ? this.hint(place.key, value) : value }];
+    const parsed = parseStateKey(key);
+    if (this.into === 1 || parsed.kind === 'own') return [{ key, value }];
+    if (parsed.kind === 'clock')
+      return partsOf(parsed.partition, this.into).map((part) => ({ key: clockKey(part), value }));
+    if (parsed.kind === 'object') return [{ key: objectStateKey(this.partitionOf(parsed.key), parsed.key), value }];
+    return [{ key, value: parsed.key.startsWith(HINTS) ? this.hint(parsed.key, value) : value }];
   }
 
   /** A hint contains the partition of its key. */

@@ -14,7 +14,7 @@ export interface BrokenRow {
 }
 
 /** The positions of the cell's opening quote and of the next row. */
-export interface PlaceBehind {
+export interface RecoveryPoint {
   readonly quote: number;
   readonly next: number;
 }
@@ -29,7 +29,7 @@ export interface PlaceBehind {
  *
  * `isAll`: no more text follows.
  */
-export function placeBehind(row: BrokenRow, isAll: boolean): PlaceBehind | undefined {
+export function recoveryPoint(row: BrokenRow, isAll: boolean): RecoveryPoint | undefined {
   const quote = row.text.indexOf('"', row.cell);
   const next = quote < 0 ? undefined : nextRow(row, quote, isAll);
   return next === undefined ? undefined : { quote, next };

@@ -5,7 +5,7 @@
 export class KeyCount {
   size = 0;
   /** Open addressing with linear probing. At most half of the slots are occupied. */
-  private places = new BigUint64Array(1024);
+  private slots = new BigUint64Array(1024);
 
   constructor(private readonly hash64: (text: string) => bigint) {}
 
@@ -13,21 +13,21 @@ export class KeyCount {
   add(key: string): boolean {
     const hash = this.hash64(key);
     // 0 marks a free slot.
-    if (!put(this.places, hash === 0n ? 1n : hash)) return false;
+    if (!put(this.slots, hash === 0n ? 1n : hash)) return false;
     this.size++;
-    if (2 * this.size <= this.places.length) return true;
-    const { places } = this;
-    this.places = new BigUint64Array(2 * places.length);
-    for (const known of places) if (known !== 0n) put(this.places, known);
+    if (2 * this.size <= this.slots.length) return true;
+    const { slots } = this;
+    this.slots = new BigUint64Array(2 * slots.length);
+    for (const known of slots) if (known !== 0n) put(this.slots, known);
     return true;
   }
 }
 
 /** False if the hash is already present. */
-function put(places: BigUint64Array, hash: bigint): boolean {
-  let at = Number(hash % BigInt(places.length));
-  while (places[at] !== 0n && places[at] !== hash) at = (at + 1) % places.length;
-  const isNew = places[at] === 0n;
-  places[at] = hash;
+function put(slots: BigUint64Array, hash: bigint): boolean {
+  let at = Number(hash % BigInt(slots.length));
+  while (slots[at] !== 0n && slots[at] !== hash) at = (at + 1) % slots.length;
+  const isNew = slots[at] === 0n;
+  slots[at] = hash;
   return isNew;
 }

@@ -19,11 +19,11 @@ export function memberTable(members: readonly Member[]): string {
     const [first] = nodes;
     if (first === undefined) return [];
     const { id, number, zone, machine, weight = 1, host, state, seenAs } = first;
-    const place = namesMachines ? [zone, machine ?? '-'] : [zone];
+    const location = namesMachines ? [zone, machine ?? '-'] : [zone];
     const ports = [span(nodes.map(({ http }) => http)), span(nodes.map(({ rpc }) => rpc))];
     const count = hasProcesses ? [nodes.length] : [];
     // The address of a restored cluster's member is unknown until it starts.
-    return [[id, ...count, number ?? '-', ...place, weight, host || '-', ...ports, state, seenAs]];
+    return [[id, ...count, number ?? '-', ...location, weight, host || '-', ...ports, state, seenAs]];
   });
   const head = ['ID', ...(hasProcesses ? ['PROCESSES'] : []), 'NUMBER', 'ZONE', ...(namesMachines ? ['MACHINE'] : [])];
   return table([[...head, 'WEIGHT', 'HOST', 'HTTP', 'RPC', 'STATE', 'SEEN AS'], ...rows]);

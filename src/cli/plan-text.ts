@@ -21,12 +21,12 @@ const copies = (count: number): string => `${count} ${count === 1 ? 'copy' : 'co
 
 export function describePlan(plan: PlanView): string {
   const { balance, zones, spread, machines, moves } = plan;
-  const places = [inGroups('in', spread, 'zone'), ...(machines ? [inGroups('on', machines, 'machine')] : [])];
+  const domains = [inGroups('in', spread, 'zone'), ...(machines ? [inGroups('on', machines, 'machine')] : [])];
   const parts = [
     summaryOf(plan),
     table([['MEMBER', 'PARTITIONS', 'SHARE'], ...holdings(balance)]),
     table([['ZONE', 'PARTITIONS', 'SHARE'], ...holdings(zones)]),
-    `every partition has copies ${places.join(', and ')}\n`,
+    `every partition has copies ${domains.join(', and ')}\n`,
   ];
   if (moves.length > 0) {
     const rows = moves.map(({ partition, from, to, bytes }) => {

@@ -3,7 +3,7 @@ import { finished } from 'node:stream/promises';
 import { TextDecoder } from 'node:util';
 import { CsvError, type Info, type Parser, parse } from 'csv-parse';
 import { FatalError } from '../errors.ts';
-import { placeBehind } from './broken-row.ts';
+import { recoveryPoint } from './broken-row.ts';
 import { EXIT } from './exit-codes.ts';
 import type { TextReader } from './saved-file.ts';
 
@@ -101,31 +101,31 @@ export class SavedTable implements TextReader {
       const { error, rest, nextLine } = this;
       if (!(error instanceof CsvError)) throw error;
       const isTooLong = error.code === 'CSV_MAX_RECORD_SIZE';
-      const place =
-        this.placeBehind(error, USUAL_BYTES, false) ?? this.placeBehind(error, rest.length, isAll || isTooLong);
-      if (place === undefined) return;
-      const line = nextLine + linesIn(rest.subarray(0, place.quote));
-      this.nextLine = nextLine + linesIn(rest.subarray(0, place.next));
+      const point =
+        this.recoveryPoint(error, USUAL_BYTES, false) ?? this.recoveryPoint(error, rest.length, isAll || isTooLong);
+      if (point === undefined) return;
+      const line = nextLine + linesIn(rest.subarray(0, point.quote));
+      this.nextLine = nextLine + linesIn(rest.subarray(0, point.next));
       const isOpen = isTooLong || error.code === 'CSV_QUOTE_NOT_CLOSED';
       const said = isOpen
         ? 'a quoted cell has no closing quote'
         : 'text follows a closing quote. Write a quote within a cell twice';
-      if (isTooLong && place.next === rest.length)
+      if (isTooLong && point.next === rest.length)
         throw new Error(`line ${line}: ${said}. Nothing after that was read`);
       const more = this.nextLine > line + 1 ? `. Everything up to line ${this.nextLine - 1} was skipped` : '';
       this.reader.failed(line, new Error(`${said}${more}`, { cause: error }));
       this.error = undefined;
-      this.rest = rest.subarray(place.next);
+      this.rest = rest.subarray(point.next);
       this.parser = this.newParser();
       await this.parse(this.rest, 0);
     }
   }
 
   /** Searches only this many bytes of the remaining text. `isAll`: no more text follows them. */
-  private placeBehind({ column, bytes }: CsvError, length: number, isAll: boolean): ReturnType<typeof placeBehind> {
+  private recoveryPoint({ column, bytes }: CsvError, length: number, isAll: boolean): ReturnType<typeof recoveryPoint> {
     const separator = Buffer.from(this.separator).toString('latin1');
     const cell = Number(bytes) - this.rowEnd + (column === 0 ? 0 : separator.length);
-    return placeBehind({ text: this.rest.toString('latin1', 0, length), cell, separator, width: this.width }, isAll);
+    return recoveryPoint({ text: this.rest.toString('latin1', 0, length), cell, separator, width: this.width }, isAll);
   }
 
   /** A parser for the text from the next row on. */

@@ -46,8 +46,8 @@ async function status(options: StatusOptions): Promise<number> {
   const { wait, check } = options;
   const client = clientOf(wait === undefined ? options : await withSuccessors(options), { deadlineMs: ANSWER_MS });
   if (check) return checkHealth(client, options.json);
-  const isInPlace = wait === undefined || (await allInPlace(client, wait === true ? Number.POSITIVE_INFINITY : wait));
-  if (!isInPlace) say('--wait timed out: transfers or changes of members are still in progress');
+  const isDone = wait === undefined || (await awaitTransfers(client, wait === true ? Number.POSITIVE_INFINITY : wait));
+  if (!isDone) say('--wait timed out: transfers or changes of members are still in progress');
   const health = await healthOf(client);
   const view = await client.cluster().catch((error: unknown) => {
     if (error instanceof ClientError && error.code === 'not-ready' && health?.epoch === 0) return undefined;
@@ -69,7 +69,7 @@ async function status(options: StatusOptions): Promise<number> {
     );
     return health === undefined ? all : `${health.summary}\n\n${all}`;
   });
-  return isInPlace ? EXIT.ok : EXIT.error;
+  return isDone ? EXIT.ok : EXIT.error;
 }
 
 /** A leaving node exits when its data has moved. Adds the members that stay, so that they can answer from then on. */
@@ -89,7 +89,7 @@ const LOOK_MS = 1000;
 const SILENCE_MS_MAX = 60_000;
 
 /** False if replicas are still moving after `limitMs`. */
-async function allInPlace(client: QuorateClient, limitMs: number): Promise<boolean> {
+async function awaitTransfers(client: QuorateClient, limitMs: number): Promise<boolean> {
   const lines = new LiveLines();
   let heardMs = performance.now();
   const endMs = heardMs + limitMs;

@@ -13,7 +13,7 @@ import {
 import { ClientError } from './client-error.ts';
 import { given } from './given.ts';
 import { packDocument } from './message-pack.ts';
-import { checkPlace } from './object-path.ts';
+import { checkBucketAndKey } from './object-path.ts';
 import {
   contentOf,
   factsOf,
@@ -96,7 +96,7 @@ export function checkItems(items: readonly BatchItem[]): void {
 /** Returns a promise only if the bytes of a value have yet to be read. Errors: {@link ClientError} `bad-key`, `bad-bucket`, `bad-body`. */
 export function sentItem(bucket: string, item: BatchItem): SentItem | Promise<SentItem> {
   const { op, key } = item;
-  checkPlace(bucket, key);
+  checkBucketAndKey(bucket, key);
   if (op === 'get') return { op, key };
   if (op === 'delete') return deleteItem(key, item);
   if (op === 'update') return updateItem(key, item, item);

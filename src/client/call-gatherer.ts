@@ -34,7 +34,7 @@ const PAUSE_MS = 400;
 interface Waiting {
   readonly call: GatheredCall;
   /** Bucket and key. */
-  readonly place: string;
+  readonly keyId: string;
   readonly resolve: (result: Success) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -76,8 +76,8 @@ export class CallGatherer {
   ) {}
 
   add(call: GatheredCall): Promise<Success> {
-    const place = `${call.bucket}/${call.item.key}`;
-    const before = this.latest.get(place);
+    const keyId = `${call.bucket}/${call.item.key}`;
+    const before = this.latest.get(keyId);
     // A put whose bytes are read later is sent alone.
     const { op, value } = call.item;
     const bytes = value?.length ?? (op === 'put' ? Number.POSITIVE_INFINITY : 0);
@@ -86,10 +86,10 @@ export class CallGatherer {
       one.number >= (before?.number ?? 0) && one.node === node && hasRoom(one, bytes) && fits(one, call);
     const group = this.open.findLast(mayTake) ?? this.openGroup(call.bucket, node);
     if (before !== undefined && before !== group) group.after.add(before.over);
-    this.latest.set(place, group);
+    this.latest.set(keyId, group);
     Object.assign(group.options, call.options);
     group.bytes += bytes;
-    return new Promise((resolve, reject) => group.calls.push({ call, place, resolve, reject }));
+    return new Promise((resolve, reject) => group.calls.push({ call, keyId, resolve, reject }));
   }
 
   private openGroup(bucket: string, node: string | undefined): Group {
@@ -128,7 +128,7 @@ export class CallGatherer {
         .finally(ignoreSignal);
     });
     await this.sendTogether(group.calls, group);
-    for (const { place } of group.calls) if (this.latest.get(place) === group) this.latest.delete(place);
+    for (const { keyId } of group.calls) if (this.latest.get(keyId) === group) this.latest.delete(keyId);
     group.end();
   }
 

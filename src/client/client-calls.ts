@@ -13,7 +13,7 @@ import { bytesOf, type EncodedValue } from './stored-value.ts';
 const GRACE_MS = 1000;
 
 /** The target of a request about a key. */
-export interface Place {
+export interface KeyTarget {
   readonly path: string;
   readonly bucket: string;
   /** Undefined: the server generates one. */
@@ -65,7 +65,7 @@ export class ClientCalls {
   /** `returnsValue`: the response is that of a read, with everything that the coordinator holds after the write. */
   async write(
     method: 'PUT' | 'POST' | 'DELETE',
-    { path, ...place }: Place,
+    { path, ...target }: KeyTarget,
     options: SentOptions,
     value?: EncodedValue,
     returnsValue = false,
@@ -74,7 +74,7 @@ export class ClientCalls {
     const bytes = value && (await bytesOf(value));
     // JavaScript callers pass null for missing options.
     const contentType = options.contentType ?? bytes?.contentType;
-    const use = { ...place, isBlindWrite: context === undefined };
+    const use = { ...target, isBlindWrite: context === undefined };
     const headers = writeHeaders({ context, ifMatch, ifAbsent, idempotencyKey, contentType, meta });
     const life = { ttl: options.ttl, expires: expiryIn(options) };
     const ofValue = method === 'DELETE' ? {} : { ...life, returnvalue: returnsValue || undefined };

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { compareKeys } from '../core/ids.ts';
 import type { ListedLines } from './listing.ts';
-import { linesInOrder, type ScanPlace } from './scan.ts';
+import { linesInOrder, type ScanPosition } from './scan.ts';
 
 interface Line {
   readonly key: string;
@@ -17,14 +17,14 @@ const inOrder = (lines: readonly Line[]): readonly Line[] => lines.toSorted((a, 
  * of concurrent requests.
  */
 function aBucket(partitions: readonly (readonly Line[])[], pageLines = 3) {
-  const asked: ScanPlace[] = [];
+  const asked: ScanPosition[] = [];
   const running = { now: 0, most: 0 };
-  const list = async (place: ScanPlace): Promise<ListedLines> => {
-    asked.push(place);
+  const list = async (position: ScanPosition): Promise<ListedLines> => {
+    asked.push(position);
     running.most = Math.max(running.most, ++running.now);
     await new Promise((resolve) => setImmediate(resolve));
     running.now--;
-    const { partition, cursor = '', start = '', limit = pageLines } = place;
+    const { partition, cursor = '', start = '', limit = pageLines } = position;
     const from = [cursor, start].toSorted(compareKeys)[1] ?? '';
     const all = inOrder(partition === undefined ? partitions.flat() : (partitions[partition] ?? []));
     const rest = all.filter(({ key }) => compareKeys(key, from) >= 0);
@@ -93,9 +93,9 @@ it('fetches a page again that there was no room for', async () => {
 
 it('says so if keys may be missing, also where none are left', async () => {
   const { list } = aBucket([[{ key: 'a', value: '' }]]);
-  const withGap = async (place: ScanPlace): Promise<ListedLines> => {
-    if (place.partition === undefined) return { ...(await list(place)), cursor: 'b' };
-    return { ...(await list(place)), complete: false };
+  const withGap = async (position: ScanPosition): Promise<ListedLines> => {
+    if (position.partition === undefined) return { ...(await list(position)), cursor: 'b' };
+    return { ...(await list(position)), complete: false };
   };
   const complete: boolean[] = [];
   for await (const chunk of linesInOrder(withGap, async () => 4)) complete.push(chunk.complete);
@@ -104,9 +104,9 @@ it('says so if keys may be missing, also where none are left', async () => {
 
 it('an error ends it, and the other requests', async () => {
   const { list, asked } = aBucket(spread);
-  const failing = async (place: ScanPlace): Promise<ListedLines> => {
-    if (place.partition === 7 && place.cursor !== asked[1]?.cursor) throw new Error('the node is gone');
-    return list(place);
+  const failing = async (position: ScanPosition): Promise<ListedLines> => {
+    if (position.partition === 7 && position.cursor !== asked[1]?.cursor) throw new Error('the node is gone');
+    return list(position);
   };
   await expect(textFrom(linesInOrder(failing, async () => 20))).rejects.toThrow('the node is gone');
   expect(asked.at(-1)?.signal?.aborted).toBe(true);

@@ -9,20 +9,20 @@ import { ClientError } from './client-error.ts';
  * {@link ClientError} `bad-bucket`, `bad-key`.
  */
 export function objectPath(bucket: string, key: string): string {
-  checkPlace(bucket, key);
+  checkBucketAndKey(bucket, key);
   return `/v1/kv/${bucket}/${encoded(key)}`;
 }
 
 /** `/v1/types/TYPE/BUCKET/KEY`, as {@link objectPath}. */
 export function typePath(type: DataType, bucket: string, key: string): string {
-  checkPlace(bucket, key);
+  checkBucketAndKey(bucket, key);
   return `/v1/types/${type}/${bucket}/${encoded(key)}`;
 }
 
 const encoded = (key: string): string => encodeURIComponent(key).replaceAll('%2F', '/');
 
 /** Validates a key that is not sent in a path. Errors: as of {@link objectPath}. */
-export function checkPlace(bucket: string, key: string): void {
+export function checkBucketAndKey(bucket: string, key: string): void {
   checkBucket(bucket);
   if (typeof key !== 'string') throw refusal('bad-key', `a key is a string, not ${typeof key}`);
   if (key === '') throw refusal('bad-key', 'a key has at least one byte');

@@ -50,7 +50,14 @@ import {
   type UpdateOptions,
 } from './call-options.ts';
 import { changeFeed, type FeedEvent } from './change-feed.ts';
-import { ClientCalls, type Place, queryString, type SentOptions, type WriteName, writeOnce } from './client-calls.ts';
+import {
+  ClientCalls,
+  type KeyTarget,
+  queryString,
+  type SentOptions,
+  type WriteName,
+  writeOnce,
+} from './client-calls.ts';
 import { ClientError } from './client-error.ts';
 import { credentialsOf } from './credentials.ts';
 import { Counter, FieldMap, type MergedKey, TextSet } from './data-types.ts';
@@ -60,7 +67,15 @@ import { HttpExchange, NODE_FAILED } from './http-exchange.ts';
 import type { Credentials } from './http-request.ts';
 import { allPages, type ListedEntry, type ListedLines, type ListPage, listedLines, listPage } from './listing.ts';
 import { GivenOrder, type KeyUse, type NodeOrder, nodeUrls } from './node-order.ts';
-import { batchPath, bucketPath, changesPath, checkPlace, keyOfPath, objectPath, typePath } from './object-path.ts';
+import {
+  batchPath,
+  bucketPath,
+  changesPath,
+  checkBucketAndKey,
+  keyOfPath,
+  objectPath,
+  typePath,
+} from './object-path.ts';
 import {
   type Content,
   type PostResult,
@@ -119,23 +134,23 @@ export class QuorateClient {
       this.gatherer = new CallGatherer(
         (...together) => this.sendBatch(...together),
         deadlineMs,
-        (...place) => this.nodeOf(...place),
+        (...target) => this.nodeOf(...target),
       );
   }
 
   async get(bucket: string, key: string, options: ReadOptions = {}): Promise<ReadResult> {
     checkOptions(options);
     const { r, pr, sloppy, timeoutMs, signal } = options;
-    const alone = (): Promise<ReadResult> => this.getAlone(placeOf(bucket, key), options);
+    const alone = (): Promise<ReadResult> => this.getAlone(targetOf(bucket, key), options);
     if (this.gatherer === undefined || options.dot !== undefined) return alone();
-    checkPlace(bucket, key);
+    checkBucketAndKey(bucket, key);
     const item = { op: 'get', key } as const;
     const result = await this.gatherer.add({ bucket, item, options: { r, pr, sloppy, timeoutMs, signal }, alone });
     if (result.kind === 'written') throw new TypeError('a read was answered as a write');
     return result;
   }
 
-  private async getAlone({ path, bucket, key }: Place, options: ReadOptions): Promise<ReadResult> {
+  private async getAlone({ path, bucket, key }: KeyTarget, options: ReadOptions): Promise<ReadResult> {
     const { r, pr, sloppy, dot, timeoutMs, signal } = options;
     const use = { bucket, key, isBlindWrite: false };
     const query = { r, pr, sloppy, dot };
@@ -149,7 +164,7 @@ export class QuorateClient {
     const encoded = encodeValue(value);
     return this.named(options, (call) => {
       const alone = async (): Promise<WriteResult> =>
-        writeResult(await this.calls.write('PUT', placeOf(bucket, key), call, encoded));
+        writeResult(await this.calls.write('PUT', targetOf(bucket, key), call, encoded));
       if (this.gatherer === undefined || isAlone(call)) return alone();
       const item = hasBytes(encoded) ? putItem(key, encoded, options) : ({ op: 'put', key } as const);
       return this.gatherWrite(bucket, item, options, alone);
@@ -179,7 +194,7 @@ export class QuorateClient {
     checkOptions(options);
     return this.named(options, (call) => {
       const alone = async (): Promise<WriteResult> =>
-        writeResult(await this.calls.write('DELETE', placeOf(bucket, key), call));
+        writeResult(await this.calls.write('DELETE', targetOf(bucket, key), call));
       return isAlone(call) ? alone() : this.gatherWrite(bucket, deleteItem(key, options), options, alone);
     });
   }
@@ -203,7 +218,7 @@ export class QuorateClient {
         const [method, encoded] = value === undefined ? (['DELETE'] as const) : (['PUT', encodeValue(value)] as const);
         const answer = await this.calls.write(
           method,
-          { ...placeOf(bucket, key), isUpdate: true },
+          { ...targetOf(bucket, key), isUpdate: true },
           { ...options, ...named },
           encoded,
           method === 'PUT',
@@ -241,19 +256,19 @@ export class QuorateClient {
    * {@link Sibling.operation}.
    */
   merged(type: DataType, bucket: string, key: string): MergedKey {
-    const place = { path: typePath(type, bucket, key), bucket, key };
+    const target = { path: typePath(type, bucket, key), bucket, key };
     const path = `${bucket}/${key}`;
     return {
       get: async (options = {}) => {
         checkOptions(options);
-        return this.getAlone(place, { ...options, dot: undefined });
+        return this.getAlone(target, { ...options, dot: undefined });
       },
       operate: async (operation, options = {}, returnsValue = false) => {
         checkOptions(options);
         const encoded = encodeValue({ json: operation });
         const asked = { ...options, contentType: undefined, meta: undefined };
         const alone = async (name: WriteName): Promise<ReadResult> =>
-          readResult(await this.calls.write('POST', place, { ...asked, ...name }, encoded, returnsValue), path);
+          readResult(await this.calls.write('POST', target, { ...asked, ...name }, encoded, returnsValue), path);
         const send = async (name: WriteName): Promise<ReadResult> => {
           // Writes in a batch return no value, and none of them can have an age of its own.
           if (this.gatherer === undefined || returnsValue || name.firstSentMs !== undefined) return alone(name);
@@ -281,7 +296,7 @@ export class QuorateClient {
     alone: () => Promise<WriteResult>,
   ): Promise<WriteResult> {
     if (this.gatherer === undefined) return alone();
-    checkPlace(bucket, item.key);
+    checkBucketAndKey(bucket, item.key);
     const options = { w, pw, sloppy, timeoutMs, signal };
     const written = async () => ({ kind: 'written', ...(await alone()) }) as const;
     const { kind: _, ...result } = await this.gatherer.add({ bucket, item, options, alone: written });
@@ -372,7 +387,7 @@ export class QuorateClient {
   scan(bucket: string, options: ScanOptions = {}): AsyncGenerator<ListPage, void> {
     checkOptions(options, 'scan');
     return scan(
-      (place) => this.list(bucket, { ...options, ...place }),
+      (position) => this.list(bucket, { ...options, ...position }),
       () => this.partitionsToScan(),
     );
   }
@@ -381,7 +396,7 @@ export class QuorateClient {
   lines(bucket: string, options: ScanOptions = {}): AsyncGenerator<ListedLines, void> {
     checkOptions(options, 'scan');
     return linesInOrder(
-      async (place) => listedLines(await this.listAs(bucket, { ...options, ...place }, LINES_TYPE)),
+      async (position) => listedLines(await this.listAs(bucket, { ...options, ...position }, LINES_TYPE)),
       () => this.partitionsToScan(),
     );
   }
@@ -550,7 +565,7 @@ export class QuorateClient {
   }
 }
 
-const placeOf = (bucket: string, key: string): Place => ({ path: objectPath(bucket, key), bucket, key });
+const targetOf = (bucket: string, key: string): KeyTarget => ({ path: objectPath(bucket, key), bucket, key });
 
 /** The call in messages. Errors: {@link ClientError} `bad-parameter` for more arguments than it accepts, such as a value. */
 function handleName(type: DataType, bucket: string, key: string, more: readonly unknown[]): string {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { type ScannedPage, type ScanPlace, scan } from './scan.ts';
+import { type ScannedPage, type ScanPosition, scan } from './scan.ts';
 
 interface Page extends ScannedPage {
   readonly name: string;
@@ -7,20 +7,20 @@ interface Page extends ScannedPage {
 
 /** A bucket whose partitions have this many pages each. `asked`: the present and the maximum number of concurrent requests. */
 function aBucket(pages: number, { fails }: { readonly fails?: string } = {}) {
-  const places: ScanPlace[] = [];
+  const positions: ScanPosition[] = [];
   const asked = { now: 0, most: 0 };
-  const list = async (place: ScanPlace): Promise<Page> => {
-    places.push(place);
+  const list = async (position: ScanPosition): Promise<Page> => {
+    positions.push(position);
     asked.most = Math.max(asked.most, ++asked.now);
     await new Promise((resolve) => setImmediate(resolve));
     asked.now--;
-    const { partition, cursor = '0' } = place;
+    const { partition, cursor = '0' } = position;
     const name = `${partition ?? 'all'}/${cursor}`;
     if (name === fails) throw new Error(name);
     const next = Number(cursor) + 1;
     return { name, complete: true, ...(next < pages ? { cursor: String(next) } : {}) };
   };
-  return { places, asked, list };
+  return { places: positions, asked, list };
 }
 
 async function namesOf(pages: AsyncIterable<Page>): Promise<readonly string[]> {
@@ -30,10 +30,10 @@ async function namesOf(pages: AsyncIterable<Page>): Promise<readonly string[]> {
 }
 
 it('a bucket of one page takes one request', async () => {
-  const { places, list } = aBucket(1);
+  const { places: positions, list } = aBucket(1);
   const partitions = async (): Promise<number> => Promise.reject(new Error('was asked for'));
   expect(await namesOf(scan(list, partitions))).toEqual(['all/0']);
-  expect(places).toEqual([{}]);
+  expect(positions).toEqual([{}]);
 });
 
 it('behind the first page, each partition is listed to its end, some at a time', async () => {
@@ -53,13 +53,13 @@ it('where no partition can be listed alone, one page follows the other', async (
 });
 
 it('an error ends it, and the other requests', async () => {
-  const { places, list } = aBucket(4, { fails: '3/2' });
+  const { places: positions, list } = aBucket(4, { fails: '3/2' });
   await expect(namesOf(scan(list, async () => 20))).rejects.toThrow('3/2');
-  expect(places.at(-1)?.signal?.aborted).toBe(true);
+  expect(positions.at(-1)?.signal?.aborted).toBe(true);
 });
 
 it('whoever has enough ends the other requests', async () => {
-  const { places, list } = aBucket(4);
+  const { places: positions, list } = aBucket(4);
   for await (const { name } of scan(list, async () => 20)) if (name !== 'all/0') break;
-  expect(places.at(-1)?.signal?.aborted).toBe(true);
+  expect(positions.at(-1)?.signal?.aborted).toBe(true);
 });

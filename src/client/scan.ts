@@ -9,7 +9,7 @@ export interface ScannedPage {
 }
 
 /** Where a page begins, and how long it may be. */
-export type ScanPlace = Pick<ListOptions, 'partition' | 'cursor' | 'start' | 'limit' | 'signal'>;
+export type ScanPosition = Pick<ListOptions, 'partition' | 'cursor' | 'start' | 'limit' | 'signal'>;
 
 /** The maximum number of pages that are being fetched or wait for the reader: each has at most about 1 MiB of values. */
 export const PAGES_MAX = 8;
@@ -21,20 +21,20 @@ export const PAGES_MAX = 8;
  * `partitions`: their number; 0 if the nodes cannot list a single one.
  */
 export async function* scan<Page extends ScannedPage>(
-  list: (place: ScanPlace) => Promise<Page>,
+  list: (position: ScanPosition) => Promise<Page>,
   partitions: () => Promise<number>,
 ): AsyncGenerator<Page, void> {
   const first = await list({});
   yield first;
   const { cursor } = first;
   if (cursor === undefined) return;
-  const places = placesBehind(cursor, await partitions());
+  const positions = positionsAfter(cursor, await partitions());
   const controller = new AbortController();
   const running = new Set<Promise<() => Page>>();
-  const begin = (place: ScanPlace): void => {
-    const page = list({ ...place, signal: controller.signal }).then((found) => () => {
+  const begin = (position: ScanPosition): void => {
+    const page = list({ ...position, signal: controller.signal }).then((found) => () => {
       running.delete(page);
-      if (found.cursor !== undefined) begin({ ...place, cursor: found.cursor });
+      if (found.cursor !== undefined) begin({ ...position, cursor: found.cursor });
       return found;
     });
     // Its error is thrown when the page is due.
@@ -43,7 +43,7 @@ export async function* scan<Page extends ScannedPage>(
   };
   try {
     for (;;) {
-      for (const place of places.splice(0, PAGES_MAX - running.size)) begin(place);
+      for (const position of positions.splice(0, PAGES_MAX - running.size)) begin(position);
       if (running.size === 0) return;
       const take = await Promise.race(running);
       yield take();
@@ -54,7 +54,7 @@ export async function* scan<Page extends ScannedPage>(
 }
 
 /** Where the rest of each partition begins; a single place if no partition can be listed alone. */
-export function placesBehind(cursor: string, partitions: number): ScanPlace[] {
+export function positionsAfter(cursor: string, partitions: number): ScanPosition[] {
   return partitions === 0 ? [{ cursor }] : Array.from({ length: partitions }, (_, i) => ({ partition: i, cursor }));
 }
 
@@ -75,16 +75,21 @@ const CHUNK_BYTES = 256 * 1024;
  * `partitions`: as in {@link scan}.
  */
 export async function* linesInOrder(
-  list: (place: ScanPlace) => Promise<ListedLines>,
+  list: (position: ScanPosition) => Promise<ListedLines>,
   partitions: () => Promise<number>,
   heldBytes = HELD_BYTES,
 ): AsyncGenerator<ListedLines, void> {
   const first = await list({ limit: LINES_MAX });
   yield first;
   if (first.cursor === undefined) return;
-  const places = placesBehind(first.cursor, await partitions());
+  const positions = positionsAfter(first.cursor, await partitions());
   const controller = new AbortController();
-  const pages = new Pages((place) => list({ ...place, signal: controller.signal }), first, heldBytes, places.length);
+  const pages = new Pages(
+    (position) => list({ ...position, signal: controller.signal }),
+    first,
+    heldBytes,
+    positions.length,
+  );
   const queue: PartitionLines[] = [];
   let chunk: Uint8Array[] = [];
   let bytes = 0;
@@ -95,7 +100,7 @@ export async function* linesInOrder(
     return taken;
   };
   try {
-    const all = places.map((place) => new PartitionLines(pages, place));
+    const all = positions.map((position) => new PartitionLines(pages, position));
     await Promise.all(all.map((one) => one.fetch(false)));
     for (const one of all) enqueue(queue, one);
     for (let next = queue.pop(); next !== undefined; next = queue.pop()) {
@@ -123,7 +128,7 @@ class Pages {
   private readonly seen: { lines: number; bytes: number };
 
   constructor(
-    private readonly list: (place: ScanPlace) => Promise<ListedLines>,
+    private readonly list: (position: ScanPosition) => Promise<ListedLines>,
     { count, lines }: ListedLines,
     private readonly heldBytesMax: number,
     private readonly partitions: number,
@@ -136,11 +141,11 @@ class Pages {
   }
 
   /** The page counts against the memory limit until it is {@link drop}ped. */
-  async fetch(place: ScanPlace): Promise<ListedLines> {
+  async fetch(position: ScanPosition): Promise<ListedLines> {
     if (this.fetching === PAGES_MAX) await new Promise<void>((resolve) => this.waiting.push(resolve));
     else this.fetching++;
     try {
-      const page = await this.list({ ...place, limit: this.limit });
+      const page = await this.list({ ...position, limit: this.limit });
       this.areComplete &&= page.complete;
       this.heldBytes += page.lines.length;
       this.seen.lines += page.count;
@@ -171,14 +176,14 @@ class PartitionLines {
   private page: Buffer = NO_LINES;
   private at = 0;
   /** Where the next page begins. */
-  private place: ScanPlace | undefined;
+  private position: ScanPosition | undefined;
   private ahead: Promise<ListedLines> | undefined;
 
   constructor(
     private readonly pages: Pages,
-    place: ScanPlace,
+    position: ScanPosition,
   ) {
-    this.place = place;
+    this.position = position;
   }
 
   /** False if the page must be fetched before the next line can be taken. */
@@ -195,8 +200,8 @@ class PartitionLines {
   }
 
   private fetchAhead(): void {
-    if (this.place === undefined || !this.pages.hasRoom) return;
-    this.ahead = this.pages.fetch(this.place);
+    if (this.position === undefined || !this.pages.hasRoom) return;
+    this.ahead = this.pages.fetch(this.position);
     // Its error is thrown when the page is due.
     this.ahead.catch(() => {});
   }
@@ -205,17 +210,17 @@ class PartitionLines {
   async fetch(isNext: boolean): Promise<void> {
     this.drop();
     this.key = undefined;
-    while (this.place !== undefined && !this.hasLine) {
-      const { partition } = this.place;
-      const { lines, cursor } = await (this.ahead ?? this.pages.fetch(this.place));
+    while (this.position !== undefined && !this.hasLine) {
+      const { partition } = this.position;
+      const { lines, cursor } = await (this.ahead ?? this.pages.fetch(this.position));
       this.ahead = undefined;
-      this.place = cursor === undefined ? undefined : { partition, cursor };
+      this.position = cursor === undefined ? undefined : { partition, cursor };
       this.page = bufferOf(lines);
       if (!this.hasLine) continue;
       this.key = keyAt(this.page, 0);
       if (isNext || this.pages.hasRoom) return;
       this.drop();
-      this.place = { partition, start: Buffer.from(this.key, 'latin1').toString('utf8') };
+      this.position = { partition, start: Buffer.from(this.key, 'latin1').toString('utf8') };
       return;
     }
   }

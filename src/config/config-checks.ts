@@ -9,7 +9,7 @@ import { canonicalHost } from '../core/cluster/member-location.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
 import { isWithin } from '../core/quorum/quorum-spec.ts';
 import { CONFIG_SCHEMA, LIMITS_SCHEMA, NODE_SCHEMA, NODES_MAX, REPLICATION_SCHEMA } from './cluster-config.ts';
-import { processPlaces } from './processes.ts';
+import { expandProcesses } from './processes.ts';
 import { DEPENDENT_LIMITS, formatSetting, LIMIT_SETTINGS, withRoom } from './settings.ts';
 
 /** A path into the file and what is wrong there: `nodes[1].http: expected a port 1..65535`. */
@@ -60,7 +60,7 @@ function draftNode(node: Fields, index: number, folder: string) {
     bind: valid(bind, node.bind),
     ports,
     processes: count,
-    places: processPlaces(first, count),
+    instances: expandProcesses(first, count),
     data: absolute,
     dataProblem: path === undefined ? undefined : unexpanded(path, folder),
   };
@@ -118,7 +118,7 @@ export function ownersProblem(n: number, nodes: number): Problem | undefined {
 }
 
 function nodeProblems(draft: DraftNode): Problem[] {
-  const { index, id, places, dataProblem } = draft;
+  const { index, id, instances, dataProblem } = draft;
   const node = `nodes[${index}]`;
   const ports = portsOf(draft);
   const problems: Problem[] = [];
@@ -133,7 +133,7 @@ function nodeProblems(draft: DraftNode): Problem[] {
     const last = used.at(-1) ?? 0;
     if (last > PORT_MAX) problems.push(`${node}.${name}: there is no port ${last}${explained(draft)}`);
   }
-  const longest = places.at(-1)?.id ?? '';
+  const longest = instances.at(-1)?.id ?? '';
   if (id !== undefined && valid(NODE_SCHEMA.shape.id, longest) === undefined)
     problems.push(`${node}.id: too long for the name of its last process, ${longest}`);
   if (dataProblem !== undefined) problems.push(`${node}.data: ${dataProblem}`);
@@ -143,18 +143,18 @@ function nodeProblems(draft: DraftNode): Problem[] {
 const PORT_MAX = 65_535;
 
 /** The ports of all processes of an entry. Empty for a malformed one. */
-function portsOf({ ports: { http, rpc }, places, processes }: DraftNode) {
+function portsOf({ ports: { http, rpc }, instances, processes }: DraftNode) {
   return {
-    http: http === undefined ? [] : [...(processes === 1 ? [] : [http]), ...places.map((place) => place.http)],
-    rpc: rpc === undefined ? [] : places.map((place) => place.rpc),
+    http: http === undefined ? [] : [...(processes === 1 ? [] : [http]), ...instances.map((instance) => instance.http)],
+    rpc: rpc === undefined ? [] : instances.map((instance) => instance.rpc),
   };
 }
 
 /** Explains ports that are not in the file, but follow from `processes`. */
-function explained({ index, places, processes, ports }: DraftNode): string {
+function explained({ index, instances, processes, ports }: DraftNode): string {
   if (processes === 1) return '';
-  const [from = 0, to = 0] = [places[0]?.rpc, places.at(-1)?.rpc];
-  return ` (the ${processes} processes of nodes[${index}] use the ports ${ports.http}..${places.at(-1)?.http} and ${from}..${to})`;
+  const [from = 0, to = 0] = [instances[0]?.rpc, instances.at(-1)?.rpc];
+  return ` (the ${processes} processes of nodes[${index}] use the ports ${ports.http}..${instances.at(-1)?.http} and ${from}..${to})`;
 }
 
 /** The problems of two entries that share an id, a port or a folder. */
@@ -162,7 +162,7 @@ function conflicts(node: DraftNode, earlier: DraftNode): Problem[] {
   const here = `nodes[${node.index}]`;
   const there = `nodes[${earlier.index}]`;
   const problems: Problem[] = [];
-  const taken = node.places.find(({ id }) => earlier.places.some((other) => other.id === id));
+  const taken = node.instances.find(({ id }) => earlier.instances.some((other) => other.id === id));
   if (taken !== undefined && node.id !== undefined && earlier.id !== undefined)
     problems.push(`${here}.id: ${taken.id} is ${there}'s already`);
   if (
@@ -184,8 +184,8 @@ function conflicts(node: DraftNode, earlier: DraftNode): Problem[] {
   return problems;
 }
 
-const foldersOf = ({ data, places }: DraftNode): readonly string[] =>
-  data === undefined ? [] : places.map((place) => place.data);
+const foldersOf = ({ data, instances }: DraftNode): readonly string[] =>
+  data === undefined ? [] : instances.map((instance) => instance.data);
 
 /** The problem of a node that would listen on the network without a secret or `insecure`. */
 function exposure(node: DraftNode): Problem[] {

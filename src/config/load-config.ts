@@ -14,7 +14,7 @@ import {
 import { dataFolder, disagreements, type Problem, usualData, usualOwners } from './config-checks.ts';
 import type { Environment } from './environment.ts';
 import { withEnvironment } from './merged-settings.ts';
-import { inTurns, processPlaces } from './processes.ts';
+import { expandProcesses, inTurns } from './processes.ts';
 import { withRoom } from './settings.ts';
 import { parseYaml } from './yaml-text.ts';
 
@@ -92,7 +92,7 @@ function nodesOf({ processes, ...entry }: z.infer<typeof NODE_SCHEMA>, folder: s
   const { id, http, bind = entry.host } = entry;
   const data = dataFolder(entry.data ?? usualData(id), folder);
   const shared = processes === 1 ? { bind } : { bind, group: { id, http, processes } };
-  return processPlaces({ ...entry, data }, processes).map((place) => ({ ...entry, ...place, ...shared }));
+  return expandProcesses({ ...entry, data }, processes).map((instance) => ({ ...entry, ...instance, ...shared }));
 }
 
 /** Whether the file has a value at this path. */

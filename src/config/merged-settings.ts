@@ -39,8 +39,8 @@ export function withEnvironment(file: unknown, environment: Environment, paths: 
   const { raw, index, problem } = withOwnNode(merged, own);
   if (problem !== undefined) problems.push(problem);
   const fromVariables = file === undefined ? paths : [...given.keys()];
-  const places = fromVariables.map((path) => [path.replace('[]', `[${index}]`), variableOf(path)] as const);
-  return { raw, problems, blame: (found) => blamed(found, places) };
+  const sources = fromVariables.map((path) => [path.replace('[]', `[${index}]`), variableOf(path)] as const);
+  return { raw, problems, blame: (found) => blamed(found, sources) };
 }
 
 const same = (problem: Problem): Problem => problem;
@@ -113,8 +113,8 @@ function peerAddress(node: unknown): readonly string[] {
 }
 
 /** Finds the setting of the problem: the longest path with which it begins. */
-function blamed(problem: Problem, places: readonly (readonly [path: string, variable: string])[]): Problem {
-  const [path, variable] = places
+function blamed(problem: Problem, sources: readonly (readonly [path: string, variable: string])[]): Problem {
+  const [path, variable] = sources
     .filter(([path]) => problem.startsWith(path) && /^[:.[]/.test(problem.slice(path.length)))
     .reduce((one, other) => (other[0].length > one[0].length ? other : one), ['', '']);
   return `${variable}${problem.slice(path.length)}`;

@@ -4,7 +4,7 @@ import { type NodeId, nodeId } from '../core/ids.ts';
 import { LIMIT_SETTINGS, SHARED_LIMITS } from './settings.ts';
 
 /** The settings that must differ between the processes of an entry. */
-export interface OwnPlace {
+export interface ProcessSettings {
   readonly id: NodeId;
   /** The port for clients. */
   readonly http: number;
@@ -28,7 +28,10 @@ export interface ProcessGroup {
  * when their number changes. The others are numbered: `n1`, `n1.2`, `n1.3`. The entry's `http` port is shared, and the ports after it belong to the
  * processes.
  */
-export function processPlaces({ id, http, rpc, data }: OwnPlace, processes: number): readonly OwnPlace[] {
+export function expandProcesses(
+  { id, http, rpc, data }: ProcessSettings,
+  processes: number,
+): readonly ProcessSettings[] {
   if (processes === 1) return [{ id, http, rpc, data }];
   return Array.from({ length: processes }, (_, index) => {
     const name = (first: string): string => processName(first, index + 1);

@@ -40,9 +40,9 @@ export type FeedEvent =
   | { readonly kind: 'complete'; readonly partition: Partition };
 
 /** A reader's position in a partition. */
-type Place = { readonly kind: 'now' } | At | Anew;
+type FeedPosition = { readonly kind: 'now' } | AtClock | InSnapshot;
 
-interface At {
+interface AtClock {
   readonly kind: 'at';
   readonly clock: DotSet;
   /** When the reader began to wait because no owner that responds could tell what has changed. Undefined while one can. */
@@ -50,17 +50,17 @@ interface At {
 }
 
 /** A snapshot of the partition is being sent, by this owner if one is known, from `next` or the beginning. The changes since that clock follow. */
-interface Anew {
+interface InSnapshot {
   readonly kind: 'anew';
   readonly from?: (AbleOwner & { readonly next?: ObjectKey }) | undefined;
 }
 
-const ANEW: Anew = { kind: 'anew' };
+const NEW_SNAPSHOT: InSnapshot = { kind: 'anew' };
 
 /** A batch of events, and the reader's position after it. */
 export interface FeedStep {
   readonly events: readonly FeedEvent[];
-  readonly places: readonly Place[];
+  readonly positions: readonly FeedPosition[];
   readonly cursor: string;
 }
 
@@ -92,22 +92,23 @@ export class ChangeFeeds {
   begin({ bucket, since }: FeedRequest): FeedStep {
     const view = requireView(this.needs);
     const parts = view.state.ownership.length;
-    const all = (place: Place): readonly Place[] => Array.from({ length: parts }, () => place);
+    const all = (position: FeedPosition): readonly FeedPosition[] => Array.from({ length: parts }, () => position);
     if (since === 'now') return this.stepOf(bucket, [], all({ kind: 'now' }));
-    if (since === 'beginning') return this.stepOf(bucket, [], all(ANEW));
+    if (since === 'beginning') return this.stepOf(bucket, [], all(NEW_SNAPSHOT));
     const clocks = openFeedCursor(bucket, since, this.needs.tokenMac(view));
     if (clocks?.length !== parts) {
       const detail = 'since: expected `now`, `beginning`, or a cursor from a feed of this bucket';
       throw new StoreError('bad-parameter', detail, { field: 'since' });
     }
-    const places = clocks.map((clock): Place => (clock === undefined ? ANEW : { kind: 'at', clock }));
-    return this.stepOf(bucket, [], places);
+    const positions = clocks.map((clock): FeedPosition => (clock === undefined ? NEW_SNAPSHOT : { kind: 'at', clock }));
+    return this.stepOf(bucket, [], positions);
   }
 
   /** Returns the next changes once there are any, or an empty step after a while. Errors: StoreError; the reader may retry from the same step. */
   next(request: FeedRequest, after: FeedStep): Promise<FeedStep> {
     // Readers in a snapshot are at different keys, so they cannot share steps.
-    if (after.places.some((place) => place.kind === 'anew' || place.kind === 'now')) return this.run(request, after);
+    if (after.positions.some((position) => position.kind === 'anew' || position.kind === 'now'))
+      return this.run(request, after);
     const name = `${request.bucket}/${request.prefix ?? ''}\0${after.cursor}`;
     const shared = this.steps.get(name);
     if (shared !== undefined) return shared;
@@ -131,8 +132,8 @@ export class ChangeFeeds {
   private async run(request: FeedRequest, after: FeedStep): Promise<FeedStep> {
     const { clock } = this.needs;
     const endMs = clock.monotonicMs() + IDLE_MS;
-    let { places } = after;
-    const isFirst = places.some(({ kind }) => kind === 'now');
+    let { positions } = after;
+    const isFirst = positions.some(({ kind }) => kind === 'now');
     for (;;) {
       let woken = false;
       let wake = (): void => {
@@ -140,12 +141,12 @@ export class ChangeFeeds {
       };
       const cancel = this.signal.next(request.bucket, () => wake());
       try {
-        const look = await this.look(request, places);
-        places = look.places;
+        const look = await this.look(request, positions);
+        positions = look.positions;
         const leftMs = endMs - clock.monotonicMs();
-        const isBegun = !places.some(({ kind }) => kind === 'now');
+        const isBegun = !positions.some(({ kind }) => kind === 'now');
         if (isBegun && (look.events.length > 0 || leftMs <= 0 || isFirst))
-          return this.stepOf(request.bucket, look.events, places);
+          return this.stepOf(request.bucket, look.events, positions);
         if (leftMs <= 0) throw new StoreError('quorum-impossible', 'some keys currently have no readable owner');
         if (look.isMore) continue;
         if (!woken)
@@ -163,32 +164,32 @@ export class ChangeFeeds {
     }
   }
 
-  private stepOf(bucket: string, events: readonly FeedEvent[], places: readonly Place[]): FeedStep {
+  private stepOf(bucket: string, events: readonly FeedEvent[], positions: readonly FeedPosition[]): FeedStep {
     const view = requireView(this.needs);
-    const clocks = places.map((place) => (place.kind === 'at' ? place.clock : undefined));
-    return { events, places, cursor: sealFeedCursor(bucket, clocks, this.needs.tokenMac(view)) };
+    const clocks = positions.map((position) => (position.kind === 'at' ? position.clock : undefined));
+    return { events, positions, cursor: sealFeedCursor(bucket, clocks, this.needs.tokenMac(view)) };
   }
 
   /** Polls the owners once. */
-  private async look(request: FeedRequest, places: readonly Place[]): Promise<Look> {
+  private async look(request: FeedRequest, positions: readonly FeedPosition[]): Promise<Look> {
     const view = requireView(this.needs);
     const range = keyRange(request.bucket, { prefix: request.prefix });
-    const next = [...places];
+    const next = [...positions];
     const events: FeedEvent[] = [];
     let isMore = false;
     let isBehind = false;
-    const known = places.flatMap((place, index): PartKnown[] =>
-      place.kind === 'anew'
+    const known = positions.flatMap((position, index): PartKnown[] =>
+      position.kind === 'anew'
         ? []
-        : [{ partition: partitionAt(index), clock: place.kind === 'at' ? place.clock : undefined }],
+        : [{ partition: partitionAt(index), clock: position.kind === 'at' ? position.clock : undefined }],
     );
     const told = await this.questions.ask(request.bucket, view, range, known);
     /** Partitions that need a snapshot, and the owner to start with if one is known. */
-    const anew = new Map<Partition, Anew>();
-    for (const [index, place] of places.entries()) {
+    const snapshots = new Map<Partition, InSnapshot>();
+    for (const [index, position] of positions.entries()) {
       const partition = partitionAt(index);
       const answer = told.get(partition);
-      if (place.kind === 'anew') anew.set(partition, place);
+      if (position.kind === 'anew') snapshots.set(partition, position);
       if (answer === undefined) continue;
       const { changes } = answer;
       const shown = changes && (await this.changeEvents(request.bucket, view, partition, changes.entries));
@@ -198,47 +199,47 @@ export class ChangeFeeds {
         isMore ||= shown.length > 0;
         continue;
       }
-      const waiting = changes === undefined && place.kind === 'at' ? this.waiting(place, answer) : place;
-      if (waiting === undefined) anew.set(partition, { kind: 'anew', from: answer.forgotten });
+      const waiting = changes === undefined && position.kind === 'at' ? this.waiting(position, answer) : position;
+      if (waiting === undefined) snapshots.set(partition, { kind: 'anew', from: answer.forgotten });
       else {
         next[index] = waiting;
         isBehind = true;
       }
     }
     // Sends one snapshot at a time. Until its turn comes, the reader keeps its position: an owner that remembers the changes may be back by then.
-    for (const [partition, place] of anew) {
-      const sent = await this.sendAnew(request, view, range, partition, place);
+    for (const [partition, position] of snapshots) {
+      const sent = await this.snapshotPage(request, view, range, partition, position);
       if (sent === undefined) {
         isBehind = true;
         continue;
       }
-      next[partition] = sent.place;
+      next[partition] = sent.position;
       events.push(...sent.events);
       isMore = true;
       break;
     }
-    return { events, places: next, isMore, isBehind };
+    return { events, positions: next, isMore, isBehind };
   }
 
   /**
    * Returns the position of a reader for whom no owner can tell what has changed. An unreachable or lagging owner may still know, so it gets some
    * time: the result is undefined once that is over. If no owner responds at all, the reader keeps its clock until one is back.
    */
-  private waiting(place: At, told: Told): At | undefined {
-    if (!told.isHeard) return place;
+  private waiting(position: AtClock, told: Told): AtClock | undefined {
+    if (!told.isHeard) return position;
     const nowMs = this.needs.clock.monotonicMs();
-    const { waitsSinceMs = nowMs } = place;
-    return told.isAll || nowMs - waitsSinceMs >= BEHIND_MS ? undefined : { ...place, waitsSinceMs };
+    const { waitsSinceMs = nowMs } = position;
+    return told.isAll || nowMs - waitsSinceMs >= BEHIND_MS ? undefined : { ...position, waitsSinceMs };
   }
 
   /** Returns the next keys of a snapshot. Undefined if no owner can send them at present. */
-  private async sendAnew(
+  private async snapshotPage(
     { bucket }: FeedRequest,
     view: MembershipView,
     range: KeyRange,
     partition: Partition,
-    { from }: Anew,
-  ): Promise<{ readonly events: readonly FeedEvent[]; readonly place: Place } | undefined> {
+    { from }: InSnapshot,
+  ): Promise<{ readonly events: readonly FeedEvent[]; readonly position: FeedPosition } | undefined> {
     const begun =
       from ??
       (await this.questions.ask(bucket, view, range, [{ partition, clock: undefined }])).get(partition)?.changes;
@@ -255,12 +256,12 @@ export class ChangeFeeds {
     const page = await askForKeys(this.needs, owner, request, CALL_MS);
     if (page === undefined || !page.partitions.includes(partition))
       // Restarts the snapshot, perhaps with another owner.
-      return isBeginning ? undefined : { events: [], place: ANEW };
+      return isBeginning ? undefined : { events: [], position: NEW_SNAPSHOT };
     const told = await this.changeEvents(bucket, view, partition, page.entries);
     if (told === undefined) return undefined;
     const events: readonly FeedEvent[] = [...(isBeginning ? [{ kind: 'reset', partition } as const] : []), ...told];
-    if (page.next !== undefined) return { events, place: { kind: 'anew', from: { owner, clock, next: page.next } } };
-    return { events: [...events, { kind: 'complete', partition }], place: { kind: 'at', clock } };
+    if (page.next !== undefined) return { events, position: { kind: 'anew', from: { owner, clock, next: page.next } } };
+    return { events: [...events, { kind: 'complete', partition }], position: { kind: 'at', clock } };
   }
 
   /** Undefined if the owners of a linearizable bucket cannot agree at present. */

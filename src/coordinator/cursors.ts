@@ -82,14 +82,14 @@ function writeByActor(out: ByteWriter, clocks: Clocks): void {
       inParts[part] = runs;
       byActor.set(actor, inParts);
     }
-  writeWhere(out.varint(clocks.length), clocks);
+  writeBitmap(out.varint(clocks.length), clocks);
   out.varint(byActor.size);
   for (const [actor, inParts] of [...byActor].sort(([a], [b]) => a - b)) {
     const all = inParts.filter((runs) => runs !== undefined);
     const isUpTo = all.every((runs) => runs.length === 2 && runs[0] === 1 && !isAll(runs));
     const form = all.every(isAll) ? FORM.all : isUpTo ? FORM.upTo : FORM.runs;
     writeActor(out, actor);
-    writeWhere(out.u8(form), inParts);
+    writeBitmap(out.u8(form), inParts);
     if (form === FORM.upTo) for (const [, last = 0] of all) out.varint(last);
     if (form === FORM.runs) for (const runs of all) writeRuns(out, runs);
   }
@@ -97,25 +97,25 @@ function writeByActor(out: ByteWriter, clocks: Clocks): void {
 
 function readByActor(source: ByteReader): Clocks {
   const parts = source.varint();
-  const clocks = readWhere(source, parts).map((isKnown): ActorDots[] | undefined => (isKnown ? [] : undefined));
+  const clocks = readBitmap(source, parts).map((isKnown): ActorDots[] | undefined => (isKnown ? [] : undefined));
   for (let actors = source.varint(); actors > 0; actors--) {
     const actor = readActor(source);
     const form = source.u8();
     const read = (): Runs =>
       form === FORM.all ? ALL_COUNTERS : form === FORM.upTo ? [1, source.varint()] : readRuns(source);
-    for (const [part, isThere] of readWhere(source, parts).entries())
+    for (const [part, isThere] of readBitmap(source, parts).entries())
       if (isThere) clocks[part]?.push({ actor, runs: read() });
   }
   return clocks;
 }
 
 /** Writes a bitmap of the places that are defined. */
-function writeWhere(out: ByteWriter, places: readonly unknown[]): void {
-  for (let from = 0; from < places.length; from += 8)
-    out.u8(places.slice(from, from + 8).reduce((bits: number, one, at) => bits | (one === undefined ? 0 : 1 << at), 0));
+function writeBitmap(out: ByteWriter, items: readonly unknown[]): void {
+  for (let from = 0; from < items.length; from += 8)
+    out.u8(items.slice(from, from + 8).reduce((bits: number, one, at) => bits | (one === undefined ? 0 : 1 << at), 0));
 }
 
-function readWhere(source: ByteReader, count: number): readonly boolean[] {
+function readBitmap(source: ByteReader, count: number): readonly boolean[] {
   const bytes = source.raw(Math.ceil(count / 8));
   return Array.from({ length: count }, (_, at) => (((bytes[at >> 3] ?? 0) >> (at & 7)) & 1) === 1);
 }

@@ -23,7 +23,7 @@ const LOOK_MS = 2000;
 const SILENT_MS = 30_000;
 const ASK_WITHIN_MS = 1000;
 
-interface Place {
+interface DistanceEstimate {
   /** The fastest recent response. A busy node still responds fast now and then, and a far one never does. */
   fastestMs: number;
   distance: number;
@@ -49,14 +49,14 @@ export interface DistanceNeeds {
  * than the others must not get all reads. An unknown node counts as near, and is asked.
  */
 export class NodeDistances {
-  private readonly places = new Map<NodeId, Place>();
+  private readonly estimates = new Map<NodeId, DistanceEstimate>();
   private timer: Timer | undefined;
 
   constructor(private readonly needs: DistanceNeeds) {}
 
   /** Returns 0 (the same data centre) to 4. */
   of(node: NodeId): number {
-    return this.places.get(node)?.distance ?? 0;
+    return this.estimates.get(node)?.distance ?? 0;
   }
 
   start(): void {
@@ -75,24 +75,24 @@ export class NodeDistances {
     const view = currentView();
     if (view === undefined) return;
     const nowMs = clock.monotonicMs();
-    const isAnyFar = [...this.places.values()].some(({ distance }) => distance > 0);
+    const isAnyFar = [...this.estimates.values()].some(({ distance }) => distance > 0);
     let hasChanged = false;
     for (const { id } of view.state.members) {
       if (id === self) continue;
       const fastestMs = latencies.takeFastestRead(id);
       if (fastestMs !== undefined) hasChanged = this.heard(id, fastestMs, nowMs) || hasChanged;
-      else if (isAnyFar && nowMs - (this.places.get(id)?.heardMs ?? 0) >= SILENT_MS) this.ask(id, view, nowMs);
+      else if (isAnyFar && nowMs - (this.estimates.get(id)?.heardMs ?? 0) >= SILENT_MS) this.ask(id, view, nowMs);
     }
     if (hasChanged) onChange();
   }
 
   /** Returns whether the distance of the node has changed. */
   private heard(id: NodeId, ms: number, nowMs: number): boolean {
-    const place = this.places.get(id);
-    const before = place?.distance ?? 0;
-    const fastestMs = Math.min(ms, (place?.fastestMs ?? ms) * GROWTH);
-    const distance = place === undefined ? distanceAt(ms) : distanceFrom(before, fastestMs);
-    this.places.set(id, { fastestMs, distance, heardMs: nowMs });
+    const estimate = this.estimates.get(id);
+    const before = estimate?.distance ?? 0;
+    const fastestMs = Math.min(ms, (estimate?.fastestMs ?? ms) * GROWTH);
+    const distance = estimate === undefined ? distanceAt(ms) : distanceFrom(before, fastestMs);
+    this.estimates.set(id, { fastestMs, distance, heardMs: nowMs });
     return distance !== before;
   }
 

@@ -24,9 +24,9 @@ export class RequestLatencies {
       latest = { tookMs: new Float64Array(SAMPLES), endedMs: new Float64Array(SAMPLES), count: 0, fastestMs: NOTHING };
       this.latest[kind].set(node, latest);
     }
-    const place = latest.count++ % SAMPLES;
-    latest.tookMs[place] = ms;
-    latest.endedMs[place] = nowMs;
+    const index = latest.count++ % SAMPLES;
+    latest.tookMs[index] = ms;
+    latest.endedMs[index] = nowMs;
     if (ms < latest.fastestMs) latest.fastestMs = ms;
   }
 
@@ -44,7 +44,7 @@ export class RequestLatencies {
     const latest = this.latest[kind].get(node);
     if (latest === undefined) return NONE;
     const { tookMs, endedMs, count } = latest;
-    return tookMs.filter((_, place) => place < count && nowMs - (endedMs[place] ?? 0) < RECENT_MS);
+    return tookMs.filter((_, index) => index < count && nowMs - (endedMs[index] ?? 0) < RECENT_MS);
   }
 }
 

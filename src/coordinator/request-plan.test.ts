@@ -22,9 +22,9 @@ const view = new MembershipView(
     }),
   ).present,
 );
-const place = partition(0);
+const slot = partition(0);
 const removal: ForwardedWrite = {
-  ...{ epoch: epoch(1), partition: place, key: objectKey('b', 'k') },
+  ...{ epoch: epoch(1), partition: slot, key: objectKey('b', 'k') },
   ...{ w: 2, pw: 0, sloppy: true, returnValue: false, context: undefined, change: DELETE },
 };
 const blind: ForwardedWrite = {
@@ -41,7 +41,7 @@ const distances = new Map<string, number>();
 
 const hear = (node: string, more: Partial<Condition> = {}): void =>
   detector.heard(nodeId(node), nowMs, { mayCoordinate: true, ...more });
-const plan = (write?: ForwardedWrite, isSloppy = true) => plans.plan(view, place, isSloppy, write);
+const plan = (write?: ForwardedWrite, isSloppy = true) => plans.plan(view, slot, isSloppy, write);
 /** `n4 for n1`: a fallback. */
 const named = (contacts: readonly Contact[]): string =>
   contacts.map(({ node, owner }) => (node === owner ? node.id : `${node.id} for ${owner.id}`)).join(', ');
@@ -74,7 +74,7 @@ describe('the plan of a request', () => {
   it('counts on an owner that joins before its first heartbeat has come, and on no other', () => {
     detector.connected(nodeId('n3'));
     const seen = (of: MembershipView) =>
-      plans.plan(of, place, false, blind).contacts.find(({ node }) => node.id === 'n3')?.seen;
+      plans.plan(of, slot, false, blind).contacts.find(({ node }) => node.id === 'n3')?.seen;
     expect(seen(view)).toBe('suspect');
     const joining = view.state.members.map((member) =>
       member.id === 'n3' ? { ...member, state: 'joining' as const } : member,
@@ -98,7 +98,7 @@ describe('the plan of a request', () => {
     const { state } = view;
     const change = { stage: 'joint', others: [1, 3, 4].map(memberNumber), done: [] } as const;
     const ownership = state.ownership.map((each) => ({ ...each, change }));
-    const ofChange = () => plans.plan(new MembershipView({ ...state, ownership }), place, true);
+    const ofChange = () => plans.plan(new MembershipView({ ...state, ownership }), slot, true);
     expect([ofChange(), plan()].map(({ quorumContacts }) => named(quorumContacts))).toEqual([
       'n1, n3, n2',
       'n2, n1, n3',

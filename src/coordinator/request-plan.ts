@@ -256,7 +256,7 @@ export class RequestPlans {
   private view: MembershipView | undefined;
   private calmPlans: RequestPlan[] = [];
   /** The first partition with each list of owners. */
-  private places = new Map<readonly Member[], Partition>();
+  private firstPartitions = new Map<readonly Member[], Partition>();
 
   constructor(private readonly around: Surroundings) {}
 
@@ -270,10 +270,10 @@ export class RequestPlans {
     if (view !== this.view) {
       this.view = view;
       this.calmPlans = [];
-      this.places = new Map();
+      this.firstPartitions = new Map();
     }
     const index =
-      this.placeOf(view, partition) * 8 +
+      this.cacheSlotOf(view, partition) * 8 +
       Number(write !== undefined && view.otherSideOf(partition).length > 0) * 4 +
       Number(isSloppy) * 2 +
       Number(isHereFirst(this.around, view, write));
@@ -285,12 +285,12 @@ export class RequestPlans {
   }
 
   /** If all nodes are owners, there are no fallbacks. Then a plan depends only on the owners and their order. */
-  private placeOf(view: MembershipView, partition: Partition): Partition {
+  private cacheSlotOf(view: MembershipView, partition: Partition): Partition {
     const owners = view.readersOf(partition);
     if (owners.length < view.state.members.length || view.otherSideOf(partition).length > 0) return partition;
-    const place = this.places.get(owners) ?? partition;
-    if (place === partition) this.places.set(owners, partition);
-    return place;
+    const slot = this.firstPartitions.get(owners) ?? partition;
+    if (slot === partition) this.firstPartitions.set(owners, partition);
+    return slot;
   }
 }
 

@@ -11,7 +11,7 @@ afterEach(async () => {
   await Promise.all(edges.splice(0).map((edge) => edge.server.close()));
 });
 
-const STEP: FeedStep = { events: [], places: [], cursor: 'c1' };
+const STEP: FeedStep = { events: [], positions: [], cursor: 'c1' };
 
 /** A node whose feeds begin with `begin`. */
 async function start(begin: (request: FeedRequest) => FeedStep): Promise<TestEdge> {
@@ -92,7 +92,7 @@ it('a feed is over as soon as its reader has left, although there is nothing to 
 it('a reader that has left before its turn to get all keys takes no time of others', async () => {
   const clock = new ManualClock();
   let copies = 0;
-  const begin = (): FeedStep => ({ ...STEP, places: [{ kind: 'anew' }] });
+  const begin = (): FeedStep => ({ ...STEP, positions: [{ kind: 'anew' }] });
   const next = (): Promise<never> => {
     copies++;
     return new Promise(() => {});

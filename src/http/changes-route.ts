@@ -108,7 +108,7 @@ async function beginFeed(edge: Edge, exchange: Exchange, asked: Asked, type: str
 /** The endless response to one reader. */
 class Feed implements LongAnswer {
   /** The reader's position. Without events: those that were sent must not stay in memory. */
-  private place: FeedStep;
+  private position: FeedStep;
   private first: FeedStep | undefined;
   private failingMs: number | undefined;
   private turn: Promise<() => void> | undefined;
@@ -122,7 +122,7 @@ class Feed implements LongAnswer {
     first: FeedStep,
   ) {
     this.first = first;
-    this.place = first;
+    this.position = first;
   }
 
   /**
@@ -131,12 +131,12 @@ class Feed implements LongAnswer {
    */
   async next(): Promise<AnswerPart> {
     this.endTurn();
-    const isCopy = this.first === undefined && this.place.places.some(({ kind }) => kind === 'anew');
+    const isCopy = this.first === undefined && this.position.positions.some(({ kind }) => kind === 'anew');
     if (!isCopy) return this.made();
     this.turn ??= this.ownTurn();
     const end = await Promise.race([this.turn, pause(this.edge.options.clock, SIGN_MS)]);
     if (this.isLeft) throw new ClientGone();
-    if (typeof end !== 'function') return this.encode(this.place);
+    if (typeof end !== 'function') return this.encode(this.position);
     this.turn = undefined;
     this.endTurn = end;
     return this.made();
@@ -156,9 +156,9 @@ class Feed implements LongAnswer {
   }
 
   private async made(): Promise<AnswerPart> {
-    const step = this.first ?? (await this.following(this.place));
+    const step = this.first ?? (await this.following(this.position));
     this.first = undefined;
-    this.place = { ...step, events: [] };
+    this.position = { ...step, events: [] };
     return this.encode(step);
   }
 
@@ -174,10 +174,10 @@ class Feed implements LongAnswer {
   }
 
   /** While the owners are unreadable, the reader gets heartbeats. Errors: StoreError, once that has lasted. */
-  private async following(place: FeedStep): Promise<FeedStep> {
+  private async following(position: FeedStep): Promise<FeedStep> {
     const { clock } = this.edge.options;
     try {
-      const step = await this.edge.api.feeds.next(this.asked, place);
+      const step = await this.edge.api.feeds.next(this.asked, position);
       this.failingMs = undefined;
       return step;
     } catch (error) {
@@ -185,7 +185,7 @@ class Feed implements LongAnswer {
       this.failingMs ??= clock.monotonicMs();
       if (clock.monotonicMs() - this.failingMs > FAILING_MS) throw error;
       await pause(clock, RETRY_MS);
-      return place;
+      return position;
     }
   }
 }

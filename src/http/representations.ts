@@ -163,12 +163,12 @@ function textOfSecond(format: (date: Date) => string): (second: number) => strin
   const seconds = new Float64Array(SECONDS_KEPT).fill(Number.NaN);
   const texts: string[] = new Array(SECONDS_KEPT).fill('');
   return (second) => {
-    const place = second & (SECONDS_KEPT - 1);
-    if (seconds[place] !== second) {
-      seconds[place] = second;
-      texts[place] = format(new Date(second * 1000));
+    const index = second & (SECONDS_KEPT - 1);
+    if (seconds[index] !== second) {
+      seconds[index] = second;
+      texts[index] = format(new Date(second * 1000));
     }
-    return texts[place] ?? '';
+    return texts[index] ?? '';
   };
 }
 

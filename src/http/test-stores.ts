@@ -68,11 +68,11 @@ export class LateStore extends MemoryStore {
     this.letGo = resolve;
   });
   override readonly feeds = {
-    begin: (): FeedStep => ({ events: [], places: [], cursor: 'first' }),
+    begin: (): FeedStep => ({ events: [], positions: [], cursor: 'first' }),
     next: async (): Promise<FeedStep> => {
       await this.late;
       const event = { kind: 'change', partition: partition(0), entry: { key: this.second } } as const;
-      return { events: [event], places: [], cursor: 'second' };
+      return { events: [event], positions: [], cursor: 'second' };
     },
   };
 
@@ -98,10 +98,10 @@ export class LargeStore extends MemoryStore {
   };
   private readonly entry = { key: 'k', found: { context: '', siblings: [this.sibling] } };
   override readonly feeds = {
-    begin: (): FeedStep => ({ events: [], places: [], cursor: '' }),
+    begin: (): FeedStep => ({ events: [], positions: [], cursor: '' }),
     next: async (): Promise<FeedStep> => {
       const event = { kind: 'change', partition: partition(0), entry: this.entry } as const;
-      return { events: [event], places: [], cursor: '' };
+      return { events: [event], positions: [], cursor: '' };
     },
   };
 

@@ -122,8 +122,8 @@ async function answerTo(
   const { config, folder } = needs;
   const group = needs.group();
   // A folder that has lost its place in the metadata group still has data of the cluster: no other cluster must be created.
-  const hasLostPlace = folder.affiliation.clusterId !== undefined && folder.affiliation.recoveries === undefined;
-  if (needs.isWaiting() || hasLostPlace) return { kind: 'unsure' };
+  const hasLostRaftState = folder.affiliation.clusterId !== undefined && folder.affiliation.recoveries === undefined;
+  if (needs.isWaiting() || hasLostRaftState) return { kind: 'unsure' };
   if (group?.currentState === undefined) {
     const known = folder.others.get(from);
     if (known === undefined && theirs.file !== '') folder.others.set(from, theirs.store);
@@ -133,7 +133,7 @@ async function answerTo(
       store: folder.id,
       file: fileDigest(config),
       known,
-      place: own && placeOf(own),
+      place: own && placementOf(own),
     };
   }
   if (group.currentState.members.some((one) => one.id === from))
@@ -206,7 +206,7 @@ function isSame(one: WaitingNode, other: WaitingNode): boolean {
 }
 
 /** What a node says about itself, and the cluster needs for planning. */
-export const placeOf = ({ zone, weight, machine }: NodeConfig): z.infer<typeof place> => ({
+export const placementOf = ({ zone, weight, machine }: NodeConfig): z.infer<typeof place> => ({
   zone,
   weight,
   ...(machine !== undefined && { machine }),

@@ -41,14 +41,14 @@ describe('a new cluster', () => {
 
   it('has the zones and weights that its nodes have in their own configurations', async () => {
     const cluster = new InProcessCluster({ nodes: 4 });
-    const places = cluster.ids.map((id, i) => [id, `own-${id}`, i === 3 ? 0 : i + 1] as const);
-    for (const [own, zone, weight] of places) {
+    const placements = cluster.ids.map((id, i) => [id, `own-${id}`, i === 3 ? 0 : i + 1] as const);
+    for (const [own, zone, weight] of placements) {
       const nodes = cluster.config.nodes.map((node) => (node.id === own ? { ...node, zone, weight } : node));
       cluster.configs.set(own, { ...cluster.config, nodes });
     }
     await cluster.start();
     const members = cluster.node('n1').membership.view?.state.members ?? [];
-    expect(members.map(({ id, zone, weight }) => [id, zone, weight])).toEqual(places);
+    expect(members.map(({ id, zone, weight }) => [id, zone, weight])).toEqual(placements);
   });
 
   it('is not created from files that differ', async () => {

@@ -30,7 +30,13 @@ import type { Calls } from '../rpc/calls.ts';
 import type { CatchUp } from './catch-up.ts';
 import { unpackAs } from './command-codec.ts';
 import type { DataFolder, FolderCluster, RaftMember } from './data-folder.ts';
-import { fileDigest, type Introduction, type IntroductionAnswer, introductionAnswer, placeOf } from './introduction.ts';
+import {
+  fileDigest,
+  type Introduction,
+  type IntroductionAnswer,
+  introductionAnswer,
+  placementOf,
+} from './introduction.ts';
 import type { Peers } from './peers.ts';
 
 type MemberAnswer = Extract<IntroductionAnswer, { kind: 'member' }>;
@@ -93,21 +99,21 @@ export async function joinCluster(needs: JoinNeeds): Promise<JoinedCluster | und
   /** The folders of this node, and of the voters that are new too. */
   const newFolders = new Map([[self, own.store]]);
   /** Each node may have its zone and weight from its own environment. */
-  const places = new Map<NodeId, NewAnswer['place']>();
+  const placements = new Map<NodeId, NewAnswer['place']>();
   let knowACluster = listed.slice(VOTERS_MAX).filter((id) => id !== self);
   /** The member that has put this node on the waiting list. */
   let host: NodeId | undefined;
   for (let round = 1; !isStopped(); round++) {
     const waitingFor = voters.filter((id) => !newFolders.has(id));
     if (waitingFor.length === 0 && knowACluster.length === 0 && mayCreate) {
-      const nodes = config.nodes.map((node) => ({ ...node, ...places.get(node.id) }));
+      const nodes = config.nodes.map((node) => ({ ...node, ...placements.get(node.id) }));
       return newCluster({ ...config, nodes }, newFolders);
     }
     const asked = host === undefined ? peers.ids.filter((id) => !newFolders.has(id)) : [host];
     const answers = await Promise.all(asked.map(async (node) => ({ node, answer: await ask(needs, node, own) })));
     for (const { node, answer } of answers) {
       if (answer !== undefined) requireAgreement(answer, node, own, needs);
-      if (answer?.kind === 'new') places.set(node, answer.place);
+      if (answer?.kind === 'new') placements.set(node, answer.place);
       // A voter that knows another folder of this node creates the cluster with that one, and readmits this one.
       const isAlsoNew = answer?.kind === 'new' && (answer.known ?? own.store) === own.store;
       if (isAlsoNew && mayCreate && voters.includes(node)) newFolders.set(node, answer.store);
@@ -132,7 +138,7 @@ function introductionOf({ self, config, folder }: JoinNeeds): Introduction {
   const listed = config.nodes.find(({ id }) => id === self);
   if (listed === undefined) throw new FatalError(`${self} is not in the configuration`, 2);
   const { host, http, rpc } = listed;
-  const node = { host, http, rpc, ...placeOf(listed) };
+  const node = { host, http, rpc, ...placementOf(listed) };
   return { store: folder.id, file: fileDigest(config), number: folder.number, node };
 }
 
@@ -149,7 +155,16 @@ function newCluster(
   const members = nodes.map((node, index) => {
     const { id, host, http, rpc } = node;
     const number = memberNumber(index + 1);
-    return { id, number, raft: firstRaftId(number), store: folders.get(id) ?? '', host, http, rpc, ...placeOf(node) };
+    return {
+      id,
+      number,
+      raft: firstRaftId(number),
+      store: folders.get(id) ?? '',
+      host,
+      http,
+      rpc,
+      ...placementOf(node),
+    };
   });
   return { clusterId: members[0]?.store ?? '', recoveries: [], partitions, members, isNew: true };
 }

@@ -15,7 +15,7 @@ import { encodeReply } from './reply.ts';
 
 /** Free space of a test disk, whose reserve is 54 MB. */
 const IN_RESERVE = 40e6;
-const place = { bucket: 'redis', key: 'k', version: 2, isReadOnly: false, waitedMs: 0 } as const;
+const target = { bucket: 'redis', key: 'k', version: 2, isReadOnly: false, waitedMs: 0 } as const;
 
 /** The clients use a node that is not an owner of the key. */
 async function start(older: readonly string[] = []) {
@@ -45,11 +45,11 @@ async function start(older: readonly string[] = []) {
       const command = COMMANDS_ON_KEYS.get(name) as KeyCommand;
       return new Promise<string>((resolve) => {
         const answered: Task['answered'] = (reply) => resolve(encodeReply(reply, 2).replace(/ .*|\r\n/g, ''));
-        tasks.push({ name, command, args, place, answered });
+        tasks.push({ name, command, args, target, answered });
       });
     });
     const queue = new KeyQueue(needs);
-    if (isTransaction) queue.addAtomic([{ place, tasks, terms: { watched: undefined } }]);
+    if (isTransaction) queue.addAtomic([{ target, tasks, terms: { watched: undefined } }]);
     else for (const task of tasks) queue.add([task]);
     queue.begin();
     return Promise.all(replies);
@@ -59,7 +59,7 @@ async function start(older: readonly string[] = []) {
   /** Disconnects a blocked client as soon as an item is being taken for it. */
   const vanish = async (name: string): Promise<void> => {
     const left = new Promise<void>((resolve) => {
-      const waiter = new WaitingClients(needs).begin([{ name, args: ['k'], place }], 1000, () =>
+      const waiter = new WaitingClients(needs).begin([{ name, args: ['k'], target }], 1000, () =>
         queueMicrotask(() => waiter.leave(true, resolve)),
       );
     });

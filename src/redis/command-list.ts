@@ -4,7 +4,7 @@ import { COMMANDS_ON_KEYS } from './commands/table.ts';
 import { NO_LIST, Pairs, type Reply, Status } from './reply.ts';
 
 /** Positions of the first and last key, counted from the name, and the step between keys. Negative positions count from the end. */
-type KeyPlaces = readonly [first: number, last: number, step: number];
+type KeyPositions = readonly [first: number, last: number, step: number];
 
 /** Commands whose first argument is the number of keys. */
 const COUNTED: readonly string[] = ['LMPOP', 'ZMPOP', 'SINTERCARD', 'ZINTERCARD', 'ZINTER', 'ZUNION', 'ZDIFF'];
@@ -12,9 +12,9 @@ const COUNTED: readonly string[] = ['LMPOP', 'ZMPOP', 'SINTERCARD', 'ZINTERCARD'
 const COUNTED_STORES: readonly string[] = ['ZINTERSTORE', 'ZUNIONSTORE', 'ZDIFFSTORE'];
 const COUNTED_WAITS: readonly string[] = ['BLMPOP', 'BZMPOP'];
 const MOVABLE = [...COUNTED, ...COUNTED_STORES, ...COUNTED_WAITS];
-const SEVERAL: KeyPlaces = [1, -1, 1];
-const TWO: KeyPlaces = [1, 2, 1];
-const KEYS_OF: Readonly<Record<string, KeyPlaces>> = {
+const SEVERAL: KeyPositions = [1, -1, 1];
+const TWO: KeyPositions = [1, 2, 1];
+const KEYS_OF: Readonly<Record<string, KeyPositions>> = {
   ...Object.fromEntries(
     [
       'DEL',
@@ -81,7 +81,7 @@ function keysIn([name = '', ...args]: readonly string[]): readonly string[] {
   if (COUNTED.includes(word)) return args.slice(1, 1 + Number(args[0]));
   if (COUNTED_STORES.includes(word)) return [...args.slice(0, 1), ...args.slice(2, 2 + Number(args[1]))];
   if (COUNTED_WAITS.includes(word)) return args.slice(2, 2 + Number(args[1]));
-  const [first, last, step] = placesOf(word);
+  const [first, last, step] = positionsOf(word);
   const keys =
     first === 0
       ? []
@@ -93,7 +93,8 @@ function keysIn([name = '', ...args]: readonly string[]): readonly string[] {
 /** Returns whether the command names keys. `name` is in upper case. */
 export const hasKeys = (name: string): boolean => Object.hasOwn(KEYS_OF, name) || COMMANDS_ON_KEYS.has(name);
 
-const placesOf = (name: string): KeyPlaces => KEYS_OF[name] ?? (COMMANDS_ON_KEYS.has(name) ? [1, 1, 1] : [0, 0, 0]);
+const positionsOf = (name: string): KeyPositions =>
+  KEYS_OF[name] ?? (COMMANDS_ON_KEYS.has(name) ? [1, 1, 1] : [0, 0, 0]);
 
 function commandRows(others: readonly string[]): ReadonlyMap<string, Reply> {
   const onKeys = [...COMMANDS_ON_KEYS.keys()].filter((name) => !name.includes(' '));
@@ -103,7 +104,7 @@ function commandRows(others: readonly string[]): ReadonlyMap<string, Reply> {
 
 function rowOf(name: string): Reply {
   const command = COMMANDS_ON_KEYS.get(name);
-  const [first, last, step] = placesOf(name);
+  const [first, last, step] = positionsOf(name);
   const { least = 0, most = ANY_NUMBER, isWrite = WRITES.test(name) } = command ?? {};
   const fewest = least + (first === 0 ? 1 : 2);
   const arity = least === most && last === 1 ? fewest : -fewest;

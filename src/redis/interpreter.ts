@@ -8,7 +8,7 @@ import { type BlockingCall, blockingCallOf } from './commands/blocking-call.ts';
 import { CommandError, type KeyCommand, wrongNumber } from './commands/command.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
 import { failureOf } from './errors.ts';
-import { bytesOf, lineOf, type Place, type Task } from './key-group.ts';
+import { bytesOf, keyIdOf, type Target, type Task } from './key-group.ts';
 import { keyOf } from './key-names.ts';
 import { type KeyPlan, type KeyStep, planOf } from './key-plan.ts';
 import type { KeyQueue } from './key-queue.ts';
@@ -188,7 +188,7 @@ export class Interpreter {
 
   private carryOut(plan: KeyPlan, done: Done): void {
     const { steps, join } = plan;
-    const places = steps.map((step) => this.placeOf(step.key, step.command));
+    const targets = steps.map((step) => this.targetOf(step.key, step.command));
     if (this.transaction !== undefined) {
       this.transaction.add(plan);
       return done(new Status('QUEUED'));
@@ -197,7 +197,7 @@ export class Interpreter {
     const answeredAt = join === undefined ? () => done : joining(steps.length, join, done);
     // A spread would take a fiftieth of the time of a GET.
     const taskOf = ({ name, command, args }: KeyStep, index: number): Task => {
-      return { name, command, args, place: places[index] as Place, answered: answeredAt(index) };
+      return { name, command, args, target: targets[index] as Target, answered: answeredAt(index) };
     };
     this.queue.add(steps.map(taskOf));
   }
@@ -213,7 +213,7 @@ export class Interpreter {
   }
 
   /** Authorizes access to a key. Errors: {@link CommandError} for an invalid key; `unauthorized`, `forbidden`. */
-  private placeOf(name: string, { isWrite }: Pick<KeyCommand, 'isWrite'>): Place {
+  private targetOf(name: string, { isWrite }: Pick<KeyCommand, 'isWrite'>): Target {
     const { session } = this;
     const waitedMs = this.origin.waitedMs();
     const { bucket, version, isReadOnly } = session;
@@ -252,25 +252,25 @@ export class Interpreter {
   private runProcedure(procedure: Procedure, name: string, done: Done): void {
     if (this.transaction !== undefined) throw new CommandError(`ERR ${name} is not supported within MULTI`);
     const { reads, writes } = procedure;
-    const places = new Map(reads.map((key) => [key, this.placeOf(key, { isWrite: false })]));
-    for (const key of writes) places.set(key, this.placeOf(key, { isWrite: true }));
-    const work = () => carriedOut(procedure, places, this.queue.needs).catch((error) => this.failureOf(error));
+    const targets = new Map(reads.map((key) => [key, this.targetOf(key, { isWrite: false })]));
+    for (const key of writes) targets.set(key, this.targetOf(key, { isWrite: true }));
+    const work = () => carriedOut(procedure, targets, this.queue.needs).catch((error) => this.failureOf(error));
     this.queue.addAlone(work, done);
   }
 
   private block({ name, keys, argsFor, timeoutMs }: BlockingCall, done: Done): void {
     const command = COMMANDS_ON_KEYS.get(name) as KeyCommand;
     const steps = [...new Set(keys)].map((key) => ({ name, command, key, args: argsFor(key) }));
-    const placed = steps.map((step) => ({ ...step, place: this.placeOf(step.key, command) }));
+    const targeted = steps.map((step) => ({ ...step, target: this.targetOf(step.key, command) }));
     // The client's identity is fixed now: later commands may log in again.
     const bearer = { token: this.session.token, permit: this.session.permit };
     const check = (): void => {
-      for (const { place } of placed)
-        this.needs.service.guard?.check(bearer, () => ({ kind: 'write', bucket: place.bucket, prefix: place.key }));
+      for (const { target } of targeted)
+        this.needs.service.guard?.check(bearer, () => ({ kind: 'write', bucket: target.bucket, prefix: target.key }));
     };
     const work = async (): Promise<Reply> => {
       try {
-        const waiter = this.needs.waiting.begin(placed, timeoutMs, check);
+        const waiter = this.needs.waiting.begin(targeted, timeoutMs, check);
         this.origin.waits(waiter);
         const reply = await waiter.answered;
         this.origin.waits(undefined);
@@ -312,16 +312,16 @@ export class Interpreter {
     WATCH: (keys, done) => {
       if (keys.length === 0) throw wrongNumber('WATCH');
       if (this.transaction !== undefined) return done(new Failure('ERR WATCH inside MULTI is not allowed'));
-      const places = keys.map((key) => this.placeOf(key, { isWrite: false }));
-      if (new Set([...this.watched.keys(), ...places.map(lineOf)]).size > WATCHED_MAX)
+      const targets = keys.map((key) => this.targetOf(key, { isWrite: false }));
+      if (new Set([...this.watched.keys(), ...targets.map(keyIdOf)]).size > WATCHED_MAX)
         throw new CommandError(`ERR a connection can watch at most ${WATCHED_MAX} keys`);
       let left = keys.length;
       let failure: Failure | undefined;
-      for (const place of places) {
+      for (const target of targets) {
         const watched = new WatchedKey();
         // The state that was seen first counts.
-        if (!this.watched.has(lineOf(place))) this.watched.set(lineOf(place), { place, watched });
-        this.queue.watch(place, watched, (failed) => {
+        if (!this.watched.has(keyIdOf(target))) this.watched.set(keyIdOf(target), { target, watched });
+        this.queue.watch(target, watched, (failed) => {
           failure ??= failed;
           if (--left === 0) done(failure ?? OK);
         });
@@ -331,7 +331,7 @@ export class Interpreter {
       const { transaction, watched } = this;
       if (transaction === undefined) throw new CommandError('ERR EXEC without MULTI');
       this.forgetTransaction();
-      const parts = transaction.parts(watched, (key, isWrite) => this.placeOf(key, { isWrite }), done);
+      const parts = transaction.parts(watched, (key, isWrite) => this.targetOf(key, { isWrite }), done);
       if (parts.length > 0) this.queue.addAtomic(parts);
     },
     /** Replies with the number of other owners that have the last write. It is on their disks already. */

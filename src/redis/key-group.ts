@@ -12,12 +12,12 @@ import { applied, areRefusedTogether, entryOf, readAnswers, summarised, updateOf
 import { FIRST_WITH_UNCHANGED, type WatchedKey } from './watched-key.ts';
 
 export interface Task extends Step {
-  readonly place: Place;
+  readonly target: Target;
   answered(reply: Reply): void;
 }
 
 /** The target of a task, and how to execute it. */
-export interface Place {
+export interface Target {
   readonly bucket: string;
   readonly key: string;
   readonly version: RespVersion;
@@ -27,7 +27,7 @@ export interface Place {
   readonly waitedMs: number;
 }
 
-export const lineOf = ({ bucket, key }: Place): string => `${bucket}\0${key}`;
+export const keyIdOf = ({ bucket, key }: Target): string => `${bucket}\0${key}`;
 
 /** Shared by the groups of a connection. */
 export interface GroupNeeds {
@@ -83,17 +83,17 @@ export class KeyGroup implements Work {
 
   constructor(
     private readonly queue: Queue,
-    /** {@link lineOf} `place`. */
-    readonly line: string,
-    readonly place: Place,
+    /** {@link keyIdOf} `place`. */
+    readonly keyId: string,
+    readonly target: Target,
     private readonly terms: Terms | undefined,
   ) {
     this.addedMs = queue.needs.service.options.clock.monotonicMs();
   }
 
   /** Returns whether the task can join this group. */
-  takes({ command, args, place: { version, isReadOnly } }: Task): boolean {
-    if (version !== this.place.version || isReadOnly !== this.place.isReadOnly) return false;
+  takes({ command, args, target: { version, isReadOnly } }: Task): boolean {
+    if (version !== this.target.version || isReadOnly !== this.target.isReadOnly) return false;
     const reads = this.reads + (command.isWrite ? 0 : 1);
     const isMixed = (this.isWrite || command.isWrite) && reads > READS_MAX;
     const isFull = isMixed || this.tasks.length >= TASKS_MAX || this.bytes + bytesOf(args) > BYTES_MAX;
@@ -127,7 +127,7 @@ export class KeyGroup implements Work {
 
   private begin(): void {
     const { buckets } = this.queue.needs;
-    const { bucket } = this.place;
+    const { bucket } = this.target;
     const run = (): void => (this.isWrite ? this.write() : this.read());
     const ready =
       this.isWrite && !buckets.isReady(bucket) ? buckets.whenWritable(bucket) : buckets.whenReadable(bucket);
@@ -142,7 +142,7 @@ export class KeyGroup implements Work {
 
   private get timeoutMs(): number {
     const { clock, limits } = this.queue.needs.service.options;
-    const { waitedMs } = this.place;
+    const { waitedMs } = this.target;
     const sinceMs = Math.max(this.addedMs, this.queue.servedMs);
     const leftMs = WAIT_MS_MAX - waitedMs - (clock.monotonicMs() - sinceMs);
     return Math.min(limits.requestTimeoutMs - waitedMs, leftMs);
@@ -151,7 +151,7 @@ export class KeyGroup implements Work {
   private write(): void {
     const { service } = this.queue.needs;
     const { clock, random } = service.options;
-    const { bucket, key, version } = this.place;
+    const { bucket, key, version } = this.target;
     const { timeoutMs } = this;
     if (timeoutMs < 1) throw LATE;
     const change = updateOf(this.tasks, { version, chance: random.next() }, valueBytesMax(service, bucket));
@@ -195,7 +195,7 @@ export class KeyGroup implements Work {
 
   private read(): void {
     const { service, buckets } = this.queue.needs;
-    const { bucket, key, isReadOnly } = this.place;
+    const { bucket, key, isReadOnly } = this.target;
     // A stale read would miss a change of a watched key.
     const r = this.terms?.watched !== undefined ? 'quorum' : isReadOnly ? 1 : undefined;
     const askedMs = service.options.clock.wallMs();

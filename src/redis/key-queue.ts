@@ -1,7 +1,7 @@
 import type { WriteRequest } from '../coordinator/api.ts';
 import type { StoreError } from '../errors.ts';
 import { failureOf } from './errors.ts';
-import { type GroupNeeds, KeyGroup, lineOf, type Place, type Task, type Terms } from './key-group.ts';
+import { type GroupNeeds, KeyGroup, keyIdOf, type Target, type Task, type Terms } from './key-group.ts';
 import type { Failure, Reply } from './reply.ts';
 import type { WatchedKey } from './watched-key.ts';
 
@@ -15,7 +15,7 @@ export interface QueueNeeds extends GroupNeeds {
 
 /** The commands of a transaction on one key, applied atomically, and only if a watched key is unchanged. */
 export interface AtomicPart {
-  readonly place: Place;
+  readonly target: Target;
   readonly tasks: readonly Task[];
   readonly terms: Terms;
 }
@@ -64,12 +64,12 @@ export class KeyQueue {
     let stage = last !== undefined && (isReading || continues(last, tasks)) ? last : this.newStage(isWrite);
     stage.isWrite ||= isWrite;
     for (const task of tasks) {
-      const line = lineOf(task.place);
-      let group = stage.groups.get(line);
+      const keyId = keyIdOf(task.target);
+      let group = stage.groups.get(keyId);
       if (group?.takes(task) !== true) {
         // If one `MSET` names a key very often, its last value must win.
         if (isWrite && group !== undefined) stage = this.newStage(true);
-        group = this.addGroup(stage, line, task.place);
+        group = this.addGroup(stage, keyId, task.target);
       }
       group.add(task);
     }
@@ -78,17 +78,17 @@ export class KeyQueue {
   /** Applies each part atomically. */
   addAtomic(parts: readonly AtomicPart[]): void {
     const stage = this.newStage(true);
-    for (const { place, tasks, terms } of parts) {
-      const group = this.addGroup(stage, lineOf(place), place, terms);
+    for (const { target, tasks, terms } of parts) {
+      const group = this.addGroup(stage, keyIdOf(target), target, terms);
       for (const task of tasks) group.add(task);
     }
   }
 
   /** Stores the key's state after all earlier commands in `watched`. */
-  watch(place: Place, watched: WatchedKey, done: (failure: Failure | undefined) => void): void {
+  watch(target: Target, watched: WatchedKey, done: (failure: Failure | undefined) => void): void {
     const last = this.stages.at(-1);
     const stage = last?.isWrite === false ? last : this.newStage(false);
-    this.addGroup(stage, lineOf(place), place, { watched, seen: done });
+    this.addGroup(stage, keyIdOf(target), target, { watched, seen: done });
   }
 
   /** Runs `work` while nothing else of this connection is in flight. It must not reject. */
@@ -136,7 +136,7 @@ export class KeyQueue {
     const [stage] = this.stages;
     if (stage !== undefined) {
       stage.open--;
-      if (group !== undefined && stage.groups.get(group.line) === group) stage.groups.delete(group.line);
+      if (group !== undefined && stage.groups.get(group.keyId) === group) stage.groups.delete(group.keyId);
     }
     this.begin();
   }
@@ -154,9 +154,9 @@ export class KeyQueue {
     return stage;
   }
 
-  private addGroup(stage: Stage, line: string, place: Place, terms?: Terms): KeyGroup {
-    const group = new KeyGroup(this, line, place, terms);
-    stage.groups.set(line, group);
+  private addGroup(stage: Stage, keyId: string, target: Target, terms?: Terms): KeyGroup {
+    const group = new KeyGroup(this, keyId, target, terms);
+    stage.groups.set(keyId, group);
     stage.waiting.push(group);
     stage.open++;
     return group;
@@ -166,5 +166,5 @@ export class KeyQueue {
 /** Returns whether the command can join the group on the stage's only key. */
 function continues({ open, groups }: Stage, [task, ...others]: readonly Task[]): boolean {
   if (open !== 1 || task === undefined || others.length > 0) return false;
-  return groups.get(lineOf(task.place))?.takes(task) === true;
+  return groups.get(keyIdOf(task.target))?.takes(task) === true;
 }

@@ -1,17 +1,17 @@
 import { CROSS_SLOT } from './commands/blocking-call.ts';
 import { CommandError } from './commands/command.ts';
-import { bytesOf, lineOf, type Place, type Task } from './key-group.ts';
+import { bytesOf, keyIdOf, type Target, type Task } from './key-group.ts';
 import type { KeyPlan, KeyStep } from './key-plan.ts';
 import type { AtomicPart } from './key-queue.ts';
 import { type Failure, NO_LIST, type Reply } from './reply.ts';
 import type { WatchedKey } from './watched-key.ts';
 
 export interface Watch {
-  readonly place: Place;
+  readonly target: Target;
   readonly watched: WatchedKey;
 }
 
-/** The watched keys of a connection, by {@link lineOf} their place: a client may select another database meanwhile. */
+/** The watched keys of a connection, by {@link keyIdOf} their place: a client may select another database meanwhile. */
 export type Watches = ReadonlyMap<string, Watch>;
 
 /** Approximate overhead of a step. */
@@ -36,11 +36,11 @@ export class Transaction {
    * with compare-and-set if the client watches that key. On several keys they are applied key by key, and only if all
    * are idempotent: so the client can retry the transaction after an error.
    *
-   * Errors: `EXECABORT`, `CROSSSLOT`, those of `placeOf`; then nothing was changed.
+   * Errors: `EXECABORT`, `CROSSSLOT`, those of `targetOf`; then nothing was changed.
    */
   parts(
     watches: Watches,
-    placeOf: (key: string, isWrite: boolean) => Place,
+    targetOf: (key: string, isWrite: boolean) => Target,
     done: (reply: Reply) => void,
   ): readonly AtomicPart[] {
     if (this.isBroken) throw new CommandError('EXECABORT Transaction discarded because of previous errors.');
@@ -56,21 +56,21 @@ export class Transaction {
     if (keys.size > 1 && !mayBeSplit) throw new CommandError(`${CROSS_SLOT}this MULTI`);
     const replies = new Map<KeyStep, Reply>();
     return Array.from(keys, ([key, own]) => {
-      const place = placeOf(
+      const target = targetOf(
         key,
         own.some(({ command }) => command.isWrite),
       );
-      const watched = watches.get(lineOf(place))?.watched;
+      const watched = watches.get(keyIdOf(target))?.watched;
       if (watches.size > (watched === undefined ? 0 : 1))
         throw new CommandError(`${CROSS_SLOT}WATCH and MULTI on different keys`);
       const taskOf = (step: KeyStep): Task => ({
         ...step,
-        place,
+        target,
         answered: (reply) => {
           if (replies.set(step, reply).size === steps.length) done(this.joined(replies));
         },
       });
-      return { place, tasks: own.map(taskOf), terms: { watched, unmet: () => done(NO_LIST) } };
+      return { place: target, tasks: own.map(taskOf), terms: { watched, unmet: () => done(NO_LIST) } };
     });
   }
 
@@ -86,8 +86,8 @@ export class Transaction {
       if (--left <= 0) done(refusal ?? this.joined(new Map()));
     };
     if (left === 0) checked(undefined);
-    return Array.from(watches.values(), ({ place, watched }) => ({
-      place,
+    return Array.from(watches.values(), ({ target, watched }) => ({
+      place: target,
       tasks: [],
       terms: { watched, unmet: () => checked(NO_LIST), seen: checked },
     }));

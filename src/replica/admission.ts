@@ -6,11 +6,11 @@ import type { MembershipView } from '../membership/membership-view.ts';
 import { NO_GRANT, type Permissions } from '../membership/permissions.ts';
 import type { Store } from '../ports.ts';
 import type { KeyAddress, ReplicateRequest } from '../protocol.ts';
-import type { Ownership, Place } from './ownership.ts';
+import type { Ownership, PartitionRole } from './ownership.ts';
 
 interface Demand {
   /** This node's role for the partition, by the view on which the message was sent. */
-  readonly place: Place;
+  readonly role: PartitionRole;
   /**
    * The state of this node's data. `examined`: it has not lost its data since its last grant. Otherwise it would not know whose writes it must refuse
    * (rule C9). `granted`: the folder is not an older copy. `readable`: granted, or no leader can be found.
@@ -22,15 +22,15 @@ interface Demand {
 
 /** Preconditions for handling a partition message. A refusal changes nothing. */
 const DEMANDS = {
-  read: { place: 'owner' },
-  readPartly: { place: 'holder' },
-  list: { place: 'owner' },
-  replicate: { place: 'owner', data: 'examined', isWrite: true },
+  read: { role: 'owner' },
+  readPartly: { role: 'holder' },
+  list: { role: 'owner' },
+  replicate: { role: 'owner', data: 'examined', isWrite: true },
   // It names no write, but its acknowledgement counts.
-  hint: { place: 'fallback', data: 'granted', isWrite: true },
-  readHint: { place: 'fallback', data: 'readable' },
-  missing: { place: 'holder', data: 'granted' },
-  compare: { place: 'holder', data: 'granted' },
+  hint: { role: 'fallback', data: 'granted', isWrite: true },
+  readHint: { role: 'fallback', data: 'readable' },
+  missing: { role: 'holder', data: 'granted' },
+  compare: { role: 'holder', data: 'granted' },
 } as const satisfies Record<string, Demand>;
 
 export interface AdmissionNeeds {
@@ -55,8 +55,8 @@ export function admission({ ownership, permissions, store, checkStart, currentVi
     readable: () => permissions.mayRead,
   };
   return (message, address) => {
-    const { place, data, isWrite }: Demand = DEMANDS[message];
-    ownership.check(address, place);
+    const { role, data, isWrite }: Demand = DEMANDS[message];
+    ownership.check(address, role);
     if (data !== undefined && !isReady[data](address.partition)) throw new StoreError('not-ready', NO_GRANT);
     if (isWrite !== true) return;
     rejectEventualWrite(currentView(), address as ReplicateRequest);

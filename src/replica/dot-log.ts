@@ -11,7 +11,7 @@ interface ActorKeys {
   readonly keys: ObjectKey[];
 }
 
-const PLACES_MAX = 262_144;
+const SLOTS_MAX = 262_144;
 /** A dot that is further ahead drops the others: that costs less than the empty places in between. */
 const GAP_MAX = 1024;
 
@@ -21,7 +21,7 @@ export class DotLogs {
   /** Places in memory, including empty ones. */
   size = 0;
 
-  constructor(private readonly placesMax = PLACES_MAX) {}
+  constructor(private readonly slotsMax = SLOTS_MAX) {}
 
   add(): DotLog {
     const log = new DotLog(this);
@@ -36,11 +36,11 @@ export class DotLogs {
 
   /** Writes that all owners have are kept for change feeds while there is room. */
   get isCrowded(): boolean {
-    return this.size > this.placesMax / 2;
+    return this.size > this.slotsMax / 2;
   }
 
   keepWithinLimit(): void {
-    if (this.size > this.placesMax) for (const log of this.logs) log.forgetHalf();
+    if (this.size > this.slotsMax) for (const log of this.logs) log.forgetHalf();
   }
 }
 
@@ -164,7 +164,7 @@ export function keysOfDots(
 
 /** The maximum size of the records of all partitions together. */
 const RECORD_BYTES_MAX = 16 * 1024 * 1024;
-const EMPTY_PLACE = 0;
+const EMPTY_SLOT = 0;
 const WRITE = 1;
 const DELETION = 2;
 
@@ -215,7 +215,7 @@ function encoded(log: DotLog, bytesMax: number): Uint8Array {
     out.varint(first + from).varint(keys.length - from);
     for (let at = from; at < keys.length; at++) {
       const key = keys[at];
-      if (key === undefined) out.u8(EMPTY_PLACE);
+      if (key === undefined) out.u8(EMPTY_SLOT);
       else out.u8(hasDot(log.deletionsOf(key), { actor, counter: first + at }) ? DELETION : WRITE).string(key);
     }
   }
@@ -229,7 +229,7 @@ function read(source: ByteReader, log: DotLog): void {
     const end = first + source.varint();
     for (let counter = first; counter < end; counter++) {
       const kind = source.u8();
-      if (kind !== EMPTY_PLACE) log.add({ actor, counter }, decodedObjectKey(source.string()), kind === DELETION);
+      if (kind !== EMPTY_SLOT) log.add({ actor, counter }, decodedObjectKey(source.string()), kind === DELETION);
     }
   }
 }

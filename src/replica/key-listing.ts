@@ -111,7 +111,7 @@ export async function listOwned(needs: ListNeeds, request: ListRequest, withinMs
   return { ...shown, partitions: [...served] };
 }
 
-interface Place {
+interface ScannedKey {
   readonly partition: Partition;
   readonly key: ObjectKey;
   /** Filled. Set only if values are listed, and for small objects. */
@@ -124,7 +124,7 @@ class PartitionWalk {
   /** Everything up to this key has been scanned. */
   private passed: ObjectKey;
   private isOver = false;
-  private found: Place[] = [];
+  private found: ScannedKey[] = [];
 
   constructor(
     private readonly needs: ListNeeds,
@@ -144,7 +144,7 @@ class PartitionWalk {
   }
 
   /** The keys found since the last call. */
-  taken(): readonly Place[] {
+  taken(): readonly ScannedKey[] {
     const { found } = this;
     this.found = [];
     return found;
@@ -206,11 +206,11 @@ class PartitionWalk {
 }
 
 /** Adds the stored values to the keys. The page ends where they exceed the limit. */
-function withContainers({ replica }: ListNeeds, page: KeyPage<Place>): KeyPage<ListedKey> {
+function withContainers({ replica }: ListNeeds, page: KeyPage<ScannedKey>): KeyPage<ListedKey> {
   const entries: ListedKey[] = [];
   let bytes = 0;
-  for (const place of page.entries) {
-    const { key, container = containerNow(replica, place) } = place;
+  for (const scanned of page.entries) {
+    const { key, container = containerNow(replica, scanned) } = scanned;
     bytes += versionBytes(container.siblings);
     if (bytes > PAGE_BYTES && entries.length > 0) return { entries, next: key };
     if (replica.visible(key, container.siblings).length > 0) entries.push({ key, container });
@@ -218,7 +218,7 @@ function withContainers({ replica }: ListNeeds, page: KeyPage<Place>): KeyPage<L
   return { entries, next: page.next };
 }
 
-function containerNow(replica: Replica, { partition, key }: Place): Container {
+function containerNow(replica: Replica, { partition, key }: ScannedKey): Container {
   const copy = replica.copy(partition);
   return fill(copy.container(key), copy.causalClock);
 }

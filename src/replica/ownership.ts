@@ -9,7 +9,7 @@ import type { KeyAddress } from '../protocol.ts';
 export const GRACE_MS = 1000;
 
 /** A node's role for a partition. A `holder` has a copy: as an owner, a next or a former one. A `fallback` accepts writes for unreachable owners. */
-export type Place = 'owner' | 'holder' | 'fallback';
+export type PartitionRole = 'owner' | 'holder' | 'fallback';
 
 /** The stage of a partition before the present one. */
 interface Before {
@@ -43,14 +43,14 @@ export class Ownership {
    * Errors: conflict (this node has no view yet, the sender's is outdated, or this node has another role). A former owner serves the requests of the
    * stage in which it still was one.
    */
-  check(address: Omit<KeyAddress, 'key'>, place: Place = 'owner'): void {
+  check(address: Omit<KeyAddress, 'key'>, role: PartitionRole = 'owner'): void {
     const view = this.checkedView(address);
     const { partition, epoch } = address;
     const isOwner = view.owns(this.self, partition);
-    if (isOwner ? place !== 'fallback' : place === 'fallback') return;
-    const isServed = place === 'holder' || (place === 'owner' && epoch < view.since(partition));
+    if (isOwner ? role !== 'fallback' : role === 'fallback') return;
+    const isServed = role === 'holder' || (role === 'owner' && epoch < view.since(partition));
     if (!isServed || !view.holds(this.self, partition))
-      throw new StoreError('conflict', `this node is no ${place} of partition ${partition}`);
+      throw new StoreError('conflict', `this node is no ${role} of partition ${partition}`);
   }
 
   /** Errors: conflict if the member is not an owner. */

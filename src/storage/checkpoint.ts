@@ -6,7 +6,7 @@ import type { Contents } from './contents.ts';
 import type { StateWrite } from './devices.ts';
 import { isNoSpace, NO_SPACE_MS } from './disk.ts';
 import { storedBytes } from './lmdb-file.ts';
-import type { Memtable, Place } from './memtable.ts';
+import type { Memtable, Region } from './memtable.ts';
 import {
   type CheckedTable,
   clockKey,
@@ -113,12 +113,12 @@ export class Checkpointer {
   private *writes(frozen: Memtable): Generator<readonly StateWrite[]> {
     for (const partition of frozen.objects.keys()) {
       for (const { key, entry } of frozen.objectsBehind(partition, undefined)) {
-        const { was, place, value } = entry;
-        this.contents.counts.replace(partition, was, place);
-        const left = was === place ? 'nowhere' : was;
+        const { oldRegion, region, value } = entry;
+        this.contents.counts.replace(partition, oldRegion, region);
+        const left = oldRegion === region ? 'nowhere' : oldRegion;
         yield [
           ...(left === 'nowhere' ? [] : [this.table.entry(stateKeyAt(left, partition, key), undefined)]),
-          ...(place === 'nowhere' ? [] : [this.table.entry(stateKeyAt(place, partition, key), value)]),
+          ...(region === 'nowhere' ? [] : [this.table.entry(stateKeyAt(region, partition, key), value)]),
         ];
       }
     }
@@ -161,8 +161,8 @@ export class Checkpointer {
   }
 }
 
-const stateKeyAt = (place: Exclude<Place, 'nowhere'>, partition: Partition, key: ObjectKey): Buffer =>
-  place === 'tombstones' ? tombstoneStateKey(partition, key) : objectStateKey(partition, key);
+const stateKeyAt = (region: Exclude<Region, 'nowhere'>, partition: Partition, key: ObjectKey): Buffer =>
+  region === 'tombstones' ? tombstoneStateKey(partition, key) : objectStateKey(partition, key);
 
 function bytesOf({ key, value }: StateWrite): number {
   return key.length + (value?.length ?? 0);

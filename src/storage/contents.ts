@@ -5,7 +5,7 @@ import { isTombstone } from '../core/kinds/tombstone.ts';
 import type { Sequence, StoredObject } from '../ports.ts';
 import type { StateWrite } from './devices.ts';
 import { type LogRecord, type ObjectRecord, spliceBetween, spliced } from './log-format.ts';
-import { type Found, Memtable, type MemtableEntry, overlaid, type Place } from './memtable.ts';
+import { type Found, Memtable, type MemtableEntry, overlaid, type Region } from './memtable.ts';
 import {
   ALL_CLOCKS,
   ALL_COUNTS,
@@ -47,7 +47,7 @@ export class Contents {
   /** Whether new tombstones are stored apart from values in the state table. Reads find the others too. */
   private areTombstonesApart: boolean;
   /** The place of the key that was read or changed last. A key is read just before it is changed, so this saves a lookup. */
-  private last: { readonly partition: Partition; readonly key: ObjectKey; readonly place: Place } | undefined;
+  private last: { readonly partition: Partition; readonly key: ObjectKey; readonly region: Region } | undefined;
 
   constructor(
     private readonly table: CheckedTable,
@@ -73,12 +73,12 @@ export class Contents {
     switch (record.kind) {
       case 'object': {
         const { partition, key, object, dots } = record;
-        const was = this.placeOf(partition, key);
-        const place = this.placeFor(object);
-        this.objects += Number(place !== 'nowhere') - Number(was !== 'nowhere');
-        this.last = { partition, key, place };
+        const oldRegion = this.regionOf(partition, key);
+        const region = this.regionFor(object);
+        this.objects += Number(region !== 'nowhere') - Number(oldRegion !== 'nowhere');
+        this.last = { partition, key, region };
         const added = logged.kind === 'splice' ? logged.inserted.length : (object?.length ?? 0);
-        this.active.putObject(partition, key, object, sequence, was, place, added);
+        this.active.putObject(partition, key, object, sequence, oldRegion, region, added);
         if (dots.length > 0) this.clocks.set(partition, addDots(this.causalClock(partition), dots));
         return;
       }
@@ -123,17 +123,17 @@ export class Contents {
   read(partition: Partition, key: ObjectKey): Uint8Array | undefined {
     const recent = this.recent(partition, key);
     if (recent !== undefined) {
-      this.last = { partition, key, place: recent.place };
+      this.last = { partition, key, region: recent.region };
       return recent.value;
     }
     const where = `an object of partition ${partition}`;
-    let place: Place = 'values';
+    let region: Region = 'values';
     let value = this.table.get(objectStateKey(partition, key), where);
     if (value === undefined && this.counts.hasTombstonesIn(partition)) {
-      place = 'tombstones';
+      region = 'tombstones';
       value = this.table.get(tombstoneStateKey(partition, key), where);
     }
-    this.last = { partition, key, place: value === undefined ? 'nowhere' : place };
+    this.last = { partition, key, region: value === undefined ? 'nowhere' : region };
     return value;
   }
 
@@ -161,7 +161,7 @@ export class Contents {
         ? overlaid(values, this.stored(partition, tombstoneBounds(partition, after), 'tombstones'))
         : values;
     for (const { key, entry } of overlaid(recent, overlaid(older, stored))) {
-      if (entry.isRemoved || (entry.place === 'tombstones' && !withTombstones)) continue;
+      if (entry.isRemoved || (entry.region === 'tombstones' && !withTombstones)) continue;
       const object = entry.value;
       bytes += key.length + (object?.length ?? 0);
       if (found.length > 0 && bytes > bytesMax) break;
@@ -201,7 +201,7 @@ export class Contents {
   private *storedMeta(prefix: string, after: string): Generator<Found<string>, void> {
     const [, end] = metaBounds(prefix);
     for (const { key, value } of this.table.range([keyBehind(metaStateKey(after)), end], `records ${prefix}*`))
-      yield { key: metaKeyText(key), entry: { isRemoved: false, value, place: 'values' } };
+      yield { key: metaKeyText(key), entry: { isRemoved: false, value, region: 'values' } };
   }
 
   private recentMeta(prefix: string): ReadonlyMap<string, MemtableEntry> {
@@ -257,24 +257,25 @@ export class Contents {
   }
 
   /** Where the state table will have the key's object after all changes so far. */
-  private placeOf(partition: Partition, key: ObjectKey): Place {
+  private regionOf(partition: Partition, key: ObjectKey): Region {
     const { last } = this;
-    if (last?.partition === partition && last.key === key) return last.place;
+    if (last?.partition === partition && last.key === key) return last.region;
     const recent = this.recent(partition, key);
-    if (recent !== undefined) return recent.place;
-    const has = (place: Buffer): boolean => this.table.count([place, keyBehind(place)], `partition ${partition}`) > 0;
+    if (recent !== undefined) return recent.region;
+    const has = (stateKey: Buffer): boolean =>
+      this.table.count([stateKey, keyBehind(stateKey)], `partition ${partition}`) > 0;
     if (has(objectStateKey(partition, key))) return 'values';
     return this.counts.hasTombstonesIn(partition) && has(tombstoneStateKey(partition, key)) ? 'tombstones' : 'nowhere';
   }
 
-  private placeFor(object: Uint8Array | undefined): Place {
+  private regionFor(object: Uint8Array | undefined): Region {
     if (object === undefined) return 'nowhere';
     return this.areTombstonesApart && isTombstone(object) ? 'tombstones' : 'values';
   }
 
-  private *stored(partition: Partition, bounds: Bounds, place: Place): Generator<Found<ObjectKey>, void> {
+  private *stored(partition: Partition, bounds: Bounds, region: Region): Generator<Found<ObjectKey>, void> {
     for (const { key, value } of this.table.range(bounds, `partition ${partition}`))
-      yield { key: objectKeyText(key), entry: { isRemoved: false, value, place } };
+      yield { key: objectKeyText(key), entry: { isRemoved: false, value, region } };
   }
 }
 
@@ -335,11 +336,11 @@ class ObjectCounts {
   }
 
   /** Counts an object that is about to be written to the table, moved within it, or removed from it. */
-  replace(partition: Partition, was: Place, place: Place): void {
-    if (was === place) return;
-    const moved = Number(place === 'tombstones') - Number(was === 'tombstones');
+  replace(partition: Partition, oldRegion: Region, region: Region): void {
+    if (oldRegion === region) return;
+    const moved = Number(region === 'tombstones') - Number(oldRegion === 'tombstones');
     if (moved !== 0) this.tombstones.set(partition, (this.tombstones.get(partition) ?? 0) + moved);
-    const added = Number(place !== 'nowhere') - Number(was !== 'nowhere');
+    const added = Number(region !== 'nowhere') - Number(oldRegion !== 'nowhere');
     if (added === 0) return;
     this.counts.set(partition, this.of(partition) + added);
     this.changed.add(partition);

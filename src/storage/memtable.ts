@@ -6,7 +6,7 @@ import { storedBytes } from './lmdb-file.ts';
  * Where the state table has an object. Tombstones are stored after all values of their partition, so that listings need not skip them. Until this
  * folder may use that ({@link ../ports.ts Store.keepTombstonesApart}), they are among the values.
  */
-export type Place = 'nowhere' | 'values' | 'tombstones';
+export type Region = 'nowhere' | 'values' | 'tombstones';
 
 /** The latest change of each key that is in the log and not yet in the state table. */
 export class Memtable {
@@ -34,8 +34,8 @@ export class Memtable {
     key: ObjectKey,
     object: Uint8Array | undefined,
     sequence: Sequence,
-    was: Place,
-    place: Place,
+    oldRegion: Region,
+    region: Region,
     added: number,
   ): void {
     let entries = this.objects.get(partition);
@@ -43,9 +43,10 @@ export class Memtable {
       entries = new Map();
       this.objects.set(partition, entries);
     }
-    const entry = this.put(entries, key, object, sequence, was, added);
-    if (entry.was === 'values') this.goneValues += Number(entry.place === 'values') - Number(place === 'values');
-    entry.place = place;
+    const entry = this.put(entries, key, object, sequence, oldRegion, added);
+    if (entry.oldRegion === 'values')
+      this.goneValues += Number(entry.region === 'values') - Number(region === 'values');
+    entry.region = region;
   }
 
   putMeta(key: string, value: Uint8Array | undefined, sequence: Sequence): void {
@@ -71,12 +72,12 @@ export class Memtable {
     key: K,
     value: Uint8Array | undefined,
     sequence: Sequence,
-    was: Place,
+    oldRegion: Region,
     added: number,
   ): MemtableEntry {
     let entry = entries.get(key);
     if (entry === undefined) {
-      entry = new MemtableEntry(was);
+      entry = new MemtableEntry(oldRegion);
       entries.set(key, entry);
       this.entries++;
       this.bytes += key.length + ENTRY_BYTES;
@@ -118,13 +119,13 @@ export class MemtableEntry {
   private end: number;
 
   /** Where the state table has the object once this memtable is written to it. */
-  place: Place;
+  region: Region;
 
   constructor(
     /** Where the state table has it before that. */
-    readonly was: Place,
+    readonly oldRegion: Region,
   ) {
-    this.place = was;
+    this.region = oldRegion;
     this.sequence = 0;
     this.memory = undefined;
     this.start = 0;
@@ -154,7 +155,7 @@ const SLAB_BYTES = 1 << 16;
 const ENTRY_BYTES = 120;
 
 /** A key with its latest change in one of the layers: a memtable, or the state table. */
-export interface Found<Key, Entry = Pick<MemtableEntry, 'isRemoved' | 'value' | 'place'>> {
+export interface Found<Key, Entry = Pick<MemtableEntry, 'isRemoved' | 'value' | 'region'>> {
   readonly key: Key;
   readonly entry: Entry;
 }

@@ -85,13 +85,13 @@ async function replayLog(
   logged: LoggedWrites,
 ): Promise<Sequence> {
   let last = completed;
-  let end: Place | undefined;
+  let end: LogPosition | undefined;
   let droppedBytes = 0;
   let renewed: LogSegment | undefined;
-  for await (const place of scanLog(segments, checksum32)) {
-    const { group } = place;
+  for await (const position of scanLog(segments, checksum32)) {
+    const { group } = position;
     if (group === undefined) {
-      end ??= place;
+      end ??= position;
       continue;
     }
     const groupLast = group.first + group.count - 1;
@@ -100,21 +100,21 @@ async function replayLog(
       continue;
     }
     if (droppedBytes === 0 && group.first <= last + 1) {
-      if (renewed !== place.segment) await place.segment.renew(place.content);
-      renewed = place.segment;
+      if (renewed !== position.segment) await position.segment.renew(position.content);
+      renewed = position.segment;
       // A checkpoint may have ended in the middle of the group.
       const first = last + 1;
-      const records = recordsAt(place, group);
+      const records = recordsAt(position, group);
       logged.add(records);
       await take(first, records.slice(first - group.first));
       last = groupLast;
       end = undefined;
       continue;
     }
-    end ??= place;
+    end ??= position;
     if (group.flushed > last)
       throw damage(end, `change ${last + 1} is missing, which change ${group.first} knew to be on disk`);
-    droppedBytes += group.end - place.offset;
+    droppedBytes += group.end - position.offset;
   }
   if (end !== undefined) {
     const fields = { segment: end.segment.name, offset: end.offset, wholeGroupBytes: droppedBytes, lastChange: last };
@@ -124,7 +124,7 @@ async function replayLog(
 }
 
 /** The location of a group. */
-interface Place {
+interface LogPosition {
   readonly segment: LogSegment;
   /** The content of the whole segment. */
   readonly content: Uint8Array;
@@ -137,7 +137,7 @@ interface Place {
  * Yields every group written since its segment was recycled, in the order in which they were written. After a damaged one it searches for the next
  * one byte by byte.
  */
-async function* scanLog(segments: readonly LogSegment[], checksum32: Checksum32): AsyncGenerator<Place> {
+async function* scanLog(segments: readonly LogSegment[], checksum32: Checksum32): AsyncGenerator<LogPosition> {
   for (const segment of segments) {
     const content = await readSegment(segment);
     let offset = 0;
@@ -160,18 +160,18 @@ async function readSegment(segment: LogSegment): Promise<Buffer> {
 
 const READ_BYTES = 1 << 20;
 
-function recordsAt(place: Place, group: LogGroup): readonly LogRecord[] {
+function recordsAt(position: LogPosition, group: LogGroup): readonly LogRecord[] {
   try {
     return recordsOf(group);
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
-    throw damage(place, `change ${group.first} is in no known form (${error.message})`);
+    throw damage(position, `change ${group.first} is in no known form (${error.message})`);
   }
 }
 
-function damage(place: Place, what: string): FatalError {
+function damage(position: LogPosition, what: string): FatalError {
   return new FatalError(
-    `The log is damaged in ${place.segment.name} at offset ${place.offset}: ${what}. ` +
+    `The log is damaged in ${position.segment.name} at offset ${position.offset}: ${what}. ` +
       'This node cannot start with this data. Set the folder aside and start with an empty one: the node then fetches everything from the other owners.',
   );
 }

@@ -155,10 +155,10 @@ export function admission({ disk, state, log, owed }: RoomFigures, kept: number)
   const left = free - owed - outside;
   const spare = free - owed + log.returning + state.reusable - kept;
   // Changes beyond the present segments take twice the disk space: in a new segment, then in the state.
-  const place = Math.min(left, Math.max(log.ready, (left + log.ready - log.segmentBytes) / 2));
+  const fits = Math.min(left, Math.max(log.ready, (left + log.ready - log.segmentBytes) / 2));
   return {
-    added: Math.min(place, spare),
-    logged: Math.max(place, log.ready),
+    added: Math.min(fits, spare),
+    logged: Math.max(fits, log.ready),
     // By then the content of the memtables may have gone to free pages of the state.
     addedLater: Math.min(free + log.returning - outside, spare),
   };

@@ -74,14 +74,14 @@ export function metaBounds(prefix: string): Bounds {
 }
 
 export function objectStateKey(partition: Partition, key: ObjectKey): Buffer {
-  return placed(valuePrefix(partition), key);
+  return prefixed(valuePrefix(partition), key);
 }
 
 export function tombstoneStateKey(partition: Partition, key: ObjectKey): Buffer {
-  return placed(tombstonePrefix(partition), key);
+  return prefixed(tombstonePrefix(partition), key);
 }
 
-function placed(prefix: Buffer, key: ObjectKey): Buffer {
+function prefixed(prefix: Buffer, key: ObjectKey): Buffer {
   const bytes = Buffer.allocUnsafe(prefix.length + Buffer.byteLength(key));
   bytes.set(prefix);
   bytes.write(key, prefix.length);

@@ -126,8 +126,8 @@ export class Authorities {
 
   private inFile(): CertificateAuthority | undefined {
     try {
-      const places = this.readSeeds().map((seed) => this.seeds.findIndex((own) => own.equals(seed)));
-      return this.all[places.find((place) => place >= 0) ?? -1];
+      const indexes = this.readSeeds().map((seed) => this.seeds.findIndex((own) => own.equals(seed)));
+      return this.all[indexes.find((index) => index >= 0) ?? -1];
     } catch (error) {
       // The file may be being written.
       this.logger.warn({ reason: messageOf(error) }, 'the secret cannot be read: the one in use stays');

@@ -38,7 +38,7 @@ export function useOneStop<E extends HTMLElement>(columns = 1): { readonly curre
 function nextStop(event: KeyboardEvent, stops: readonly HTMLElement[], columns: number): HTMLElement | undefined {
   const at = stops.indexOf(event.target as HTMLElement);
   if (at < 0 || event.altKey || event.ctrlKey || event.metaKey) return undefined;
-  const places: Readonly<Record<string, number>> = {
+  const positions: Readonly<Record<string, number>> = {
     ArrowDown: at + columns,
     ArrowUp: at - columns,
     ArrowRight: at + 1,
@@ -46,5 +46,5 @@ function nextStop(event: KeyboardEvent, stops: readonly HTMLElement[], columns: 
     Home: 0,
     End: stops.length - 1,
   };
-  return stops[places[event.key] ?? -1];
+  return stops[positions[event.key] ?? -1];
 }

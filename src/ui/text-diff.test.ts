@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { piecesOf, placesIn, withLineEnds, withPlainEnds } from './text-diff.ts';
+import { piecesOf, positionsIn, withLineEnds, withPlainEnds } from './text-diff.ts';
 
 const letters = fc.array(fc.constantFrom('a', 'b', 'c'), { maxLength: 12 });
 
@@ -14,10 +14,10 @@ function longestCommon([a, ...as]: readonly string[], [b, ...bs]: readonly strin
 it('finds as many common items as there are, in their order', () => {
   fc.assert(
     fc.property(letters, letters, (a, b) => {
-      const places = placesIn(a, b);
-      const found = places.filter((place) => place >= 0);
+      const positions = positionsIn(a, b);
+      const found = positions.filter((position) => position >= 0);
       expect(found).toEqual([...new Set(found)].sort((one, other) => one - other));
-      for (const [i, place] of places.entries()) if (place >= 0) expect(b[place]).toBe(a[i]);
+      for (const [i, position] of positions.entries()) if (position >= 0) expect(b[position]).toBe(a[i]);
       expect(found).toHaveLength(longestCommon(a, b));
     }),
   );
@@ -25,8 +25,8 @@ it('finds as many common items as there are, in their order', () => {
 
 it('gives up on lists that have little in common, but for their beginning and end', () => {
   const middle = (sign: string) => Array.from({ length: 3000 }, (_, i) => `${sign}${i}`);
-  const places = placesIn(['a', ...middle('x'), 'b'], ['a', ...middle('y'), 'b']);
-  expect([places[0], places[1], places.at(-1)]).toEqual([0, -1, 3001]);
+  const positions = positionsIn(['a', ...middle('x'), 'b'], ['a', ...middle('y'), 'b']);
+  expect([positions[0], positions[1], positions.at(-1)]).toEqual([0, -1, 3001]);
 });
 
 it('tells what others lack', () => {

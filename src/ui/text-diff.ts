@@ -4,14 +4,14 @@
 const DIFFERENCES_MAX = 1000;
 
 /** For each item of `a`, its index in `b`, or -1. The indexes are ascending. */
-export function placesIn(a: readonly string[], b: readonly string[]): readonly number[] {
-  const places = new Array<number>(a.length).fill(-1);
+export function positionsIn(a: readonly string[], b: readonly string[]): readonly number[] {
+  const positions = new Array<number>(a.length).fill(-1);
   let start = 0;
-  while (start < a.length && start < b.length && a[start] === b[start]) places[start] = start++;
+  while (start < a.length && start < b.length && a[start] === b[start]) positions[start] = start++;
   let [aEnd, bEnd] = [a.length, b.length];
-  while (aEnd > start && bEnd > start && a[aEnd - 1] === b[bEnd - 1]) places[--aEnd] = --bEnd;
-  for (const [x, y] of matches(a.slice(start, aEnd), b.slice(start, bEnd))) places[start + x] = start + y;
-  return places;
+  while (aEnd > start && bEnd > start && a[aEnd - 1] === b[bEnd - 1]) positions[--aEnd] = --bEnd;
+  for (const [x, y] of matches(a.slice(start, aEnd), b.slice(start, bEnd))) positions[start + x] = start + y;
+  return positions;
 }
 
 function matches(a: readonly string[], b: readonly string[]): readonly (readonly [number, number])[] {
@@ -65,10 +65,10 @@ export function piecesOf(text: string, others: readonly string[]): readonly Piec
   const cut = (one: string): readonly string[] =>
     one.match(isLong ? /[^\n]*\n|[^\n]+/g : /[\p{L}\p{N}_]+|\s+|./gsu) ?? [];
   const parts = cut(text);
-  const places = others.map((other) => placesIn(parts, cut(other)));
+  const positions = others.map((other) => positionsIn(parts, cut(other)));
   const pieces: { text: string; isOwn: boolean }[] = [];
   for (const [i, part] of parts.entries()) {
-    const isOwn = places.some((places) => places[i] === -1);
+    const isOwn = positions.some((positions) => positions[i] === -1);
     const last = pieces.at(-1);
     if (last?.isOwn === isOwn) last.text += part;
     else pieces.push({ text: part, isOwn });
@@ -97,18 +97,18 @@ export function withLineEnds(typed: string, before: string): string {
 
 /** For each item, the index of the same or the replaced item in an earlier list. -1 if it was added. */
 export function originsOf(items: readonly string[], before: readonly string[]): readonly number[] {
-  const places = placesIn(items, before);
+  const positions = positionsIn(items, before);
   const limits: number[] = [];
   let limit = before.length;
   for (let i = items.length - 1; i >= 0; i--) {
-    const place = places[i] ?? -1;
-    if (place >= 0) limit = place;
+    const position = positions[i] ?? -1;
+    if (position >= 0) limit = position;
     limits[i] = limit;
   }
   let next = 0;
-  return places.map((place, i) => {
-    if (place < 0 && next >= (limits[i] ?? 0)) return -1;
-    const origin = place < 0 ? next : place;
+  return positions.map((position, i) => {
+    if (position < 0 && next >= (limits[i] ?? 0)) return -1;
+    const origin = position < 0 ? next : position;
     next = origin + 1;
     return origin;
   });

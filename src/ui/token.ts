@@ -2,21 +2,21 @@
 import { signal } from './signal.ts';
 import { forgetUnsaved } from './unsaved.ts';
 
-const PLACE = 'quorate-token';
+const STORAGE_KEY = 'quorate-token';
 
 /** Why the node requires a token, or another one. Undefined while it requires none. */
 export const demand = signal<string | undefined>(undefined);
 
 export const token = {
   get value(): string | undefined {
-    return sessionStorage.getItem(PLACE) ?? undefined;
+    return sessionStorage.getItem(STORAGE_KEY) ?? undefined;
   },
   give(text: string): void {
-    sessionStorage.setItem(PLACE, text);
+    sessionStorage.setItem(STORAGE_KEY, text);
     demand.set(undefined);
   },
   forget(): void {
-    sessionStorage.removeItem(PLACE);
+    sessionStorage.removeItem(STORAGE_KEY);
     forgetUnsaved();
     demand.set('You have signed out.');
   },

@@ -13,8 +13,8 @@ export function placeOf({ view, given }: Route): string {
   return hrefTo(view, { bucket: given.get('bucket') ?? undefined, key: given.get('key') ?? undefined });
 }
 
-const PLACE = 'quorate-unsaved';
-const all = new Map<string, Kept>(JSON.parse(sessionStorage.getItem(PLACE) ?? '[]'));
+const STORAGE_KEY = 'quorate-unsaved';
+const all = new Map<string, Kept>(JSON.parse(sessionStorage.getItem(STORAGE_KEY) ?? '[]'));
 /** For input that is currently shown, checks whether the user has not changed anything yet. */
 const checks = new Map<string, (value: unknown) => boolean>();
 
@@ -34,8 +34,8 @@ function tellPlaces(): void {
 /** The session storage may be full. */
 function store(): void {
   try {
-    if (all.size === 0) sessionStorage.removeItem(PLACE);
-    else sessionStorage.setItem(PLACE, JSON.stringify([...all]));
+    if (all.size === 0) sessionStorage.removeItem(STORAGE_KEY);
+    else sessionStorage.setItem(STORAGE_KEY, JSON.stringify([...all]));
   } catch {}
 }
 

@@ -35,7 +35,7 @@ import {
   union,
   writeDotSet,
 } from './dot-set.ts';
-import { placeOf, replaced, type Sibling, siblingsIn } from './sibling-list.ts';
+import { lowerBound, replaced, type Sibling, siblingsIn } from './sibling-list.ts';
 
 export interface Container {
   /** Ascending by dot. */
@@ -161,7 +161,7 @@ export function hasSibling(container: Pick<Container, 'siblings'>, dot: Dot): bo
 
 /** The version of the sibling with this dot. */
 export function versionOf({ siblings }: Pick<Container, 'siblings'>, dot: Dot): Uint8Array | undefined {
-  const sibling = siblings[placeOf(siblings, dot)];
+  const sibling = siblings[lowerBound(siblings, dot)];
   return sibling !== undefined && sameDot(sibling.dot, dot) ? sibling.version : undefined;
 }
 

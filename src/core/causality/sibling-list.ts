@@ -52,8 +52,8 @@ export function spliced(siblings: Siblings, gone: Siblings, added: Siblings): Si
     return inOrder(siblings.filter((one) => !left.has(one)).concat(added));
   }
   const list = siblings.slice();
-  for (const { dot } of gone) list.splice(placeOf(list, dot), 1);
-  for (const one of added) list.splice(placeOf(list, one.dot), 0, one);
+  for (const { dot } of gone) list.splice(lowerBound(list, dot), 1);
+  for (const one of added) list.splice(lowerBound(list, one.dot), 0, one);
   return list;
 }
 
@@ -66,7 +66,7 @@ export function siblingsIn(siblings: Siblings, dots: DotSet): Siblings {
       const [first = 0, end = 0] = [runs[i], runs[i + 1]];
       const last = { actor, counter: end };
       // A floor starts at counter 0, and covers earlier actors too.
-      let at = placeOf(siblings, { actor: first === 0 ? firstActor(actor) : actor, counter: first });
+      let at = lowerBound(siblings, { actor: first === 0 ? firstActor(actor) : actor, counter: first });
       for (let one = siblings[at]; one !== undefined && compareDots(one.dot, last) <= 0; one = siblings[++at])
         found.push(one);
     }
@@ -75,7 +75,7 @@ export function siblingsIn(siblings: Siblings, dots: DotSet): Siblings {
 }
 
 /** Binary search for the first sibling whose dot is not below this one. */
-export function placeOf(siblings: Siblings, dot: Dot): number {
+export function lowerBound(siblings: Siblings, dot: Dot): number {
   let [low, high] = [0, siblings.length];
   while (low < high) {
     const middle = (low + high) >> 1;

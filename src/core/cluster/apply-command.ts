@@ -278,9 +278,9 @@ function ownershipProblem(
 ): string | undefined {
   if (ownership.length !== state.ownership.length) return `${ownership.length} partitions`;
   const numbers = new Set(members.filter(mayOwn).map(({ number }) => number));
-  const isPlaced = (owners: readonly MemberNumber[]) =>
+  const areValidOwners = (owners: readonly MemberNumber[]) =>
     owners.length === n && new Set(owners).size === n && owners.every((owner) => numbers.has(owner));
-  if (!ownership.every(isPlaced)) return `owners must be ${n} distinct members that stay`;
+  if (!ownership.every(areValidOwners)) return `owners must be ${n} distinct members that stay`;
   return [state.settings, ...state.buckets.values()].map((levels) => levelProblem(levels, n)).find(Boolean);
 }
 
@@ -309,9 +309,9 @@ function creationProblem({ members, ownership, settings, n }: CreateCommand): st
   const names = new Set(members.map((member) => member.id));
   if (numbers.size !== members.length || names.size !== members.length) return 'members must be distinct';
   if (!isPartitionCount(ownership.length)) return `${ownership.length} partitions`;
-  const isPlaced = (owners: readonly MemberNumber[]) =>
+  const areValidOwners = (owners: readonly MemberNumber[]) =>
     owners.length > 0 && new Set(owners).size === owners.length && owners.every((owner) => numbers.has(owner));
-  return ownership.every(isPlaced) ? levelProblem(settings, n) : 'owners must be distinct members';
+  return ownership.every(areValidOwners) ? levelProblem(settings, n) : 'owners must be distinct members';
 }
 
 /** The lowest N during a change of it: quorums must be possible before and after. */

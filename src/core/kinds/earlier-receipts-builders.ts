@@ -1,12 +1,12 @@
 import { ByteReader, ByteWriter } from '../bytes.ts';
 import { writeDot } from '../causality/dot.ts';
 import { RADIX, STAMPS } from './earlier-receipts.ts';
-import { HAS_STAMPS, roundPlace } from './encoded-version.ts';
+import { HAS_STAMPS, roundOffset } from './encoded-version.ts';
 import { readReceipts } from './receipt.ts';
 
 /** Encodes an agreed version as release 0.4.0 has stored it, for tests that read such versions. */
 export function asBefore050(version: Uint8Array): Uint8Array {
-  const place = roundPlace(version);
+  const place = roundOffset(version);
   if (place === 0) return version;
   const source = new ByteReader(version.subarray(place));
   const round = source.varint();

@@ -71,31 +71,31 @@ export function isRemoval(version: Uint8Array): boolean {
 /** Whether the version is a page of receipts. */
 export function isReceipts(version: Uint8Array): boolean {
   if (!isPart(version) || !mayExpire(version)) return false;
-  return version[afterNumber(version, afterNumber(version, STAMP_AT))] === RECEIPTS;
+  return version[afterVarint(version, afterVarint(version, STAMP_AT))] === RECEIPTS;
 }
 
 /** The expiry time. Only for versions of which {@link mayExpire} is true. */
 export function expiryIn(version: Uint8Array): number {
-  const next = afterNumber(version, STAMP_AT);
-  return numberAt(version, isLinearizable(version) ? afterNumber(version, next) : next);
+  const next = afterVarint(version, STAMP_AT);
+  return varintAt(version, isLinearizable(version) ? afterVarint(version, next) : next);
 }
 
 /** The stamp of a version that was agreed on: that of its ballot. */
-export const ballotTimestampOf = (version: Uint8Array): Stamp => numberAt(version, STAMP_AT) as Stamp;
+export const ballotTimestampOf = (version: Uint8Array): Stamp => varintAt(version, STAMP_AT) as Stamp;
 
 /** When the coordinator accepted the client's write, in a version that was agreed on. In all others it is {@link NO_STAMP}. */
 export const writtenStampOf = (version: Uint8Array): Stamp =>
-  isLinearizable(version) ? (numberAt(version, afterNumber(version, STAMP_AT)) as Stamp) : NO_STAMP;
+  isLinearizable(version) ? (varintAt(version, afterVarint(version, STAMP_AT)) as Stamp) : NO_STAMP;
 
-function numberAt(version: Uint8Array, first: number): number {
+function varintAt(version: Uint8Array, first: number): number {
   let number = 0;
-  for (let at = afterNumber(version, first) - 1; at >= first; at--)
+  for (let at = afterVarint(version, first) - 1; at >= first; at--)
     number = number * CONTINUED + ((version[at] ?? 0) % CONTINUED);
   return number;
 }
 
 /** The offset just after the varint at `start`. */
-function afterNumber(version: Uint8Array, start: number): number {
+function afterVarint(version: Uint8Array, start: number): number {
   let at = start;
   while ((version[at] ?? 0) >= CONTINUED) at++;
   return at + 1;
@@ -105,54 +105,57 @@ function afterNumber(version: Uint8Array, start: number): number {
  * The offset of the receipts of a version that was agreed on: first how many of the writes went in its round, then the number of receipts. 0 if it
  * has none, or if a release before 0.5.0 has written them (./earlier-receipts.ts).
  */
-export const roundPlace = (version: Uint8Array): number =>
+export const roundOffset = (version: Uint8Array): number =>
   ((version[1] ?? 0) & HAS_STAMPS) === 0 ? 0 : afterTimes(version);
 
 /** 0 if the version was not agreed on, or has no receipts. */
 function afterTimes(version: Uint8Array): number {
   if (version[0] !== FORMAT || ((version[1] ?? 0) & LINEARIZABLE_RECEIPTS) !== LINEARIZABLE_RECEIPTS) return 0;
-  const next = afterNumber(version, afterNumber(version, STAMP_AT));
-  return mayExpire(version) ? afterNumber(version, next) : next;
+  const next = afterVarint(version, afterVarint(version, STAMP_AT));
+  return mayExpire(version) ? afterVarint(version, next) : next;
 }
 const LINEARIZABLE_RECEIPTS = IS_LINEARIZABLE | HAS_RECEIPTS;
 
-export const roundSizeIn = (version: Uint8Array): number => numberAt(version, roundPlace(version));
+export const roundSizeIn = (version: Uint8Array): number => varintAt(version, roundOffset(version));
 
 /** The number of receipts in a version that was agreed on, even if an earlier release has written it. For a malformed one, at most its length. */
 export function receiptCountIn(version: Uint8Array): number {
-  const place = afterTimes(version);
-  if (place === 0) return 0;
-  return Math.min(numberAt(version, roundPlace(version) === 0 ? place : afterNumber(version, place)), version.length);
+  const offset = afterTimes(version);
+  if (offset === 0) return 0;
+  return Math.min(
+    varintAt(version, roundOffset(version) === 0 ? offset : afterVarint(version, offset)),
+    version.length,
+  );
 }
 
 /** The offset of the first receipt. */
 export const firstReceiptIn = (version: Uint8Array): number =>
-  afterNumber(version, afterNumber(version, roundPlace(version)));
+  afterVarint(version, afterVarint(version, roundOffset(version)));
 
 export function dotInReceipt(version: Uint8Array, receipt: number): Dot {
-  const member = dotPlace(version, receipt);
-  const grant = afterNumber(version, member);
-  return dotOf(numberAt(version, member), numberAt(version, grant), numberAt(version, afterNumber(version, grant)));
+  const member = dotOffset(version, receipt);
+  const grant = afterVarint(version, member);
+  return dotOf(varintAt(version, member), varintAt(version, grant), varintAt(version, afterVarint(version, grant)));
 }
 
 /** The stamp of the receipt that ends at this offset. */
 export function stampBefore(version: Uint8Array, end: number): Stamp {
   let start = end - 1;
   while ((version[start - 1] ?? 0) >= CONTINUED) start--;
-  return numberAt(version, start) as Stamp;
+  return varintAt(version, start) as Stamp;
 }
 
 /** The offset after `count` receipts that begin at `first`. */
 export function afterReceipts(version: Uint8Array, first: number, count: number): number {
-  let place = first;
+  let offset = first;
   for (let left = count; left > 0; left--) {
-    place = dotPlace(version, place);
-    for (let numbers = 4; numbers > 0; numbers--) place = afterNumber(version, place);
+    offset = dotOffset(version, offset);
+    for (let numbers = 4; numbers > 0; numbers--) offset = afterVarint(version, offset);
   }
-  return place;
+  return offset;
 }
 
 /** The offset of the dot, after the `Idempotency-Key` and the digest. */
-const dotPlace = (version: Uint8Array, receipt: number): number =>
-  afterNumber(version, receipt) + numberAt(version, receipt) + DIGEST_BYTES;
+const dotOffset = (version: Uint8Array, receipt: number): number =>
+  afterVarint(version, receipt) + varintAt(version, receipt) + DIGEST_BYTES;
 const DIGEST_BYTES = 4;

@@ -7,7 +7,7 @@ import {
   dotInReceipt,
   firstReceiptIn,
   receiptCountIn,
-  roundPlace,
+  roundOffset,
   stampBefore,
 } from '../kinds/encoded-version.ts';
 import { type Receipt, readReceipt, readReceipts } from '../kinds/receipt.ts';
@@ -35,7 +35,7 @@ export class KeyHistory {
   private stamp = NO_STAMP;
   /** All writes with a later stamp are known. */
   private completeAfter = NO_STAMP;
-  /** The receipts of the version with which the history begins, from {@link roundPlace}. */
+  /** The receipts of the version with which the history begins, from {@link roundOffset}. */
   private initial = '';
   private initialCount = 0;
   /** The receipts of the versions after that, the earliest first. They follow {@link writes}, and all are of the actor of {@link dot}. */
@@ -65,7 +65,7 @@ export class KeyHistory {
 
   /** Fast path for nearly every vote: the version is the latest one, or the one right after it, which is added. */
   private tryAppend(version: Uint8Array): boolean {
-    if (this.dot === undefined || roundPlace(version) === 0) return false;
+    if (this.dot === undefined || roundOffset(version) === 0) return false;
     const own = firstReceiptIn(version);
     const dot = dotInReceipt(version, own);
     if (sameDot(dot, this.dot)) return true;
@@ -83,12 +83,12 @@ export class KeyHistory {
 
   /** Whether this is the first version of the history, which has been empty. */
   private tryInitialize(version: Uint8Array): boolean {
-    if (this.dot !== undefined || this.completeAfter !== NO_STAMP || roundPlace(version) === 0) return false;
+    if (this.dot !== undefined || this.completeAfter !== NO_STAMP || roundOffset(version) === 0) return false;
     const count = receiptCountIn(version);
     const own = firstReceiptIn(version);
     this.dot = dotInReceipt(version, own);
     this.stamp = stampBefore(version, afterReceipts(version, own, 1));
-    this.initial = textOf(version, roundPlace(version), afterReceipts(version, own, count));
+    this.initial = textOf(version, roundOffset(version), afterReceipts(version, own, count));
     this.initialCount = count;
     return true;
   }

@@ -6,7 +6,7 @@ import { ByteWriter } from '../bytes.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
 import { type DotSet, hasDot } from '../causality/dot-set.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
-import { afterReceipts, firstReceiptIn, receiptCountIn, roundPlace, roundSizeIn } from '../kinds/encoded-version.ts';
+import { afterReceipts, firstReceiptIn, receiptCountIn, roundOffset, roundSizeIn } from '../kinds/encoded-version.ts';
 import { type Receipt, type ReceiptBytes, writeReceipt } from '../kinds/receipt.ts';
 import { type RememberingHead, rememberingHeadOf } from '../kinds/version.ts';
 
@@ -45,7 +45,7 @@ const inheritedCount = (roundSize: number): number => Math.max(RECEIPTS_KEPT, ro
  */
 export function nextReceipts(own: Receipt, present: Sibling | undefined): readonly Receipt[] | ReceiptBytes {
   const version = present?.version;
-  if (version === undefined || roundPlace(version) === 0) return [own, ...inheritedReceipts(receiptLogOf(present))];
+  if (version === undefined || roundOffset(version) === 0) return [own, ...inheritedReceipts(receiptLogOf(present))];
   const kept = Math.min(receiptCountIn(version), inheritedCount(roundSizeIn(version)));
   const first = firstReceiptIn(version);
   writeReceipt(out.reset(), own).raw(version.subarray(first, afterReceipts(version, first, kept)));

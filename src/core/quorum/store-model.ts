@@ -13,7 +13,7 @@ export interface NodeLatencies {
 }
 
 /** A partition whose latencies are known. Nodes are known by their index. */
-interface Place {
+interface MeasuredPartition {
   readonly owners: readonly number[];
   readonly coordinator: number;
   /** The nodes that clients ask. */
@@ -35,7 +35,7 @@ export const SAMPLES_MIN = 100;
  */
 export class StoreModel implements LatencyModel {
   readonly n: number;
-  private readonly places: readonly Place[];
+  private readonly partitions: readonly MeasuredPartition[];
 
   /** `ownerships`: the owners of each partition, in order of preference. */
   constructor(
@@ -45,7 +45,7 @@ export class StoreModel implements LatencyModel {
   ) {
     const all = nodes.map((_, node) => node);
     this.n = Math.min(...ownerships.map(({ length }) => length));
-    this.places = ownerships.flatMap((owners) => {
+    this.partitions = ownerships.flatMap((owners) => {
       const [coordinator] = owners;
       const asked = all.filter((node) => owners.every((owner) => owner === node || this.isKnown('reads', node, owner)));
       if (coordinator === undefined || !asked.includes(coordinator)) return [];
@@ -57,35 +57,35 @@ export class StoreModel implements LatencyModel {
 
   /** Whether enough was measured for any partition. Otherwise nothing can be drawn. */
   get isKnowing(): boolean {
-    return this.places.length > 0;
+    return this.partitions.length > 0;
   }
 
   draw(run: Run): void {
-    const { owners, coordinator, asked } = pick(this.places, this.random);
+    const { owners, coordinator, asked } = pick(this.partitions, this.random);
     const writer = pick(asked, this.random);
     const reader = pick(asked, this.random);
     const forwardMs = writer === coordinator ? 0 : this.sample('reads', writer, coordinator);
     run.hedgeMs = this.nodes[reader]?.hedgeMs ?? 0;
-    let place = 0;
-    let writerPlace = -1;
+    let index = 0;
+    let writerIndex = -1;
     let firstAckMs = Number.POSITIVE_INFINITY;
     for (let distance = 0; distance <= FAR; distance++) {
       for (const owner of owners) {
-        if (place === this.n || this.distance(reader, owner) !== distance) continue;
+        if (index === this.n || this.distance(reader, owner) !== distance) continue;
         const storedMs = this.sample('writes', coordinator, owner);
         const wayMs = owner === coordinator ? 0 : Math.min(storedMs, this.sample('reads', coordinator, owner)) / 2;
-        run.shownMs[place] = forwardMs / 2 + wayMs;
-        run.ackedMs[place] = forwardMs + storedMs;
+        run.shownMs[index] = forwardMs / 2 + wayMs;
+        run.ackedMs[index] = forwardMs + storedMs;
         firstAckMs = Math.min(firstAckMs, forwardMs + storedMs);
-        if (owner === writer) writerPlace = place;
+        if (owner === writer) writerIndex = index;
         const answeredMs = this.sample('reads', reader, owner);
-        run.reachedMs[place] = owner === reader ? 0 : answeredMs / 2;
-        run.answeredMs[place] = answeredMs;
-        place++;
+        run.reachedMs[index] = owner === reader ? 0 : answeredMs / 2;
+        run.answeredMs[index] = answeredMs;
+        index++;
       }
     }
-    const shownMs = run.shownMs[writerPlace];
-    if (shownMs !== undefined) run.shownMs[writerPlace] = Math.min(shownMs, firstAckMs);
+    const shownMs = run.shownMs[writerIndex];
+    if (shownMs !== undefined) run.shownMs[writerIndex] = Math.min(shownMs, firstAckMs);
   }
 
   private distance(reader: number, owner: number): number {

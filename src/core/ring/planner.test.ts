@@ -171,13 +171,13 @@ interface Bounds {
 /** Random clusters. Two in three have a table to start from, made for another cluster, or arbitrary. */
 function requests(most: Bounds): fc.Arbitrary<PlanRequest> {
   const zones = Array.from({ length: most.zones }, (_, index) => `z${index}`);
-  const place = fc.record({
+  const rank = fc.record({
     zone: fc.constantFrom(...zones),
     machine: fc.constantFrom('m0', 'm1', 'm2'),
     weight: fc.integer({ min: 1, max: 4 }),
   });
   const kind = fc.constantFrom('stays', 'stays', 'moves', 'joins', 'leaves');
-  const change = fc.record({ kind, old: place, next: place });
+  const change = fc.record({ kind, old: rank, next: rank });
   const n = fc.integer({ min: 1, max: most.n });
   return fc
     .record({

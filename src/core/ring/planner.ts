@@ -67,8 +67,8 @@ export function planOwnership(request: PlanRequest): OwnershipTable {
 function orderOwners(owners: OwnershipTable, before: OwnershipTable): OwnershipTable {
   const ordered: MemberNumber[][] = owners.map(() => []);
   let left = owners;
-  for (let place = 0; place < (owners[0]?.length ?? 0); place++) {
-    const present = before.map((all) => all[place]);
+  for (let rank = 0; rank < (owners[0]?.length ?? 0); rank++) {
+    const present = before.map((all) => all[rank]);
     const chosen = chooseOne(left, present);
     for (const [partition, member] of chosen.entries()) ordered[partition]?.push(member);
     left = left.map((members, partition) => members.filter((member) => member !== chosen[partition]));

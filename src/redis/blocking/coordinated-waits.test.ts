@@ -42,8 +42,8 @@ function begin(id: string, line: string): Waiter {
   const call = blockingCallOf(name, words);
   const all = clients.get(id);
   if (call === undefined || all === undefined) throw new Error(line);
-  const place = { bucket: 'redis', version: 2, isReadOnly: false, waitedMs: 0 } as const;
-  const keys = call.keys.map((key) => ({ name: call.name, args: call.argsFor(key), place: { ...place, key } }));
+  const target = { bucket: 'redis', version: 2, isReadOnly: false, waitedMs: 0 } as const;
+  const keys = call.keys.map((key) => ({ name: call.name, args: call.argsFor(key), target: { ...target, key } }));
   return all.begin(keys, call.timeoutMs, () => {});
 }
 

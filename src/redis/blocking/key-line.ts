@@ -6,7 +6,7 @@ import { valueBytesMax } from '../../serving/value-limit.ts';
 import type { KeyCommand, Step } from '../commands/command.ts';
 import { COMMANDS_ON_KEYS } from '../commands/table.ts';
 import { failureOf } from '../errors.ts';
-import { bytesOf, type GroupNeeds, type Place } from '../key-group.ts';
+import { bytesOf, type GroupNeeds, type Target } from '../key-group.ts';
 import { Encoded, encodeReply, Failure } from '../reply.ts';
 import { entryOf, readAnswers, summarised, updateOf } from '../update.ts';
 import { type Entry, sizeOf } from '../value.ts';
@@ -80,10 +80,10 @@ export class KeyLine implements Line {
 
   constructor(
     private readonly needs: LineNeeds,
-    private readonly place: Pick<Place, 'bucket' | 'key'>,
+    private readonly target: Pick<Target, 'bucket' | 'key'>,
     private readonly closed: () => void,
   ) {
-    this.unfollow = needs.service.api.watch.follow(place.bucket, place.key, () => this.changed());
+    this.unfollow = needs.service.api.watch.follow(target.bucket, target.key, () => this.changed());
   }
 
   join(waiter: Waiter, taking: Taking): void {
@@ -188,8 +188,8 @@ export class KeyLine implements Line {
   private async look(): Promise<Entry | undefined> {
     const { service, buckets } = this.needs;
     const { clock, limits } = service.options;
-    if (!buckets.isReady(this.place.bucket)) await buckets.whenWritable(this.place.bucket);
-    const { siblings } = await service.api.keys.get({ ...this.place, timeoutMs: limits.requestTimeoutMs });
+    if (!buckets.isReady(this.target.bucket)) await buckets.whenWritable(this.target.bucket);
+    const { siblings } = await service.api.keys.get({ ...this.target, timeoutMs: limits.requestTimeoutMs });
     return siblings[0] && entryOf(siblings[0], clock.wallMs());
   }
 
@@ -229,11 +229,11 @@ export class KeyLine implements Line {
     const { service, nameOfWrite } = this.needs;
     const { clock, limits } = service.options;
     const request: WriteRequest = {
-      ...this.place,
+      ...this.target,
       idempotencyKey: nameOfWrite(),
       context: undefined,
       returnValue: false,
-      change: updateOf([step], { version: 2, chance: 0 }, valueBytesMax(service, this.place.bucket)),
+      change: updateOf([step], { version: 2, chance: 0 }, valueBytesMax(service, this.target.bucket)),
       timeoutMs: limits.requestTimeoutMs,
     };
     const beganMs = clock.monotonicMs();
@@ -263,11 +263,11 @@ export class KeyLine implements Line {
     try {
       for (let pauseMs = RETRY_MS; !(await this.tryToPutBack(back)); pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
         if (held.bytes > HELD_BYTES_MAX) throw new StoreError('overloaded', 'too many items wait to be put back');
-        if (pauseMs === RETRY_MS) logger.warn(this.place, 'items of a disconnected client wait to be put back');
+        if (pauseMs === RETRY_MS) logger.warn(this.target, 'items of a disconnected client wait to be put back');
         await pause(clock, pauseMs);
       }
     } catch (error) {
-      logger.error({ err: error, ...this.place }, 'what was taken for a client that has gone could not be put back');
+      logger.error({ err: error, ...this.target }, 'what was taken for a client that has gone could not be put back');
     } finally {
       held.bytes -= bytes;
     }

@@ -1,5 +1,5 @@
 import { CommandError } from '../commands/command.ts';
-import { lineOf, type Place } from '../key-group.ts';
+import { keyIdOf, type Target } from '../key-group.ts';
 import { KeyLine, type LineNeeds } from './key-line.ts';
 import type { Taking } from './take.ts';
 import { Waiter } from './waiter.ts';
@@ -26,7 +26,7 @@ export class WaitingClients {
    * Blocks a client. `check` throws a `StoreError` if its rights have been revoked. Errors: `ERR` if it names too many keys; `TRYAGAIN` if other
    * clients already block on too many.
    */
-  begin(keys: readonly (Taking & { readonly place: Place })[], timeoutMs: number, check: () => void): Waiter {
+  begin(keys: readonly (Taking & { readonly target: Target })[], timeoutMs: number, check: () => void): Waiter {
     if (keys.length > KEYS_MAX) throw new CommandError(`ERR a client can block on at most ${KEYS_MAX} keys`);
     if (this.waits + keys.length > WAITS_MAX)
       throw new CommandError(`TRYAGAIN the clients of this node can block on at most ${WAITS_MAX} keys`);
@@ -37,8 +37,8 @@ export class WaitingClients {
       this.waits -= keys.length;
     };
     const waiter = new Waiter({ timeoutMs, clock: this.needs.service.options.clock, check, over });
-    const lines = keys.map(({ place, name, args }) => {
-      const line = this.lineAt(place);
+    const lines = keys.map(({ target, name, args }) => {
+      const line = this.lineAt(target);
       line.join(waiter, { name, args });
       return line;
     });
@@ -46,11 +46,11 @@ export class WaitingClients {
     return waiter;
   }
 
-  private lineAt(place: Place): KeyLine {
-    const name = lineOf(place);
+  private lineAt(target: Target): KeyLine {
+    const name = keyIdOf(target);
     const present = this.lines.get(name);
     if (present !== undefined) return present;
-    const { bucket, key } = place;
+    const { bucket, key } = target;
     const line = new KeyLine(this.needs, { bucket, key }, () => this.lines.delete(name));
     this.lines.set(name, line);
     return line;

@@ -19,7 +19,7 @@ import {
 import { textOf, tooLong, withText } from './strings.ts';
 
 export const BIT_COMMANDS: KeyCommands = {
-  GETBIT: read(1, 1, (before, { args: [place] }) => bitAt(textOf(before) ?? '', bitPlace(place))),
+  GETBIT: read(1, 1, (before, { args: [offset] }) => bitAt(textOf(before) ?? '', bitOffset(offset))),
   SETBIT: put(2, 2, setBit),
   BITCOUNT: read(0, 3, bitCount),
   BITPOS: read(1, 4, firstBit),
@@ -33,31 +33,31 @@ export const BIT_COMMANDS: KeyCommands = {
 };
 
 /** Number of bits in the longest string of Redis. */
-const PLACES = 2 ** 32;
-const BAD_PLACE = 'ERR bit offset is not an integer or out of range';
+const BITS_MAX = 2 ** 32;
+const BAD_OFFSET = 'ERR bit offset is not an integer or out of range';
 
-function bitPlace(text: string | undefined): number {
-  const place = numberIn(text, BAD_PLACE);
-  if (place < 0 || place >= PLACES) throw new CommandError(BAD_PLACE);
-  return place;
+function bitOffset(text: string | undefined): number {
+  const offset = numberIn(text, BAD_OFFSET);
+  if (offset < 0 || offset >= BITS_MAX) throw new CommandError(BAD_OFFSET);
+  return offset;
 }
 
-function bitAt(text: string, place: number): number {
-  const byte = place < 8 * text.length ? text.charCodeAt(Math.floor(place / 8)) : 0;
-  return (byte >> (7 - (place % 8))) & 1;
+function bitAt(text: string, offset: number): number {
+  const byte = offset < 8 * text.length ? text.charCodeAt(Math.floor(offset / 8)) : 0;
+  return (byte >> (7 - (offset % 8))) & 1;
 }
 
 function setBit(before: Entry | undefined, { args: [where, bit], bytesMax }: Call): Outcome {
-  const place = bitPlace(where);
+  const offset = bitOffset(where);
   if (bit !== '0' && bit !== '1') throw new CommandError('ERR bit is not an integer or out of range');
   const text = textOf(before) ?? '';
-  const at = Math.floor(place / 8);
+  const at = Math.floor(offset / 8);
   if (at >= bytesMax) throw tooLong();
   const longer = text.padEnd(at + 1, '\0');
-  const mask = 1 << (7 - (place % 8));
+  const mask = 1 << (7 - (offset % 8));
   const byte = bit === '1' ? longer.charCodeAt(at) | mask : longer.charCodeAt(at) & ~mask;
   const next = longer.slice(0, at) + String.fromCharCode(byte) + longer.slice(at + 1);
-  return [bitAt(text, place), next === text ? before : withText(before, next)];
+  return [bitAt(text, offset), next === text ? before : withText(before, next)];
 }
 
 /** Returns whether positions count bits instead of bytes. */
@@ -108,7 +108,7 @@ interface FieldStep {
   readonly word: 'GET' | 'SET' | 'INCRBY';
   readonly isSigned: boolean;
   readonly bits: number;
-  readonly place: number;
+  readonly offset: number;
   readonly value: bigint;
   readonly overflow: string;
 }
@@ -131,9 +131,9 @@ function fieldStepsIn(args: readonly string[]): readonly FieldStep[] {
     const bits = /^[iu][1-9]\d?$/.test(type) ? Number(type.slice(1)) : 0;
     const isSigned = type.startsWith('i');
     if (bits === 0 || bits > (isSigned ? 64 : 63)) throw new CommandError(BAD_TYPE);
-    const place = where.startsWith('#') ? numberIn(where.slice(1), BAD_PLACE) * bits : numberIn(where, BAD_PLACE);
-    if (place < 0 || place >= PLACES) throw new CommandError(BAD_PLACE);
-    steps.push({ word, isSigned, bits, place, value: integerIn(text), overflow });
+    const offset = where.startsWith('#') ? numberIn(where.slice(1), BAD_OFFSET) * bits : numberIn(where, BAD_OFFSET);
+    if (offset < 0 || offset >= BITS_MAX) throw new CommandError(BAD_OFFSET);
+    steps.push({ word, isSigned, bits, offset, value: integerIn(text), overflow });
   }
   return steps;
 }
@@ -141,7 +141,7 @@ function fieldStepsIn(args: readonly string[]): readonly FieldStep[] {
 function bitField(before: Entry | undefined, { args, bytesMax }: Call): Outcome {
   const steps = fieldStepsIn(args);
   const text = textOf(before) ?? '';
-  const ends = steps.map(({ word, place, bits }) => (word === 'GET' ? 0 : Math.ceil((place + bits) / 8)));
+  const ends = steps.map(({ word, offset, bits }) => (word === 'GET' ? 0 : Math.ceil((offset + bits) / 8)));
   const length = Math.max(text.length, ...ends);
   if (length > text.length && length > bytesMax) throw tooLong();
   const bytes = Buffer.alloc(length);
@@ -158,16 +158,16 @@ function bitField(before: Entry | undefined, { args, bytesMax }: Call): Outcome 
   return [replies, next === text ? before : withText(before, next)];
 }
 
-function fieldIn(bytes: Buffer, { place, bits, isSigned }: FieldStep): bigint {
+function fieldIn(bytes: Buffer, { offset, bits, isSigned }: FieldStep): bigint {
   let value = 0n;
-  for (let at = place; at < place + bits; at++)
+  for (let at = offset; at < offset + bits; at++)
     value = (value << 1n) | BigInt(((bytes[Math.floor(at / 8)] ?? 0) >> (7 - (at % 8))) & 1);
   return isSigned ? BigInt.asIntN(bits, value) : value;
 }
 
-function setField(bytes: Buffer, { place, bits }: FieldStep, value: bigint): void {
+function setField(bytes: Buffer, { offset, bits }: FieldStep, value: bigint): void {
   let rest = BigInt.asUintN(bits, value);
-  for (let at = place + bits - 1; at >= place; at--) {
+  for (let at = offset + bits - 1; at >= offset; at--) {
     const [index, mask] = [Math.floor(at / 8), 1 << (7 - (at % 8))];
     const byte = bytes[index] ?? 0;
     bytes[index] = (rest & 1n) === 1n ? byte | mask : byte & ~mask;

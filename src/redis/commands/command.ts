@@ -192,9 +192,9 @@ function decimalIn(text: string, problem = NOT_A_FLOAT): bigint {
   if (Number(text) === 0) return 0n;
   const [mantissa = '', exponent = '0'] = text.toLowerCase().split('e');
   const [whole = '', fraction = ''] = mantissa.split('.');
-  const places = Number(exponent) - fraction.length + DECIMALS;
+  const shift = Number(exponent) - fraction.length + DECIMALS;
   const digits = BigInt((whole + fraction).replace(/^[+-]/, ''));
-  const value = places < 0 ? digits / 10n ** BigInt(-places) : digits * 10n ** BigInt(places);
+  const value = shift < 0 ? digits / 10n ** BigInt(-shift) : digits * 10n ** BigInt(shift);
   return text.startsWith('-') ? -value : value;
 }
 

@@ -46,12 +46,12 @@ export const LIST_COMMANDS: KeyCommands = {
     const items = itemsOf(before);
     return items.slice(...rangeOf(items.length, numberIn(start), numberIn(stop)));
   }),
-  LINDEX: read(1, 1, (before, { args: [place] }) => itemsOf(before).at(numberIn(place)) ?? null),
-  LPOS: read(1, ANY_NUMBER, placesOf),
-  LSET: put(2, 2, (before, { args: [place, item = ''] }) => {
+  LINDEX: read(1, 1, (before, { args: [position] }) => itemsOf(before).at(numberIn(position)) ?? null),
+  LPOS: read(1, ANY_NUMBER, positionsOf),
+  LSET: put(2, 2, (before, { args: [position, item = ''] }) => {
     if (before === undefined) throw new CommandError('ERR no such key');
     const items = itemsOf(before);
-    const at = numberIn(place);
+    const at = numberIn(position);
     const index = at < 0 ? items.length + at : at;
     if (index < 0 || index >= items.length) throw new CommandError('ERR index out of range');
     return [OK, withItems(before, items.with(index, item))];
@@ -169,7 +169,7 @@ function insert(before: Entry | undefined, { args: [side = '', pivot = '', item 
   return [items.length + 1, withItems(before, items.toSpliced(word === 'BEFORE' ? found : found + 1, 0, item))];
 }
 
-function placesOf(before: Entry | undefined, { args: [item, ...options] }: Call): Reply {
+function positionsOf(before: Entry | undefined, { args: [item, ...options] }: Call): Reply {
   const given = new Options(options);
   let [rank, count, compared]: [number, number | undefined, number] = [1, undefined, 0];
   for (let option = given.next(); option !== undefined; option = given.next()) {
@@ -183,9 +183,9 @@ function placesOf(before: Entry | undefined, { args: [item, ...options] }: Call)
   if ((count ?? 0) < 0) throw new CommandError("ERR COUNT can't be negative");
   if (compared < 0) throw new CommandError("ERR MAXLEN can't be negative");
   const items = itemsOf(before);
-  const places = Array.from(items.keys());
-  if (rank < 0) places.reverse();
-  const looked = compared === 0 ? places : places.slice(0, compared);
-  const found = looked.filter((place) => items[place] === item).slice(Math.abs(rank) - 1);
+  const positions = Array.from(items.keys());
+  if (rank < 0) positions.reverse();
+  const looked = compared === 0 ? positions : positions.slice(0, compared);
+  const found = looked.filter((position) => items[position] === item).slice(Math.abs(rank) - 1);
   return count === undefined ? (found[0] ?? null) : found.slice(0, count === 0 ? undefined : count);
 }

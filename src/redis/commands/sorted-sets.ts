@@ -222,10 +222,10 @@ function rank(isReversed: boolean) {
     const scores = scoresOf(before);
     const score = scores.get(member);
     if (score === undefined) return option === undefined ? null : NO_LIST;
-    let place = 0;
-    for (const one of scores) if (isBefore(one, [member, score])) place++;
-    if (isReversed) place = scores.size - 1 - place;
-    return option === undefined ? place : [place, new Double(score)];
+    let index = 0;
+    for (const one of scores) if (isBefore(one, [member, score])) index++;
+    if (isReversed) index = scores.size - 1 - index;
+    return option === undefined ? index : [index, new Double(score)];
   };
 }
 

@@ -117,8 +117,8 @@ function getRange(before: Entry | undefined, { args: [start, stop] }: Call): str
   return text.slice(...stringRangeOf(text.length, numberIn(start), numberIn(stop)));
 }
 
-function setRange(before: Entry | undefined, { args: [place, part = ''], bytesMax }: Call): ReturnType<Apply> {
-  const at = numberIn(place);
+function setRange(before: Entry | undefined, { args: [offset, part = ''], bytesMax }: Call): ReturnType<Apply> {
+  const at = numberIn(offset);
   if (at < 0) throw new CommandError('ERR offset is out of range');
   const text = textOf(before) ?? '';
   if (part === '') return [text.length, before];

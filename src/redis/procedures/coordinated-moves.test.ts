@@ -34,9 +34,9 @@ async function run(line: string, id: string = 'n1'): Promise<string> {
     return '';
   }
   const service = { api, options: { ...edgeOptions(new MemoryStore()), clock: cluster.clock } };
-  const place = { bucket: 'redis', version: 2, isReadOnly: false, waitedMs: 0 } as const;
-  const places = new Map([...procedure.reads, ...procedure.writes].map((key) => [key, { ...place, key }]));
-  const access = new KeyAccess({ service, buckets: new Buckets(api, cluster.clock), written: () => {} }, places);
+  const target = { bucket: 'redis', version: 2, isReadOnly: false, waitedMs: 0 } as const;
+  const targets = new Map([...procedure.reads, ...procedure.writes].map((key) => [key, { ...target, key }]));
+  const access = new KeyAccess({ service, buckets: new Buckets(api, cluster.clock), written: () => {} }, targets);
   return encodeReply(await procedure.run(access), 2).trim();
 }
 

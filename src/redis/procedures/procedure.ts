@@ -11,7 +11,7 @@ import type { Service } from '../../serving/service.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
 import { CommandError } from '../commands/command.ts';
 import { failureOf, wrongBucket } from '../errors.ts';
-import type { GroupNeeds, Place } from '../key-group.ts';
+import type { GroupNeeds, Target } from '../key-group.ts';
 import type { Failure, Reply } from '../reply.ts';
 import { tooLong } from '../update.ts';
 import type { StoredValue } from '../value.ts';
@@ -36,10 +36,10 @@ export interface Content extends StoredValue {
 /** Runs the procedure. Errors: {@link CommandError}. Those of the store become replies. */
 export async function carriedOut(
   { run, writes }: Procedure,
-  places: ReadonlyMap<string, Place>,
+  targets: ReadonlyMap<string, Target>,
   needs: GroupNeeds,
 ): Promise<Reply> {
-  const keys = new KeyAccess(needs, places);
+  const keys = new KeyAccess(needs, targets);
   const isWrite = writes.length > 0;
   const end = await turnOf(isWrite ? needs.turns.writes : needs.turns.reads, needs.service.options.clock);
   try {
@@ -69,7 +69,7 @@ export class KeyAccess {
     private readonly needs: Pick<GroupNeeds, 'buckets' | 'written'> & {
       readonly service: Pick<Service, 'api' | 'options'>;
     },
-    private readonly places: ReadonlyMap<string, Place>,
+    private readonly targets: ReadonlyMap<string, Target>,
   ) {}
 
   failureOf(error: StoreError, isWrite: boolean): Failure {
@@ -92,7 +92,7 @@ export class KeyAccess {
 
   async read(name: string): Promise<SiblingView | undefined> {
     const { buckets, service } = this.needs;
-    const { bucket, key } = this.placeOf(name);
+    const { bucket, key } = this.targetOf(name);
     await buckets.whenReadable(bucket);
     const { siblings } = await service.api.keys.get({ bucket, key, timeoutMs: this.leftMs() });
     if (siblings.length > 0 && !buckets.isLinearizable(bucket))
@@ -104,7 +104,7 @@ export class KeyAccess {
   /** Writes the content, or deletes the key if it is undefined. Returns undefined if the condition was not met. */
   async write(name: string, content: Content | undefined, condition?: Condition): Promise<WriteResult | undefined> {
     const { buckets, service, written } = this.needs;
-    const { bucket, key } = this.placeOf(name);
+    const { bucket, key } = this.targetOf(name);
     const { contentType = '', value = new Uint8Array(), meta = [], lifeMs } = content ?? {};
     const limit = valueBytesMax(service, bucket);
     if (value.length > limit && value.length > (await this.largestOf(name))) throw new CommandError(tooLong(limit));
@@ -128,8 +128,8 @@ export class KeyAccess {
     return this.largest.get(name) ?? 0;
   }
 
-  private placeOf(name: string): Place {
-    return this.places.get(name) as Place;
+  private targetOf(name: string): Target {
+    return this.targets.get(name) as Target;
   }
 
   private leftMs(): number {

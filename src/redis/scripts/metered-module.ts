@@ -81,7 +81,7 @@ class Source {
 /** Lengths are filled in afterwards, in as many bytes as the greatest one takes. */
 const LENGTH_BYTES = 5;
 
-class Target {
+class Output {
   private length = 0;
 
   constructor(private readonly bytes: Uint8Array) {}
@@ -139,7 +139,7 @@ export function metered(module: Uint8Array, patch: Patch = (code) => code): Uint
     [SECTION.global]: [INT32, 1, OP.i32, 0, OP.end],
     [SECTION.export]: [STEPS.length, ...Buffer.from(STEPS), GLOBAL, ...steps],
   };
-  const out = new Target(new Uint8Array(4 * module.length));
+  const out = new Output(new Uint8Array(4 * module.length));
   out.copy(all, 0, HEADER_BYTES);
   for (const id of sections.keys()) {
     const source = section(id);
@@ -174,7 +174,7 @@ class MeteredCode {
   private readonly count: readonly number[];
 
   constructor(
-    private readonly out: Target,
+    private readonly out: Output,
     private readonly steps: readonly number[],
     /** The first unused function index. */
     private readonly functions: number,

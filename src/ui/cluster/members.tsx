@@ -222,12 +222,12 @@ const APART_MAX = 128;
 /** The partitions of nodes as marks on a strip of all partitions in order. Those that they will drop are pale, and those that they will get are low. */
 function PartitionStrip({ nodes, ring }: { readonly nodes: readonly string[]; readonly ring: RingView }): VNode {
   const all = ring.partitions;
-  const places = (isMeant: (partition: RingView['partitions'][number]) => boolean): readonly number[] =>
+  const positions = (isMeant: (partition: RingView['partitions'][number]) => boolean): readonly number[] =>
     all.flatMap((partition, place) => (isMeant(partition) ? [place] : []));
   const has = (owners: readonly string[] | null): boolean => owners?.some((owner) => nodes.includes(owner)) === true;
-  const stay = places(({ owners, next }) => has(owners) && (next === null || has(next)));
-  const go = places(({ owners, next }) => has(owners) && next !== null && !has(next));
-  const come = places(({ owners, next }) => !has(owners) && has(next));
+  const stay = positions(({ owners, next }) => has(owners) && (next === null || has(next)));
+  const go = positions(({ owners, next }) => has(owners) && next !== null && !has(next));
+  const come = positions(({ owners, next }) => !has(owners) && has(next));
   const width = all.length > APART_MAX ? 1 : 0.75;
   const path = (marks: readonly number[], top: number): string =>
     marks.map((place) => `M${place} ${top}h${width}V1h${-width}z`).join('');

@@ -1,5 +1,5 @@
 /** Drafts of values to be written. An edit keeps everything that it does not change. */
-import { placesIn } from '../text-diff.ts';
+import { positionsIn } from '../text-diff.ts';
 import { indented, inOneLine, isDocument, partsOf, type Version } from './value-text.ts';
 
 /** A value to be written: text, or bytes as base64. */
@@ -91,19 +91,19 @@ export function joined(texts: readonly string[]): string | undefined {
 /** The older list, with the elements that only the newer one has inserted after their predecessors there. */
 function union(older: readonly string[], newer: readonly string[]): string[] {
   const known = new Set(older);
-  const places = placesIn(newer, older);
+  const positions = positionsIn(newer, older);
   const all: string[] = [];
   let added: string[] = [];
   let next = 0;
   for (const [i, item] of newer.entries()) {
-    const place = places[i] ?? -1;
-    if (place < 0) {
+    const position = positions[i] ?? -1;
+    if (position < 0) {
       if (!known.has(item)) added.push(item);
       continue;
     }
-    all.push(...older.slice(next, place), ...added, item);
+    all.push(...older.slice(next, position), ...added, item);
     added = [];
-    next = place + 1;
+    next = position + 1;
   }
   return [...all, ...older.slice(next), ...added];
 }

@@ -21,7 +21,7 @@ export interface TypedValueProps {
 
 interface PartProps extends Pick<TypedValueProps, 'made'> {
   /** The name under which unsaved text is kept. */
-  readonly place: string;
+  readonly draftId: string;
   readonly action: Action;
   /** `check` throws to refuse the operation if the state just before is not the one that the user saw. `done` is called once it is stored. */
   readonly apply: (operation: Operation, done?: () => void, check?: (present: Operation) => void) => void;
@@ -42,7 +42,7 @@ export function TypedValue({ address, type, made, seen, changed }: TypedValuePro
   const Part = PARTS[type];
   return (
     <>
-      <Part place={JSON.stringify([address, type])} made={made} action={action} apply={apply} />
+      <Part draftId={JSON.stringify([address, type])} made={made} action={action} apply={apply} />
       <Outcome error={action.error} />
     </>
   );
@@ -78,8 +78,8 @@ function Counter({ made, action, apply }: PartProps): VNode {
 /** Larger sets are better searched by a program. */
 const MEMBERS_SHOWN = 500;
 
-function Members({ place, made, action, apply }: PartProps): VNode {
-  const [text = '', keep] = useUnsaved<string>(`${place} member`);
+function Members({ draftId, made, action, apply }: PartProps): VNode {
+  const [text = '', keep] = useUnsaved<string>(`${draftId} member`);
   const stops = useOneStop<HTMLUListElement>();
   const members = (made.add ?? []) as readonly string[];
   return (
@@ -128,8 +128,8 @@ function fieldsIn(made: Operation): Readonly<Record<string, Operation>> {
   return (made.update ?? {}) as Readonly<Record<string, Operation>>;
 }
 
-function Fields({ place, made, action, apply }: PartProps): VNode {
-  const [field = NO_FIELD, keep] = useUnsaved<typeof NO_FIELD>(`${place} field`);
+function Fields({ draftId, made, action, apply }: PartProps): VNode {
+  const [field = NO_FIELD, keep] = useUnsaved<typeof NO_FIELD>(`${draftId} field`);
   const { name, text } = field;
   const add = (): void => {
     const isNew = (present: Operation): void => {
@@ -144,7 +144,7 @@ function Fields({ place, made, action, apply }: PartProps): VNode {
         <tbody>
           {Object.entries(fieldsIn(made)).map(([field, part]) => {
             const own: PartProps = {
-              place: `${place} ${field}`,
+              draftId: `${draftId} ${field}`,
               made: part,
               action,
               apply: (operation, done, check) =>
@@ -206,9 +206,9 @@ interface Typed {
   readonly from: string;
 }
 
-function Register({ place, made, action, apply }: PartProps): VNode {
+function Register({ draftId, made, action, apply }: PartProps): VNode {
   const present = textOfField(made.assign);
-  const [typed, keep] = useUnsaved<Typed>(place);
+  const [typed, keep] = useUnsaved<Typed>(draftId);
   const { text, from } = typed ?? { text: present, from: present };
   const isLate = from !== present;
   const save = (): void =>

@@ -54,19 +54,19 @@ export function inOneLine(text: string, before: string): string {
   if (!isJson(text)) return text;
   const [old, tokens] = [tokensOf(before), tokensOf(text)];
   const blanks = Array.from(before.matchAll(TOKENS), ([, blank = '']) => blank);
-  const oldPlaces = old.map(placeOf);
-  const usual = new Map(oldPlaces.map((place, i) => [place, blanks[i]] as const).reverse());
+  const oldPositions = old.map(positionOf);
+  const usual = new Map(oldPositions.map((position, i) => [position, blanks[i]] as const).reverse());
   const origins = originsOf(tokens, old);
   const line = tokens.map((token, i) => {
-    const place = placeOf(token, i, tokens);
+    const position = positionOf(token, i, tokens);
     const origin = origins[i] ?? -1;
-    return `${(oldPlaces[origin] === place ? blanks[origin] : usual.get(place)) ?? ''}${token}`;
+    return `${(oldPositions[origin] === position ? blanks[origin] : usual.get(position)) ?? ''}${token}`;
   });
   return line.join('') + (/\s*$/.exec(before)?.[0] ?? '');
 }
 
 /** The context that determines the whitespace before a token: the token itself, or the previous one. */
-function placeOf(token: string, i: number, tokens: readonly string[]): string {
+function positionOf(token: string, i: number, tokens: readonly string[]): string {
   const last = tokens[i - 1] ?? '';
   if (/^[\]}]$/.test(token)) return /^[[{]$/.test(last) ? last + token : token;
   return /^[,:]$/.test(token) ? token : `after ${last}`;

@@ -169,10 +169,10 @@ function optionsFor(element: Element, unit: string, lines: readonly Line[]): uPl
           stroke: colour(line.colour),
           width: 1.5,
           // An isolated value needs a point, because it has no line.
-          points: { show: true, size: 5, filter: (plot, place) => lonePoints(plot.data[place] ?? []) },
+          points: { show: true, size: 5, filter: (plot, position) => lonePoints(plot.data[position] ?? []) },
           // If the pointer is not over the chart, the latest value.
-          value: (plot, value, place, at) => {
-            const shown = at === null ? plot.data[place]?.at(-1) : value;
+          value: (plot, value, position, at) => {
+            const shown = at === null ? plot.data[position]?.at(-1) : value;
             return shown === null || shown === undefined
               ? '–'
               : `${digits(shown)}${unit.startsWith('/') ? '' : ' '}${unit}`;

@@ -4,7 +4,7 @@ import { describeNodes } from '../core/cluster/processes.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { SeenMember } from './seen-members.ts';
 
-export interface LostPlace {
+export interface Outage {
   /** `the zones oslo and rome`. */
   readonly name: string;
   readonly nodes: readonly NodeId[];
@@ -16,15 +16,15 @@ export interface LostPlace {
  * Groups unreachable nodes by zone, and the others by machine. All lost zones are reported together, since it may be this node's own zone that is
  * isolated. A single node is not reported as a zone or machine. `members`: those that have been up before, and were not declared lost.
  */
-export function lostPlaces(members: readonly SeenMember[]): readonly LostPlace[] {
+export function outagesOf(members: readonly SeenMember[]): readonly Outage[] {
   const zones = lostGroups(members, ({ member }) => member.zone);
   const isLost = [...zones.values()].some((nodes) => nodes.length > 1);
   const inZones = isLost ? members.filter(({ member }) => zones.has(member.zone)) : [];
   const others = members.filter((one) => !inZones.includes(one));
   const machines = [...lostGroups(others, ({ member }) => locationOf(member).machine)];
   return [
-    ...(inZones.length === 0 ? [] : [place('zone', [...zones.keys()], inZones)]),
-    ...machines.filter(([, nodes]) => nodes.length > 1).map(([name, nodes]) => place('machine', [name], nodes)),
+    ...(inZones.length === 0 ? [] : [outage('zone', [...zones.keys()], inZones)]),
+    ...machines.filter(([, nodes]) => nodes.length > 1).map(([name, nodes]) => outage('machine', [name], nodes)),
   ];
 }
 
@@ -37,7 +37,7 @@ function lostGroups(
   return new Map([...groups].filter(([, nodes]) => nodes.every(({ isUp }) => !isUp)));
 }
 
-function place(kind: string, names: readonly string[], nodes: readonly SeenMember[]): LostPlace {
+function outage(kind: string, names: readonly string[], nodes: readonly SeenMember[]): Outage {
   const name =
     names.length === 1 ? `${kind} ${names[0]}` : `${kind}s ${names.slice(0, -1).join(', ')} and ${names.at(-1)}`;
   const members = nodes.map(({ member }) => member);

@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest';
 import { nodeId } from '../core/ids.ts';
-import { lostPlaces } from './lost-places.ts';
+import { outagesOf } from './outages.ts';
 
 /** `n1 rome a up`: a node, its zone, its machine, and whether it is reachable. */
 const seen = (...lines: readonly string[]) =>
   lines.map((line) => {
     const [id = '', zone, machine, state] = line.split(' ');
     return { member: { id: nodeId(id), zone, machine, host: id }, isUp: state === 'up' };
-  }) as unknown as Parameters<typeof lostPlaces>[0];
-const lost = (...lines: readonly string[]) => lostPlaces(seen(...lines)).map(({ name, nodes }) => `${name}: ${nodes}`);
+  }) as unknown as Parameters<typeof outagesOf>[0];
+const lost = (...lines: readonly string[]) => outagesOf(seen(...lines)).map(({ name, nodes }) => `${name}: ${nodes}`);
 
 it('names zones, and machines in zones that can be reached', () => {
   expect(lost('n1 rome a up', 'n2 rome b up', 'n3 oslo c down', 'n4 oslo d down', 'n5 bern e down')).toEqual([
