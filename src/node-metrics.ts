@@ -216,7 +216,7 @@ export function registerNodeMetrics(
     'Hints that cannot be read. Each may be the only copy of an acknowledged write.',
     () => node.hints.damaged.count,
   );
-  total('hint_delivery_failures', 'Failed attempts to deliver a hint', () => node.delivery.failures);
+  total('hint_delivery_failures', 'Failed attempts to deliver a hint', () => node.handoff.failures);
   gauge(
     'objects',
     'Keys stored on this node, also deleted ones whose causal context is still needed.',

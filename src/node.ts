@@ -50,11 +50,11 @@ import { AntiEntropy } from './repair/anti-entropy.ts';
 import { CausalStability } from './repair/causal-stability.ts';
 import { ContentChecks } from './repair/content-repair.ts';
 import { ContentScan } from './repair/content-scan.ts';
-import { EqualOwners } from './repair/equal-owners.ts';
-import { HintDelivery } from './repair/hint-delivery.ts';
+import { HintedHandoff } from './repair/hinted-handoff.ts';
+import { InSyncPeers } from './repair/in-sync-peers.ts';
 import { OwnershipSteps } from './repair/ownership-steps.ts';
 import { syncHandlers } from './repair/sync-handlers.ts';
-import { EXCHANGE_LIMITS, type ExchangeLimits } from './repair/sync-messages.ts';
+import { SYNC_LIMITS, type SyncLimits } from './repair/sync-messages.ts';
 import { Acceptors, acceptHandler, floorHandler, prepareHandler } from './replica/acceptors.ts';
 import { admission } from './replica/admission.ts';
 import { ChangeSignal, ChangeWatch } from './replica/change-signal.ts';
@@ -96,8 +96,8 @@ export interface NodePorts {
   readonly metadataLog?: MetadataLogLimits;
   /** The protocol version that the node announces to others. Default: {@link PROTOCOL_VERSION}. */
   readonly protocol?: number | undefined;
-  /** Default: {@link EXCHANGE_LIMITS}. */
-  readonly exchange?: ExchangeLimits;
+  /** Default: {@link SYNC_LIMITS}. */
+  readonly exchange?: SyncLimits;
   /** Up to this size, other nodes are always sent the whole container and not a digest. Default: that of {@link readHandler} and {@link Replica}. */
   readonly digestBytes?: number | undefined;
   /** The interval of retiring ended actors. Default: 30 s. */
@@ -120,7 +120,7 @@ export interface Node {
   readonly hedge: HedgeDelay;
   readonly hints: HintStore;
   readonly promises: PromiseStore;
-  readonly delivery: HintDelivery;
+  readonly handoff: HintedHandoff;
   readonly recovery: Recovery;
   readonly backups: BackupSource;
   /** Partitions that this node is fetching to become their owner. */
@@ -147,7 +147,7 @@ const HAND_OVER_MS = 1000;
 /** Creates a node from its ports. Production and the simulator use the same code. */
 export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts): Node {
   const { clock, random, transport, security, store, logger, onFatal } = ports;
-  const { metadataLog, digestBytes, antiEntropy: exchanges = true } = ports;
+  const { metadataLog, digestBytes, antiEntropy: hasAntiEntropy = true } = ports;
   let isStopped = false;
   const membership = new Membership({
     self,
@@ -214,14 +214,14 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
   });
   const digest = clockDigest(ports.hash64);
   const contents = new ContentChecks({ self, replica, clock, logger, currentView });
-  const limits = ports.exchange ?? EXCHANGE_LIMITS;
+  const limits = ports.exchange ?? SYNC_LIMITS;
   const life = new ByteReader(random.bytes(4)).u32();
   const hints = new HintStore(store, clock, config.limits.hintBytes, logger, (...change) =>
     fallback.hintChanged(...change),
   );
   const fallback: Fallback = new Fallback({ store, hints, replica, versions });
   const scan = new ContentScan({ store, replica, clock, logger, keys: limits.keys });
-  const equals = new EqualOwners({ store, scan, currentView });
+  const inSync = new InSyncPeers({ store, scan, currentView });
   const recovery = new Recovery({
     self,
     store,
@@ -285,10 +285,10 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
           life,
           limits,
           contents,
-          equals,
+          inSync,
           retirements: () => membership.view?.state.retirements.values() ?? [],
           isGranted: () => permissions.actor !== undefined,
-          isEqual: (peer) => antiEntropy.isEqual(peer),
+          noteInSync: (peer) => antiEntropy.noteInSync(peer),
         }),
       ]),
     ]),
@@ -300,12 +300,12 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     dueMethods: [METHOD.write, METHOD.agree],
     onConnected: (peer) => {
       membership.connected(peer);
-      if (exchanges) antiEntropy.connected(peer);
+      if (hasAntiEntropy) antiEntropy.connected(peer);
     },
     onDisconnected: (peer) => {
       membership.disconnected(peer);
       replica.disconnected(peer);
-      equals.disconnected(peer);
+      inSync.disconnected(peer);
     },
     onRejected: (peer, rejection) => membership.rejected(peer, rejection),
     onUnanswered: (peer, waitedMs) => membership.unanswered(peer, waitedMs),
@@ -406,14 +406,14 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     caughtUp: (partition) => promises.onDataLoss(partition, floorAfterLoss(stamps.last, nowMs())),
     contents,
     limits,
-    equals,
+    inSync,
   });
   const feeds = new ChangeFeeds(linearizable, followed);
   const watch = new KeyWatch(own, followed);
   const keys = new Keys(eventual, linearizable);
   const { valueBytes } = config.limits;
   const api = new LocalApi(keys, own, membership, valueBytes, incoming, { feeds, watch }, security, ports.program);
-  const delivery = new HintDelivery({
+  const handoff = new HintedHandoff({
     self,
     calls,
     clock,
@@ -448,7 +448,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     hedge,
     hints,
     promises,
-    delivery,
+    handoff,
     recovery,
     backups,
     incoming,
@@ -458,8 +458,8 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
       if (isStopped) return;
       replica.start();
       await calls.start();
-      if (exchanges) antiEntropy.start();
-      delivery.start();
+      if (hasAntiEntropy) antiEntropy.start();
+      handoff.start();
       distances.start();
       expiry.start();
       upkeep.start();
@@ -483,17 +483,17 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     },
     async stop() {
       isStopped = true;
-      const exchangesEnded = antiEntropy.stop();
+      const syncsDone = antiEntropy.stop();
       membership.stop();
       readRepairs.stop();
-      delivery.stop();
+      handoff.stop();
       distances.stop();
       expiry.stop();
       linearizableExpiry.stop();
       upkeep.stop();
       recovery.stop();
       await calls.stop();
-      await exchangesEnded;
+      await syncsDone;
       hints.close();
       promises.persistAll();
       replica.keep();

@@ -124,10 +124,10 @@ describe('three nodes', () => {
     await cluster.until(() => [...cluster.node('n2').replica.copies()].length > 0, 'n2 to have copies');
     const [copy] = [...cluster.node('n2').replica.copies()];
     const other = copy?.peer(cluster.ids[0] ?? nodeId('n1'));
-    await cluster.until(() => other?.completedExchange !== undefined, 'n2 to have exchanged with n1');
-    if (other?.completedExchange === undefined) return;
+    await cluster.until(() => other?.completedSync !== undefined, 'n2 to have exchanged with n1');
+    if (other?.completedSync === undefined) return;
     const longAgoMs = cluster.clock.monotonicMs() - 600_000;
-    other.completedExchange = { ...other.completedExchange, begunMs: longAgoMs };
+    other.completedSync = { ...other.completedSync, startedMs: longAgoMs };
     expect(health('n2').status).toBe('ok');
     // As if all exchanges since then had been interrupted.
     other.divergedSinceMs = longAgoMs;

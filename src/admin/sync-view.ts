@@ -91,8 +91,8 @@ export function ownersAhead({
   const ahead = new Set<NodeId>();
   for (const { partition, knownPeers } of view === undefined ? [] : replica.copies()) {
     if (view?.owns(self, partition) !== true) continue;
-    for (const [peer, { completedExchange, divergedSinceMs }] of knownPeers) {
-      const isBehind = isLongAgo(divergedSinceMs) && isLongAgo(completedExchange?.begunMs);
+    for (const [peer, { completedSync, divergedSinceMs }] of knownPeers) {
+      const isBehind = isLongAgo(divergedSinceMs) && isLongAgo(completedSync?.startedMs);
       if (isBehind && view.owns(peer, partition) && detector.isSteady(peer, nowMs)) ahead.add(peer);
     }
   }

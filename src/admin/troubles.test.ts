@@ -139,9 +139,9 @@ it('what only a node itself can know is no problem of the cluster, and told by i
   if (other !== undefined)
     other.mismatch = {
       sinceMs: 0,
-      looks: 9,
+      detections: 9,
       repairs: 9,
-      looksSince: 9,
+      detectionsSinceRepair: 9,
       dueMs: Number.POSITIVE_INFINITY,
       isCorrupt: true,
     };

@@ -82,15 +82,15 @@ export class CatchUp {
     return this.stored.excepted;
   }
 
-  hasExchanged(partition: Partition, owner: MemberNumber): boolean {
-    return this.exchangedWith(partition).includes(owner);
+  hasSynced(partition: Partition, owner: MemberNumber): boolean {
+    return this.syncedWith(partition).includes(owner);
   }
 
   /** Notes that the partitions have received everything from the owner. */
-  exchanged(partitions: readonly Partition[], owner: MemberNumber): Sequence {
-    const lacking = partitions.filter((partition) => !this.hasExchanged(partition, owner));
+  synced(partitions: readonly Partition[], owner: MemberNumber): Sequence {
+    const lacking = partitions.filter((partition) => !this.hasSynced(partition, owner));
     if (lacking.length === 0) return 0;
-    const more = lacking.map((partition) => [partition, [...this.exchangedWith(partition), owner]] as const);
+    const more = lacking.map((partition) => [partition, [...this.syncedWith(partition), owner]] as const);
     return this.keep({ ...this.stored, done: [...this.doneExcept(lacking), ...more] });
   }
 
@@ -127,7 +127,7 @@ export class CatchUp {
     });
   }
 
-  private exchangedWith(partition: Partition): readonly MemberNumber[] {
+  private syncedWith(partition: Partition): readonly MemberNumber[] {
     return this.stored.done.find(([one]) => one === partition)?.[1] ?? [];
   }
 

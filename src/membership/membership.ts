@@ -359,7 +359,7 @@ export class Membership {
     const { self, clock } = this.options;
     const nowMs = clock.monotonicMs();
     return view.holdersOf(partition).filter(({ id, number, state }) => {
-      if (id === self || state === 'down' || this.catchUp.hasExchanged(partition, number)) return false;
+      if (id === self || state === 'down' || this.catchUp.hasSynced(partition, number)) return false;
       return !this.catchUp.excepted.includes(number) || this.detector.isUp(id, nowMs);
     });
   }

@@ -85,7 +85,7 @@ export class DamageRepair {
     const view = currentView();
     if (view === undefined) return;
     const copy = replica.copy(partition);
-    if (!view.holds(self, partition) || copy.canReadAgain(key)) return copy.mended(key);
+    if (!view.holds(self, partition) || copy.canReadAgain(key)) return copy.markRepaired(key);
     const found = await this.ask(view, damaged);
     // The key may have been written again meanwhile.
     if (found === undefined || !copy.damaged.isStill(damaged)) return;

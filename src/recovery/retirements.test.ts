@@ -127,10 +127,9 @@ describe('actors that have ended', () => {
   it('are left alone while owners differ in what they wrote', async () => {
     const key = 'lone';
     // The last writes of the first node reach one other owner, and are not passed on by anti-entropy.
-    const isExchange = (message: Uint8Array) =>
-      [METHOD.sync, METHOD.missing].some((one) => one === requestMethod(message));
+    const isSync = (message: Uint8Array) => [METHOD.sync, METHOD.missing].some((one) => one === requestMethod(message));
     cluster.loses = (from, to, message) =>
-      isExchange(message) || (from === 'n1' && to === 'n3' && requestMethod(message) === METHOD.replicate);
+      isSync(message) || (from === 'n1' && to === 'n3' && requestMethod(message) === METHOD.replicate);
     await cluster.settle(api('n1').keys.write(put(key, 'lone', { w: 2, sloppy: false })));
     await cluster.pass(100);
     await restart('n1');

@@ -2,10 +2,10 @@ import type { NodeId, Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import { type Clock, pause, type Random, type Timer } from '../ports.ts';
 import type { CausalStability } from './causal-stability.ts';
-import { isSameMoment, type Moment } from './equal-owners.ts';
-import { attempt, OwnerExchange, type OwnerExchangeNeeds } from './owner-exchange.ts';
+import { isSameSyncPoint, type SyncPoint } from './in-sync-peers.ts';
+import { runOrLog, SyncSession, type SyncSessionDeps } from './sync-session.ts';
 
-export interface AntiEntropyOptions extends Omit<OwnerExchangeNeeds, 'isAwaited'> {
+export interface AntiEntropyOptions extends Omit<SyncSessionDeps, 'isAwaited'> {
   readonly random: Random;
   readonly stability: CausalStability;
   /** Work that belongs to each round: see `src/recovery/recovery.ts`. `fold` is called whenever clocks have grown. */
@@ -27,31 +27,31 @@ const STRIPPED_PER_STEP = 50;
 const STRIP_PAUSE_MS = 2;
 
 /**
- * Anti-entropy: synchronizes this node with the other owners, by an exchange with each of them every few seconds ({@link OwnerExchange}). Each owner
+ * Anti-entropy: synchronizes this node with the other owners, by an exchange with each of them every few seconds ({@link SyncSession}). Each owner
  * pulls for itself, at the rate at which it can store the data.
  *
  * Nothing happens before this node has its grant: its folder may be an older copy, which must be examined before anything is compared with it (rule
  * C9).
  */
 export class AntiEntropy {
-  private readonly peers: PeerRounds;
+  private readonly peers: SyncSchedule;
   private timer: Timer | undefined;
   /** Undefined while no round is in progress. */
   private running: Promise<void> | undefined;
   /** Exchanges that continue in parallel to the rounds, by peer. */
   private readonly slow = new Map<NodeId, Promise<void>>();
   private isStopped = false;
-  private readonly exchange: OwnerExchange;
+  private readonly session: SyncSession;
   /** The state at the last complete tidying. */
-  private tidied: Moment | undefined;
+  private cleanedAt: SyncPoint | undefined;
 
   constructor(private readonly options: AntiEntropyOptions) {
-    this.peers = new PeerRounds(options.clock, options.random);
+    this.peers = new SyncSchedule(options.clock, options.random);
     const isAwaited = () => options.stability.isAwaited;
-    this.exchange = new OwnerExchange(
+    this.session = new SyncSession(
       { ...options, isAwaited },
       {
-        complete: (peer) => this.peers.hasAnswered(peer),
+        complete: (peer) => this.peers.noteReplied(peer),
         notReady: (peer) => this.connected(peer),
       },
     );
@@ -59,12 +59,12 @@ export class AntiEntropy {
 
   /** The number of exchanges since the start. */
   get rounds(): number {
-    return this.exchange.count;
+    return this.session.count;
   }
 
   /** The amount of data that they have fetched. */
-  get pulled(): OwnerExchange['pulled'] {
-    return this.exchange.pulled;
+  get pulled(): SyncSession['pulled'] {
+    return this.session.pulled;
   }
 
   start(): void {
@@ -74,7 +74,7 @@ export class AntiEntropy {
   /** Resolves when nothing more is written to the store. Calls to other nodes must have been stopped, or it waits for them. */
   async stop(): Promise<void> {
     this.isStopped = true;
-    this.exchange.stop();
+    this.session.stop();
     this.options.scan.stop();
     this.options.steps.stop();
     this.timer?.cancel();
@@ -84,24 +84,24 @@ export class AntiEntropy {
 
   /** Call it when the peer is reachable again: both sides may have missed writes. */
   connected(peer: NodeId): void {
-    this.peers.returned(peer);
+    this.peers.reconnected(peer);
     this.schedule();
   }
 
   /** Call it when the peer's own request has shown that nothing differs. A node that counts whom it has asked still asks itself. */
-  isEqual(peer: NodeId): void {
-    if (!this.isHurried && !this.options.stability.isAwaited) this.peers.isEqual(peer);
+  noteInSync(peer: NodeId): void {
+    if (!this.isUrgent && !this.options.stability.isAwaited) this.peers.noteInSync(peer);
   }
 
   /** Call it when the cluster state has changed: there may be partitions to fetch or to hand over. */
   viewChanged(): void {
     if (!this.options.steps.isDue) return;
-    this.peers.hurry();
+    this.peers.expedite();
     this.schedule();
   }
 
   /** Whether partitions wait for exchanges: after a loss of data, or because they change their owners. */
-  private get isHurried(): boolean {
+  private get isUrgent(): boolean {
     return !this.options.catchUp.isOver || this.options.steps.isDue;
   }
 
@@ -129,13 +129,13 @@ export class AntiEntropy {
       await scan.run(currentView()?.partitionsOf(self) ?? []);
       if (this.isStopped) return;
       recovery.fold();
-      await this.exchangeWith(this.duePeers());
+      await this.syncWith(this.duePeers());
       if (this.isStopped) return;
       await this.options.steps.run();
       if (this.isStopped) return;
       recovery.fold();
       await recovery.restoreDamaged();
-      if (!this.isStopped) await this.tidy();
+      if (!this.isStopped) await this.cleanUp();
     } catch (error) {
       this.warn(error);
     }
@@ -144,7 +144,7 @@ export class AntiEntropy {
   /** All peers while this node catches up: a partition is served once every other owner has shown what it has (rule C8). */
   private duePeers(): readonly NodeId[] {
     const { partners } = this;
-    const due = this.peers.take(partners, this.isHurried ? CATCH_UP_ROUND_MS : ROUND_MS);
+    const due = this.peers.take(partners, this.isUrgent ? CATCH_UP_ROUND_MS : ROUND_MS);
     return this.options.catchUp.isOver ? due : [...new Set([...partners, ...due])];
   }
 
@@ -154,10 +154,10 @@ export class AntiEntropy {
   }
 
   /** The owners that came back, or got their grant, while this node fetches what it has lost. */
-  private readonly latecomers = (shown: readonly NodeId[]): readonly NodeId[] => {
+  private readonly latePeers = (replied: readonly NodeId[]): readonly NodeId[] => {
     if (this.options.catchUp.isOver) return [];
     return this.peers.takeDue(
-      this.partners.filter((peer) => !shown.includes(peer)),
+      this.partners.filter((peer) => !replied.includes(peer)),
       CATCH_UP_ROUND_MS,
     );
   };
@@ -166,20 +166,20 @@ export class AntiEntropy {
    * Sequential, because what one peer has sent need not be fetched from the next. While partitions are moving to this node, it fetches different ones
    * from all peers in parallel, but never one partition from two (rule C2).
    */
-  private async exchangeWith(peers: readonly NodeId[]): Promise<void> {
+  private async syncWith(peers: readonly NodeId[]): Promise<void> {
     if (!this.options.steps.isDue) {
-      await this.exchange.run(peers, this.latecomers);
+      await this.session.run(peers, this.latePeers);
       return;
     }
     for (const peer of peers) {
-      if (!this.slow.has(peer)) this.slow.set(peer, this.exchangeBeside(peer));
+      if (!this.slow.has(peer)) this.slow.set(peer, this.syncInBackground(peer));
     }
     await Promise.race([Promise.all(this.slow.values()), pause(this.options.clock, SLOW_MS)]);
   }
 
-  private async exchangeBeside(peer: NodeId): Promise<void> {
+  private async syncInBackground(peer: NodeId): Promise<void> {
     try {
-      await this.exchange.run([peer]);
+      await this.session.run([peer]);
     } catch (error) {
       this.warn(error);
     } finally {
@@ -194,26 +194,26 @@ export class AntiEntropy {
   }
 
   /** Drops what was only needed until clocks had grown, or until the other owners had a write. */
-  private async tidy(): Promise<void> {
-    const { replica, currentView, self, logger, equals } = this.options;
+  private async cleanUp(): Promise<void> {
+    const { replica, currentView, self, logger, inSync } = this.options;
     const view = currentView();
     if (view === undefined) return;
-    this.exchange.endCatchUp(view);
-    const present = equals.present();
-    if (isSameMoment(this.tidied, present)) return;
-    let isTidy = true;
+    this.session.endCatchUp(view);
+    const present = inSync.present();
+    if (isSameSyncPoint(this.cleanedAt, present)) return;
+    let isClean = true;
     for (const copy of replica.copies()) copy.forgetFormer(view, self);
     for (const partition of view.partitionsOf(self)) {
-      if (replica.copy(partition).unstrippedCount > 0) await attempt(logger, partition, () => this.strip(partition));
+      if (replica.copy(partition).unstrippedCount > 0) await runOrLog(logger, partition, () => this.strip(partition));
       if (this.isStopped) return;
       const copy = replica.copy(partition);
-      isTidy &&= copy.unstrippedCount === 0 && !copy.dotLog.isCrowded;
+      isClean &&= copy.unstrippedCount === 0 && !copy.dotLog.isCrowded;
       if (!copy.dotLog.isCrowded) continue;
       const others = view.allOwnersOf(partition).filter(({ id }) => id !== self);
       const known = others.map(({ id }) => copy.peer(id).theirs).filter((theirs) => theirs !== undefined);
       if (known.length === others.length) copy.dotLog.forgetKnown(known);
     }
-    this.tidied = isTidy ? present : undefined;
+    this.cleanedAt = isClean ? present : undefined;
   }
 
   /**
@@ -231,7 +231,7 @@ export class AntiEntropy {
 }
 
 /** The schedule of exchanges with each peer, on the monotonic clock. */
-class PeerRounds {
+class SyncSchedule {
   private readonly dueMs = new Map<NodeId, number>();
   /** Peers that have shown their clocks of all common partitions over the present connection. */
   private readonly answered = new Set<NodeId>();
@@ -242,21 +242,21 @@ class PeerRounds {
   ) {}
 
   /** Makes all peers due soon. */
-  hurry(): void {
-    for (const peer of this.dueMs.keys()) this.returned(peer);
+  expedite(): void {
+    for (const peer of this.dueMs.keys()) this.reconnected(peer);
   }
 
-  returned(peer: NodeId): void {
+  reconnected(peer: NodeId): void {
     this.answered.delete(peer);
     this.dueMs.set(peer, this.clock.monotonicMs() + RETURN_MS * this.random.next());
   }
 
-  hasAnswered(peer: NodeId): void {
+  noteReplied(peer: NodeId): void {
     this.answered.add(peer);
   }
 
   /** One request is enough for two equal nodes. But this node must have sent one itself. */
-  isEqual(peer: NodeId): void {
+  noteInSync(peer: NodeId): void {
     if (this.answered.has(peer)) this.postpone(peer, ROUND_MS);
   }
 

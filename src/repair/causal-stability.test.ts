@@ -39,10 +39,10 @@ const pass = (ms: number, hasHints = false): void => {
     for (const peer of others) detector.heard(peer, clock.monotonicMs(), { mayCoordinate: true, hasHints });
   }
 };
-const exchangeWith = (peers: typeof others, causalClock = EMPTY_DOTS): void => {
+const syncWith = (peers: typeof others, causalClock = EMPTY_DOTS): void => {
   for (const peer of peers)
-    replica.copy(place).peer(peer).completedExchange = {
-      begunMs: clock.monotonicMs(),
+    replica.copy(place).peer(peer).completedSync = {
+      startedMs: clock.monotonicMs(),
       since: view.since(place),
       causalClock,
     };
@@ -52,12 +52,12 @@ describe('no older write can arrive any more', () => {
   it('once this node has asked every other owner, some time after the stamp', () => {
     pass(600);
     const stamp = stampAt(clock.wallMs());
-    exchangeWith(others);
+    syncWith(others);
     pass(3000);
     expect(stability.isStable(place, stamp)).toBe(false);
-    exchangeWith(others.slice(1));
+    syncWith(others.slice(1));
     expect(stability.isStable(place, stamp)).toBe(false);
-    exchangeWith(others);
+    syncWith(others);
     expect(stability.isStable(place, stamp)).toBe(true);
   });
 
@@ -66,10 +66,10 @@ describe('no older write can arrive any more', () => {
     expect(stability.isStable(place, stampAt(clock.wallMs()))).toBe(false);
     const stamp = stampAt(clock.wallMs());
     pass(3000, true);
-    exchangeWith(others);
+    syncWith(others);
     pass(3000);
     expect(stability.isStable(place, stamp)).toBe(false);
-    exchangeWith(others);
+    syncWith(others);
     expect(stability.isStable(place, stamp)).toBe(true);
   });
 
@@ -86,11 +86,11 @@ describe('no older write can arrive any more', () => {
     for (let ms = 0; ms < 5000; ms += 100) {
       clock.advance(100);
       for (const peer of present) detector.heard(peer, clock.monotonicMs(), { mayCoordinate: true });
-      exchangeWith(others);
+      syncWith(others);
       expect(stability.isStable(place, stamp)).toBe(false);
     }
     pass(3000);
-    exchangeWith(others);
+    syncWith(others);
     expect(stability.isStable(place, stamp)).toBe(true);
   });
 });
@@ -99,9 +99,9 @@ it('nothing can arrive of an owner that does not know of a write, once each has 
   pass(600);
   const [stamp, known] = [stampAt(clock.wallMs()), { actor: actor(1), counter: 1 }];
   pass(3000);
-  exchangeWith(others.slice(1), dotSetOf([known]));
-  exchangeWith(others.slice(0, 1));
+  syncWith(others.slice(1), dotSetOf([known]));
+  syncWith(others.slice(0, 1));
   expect([stability.isStable(place, stamp), stability.isStable(place, stamp, known)]).toEqual([true, false]);
-  exchangeWith(others, dotSetOf([known]));
+  syncWith(others, dotSetOf([known]));
   expect(stability.isStable(place, stamp, known)).toBe(true);
 });

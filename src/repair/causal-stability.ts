@@ -55,10 +55,8 @@ export class CausalStability {
     const pastMs = presentMs - (nowMs() - stampMs(stamp)) + PAST_MS;
     const sinceMs = Math.max(pastMs, quietSinceMs);
     const copy = replica.copy(partition);
-    const isComplete = ({ completedExchange: exchange }: PeerCopy): boolean =>
-      exchange !== undefined &&
-      exchange.begunMs > sinceMs &&
-      (known === undefined || hasDot(exchange.causalClock, known));
+    const isComplete = ({ completedSync: sync }: PeerCopy): boolean =>
+      sync !== undefined && sync.startedMs > sinceMs && (known === undefined || hasDot(sync.causalClock, known));
     return (
       view.otherSideOf(partition).length === 0 &&
       view.holdersOf(partition).every(({ id }) => id === self || isComplete(copy.peer(id)))

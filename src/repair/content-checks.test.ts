@@ -19,7 +19,7 @@ let checks: ContentChecks;
 let replica: Replica;
 
 const covers = (peer: NodeId): void => {
-  replica.copy(p).peer(peer).completedExchange = { begunMs: 0, since: view.since(p), causalClock: [] };
+  replica.copy(p).peer(peer).completedSync = { startedMs: 0, since: view.since(p), causalClock: [] };
 };
 const shown = () => syncView({ self: n1, replica, clock, currentView: () => view }).partitions;
 
@@ -28,8 +28,8 @@ beforeEach(async () => {
   logger = new TestLogger();
   view = new MembershipView(new History(createCommand()).present);
   replica = await openReplica(() => view);
-  replica.copy(p).content.beginCount();
-  replica.copy(p).content.endCount();
+  replica.copy(p).content.beginScan();
+  replica.copy(p).content.endScan();
   checks = new ContentChecks({ self: n1, replica, clock, logger, currentView: () => view });
 });
 
@@ -43,7 +43,7 @@ describe('the hash that is compared', () => {
     covers(n3);
     expect(checks.hashOf(p)).toBe(0);
     expect(checks.hashOf(partition(1))).toBeUndefined();
-    replica.copy(p).content.forget();
+    replica.copy(p).content.invalidate();
     expect(checks.hashOf(p)).toBeUndefined();
   });
 
@@ -117,7 +117,7 @@ describe('contents that differ under equal clocks', () => {
 
   it('are tried again soon where the repair could not be carried through', () => {
     for (let i = 0; i < 2; i++) checks.compared(n2, p, false);
-    checks.putOff(n2, p);
+    checks.postpone(n2, p);
     expect(checks.due(n2)).toEqual([]);
     clock.advance(5000);
     expect(checks.due(n2)).toEqual([p]);

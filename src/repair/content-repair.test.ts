@@ -7,7 +7,7 @@ import { decodeContainer, encodeContainer } from '../core/causality/container.ts
 import { objectKey, type Partition, partition } from '../core/ids.ts';
 import { METHOD } from '../protocol.ts';
 import { CONTENT_DIFFERS } from './content-repair.ts';
-import { CONTENT_SURPRISES } from './content-scan.ts';
+import { CONTENT_MISMATCH } from './content-scan.ts';
 
 /** An exchange with each peer comes after 3 s at the latest. */
 const ROUND_MS = 3000;
@@ -106,9 +106,9 @@ describe('other damage', () => {
   it('under a node that runs is found when it looks through its disk again', async () => {
     cluster.store('n1').apply(only, objectKey('b', 'k1'), undefined, []);
     await cluster.pass(2 * ROUND_MS);
-    expect([inAll('mismatches'), logged(CONTENT_SURPRISES).length]).toEqual([0, 0]);
+    expect([inAll('mismatches'), logged(CONTENT_MISMATCH).length]).toEqual([0, 0]);
     cluster.clock.advance(600_000);
-    await cluster.until(() => logged(CONTENT_SURPRISES).length > 0, 'the node to look', 30_000);
+    await cluster.until(() => logged(CONTENT_MISMATCH).length > 0, 'the node to look', 30_000);
     await cluster.until(allAgree, 'contents to agree', 6 * ROUND_MS);
     for (const id of cluster.ids) expect(stored(id, 'k1')).toEqual(stored('n2', 'k1'));
     expect(stored('n1', 'k1')).toBeDefined();

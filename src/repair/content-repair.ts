@@ -17,7 +17,7 @@ import type { PartitionCopy } from '../replica/partition-copy.ts';
 import type { Mismatch } from '../replica/peer-copy.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { ContentScan } from './content-scan.ts';
-import { askCompare, type PullNeeds, PullPace, pauseAfter, STEPS_MAX } from './partition-pull.ts';
+import { askCompare, type PullNeeds, PullThrottle, pauseAfter, STEPS_MAX } from './partition-pull.ts';
 import type { CompareAnswer } from './sync-messages.ts';
 
 export interface ContentChecksOptions {
@@ -33,14 +33,14 @@ export const CONTENT_DIFFERS = 'a partition differs from another owner although 
 export const CONTENT_CORRUPT = 'a partition is corrupt: repairs do not mend it';
 
 /** Some differences are writes in flight: only what was found twice is repaired (H27). */
-const LOOKS_MIN = 2;
+const CHECKS_MIN = 2;
 /** After this many unsuccessful repairs it counts as corruption. By then the peer has repaired its own copy as well. */
 const REPAIRS_MIN = 2;
 /** Exponential backoff: the pause between the first two repairs. Each further one is four times as long. */
 const AGAIN_MS = 10_000;
 const AGAIN_MS_MAX = 3_600_000;
 /** The pause after an interrupted repair. */
-const PUT_OFF_MS = 5000;
+const POSTPONE_MS = 5000;
 
 /** Tracks which partitions differ from another owner's although the clocks are equal, and schedules their repairs. */
 export class ContentChecks {
@@ -59,7 +59,7 @@ export class ContentChecks {
     const { self, replica, currentView } = this.options;
     const copy = replica.copy(partition);
     const owners = currentView()?.allOwnersOf(partition) ?? [];
-    const isCaughtUp = owners.every(({ id }) => id === self || copy.peer(id).completedExchange !== undefined);
+    const isCaughtUp = owners.every(({ id }) => id === self || copy.peer(id).completedSync !== undefined);
     return isCaughtUp ? copy.contentHash() : undefined;
   }
 
@@ -75,7 +75,14 @@ export class ContentChecks {
       this.differsAgain(peer, partition, other.mismatch);
     } else {
       const nowMs = clock.monotonicMs();
-      other.mismatch = { sinceMs: nowMs, looks: 1, repairs: 0, looksSince: 0, dueMs: nowMs, isCorrupt: false };
+      other.mismatch = {
+        sinceMs: nowMs,
+        detections: 1,
+        repairs: 0,
+        detectionsSinceRepair: 0,
+        dueMs: nowMs,
+        isCorrupt: false,
+      };
       logger.debug({ peer, partition }, 'a partition seems to differ from another owner');
     }
   }
@@ -96,14 +103,14 @@ export class ContentChecks {
     if (mismatch === undefined) return;
     const againMs = Math.min(AGAIN_MS_MAX, AGAIN_MS * 4 ** mismatch.repairs);
     mismatch.repairs++;
-    mismatch.looksSince = 0;
+    mismatch.detectionsSinceRepair = 0;
     mismatch.dueMs = this.options.clock.monotonicMs() + againMs;
   }
 
   /** Postpones a repair that could not begin, or was interrupted. */
-  putOff(peer: NodeId, partition: Partition): void {
+  postpone(peer: NodeId, partition: Partition): void {
     const { mismatch } = this.options.replica.copy(partition).peer(peer);
-    if (mismatch !== undefined) mismatch.dueMs = this.options.clock.monotonicMs() + PUT_OFF_MS;
+    if (mismatch !== undefined) mismatch.dueMs = this.options.clock.monotonicMs() + POSTPONE_MS;
   }
 
   /** The number of partitions that cannot be compared at present: not scanned yet, not caught up yet, or with keys that reflect more than the clock. */
@@ -120,14 +127,14 @@ export class ContentChecks {
   }
 
   private differsAgain(peer: NodeId, partition: Partition, mismatch: Mismatch): void {
-    mismatch.looks++;
-    mismatch.looksSince++;
-    if (mismatch.looks === LOOKS_MIN) {
+    mismatch.detections++;
+    mismatch.detectionsSinceRepair++;
+    if (mismatch.detections === CHECKS_MIN) {
       this.counts.mismatches++;
       this.options.logger.error({ peer, partition }, CONTENT_DIFFERS);
     }
-    const { repairs, looksSince, isCorrupt } = mismatch;
-    if (repairs < REPAIRS_MIN || looksSince < LOOKS_MIN || isCorrupt) return;
+    const { repairs, detectionsSinceRepair: looksSince, isCorrupt } = mismatch;
+    if (repairs < REPAIRS_MIN || looksSince < CHECKS_MIN || isCorrupt) return;
     mismatch.isCorrupt = true;
     this.options.logger.error({ peer, partition, repairs }, CONTENT_CORRUPT);
   }
@@ -135,7 +142,7 @@ export class ContentChecks {
 
 /** Whether the difference was found more than once. */
 export function isConfirmed(mismatch: Mismatch | undefined): mismatch is Mismatch {
-  return mismatch !== undefined && mismatch.looks >= LOOKS_MIN;
+  return mismatch !== undefined && mismatch.detections >= CHECKS_MIN;
 }
 
 export interface ContentRepairNeeds extends PullNeeds {
@@ -159,8 +166,8 @@ const LOGGED_MAX = 20;
  * been overwritten a moment ago.
  */
 export class ContentRepair {
-  private readonly pace = new PullPace();
-  private mendedKeys = 0;
+  private readonly throttle = new PullThrottle();
+  private repairedKeys = 0;
   private readonly copy: PartitionCopy;
 
   constructor(
@@ -179,13 +186,13 @@ export class ContentRepair {
   async run(): Promise<void> {
     const { contents, logger } = this.needs;
     const { peer, partition, copy } = this;
-    if (copy.isInRepair) return contents.putOff(peer, partition);
+    if (copy.isInRepair) return contents.postpone(peer, partition);
     copy.isInRepair = true;
     try {
       await this.repair();
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
-      contents.putOff(peer, partition);
+      contents.postpone(peer, partition);
       logger.error({ peer, partition, reason: error.message }, 'a partition cannot be mended');
     } finally {
       copy.isInRepair = false;
@@ -196,16 +203,16 @@ export class ContentRepair {
     const { scan, contents, logger, clock } = this.needs;
     const { peer, partition } = this;
     // The disk may have lost something that is still in the hash.
-    await scan.count(partition);
+    await scan.rehash(partition);
     let outcome = await this.attempt();
     for (let attempts = 1; outcome === 'clocks differ' && attempts < ATTEMPTS; attempts++) {
       await pause(clock, ATTEMPT_MS);
       outcome = await this.attempt();
     }
     if (outcome === 'contents agree') return contents.compared(peer, partition, true);
-    if (outcome !== 'repaired') return contents.putOff(peer, partition);
+    if (outcome !== 'repaired') return contents.postpone(peer, partition);
     contents.repaired(peer, partition);
-    logger.warn({ peer, partition, keys: this.mendedKeys }, 'mended a partition from another owner');
+    logger.warn({ peer, partition, keys: this.repairedKeys }, 'mended a partition from another owner');
   }
 
   private async attempt(): Promise<'clocks differ' | 'contents agree' | 'broke off' | 'repaired'> {
@@ -219,34 +226,34 @@ export class ContentRepair {
       if (content === undefined || first.content === undefined || !equalDotSets(first.causalClock, causalClock))
         return 'clocks differ';
       if (first.content === content) return 'contents agree';
-      return (await this.mendAll(first, changed)) ? 'repaired' : 'broke off';
+      return (await this.repairAll(first, changed)) ? 'repaired' : 'broke off';
     } finally {
       this.copy.changedKeys = undefined;
     }
   }
 
   /** Returns false if it was interrupted. `first` is the first piece of the peer's copy, and has the clock that both had then. */
-  private async mendAll(first: CompareAnswer, changed: ReadonlySet<ObjectKey>): Promise<boolean> {
-    let piece: CompareAnswer | undefined = first;
+  private async repairAll(first: CompareAnswer, changed: ReadonlySet<ObjectKey>): Promise<boolean> {
+    let page: CompareAnswer | undefined = first;
     for (let step = 0; step < STEPS_MAX; step++) {
-      if (piece === undefined || piece.life !== first.life || changed.size > CHANGED_MAX) return false;
+      if (page === undefined || page.life !== first.life || changed.size > CHANGED_MAX) return false;
       // This node has dropped its copy meanwhile, as a former owner.
       if (this.needs.replica.copy(this.partition) !== this.copy) return false;
-      this.mend(piece, first, changed);
-      if (piece.isLast) return true;
-      const last = piece.keys.at(-1)?.key;
+      this.repairPage(page, first, changed);
+      if (page.isLast) return true;
+      const last = page.keys.at(-1)?.key;
       if (last === undefined) return false;
-      await pauseAfter(this.needs, this.pace, piece.keys);
-      piece = await this.ask(last);
+      await pauseAfter(this.needs, this.throttle, page.keys);
+      page = await this.ask(last);
     }
     return false;
   }
 
-  private mend(piece: CompareAnswer, { causalClock }: CompareAnswer, changed: ReadonlySet<ObjectKey>): void {
-    for (const { key, theirs } of piece.keys) {
-      if (changed.has(key) || !this.copy.mend(key, theirs, causalClock)) continue;
-      this.mendedKeys++;
-      if (this.mendedKeys > LOGGED_MAX) continue;
+  private repairPage(page: CompareAnswer, { causalClock }: CompareAnswer, changed: ReadonlySet<ObjectKey>): void {
+    for (const { key, theirs } of page.keys) {
+      if (changed.has(key) || !this.copy.repairSiblings(key, theirs, causalClock)) continue;
+      this.repairedKeys++;
+      if (this.repairedKeys > LOGGED_MAX) continue;
       const dots = theirs.siblings.map(({ dot }) => formatDot(dot));
       this.needs.logger.warn({ peer: this.peer, partition: this.partition, key: keyOf(key), dots }, 'mended a key');
     }
@@ -254,7 +261,7 @@ export class ContentRepair {
 
   private ask(after: ObjectKey | undefined): Promise<CompareAnswer | undefined> {
     // The clock has the dots of lost versions as well, so the peer must omit none.
-    const request = { epoch: this.view.epoch, partition: this.partition, after, isWhole: true };
+    const request = { epoch: this.view.epoch, partition: this.partition, after, withAllVersions: true };
     return askCompare(this.needs.calls, this.peer, request);
   }
 }

@@ -8,7 +8,7 @@ import { Replica } from '../replica/replica.ts';
 import { clientWrite, plainVersions } from '../replica/replica-builders.ts';
 import { openTestStore, type TestStore, turn } from '../storage/storage-builders.ts';
 import { loadHashes } from '../system/hash.ts';
-import { CONTENT_SURPRISES, ContentScan } from './content-scan.ts';
+import { CONTENT_MISMATCH, ContentScan } from './content-scan.ts';
 
 const hashOf = siblingHash((await loadHashes()).checksum32);
 const mine = actorOf(memberNumber(1), logIndex(5));
@@ -48,7 +48,7 @@ async function finish(work: Promise<void>, meanwhile: (step: number) => void = (
 /** The hash of a new count of everything that is stored. */
 async function freshHash(at: Partition): Promise<number | undefined> {
   const fresh = open();
-  await finish(scanOf(fresh).count(at));
+  await finish(scanOf(fresh).rehash(at));
   return fresh.copy(at).contentHash();
 }
 
@@ -84,7 +84,7 @@ describe('a scan of the contents', () => {
 
   it('misses no key that is written when it has just found the last', async () => {
     const replica = open();
-    const work = scanOf(replica).count(p2);
+    const work = scanOf(replica).rehash(p2);
     write(replica, p2, 'first', 'written before anything else can run');
     await work;
     const fresh = open();
@@ -144,7 +144,7 @@ describe('a scan of the contents', () => {
     const replica = open();
     const scan = scanOf(replica);
     await oneStep(scan);
-    await finish(scan.count(p0));
+    await finish(scan.rehash(p0));
     const hash = replica.copy(p0).contentHash();
     expect(hash).toBe(await freshHash(p0));
     await finish(scan.run([p0, p1]));
@@ -162,7 +162,7 @@ describe('a scan of the contents', () => {
     replica.copy(p0).restore(a, { siblings: [{ dot, version: Buffer.from('value 0') }], context: [] });
     await finish(scan.run([p0, p1]));
     expect(replica.copy(p0).contentHash()).toBeUndefined();
-    await finish(scan.count(p0));
+    await finish(scan.rehash(p0));
     expect(replica.copy(p0).contentHash()).toBe(await freshHash(p0));
   });
 
@@ -192,7 +192,7 @@ describe('a scan of the contents', () => {
     const scan = scanOf(replica);
     let counted: Promise<void> | undefined;
     await finish(scan.run([p0]), () => {
-      counted ??= scan.count(p0);
+      counted ??= scan.rehash(p0);
     });
     await finish(counted ?? Promise.resolve());
     expect([replica.copy(p0).isWhole, replica.copy(p0).contentHash()]).toEqual([true, await freshHash(p0)]);
@@ -203,7 +203,7 @@ describe('a scan of the contents', () => {
     const replica = open();
     const scan = scanOf(replica);
     await finish(scan.run([p0]));
-    await finish(scan.count(p0), (step) => {
+    await finish(scan.rehash(p0), (step) => {
       if (step > 0) return;
       replica.giveUp(p0);
       for (const { key } of disk.store.scan(p0, undefined, 10)) replica.copy(p0).discard(key);
@@ -222,6 +222,6 @@ describe('a scan of the contents', () => {
     disk.store.apply(p0, objectKey('b', 'c'), undefined, []);
     await finish(scan.run([p0]));
     expect(replica.copy(p0).contentHash()).toBe(await freshHash(p0));
-    expect(disk.logger.lines).toContainEqual(expect.objectContaining({ message: CONTENT_SURPRISES }));
+    expect(disk.logger.lines).toContainEqual(expect.objectContaining({ message: CONTENT_MISMATCH }));
   });
 });

@@ -22,14 +22,14 @@ const TURN_MS = 1000;
 const RESCAN_MS = 600_000;
 
 /** The message in the log. */
-export const CONTENT_SURPRISES = 'what is stored of a partition is not what was written';
+export const CONTENT_MISMATCH = 'what is stored of a partition is not what was written';
 
 /** One scan of a partition. The keys up to `passed` have been read. */
 interface Pass {
   readonly partition: Partition;
-  passed: ObjectKey | undefined;
+  lastKey: ObjectKey | undefined;
   /** Whether no damaged record was found. */
-  isWhole: boolean;
+  isIntact: boolean;
 }
 
 /** Scans everything that is stored, partition by partition: to hash the contents, and to find damaged records and keys with a context. */
@@ -42,7 +42,7 @@ export class ContentScan {
   private rescanAtMs: number;
   private rescans = 0;
   /** How often the stored contents were not what had been written. */
-  surprises = 0;
+  mismatches = 0;
 
   constructor(private readonly options: ContentScanOptions) {
     this.rescanAtMs = options.clock.monotonicMs() + RESCAN_MS;
@@ -64,7 +64,7 @@ export class ContentScan {
   }
 
   /** Scans the whole partition, however long that takes. An unreadable partition is logged, and its hash stays as it is. */
-  async count(partition: Partition): Promise<void> {
+  async rehash(partition: Partition): Promise<void> {
     await this.proceed(this.begin(partition), Number.POSITIVE_INFINITY);
   }
 
@@ -84,8 +84,8 @@ export class ContentScan {
   private begin(partition: Partition): Pass {
     const copy = this.options.replica.copy(partition);
     if (copy.scan === 'due') copy.scan = 'begun';
-    copy.content.beginCount();
-    const pass = { partition, passed: undefined, isWhole: true };
+    copy.content.beginScan();
+    const pass = { partition, lastKey: undefined, isIntact: true };
     this.latest.set(partition, pass);
     return pass;
   }
@@ -94,27 +94,27 @@ export class ContentScan {
     const { partition } = pass;
     if (this.interrupted === pass) this.interrupted = undefined;
     try {
-      if (!(await this.hasEnded(pass, endMs))) this.interrupted = pass;
+      if (!(await this.scanUntil(pass, endMs))) this.interrupted = pass;
     } catch (error) {
-      this.options.replica.copy(partition).content.breakOffCount();
+      this.options.replica.copy(partition).content.abortScan();
       if (!(error instanceof StoreError)) throw error;
       this.options.logger.error({ partition, reason: error.message }, 'a partition cannot be looked through');
     }
   }
 
   /** Returns false if the time is up. The last read and the end are one step: a key written between them would not be in the hash. */
-  private async hasEnded(pass: Pass, endMs: number): Promise<boolean> {
+  private async scanUntil(pass: Pass, endMs: number): Promise<boolean> {
     const { store, clock, keys, replica } = this.options;
     const { partition } = pass;
     for (;;) {
       if (this.latest.get(partition) !== pass) return true;
-      const found = store.scan(partition, pass.passed, keys, STEP_BYTES);
+      const found = store.scan(partition, pass.lastKey, keys, STEP_BYTES);
       if (found.length === 0) break;
-      for (const { key, object } of found) pass.isWhole = this.note(partition, key, object) && pass.isWhole;
-      pass.passed = found.at(-1)?.key;
+      for (const { key, object } of found) pass.isIntact = this.note(partition, key, object) && pass.isIntact;
+      pass.lastKey = found.at(-1)?.key;
       await pause(clock, PAUSE_MS);
       if (this.isStopped) {
-        replica.copy(partition).content.breakOffCount();
+        replica.copy(partition).content.abortScan();
         return true;
       }
       if (clock.monotonicMs() >= endMs) return false;
@@ -122,10 +122,10 @@ export class ContentScan {
     const copy = replica.copy(partition);
     // The scan is due again if the copy was dropped meanwhile, or if a damaged record was restored.
     if (copy.scan === 'begun') copy.scan = 'done';
-    if (!pass.isWhole) copy.content.breakOffCount();
-    else if (!copy.content.endCount()) {
-      this.surprises++;
-      this.options.logger.error({ partition }, CONTENT_SURPRISES);
+    if (!pass.isIntact) copy.content.abortScan();
+    else if (!copy.content.endScan()) {
+      this.mismatches++;
+      this.options.logger.error({ partition }, CONTENT_MISMATCH);
     }
     return true;
   }

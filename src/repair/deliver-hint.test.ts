@@ -18,7 +18,7 @@ import { MemoryNetwork, peersInMemory } from '../rpc/test-network.ts';
 import { memoryLogger, seededRandom } from '../rpc/test-ports.ts';
 import { openTestStore, turn } from '../storage/storage-builders.ts';
 import { ManualClock } from '../system/manual-clock.ts';
-import { deliverHint } from './hint-delivery.ts';
+import { deliverHint } from './hinted-handoff.ts';
 
 const at = partition(0);
 const key = objectKey('b', 'k');

@@ -75,8 +75,8 @@ beforeEach(async () => {
 
 const written = dotSetOf([{ actor, counter: 1 }]);
 const tell = (owner: string, partition: Partition, causalClock: DotSet): void => {
-  replica.copy(partition).peer(nodeId(owner)).latestExchange = {
-    begunMs: 0,
+  replica.copy(partition).peer(nodeId(owner)).latestSync = {
+    startedMs: 0,
     since: view.since(partition),
     causalClock,
   };

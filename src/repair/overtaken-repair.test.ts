@@ -77,7 +77,7 @@ beforeEach(async () => {
     store.apply(at, objectKey('b', name), encodeContainer(containerOf([value])), [value]);
   store.applyClock(at, causalClock);
   for (const peer of [n2, n3])
-    replica.copy(at).peer(peer).completedExchange = { begunMs: 0, since: epoch(1), causalClock };
+    replica.copy(at).peer(peer).completedSync = { startedMs: 0, since: epoch(1), causalClock };
   const network = new MemoryNetwork(clock);
   const calls = await callsOf(network, self);
   for (const peer of [n2, n3]) await callsOf(network, peer, answer);

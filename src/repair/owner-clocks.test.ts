@@ -11,7 +11,7 @@ import type { RequestHandler } from '../rpc/incoming.ts';
 import { MemoryNetwork, peersInMemory } from '../rpc/test-network.ts';
 import { memoryLogger, seededRandom } from '../rpc/test-ports.ts';
 import { ManualClock } from '../system/manual-clock.ts';
-import { OwnerClocks } from './hint-delivery.ts';
+import { OwnerClocks } from './hinted-handoff.ts';
 import { readSyncRequest, writeSyncAnswer } from './sync-messages.ts';
 
 const view = new MembershipView(new History(createCommand()).present);

@@ -63,8 +63,7 @@ export class OwnershipSteps {
     return view
       .readersOf(partition)
       .filter(
-        ({ id, state }) =>
-          id !== this.needs.self && state !== 'down' && copy.peer(id).completedExchange?.since !== since,
+        ({ id, state }) => id !== this.needs.self && state !== 'down' && copy.peer(id).completedSync?.since !== since,
       );
   }
 
@@ -144,10 +143,8 @@ export class OwnershipSteps {
     if (causalClock.length > 0) {
       const since = view.since(partition);
       const isCovered = view.allOwnersOf(partition).every(({ id, state }) => {
-        const { latestExchange } = replica.copy(partition).peer(id);
-        return (
-          state === 'down' || (latestExchange?.since === since && isSubset(causalClock, latestExchange.causalClock))
-        );
+        const { latestSync } = replica.copy(partition).peer(id);
+        return state === 'down' || (latestSync?.since === since && isSubset(causalClock, latestSync.causalClock));
       });
       if (!isCovered) return false;
       logger.info({ partition }, 'the new owners have all of the partition: its copy here is dropped');

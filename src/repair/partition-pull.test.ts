@@ -16,7 +16,7 @@ import type { RequestHandler } from '../rpc/incoming.ts';
 import { MemoryNetwork, peersInMemory } from '../rpc/test-network.ts';
 import { memoryLogger, seededRandom } from '../rpc/test-ports.ts';
 import { checkpointed, openTestStore, type TestStore, turn } from '../storage/storage-builders.ts';
-import { PartitionPull, PullPace } from './partition-pull.ts';
+import { PartitionPull, PullThrottle } from './partition-pull.ts';
 import { withoutSeen } from './sync-handlers.ts';
 import { readCompareRequest, writeCompareAnswer, writeMissingAnswer } from './sync-messages.ts';
 
@@ -129,16 +129,16 @@ const unknownKeys: RequestHandler = (_body, request) => {
 };
 
 const nextPiece: RequestHandler = (body, request) => {
-  const { isWhole } = readCompareRequest(body);
-  wanted.push(isWhole);
-  const piece = pieces.shift();
-  if (piece === undefined) throw new Error('nothing more was to be asked');
-  const { life, causalClock, omitted: seen = [] } = piece;
-  const keys = Object.entries(piece.keys).map(([name, holds]) => {
+  const { withAllVersions } = readCompareRequest(body);
+  wanted.push(withAllVersions);
+  const page = pieces.shift();
+  if (page === undefined) throw new Error('nothing more was to be asked');
+  const { life, causalClock, omitted: seen = [] } = page;
+  const keys = Object.entries(page.keys).map(([name, holds]) => {
     return withoutSeen(
       at,
       { key: objectKey('b', name), object: Buffer.from(encodeContainer(holds)) },
-      isWhole ? [] : seen,
+      withAllVersions ? [] : seen,
     );
   });
   const out = new ByteWriter();
@@ -371,7 +371,7 @@ it('a pull that ends after its copy was dropped leaves the next one of the parti
     replica.giveUp(at);
     const copy = replica.copy(at);
     copy.pull = next;
-    copy.beginComparison(dots('2.7.1')).passed = objectKey('b', 'z');
+    copy.beginComparison(dots('2.7.1')).lastKey = objectKey('b', 'z');
   });
   expect(replica.copy(at).pull).toBe(next);
   late('j', a1);
@@ -379,20 +379,20 @@ it('a pull that ends after its copy was dropped leaves the next one of the parti
 });
 
 describe('the pace of a pull', () => {
-  const pauses = (pace: PullPace, count: number, foreground: number): readonly number[] =>
-    Array.from({ length: count }, () => pace.pauseAfter(0, foreground));
+  const pauses = (throttle: PullThrottle, count: number, foreground: number): readonly number[] =>
+    Array.from({ length: count }, () => throttle.pauseAfter(0, foreground));
 
   it('is quick while nothing else is under way', () => {
-    expect(pauses(new PullPace(), 4, 0)).toEqual([2, 1, 1, 1]);
+    expect(pauses(new PullThrottle(), 4, 0)).toEqual([2, 1, 1, 1]);
   });
 
   it('falls off with each look that finds requests under way, to a bound, and recovers', () => {
-    const pace = new PullPace();
-    expect(pauses(pace, 4, 3)).toEqual([8, 16, 16, 16]);
-    expect(pauses(pace, 5, 0)).toEqual([8, 4, 2, 1, 1]);
+    const throttle = new PullThrottle();
+    expect(pauses(throttle, 4, 3)).toEqual([8, 16, 16, 16]);
+    expect(pauses(throttle, 5, 0)).toEqual([8, 4, 2, 1, 1]);
   });
 
   it('never exceeds 16 MiB a second', () => {
-    expect(new PullPace().pauseAfter(1 << 20, 0)).toBe(62.5);
+    expect(new PullThrottle().pauseAfter(1 << 20, 0)).toBe(62.5);
   });
 });

@@ -7,7 +7,7 @@ import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { type Clock, type Logger, pause, type Store, type StoredObject } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
-import type { Comparison, PartitionCopy, Pull } from '../replica/partition-copy.ts';
+import type { FullComparison, PartitionCopy, Pull } from '../replica/partition-copy.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { Calls } from '../rpc/calls.ts';
 import {
@@ -44,7 +44,7 @@ interface Damage {
 }
 
 /** `incomplete`: the peer has omitted a version that is missing here after all, or is unreadable. Nothing was merged. */
-type PassProgress = 'passed' | 'under way' | 'incomplete';
+type PageProgress = 'passed' | 'under way' | 'incomplete';
 
 const CALL_MS = 10_000;
 /** How many of this node's own keys one step reads. */
@@ -54,7 +54,7 @@ export const STEPS_MAX = 1_000_000;
 
 /** Fetches what one owner of a partition has and this one lacks: by the missing dots, or by comparing all keys. */
 export class PartitionPull implements Pull {
-  private readonly pace = new PullPace();
+  private readonly throttle = new PullThrottle();
   /** Whether a request to the peer has timed out, so that further ones are useless for now. A refusal concerns only this partition. */
   isUnanswered = false;
   receivedBytes = 0;
@@ -80,19 +80,19 @@ export class PartitionPull implements Pull {
   async run(): Promise<void> {
     this.copy.pull = this;
     try {
-      await this.takeMissing();
+      await this.pullMissing();
     } finally {
       this.copy.pull = undefined;
     }
   }
 
-  private async takeMissing(): Promise<void> {
+  private async pullMissing(): Promise<void> {
     for (let step = 0; step < STEPS_MAX; step++) {
       const answer = await this.askMissing();
       if (answer === undefined) return;
       if (answer.kind === 'unknown') return this.compare();
       if (answer.keys.length === 0) return;
-      const damage = this.takeIn(answer.keys, answer.causalClock);
+      const damage = this.mergeKeys(answer.keys, answer.causalClock);
       // On a full disk the rest would be sent again with each response.
       if (damage !== undefined && (damage.keys === answer.keys.length || damage.error.code === 'disk-full'))
         throw damage.error;
@@ -108,7 +108,7 @@ export class PartitionPull implements Pull {
     await store.durable(store.lastSequence, 'flush');
     const out = new ByteWriter();
     writeMissingRequest(out, { epoch: this.view.epoch, partition: this.partition, causalClock });
-    return ask(this.needs.calls, this.peer, METHOD.missing, out, readMissingAnswer, this.noteSilence);
+    return ask(this.needs.calls, this.peer, METHOD.missing, out, readMissingAnswer, this.noteTimeout);
   }
 
   /**
@@ -129,16 +129,16 @@ export class PartitionPull implements Pull {
   }
 
   /** Returns false if it was interrupted. One piece may take several steps: between two keys of the peer there may be many of this node's own. */
-  private async compareAll(first: CompareAnswer, comparison: Comparison): Promise<boolean> {
-    let piece: CompareAnswer | undefined = first;
+  private async compareAll(first: CompareAnswer, comparison: FullComparison): Promise<boolean> {
+    let page: CompareAnswer | undefined = first;
     for (let step = 0; step < STEPS_MAX; step++) {
-      if (piece === undefined || piece.life !== first.life) return false;
-      if (!piece.isLast && piece.keys.length === 0) return false;
-      const progress = this.passKeys(piece, comparison);
-      if (progress === 'passed' && piece.isLast) return true;
-      await this.pause(progress === 'under way' ? [] : piece.keys);
+      if (page === undefined || page.life !== first.life) return false;
+      if (!page.isLast && page.keys.length === 0) return false;
+      const progress = this.mergePage(page, comparison);
+      if (progress === 'passed' && page.isLast) return true;
+      await this.pause(progress === 'under way' ? [] : page.keys);
       if (this.needs.calls.isStopped) return false;
-      if (progress !== 'under way') piece = await this.askCompare(comparison.passed, progress === 'incomplete');
+      if (progress !== 'under way') page = await this.askCompare(comparison.lastKey, progress === 'incomplete');
     }
     return false;
   }
@@ -149,10 +149,10 @@ export class PartitionPull implements Pull {
    * This is one synchronous step, in this order. If a key was merged but not passed, a late copy of what the peer has deleted would reappear. If it
    * was passed but not merged, siblings that the peer still has would be lost (rule C2).
    */
-  private passKeys(piece: CompareAnswer, comparison: Comparison): PassProgress {
-    const after = comparison.passed;
+  private mergePage(page: CompareAnswer, comparison: FullComparison): PageProgress {
+    const after = comparison.lastKey;
     const mine = this.needs.store.scan(this.partition, after, SCAN_KEYS, SCAN_BYTES);
-    const end = piece.isLast ? undefined : piece.keys.at(-1)?.key;
+    const end = page.isLast ? undefined : page.keys.at(-1)?.key;
     const reached = mine.at(-1)?.key;
     const isPastEnd = reached === undefined || (end !== undefined && compareKeys(reached, end) >= 0);
     // A scan may return fewer keys than requested even if more follow.
@@ -160,21 +160,21 @@ export class PartitionPull implements Pull {
     const bound = isPassed ? end : reached;
     const isWithin = ({ key }: { readonly key: ObjectKey }): boolean =>
       bound === undefined || compareKeys(key, bound) <= 0;
-    const theirs = piece.keys
+    const theirs = page.keys
       .filter((one) => (after === undefined || compareKeys(one.key, after) > 0) && isWithin(one))
       .map((one) => this.restored(one));
     if (!theirs.every((one) => one !== undefined)) return 'incomplete';
-    const damage = this.takeIn(theirs, piece.causalClock);
+    const damage = this.mergeKeys(theirs, page.causalClock);
     // The clock must not claim the writes of a key that was not merged.
     if (damage !== undefined) throw damage.error;
-    this.dropAbsent(mine.filter(isWithin), theirs, piece.causalClock);
-    if (bound !== undefined) comparison.passed = bound;
+    this.dropAbsent(mine.filter(isWithin), theirs, page.causalClock);
+    if (bound !== undefined) comparison.lastKey = bound;
     return isPassed ? 'passed' : 'under way';
   }
 
   /**
    * The peer's copy of the key, completed with the omitted versions, which are here. Undefined if one is missing, or if the record is damaged. Once
-   * all versions have been sent, {@link takeIn} reports the damage and merges the other keys.
+   * all versions have been sent, {@link mergeKeys} reports the damage and merges the other keys.
    */
   private restored(received: ReceivedKey): ReceivedKey | undefined {
     const { key, theirs } = received;
@@ -192,23 +192,23 @@ export class PartitionPull implements Pull {
     return this.needs.store.scan(this.partition, key, 1).length === 0;
   }
 
-  private readonly noteSilence = (): void => {
+  private readonly noteTimeout = (): void => {
     this.isUnanswered = true;
   };
 
-  private askCompare(after: ObjectKey | undefined, isWhole = false): Promise<CompareAnswer | undefined> {
-    const request = { epoch: this.view.epoch, partition: this.partition, after, isWhole };
-    return askCompare(this.needs.calls, this.peer, request, this.noteSilence);
+  private askCompare(after: ObjectKey | undefined, withAllVersions = false): Promise<CompareAnswer | undefined> {
+    const request = { epoch: this.view.epoch, partition: this.partition, after, isWhole: withAllVersions };
+    return askCompare(this.needs.calls, this.peer, request, this.noteTimeout);
   }
 
   /** Merges keys. One that is unreadable here stays missing, and does not block the others. Errors: conflict if this node is not an owner any more. */
-  private takeIn(keys: readonly ReceivedKey[], theirClock: DotSet): Damage | undefined {
+  private mergeKeys(keys: readonly ReceivedKey[], theirClock: DotSet): Damage | undefined {
     // A late response must not bring back a part of a copy that was dropped meanwhile.
     this.needs.replica.ownership.check({ epoch: this.view.epoch, partition: this.partition });
     let damage: Damage | undefined;
     for (const { key, dots, theirs, bytes } of keys) {
       try {
-        this.copy.mergeExchanged(key, theirs, theirClock, dots);
+        this.copy.mergeSynced(key, theirs, theirClock, dots);
       } catch (error) {
         if (!(error instanceof StoreError)) throw error;
         damage = { error: damage?.error ?? error, keys: (damage?.keys ?? 0) + 1 };
@@ -225,13 +225,13 @@ export class PartitionPull implements Pull {
   private dropAbsent(mine: readonly StoredObject[], theirs: readonly ReceivedKey[], theirClock: DotSet): void {
     const there = new Set(theirs.map(({ key }) => key));
     for (const { key } of mine) {
-      if (!there.has(key)) this.copy.mergeExchanged(key, EMPTY_CONTAINER, theirClock, []);
+      if (!there.has(key)) this.copy.mergeSynced(key, EMPTY_CONTAINER, theirClock, []);
     }
   }
 
   /** Also waits until the disk has caught up: a pull must not cause writes to be refused. */
   private async pause(keys: readonly Pick<ReceivedKey, 'bytes'>[]): Promise<void> {
-    do await pauseAfter(this.needs, this.pace, keys);
+    do await pauseAfter(this.needs, this.throttle, keys);
     while (this.needs.store.isBehind && !this.needs.calls.isStopped);
   }
 }
@@ -241,11 +241,11 @@ export function askCompare(
   calls: Calls,
   peer: NodeId,
   request: CompareRequest,
-  silent: () => void = () => {},
+  onTimeout: () => void = () => {},
 ): Promise<CompareAnswer | undefined> {
   const out = new ByteWriter();
   writeCompareRequest(out, request);
-  return ask(calls, peer, METHOD.compare, out, readCompareAnswer, silent);
+  return ask(calls, peer, METHOD.compare, out, readCompareAnswer, onTimeout);
 }
 
 async function ask<T>(
@@ -254,10 +254,10 @@ async function ask<T>(
   method: number,
   out: ByteWriter,
   read: (body: ByteReader) => T,
-  silent: () => void,
+  onTimeout: () => void,
 ): Promise<T | undefined> {
   const outcome = await calls.request(peer, method, out.view(), CALL_MS);
-  if (outcome.kind === 'failed') silent();
+  if (outcome.kind === 'failed') onTimeout();
   return outcome.kind === 'reply' ? decoded(() => read(outcome.body)) : undefined;
 }
 
@@ -269,7 +269,7 @@ const BYTES_PER_S_MAX = 16 << 20;
  * Throttles pulls: the pause after each merged response doubles while requests are in flight, and halves while none are. A response takes about a
  * millisecond of this node's time. So requests get nine tenths of it, and the pull still makes progress.
  */
-export class PullPace {
+export class PullThrottle {
   private pauseMs = 4;
 
   /** `foreground`: calls and requests in flight. Returns milliseconds. */
@@ -281,10 +281,10 @@ export class PullPace {
 
 export function pauseAfter(
   { calls, clock }: Pick<PullNeeds, 'calls' | 'clock'>,
-  pace: PullPace,
+  throttle: PullThrottle,
   keys: readonly Pick<ReceivedKey, 'bytes'>[],
 ): Promise<void> {
   const bytes = keys.reduce((sum, one) => sum + one.bytes, 0);
-  const pauseMs = pace.pauseAfter(bytes, calls.stats().pending + calls.serving);
+  const pauseMs = throttle.pauseAfter(bytes, calls.stats().pending + calls.serving);
   return pause(clock, pauseMs);
 }

@@ -25,15 +25,15 @@ import { Replica } from '../replica/replica.ts';
 import { plainVersions } from '../replica/replica-builders.ts';
 import { IncomingRequest } from '../rpc/incoming.ts';
 import { openTestStore, type TestStore, turn } from '../storage/storage-builders.ts';
-import { EqualOwners } from './equal-owners.ts';
+import { InSyncPeers } from './in-sync-peers.ts';
 import { syncHandlers } from './sync-handlers.ts';
 import {
   type CompareAnswer,
-  EXCHANGE_LIMITS,
   type MissingAnswer,
   readCompareAnswer,
   readMissingAnswer,
   readSyncAnswer,
+  SYNC_LIMITS,
   writeCompareRequest,
   writeMissingRequest,
   writeSyncRequest,
@@ -66,14 +66,14 @@ async function ask(
   { dotsMax = 100 }: Asked = {},
 ): Promise<ByteReader> {
   const handler = syncHandlers({
-    ...{ replica, store, clock: disk.clock, limits: { ...EXCHANGE_LIMITS, dots: dotsMax }, digest, life: 1 },
+    ...{ replica, store, clock: disk.clock, limits: { ...SYNC_LIMITS, dots: dotsMax }, digest, life: 1 },
     admit: () => {
       if (!isGranted) throw new StoreError('not-ready', 'no grant');
     },
     contents: { hashOf: () => undefined, compared: () => undefined },
     isGranted: () => isGranted,
-    isEqual: () => undefined,
-    equals: new EqualOwners({ store, scan: { surprises: 0 }, currentView: () => undefined }),
+    noteInSync: () => undefined,
+    inSync: new InSyncPeers({ store, scan: { mismatches: 0 }, currentView: () => undefined }),
     retirements: () => [retirement],
   }).get(method);
   let answer: ByteReader | undefined;
@@ -109,9 +109,11 @@ const askMissing = async (theirs: DotSet, asked?: Asked): Promise<MissingAnswer>
     ),
   );
 
-const askCompare = async (after: ObjectKey | undefined, isWhole = false): Promise<CompareAnswer> =>
+const askCompare = async (after: ObjectKey | undefined, withAllVersions = false): Promise<CompareAnswer> =>
   readCompareAnswer(
-    await ask(METHOD.compare, (out) => writeCompareRequest(out, { epoch: epoch(1), partition: p0, after, isWhole })),
+    await ask(METHOD.compare, (out) =>
+      writeCompareRequest(out, { epoch: epoch(1), partition: p0, after, withAllVersions }),
+    ),
   );
 
 const bytesOf = ({ keys }: CompareAnswer): number => keys.reduce((sum, one) => sum + one.bytes, 0);

@@ -15,10 +15,9 @@ import type { PartitionCopy } from '../replica/partition-copy.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import type { ContentChecks } from './content-repair.ts';
-import type { EqualOwners } from './equal-owners.ts';
+import type { InSyncPeers } from './in-sync-peers.ts';
 import {
   type ComparedKey,
-  type ExchangeLimits,
   type PartitionDigest,
   readCompareRequest,
   readMissingRequest,
@@ -26,6 +25,7 @@ import {
   SCAN_BYTES,
   type SentKey,
   type SyncAnswer,
+  type SyncLimits,
   writeCompareAnswer,
   writeMissingAnswer,
   writeSyncAnswer,
@@ -34,7 +34,7 @@ import {
 export interface SyncHandlerNeeds {
   readonly replica: Replica;
   readonly store: Store;
-  readonly limits: ExchangeLimits;
+  readonly limits: SyncLimits;
   readonly digest: (causalClock: DotSet) => bigint;
   readonly retirements: () => Iterable<Retirement>;
   readonly admit: Admit;
@@ -45,8 +45,8 @@ export interface SyncHandlerNeeds {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly contents: Pick<ContentChecks, 'hashOf' | 'compared'>;
   /** Called when a peer's request has shown that nothing differs: then this node need not ask the same. */
-  readonly isEqual: (peer: NodeId) => void;
-  readonly equals: EqualOwners;
+  readonly noteInSync: (peer: NodeId) => void;
+  readonly inSync: InSyncPeers;
 }
 
 /** Serves the other owners' exchanges from flushed state: each response is a snapshot, and waits for its flush. */
@@ -60,16 +60,17 @@ export function syncHandlers(needs: SyncHandlerNeeds): ReadonlyMap<number, Reque
 }
 
 function syncHandler(needs: SyncHandlerNeeds): RequestHandler {
-  const { replica, store, clock, digest, contents, isGranted, equals } = needs;
+  const { replica, store, clock, digest, contents, isGranted, inSync } = needs;
   return async (body, request) => {
     const { epoch, digests } = readSyncRequest(body);
     if (!isGranted()) throw new StoreError('not-ready', NO_GRANT);
-    const present = equals.present();
+    const present = inSync.present();
     const refused: Partition[] = [];
     const clocks: OwnedDigest[] = [];
     for (const theirs of digests) {
       const { partition } = theirs;
-      if (!mayTell(replica, epoch, partition) || !maySpeak(replica, request.from, partition)) refused.push(partition);
+      if (!mayShareClock(replica, epoch, partition) || !mayShareWith(replica, request.from, partition))
+        refused.push(partition);
       else {
         const { causalClock } = replica.copy(partition);
         clocks.push({ ...theirs, causalClock, mine: contents.hashOf(partition) });
@@ -82,10 +83,10 @@ function syncHandler(needs: SyncHandlerNeeds): RequestHandler {
     // This node's own clock may have grown during the flush.
     for (const { partition, causalClock } of equal)
       replica.copy(partition).peer(request.from).compared(causalClock, causalClock, clock.monotonicMs());
-    const isAlike = equal.every(({ content, mine }) => content !== undefined && content === mine);
-    if (isAlike && equal.length === digests.length) {
-      if (present.view?.epoch === epoch) equals.found(request.from, present);
-      needs.isEqual(request.from);
+    const isInSync = equal.every(({ content, mine }) => content !== undefined && content === mine);
+    if (isInSync && equal.length === digests.length) {
+      if (present.view?.epoch === epoch) inSync.record(request.from, present);
+      needs.noteInSync(request.from);
     }
     const out = new ByteWriter();
     writeSyncAnswer(out, { differing, refused, ...compareContents(needs, request.from, equal) });
@@ -100,10 +101,10 @@ interface OwnedDigest extends PartitionDigest {
 }
 
 /** Responds whether this node still has the same as at the last exchange, which found no difference. */
-function unchangedHandler({ equals, isGranted, isEqual }: SyncHandlerNeeds): RequestHandler {
+function unchangedHandler({ inSync, isGranted, noteInSync }: SyncHandlerNeeds): RequestHandler {
   return (body, request) => {
-    const isUnchanged = isGranted() && equals.isUnchanged(request.from, epochOf(body.varint()));
-    if (isUnchanged) isEqual(request.from);
+    const isUnchanged = isGranted() && inSync.isUnchanged(request.from, epochOf(body.varint()));
+    if (isUnchanged) noteInSync(request.from);
     request.reply(new ByteWriter().u8(isUnchanged ? 1 : 0).view());
   };
 }
@@ -112,7 +113,7 @@ function unchangedHandler({ equals, isGranted, isEqual }: SyncHandlerNeeds): Req
  * Whether the clock of the partition may be shown to the peer. A fallback drops a hint when this clock has its write. If a record of the partition is
  * damaged, or may be, that hint may be what restores it.
  */
-function maySpeak(replica: Replica, peer: NodeId, partition: Partition): boolean {
+function mayShareWith(replica: Replica, peer: NodeId, partition: Partition): boolean {
   return replica.ownership.owns(peer, partition) || replica.copy(partition).isWhole;
 }
 
@@ -189,14 +190,14 @@ function* readable(copy: PartitionCopy, keys: ReadonlyMap<ObjectKey, readonly Do
 function compareHandler(needs: SyncHandlerNeeds): RequestHandler {
   const { replica, store, life, limits, contents, admit } = needs;
   return async (body, request) => {
-    const { epoch, partition, after, isWhole } = readCompareRequest(body);
+    const { epoch, partition, after, withAllVersions } = readCompareRequest(body);
     admit('compare', { epoch, partition });
     const copy = replica.copy(partition);
-    const shrunkContexts = copy.beCompared();
+    const shrunkContexts = copy.pinContexts();
     const { causalClock } = copy;
     const content = contents.hashOf(partition);
-    const seen = isWhole ? undefined : copy.peer(request.from).theirs;
-    const keys = keysBehind(needs, partition, after, seen ?? EMPTY_DOTS);
+    const seen = withAllVersions ? undefined : copy.peer(request.from).theirs;
+    const keys = keysAfter(needs, partition, after, seen ?? EMPTY_DOTS);
     const last = keys.at(-1)?.key;
     const isLast = last === undefined || (keys.length < limits.keys && store.scan(partition, last, 1).length === 0);
     await store.durable(store.lastSequence, 'flush');
@@ -207,7 +208,7 @@ function compareHandler(needs: SyncHandlerNeeds): RequestHandler {
 }
 
 /** As many keys as fit into one response, and into one step. Errors: storage-failed. */
-function keysBehind(
+function keysAfter(
   { replica, store, limits }: SyncHandlerNeeds,
   partition: Partition,
   after: ObjectKey | undefined,
@@ -219,7 +220,7 @@ function keysBehind(
     const passed = keys.at(-1)?.key ?? after;
     const found = store.scan(partition, passed, limits.keys - keys.length, limits.bytes - sentBytes);
     if (found.length === 0) break;
-    checkWhole(replica, partition, found);
+    checkIntact(replica, partition, found);
     for (const one of found) {
       const sent = withoutSeen(partition, one, seen);
       keys.push(sent);
@@ -242,7 +243,7 @@ export function withoutSeen(partition: Partition, { key, object }: StoredObject,
 const sizeOf = ({ key, object }: StoredObject): number => key.length + (object?.length ?? 0);
 
 /** A damaged record must not look like an absent one. Errors: storage-failed. */
-function checkWhole(replica: Replica, partition: Partition, found: readonly StoredObject[]): void {
+function checkIntact(replica: Replica, partition: Partition, found: readonly StoredObject[]): void {
   const damaged = found.filter(({ object }) => object === undefined);
   for (const { key } of damaged) replica.copy(partition).damaged.note(key);
   if (damaged.length > 0) throw new StoreError('storage-failed', `a damaged record in partition ${partition}`);
@@ -261,7 +262,7 @@ function takeWhileSmall(keys: Iterable<SentKey>, bytesMax: number): readonly Sen
 }
 
 /** Whether the partition's clock may be shown. It must include every write of views that the asking node may have left behind (H23). */
-function mayTell(replica: Replica, epoch: Epoch, partition: Partition): boolean {
+function mayShareClock(replica: Replica, epoch: Epoch, partition: Partition): boolean {
   try {
     replica.ownership.check({ epoch, partition }, 'holder');
     return replica.ownership.isFenced(partition, epoch);

@@ -24,7 +24,7 @@ import {
 } from '../core/ids.ts';
 
 /** Size limits of a response. The asking owner continues where it ended. */
-export interface ExchangeLimits {
+export interface SyncLimits {
   /** Keys in one response of a full comparison. */
   readonly keys: number;
   /** A response includes no more keys after this many bytes. */
@@ -38,7 +38,7 @@ export interface ExchangeLimits {
  * receiver and 0.2 at the sender. With 4,096 dots and 128 KiB it was 5.6 and 2.1 ms, and 74 in a process that has just started, as a node that
  * catches up has.
  */
-export const EXCHANGE_LIMITS: ExchangeLimits = { keys: 64, bytes: 64 * 1024, dots: 64 };
+export const SYNC_LIMITS: SyncLimits = { keys: 64, bytes: 64 * 1024, dots: 64 };
 
 /** Stored bytes that one step of a full comparison reads: most of them need not be sent. */
 export const SCAN_BYTES = 256 * 1024;
@@ -189,24 +189,27 @@ export interface CompareRequest {
   /** Undefined: from the first key on. */
   readonly after: ObjectKey | undefined;
   /** Omit no versions. */
-  readonly isWhole: boolean;
+  readonly withAllVersions: boolean;
 }
 
-export function writeCompareRequest(out: ByteWriter, { epoch, partition, after, isWhole }: CompareRequest): void {
+export function writeCompareRequest(
+  out: ByteWriter,
+  { epoch, partition, after, withAllVersions }: CompareRequest,
+): void {
   out
     .varint(epoch)
     .varint(partition)
     .string(after ?? '')
-    .u8(isWhole ? 1 : 0);
+    .u8(withAllVersions ? 1 : 0);
 }
 
 export function readCompareRequest(source: ByteReader): CompareRequest {
   const at = epoch(source.varint());
   const partition = partitionOf(source.varint());
   const text = source.string();
-  const isWhole = source.u8() === 1;
+  const withAllVersions = source.u8() === 1;
   source.end();
-  return { epoch: at, partition, after: text === '' ? undefined : decodedObjectKey(text), isWhole };
+  return { epoch: at, partition, after: text === '' ? undefined : decodedObjectKey(text), withAllVersions };
 }
 
 /** One key of a full comparison: a partial container, encoded as the siblings that have versions, and the dots of the others. */

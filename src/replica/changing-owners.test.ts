@@ -88,7 +88,7 @@ class Node {
   compareWith(other: Node): void {
     const causalClock = other.disk.store.causalClock(address.partition);
     const copy = this.replica.copy(address.partition);
-    copy.mergeExchanged(address.key, other.stored, causalClock, []);
+    copy.mergeSynced(address.key, other.stored, causalClock, []);
     copy.mergeClock(causalClock);
   }
 

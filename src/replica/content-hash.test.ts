@@ -25,7 +25,7 @@ class Content {
 
   begin(): void {
     this.after = undefined;
-    this.hashes.beginCount();
+    this.hashes.beginScan();
   }
 
   /** Counts the next key; false when there is none, which ends the count. */
@@ -34,7 +34,7 @@ class Content {
     const behind = [...this.stored.keys()].filter((each) => after === undefined || compareKeys(each, after) > 0);
     const next = behind.sort(compareKeys)[0];
     if (next === undefined) return false;
-    this.hashes.counted(next, this.stored.get(next) ?? EMPTY_CONTAINER);
+    this.hashes.addScanned(next, this.stored.get(next) ?? EMPTY_CONTAINER);
     this.after = next;
     return true;
   }
@@ -42,7 +42,7 @@ class Content {
   countAll(): boolean {
     this.begin();
     while (this.step());
-    return this.hashes.endCount();
+    return this.hashes.endScan();
   }
 
   get hash(): number | undefined {
@@ -76,7 +76,7 @@ describe('the hash of a partition\u2019s contents', () => {
     content.begin();
     content.step();
     expect(content.hash).toBeUndefined();
-    content.hashes.endCount();
+    content.hashes.endScan();
     expect(content.hash).toEqual(expect.any(Number));
   });
 
@@ -91,7 +91,7 @@ describe('the hash of a partition\u2019s contents', () => {
           if (each.countsOn) changing.step();
         }
         while (changing.step());
-        expect(changing.hashes.endCount()).toBe(true);
+        expect(changing.hashes.endScan()).toBe(true);
         for (const each of after) changing.put(each.key, each.container);
         expect(changing.hash).toBe(recounted(changing));
         expect(changing.countAll()).toBe(true);
@@ -130,15 +130,15 @@ describe('the hash of a partition\u2019s contents', () => {
 
   it('is withheld while keys were merged with a clock that this one has not caught up with', () => {
     content.countAll();
-    content.hashes.mergesWith(dots('1.1.1', '2.1.7'));
+    content.hashes.noteClock(dots('1.1.1', '2.1.7'));
     expect(content.hashes.at(dots('1.1.1'))).toBeUndefined();
     expect(content.hashes.at(dots('1.1.1', '2.1.7'))).toBe(0);
   });
 
   it('notices that keys of an earlier life have a context', () => {
     content.begin();
-    content.hashes.counted(key('a'), containerOf([dot('1.1.1')], dots('2.1.5')));
-    content.hashes.endCount();
+    content.hashes.addScanned(key('a'), containerOf([dot('1.1.1')], dots('2.1.5')));
+    content.hashes.endScan();
     expect(content.hashes.at(dots('1.1.1'))).toBeUndefined();
   });
 
@@ -157,7 +157,7 @@ describe('the hash of a partition\u2019s contents', () => {
     content.countAll();
     const { hash } = content;
     content.begin();
-    content.hashes.breakOffCount();
+    content.hashes.abortScan();
     content.put(key('b'), EMPTY_CONTAINER);
     expect(content.hash).toBe(hash);
   });

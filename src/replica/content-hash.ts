@@ -10,9 +10,9 @@ import { lasting, lastingDifference } from '../core/kinds/reduction.ts';
 export type SiblingHash = (key: ObjectKey, sibling: Sibling) => number;
 
 /** A scan of the keys, which may change meanwhile. `hash` is that of the keys up to `passed`. */
-interface Counting {
+interface HashScan {
   hash: number;
-  passed: ObjectKey | undefined;
+  lastKey: ObjectKey | undefined;
 }
 
 /**
@@ -27,7 +27,7 @@ interface Counting {
 export class ContentHash {
   /** Undefined until all keys have been counted once. */
   private hash: number | undefined;
-  private counting: Counting | undefined;
+  private scan: HashScan | undefined;
   /** Dots that the clock may lack although some key already shows their effect. */
   private ahead: DotSet = EMPTY_DOTS;
 
@@ -47,58 +47,58 @@ export class ContentHash {
     after: Container,
     changed = difference(before.siblings, after.siblings),
   ): void {
-    if (after.context.length > 0) this.mergesWith(after.context);
-    const counting = this.counting !== undefined && isPassed(this.counting, key) ? this.counting : undefined;
-    if (this.hash === undefined && counting === undefined) return;
+    if (after.context.length > 0) this.noteClock(after.context);
+    const scan = this.scan !== undefined && hasScanned(this.scan, key) ? this.scan : undefined;
+    if (this.hash === undefined && scan === undefined) return;
     let change = 0;
     const { gone, added } = lastingDifference(before.siblings, after.siblings, changed);
     for (const sibling of gone) change ^= this.hashOf(key, sibling);
     for (const sibling of added) change ^= this.hashOf(key, sibling);
     if (this.hash !== undefined) this.hash = (this.hash ^ change) >>> 0;
-    if (counting !== undefined) counting.hash ^= change;
+    if (scan !== undefined) scan.hash ^= change;
   }
 
   /** Keys of the partition are about to be merged with a clock that may be ahead of its own. */
-  mergesWith(causalClock: DotSet): void {
+  noteClock(causalClock: DotSet): void {
     this.ahead = union(this.ahead, causalClock);
   }
 
-  /** Begins a count: from now on, {@link ContentHash.counted} must be called for all keys, in order. The present hash is updated until the end. */
-  beginCount(): void {
-    this.counting = { hash: 0, passed: undefined };
+  /** Begins a count: from now on, {@link ContentHash.addScanned} must be called for all keys, in order. The present hash is updated until the end. */
+  beginScan(): void {
+    this.scan = { hash: 0, lastKey: undefined };
   }
 
   /** Adds the next key, as it is stored at this moment. */
-  counted(key: ObjectKey, stored: Container): void {
-    if (stored.context.length > 0) this.mergesWith(stored.context);
-    if (this.counting === undefined) return;
-    for (const sibling of lasting(stored.siblings)) this.counting.hash ^= this.hashOf(key, sibling);
-    this.counting.passed = key;
+  addScanned(key: ObjectKey, stored: Container): void {
+    if (stored.context.length > 0) this.noteClock(stored.context);
+    if (this.scan === undefined) return;
+    for (const sibling of lasting(stored.siblings)) this.scan.hash ^= this.hashOf(key, sibling);
+    this.scan.lastKey = key;
   }
 
   /** Ends the count after the last key. False if the hash was different: then the store has changed by itself. */
-  endCount(): boolean {
-    const { hash, counting } = this;
-    if (counting === undefined) return true;
-    this.hash = counting.hash >>> 0;
-    this.counting = undefined;
+  endScan(): boolean {
+    const { hash, scan } = this;
+    if (scan === undefined) return true;
+    this.hash = scan.hash >>> 0;
+    this.scan = undefined;
     return hash === undefined || hash === this.hash;
   }
 
-  breakOffCount(): void {
-    this.counting = undefined;
+  abortScan(): void {
+    this.scan = undefined;
   }
 
   /** The partition has changed in an unknown way and must be counted again. */
-  forget(): void {
+  invalidate(): void {
     this.hash = undefined;
-    this.counting = undefined;
+    this.scan = undefined;
   }
 }
 
 /** Whether a scan of a partition's keys has passed this key. */
-export function isPassed({ passed }: { readonly passed: ObjectKey | undefined }, key: ObjectKey): boolean {
-  return passed !== undefined && compareKeys(key, passed) <= 0;
+export function hasScanned({ lastKey }: { readonly lastKey: ObjectKey | undefined }, key: ObjectKey): boolean {
+  return lastKey !== undefined && compareKeys(key, lastKey) <= 0;
 }
 
 /** Hashes the version's checksum instead of the version, so that only a few bytes are copied. */

@@ -12,7 +12,7 @@ it('a key that was written anew, and found damaged again, is another finding: wh
   const [first] = damaged.list();
   if (first === undefined) throw new Error('a damaged key');
   expect([totals.count, damaged.isStill(first)]).toEqual([1, true]);
-  damaged.mended(key);
+  damaged.markRepaired(key);
   expect([totals.count, damaged.isStill(first)]).toEqual([0, false]);
   damaged.note(key);
   expect([totals.count, damaged.isStill(first)]).toEqual([1, false]);

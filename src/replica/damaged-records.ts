@@ -64,7 +64,7 @@ export class DamagedKeys {
   }
 
   /** Whether it was damaged. */
-  mended(key: ObjectKey): boolean {
+  markRepaired(key: ObjectKey): boolean {
     if (this.findings?.delete(key) !== true) return false;
     if (--this.totals.count === 0) this.totals.excepted.clear();
     return true;
@@ -76,6 +76,6 @@ export class DamagedKeys {
 
   /** Forgets the findings when the copy is dropped: nothing needs to be restored. */
   clear(): void {
-    for (const key of this.findings?.keys() ?? []) this.mended(key);
+    for (const key of this.findings?.keys() ?? []) this.markRepaired(key);
   }
 }

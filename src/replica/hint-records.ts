@@ -123,7 +123,7 @@ export class DamagedHints {
       this.logger.error({ record: hintKey(target, key), reason: error.message }, HINT_SET_ASIDE);
   }
 
-  mended(target: MemberNumber, key: ObjectKey): void {
+  markRepaired(target: MemberNumber, key: ObjectKey): void {
     const targets = this.keys.get(key);
     if (targets?.delete(target) !== true) return;
     if (targets.size === 0) this.keys.delete(key);

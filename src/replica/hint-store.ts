@@ -201,7 +201,7 @@ export class HintStore {
     for (const { target, key, sequence } of this.damaged.due()) {
       const record = this.record(target, key);
       if (record instanceof StoreError) continue;
-      this.damaged.mended(target, key);
+      this.damaged.markRepaired(target, key);
       const { writes, bytes, ...header } = record;
       this.index(target, key, { ...header, bytes, sequence });
     }

@@ -73,8 +73,8 @@ class Owner {
       ...{ ...plainVersions(until, () => nowMs), versions: new NewVersions(needs) },
       ...{ hashOf: siblingHash(hashes.checksum32), ownActor: () => undefined, forgot: () => {} },
     });
-    replica.copy(address.partition).content.beginCount();
-    replica.copy(address.partition).content.endCount();
+    replica.copy(address.partition).content.beginScan();
+    replica.copy(address.partition).content.endScan();
     return new Owner(number, replica);
   }
 
@@ -107,7 +107,7 @@ class Owner {
     if (missing.length > 0)
       this.replica
         .copy(address.partition)
-        .mergeExchanged(address.key, other.replica.copy(address.partition).container(address.key), other.causalClock, [
+        .mergeSynced(address.key, other.replica.copy(address.partition).container(address.key), other.causalClock, [
           ...dotsIn(missing),
         ]);
   }

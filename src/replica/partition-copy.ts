@@ -1,4 +1,5 @@
 import { ByteReader, DecodeError } from '../core/bytes.ts';
+import { fillForKey, repairSiblings, withoutReplaced } from '../core/causality/anti-entropy.ts';
 import {
   type Container,
   dotsOf,
@@ -11,7 +12,6 @@ import {
 } from '../core/causality/container.ts';
 import type { Actor, Dot } from '../core/causality/dot.ts';
 import { type DotSet, hasDot, isSubset, lastCounter, subtract, union } from '../core/causality/dot-set.ts';
-import { fillForKey, mend, withoutReplaced } from '../core/causality/exchange.ts';
 import { areSame, difference } from '../core/causality/sibling-list.ts';
 import { NO_STAMP, type Stamp } from '../core/causality/stamp.ts';
 import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
@@ -23,7 +23,7 @@ import { floorAfterDrop } from '../core/paxos/acceptor.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Clock, Sequence, Store } from '../ports.ts';
-import { ContentHash, isPassed, type SiblingHash } from './content-hash.ts';
+import { ContentHash, hasScanned, type SiblingHash } from './content-hash.ts';
 import { DamagedKeys, type DamageTotals, decodeStored } from './damaged-records.ts';
 import type { DotLog, DotLogs } from './dot-log.ts';
 import type { DueKeys } from './due-keys.ts';
@@ -55,7 +55,7 @@ export interface CopyNeeds {
 }
 
 /** An owner that compares all keys with a copy requests the next piece long before this, unless its disk is slow. */
-const COMPARED_MS = 10_000;
+const CONTEXT_PIN_MS = 10_000;
 
 /** Dots that this process has given in a partition, but that the causal clock does not show. This outlives the copy. */
 export interface OwnDots {
@@ -65,10 +65,10 @@ export interface OwnDots {
 }
 
 /** A full comparison with another owner, which has reached the key `passed`. */
-export interface Comparison {
+export interface FullComparison {
   /** The other owner's clock when the comparison began. */
   readonly startClock: DotSet;
-  passed: ObjectKey | undefined;
+  lastKey: ObjectKey | undefined;
 }
 
 /** A fetch from another owner that is in progress. */
@@ -99,11 +99,11 @@ export class PartitionCopy {
   /** The last key that was removed, if the copy is being dropped. */
   droppedThrough: ObjectKey | undefined;
   private readonly peers = new Map<NodeId, PeerCopy>();
-  private comparison: Comparison | undefined;
+  private comparison: FullComparison | undefined;
   /** Keys that are stored with a context, because the clock lacks some of it: the non-stripped keys of DottedDB. */
   private unstripped: Set<ObjectKey> | undefined;
-  /** Until then contexts do not shrink: see {@link PartitionCopy.beCompared}. */
-  private comparedUntilMs = Number.NEGATIVE_INFINITY;
+  /** Until then contexts do not shrink: see {@link PartitionCopy.pinContexts}. */
+  private pinnedUntilMs = Number.NEGATIVE_INFINITY;
   /** How many contexts have shrunk so far. */
   private shrunkContexts = 0;
   /** Keys with siblings that lose if the settings are still as this node knows them ({@link CopyNeeds.settingsKnownUntil}). */
@@ -187,8 +187,8 @@ export class PartitionCopy {
    *
    * Returns how many have shrunk so far. If that changes between two pieces, the comparison must start over.
    */
-  beCompared(): number {
-    this.comparedUntilMs = this.needs.clock.monotonicMs() + COMPARED_MS;
+  pinContexts(): number {
+    this.pinnedUntilMs = this.needs.clock.monotonicMs() + CONTEXT_PIN_MS;
     return this.shrunkContexts;
   }
 
@@ -208,7 +208,7 @@ export class PartitionCopy {
     due.changed(this.partition, key, before, after, changed);
     this.content.changed(key, before, after, changed);
     this.changedKeys?.add(key);
-    if (this.damaged.size > 0) this.mended(key);
+    if (this.damaged.size > 0) this.markRepaired(key);
     this.noteContext(key, after);
     this.noteUndecided(key, after);
     for (const dot of added) this.dotLog.add(dot, key, !hasSibling(after, dot));
@@ -230,8 +230,8 @@ export class PartitionCopy {
     for (const dot of dots) this.checkOwnDot(dot);
     for (const { dot } of remote.siblings) this.checkOwnDot(dot);
     const { comparison } = this;
-    const isCompared = comparison !== undefined && isPassed(comparison, key);
-    const arriving = isCompared ? withoutReplaced(remote, mine, comparison.startClock) : remote;
+    const wasCompared = comparison !== undefined && hasScanned(comparison, key);
+    const arriving = wasCompared ? withoutReplaced(remote, mine, comparison.startClock) : remote;
     const merged = mergeRemote(this.reduced(key, mine), this.causalClock, arriving, dots);
     if (merged === undefined) return this.needs.store.unflushed(this.partition, key);
     const stored = this.reduced(key, merged.stored);
@@ -247,9 +247,9 @@ export class PartitionCopy {
    * or still in flight, and if the comparison is interrupted, nothing else would reveal that they are gone: with its dot in this clock, the sibling
    * is not sent again. The same holds for the older writes that a remembered delete still guards against, when it goes.
    */
-  mergeExchanged(key: ObjectKey, theirs: Container, theirClock: DotSet, dots: readonly Dot[]): Sequence {
+  mergeSynced(key: ObjectKey, theirs: Container, theirClock: DotSet, dots: readonly Dot[]): Sequence {
     const mine = this.container(key);
-    this.content.mergesWith(theirClock);
+    this.content.noteClock(theirClock);
     const { causalClock } = this;
     const isNew = dots.length === 0 && theirs.siblings.some(({ dot }) => !hasDot(causalClock, dot));
     const until = this.needs.lastWinsUntil(key);
@@ -268,9 +268,9 @@ export class PartitionCopy {
   }
 
   /** Begins a full comparison, and ends the one before (rule C2). */
-  beginComparison(startClock: DotSet): Comparison {
-    this.content.mergesWith(startClock);
-    this.comparison = { startClock, passed: undefined };
+  beginComparison(startClock: DotSet): FullComparison {
+    this.content.noteClock(startClock);
+    this.comparison = { startClock, lastKey: undefined };
     return this.comparison;
   }
 
@@ -279,13 +279,13 @@ export class PartitionCopy {
     return this.comparison !== undefined || hasDot(this.causalClock, dot);
   }
 
-  endComparison(comparison: Comparison): void {
+  endComparison(comparison: FullComparison): void {
     if (this.comparison === comparison) this.comparison = undefined;
   }
 
   /** Strips up to `limit` keys again, because the clock has grown, and others the next time. Returns how many it has checked. */
   strip(limit: number): number {
-    if (this.isCompared) return 0;
+    if (this.areContextsPinned) return 0;
     const { causalClock } = this;
     const looked = Math.min(limit, this.unstrippedCount);
     let left = looked;
@@ -307,7 +307,7 @@ export class PartitionCopy {
     this.noteContext(key, stored);
     this.noteUndecided(key, stored);
     this.needs.due.found(this.partition, key, stored);
-    this.content.counted(key, stored);
+    this.content.addScanned(key, stored);
   }
 
   /** The hash of all siblings. Undefined while it is not comparable with that of another owner whose clock is equal. */
@@ -316,14 +316,14 @@ export class PartitionCopy {
     return this.content.at(this.causalClock);
   }
 
-  /** Restores the siblings that this copy has lost ({@link mend}). False if there are none. */
-  mend(key: ObjectKey, theirs: Container, shared: DotSet): boolean {
+  /** Restores the siblings that this copy has lost ({@link repairSiblings}). False if there are none. */
+  repairSiblings(key: ObjectKey, theirs: Container, shared: DotSet): boolean {
     const mine = this.container(key);
-    const both = mend(mine, theirs, shared);
+    const both = repairSiblings(mine, theirs, shared);
     const kept = both === mine ? mine : { ...both, siblings: withoutContinued(both.siblings) };
-    const mended = this.reduced(key, kept);
-    const isSame = areSame(mended.siblings, mine.siblings);
-    if (!isSame) this.apply(key, mine, mended, []);
+    const repaired = this.reduced(key, kept);
+    const isSame = areSame(repaired.siblings, mine.siblings);
+    if (!isSame) this.apply(key, mine, repaired, []);
     return !isSame;
   }
 
@@ -363,7 +363,7 @@ export class PartitionCopy {
     const { causalClock } = this;
     const added = theirs.siblings.map(({ dot }) => dot).filter((dot) => !hasDot(causalClock, dot));
     // The hash contains siblings of the old record, which are not known.
-    this.content.forget();
+    this.content.invalidate();
     this.apply(key, EMPTY_CONTAINER, this.reduced(key, strip(theirs, causalClock)), added);
   }
 
@@ -395,21 +395,21 @@ export class PartitionCopy {
     }
   }
 
-  private get isCompared(): boolean {
-    return this.needs.clock.monotonicMs() < this.comparedUntilMs;
+  private get areContextsPinned(): boolean {
+    return this.needs.clock.monotonicMs() < this.pinnedUntilMs;
   }
 
   /** Keeps what `after` lacks of the context of `before`, while contexts must not shrink. */
   private withContextOf({ context }: Container, after: Container): Container {
     if (context.length === 0 || isSubset(context, after.context)) return after;
-    if (this.isCompared) return { ...after, context: union(context, after.context) };
+    if (this.areContextsPinned) return { ...after, context: union(context, after.context) };
     this.shrunkContexts++;
     return after;
   }
 
   /** The key is no longer damaged. After the last one, all are counted again: the hash lacks what could not be read. */
-  mended(key: ObjectKey): void {
-    if (this.damaged.mended(key) && this.damaged.size === 0) this.scan = 'due';
+  markRepaired(key: ObjectKey): void {
+    if (this.damaged.markRepaired(key) && this.damaged.size === 0) this.scan = 'due';
   }
 
   /** Detects a write of this very process above its own counter: it was lost here while the process ran, and its dot would be given again (H1). */

@@ -2,9 +2,9 @@ import { type DotSet, equalDotSets } from '../core/causality/dot-set.ts';
 import type { Epoch } from '../core/ids.ts';
 
 /** The clock that another node had on disk for a partition when this node asked it. */
-export interface Exchange {
+export interface SyncRecord {
   /** On the monotonic clock. */
-  readonly begunMs: number;
+  readonly startedMs: number;
   /** The partition's stage at that time: the other node refused requests from earlier ones. */
   readonly since: Epoch;
   readonly causalClock: DotSet;
@@ -14,10 +14,10 @@ export interface Exchange {
 export interface Mismatch {
   readonly sinceMs: number;
   /** The number of exchanges that have found the difference. */
-  looks: number;
+  detections: number;
   /** Completed repairs by this node, and exchanges that have found the difference after the last of them. */
   repairs: number;
-  looksSince: number;
+  detectionsSinceRepair: number;
   /** When it may be repaired again. */
   dueMs: number;
   isCorrupt: boolean;
@@ -31,9 +31,9 @@ export class PeerCopy {
   /** Since when every comparison has found the clocks different, on the monotonic clock. Undefined if they are equal. */
   divergedSinceMs: number | undefined;
   /** The latest exchange over the present connection. A node that was down may have come back without its folder. */
-  latestExchange: Exchange | undefined;
+  latestSync: SyncRecord | undefined;
   /** The latest exchange after which this node had on disk all that the other one had. */
-  completedExchange: Exchange | undefined;
+  completedSync: SyncRecord | undefined;
   mismatch: Mismatch | undefined;
 
   compared(mine: DotSet, theirs: DotSet, nowMs: number): void {

@@ -161,7 +161,7 @@ describe('a full comparison', () => {
   ])('takes in a write of %s with all that it overwrote, though that was not known here', (_, startClock) => {
     const comparison = replica.copy(address.partition).beginComparison(startClock);
     const there = { siblings: [{ dot: successor, version: versionOf('new') }], context: EMPTY_DOTS };
-    replica.copy(address.partition).mergeExchanged(address.key, there, seen, []);
+    replica.copy(address.partition).mergeSynced(address.key, there, seen, []);
     replica.copy(address.partition).endComparison(comparison);
     expect(replica.copy(address.partition).contentHash()).toBeUndefined();
     const container = { siblings: [{ dot: late, version: versionOf('old') }], context: dotSetOf([late]) };
@@ -179,7 +179,7 @@ describe('a full comparison', () => {
       const key = objectKey('b', `key ${i}`);
       replica
         .copy(address.partition)
-        .mergeExchanged(key, { siblings: [{ dot, version: versionOf('v') }], context: EMPTY_DOTS }, causalClock, []);
+        .mergeSynced(key, { siblings: [{ dot, version: versionOf('v') }], context: EMPTY_DOTS }, causalClock, []);
       expect(disk.store.read(address.partition, key)?.length).toBeLessThan(100);
     }
     replica.copy(address.partition).endComparison(comparison);
@@ -197,7 +197,7 @@ describe('a full comparison', () => {
     const comparison = replica.copy(address.partition).beginComparison(seen);
     replica
       .copy(address.partition)
-      .mergeExchanged(
+      .mergeSynced(
         address.key,
         { siblings: [{ dot: late, version: versionOf('old') }], context: EMPTY_DOTS },
         seen,
@@ -214,9 +214,9 @@ describe('mending', () => {
 
   it('takes in what the clock says was there, and tells whether there was anything', () => {
     disk.store.applyClock(address.partition, dotSetOf([lost.dot]));
-    expect(replica.copy(address.partition).mend(address.key, theirCopy, dotSetOf([lost.dot]))).toBe(true);
+    expect(replica.copy(address.partition).repairSiblings(address.key, theirCopy, dotSetOf([lost.dot]))).toBe(true);
     expect(siblings()).toEqual(['lost']);
-    expect(replica.copy(address.partition).mend(address.key, theirCopy, dotSetOf([lost.dot]))).toBe(false);
+    expect(replica.copy(address.partition).repairSiblings(address.key, theirCopy, dotSetOf([lost.dot]))).toBe(false);
   });
 
   it('knows which keys of the partition have changed since it began', () => {
@@ -273,7 +273,7 @@ describe('where the last write wins', () => {
   it('a remembered delete leaves nothing unguarded, also if the comparison that removes it breaks off', () => {
     const { dot } = coordinate(address, mine, undefined, undefined);
     // The other owner has both writes, and no value is left of them there.
-    replica.copy(address.partition).mergeExchanged(address.key, EMPTY_CONTAINER, dotSetOf([dot, older]), []);
+    replica.copy(address.partition).mergeSynced(address.key, EMPTY_CONTAINER, dotSetOf([dot, older]), []);
     const container = { siblings: [{ dot: older, version: versionOf('older') }], context: dotSetOf([older]) };
     replica.merge({ ...address, dots: [older], container });
     expect(siblings()).toEqual([]);
@@ -302,8 +302,8 @@ describe('where the last write wins', () => {
       ownActor: () => undefined,
       forgot: () => {},
     });
-    replica.copy(address.partition).content.beginCount();
-    replica.copy(address.partition).content.endCount();
+    replica.copy(address.partition).content.beginScan();
+    replica.copy(address.partition).content.endScan();
     for (const text of ['one', 'two']) coordinate(address, mine, text, EMPTY_DOTS);
     expect([siblings(), replica.copy(address.partition).contentHash()]).toEqual([['one', 'two'], undefined]);
     known = LAST_WRITE_WINS;

@@ -225,7 +225,7 @@ export class Replica {
   disconnected(peer: NodeId): void {
     for (const { knownPeers } of this.copies()) {
       const known = knownPeers.get(peer);
-      if (known !== undefined) known.latestExchange = undefined;
+      if (known !== undefined) known.latestSync = undefined;
     }
   }
 

@@ -14,7 +14,7 @@ it('five nodes lose nothing and agree again after links were cut between them', 
   const report = await runFaults({ seed: SEED, faultsMs: 0, kinds: KINDS, pace: 'brisk' });
   process.stdout.write(`${JSON.stringify(report)}\n`);
   const { operations, faults, violations, surprises } = report;
-  expect({ violations, surprises }).toEqual({ violations: [], surprises: [] });
+  expect({ violations, mismatches: surprises }).toEqual({ violations: [], mismatches: [] });
   expect(faults).toEqual(Object.fromEntries(KINDS.map((kind) => [kind, 1])));
   const kinds = ['put', 'blind put'];
   for (const kind of kinds) expect(operations[`${kind} acknowledged`], kind).toBeGreaterThan(ACKNOWLEDGED_MIN);

@@ -8,7 +8,7 @@ import { createNode, type Node } from '../../src/node.ts';
 import type { Logger, PeerAddress, Store } from '../../src/ports.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST } from '../../src/protocol.ts';
 import { LeftFolder } from '../../src/recovery/left-folder.ts';
-import type { ExchangeLimits } from '../../src/repair/sync-messages.ts';
+import type { SyncLimits } from '../../src/repair/sync-messages.ts';
 import type { KeptHint } from '../../src/replica/hint-store.ts';
 import { timeLeft } from '../../src/serving/socket-backlog.ts';
 import { openStore } from '../../src/storage/open-store.ts';
@@ -31,7 +31,7 @@ export interface MachineOptions {
   readonly metadataLog: MetadataLogLimits | undefined;
   /** Until its first restart, the others take the node for one of the release before. */
   readonly isUpgraded: boolean;
-  readonly exchange: ExchangeLimits | undefined;
+  readonly exchange: SyncLimits | undefined;
   readonly digestBytes: number | undefined;
   readonly dotLogMax: number | undefined;
   readonly remembersWrites: true | undefined;

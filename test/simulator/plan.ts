@@ -1,6 +1,6 @@
 import type { CountLevel, QuorumLevel } from '../../src/core/quorum/quorum-spec.ts';
 import type { MetadataLogLimits } from '../../src/membership/raft-storage.ts';
-import type { ExchangeLimits } from '../../src/repair/sync-messages.ts';
+import type { SyncLimits } from '../../src/repair/sync-messages.ts';
 import { drawLinearizableOperations, type LinearizableOperation } from './agreed-keys.ts';
 import { Dice, mix, roll } from './chance.ts';
 import { drawWaves, type Wave, withSteadyClocks } from './churn.ts';
@@ -50,7 +50,7 @@ export interface ClusterShape {
   /** When the metadata log becomes a snapshot; left out: as in production, too late for a short run. */
   readonly metadataLog?: MetadataLogLimits;
   /** How large an answer of anti-entropy may be; left out: as in production, where one answer holds all keys of a short run. */
-  readonly exchange?: ExchangeLimits;
+  readonly exchange?: SyncLimits;
   /** Owners find together by hints and read repair alone: for schedules made by hand, as exchanges mend what hints have lost. */
   readonly antiEntropy?: false;
   /** What is larger is answered by its dots alone, to who asks for no more; left out: as in production, more than any value here. */

@@ -158,9 +158,9 @@ function isBehind(needs: Needs, view: MembershipView, partition: Partition): boo
   const copy = replica.copy(partition);
   const others = view.allOwnersOf(partition).filter(({ id }) => id !== self);
   const unheard = others.filter(({ id }) => {
-    const { latestExchange: latest } = copy.peer(id);
+    const { latestSync: latest } = copy.peer(id);
     return (
-      latest === undefined || latest.begunMs < detector.resumedMs || !isSubset(latest.causalClock, copy.causalClock)
+      latest === undefined || latest.startedMs < detector.resumedMs || !isSubset(latest.causalClock, copy.causalClock)
     );
   });
   if (unheard.length === 0) return false;

@@ -135,7 +135,7 @@ function withReachable(
     const kept = present.filter((member) => locations.has(member) && isThere(member));
     let next = owners;
     while (next.filter(isThere).length < Math.min(kept.length, next.length))
-      next = exchanges(next, present, kept, isThere).reduce((best, one) =>
+      next = swaps(next, present, kept, isThere).reduce((best, one) =>
         compareSpread(one, best, locations) > 0 ? one : best,
       );
     return next;
@@ -143,7 +143,7 @@ function withReachable(
 }
 
 /** Every way to replace an unreachable owner by one of `kept`. Those that have yet to fetch their copy go first. */
-function exchanges(
+function swaps(
   owners: Owners,
   present: Owners,
   kept: Owners,

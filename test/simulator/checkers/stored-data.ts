@@ -3,7 +3,7 @@ import { formatDot } from '../../../src/core/causality/dot.ts';
 import { type DotSet, equalDotSets, hasDot, isSubset, subtract } from '../../../src/core/causality/dot-set.ts';
 import type { NodeId, ObjectKey, Partition } from '../../../src/core/ids.ts';
 import { CONTENT_CORRUPT, CONTENT_DIFFERS } from '../../../src/repair/content-repair.ts';
-import { CONTENT_SURPRISES } from '../../../src/repair/content-scan.ts';
+import { CONTENT_MISMATCH } from '../../../src/repair/content-scan.ts';
 import { dotName } from '../history.ts';
 import type { Machine } from '../machine.ts';
 import type { Simulation } from '../simulation.ts';
@@ -85,7 +85,7 @@ export function checkClocks(simulation: Simulation): void {
   }
 }
 
-const ALARMS: readonly string[] = [CONTENT_DIFFERS, CONTENT_CORRUPT, CONTENT_SURPRISES];
+const ALARMS: readonly string[] = [CONTENT_DIFFERS, CONTENT_CORRUPT, CONTENT_MISMATCH];
 
 /**
  * C10: an alarm about contents means damage. Where the plan does none, owners with equal clocks have equal contents, whatever else

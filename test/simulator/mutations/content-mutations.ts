@@ -18,7 +18,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
     name: 'keys that a count has not come to are counted when they change',
     rule: 'C10',
     file: 'replica/content-hash.js',
-    find: 'return passed !== undefined && compareKeys(key, passed) <= 0;',
+    find: 'return lastKey !== undefined && compareKeys(key, lastKey) <= 0;',
     replace: 'return true;',
     checkers: ['contents'],
     seedsMax: 108,
@@ -46,7 +46,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'what differs under equal clocks is merged as usual',
     rule: 'C10',
-    file: 'repair/owner-exchange.js',
+    file: 'repair/sync-session.js',
     find: 'await new ContentRepair(this.options, view, peer, partition).run();',
     replace: 'await new PartitionPull(this.options, view, peer, partition, this.pulled).compare();',
     checkers: ['clocks', 'acknowledged writes'],
@@ -56,7 +56,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'of two versions of one dot each owner keeps its own',
     rule: 'C10',
-    file: 'core/causality/exchange.js',
+    file: 'core/causality/anti-entropy.js',
     find: 'other !== undefined && Buffer.compare(other, sibling.version) > 0',
     replace: 'false',
     checkers: ['contents', 'convergence'],

@@ -106,7 +106,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'hints for who was away are never delivered',
     rule: 'H16',
-    file: 'repair/hint-delivery.js',
+    file: 'repair/hinted-handoff.js',
     find: 'target.notBeforeMs = nowMs + START_SPREAD_MS * random.next();',
     replace: 'target.notBeforeMs = Number.POSITIVE_INFINITY;',
     checkers: ['hints'],
@@ -115,7 +115,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a hint is deleted though its delivery failed',
     rule: 'H17',
-    file: 'repair/hint-delivery.js',
+    file: 'repair/hinted-handoff.js',
     find: 'if ((await Promise.all(sent)).some((failure) => failure !== undefined))',
     replace: 'if ((await Promise.all(sent)).length === 0)',
     checkers: ['hints', 'acknowledged writes', 'convergence'],
@@ -125,7 +125,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: "a hint is deleted before the target's acknowledgement",
     rule: 'H17',
-    file: 'repair/hint-delivery.js',
+    file: 'repair/hinted-handoff.js',
     find: 'if ((await Promise.all(sent)).some((failure) => failure !== undefined))',
     replace: 'if (hints.delivered(hint) && (await Promise.all(sent)).some((failure) => failure !== undefined))',
     checkers: ['hints', 'acknowledged writes', 'convergence'],
@@ -145,7 +145,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: "a delivery adds only the siblings' dots to the clock",
     rule: 'C6',
-    file: 'repair/hint-delivery.js',
+    file: 'repair/hinted-handoff.js',
     find: 'const dots of piecesOf(hint.dots)',
     replace: 'const dots of [[]]',
     checkers: ['hints', 'convergence'],

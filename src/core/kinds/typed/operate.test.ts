@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { repairSiblings } from '../../causality/anti-entropy.ts';
 import { actor, floor } from '../../causality/causality-builders.ts';
 import { dotSetOf } from '../../causality/dot-set.ts';
-import { mend } from '../../causality/exchange.ts';
 import { add, increment, remove, TypedCopy } from './datatypes-builders.ts';
 import { mergedValues } from './merged-value.ts';
 import type { Step } from './operation.ts';
@@ -102,7 +102,7 @@ it('a counter does not grow when an owner whose disk has gone back to an earlier
   const shared = two.copy.causalClock;
   const copies = [one, two].map(({ copy }) => copy.stored());
   for (const [i, copy] of [one, two].entries()) {
-    const mended = mend(copies[i] ?? earlier, copies[1 - i] ?? earlier, shared);
+    const mended = repairSiblings(copies[i] ?? earlier, copies[1 - i] ?? earlier, shared);
     copy.copy.keep({ ...mended, siblings: withoutContinued(mended.siblings) }, shared);
     expect(copy.value).toBe(2);
   }

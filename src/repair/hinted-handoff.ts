@@ -20,7 +20,7 @@ export interface DeliverNeeds extends ReplicateNeeds {
   readonly currentView: () => MembershipView | undefined;
 }
 
-export interface HintDeliveryNeeds extends DeliverNeeds {
+export interface HintedHandoffDeps extends DeliverNeeds {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -55,7 +55,7 @@ interface Target {
  * Hinted handoff: delivers hints once their owners are back (H16, H20): the oldest first, few at a time, fewer while requests are served, and with
  * exponential backoff if the owner is overloaded. A hint is removed only when its owner has it durably, and only if it has not changed since (H17).
  */
-export class HintDelivery {
+export class HintedHandoff {
   private readonly ownerClocks: OwnerClocks;
   private readonly targets = new Map<MemberNumber, Target>();
   private timer: Timer | undefined;
@@ -65,7 +65,7 @@ export class HintDelivery {
   /** The number of failed attempts since the start. */
   failures = 0;
 
-  constructor(private readonly needs: HintDeliveryNeeds) {
+  constructor(private readonly needs: HintedHandoffDeps) {
     this.ownerClocks = new OwnerClocks(needs.calls, needs.clock);
   }
 

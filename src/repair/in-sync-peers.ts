@@ -4,15 +4,15 @@ import type { Sequence, Store } from '../ports.ts';
 import type { ContentScan } from './content-scan.ts';
 
 /** Everything that an exchange of clocks and contents depends on. */
-export interface Moment {
+export interface SyncPoint {
   readonly view: MembershipView | undefined;
   readonly sequence: Sequence;
-  readonly surprises: number;
+  readonly mismatches: number;
 }
 
-export interface EqualOwnersNeeds {
+export interface InSyncPeersDeps {
   readonly store: Pick<Store, 'lastSequence'>;
-  readonly scan: Pick<ContentScan, 'surprises'>;
+  readonly scan: Pick<ContentScan, 'mismatches'>;
   readonly currentView: () => MembershipView | undefined;
 }
 
@@ -22,20 +22,20 @@ export interface EqualOwnersNeeds {
  * While nothing has changed on either side since, that is still true: one short request confirms it, however many partitions there are. The two may
  * remember different exchanges. In each, both had the same, and clocks only grow: so the state that one of them still has is the other's as well.
  */
-export class EqualOwners {
-  private readonly since = new Map<NodeId, Moment>();
+export class InSyncPeers {
+  private readonly since = new Map<NodeId, SyncPoint>();
 
-  constructor(private readonly needs: EqualOwnersNeeds) {}
+  constructor(private readonly needs: InSyncPeersDeps) {}
 
   /** Call it in the same step in which the clocks for an exchange are collected. */
-  present(): Moment {
+  present(): SyncPoint {
     const { store, scan, currentView } = this.needs;
-    return { view: currentView(), sequence: store.lastSequence, surprises: scan.surprises };
+    return { view: currentView(), sequence: store.lastSequence, mismatches: scan.mismatches };
   }
 
   /** Records that an exchange about all common partitions has found no difference. */
-  found(peer: NodeId, moment: Moment): void {
-    this.since.set(peer, moment);
+  record(peer: NodeId, point: SyncPoint): void {
+    this.since.set(peer, point);
   }
 
   /** The peer may come back without its folder. */
@@ -46,10 +46,10 @@ export class EqualOwners {
   /** Whether this node still has the same as then. The peer may have changed. */
   isUnchanged(peer: NodeId, epoch: Epoch): boolean {
     const then = this.since.get(peer);
-    return then?.view?.epoch === epoch && isSameMoment(then, this.present());
+    return then?.view?.epoch === epoch && isSameSyncPoint(then, this.present());
   }
 }
 
-export function isSameMoment(a: Moment | undefined, b: Moment): boolean {
-  return a !== undefined && a.view === b.view && a.sequence === b.sequence && a.surprises === b.surprises;
+export function isSameSyncPoint(a: SyncPoint | undefined, b: SyncPoint): boolean {
+  return a !== undefined && a.view === b.view && a.sequence === b.sequence && a.mismatches === b.mismatches;
 }

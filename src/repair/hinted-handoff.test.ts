@@ -4,7 +4,7 @@ import { isReply, requestMethod } from '../../test/messages.ts';
 import { get, put, valuesOf } from '../../test/requests.ts';
 import { objectKey } from '../core/ids.ts';
 import { METHOD } from '../protocol.ts';
-import { nextInFlightMax } from './hint-delivery.ts';
+import { nextInFlightMax } from './hinted-handoff.ts';
 
 let cluster: InProcessCluster;
 const api = (node: string) => cluster.node(node).api;
@@ -107,7 +107,7 @@ describe('hints for a node that was away', () => {
     await cluster.start(['n2']);
     await cluster.until(() => keptInAll() === 0, 'the others to be delivered', 5000);
     expect(api(keeper).hints()).toMatchObject({ damaged: 1, targets: [] });
-    const failed = cluster.node(keeper).delivery.failures;
+    const failed = cluster.node(keeper).handoff.failures;
     await cluster.crash(keeper);
     await cluster.start([keeper]);
     await cluster.until(() => keptInAll() === 0, 'what the crash brought back to be delivered', 5000);

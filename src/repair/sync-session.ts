@@ -10,12 +10,12 @@ import type { Logger } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import { type ContentChecks, ContentRepair } from './content-repair.ts';
 import type { ContentScan } from './content-scan.ts';
-import type { EqualOwners } from './equal-owners.ts';
+import type { InSyncPeers } from './in-sync-peers.ts';
 import type { OwnershipSteps } from './ownership-steps.ts';
 import { PartitionPull, type PullNeeds } from './partition-pull.ts';
 import { readSyncAnswer, type SyncAnswer, writeSyncRequest } from './sync-messages.ts';
 
-export interface OwnerExchangeNeeds extends PullNeeds {
+export interface SyncSessionDeps extends PullNeeds {
   readonly self: NodeId;
   readonly detector: FailureDetector;
   readonly currentView: () => MembershipView | undefined;
@@ -30,13 +30,13 @@ export interface OwnerExchangeNeeds extends PullNeeds {
   readonly contents: ContentChecks;
   readonly scan: ContentScan;
   readonly steps: OwnershipSteps;
-  readonly equals: EqualOwners;
+  readonly inSync: InSyncPeers;
   /** Whether something waits for the time of an exchange about each partition. */
   readonly isAwaited: () => boolean;
 }
 
 /** How a peer's response affects the next exchange with it. */
-export interface PeerAnswers {
+export interface SyncListener {
   /** The peer has shown its clock of every partition that both have. */
   complete(peer: NodeId): void;
   /** The peer has no grant yet, and will have one soon. */
@@ -58,53 +58,53 @@ interface Round {
   /** The partitions whose data had been lost when it began. Clocks from before say nothing about later losses (rule C8). */
   readonly lost: ReadonlySet<Partition>;
   /** By peer, the clocks that it has shown, until they are processed. */
-  readonly shown: Map<NodeId, Map<Partition, DotSet>>;
+  readonly peerClocks: Map<NodeId, Map<Partition, DotSet>>;
 }
 
 /**
  * One exchange with other owners, about all partitions that this node has in common with them. If both were equal at the last exchange and neither
- * has changed since, one request is enough ({@link EqualOwners}). Otherwise:
+ * has changed since, one request is enough ({@link InSyncPeers}). Otherwise:
  *
  * 1. It asks for their clocks.
  * 2. It pulls what they have and this node lacks ({@link PartitionPull}), one partition after the other: one that was lost is served again as soon as
  *    it is complete, and does not wait for the others.
  * 3. Where clocks are equal, contents must be equal too: it compares their hashes, and repairs differences ({@link ContentRepair}).
  */
-export class OwnerExchange {
+export class SyncSession {
   private isStopped = false;
   /** Exchanges since the start, and what they have fetched. */
   count = 0;
   readonly pulled = { keys: 0, bytes: 0, comparisons: 0 };
 
   constructor(
-    private readonly options: OwnerExchangeNeeds,
-    private readonly answers: PeerAnswers,
+    private readonly options: SyncSessionDeps,
+    private readonly listener: SyncListener,
   ) {}
 
   stop(): void {
     this.isStopped = true;
   }
 
-  /** `latecomers`: returns peers that have become available only now, given those that have shown their clocks. */
+  /** `latePeers`: returns peers that have become available only now, given those that have shown their clocks. */
   async run(
     peers: readonly NodeId[],
-    latecomers: (shown: readonly NodeId[]) => readonly NodeId[] = () => [],
+    latePeers: (peerClocks: readonly NodeId[]) => readonly NodeId[] = () => [],
   ): Promise<void> {
     const { currentView, self, catchUp, contents } = this.options;
     const view = currentView();
     if (view === undefined) return;
     const lost = new Set(view.partitionsHeldBy(self).filter((partition) => catchUp.isOpen(partition)));
-    const round: Round = { view, lost, shown: new Map() };
-    const { shown } = round;
-    await this.askClocks(round, peers);
-    while ([...shown.values()].some(({ size }) => size > 0)) {
-      for (const partition of this.inTurn(round)) {
-        const mayGoOn = !this.isStopped && (await this.pull(round, partition));
-        if (!mayGoOn) return;
-        await this.askClocks(round, latecomers([...shown.keys()]));
+    const round: Round = { view, lost, peerClocks: new Map() };
+    const { peerClocks } = round;
+    await this.requestClocks(round, peers);
+    while ([...peerClocks.values()].some(({ size }) => size > 0)) {
+      for (const partition of this.pullOrder(round)) {
+        const mayContinue = !this.isStopped && (await this.pull(round, partition));
+        if (!mayContinue) return;
+        await this.requestClocks(round, latePeers([...peerClocks.keys()]));
       }
     }
-    for (const peer of shown.keys()) {
+    for (const peer of peerClocks.keys()) {
       for (const partition of contents.due(peer)) {
         if (this.isStopped) return;
         await new ContentRepair(this.options, view, peer, partition).run();
@@ -112,14 +112,14 @@ export class OwnerExchange {
     }
   }
 
-  private async askClocks(round: Round, peers: readonly NodeId[]): Promise<void> {
+  private async requestClocks(round: Round, peers: readonly NodeId[]): Promise<void> {
     const { self, detector, clock, replica } = this.options;
     const { view } = round;
     for (const peer of peers) {
       if (this.isStopped) return;
       if (await this.isUnchanged(view, peer)) {
         this.count++;
-        this.answers.complete(peer);
+        this.listener.complete(peer);
         continue;
       }
       if (this.isStopped) return;
@@ -134,18 +134,18 @@ export class OwnerExchange {
       }
       if (common.length === 0) continue;
       this.count++;
-      const clocks = await this.exchangeClocks(view, peer, common);
+      const clocks = await this.compareClocks(view, peer, common);
       if (this.isStopped) return;
-      if (clocks.size === common.length) this.answers.complete(peer);
-      if (clocks.size > 0) round.shown.set(peer, clocks);
+      if (clocks.size === common.length) this.listener.complete(peer);
+      if (clocks.size > 0) round.peerClocks.set(peer, clocks);
       this.completeCovered(round, peer, [...clocks.keys()]);
     }
   }
 
   /** On a full disk only deletes are accepted, and everything else is sent in vain: so the order of partitions rotates. */
-  private inTurn({ shown }: Round): readonly Partition[] {
+  private pullOrder({ peerClocks }: Round): readonly Partition[] {
     const { store, steps } = this.options;
-    const partitions = [...new Set([...shown.values()].flatMap((clocks) => [...clocks.keys()]))];
+    const partitions = [...new Set([...peerClocks.values()].flatMap((clocks) => [...clocks.keys()]))];
     const first = store.hasRoomFor(1) && !steps.isDue ? 0 : this.count % partitions.length;
     return [...partitions.slice(first), ...partitions.slice(0, first)];
   }
@@ -153,19 +153,19 @@ export class OwnerExchange {
   /** Pulls what this node lacks of the partition, from one peer after the other. Returns false if there is no disk space for more. */
   private async pull(round: Round, partition: Partition): Promise<boolean> {
     const { self, replica, store, logger } = this.options;
-    const { view, shown } = round;
+    const { view, peerClocks } = round;
     const copy = replica.copy(partition);
-    for (const [peer, clocks] of shown) {
+    for (const [peer, clocks] of peerClocks) {
       const theirs = clocks.get(partition);
       clocks.delete(partition);
       // Never pulls from two peers in parallel (rule C2).
       if (theirs === undefined || isSubset(theirs, copy.causalClock)) continue;
       if (!view.owns(self, partition) || copy.pull !== undefined) continue;
       const pull = new PartitionPull(this.options, view, peer, partition, this.pulled);
-      await attempt(logger, partition, () => pull.run());
+      await runOrLog(logger, partition, () => pull.run());
       if (this.isStopped) return false;
       // What one owner has sent may be everything that others have shown.
-      for (const other of shown.keys()) this.completeCovered(round, other, [partition]);
+      for (const other of peerClocks.keys()) this.completeCovered(round, other, [partition]);
       if (!store.hasRoomFor(1)) return false;
       // A silent peer must not cost a timeout for each partition.
       if (pull.isUnanswered) clocks.clear();
@@ -175,9 +175,9 @@ export class OwnerExchange {
 
   /** Whether both still have the same as at the last exchange, which found no difference. */
   private async isUnchanged(view: MembershipView, peer: NodeId): Promise<boolean> {
-    const { equals, catchUp, steps, calls, detector, clock, isAwaited } = this.options;
+    const { inSync, catchUp, steps, calls, detector, clock, isAwaited } = this.options;
     if (
-      !equals.isUnchanged(peer, view.epoch) ||
+      !inSync.isUnchanged(peer, view.epoch) ||
       !catchUp.isOver ||
       steps.isDue ||
       isAwaited() ||
@@ -189,14 +189,14 @@ export class OwnerExchange {
   }
 
   /** Returns the peer's clocks of the partitions, without those that it refuses to show. */
-  private async exchangeClocks(
+  private async compareClocks(
     view: MembershipView,
     peer: NodeId,
     partitions: readonly Partition[],
   ): Promise<Map<Partition, DotSet>> {
-    const { store, calls, clock, digest, replica, contents, equals } = this.options;
+    const { store, calls, clock, digest, replica, contents, inSync } = this.options;
     const begunMs = clock.monotonicMs();
-    const present = equals.present();
+    const present = inSync.present();
     const mine = partitions.map((partition) => {
       return { partition, causalClock: replica.copy(partition).causalClock, content: contents.hashOf(partition) };
     });
@@ -209,7 +209,7 @@ export class OwnerExchange {
     }));
     writeSyncRequest(out, { epoch: view.epoch, digests });
     const outcome = await calls.request(peer, METHOD.sync, out.view(), CALL_MS);
-    if (outcome.kind === 'refused' && outcome.code === 'not-ready') this.answers.notReady(peer);
+    if (outcome.kind === 'refused' && outcome.code === 'not-ready') this.listener.notReady(peer);
     const answer = outcome.kind === 'reply' ? decoded(() => readSyncAnswer(outcome.body)) : undefined;
     if (answer === undefined) return new Map();
     const differing = new Map(answer.differing.map((one) => [one.partition, one.causalClock]));
@@ -219,11 +219,11 @@ export class OwnerExchange {
       const theirs = differing.get(partition) ?? causalClock;
       const other = replica.copy(partition).peer(peer);
       other.compared(causalClock, theirs, clock.monotonicMs());
-      other.latestExchange = { begunMs, since: view.since(partition), causalClock: theirs };
+      other.latestSync = { startedMs: begunMs, since: view.since(partition), causalClock: theirs };
       clocks.set(partition, theirs);
     }
     this.compareContents(peer, mine, answer);
-    if (isAlike(answer) && mine.every(({ content }) => content !== undefined)) equals.found(peer, present);
+    if (isInSync(answer) && mine.every(({ content }) => content !== undefined)) inSync.record(peer, present);
     return clocks;
   }
 
@@ -247,13 +247,12 @@ export class OwnerExchange {
     const open = partitions.filter((partition) => {
       const copy = replica.copy(partition);
       const other = copy.peer(peer);
-      if (other.latestExchange === undefined || !isSubset(other.latestExchange.causalClock, copy.causalClock))
-        return false;
-      other.completedExchange = other.latestExchange;
+      if (other.latestSync === undefined || !isSubset(other.latestSync.causalClock, copy.causalClock)) return false;
+      other.completedSync = other.latestSync;
       return catchUp.isOpen(partition) && lost.has(partition);
     });
     if (open.length === 0 || owner === undefined) return;
-    catchUp.exchanged(open, owner.number);
+    catchUp.synced(open, owner.number);
     this.serve(view, open);
   }
 
@@ -279,12 +278,12 @@ export class OwnerExchange {
   }
 }
 
-function isAlike({ differing, refused, uncompared, mismatched }: SyncAnswer): boolean {
+function isInSync({ differing, refused, uncompared, mismatched }: SyncAnswer): boolean {
   return differing.length + refused.length + uncompared.length + mismatched.length === 0;
 }
 
 /** Runs a task on one partition. A damaged record there is logged, and does not block the other partitions. */
-export async function attempt(logger: Logger, partition: Partition, task: () => void | Promise<void>): Promise<void> {
+export async function runOrLog(logger: Logger, partition: Partition, task: () => void | Promise<void>): Promise<void> {
   try {
     await task();
   } catch (error) {

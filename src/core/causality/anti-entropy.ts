@@ -2,7 +2,7 @@
  * Anti-entropy between two owners, as pure functions: what one of them merges of a key that the other holds.
  *
  * Owners exchange clocks. Then one asks for the writes that it lacks ({@link fillForKey}) or, if the other has forgotten their keys, compares
- * all keys of the partition ({@link withoutReplaced}). If the clocks are equal and the siblings are not, a copy is damaged, and {@link mend}
+ * all keys of the partition ({@link withoutReplaced}). If the clocks are equal and the siblings are not, a copy is damaged, and {@link repairSiblings}
  * repairs it.
  *
  * Source: Goncalves et al., "DottedDB: Anti-Entropy without Merkle Trees, Deletes without Tombstones" (SRDS 2017), 4.3.
@@ -51,7 +51,7 @@ export function withoutReplaced(arriving: Container, mine: Container, startClock
  * 3. If a dot has two versions, both sides keep the one whose bytes are greater.
  * 4. `mend(a, b, shared)` is `a` itself if it changes nothing. It never changes the context.
  */
-export function mend(mine: Container, theirs: Container, shared: DotSet): Container {
+export function repairSiblings(mine: Container, theirs: Container, shared: DotSet): Container {
   const kept = mine.siblings.map((sibling) => greaterVersion(sibling, versionOf(theirs, sibling.dot)));
   const missing = theirs.siblings.filter(({ dot }) => hasDot(shared, dot) && !hasSibling(mine, dot));
   if (missing.length === 0 && kept.every((sibling, i) => sibling === mine.siblings[i])) return mine;

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { fillForKey, repairSiblings, withoutReplaced } from './anti-entropy.ts';
 import {
   actor,
   anyContainer,
@@ -15,7 +16,6 @@ import {
 import { type Container, dotsOf, EMPTY_CONTAINER, merge, strip } from './container.ts';
 import { type Dot, formatDot } from './dot.ts';
 import { type DotSet, EMPTY_DOTS, hasDot, union } from './dot-set.ts';
-import { fillForKey, mend, withoutReplaced } from './exchange.ts';
 
 const KEYS = ['a', 'b', 'c'];
 
@@ -111,8 +111,10 @@ describe('mending two copies', () => {
     fc.assert(
       fc.property(damagedContainer, damagedContainer, damagedContainer, (a, b, c) => {
         const shared = everything(a, b, c);
-        expect(shown(mend(a, b, shared))).toEqual(shown(mend(b, a, shared)));
-        expect(shown(mend(mend(a, b, shared), c, shared))).toEqual(shown(mend(a, mend(b, c, shared), shared)));
+        expect(shown(repairSiblings(a, b, shared))).toEqual(shown(repairSiblings(b, a, shared)));
+        expect(shown(repairSiblings(repairSiblings(a, b, shared), c, shared))).toEqual(
+          shown(repairSiblings(a, repairSiblings(b, c, shared), shared)),
+        );
       }),
     );
   });
@@ -120,9 +122,9 @@ describe('mending two copies', () => {
   it('changes nothing the second time, and nothing where copies are equal', () => {
     fc.assert(
       fc.property(damagedContainer, damagedContainer, anyDotSet, (a, b, shared) => {
-        const mended = mend(a, b, shared);
-        expect(mend(mended, b, shared)).toBe(mended);
-        expect(mend(a, a, shared)).toBe(a);
+        const mended = repairSiblings(a, b, shared);
+        expect(repairSiblings(mended, b, shared)).toBe(mended);
+        expect(repairSiblings(a, a, shared)).toBe(a);
       }),
     );
   });
@@ -130,7 +132,7 @@ describe('mending two copies', () => {
   it('keeps every sibling there is, and takes in those that both clocks have, and no others', () => {
     fc.assert(
       fc.property(damagedContainer, damagedContainer, anyDotSet, (a, b, shared) => {
-        const mended = mend(a, b, shared);
+        const mended = repairSiblings(a, b, shared);
         const expected = new Set([
           ...a.siblings.map(({ dot }) => formatDot(dot)),
           ...b.siblings.filter(({ dot }) => hasDot(shared, dot)).map(({ dot }) => formatDot(dot)),
@@ -145,8 +147,8 @@ describe('mending two copies', () => {
     const healthy = containerOf([dot('1.1.1')]);
     const lost = { ...EMPTY_CONTAINER, context: dots('1.1.1') };
     expect(merge(healthy, lost).siblings).toEqual([]);
-    expect(mend(lost, healthy, dots('1.1.1')).siblings).toEqual(healthy.siblings);
-    expect(mend(healthy, lost, dots('1.1.1'))).toBe(healthy);
+    expect(repairSiblings(lost, healthy, dots('1.1.1')).siblings).toEqual(healthy.siblings);
+    expect(repairSiblings(healthy, lost, dots('1.1.1'))).toBe(healthy);
   });
 
   it('takes the greater of two versions of one dot on both sides', () => {
@@ -160,8 +162,8 @@ describe('mending two copies', () => {
       ['', 'a'],
       ['az', 'b'],
     ] as const) {
-      expect(shown(mend(of(less), of(greater), dots('1.1.1')))).toEqual([`1.1.1=${greater}`]);
-      expect(shown(mend(of(greater), of(less), dots('1.1.1')))).toEqual([`1.1.1=${greater}`]);
+      expect(shown(repairSiblings(of(less), of(greater), dots('1.1.1')))).toEqual([`1.1.1=${greater}`]);
+      expect(shown(repairSiblings(of(greater), of(less), dots('1.1.1')))).toEqual([`1.1.1=${greater}`]);
     }
   });
 });
