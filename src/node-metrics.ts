@@ -21,7 +21,7 @@ export function registerNodeMetrics(
     liveGauge(registry, `quorate_${name}`, help, read);
   const total = (name: string, what: string, read: () => number): void =>
     gauge(name, `${what}, since the start.`, read);
-  const { api, membership, calls, antiEntropy, contents, replica, readRepairs } = node;
+  const { api, membership, calls, antiEntropy, contents, replicas, readRepairs } = node;
 
   gauge(
     'ready',
@@ -60,7 +60,7 @@ export function registerNodeMetrics(
   gauge(
     'damaged_keys',
     'Keys whose record on this node cannot be read, and has yet to be restored from the other owners.',
-    () => replica.damaged.count,
+    () => replicas.damaged.count,
   );
   gauge('incomplete_keys', 'Always 0. Kept for dashboards of release 0.1.0: see quorate_damaged_keys.', () => 0);
   total('mended_keys', 'Damaged records restored from the other owners', () => node.recovery.restored);
@@ -108,7 +108,7 @@ export function registerNodeMetrics(
   total(
     'disk_full_refusals',
     'Writes refused because the disk is nearly full, from clients and from other nodes',
-    () => replica.room.refused,
+    () => replicas.room.refused,
   );
   total('log_lines_lost', 'Log lines that could not be written', () => log.lost);
   gauge('rpc_pending', 'Calls to other nodes that wait for a response.', () => calls.stats().pending);
@@ -172,7 +172,7 @@ export function registerNodeMetrics(
   gauge(
     'residues',
     'Keys stored with a causal context of their own, until the causal clock of their partition covers it.',
-    () => replica.unstrippedCount,
+    () => replicas.unstrippedCount,
   );
   total(
     'retired_actors',

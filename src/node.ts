@@ -69,8 +69,8 @@ import { listHandler } from './replica/key-listing.ts';
 import { NewVersions } from './replica/new-versions.ts';
 import { PromiseStore } from './replica/promise-store.ts';
 import { readHandler } from './replica/read-handler.ts';
-import { Replica } from './replica/replica.ts';
-import { replicateHandler, writeIntake } from './replica/replicate.ts';
+import { Replicas } from './replica/replicas.ts';
+import { replicateHandler, writeIngester } from './replica/replicate.ts';
 import { Stamps } from './replica/stamps.ts';
 import { Calls } from './rpc/calls.ts';
 import { gatheredCalls } from './rpc/gathered-calls.ts';
@@ -98,7 +98,7 @@ export interface NodePorts {
   readonly protocol?: number | undefined;
   /** Default: {@link SYNC_LIMITS}. */
   readonly exchange?: SyncLimits;
-  /** Up to this size, other nodes are always sent the whole container and not a digest. Default: that of {@link readHandler} and {@link Replica}. */
+  /** Up to this size, other nodes are always sent the whole container and not a digest. Default: that of {@link readHandler} and {@link Replicas}. */
   readonly digestBytes?: number | undefined;
   /** The interval of retiring ended actors. Default: 30 s. */
   readonly retirementMs?: number | undefined;
@@ -114,7 +114,7 @@ export interface Node {
   readonly calls: Calls;
   readonly antiEntropy: AntiEntropy;
   readonly contents: ContentChecks;
-  readonly replica: Replica;
+  readonly replicas: Replicas;
   readonly readRepairs: ReadRepairs;
   readonly writes: Readonly<EventualNeeds['counts']>;
   readonly hedge: HedgeDelay;
@@ -192,7 +192,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     lastWinsUntil: lastWins,
     receiptMs: config.timeouts.idempotencyMs,
   });
-  const replica = new Replica({
+  const replicas = new Replicas({
     self,
     store,
     clock,
@@ -204,28 +204,28 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     lastWinsUntil: lastWins,
     settingsKnownUntil: () => stampAt(membership.settingsKnownMs),
     ownActor: () => permissions.actor,
-    forgot: (partition) => membership.forgot(partition),
+    onOwnWriteLost: (partition) => membership.forgot(partition),
     dotLogMax: ports.dotLogMax,
-    forgets: (partition, stamp) => promises.raiseFloor(partition, stamp),
-    changed: (key) => {
+    beforeTombstoneDrop: (partition, stamp) => promises.raiseFloor(partition, stamp),
+    onKeyChanged: (key) => {
       followed.changed(key);
       changedHere.changed(key);
     },
   });
   const digest = clockDigest(ports.hash64);
-  const contents = new ContentChecks({ self, replica, clock, logger, currentView });
+  const contents = new ContentChecks({ self, replicas, clock, logger, currentView });
   const limits = ports.exchange ?? SYNC_LIMITS;
   const life = new ByteReader(random.bytes(4)).u32();
   const hints = new HintStore(store, clock, config.limits.hintBytes, logger, (...change) =>
     fallback.hintChanged(...change),
   );
-  const fallback: Fallback = new Fallback({ store, hints, replica, versions });
-  const scan = new ContentScan({ store, replica, clock, logger, keys: limits.keys });
+  const fallback: Fallback = new Fallback({ store, hints, replicas, versions });
+  const scan = new ContentScan({ store, replicas, clock, logger, keys: limits.keys });
   const inSync = new InSyncPeers({ store, scan, currentView });
   const recovery = new Recovery({
     self,
     store,
-    replica,
+    replicas,
     hints,
     catchUp,
     permissions,
@@ -240,17 +240,17 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     lookMs: ports.retirementMs,
   });
   const checkStart = (write: ReplicateRequest): void => recovery.check(write);
-  const admit = admission({ ownership: replica.ownership, permissions, store, checkStart, currentView });
+  const admit = admission({ ownership: replicas.ownership, permissions, store, checkStart, currentView });
   const histories = new KeyHistories();
-  const acceptors = new Acceptors({ replica, store, promises, histories, stamps, permissions, admit, currentView });
-  const takeIn = writeIntake({ replica, store, admit, permissions });
+  const acceptors = new Acceptors({ replicas, store, promises, histories, stamps, permissions, admit, currentView });
+  const takeIn = writeIngester({ replicas, store, admit, permissions });
   const laterViews = {
     currentEpoch: () => membership.view?.epoch ?? NO_EPOCH,
     reached: (epoch: Epoch, withinMs: number) => membership.reached(epoch, withinMs),
   };
   const afterLaterViews = (handlers: readonly (readonly [number, RequestHandler])[]) =>
     handlers.map(([method, handler]) => [method, afterLaterView(laterViews, handler)] as const);
-  const incoming = () => incomingTransfers({ self, clock, store, replica, detector, currentView, steps });
+  const incoming = () => incomingTransfers({ self, clock, store, replicas, detector, currentView, steps });
   const calls: Calls = new Calls({
     transport,
     clock,
@@ -265,19 +265,19 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
       ...recovery.requests,
       ...afterLaterViews([
         [METHOD.write, (body, request) => write(body, request)],
-        [METHOD.read, readHandler({ replica, store, clock, admit, permissions, digestBytes })],
-        [METHOD.list, listHandler({ replica, store, clock, admit, permissions })],
-        [METHOD.changes, changesHandler({ replica, store, admit, permissions, currentView })],
+        [METHOD.read, readHandler({ replicas, store, clock, admit, permissions, digestBytes })],
+        [METHOD.list, listHandler({ replicas, store, clock, admit, permissions })],
+        [METHOD.changes, changesHandler({ replicas, store, admit, permissions, currentView })],
         [METHOD.replicate, replicateHandler(takeIn, store)],
-        [METHOD.hint, hintHandler({ fallback, hints, replica, versions, store, admit })],
+        [METHOD.hint, hintHandler({ fallback, hints, replicas, versions, store, admit })],
         [METHOD.promise, prepareHandler(acceptors, store)],
         [METHOD.accept, acceptHandler(acceptors, store)],
         [METHOD.floor, floorHandler(acceptors, store)],
         [METHOD.agree, (body, request) => linearizableWrite(body, request)],
         [METHOD.vacancy, emptyBucketHandler({ store, hints, currentView })],
-        [METHOD.readHint, readHintHandler({ fallback, hints, replica, versions, store, admit })],
+        [METHOD.readHint, readHintHandler({ fallback, hints, replicas, versions, store, admit })],
         ...syncHandlers({
-          replica,
+          replicas,
           store,
           clock,
           admit,
@@ -304,7 +304,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     },
     onDisconnected: (peer) => {
       membership.disconnected(peer);
-      replica.disconnected(peer);
+      replicas.disconnected(peer);
       inSync.disconnected(peer);
     },
     onRejected: (peer, rejection) => membership.rejected(peer, rejection),
@@ -312,7 +312,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     pendingMax: config.limits.peerRequests,
   });
   const hedge = new HedgeDelay();
-  const readRepairs = new ReadRepairs({ self, calls, clock, takeIn });
+  const readRepairs = new ReadRepairs({ self, calls, clock, ingest: takeIn });
   const latencies = new RequestLatencies();
   const distances = new NodeDistances({
     self,
@@ -342,7 +342,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     latencies,
     slowLog: new SlowLog(config.timeouts.slowMs, logger, clock),
     store,
-    replica,
+    replicas,
     hints,
     stamps,
     admit,
@@ -356,16 +356,16 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     turns: new KeyTurns(clock),
     electorates: new Electorates(self),
     ownVersions: new OwnVersions(),
-    readUpdate: (input, key) => readUpdate(input, replica.room.valueBytesOf(key)),
+    readUpdate: (input, key) => readUpdate(input, replicas.room.valueBytesOf(key)),
     newIdempotencyKey: idempotencyKeyGenerator(() => random.bytes(6)),
   };
   const write = writeHandler(eventual);
   const linearizableWrite = linearizableHandler(linearizable);
   const upkeep = new PromiseResolver(linearizable, promises);
   const linearizableExpiry = new LinearizableExpiry(linearizable);
-  const stability = new CausalStability({ self, clock, nowMs, currentView, detector, hints, replica });
+  const stability = new CausalStability({ self, clock, nowMs, currentView, detector, hints, replicas });
   const expiry = new Expiry({
-    replica,
+    replicas,
     clock,
     hints,
     lastWinsUntil: lastWins,
@@ -376,7 +376,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
   const steps = new OwnershipSteps({
     self,
     store,
-    replica,
+    replicas,
     hints,
     clock,
     logger,
@@ -387,7 +387,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
   });
   const antiEntropy = new AntiEntropy({
     self,
-    replica,
+    replicas,
     store,
     calls,
     clock,
@@ -421,7 +421,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     logger,
     store,
     hints,
-    takeIn,
+    ingest: takeIn,
     detector,
     currentView,
   });
@@ -442,7 +442,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     calls,
     antiEntropy,
     contents,
-    replica,
+    replicas,
     readRepairs,
     writes: eventual.counts,
     hedge,
@@ -456,7 +456,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
       if (!config.nodes.some(({ id }) => id === self)) throw new FatalError(`${self} is not in cluster.yaml`, 2);
       await membership.claimStore();
       if (isStopped) return;
-      replica.start();
+      replicas.start();
       await calls.start();
       if (hasAntiEntropy) antiEntropy.start();
       handoff.start();
@@ -496,7 +496,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
       await syncsDone;
       hints.close();
       promises.persistAll();
-      replica.keep();
+      replicas.keep();
       await store.close();
     },
   };

@@ -61,7 +61,7 @@ export async function flip({ cluster, partition }: Setting, node: NodeId): Promi
   await state.write([{ key: place, value }]);
 }
 
-export const damagedAt = ({ cluster, first }: Setting): number => cluster.node(first).replica.damaged.count;
+export const damagedAt = ({ cluster, first }: Setting): number => cluster.node(first).replicas.damaged.count;
 
 /** From now on no request of these methods arrives anywhere. */
 export function lose({ cluster }: Setting, ...methods: readonly number[]): void {

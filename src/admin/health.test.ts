@@ -121,8 +121,8 @@ describe('three nodes', () => {
   });
 
   it('tell what only a node itself knows: of its data and its disk', async () => {
-    await cluster.until(() => [...cluster.node('n2').replica.copies()].length > 0, 'n2 to have copies');
-    const [copy] = [...cluster.node('n2').replica.copies()];
+    await cluster.until(() => [...cluster.node('n2').replicas.all()].length > 0, 'n2 to have copies');
+    const [copy] = [...cluster.node('n2').replicas.all()];
     const other = copy?.peer(cluster.ids[0] ?? nodeId('n1'));
     await cluster.until(() => other?.completedSync !== undefined, 'n2 to have exchanged with n1');
     if (other?.completedSync === undefined) return;

@@ -66,7 +66,7 @@ const STATE = z.object({
 }) satisfies z.ZodType<StateFigures>;
 
 export interface StateSources {
-  readonly node: Pick<OwnNode, 'self' | 'clock' | 'store' | 'replica' | 'hints' | 'currentView' | 'calls'>;
+  readonly node: Pick<OwnNode, 'self' | 'clock' | 'store' | 'replicas' | 'hints' | 'currentView' | 'calls'>;
   readonly membership: Pick<Membership, 'catchUp'>;
   readonly requestsPerS: () => number;
   /** By the monotonic clock. */

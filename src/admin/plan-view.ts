@@ -225,18 +225,18 @@ function holdingsIn(
 ): (group: string) => Holding {
   const groups = new Map(members.map((member) => [member.number, groupOf(member)]));
   const partitions = new Map<string, number>();
-  const copies = new Map<string, number>();
+  const replicaCount = new Map<string, number>();
   const add = (counts: Map<string, number>, group: string): void =>
     void counts.set(group, (counts.get(group) ?? 0) + 1);
   for (const owners of table) {
     const named = owners.flatMap((owner) => groups.get(owner) ?? []);
-    for (const group of named) add(copies, group);
+    for (const group of named) add(replicaCount, group);
     for (const group of new Set(named)) add(partitions, group);
   }
   const total = table.reduce((sum, owners) => sum + owners.length, 0);
   return (group) => ({
     partitions: partitions.get(group) ?? 0,
-    share: Math.round((10_000 * (copies.get(group) ?? 0)) / total) / 10_000,
+    share: Math.round((10_000 * (replicaCount.get(group) ?? 0)) / total) / 10_000,
   });
 }
 

@@ -91,7 +91,7 @@ export class Readiness {
         partition,
         waitsFor: membership.waitsFor(view, partition).map(({ id }) => id),
       }));
-    const numbers = new Set([...catchUp.excepted, ...node.replica.damaged.excepted]);
+    const numbers = new Set([...catchUp.excepted, ...node.replicas.damaged.excepted]);
     // Some may have been removed from the cluster.
     const excepted = view.state.members.filter(({ number }) => numbers.has(number)).map(({ id }) => id);
     return { node: self, partitions, excepted };
@@ -101,7 +101,7 @@ export class Readiness {
   async exceptOwner(owner: string): Promise<CatchUpView> {
     const { node, membership, members } = this.here;
     const { catchUp } = membership;
-    const { damaged } = node.replica;
+    const { damaged } = node.replicas;
     const member = requireView(node).state.members.find(({ id }) => id === owner);
     if (member === undefined || member.id === node.self)
       throw new StoreError('bad-body', `except: expected another member's id, got ${owner}`, { field: 'except' });

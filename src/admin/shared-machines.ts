@@ -47,7 +47,7 @@ function find(state: ClusterState): SharedMachines | undefined {
   for (const { owners } of ownership) {
     const all = named(owners, known);
     const fewest = fewestTogether(nodes, all.length);
-    const crowded = [...counted(all.map(machineOf))].filter(([, copies]) => copies > fewest);
+    const crowded = [...counted(all.map(machineOf))].filter(([, replicaCount]) => replicaCount > fewest);
     if (crowded.length > 0) partitions++;
     for (const [machine] of crowded) {
       const isAway = (member: Member): boolean => machineOf(member) === machine;
@@ -66,9 +66,10 @@ function find(state: ClusterState): SharedMachines | undefined {
 }
 
 /** The minimum number of replicas that one machine must hold. `nodes`: the number of nodes on each machine. */
-function fewestTogether(nodes: readonly number[], copies: number): number {
+function fewestTogether(nodes: readonly number[], replicaCount: number): number {
   let together = 1;
-  while (together < copies && nodes.reduce((sum, on) => sum + Math.min(on, together), 0) < copies) together++;
+  while (together < replicaCount && nodes.reduce((sum, on) => sum + Math.min(on, together), 0) < replicaCount)
+    together++;
   return together;
 }
 

@@ -4,7 +4,7 @@ import type { FailureDetector } from '../membership/failure-detector.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Clock } from '../ports.ts';
 import { isConfirmed } from '../repair/content-repair.ts';
-import type { Replica } from '../replica/replica.ts';
+import type { Replicas } from '../replica/replicas.ts';
 
 /** The divergence between this node and the other owners of its partitions. */
 export interface SyncView {
@@ -27,7 +27,7 @@ export interface PartitionDivergence {
 
 export interface SyncViewNeeds {
   readonly self: NodeId;
-  readonly replica: Replica;
+  readonly replicas: Replicas;
   readonly clock: Clock;
   readonly currentView: () => MembershipView | undefined;
 }
@@ -36,8 +36,8 @@ export interface SyncViewNeeds {
 const BEHIND_MS_MAX = 300_000;
 
 /** The divergence of this node's replicas from those of other owners, for operators. */
-export function syncView({ self, replica, clock, currentView }: SyncViewNeeds): SyncView {
-  const partitions = [...replica.copies()].flatMap(({ partition, knownPeers }) =>
+export function syncView({ self, replicas, clock, currentView }: SyncViewNeeds): SyncView {
+  const partitions = [...replicas.all()].flatMap(({ partition, knownPeers }) =>
     [...knownPeers].flatMap(([peer, { mine = EMPTY_DOTS, theirs = EMPTY_DOTS, divergedSinceMs, mismatch }]) => {
       const found: PartitionDivergence[] = [];
       const forMs = (sinceMs: number) => Math.round(clock.monotonicMs() - sinceMs);
@@ -62,14 +62,14 @@ export function syncView({ self, replica, clock, currentView }: SyncViewNeeds): 
     const others = owned.flatMap((partition) =>
       (view?.allOwnersOf(partition) ?? []).map(({ id }) => [id, partition] as const),
     );
-    return others.filter(([id, partition]) => id !== self && replica.copy(partition).peer(id).theirs === undefined)
+    return others.filter(([id, partition]) => id !== self && replicas.of(partition).peer(id).theirs === undefined)
       .length;
   }
 }
 
 /** Whether some values here differ permanently from another owner's. */
-export function hasCorruptCopies({ replica }: Pick<SyncViewNeeds, 'replica'>): boolean {
-  return [...replica.copies()].some(({ knownPeers }) =>
+export function hasCorruptReplicas({ replicas }: Pick<SyncViewNeeds, 'replicas'>): boolean {
+  return [...replicas.all()].some(({ knownPeers }) =>
     [...knownPeers.values()].some(({ mismatch }) => mismatch?.isCorrupt),
   );
 }
@@ -81,7 +81,7 @@ export function hasCorruptCopies({ replica }: Pick<SyncViewNeeds, 'replica'>): b
 export function ownersAhead({
   self,
   clock,
-  replica,
+  replicas,
   detector,
   currentView,
 }: SyncViewNeeds & { readonly detector: FailureDetector }): readonly NodeId[] {
@@ -89,7 +89,7 @@ export function ownersAhead({
   const nowMs = clock.monotonicMs();
   const isLongAgo = (atMs: number | undefined): boolean => atMs !== undefined && nowMs - atMs > BEHIND_MS_MAX;
   const ahead = new Set<NodeId>();
-  for (const { partition, knownPeers } of view === undefined ? [] : replica.copies()) {
+  for (const { partition, knownPeers } of view === undefined ? [] : replicas.all()) {
     if (view?.owns(self, partition) !== true) continue;
     for (const [peer, { completedSync, divergedSinceMs }] of knownPeers) {
       const isBehind = isLongAgo(divergedSinceMs) && isLongAgo(completedSync?.startedMs);

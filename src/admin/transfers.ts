@@ -12,7 +12,7 @@ import type { MembershipView } from '../membership/membership-view.ts';
 import type { Clock, Store } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import type { OwnershipSteps } from '../repair/ownership-steps.ts';
-import type { Replica } from '../replica/replica.ts';
+import type { Replicas } from '../replica/replicas.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import type { Transfer } from './api.ts';
 
@@ -32,7 +32,7 @@ export interface IncomingTransfersNeeds {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly store: Pick<Store, 'partitionBytes' | 'hasRoomFor'>;
-  readonly replica: Replica;
+  readonly replicas: Replicas;
   readonly detector: FailureDetector;
   readonly currentView: () => MembershipView | undefined;
   readonly steps: Pick<OwnershipSteps, 'waitsFor'>;
@@ -54,13 +54,13 @@ export function incomingTransfers(needs: IncomingTransfersNeeds): readonly Incom
 }
 
 function progressHere(
-  { self, clock, store, replica, detector, steps }: IncomingTransfersNeeds,
+  { self, clock, store, replicas, detector, steps }: IncomingTransfersNeeds,
   view: MembershipView,
   partition: Partition,
 ): Pick<IncomingTransfer, 'from' | 'bytesPerSecond' | 'waitsFor'> {
   if (!store.hasRoomFor(1)) return { from: null, bytesPerSecond: 0, waitsFor: `room on the disk of ${self}` };
   const nowMs = clock.monotonicMs();
-  const { pull } = replica.copy(partition);
+  const { pull } = replicas.of(partition);
   if (pull !== undefined) {
     const bytesPerSecond = Math.round((1000 * pull.receivedBytes) / Math.max(1, nowMs - pull.begunMs));
     return { from: pull.peer, bytesPerSecond, waitsFor: null };

@@ -127,14 +127,14 @@ it('a member that has yet to start is waited for, and one that was given up unti
 });
 
 it('what only a node itself can know is no problem of the cluster, and told by its health', async () => {
-  const { api, hints, replica } = cluster.node('n2');
+  const { api, hints, replicas } = cluster.node('n2');
   hints.damaged.count = 1;
   expect(await judged('n2 cannot read some writes that it keeps for other nodes', 'n2')).toMatchObject({
     effect: 'each may be the only copy of an acknowledged write',
   });
   hints.damaged.count = 0;
-  await cluster.until(() => [...replica.copies()].length > 0, 'n2 to have exchanged with others');
-  const [copy] = [...replica.copies()];
+  await cluster.until(() => [...replicas.all()].length > 0, 'n2 to have exchanged with others');
+  const [copy] = [...replicas.all()];
   const other = copy?.peer(nodeId('n1'));
   if (other !== undefined)
     other.mismatch = {

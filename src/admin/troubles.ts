@@ -15,7 +15,7 @@ import { endangeredAction, endangeredMember, endangeredProblem } from '../member
 import { type Outage, outagesOf } from './outages.ts';
 import type { RequestHistory } from './request-history.ts';
 import type { SeenMember, SeenMembers } from './seen-members.ts';
-import { hasCorruptCopies, ownersAhead } from './sync-view.ts';
+import { hasCorruptReplicas, ownersAhead } from './sync-view.ts';
 
 /** This node and its view of the others. */
 export interface Viewpoint {
@@ -175,13 +175,13 @@ const OWN: Kinds<Viewpoint> = {
       `Check the disk of ${id}. If that lasts, replace its data folder once \`/v1/cluster/hints\` has no targets`,
   },
   'corrupt-copies': {
-    holds: ({ node }) => hasCorruptCopies(node),
+    holds: ({ node }) => hasCorruptReplicas(node),
     problem: (id) => `values on ${id} differ from those of another owner, and repairs do not help`,
     effect: () => 'reads may show either value',
     action: (id) => `Look at the log of ${id}, check the disks of both, and replace the data folder on the bad one`,
   },
   'damaged-records': {
-    holds: ({ node }) => node.replica.damaged.count > 0,
+    holds: ({ node }) => node.replicas.damaged.count > 0,
     problem: (id) => `the disk of ${id} has damaged records`,
     effect: () => 'other owners serve these keys until they are restored',
     action: (id) => `Start all members, and check the disk of ${id}`,

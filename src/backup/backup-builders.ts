@@ -3,7 +3,7 @@ import type { InProcessCluster } from '../../test/in-process-cluster.ts';
 import { MemoryStateTable } from '../storage/test-devices.ts';
 import { loadHashes } from '../system/hash.ts';
 import { systemRandom } from '../system/system-random.ts';
-import { BackupCopy } from './backup-copy.ts';
+import { BackupTable } from './backup-table.ts';
 import { foundBackup, receiveBackup, restoreBackup } from './backup-transfer.ts';
 import { mergeBackups } from './merged-backups.ts';
 import { type FoundBackup, restoredCluster } from './restored-cluster.ts';
@@ -20,7 +20,7 @@ export async function backupOf(cluster: InProcessCluster, id: string): Promise<T
   const state = new MemoryStateTable();
   const { frames } = cluster.node(id).backups.begin();
   await cluster.settle(receiveBackup(frames, state, checksum32, { received: atOnce, readBack: atOnce }));
-  const found = foundBackup(new BackupCopy(state, checksum32));
+  const found = foundBackup(new BackupTable(state, checksum32));
   if (found === undefined) throw new Error('the copy is no backup');
   return { state, ...found };
 }
@@ -30,7 +30,7 @@ export async function restoreTo(cluster: InProcessCluster, backup: TakenBackup):
   const { checksum32 } = await loadHashes();
   const { node } = backup.identity;
   cluster.wipe(node);
-  const source = new BackupCopy(backup.state, checksum32);
+  const source = new BackupTable(backup.state, checksum32);
   await restoreBackup(source, backup, cluster.disk(node).state, checksum32, atOnce);
 }
 
@@ -46,7 +46,7 @@ export async function restoreFolders(
   const plan = restoredCluster(backups, systemRandom(), partitions);
   const restored = backups.map((backup) => {
     const { node } = backup.identity;
-    return { ...backup, source: new BackupCopy(backup.state, hashes.checksum32), target: cluster.disk(node).state };
+    return { ...backup, source: new BackupTable(backup.state, hashes.checksum32), target: cluster.disk(node).state };
   });
   await mergeBackups(restored, plan, hashes, atOnce);
 }

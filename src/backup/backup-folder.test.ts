@@ -16,7 +16,7 @@ import { openStoreFolder } from '../storage/store-folder.ts';
 import { loadHashes } from '../system/hash.ts';
 import { systemClock } from '../system/system-clock.ts';
 import { atOnce, backupOf } from './backup-builders.ts';
-import { BackupCopy, CopyCheck } from './backup-copy.ts';
+import { BackupTable, BackupVerifier } from './backup-table.ts';
 import { foundBackup, restoreBackup } from './backup-transfer.ts';
 
 const { checksum32 } = await loadHashes();
@@ -43,8 +43,8 @@ afterEach(() => rmSync(parent, { recursive: true, force: true }));
 
 /** The entries of another table. */
 async function fill(state: StateTable, source: StateTable): Promise<void> {
-  const copy = new BackupCopy(state, checksum32);
-  for (const entries of new BackupCopy(source, checksum32).entries()) await copy.takeEntries(entries);
+  const copy = new BackupTable(state, checksum32);
+  for (const entries of new BackupTable(source, checksum32).entries()) await copy.takeEntries(entries);
   await copy.flush();
 }
 
@@ -138,7 +138,7 @@ describe('a backup that was damaged since', () => {
     const backup = await backupOf(cluster, 'n1');
     const restore = () =>
       makeStateFolder(folder, (state) =>
-        restoreBackup(new BackupCopy(backup.state, checksum32), backup, state, checksum32, atOnce),
+        restoreBackup(new BackupTable(backup.state, checksum32), backup, state, checksum32, atOnce),
       );
     const at = objectStateKey(p0, key('7'));
     backup.state.spoil(at, Buffer.from('spoilt'));
@@ -147,20 +147,20 @@ describe('a backup that was damaged since', () => {
     await expect(restore()).rejects.toThrow('the backup is damaged: it has 9 objects, expected 10');
     expect(existsSync(folder)).toBe(false);
     backup.state.spoil(metaStateKey(BACKUP), Buffer.from('spoilt'));
-    expect(() => foundBackup(new BackupCopy(backup.state, checksum32))).toThrow(
+    expect(() => foundBackup(new BackupTable(backup.state, checksum32))).toThrow(
       /^the backup is damaged: .*record backup/,
     );
   });
 
   it('is noticed where a clock lacks a write of its objects', () => {
-    const check = new CopyCheck();
+    const check = new BackupVerifier();
     check.take({ key: clockKey(p1), value: clockValue(dotSetOf([dot(2)])) });
     expect(() => check.take(objectOf(p1))).toThrow(/clock of partition 1 lacks a write/);
   });
 });
 
 it('a copy that its node was dropping is left out: it has no clock any more', () => {
-  const check = new CopyCheck();
+  const check = new BackupVerifier();
   expect([check.take({ key: clockKey(p1), value: clockValue([]) }), check.take(objectOf(p1))]).toEqual([true, false]);
   expect(check.objects).toBe(0);
 });

@@ -10,8 +10,8 @@ import { EVERYTHING, parseStateKey } from '../storage/state-format.ts';
 import { MemoryStateTable } from '../storage/test-devices.ts';
 import { loadHashes } from '../system/hash.ts';
 import { atOnce, backupOf } from './backup-builders.ts';
-import { BackupCopy, CopyCheck } from './backup-copy.ts';
 import { endOf, framesIn } from './backup-stream.ts';
+import { BackupTable, BackupVerifier } from './backup-table.ts';
 import { receiveBackup } from './backup-transfer.ts';
 
 const PARTITIONS = 4;
@@ -63,7 +63,7 @@ describe('a copy of a store that is written to', () => {
     for (let i = 0; i < 4000; i++) anyChange();
     const moments = new Map<Partition, Moment>();
     const state = new MemoryStateTable();
-    const copy = new BackupCopy(state, checksum32);
+    const copy = new BackupTable(state, checksum32);
     const receive = async () => {
       for await (const records of framesIn(cluster.node('n1').backups.begin().frames, checksum32)) {
         if (endOf(records, 'backup') !== undefined) break;
@@ -80,7 +80,7 @@ describe('a copy of a store that is written to', () => {
     await cluster.settle(receive());
     expect(moments.size).toBe(PARTITIONS);
     const copied = new Map<Partition, StoredObject[]>();
-    const check = new CopyCheck();
+    const check = new BackupVerifier();
     for (const entry of [...copy.entries()].flat()) {
       check.take(entry);
       const partitionId = parseStateKey(entry.key);

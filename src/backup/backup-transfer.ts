@@ -4,7 +4,6 @@ import { FatalError } from '../errors.ts';
 import { BACKUP, storedIdentity } from '../membership/data-folder.ts';
 import type { MetaChange } from '../ports.ts';
 import type { Checksum32, StateTable } from '../storage/devices.ts';
-import { BackupCopy, type CopiedEntry, CopyCheck, damagedCopy } from './backup-copy.ts';
 import {
   type BackupEnd,
   type BackupFacts,
@@ -14,6 +13,7 @@ import {
   endOf,
   framesIn,
 } from './backup-stream.ts';
+import { type BackupEntry, BackupTable, BackupVerifier, damagedBackup } from './backup-table.ts';
 import type { FoundBackup } from './restored-cluster.ts';
 
 /** Awaited after each step, with the number of objects so far. It may report progress, yield to other work, and abort by throwing. */
@@ -29,21 +29,21 @@ export async function receiveBackup(
   checksum32: Checksum32,
   steps: { readonly received: Step; readonly readBack: Step },
 ): Promise<BackupFacts & Contents> {
-  const copy = new BackupCopy(state, checksum32);
-  const marks = await received(chunks, copy, checksum32, steps.received);
-  const check = await readThrough(copy, steps.readBack);
+  const table = new BackupTable(state, checksum32);
+  const marks = await received(chunks, table, checksum32, steps.received);
+  const check = await readThrough(table, steps.readBack);
   const { objects, highestGrant } = check;
   const sent = marks.find(({ key }) => key === BACKUP)?.value ?? new Uint8Array(0);
   const facts = { ...decodeFacts(sent), objects, highestGrant };
-  copy.putMeta([...marks, { key: BACKUP, value: encodeFacts(facts) }]);
-  await copy.flush();
+  table.putMeta([...marks, { key: BACKUP, value: encodeFacts(facts) }]);
+  await table.flush();
   return facts;
 }
 
 /** Returns the final records of a complete stream, which are not written yet. */
 async function received(
   chunks: AsyncIterable<Uint8Array>,
-  copy: BackupCopy,
+  table: BackupTable,
   checksum32: Checksum32,
   step: Step,
 ): Promise<readonly MetaChange[]> {
@@ -53,7 +53,7 @@ async function received(
     for await (const records of framesIn(chunks, checksum32)) {
       end = endOf(records, BACKUP);
       if (end !== undefined) break;
-      await copy.take(records);
+      await table.take(records);
       for (const { kind } of records) objects += Number(kind === 'object');
       await step(objects);
     }
@@ -61,15 +61,15 @@ async function received(
     if (!(error instanceof DecodeError)) throw error;
     throw new FatalError(`the copy has arrived damaged: ${error.message}`, 1, { cause: error });
   }
-  await copy.flush();
+  await table.flush();
   if (end?.kind === 'whole') return end.changes;
   throw new FatalError(`the node has broken off the backup: ${end?.reason ?? 'the connection was closed'}`);
 }
 
 /** Undefined if the copy is not a backup. Errors: FatalError (2), for one that this release cannot read. */
-export function foundBackup(copy: BackupCopy): FoundBackup | undefined {
-  const mark = copy.meta(BACKUP);
-  const identity = storedIdentity(copy);
+export function foundBackup(table: BackupTable): FoundBackup | undefined {
+  const mark = table.meta(BACKUP);
+  const identity = storedIdentity(table);
   if (mark === undefined || identity === undefined || RESTORED.equals(mark)) return undefined;
   const facts = decodeFacts(mark);
   // `restore --new-cluster` gives its folders another cluster than that of the backup, whose mark they keep.
@@ -82,30 +82,30 @@ const RESTORED = pack('restored');
 
 /** Copies a backup to an empty table, and verifies every record on the way. Errors: FatalError, if it is damaged. */
 export async function restoreBackup(
-  source: BackupCopy,
+  source: BackupTable,
   backup: FoundBackup,
   state: StateTable,
   checksum32: Checksum32,
   step: Step,
 ): Promise<void> {
-  const copy = new BackupCopy(state, checksum32);
-  requireWhole(await readThrough(source, step, (entries) => copy.takeEntries(entries)), backup);
-  copy.putMeta([{ key: BACKUP, value: RESTORED }]);
-  await copy.flush();
+  const table = new BackupTable(state, checksum32);
+  requireWhole(await readThrough(source, step, (entries) => table.takeEntries(entries)), backup);
+  table.putMeta([{ key: BACKUP, value: RESTORED }]);
+  await table.flush();
 }
 
 /** `contents`: totals of the backup, counted by reading all of it. Errors: FatalError, if objects are missing. */
 export function requireWhole({ objects }: Contents, { facts }: FoundBackup): void {
-  if (objects !== facts.objects) throw damagedCopy(`it has ${objects} objects, expected ${facts.objects}`);
+  if (objects !== facts.objects) throw damagedBackup(`it has ${objects} objects, expected ${facts.objects}`);
 }
 
 async function readThrough(
-  copy: BackupCopy,
+  table: BackupTable,
   step: Step,
-  take: (entries: readonly CopiedEntry[]) => Promise<void> = () => Promise.resolve(),
+  take: (entries: readonly BackupEntry[]) => Promise<void> = () => Promise.resolve(),
 ): Promise<Contents> {
-  const check = new CopyCheck();
-  for (const entries of copy.entries()) {
+  const check = new BackupVerifier();
+  for (const entries of table.entries()) {
     await take(entries.filter((entry) => check.take(entry)));
     await step(check.objects);
   }

@@ -11,14 +11,14 @@ import { type DotSet, EMPTY_DOTS, union } from '../core/causality/dot-set.ts';
 import type { Partition } from '../core/ids.ts';
 import type { Checksum32, StateTable } from '../storage/devices.ts';
 import { clockValue, parseStateKey } from '../storage/state-format.ts';
-import { BackupCopy, type CopiedEntry, CopyCheck } from './backup-copy.ts';
+import { type BackupEntry, BackupTable, BackupVerifier } from './backup-table.ts';
 import { requireWhole, type Step } from './backup-transfer.ts';
 import type { FoundBackup, RestoredCluster } from './restored-cluster.ts';
 import { SplitPartitions } from './split-partitions.ts';
 
 /** A backup, and the empty table that it is restored to. */
 export interface RestoredFolder extends FoundBackup {
-  readonly source: BackupCopy;
+  readonly source: BackupTable;
   readonly target: StateTable;
 }
 
@@ -48,34 +48,34 @@ export async function mergeBackups(
   step: Step,
 ): Promise<void> {
   const split = new SplitPartitions(plan.partitions, plan.into, hash64);
-  const copies = folders.map((folder) => new MergedCopy(folder, plan, split, checksum32));
+  const inputs = folders.map((folder) => new MergeInput(folder, plan, split, checksum32));
   /** For each partition, the dots that any of the backups has seen. */
   const clocks = new Map<Partition, DotSet>();
   let keys = 0;
-  for (let key = firstKey(copies); key !== undefined; key = firstKey(copies)) {
+  for (let key = firstKey(inputs); key !== undefined; key = firstKey(inputs)) {
     const parsed = parseStateKey(key);
-    const values = copies.map((copy) => copy.take(key));
+    const values = inputs.map((input) => input.take(key));
     if (parsed.kind === 'own' || parsed.kind === 'meta') {
-      for (const [i, copy] of copies.entries()) copy.put(key, values[i]);
+      for (const [i, input] of inputs.entries()) input.put(key, values[i]);
     } else {
       const { partition } = parsed;
-      if (parsed.kind === 'clock') clocks.set(partition, copies.map((copy) => copy.clockOf(partition)).reduce(union));
+      if (parsed.kind === 'clock') clocks.set(partition, inputs.map((input) => input.clockOf(partition)).reduce(union));
       const causalClock = clocks.get(partition) ?? EMPTY_DOTS;
-      const value = parsed.kind === 'clock' ? clockValue(causalClock) : merged(copies, partition, values, causalClock);
-      for (const copy of copies) if (copy.holds(partition)) copy.put(key, value);
+      const value = parsed.kind === 'clock' ? clockValue(causalClock) : merged(inputs, partition, values, causalClock);
+      for (const input of inputs) if (input.holds(partition)) input.put(key, value);
     }
-    const full = copies.filter(({ target }) => target.isFull);
+    const full = inputs.filter(({ target }) => target.isFull);
     if (full.length > 0) await Promise.all(full.map(({ target }) => target.flush()));
     if (++keys % KEYS_PER_STEP === 0 || full.length > 0)
-      await step(Math.max(...copies.map(({ check }) => check.objects)));
+      await step(Math.max(...inputs.map(({ check }) => check.objects)));
   }
-  for (const copy of copies) await copy.finish();
+  for (const input of inputs) await input.finish();
 }
 
 /** The lowest of the copies' next keys. */
-function firstKey(copies: readonly MergedCopy[]): Uint8Array | undefined {
+function firstKey(inputs: readonly MergeInput[]): Uint8Array | undefined {
   let first: Uint8Array | undefined;
-  for (const { next } of copies)
+  for (const { next } of inputs)
     if (next !== undefined && (first === undefined || Buffer.compare(next.key, first) < 0)) first = next.key;
   return first;
 }
@@ -85,13 +85,13 @@ function firstKey(copies: readonly MergedCopy[]): Uint8Array | undefined {
  * has no replica of the partition, and is ignored.
  */
 function merged(
-  copies: readonly MergedCopy[],
+  inputs: readonly MergeInput[],
   partition: Partition,
   values: readonly (Uint8Array | undefined)[],
   causalClock: DotSet,
 ): Uint8Array | undefined {
-  const held = copies.flatMap((copy, i) => {
-    const own = copy.clockOf(partition);
+  const held = inputs.flatMap((input, i) => {
+    const own = input.clockOf(partition);
     return own.length === 0 ? [] : [{ own, value: values[i] }];
   });
   const first = held[0]?.value;
@@ -103,13 +103,13 @@ function merged(
 }
 
 /** One backup as it is read, and the table that it is restored to. */
-class MergedCopy {
-  readonly check = new CopyCheck();
+class MergeInput {
+  readonly check = new BackupVerifier();
   /** The next entry of the backup; undefined at its end. */
-  next: CopiedEntry | undefined;
-  readonly target: BackupCopy;
-  private readonly steps: Iterator<readonly CopiedEntry[], void>;
-  private read: readonly CopiedEntry[] = [];
+  next: BackupEntry | undefined;
+  readonly target: BackupTable;
+  private readonly steps: Iterator<readonly BackupEntry[], void>;
+  private read: readonly BackupEntry[] = [];
   private position = 0;
 
   constructor(
@@ -118,7 +118,7 @@ class MergedCopy {
     private readonly split: SplitPartitions,
     checksum32: Checksum32,
   ) {
-    this.target = new BackupCopy(folder.target, checksum32);
+    this.target = new BackupTable(folder.target, checksum32);
     this.steps = folder.source.entries();
     this.advance();
   }

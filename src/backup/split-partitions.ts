@@ -4,7 +4,7 @@ import { isPartitionCount, PARTITIONS_MAX, partitioner } from '../core/ring/part
 import { FatalError } from '../errors.ts';
 import { decodeHint, encodeHint, HINTS, parseHintKey } from '../replica/hint-records.ts';
 import { clockKey, objectStateKey, parseStateKey } from '../storage/state-format.ts';
-import type { CopiedEntry } from './backup-copy.ts';
+import type { BackupEntry } from './backup-table.ts';
 
 /**
  * Splits the partitions of a restored cluster, so that it has more than before. Each key goes to the part that the next bits of its hash select
@@ -33,7 +33,7 @@ export class SplitPartitions {
   }
 
   /** Returns the entries that replace one entry of the state table. */
-  entriesFor({ key, value }: CopiedEntry): readonly CopiedEntry[] {
+  entriesFor({ key, value }: BackupEntry): readonly BackupEntry[] {
     const parsed = parseStateKey(key);
     if (this.into === 1 || parsed.kind === 'own') return [{ key, value }];
     if (parsed.kind === 'clock')

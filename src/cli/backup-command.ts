@@ -22,15 +22,15 @@ export async function backup(folder: string, options: UrlOptions): Promise<numbe
   const folders = nodes.map(({ id }) => (id === undefined ? folder : join(folder, id)));
   if (!folders.includes(folder)) await requireOnly(folder, folders);
   const { checksum32 } = await loadHashes();
-  const copies = await interruptible((signal, shown) =>
+  const backups = await interruptible((signal, shown) =>
     makeStateFolders(folders, async (states) => {
-      const received: Copy[] = [];
+      const received: Received[] = [];
       for (const [index, state] of states.entries())
         received.push(await receive(nodes[index]?.options ?? options, state, checksum32, signal, shown));
       return received;
     }),
   );
-  for (const [index, { facts, bytes }] of copies.entries()) {
+  for (const [index, { facts, bytes }] of backups.entries()) {
     for (const gap of facts.gaps) say(`${folders[index]}: ${gap}`);
     await print(
       `${folders[index]}: ${readableCount(facts.objects)} objects, ${(bytes / 1e6).toFixed(1)} MB, verified\n`,
@@ -46,7 +46,7 @@ async function requireOnly(folder: string, own: readonly string[]): Promise<void
     throw new FatalError(`${folder} is not empty: expected a new folder, or an empty one`, EXIT.usage);
 }
 
-interface Copy {
+interface Received {
   readonly facts: Awaited<ReturnType<typeof receiveBackup>>;
   readonly bytes: number;
 }
@@ -57,7 +57,7 @@ async function receive(
   checksum32: Checksum32,
   signal: AbortSignal,
   shown: Shown,
-): Promise<Copy> {
+): Promise<Received> {
   const [node = ''] = url.urls;
   const { body, headers } = await openStream(node, '/v1/backup', signal, credentialsOf(url));
   const expected = Number(headers.get('quorate-objects') ?? 0);

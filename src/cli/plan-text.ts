@@ -12,12 +12,12 @@ export function summaryOf({ epoch, changes, moves, bytes }: PlanView, label: 'st
   return table([
     ['epoch', epoch],
     ...(changes.length === 0 ? none : changes.map((change) => [label, describeChange(change)])),
-    ['moves', fetched === 0 ? 'nothing' : `${copies(fetched)}, about ${readableSize(bytes)}`],
-    ...(dropped === 0 ? [] : [['drops', copies(dropped)]]),
+    ['moves', fetched === 0 ? 'nothing' : `${replicaCount(fetched)}, about ${readableSize(bytes)}`],
+    ...(dropped === 0 ? [] : [['drops', replicaCount(dropped)]]),
   ]);
 }
 
-const copies = (count: number): string => `${count} ${count === 1 ? 'copy' : 'copies'}`;
+const replicaCount = (count: number): string => `${count} ${count === 1 ? 'copy' : 'copies'}`;
 
 export function describePlan(plan: PlanView): string {
   const { balance, zones, spread, machines, moves } = plan;

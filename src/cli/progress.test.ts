@@ -4,7 +4,7 @@ import { nodeId, partition } from '../core/ids.ts';
 import { progressBar, progressLines, progressText, readableCount, readableSize, readableTime } from './progress.ts';
 
 const MIB = 1024 ** 2;
-const copy = (more: Partial<Transfer>): Transfer => ({
+const replica = (more: Partial<Transfer>): Transfer => ({
   ...{ partition: partition(0), from: null, to: nodeId('n4'), bytes: 100 * MIB, doneBytes: 0, bytesPerSecond: 0 },
   ...{ waitsFor: null, ...more },
 });
@@ -19,26 +19,26 @@ it('progress is a part, an amount, a rate and the time that is left', () => {
 
 describe('the progress of transfers', () => {
   it('is one line for each member that fetches copies', () => {
-    const copies = [
-      copy({ doneBytes: 100 * MIB }),
-      copy({ doneBytes: 50 * MIB, bytesPerSecond: 5 * MIB }),
-      copy({ to: nodeId('n5'), doneBytes: 25 * MIB }),
+    const replicas = [
+      replica({ doneBytes: 100 * MIB }),
+      replica({ doneBytes: 50 * MIB, bytesPerSecond: 5 * MIB }),
+      replica({ to: nodeId('n5'), doneBytes: 25 * MIB }),
     ];
-    expect(progressLines(copies, false)).toEqual([
+    expect(progressLines(replicas, false)).toEqual([
       'n4 fetches 2 partitions: 75%, 150MiB of 200MiB, 5.0MiB/s, 10s left',
       'n5 fetches 1 partition: 25%, 25MiB of 100MiB',
     ]);
-    expect(progressLines(copies, true)[0]).toContain(': [##################......] 75%, ');
+    expect(progressLines(replicas, true)[0]).toContain(': [##################......] 75%, ');
   });
 
   it('says what they wait for, and who gives up a copy', () => {
-    const copies = [
-      copy({ waitsFor: 'others to be done first' }),
-      copy({ waitsFor: 'others to be done first' }),
-      copy({ bytes: null, waitsFor: 'n1, which is down' }),
-      copy({ from: nodeId('n1'), to: null, bytes: 0 }),
+    const replicas = [
+      replica({ waitsFor: 'others to be done first' }),
+      replica({ waitsFor: 'others to be done first' }),
+      replica({ bytes: null, waitsFor: 'n1, which is down' }),
+      replica({ from: nodeId('n1'), to: null, bytes: 0 }),
     ];
-    expect(progressLines(copies, false)).toEqual([
+    expect(progressLines(replicas, false)).toEqual([
       'n4 fetches 3 partitions: 0%, 0B of 200MiB',
       '  2 wait for others to be done first',
       '  1 waits for n1, which is down',
@@ -47,7 +47,7 @@ describe('the progress of transfers', () => {
   });
 
   it('has no figures for partitions without content', () => {
-    expect(progressLines([copy({ bytes: 0 })], true)).toEqual(['n4 fetches 1 partition']);
+    expect(progressLines([replica({ bytes: 0 })], true)).toEqual(['n4 fetches 1 partition']);
   });
 
   it('is nothing where nothing moves', () => {

@@ -36,24 +36,25 @@ export function progressLines(transfers: readonly Transfer[], withBars: boolean)
   const arriving = groupedBy(transfers, ({ to }) => to);
   const leaving = groupedBy(transfers, ({ from, to }) => (to === null ? from : null));
   return [
-    ...[...arriving].flatMap(([to, copies]) => [arrivalLine(to, copies, withBars), ...waitLines(copies)]),
-    ...[...leaving].flatMap(([from, copies]) => [`${from} gives up ${counted(copies)}`, ...waitLines(copies)]),
+    ...[...arriving].flatMap(([to, replicas]) => [arrivalLine(to, replicas, withBars), ...waitLines(replicas)]),
+    ...[...leaving].flatMap(([from, replicas]) => [`${from} gives up ${counted(replicas)}`, ...waitLines(replicas)]),
   ];
 }
 
-function arrivalLine(to: string, copies: readonly Transfer[], withBars: boolean): string {
-  const sum = (figure: (copy: Transfer) => number): number => copies.reduce((total, copy) => total + figure(copy), 0);
+function arrivalLine(to: string, replicas: readonly Transfer[], withBars: boolean): string {
+  const sum = (figure: (replica: Transfer) => number): number =>
+    replicas.reduce((total, replica) => total + figure(replica), 0);
   const bytes = {
-    done: sum((copy) => copy.doneBytes),
-    total: sum((copy) => copy.bytes ?? copy.doneBytes),
-    perSecond: sum((copy) => copy.bytesPerSecond),
+    done: sum((replica) => replica.doneBytes),
+    total: sum((replica) => replica.bytes ?? replica.doneBytes),
+    perSecond: sum((replica) => replica.bytesPerSecond),
   };
   const progress = bytes.total === 0 ? '' : `: ${progressText(bytes, withBars, readableSize)}`;
-  return `${to} fetches ${counted(copies)}${progress}`;
+  return `${to} fetches ${counted(replicas)}${progress}`;
 }
 
-function waitLines(copies: readonly Transfer[]): readonly string[] {
-  const waiting = groupedBy(copies, ({ waitsFor }) => waitsFor);
+function waitLines(replicas: readonly Transfer[]): readonly string[] {
+  const waiting = groupedBy(replicas, ({ waitsFor }) => waitsFor);
   return Array.from(
     waiting,
     ([reason, those]) => `  ${those.length} ${those.length === 1 ? 'waits' : 'wait'} for ${reason}`,

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { BackupCopy } from '../backup/backup-copy.ts';
+import { BackupTable } from '../backup/backup-table.ts';
 import { foundBackup, restoreBackup } from '../backup/backup-transfer.ts';
 import { mergeBackups, type RestoreHashes } from '../backup/merged-backups.ts';
 import { type FoundBackup, restoredCluster } from '../backup/restored-cluster.ts';
@@ -27,7 +27,7 @@ export interface RestoreOptions {
 
 interface OpenBackup extends FoundBackup {
   readonly state: StateTable;
-  readonly copy: BackupCopy;
+  readonly copy: BackupTable;
 }
 
 const ONE_BACKUP = '--data takes one backup: expected --new-cluster FOLDER for several';
@@ -82,7 +82,7 @@ async function openBackup(folder: string, checksum32: Checksum32): Promise<OpenB
   // The table of a node that was started on a backup has the mark until its first checkpoint, but lacks all changes.
   if (await hasLoggedChanges(join(folder, 'log'))) throw refusal(DATA_FOLDER);
   const state = await openStateFolder(folder);
-  const copy = new BackupCopy(state, checksum32);
+  const copy = new BackupTable(state, checksum32);
   const found = foundBackup(copy);
   if (found !== undefined) return { state, copy, ...found };
   await state.close();

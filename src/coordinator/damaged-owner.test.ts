@@ -37,7 +37,7 @@ async function damage(node: string): Promise<void> {
   value[value.length >> 1] = (value[value.length >> 1] ?? 0) ^ 1;
   await state.write([{ key: place, value }]);
   await cluster.start([node]);
-  await cluster.until(() => cluster.node(node).replica.damaged.count === 1, 'the damage to be found');
+  await cluster.until(() => cluster.node(node).replicas.damaged.count === 1, 'the damage to be found');
 }
 
 async function start(options: InProcessOptions, damaged: number): Promise<void> {
@@ -58,7 +58,7 @@ async function start(options: InProcessOptions, damaged: number): Promise<void> 
 
 async function mend(node: string): Promise<void> {
   isMendable = true;
-  await cluster.until(() => cluster.node(node).replica.damaged.count === 0, 'the record to be mended', 90_000);
+  await cluster.until(() => cluster.node(node).replicas.damaged.count === 0, 'the record to be mended', 90_000);
 }
 
 describe('a write of a key that its first owner cannot read', () => {

@@ -10,7 +10,7 @@ import type { Permissions } from '../membership/permissions.ts';
 import type { Clock, Random, Store } from '../ports.ts';
 import type { Admit } from '../replica/admission.ts';
 import type { HintStore } from '../replica/hint-store.ts';
-import type { Replica } from '../replica/replica.ts';
+import type { Replicas } from '../replica/replicas.ts';
 import type { Stamps } from '../replica/stamps.ts';
 import type { Calls } from '../rpc/calls.ts';
 import type { gatheredCalls } from '../rpc/gathered-calls.ts';
@@ -49,7 +49,7 @@ export interface PeerCalls {
 /** The node's own storage, and access to it. */
 export interface OwnData {
   readonly store: Store;
-  readonly replica: Replica;
+  readonly replicas: Replicas;
   readonly hints: HintStore;
   readonly stamps: Stamps;
   readonly admit: Admit;

@@ -27,11 +27,11 @@ export function contextOfRead(
 
 /** Returns the siblings that are visible now. */
 export function shownSiblings(
-  { replica }: OwnData,
+  { replicas }: OwnData,
   key: ObjectKey,
   siblings: readonly Sibling[],
 ): readonly SiblingView[] {
-  const visible = replica.visible(key, siblings);
+  const visible = replicas.visible(key, siblings);
   const values = valuesIn(visible).map(siblingView);
   return values.length === visible.length ? values : [...values, ...mergedValues(visible).map(mergedView)];
 }

@@ -131,8 +131,8 @@ class Feed implements LongAnswer {
    */
   async next(): Promise<AnswerPart> {
     this.endTurn();
-    const isCopy = this.first === undefined && this.position.positions.some(({ kind }) => kind === 'anew');
-    if (!isCopy) return this.made();
+    const isSnapshot = this.first === undefined && this.position.positions.some(({ kind }) => kind === 'anew');
+    if (!isSnapshot) return this.made();
     this.turn ??= this.ownTurn();
     const end = await Promise.race([this.turn, pause(this.edge.options.clock, SIGN_MS)]);
     if (this.isLeft) throw new ClientGone();

@@ -45,7 +45,7 @@ export interface EdgeOptions extends WebPageOptions {
 
 /** Every request takes a moment in this process. */
 const MOMENT_MS = 100;
-const COPIES_AT_ONCE = 2;
+const SNAPSHOTS_MAX = 2;
 
 /** The HTTP edge of a node: state that all requests of its server share. */
 export class Edge implements Service {
@@ -56,7 +56,7 @@ export class Edge implements Service {
   /** Semaphore for the items of batches: as many run concurrently as there may be requests. */
   readonly batchTurns: Turns;
   /** Semaphore for readers of change feeds that are sent a snapshot. Otherwise requests would wait for all of them. */
-  readonly copyTurns = new Turns(COPIES_AT_ONCE);
+  readonly copyTurns = new Turns(SNAPSHOTS_MAX);
   readonly writePace: WritePace;
   readonly metrics: HttpMetrics;
   readonly pages: WebPages;

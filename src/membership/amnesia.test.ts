@@ -22,7 +22,7 @@ function forgets(id: string, key: string, counter: number): Dot {
   const dot = { actor: actorOf(id), counter };
   const container = { siblings: [], context: dotSetOf([dot]) };
   const address = { epoch: epoch(1), partition: partitionOf(key), key: objectKey('b', key) };
-  cluster.node(id).replica.merge({ ...address, dots: [dot], container });
+  cluster.node(id).replicas.merge({ ...address, dots: [dot], container });
   return dot;
 }
 
@@ -165,8 +165,8 @@ describe('a process that has forgotten a write of its own', () => {
   it('notices what only the clock of another owner tells, when all keys are compared', async () => {
     await write('n2', 'k', 'v');
     const before = actorOf('n2');
-    const { replica } = cluster.node('n2');
-    replica.copy(partitionOf('k')).mergeClock(dotSetOf([{ actor: before, counter: 1000 }]));
+    const { replicas: replica } = cluster.node('n2');
+    replica.of(partitionOf('k')).mergeClock(dotSetOf([{ actor: before, counter: 1000 }]));
     expect(membershipOf('n2').catchUp.isOpen(partitionOf('k'))).toBe(true);
     await whole('n2');
     await cluster.until(() => actorOf('n2') > before, 'another grant');

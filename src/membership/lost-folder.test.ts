@@ -381,7 +381,7 @@ describe('a process that hears of a write of its own that it has forgotten', () 
     const before = membershipOf('n2').permissions.actor ?? never();
     const dot = { actor: before, counter: 1000 };
     const container = { siblings: [], context: dotSetOf([dot]) };
-    const { replica } = cluster.node('n2');
+    const { replicas: replica } = cluster.node('n2');
     replica.merge({ epoch: epoch(1), partition, key: objectKey('b', 'k'), dots: [dot], container });
     expect(membershipOf('n2').permissions.actorOf(partition)).toBeUndefined();
     expect(

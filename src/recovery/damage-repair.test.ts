@@ -80,11 +80,11 @@ it('from an owner that is catching up, and holds what the third one has never se
   await writeWithout(setting, [third], 'acknowledged', 2);
   // The second is restored from a copy that has this write, but lacks a later one.
   await cluster.stop(second);
-  const copy = cluster.disk(second).copy();
+  const reply = cluster.disk(second).copy();
   await cluster.start([second]);
   await cluster.settle(cluster.node(first).api.keys.write(put(neighbour(setting), 'later', { w: 2 })));
   await cluster.stop(second);
-  cluster.restore(second, copy);
+  cluster.restore(second, reply);
   await damage(setting);
   // Only the repair of the damaged record runs: no node tells the third of the write.
   lose(setting, METHOD.replicate, METHOD.missing, METHOD.compare);

@@ -10,13 +10,13 @@ import type { Clock, Logger, Store } from '../ports.ts';
 import { METHOD, readHintAnswer, readReadAnswer, writeReadRequest } from '../protocol.ts';
 import type { DamagedKey } from '../replica/damaged-records.ts';
 import type { HintStore } from '../replica/hint-store.ts';
-import type { Replica } from '../replica/replica.ts';
+import type { Replicas } from '../replica/replicas.ts';
 import type { CallOutcome, Calls } from '../rpc/calls.ts';
 
 export interface DamageRepairNeeds {
   readonly self: NodeId;
   readonly store: Store;
-  readonly replica: Replica;
+  readonly replicas: Replicas;
   readonly hints: Pick<HintStore, 'mergedHint'>;
   readonly calls: Calls;
   readonly clock: Clock;
@@ -29,7 +29,7 @@ export interface DamageRepairNeeds {
  * A node's copy of a key. `clock`: the writes whose effect the container shows. `unreadable`: the node's own record is damaged as well. `silent`: no
  * answer.
  */
-type Copy = { readonly container: Container; readonly causalClock: DotSet } | 'unreadable' | 'silent';
+type KeyReply = { readonly container: Container; readonly causalClock: DotSet } | 'unreadable' | 'silent';
 
 const KEYS_PER_ROUND = 100;
 const NOTHING_DAMAGED: readonly DamagedKey[] = [];
@@ -74,22 +74,22 @@ export class DamageRepair {
 
   /** Least recently tried first, so that a key that cannot be restored yet does not block the others. */
   private inTurn(): readonly DamagedKey[] {
-    if (this.needs.replica.damaged.count === 0) return NOTHING_DAMAGED;
-    const all = [...this.needs.replica.copies()].flatMap(({ damaged }) => [...damaged.list()]);
+    if (this.needs.replicas.damaged.count === 0) return NOTHING_DAMAGED;
+    const all = [...this.needs.replicas.all()].flatMap(({ damaged }) => [...damaged.list()]);
     return all.sort((a, b) => a.triedMs - b.triedMs).slice(0, KEYS_PER_ROUND);
   }
 
   private async restore(damaged: DamagedKey): Promise<void> {
-    const { self, replica, store, logger, currentView } = this.needs;
+    const { self, replicas, store, logger, currentView } = this.needs;
     const { partition, key } = damaged;
     const view = currentView();
     if (view === undefined) return;
-    const copy = replica.copy(partition);
-    if (!view.holds(self, partition) || copy.canReadAgain(key)) return copy.markRepaired(key);
+    const replica = replicas.of(partition);
+    if (!view.holds(self, partition) || replica.canReadAgain(key)) return replica.markRepaired(key);
     const found = await this.ask(view, damaged);
     // The key may have been written again meanwhile.
-    if (found === undefined || !copy.damaged.isStill(damaged)) return;
-    copy.restore(key, merge(found, copy.remains(key)));
+    if (found === undefined || !replica.damaged.isStill(damaged)) return;
+    replica.restore(key, merge(found, replica.salvage(key)));
     await store.durable(store.lastSequence, 'flush');
     this.restored++;
     logger.warn({ partition, key: keyOf(key) }, 'a damaged record was restored from the other owners');
@@ -102,16 +102,16 @@ export class DamageRepair {
     const owners = view.holdersOf(partition);
     const others = view.state.members.filter((member) => !owners.includes(member));
     const lost = store.causalClock(partition);
-    const copies = await this.askAll(view, damaged, owners);
-    if (covers(copies, lost)) return merged(copies);
-    if (copies.includes('silent')) return waitForSilent(damaged);
+    const replies = await this.askAll(view, damaged, owners);
+    if (covers(replies, lost)) return merged(replies);
+    if (replies.includes('silent')) return waitForSilent(damaged);
     const hints = await this.askAll(view, damaged, others);
     const again = await this.askAll(view, damaged, owners);
     const all = [this.ownHints(damaged), ...hints, ...again];
     if (all.includes('silent')) return waitForSilent(damaged);
     if (!covers(all, lost) && !this.isOverdue(damaged)) return undefined;
     // Without another copy the record remains an error, and is never reported as absent (H1), unless an operator has declared the other owners lost.
-    return owners.some((owner) => this.isGivenUp(owner)) || again.some((copy) => typeof copy === 'object')
+    return owners.some((owner) => this.isGivenUp(owner)) || again.some((reply) => typeof reply === 'object')
       ? merged(all)
       : undefined;
   }
@@ -127,7 +127,11 @@ export class DamageRepair {
   }
 
   /** The copies of all members but this node. A single `silent` if one of them is unreachable, unless an operator has declared it lost. */
-  private async askAll(view: MembershipView, key: DamagedKey, members: readonly Member[]): Promise<readonly Copy[]> {
+  private async askAll(
+    view: MembershipView,
+    key: DamagedKey,
+    members: readonly Member[],
+  ): Promise<readonly KeyReply[]> {
     const { self, clock, detector } = this.needs;
     const isUp = ({ id }: Member): boolean => detector.isUp(id, clock.monotonicMs());
     const asked = members.filter((member) => member.id !== self && (isUp(member) || !this.isGivenUp(member)));
@@ -141,10 +145,10 @@ export class DamageRepair {
 
   /** Declared lost for this repair alone, or for good: in that case the change of owners that replaces the node may be waiting for this record. */
   private isGivenUp({ number, state }: Member): boolean {
-    return state === 'down' || this.needs.replica.damaged.excepted.has(number);
+    return state === 'down' || this.needs.replicas.damaged.excepted.has(number);
   }
 
-  private async askOwner(view: MembershipView, key: DamagedKey, id: NodeId): Promise<Copy> {
+  private async askOwner(view: MembershipView, key: DamagedKey, id: NodeId): Promise<KeyReply> {
     const outcome = await this.request(view, key, id, METHOD.read);
     if (outcome.kind !== 'reply') return unanswered(outcome);
     const answer = decoded(() => readReadAnswer(outcome.body));
@@ -153,17 +157,17 @@ export class DamageRepair {
     return { container: fill(answer.stored ?? EMPTY_CONTAINER, answer.causalClock), causalClock: answer.causalClock };
   }
 
-  private async askFallback(view: MembershipView, key: DamagedKey, id: NodeId): Promise<Copy> {
+  private async askFallback(view: MembershipView, key: DamagedKey, id: NodeId): Promise<KeyReply> {
     const outcome = await this.request(view, key, id, METHOD.readHint);
     if (outcome.kind !== 'reply') return unanswered(outcome);
     const answer = decoded(() => ({ held: readHintAnswer(outcome.body) }));
-    return answer === undefined ? 'silent' : keptCopy(answer.held?.container);
+    return answer === undefined ? 'silent' : hintReply(answer.held?.container);
   }
 
   /** This node's own hints: as a coordinator it keeps them for the other owners of its partitions. */
-  private ownHints({ key }: DamagedKey): Copy {
+  private ownHints({ key }: DamagedKey): KeyReply {
     try {
-      return keptCopy(this.needs.hints.mergedHint(key)?.container);
+      return hintReply(this.needs.hints.mergedHint(key)?.container);
     } catch (error) {
       if (error instanceof StoreError) return 'unreadable';
       throw error;
@@ -190,22 +194,22 @@ function waitForSilent(damaged: DamagedKey): undefined {
   damaged.incompleteSinceMs = undefined;
 }
 
-function unanswered(outcome: Exclude<CallOutcome, { kind: 'reply' }>): Copy {
+function unanswered(outcome: Exclude<CallOutcome, { kind: 'reply' }>): KeyReply {
   return outcome.kind === 'refused' && outcome.code === 'storage-failed' ? 'unreadable' : 'silent';
 }
 
 /** Hints have no clock, and so say nothing of other writes (rule C6). */
-function keptCopy(container: Container = EMPTY_CONTAINER): Copy {
+function hintReply(container: Container = EMPTY_CONTAINER): KeyReply {
   return { container, causalClock: EMPTY_DOTS };
 }
 
 /** False if no node has answered, even for an empty clock. */
-function covers(copies: readonly Copy[], dots: DotSet): boolean {
-  const clocks = copies.flatMap((copy) => (typeof copy === 'object' ? [copy.causalClock] : []));
+function covers(replies: readonly KeyReply[], dots: DotSet): boolean {
+  const clocks = replies.flatMap((reply) => (typeof reply === 'object' ? [reply.causalClock] : []));
   return clocks.length > 0 && isSubset(dots, clocks.reduce(union, EMPTY_DOTS));
 }
 
-function merged(copies: readonly Copy[]): Container {
-  const containers = copies.map((copy) => (typeof copy === 'object' ? copy.container : EMPTY_CONTAINER));
+function merged(replies: readonly KeyReply[]): Container {
+  const containers = replies.map((reply) => (typeof reply === 'object' ? reply.container : EMPTY_CONTAINER));
   return containers.reduce(merge, EMPTY_CONTAINER);
 }

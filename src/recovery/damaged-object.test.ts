@@ -68,7 +68,7 @@ describe('an owner with a damaged object', () => {
     await missAll(victim, (key) => put(key, 'second', { w: 2 }));
     await cluster.start(['n3']);
     await cluster.until(() => KEYS.every((key) => holds(key, 'second')), 'n3 to have all keys', 20_000);
-    expect(cluster.node('n3').replica.damaged.count).toBe(0);
+    expect(cluster.node('n3').replicas.damaged.count).toBe(0);
     expect(cluster.node('n3').recovery.restored).toBe(1);
     await cluster.until(() => api('n3').sync().partitions.length === 0, 'n3 to agree with all', 10_000);
     expect(cluster.fatal).toEqual(new Map());
@@ -80,9 +80,9 @@ describe('an owner with a damaged object', () => {
     await cluster.stop('n3');
     await damage('n3', victim);
     await cluster.start(['n3']);
-    await cluster.until(() => cluster.node('n3').replica.damaged.count === 1, 'the damage to be found');
+    await cluster.until(() => cluster.node('n3').replicas.damaged.count === 1, 'the damage to be found');
     await cluster.pass(10_000);
-    expect(cluster.node('n3').replica.damaged.count).toBe(1);
+    expect(cluster.node('n3').replicas.damaged.count).toBe(1);
     expect(holds(victim, 'first')).toBe(false);
     expect(await errorOf(cluster.settle(api('n3').keys.get(get(victim, { r: 3, timeoutMs: 500 }))))).toMatchObject({
       details: { failed: [expect.objectContaining({ node: 'n3' })] },
@@ -109,7 +109,7 @@ describe('an owner with a damaged object', () => {
     for (const node of ['n1', 'n2']) await cluster.stop(node);
     await cluster.start();
     await cluster.until(() => others.every((key) => holds(key, 'second')), 'n3 to have all other keys', 20_000);
-    expect(cluster.node('n3').replica.damaged.count).toBe(1);
+    expect(cluster.node('n3').replicas.damaged.count).toBe(1);
   });
 
   it('does not keep the others from what it has in the other partitions, while it cannot be restored', async () => {
@@ -147,13 +147,13 @@ describe('an owner with a damaged object', () => {
     await cluster.stop('n3');
     for (const key of KEYS) await damage('n3', key, where.get(key));
     await cluster.start(['n3']);
-    await cluster.until(() => cluster.node('n3').replica.damaged.count === KEYS.length, 'the damage to be found');
-    const { antiEntropy, replica } = cluster.node('n3');
+    await cluster.until(() => cluster.node('n3').replicas.damaged.count === KEYS.length, 'the damage to be found');
+    const { antiEntropy, replicas } = cluster.node('n3');
     const before = antiEntropy.rounds;
     await cluster.pass(30_000);
     expect(antiEntropy.rounds - before).toBeGreaterThan(5);
     readsAreLost = false;
-    await cluster.until(() => replica.damaged.count === 0, 'all to be mended', 20_000);
+    await cluster.until(() => replicas.damaged.count === 0, 'all to be mended', 20_000);
     await cluster.until(() => cluster.node('n3').contents.unknown === 0, 'the contents to be counted', 10_000);
   });
 

@@ -103,6 +103,6 @@ export class Recovery {
   }
 
   private isWhole(partition: Partition): boolean {
-    return !this.needs.catchUp.isOpen(partition) && this.needs.replica.copy(partition).isWhole;
+    return !this.needs.catchUp.isOpen(partition) && this.needs.replicas.of(partition).hasAllData;
   }
 }

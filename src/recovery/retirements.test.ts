@@ -91,7 +91,7 @@ describe('actors that have ended', () => {
     await foldedEverywhere();
     await cluster.pass(3000);
     for (const id of cluster.ids) {
-      expect(cluster.node(id).replica.unstrippedCount).toBe(0);
+      expect(cluster.node(id).replicas.unstrippedCount).toBe(0);
       for (let at = 0; at < PARTITIONS; at++) expect(cluster.store(id).scan(partition(at), undefined, 10)).toEqual([]);
     }
   });

@@ -58,7 +58,7 @@ describe('an object that has vanished from its only owner’s disk', () => {
     await cluster.until(isRetired, 'its second start to be retired');
     await cluster.pass(5000);
     expect(runCount(cluster.store('n1').causalClock(only))).toBe(1);
-    expect(cluster.node('n1').replica.unstrippedCount).toBe(0);
+    expect(cluster.node('n1').replicas.unstrippedCount).toBe(0);
   });
 });
 

@@ -195,23 +195,23 @@ export class AntiEntropy {
 
   /** Drops what was only needed until clocks had grown, or until the other owners had a write. */
   private async cleanUp(): Promise<void> {
-    const { replica, currentView, self, logger, inSync } = this.options;
+    const { replicas, currentView, self, logger, inSync } = this.options;
     const view = currentView();
     if (view === undefined) return;
     this.session.endCatchUp(view);
     const present = inSync.present();
     if (isSameSyncPoint(this.cleanedAt, present)) return;
     let isClean = true;
-    for (const copy of replica.copies()) copy.forgetFormer(view, self);
+    for (const replica of replicas.all()) replica.forgetFormerPeers(view, self);
     for (const partition of view.partitionsOf(self)) {
-      if (replica.copy(partition).unstrippedCount > 0) await runOrLog(logger, partition, () => this.strip(partition));
+      if (replicas.of(partition).unstrippedCount > 0) await runOrLog(logger, partition, () => this.strip(partition));
       if (this.isStopped) return;
-      const copy = replica.copy(partition);
-      isClean &&= copy.unstrippedCount === 0 && !copy.dotLog.isCrowded;
-      if (!copy.dotLog.isCrowded) continue;
+      const replica = replicas.of(partition);
+      isClean &&= replica.unstrippedCount === 0 && !replica.dotLog.isHalfFull;
+      if (!replica.dotLog.isHalfFull) continue;
       const others = view.allOwnersOf(partition).filter(({ id }) => id !== self);
-      const known = others.map(({ id }) => copy.peer(id).theirs).filter((theirs) => theirs !== undefined);
-      if (known.length === others.length) copy.dotLog.forgetKnown(known);
+      const known = others.map(({ id }) => replica.peer(id).theirs).filter((theirs) => theirs !== undefined);
+      if (known.length === others.length) replica.dotLog.forgetKnown(known);
     }
     this.cleanedAt = isClean ? present : undefined;
   }
@@ -221,10 +221,10 @@ export class AntiEntropy {
    * until the pull is complete: before that, the clock has gaps.
    */
   private async strip(partition: Partition): Promise<void> {
-    const { replica, clock } = this.options;
-    if (replica.copy(partition).pull !== undefined) return;
+    const { replicas, clock } = this.options;
+    if (replicas.of(partition).pull !== undefined) return;
     for (let keys = 0; keys < STRIPPED_PER_ROUND && !this.isStopped; keys += STRIPPED_PER_STEP) {
-      if (replica.copy(partition).strip(STRIPPED_PER_STEP) < STRIPPED_PER_STEP) return;
+      if (replicas.of(partition).strip(STRIPPED_PER_STEP) < STRIPPED_PER_STEP) return;
       await pause(clock, STRIP_PAUSE_MS);
     }
   }

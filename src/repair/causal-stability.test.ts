@@ -6,8 +6,8 @@ import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { nodeId, partition } from '../core/ids.ts';
 import { FailureDetector, HEARTBEAT_MS } from '../membership/failure-detector.ts';
 import { MembershipView } from '../membership/membership-view.ts';
-import type { Replica } from '../replica/replica.ts';
 import { openReplica } from '../replica/replica-builders.ts';
+import type { Replicas } from '../replica/replicas.ts';
 import { ManualClock } from '../system/manual-clock.ts';
 import { CausalStability } from './causal-stability.ts';
 
@@ -18,18 +18,18 @@ const place = partition(0);
 let clock: ManualClock;
 let detector: FailureDetector;
 let stability: CausalStability;
-let replica: Replica;
+let replicas: Replicas;
 
 beforeEach(async () => {
   clock = new ManualClock();
   detector = new FailureDetector();
   for (const peer of others) detector.connected(peer);
-  replica = await openReplica(() => view);
+  replicas = await openReplica(() => view);
   stability = new CausalStability({
     ...{ self: nodeId('n1'), clock, detector, currentView: () => view },
     nowMs: () => clock.wallMs(),
     hints: { emptySinceMs: 0 },
-    replica,
+    replicas,
   });
 });
 
@@ -41,7 +41,7 @@ const pass = (ms: number, hasHints = false): void => {
 };
 const syncWith = (peers: typeof others, causalClock = EMPTY_DOTS): void => {
   for (const peer of peers)
-    replica.copy(place).peer(peer).completedSync = {
+    replicas.of(place).peer(peer).completedSync = {
       startedMs: clock.monotonicMs(),
       since: view.since(place),
       causalClock,

@@ -6,8 +6,8 @@ import type { FailureDetector } from '../membership/failure-detector.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Clock } from '../ports.ts';
 import type { HintStore } from '../replica/hint-store.ts';
-import type { PeerCopy } from '../replica/peer-copy.ts';
-import type { Replica } from '../replica/replica.ts';
+import type { PeerReplica } from '../replica/peer-replica.ts';
+import type { Replicas } from '../replica/replicas.ts';
 
 export interface StabilityNeeds {
   readonly self: NodeId;
@@ -17,7 +17,7 @@ export interface StabilityNeeds {
   readonly currentView: () => MembershipView | undefined;
   readonly detector: Pick<FailureDetector, 'hintlessSinceMs'>;
   readonly hints: Pick<HintStore, 'emptySinceMs'>;
-  readonly replica: Pick<Replica, 'copy'>;
+  readonly replicas: Pick<Replicas, 'of'>;
 }
 
 /** After this time every node's hybrid logical clock is past a stamp. */
@@ -46,7 +46,7 @@ export class CausalStability {
   }
 
   isStable(partition: Partition, ...[stamp, known]: Parameters<IsStable>): boolean {
-    const { self, clock, nowMs, currentView, replica } = this.needs;
+    const { self, clock, nowMs, currentView, replicas } = this.needs;
     const view = currentView();
     const presentMs = clock.monotonicMs();
     this.awaitedMs = presentMs;
@@ -54,12 +54,12 @@ export class CausalStability {
     if (view === undefined || quietSinceMs === undefined) return false;
     const pastMs = presentMs - (nowMs() - stampMs(stamp)) + PAST_MS;
     const sinceMs = Math.max(pastMs, quietSinceMs);
-    const copy = replica.copy(partition);
-    const isComplete = ({ completedSync: sync }: PeerCopy): boolean =>
+    const replica = replicas.of(partition);
+    const isComplete = ({ completedSync: sync }: PeerReplica): boolean =>
       sync !== undefined && sync.startedMs > sinceMs && (known === undefined || hasDot(sync.causalClock, known));
     return (
       view.otherSideOf(partition).length === 0 &&
-      view.holdersOf(partition).every(({ id }) => id === self || isComplete(copy.peer(id)))
+      view.holdersOf(partition).every(({ id }) => id === self || isComplete(replica.peer(id)))
     );
   }
 

@@ -3,8 +3,8 @@ import { syncView } from '../admin/sync-view.ts';
 import { createCommand, History, n1, n2 } from '../core/cluster/cluster-builders.ts';
 import { memberNumber, type NodeId, nodeId, partition } from '../core/ids.ts';
 import { MembershipView } from '../membership/membership-view.ts';
-import type { Replica } from '../replica/replica.ts';
 import { openReplica } from '../replica/replica-builders.ts';
+import type { Replicas } from '../replica/replicas.ts';
 import { TestLogger } from '../storage/storage-builders.ts';
 import { ManualClock } from '../system/manual-clock.ts';
 import { CONTENT_CORRUPT, CONTENT_DIFFERS, ContentChecks } from './content-repair.ts';
@@ -16,21 +16,21 @@ let clock: ManualClock;
 let logger: TestLogger;
 let view: MembershipView;
 let checks: ContentChecks;
-let replica: Replica;
+let replicas: Replicas;
 
 const covers = (peer: NodeId): void => {
-  replica.copy(p).peer(peer).completedSync = { startedMs: 0, since: view.since(p), causalClock: [] };
+  replicas.of(p).peer(peer).completedSync = { startedMs: 0, since: view.since(p), causalClock: [] };
 };
-const shown = () => syncView({ self: n1, replica, clock, currentView: () => view }).partitions;
+const shown = () => syncView({ self: n1, replicas, clock, currentView: () => view }).partitions;
 
 beforeEach(async () => {
   clock = new ManualClock();
   logger = new TestLogger();
   view = new MembershipView(new History(createCommand()).present);
-  replica = await openReplica(() => view);
-  replica.copy(p).content.beginScan();
-  replica.copy(p).content.endScan();
-  checks = new ContentChecks({ self: n1, replica, clock, logger, currentView: () => view });
+  replicas = await openReplica(() => view);
+  replicas.of(p).content.beginScan();
+  replicas.of(p).content.endScan();
+  checks = new ContentChecks({ self: n1, replicas, clock, logger, currentView: () => view });
 });
 
 const alarms = (message: string) => logger.lines.filter((line) => line.message === message && line.level === 'error');
@@ -43,7 +43,7 @@ describe('the hash that is compared', () => {
     covers(n3);
     expect(checks.hashOf(p)).toBe(0);
     expect(checks.hashOf(partition(1))).toBeUndefined();
-    replica.copy(p).content.invalidate();
+    replicas.of(p).content.invalidate();
     expect(checks.hashOf(p)).toBeUndefined();
   });
 
@@ -125,10 +125,10 @@ describe('contents that differ under equal clocks', () => {
 
   it('are of no interest where the other one is no owner any more', () => {
     for (let i = 0; i < 2; i++) checks.compared(n2, p, false);
-    replica.copy(p).forgetFormer(view, n1);
+    replicas.of(p).forgetFormerPeers(view, n1);
     expect(shown()).toHaveLength(1);
     const ownership = Array.from({ length: 4 }, () => [1, 3].map(memberNumber));
-    replica.copy(p).forgetFormer(new MembershipView(new History(createCommand({ n: 2, ownership })).present), n1);
+    replicas.of(p).forgetFormerPeers(new MembershipView(new History(createCommand({ n: 2, ownership })).present), n1);
     expect(shown()).toEqual([]);
   });
 });

@@ -115,7 +115,7 @@ describe('other damage', () => {
   });
 
   it('to the hash alone is cured by counting again, and touches no key', async () => {
-    const { content } = cluster.node('n1').replica.copy(only);
+    const { content } = cluster.node('n1').replicas.of(only);
     const ghost = decodeContainer(stored('n1', 'k1') ?? new Uint8Array());
     content.changed(objectKey('b', 'ghost'), { siblings: [], context: [] }, ghost);
     await cluster.until(() => inAll('mismatches') > 0, 'the mismatch to be noticed');

@@ -13,16 +13,16 @@ import { keyOf, type NodeId, type ObjectKey, type Partition } from '../core/ids.
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { type Clock, type Logger, pause } from '../ports.ts';
-import type { PartitionCopy } from '../replica/partition-copy.ts';
-import type { Mismatch } from '../replica/peer-copy.ts';
-import type { Replica } from '../replica/replica.ts';
+import type { PartitionReplica } from '../replica/partition-replica.ts';
+import type { Mismatch } from '../replica/peer-replica.ts';
+import type { Replicas } from '../replica/replicas.ts';
 import type { ContentScan } from './content-scan.ts';
 import { askCompare, type PullNeeds, PullThrottle, pauseAfter, STEPS_MAX } from './partition-pull.ts';
 import type { CompareAnswer } from './sync-messages.ts';
 
 export interface ContentChecksOptions {
   readonly self: NodeId;
-  readonly replica: Pick<Replica, 'copy' | 'copies'>;
+  readonly replicas: Pick<Replicas, 'of' | 'all'>;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly currentView: () => MembershipView | undefined;
@@ -56,18 +56,18 @@ export class ContentChecks {
    * nothing shows which. So it must first have caught up with every other owner since the start.
    */
   hashOf(partition: Partition): number | undefined {
-    const { self, replica, currentView } = this.options;
-    const copy = replica.copy(partition);
+    const { self, replicas, currentView } = this.options;
+    const replica = replicas.of(partition);
     const owners = currentView()?.allOwnersOf(partition) ?? [];
-    const isCaughtUp = owners.every(({ id }) => id === self || copy.peer(id).completedSync !== undefined);
-    return isCaughtUp ? copy.contentHash() : undefined;
+    const isCaughtUp = owners.every(({ id }) => id === self || replica.peer(id).completedSync !== undefined);
+    return isCaughtUp ? replica.contentHash() : undefined;
   }
 
   /** Records an exchange that has found both clocks equal, and compared the hashes. */
   compared(peer: NodeId, partition: Partition, isSame: boolean): void {
     this.counts.compared++;
     const { clock, logger } = this.options;
-    const other = this.options.replica.copy(partition).peer(peer);
+    const other = this.options.replicas.of(partition).peer(peer);
     if (isSame) {
       if (isConfirmed(other.mismatch)) logger.info({ peer, partition }, 'the contents of a partition agree again');
       other.mismatch = undefined;
@@ -91,7 +91,7 @@ export class ContentChecks {
   due(peer: NodeId): readonly Partition[] {
     const nowMs = this.options.clock.monotonicMs();
     const isDue = (mismatch: Mismatch | undefined): boolean => isConfirmed(mismatch) && mismatch.dueMs <= nowMs;
-    return [...this.options.replica.copies()]
+    return [...this.options.replicas.all()]
       .filter(({ knownPeers }) => isDue(knownPeers.get(peer)?.mismatch))
       .map(({ partition }) => partition);
   }
@@ -99,7 +99,7 @@ export class ContentChecks {
   /** Records that this node has restored what it lacked of the peer's contents. */
   repaired(peer: NodeId, partition: Partition): void {
     this.counts.repairs++;
-    const { mismatch } = this.options.replica.copy(partition).peer(peer);
+    const { mismatch } = this.options.replicas.of(partition).peer(peer);
     if (mismatch === undefined) return;
     const againMs = Math.min(AGAIN_MS_MAX, AGAIN_MS * 4 ** mismatch.repairs);
     mismatch.repairs++;
@@ -109,7 +109,7 @@ export class ContentChecks {
 
   /** Postpones a repair that could not begin, or was interrupted. */
   postpone(peer: NodeId, partition: Partition): void {
-    const { mismatch } = this.options.replica.copy(partition).peer(peer);
+    const { mismatch } = this.options.replicas.of(partition).peer(peer);
     if (mismatch !== undefined) mismatch.dueMs = this.options.clock.monotonicMs() + POSTPONE_MS;
   }
 
@@ -122,7 +122,7 @@ export class ContentChecks {
 
   /** The number of differences that remain after repairs. */
   get corrupt(): number {
-    const all = [...this.options.replica.copies()].flatMap(({ knownPeers }) => [...knownPeers.values()]);
+    const all = [...this.options.replicas.all()].flatMap(({ knownPeers }) => [...knownPeers.values()]);
     return all.filter(({ mismatch }) => mismatch?.isCorrupt).length;
   }
 
@@ -168,7 +168,7 @@ const LOGGED_MAX = 20;
 export class ContentRepair {
   private readonly throttle = new PullThrottle();
   private repairedKeys = 0;
-  private readonly copy: PartitionCopy;
+  private readonly replica: PartitionReplica;
 
   constructor(
     private readonly needs: ContentRepairNeeds,
@@ -176,7 +176,7 @@ export class ContentRepair {
     private readonly peer: NodeId,
     private readonly partition: Partition,
   ) {
-    this.copy = needs.replica.copy(partition);
+    this.replica = needs.replicas.of(partition);
   }
 
   /**
@@ -185,9 +185,9 @@ export class ContentRepair {
    */
   async run(): Promise<void> {
     const { contents, logger } = this.needs;
-    const { peer, partition, copy } = this;
-    if (copy.isInRepair) return contents.postpone(peer, partition);
-    copy.isInRepair = true;
+    const { peer, partition, replica } = this;
+    if (replica.isInRepair) return contents.postpone(peer, partition);
+    replica.isInRepair = true;
     try {
       await this.repair();
     } catch (error) {
@@ -195,7 +195,7 @@ export class ContentRepair {
       contents.postpone(peer, partition);
       logger.error({ peer, partition, reason: error.message }, 'a partition cannot be mended');
     } finally {
-      copy.isInRepair = false;
+      replica.isInRepair = false;
     }
   }
 
@@ -216,10 +216,10 @@ export class ContentRepair {
   }
 
   private async attempt(): Promise<'clocks differ' | 'contents agree' | 'broke off' | 'repaired'> {
-    const { causalClock } = this.copy;
+    const { causalClock } = this.replica;
     const content = this.needs.contents.hashOf(this.partition);
     const changed = new Set<ObjectKey>();
-    this.copy.changedKeys = changed;
+    this.replica.changedKeys = changed;
     try {
       const first = await this.ask(undefined);
       if (first === undefined) return 'broke off';
@@ -228,7 +228,7 @@ export class ContentRepair {
       if (first.content === content) return 'contents agree';
       return (await this.repairAll(first, changed)) ? 'repaired' : 'broke off';
     } finally {
-      this.copy.changedKeys = undefined;
+      this.replica.changedKeys = undefined;
     }
   }
 
@@ -238,7 +238,7 @@ export class ContentRepair {
     for (let step = 0; step < STEPS_MAX; step++) {
       if (page === undefined || page.life !== first.life || changed.size > CHANGED_MAX) return false;
       // This node has dropped its copy meanwhile, as a former owner.
-      if (this.needs.replica.copy(this.partition) !== this.copy) return false;
+      if (this.needs.replicas.of(this.partition) !== this.replica) return false;
       this.repairPage(page, first, changed);
       if (page.isLast) return true;
       const last = page.keys.at(-1)?.key;
@@ -251,7 +251,7 @@ export class ContentRepair {
 
   private repairPage(page: CompareAnswer, { causalClock }: CompareAnswer, changed: ReadonlySet<ObjectKey>): void {
     for (const { key, theirs } of page.keys) {
-      if (changed.has(key) || !this.copy.repairSiblings(key, theirs, causalClock)) continue;
+      if (changed.has(key) || !this.replica.repairSiblings(key, theirs, causalClock)) continue;
       this.repairedKeys++;
       if (this.repairedKeys > LOGGED_MAX) continue;
       const dots = theirs.siblings.map(({ dot }) => formatDot(dot));

@@ -4,8 +4,8 @@ import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, logIndex, memberNumber, nodeId, objectKey, type Partition, partition } from '../core/ids.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import { siblingHash } from '../replica/content-hash.ts';
-import { Replica } from '../replica/replica.ts';
 import { clientWrite, plainVersions } from '../replica/replica-builders.ts';
+import { Replicas } from '../replica/replicas.ts';
 import { openTestStore, type TestStore, turn } from '../storage/storage-builders.ts';
 import { loadHashes } from '../system/hash.ts';
 import { CONTENT_MISMATCH, ContentScan } from './content-scan.ts';
@@ -19,18 +19,18 @@ const view = new MembershipView(new History(createCommand()).present);
 
 let disk: TestStore;
 
-const open = (): Replica =>
-  new Replica({
+const open = (): Replicas =>
+  new Replicas({
     clock: disk.clock,
     ...{ self: nodeId('n1'), store: disk.store, limits: { siblings: 3, objectBytes: 1000, valueBytes: 1000 }, hashOf },
     currentView: () => view,
     ...plainVersions(),
     ownActor: () => mine,
-    forgot: () => {},
+    onOwnWriteLost: () => {},
   });
-const scanOf = (replica: Replica): ContentScan => new ContentScan({ ...disk, replica, keys: 2 });
-const write = (replica: Replica, at: Partition, name: string, value: string): void =>
-  void replica.coordinate(clientWrite({ epoch: epoch(1), partition: at, key: objectKey('b', name) }, value), mine);
+const scanOf = (replicas: Replicas): ContentScan => new ContentScan({ ...disk, replicas, keys: 2 });
+const write = (replicas: Replicas, at: Partition, name: string, value: string): void =>
+  void replicas.coordinate(clientWrite({ epoch: epoch(1), partition: at, key: objectKey('b', name) }, value), mine);
 
 /** Advances the clock until the work is done, and calls `meanwhile` after each step. */
 async function finish(work: Promise<void>, meanwhile: (step: number) => void = () => undefined): Promise<void> {
@@ -49,7 +49,7 @@ async function finish(work: Promise<void>, meanwhile: (step: number) => void = (
 async function freshHash(at: Partition): Promise<number | undefined> {
   const fresh = open();
   await finish(scanOf(fresh).rehash(at));
-  return fresh.copy(at).contentHash();
+  return fresh.of(at).contentHash();
 }
 
 /** Its time is up after two keys. */
@@ -63,33 +63,33 @@ beforeEach(async () => {
 
 describe('a scan of the contents', () => {
   it('makes the hashes of all partitions known, empty ones included', async () => {
-    const replica = open();
-    expect([p0, p1, p2].map((at) => replica.copy(at).contentHash())).toEqual([undefined, undefined, undefined]);
-    await finish(scanOf(replica).run([p0, p1, p2]));
-    const hashes = [p0, p1, p2].map((at) => replica.copy(at).contentHash());
+    const replicas = open();
+    expect([p0, p1, p2].map((at) => replicas.of(at).contentHash())).toEqual([undefined, undefined, undefined]);
+    await finish(scanOf(replicas).run([p0, p1, p2]));
+    const hashes = [p0, p1, p2].map((at) => replicas.of(at).contentHash());
     expect(new Set(hashes).size).toBe(3);
     expect(hashes[2]).toBe(0);
   });
 
   it('comes to the same while keys behind it and before it change', async () => {
-    const replica = open();
-    const work = scanOf(replica).run([p0]);
+    const replicas = open();
+    const work = scanOf(replicas).run([p0]);
     await finish(work, (step) => {
-      for (const name of ['a', 'bb', 'z']) write(replica, p0, name, `step ${step}`);
+      for (const name of ['a', 'bb', 'z']) write(replicas, p0, name, `step ${step}`);
     });
     const fresh = open();
     await finish(scanOf(fresh).run([p0]));
-    expect(replica.copy(p0).contentHash()).toBe(fresh.copy(p0).contentHash());
+    expect(replicas.of(p0).contentHash()).toBe(fresh.of(p0).contentHash());
   });
 
   it('misses no key that is written when it has just found the last', async () => {
-    const replica = open();
-    const work = scanOf(replica).rehash(p2);
-    write(replica, p2, 'first', 'written before anything else can run');
+    const replicas = open();
+    const work = scanOf(replicas).rehash(p2);
+    write(replicas, p2, 'first', 'written before anything else can run');
     await work;
     const fresh = open();
     await finish(scanOf(fresh).run([p2]));
-    expect(replica.copy(p2).contentHash()).toBe(fresh.copy(p2).contentHash());
+    expect(replicas.of(p2).contentHash()).toBe(fresh.of(p2).contentHash());
   });
 
   it('finds the keys that are stored with a context', async () => {
@@ -97,19 +97,19 @@ describe('a scan of the contents', () => {
     const container = { siblings: [], context: [{ actor: late.actor, runs: [3, 3] }] };
     const first = open();
     first.merge({ epoch: epoch(1), partition: p0, key: objectKey('b', 'a'), dots: [], container });
-    const replica = open();
-    await finish(scanOf(replica).run([p0]));
-    expect([replica.unstrippedCount, replica.copy(p0).contentHash()]).toEqual([1, undefined]);
+    const replicas = open();
+    await finish(scanOf(replicas).run([p0]));
+    expect([replicas.unstrippedCount, replicas.of(p0).contentHash()]).toEqual([1, undefined]);
     disk.store.applyClock(p0, container.context);
-    expect(replica.copy(p0).contentHash()).toEqual(expect.any(Number));
+    expect(replicas.of(p0).contentHash()).toEqual(expect.any(Number));
   });
 
   it('reports a partition that it cannot read, and goes on with the others', async () => {
     disk.store.apply(p0, objectKey('b', 'bad'), Uint8Array.of(9, 9, 9), []);
-    const replica = open();
-    const scan = scanOf(replica);
+    const replicas = open();
+    const scan = scanOf(replicas);
     await finish(scan.run([p0, p1]));
-    expect([replica.copy(p0).contentHash(), replica.copy(p1).contentHash()]).toEqual([undefined, expect.any(Number)]);
+    expect([replicas.of(p0).contentHash(), replicas.of(p1).contentHash()]).toEqual([undefined, expect.any(Number)]);
     expect(disk.logger.lines).toContainEqual(
       expect.objectContaining({ level: 'error', fields: expect.objectContaining({ partition: p0 }) }),
     );
@@ -119,109 +119,109 @@ describe('a scan of the contents', () => {
   });
 
   it('ends when the node stops, with nothing known', async () => {
-    const replica = open();
-    const scan = scanOf(replica);
+    const replicas = open();
+    const scan = scanOf(replicas);
     await finish(scan.run([p0]), () => scan.stop());
-    expect(replica.copy(p0).contentHash()).toBeUndefined();
+    expect(replicas.of(p0).contentHash()).toBeUndefined();
   });
 
   it('leaves the rest of a partition for the next time when it takes long, and counts what changes in between', async () => {
-    const replica = open();
-    const scan = scanOf(replica);
+    const replicas = open();
+    const scan = scanOf(replicas);
     // "a" and "b" have been passed, "c" has not.
     await oneStep(scan);
-    expect(replica.copy(p0).contentHash()).toBeUndefined();
-    for (const name of ['a', 'aa', 'c', 'd']) write(replica, p0, name, 'written between two rounds');
+    expect(replicas.of(p0).contentHash()).toBeUndefined();
+    for (const name of ['a', 'aa', 'c', 'd']) write(replicas, p0, name, 'written between two rounds');
     await oneStep(scan);
-    expect(replica.copy(p0).contentHash()).toBeUndefined();
-    for (const name of ['aa', 'bb', 'z']) write(replica, p0, name, 'written later');
+    expect(replicas.of(p0).contentHash()).toBeUndefined();
+    for (const name of ['aa', 'bb', 'z']) write(replicas, p0, name, 'written later');
     await finish(scan.run([p0, p1]));
-    expect(replica.copy(p0).contentHash()).toBe(await freshHash(p0));
-    expect(replica.copy(p1).contentHash()).toEqual(expect.any(Number));
+    expect(replicas.of(p0).contentHash()).toBe(await freshHash(p0));
+    expect(replicas.of(p1).contentHash()).toEqual(expect.any(Number));
   });
 
   it('is the same when the whole partition was counted between two of its rounds', async () => {
-    const replica = open();
-    const scan = scanOf(replica);
+    const replicas = open();
+    const scan = scanOf(replicas);
     await oneStep(scan);
     await finish(scan.rehash(p0));
-    const hash = replica.copy(p0).contentHash();
+    const hash = replicas.of(p0).contentHash();
     expect(hash).toBe(await freshHash(p0));
     await finish(scan.run([p0, p1]));
-    expect(replica.copy(p0).contentHash()).toBe(hash);
+    expect(replicas.of(p0).contentHash()).toBe(hash);
     expect(disk.logger.lines.filter(({ level }) => level === 'error')).toEqual([]);
   });
 
   it('knows nothing in the end when what it has passed was damaged and is restored from others', async () => {
-    const replica = open();
-    const scan = scanOf(replica);
+    const replicas = open();
+    const scan = scanOf(replicas);
     await oneStep(scan);
     const a = objectKey('b', 'a');
     disk.store.apply(p0, a, Uint8Array.of(9, 9, 9), []);
     const dot = { actor: mine, counter: 1 };
-    replica.copy(p0).restore(a, { siblings: [{ dot, version: Buffer.from('value 0') }], context: [] });
+    replicas.of(p0).restore(a, { siblings: [{ dot, version: Buffer.from('value 0') }], context: [] });
     await finish(scan.run([p0, p1]));
-    expect(replica.copy(p0).contentHash()).toBeUndefined();
+    expect(replicas.of(p0).contentHash()).toBeUndefined();
     await finish(scan.rehash(p0));
-    expect(replica.copy(p0).contentHash()).toBe(await freshHash(p0));
+    expect(replicas.of(p0).contentHash()).toBe(await freshHash(p0));
   });
 
   it('begins again after a round in which a damaged record was found, and is restored since', async () => {
     const a = objectKey('b', 'a');
     disk.store.apply(p0, a, Uint8Array.of(9, 9, 9), []);
-    const replica = open();
-    const scan = scanOf(replica);
+    const replicas = open();
+    const scan = scanOf(replicas);
     await oneStep(scan);
     const dot = { actor: mine, counter: 1 };
-    replica.copy(p0).restore(a, { siblings: [{ dot, version: Buffer.from('value 0') }], context: [] });
+    replicas.of(p0).restore(a, { siblings: [{ dot, version: Buffer.from('value 0') }], context: [] });
     await finish(scan.run([p0, p1]));
-    expect([replica.copy(p0).isWhole, replica.copy(p0).contentHash()]).toEqual([true, await freshHash(p0)]);
+    expect([replicas.of(p0).hasAllData, replicas.of(p0).contentHash()]).toEqual([true, await freshHash(p0)]);
   });
 
   it('begins again after a round in which the copy was dropped', async () => {
-    const replica = open();
-    const scan = scanOf(replica);
+    const replicas = open();
+    const scan = scanOf(replicas);
     await oneStep(scan);
-    replica.giveUp(p0);
+    replicas.beginDrop(p0);
     await finish(scan.run([p0, p1]));
-    expect(replica.copy(p0).contentHash()).toBe(await freshHash(p0));
+    expect(replicas.of(p0).contentHash()).toBe(await freshHash(p0));
   });
 
   it('comes to the same when a repair counts the partition at the same time', async () => {
-    const replica = open();
-    const scan = scanOf(replica);
+    const replicas = open();
+    const scan = scanOf(replicas);
     let counted: Promise<void> | undefined;
     await finish(scan.run([p0]), () => {
       counted ??= scan.rehash(p0);
     });
     await finish(counted ?? Promise.resolve());
-    expect([replica.copy(p0).isWhole, replica.copy(p0).contentHash()]).toEqual([true, await freshHash(p0)]);
+    expect([replicas.of(p0).hasAllData, replicas.of(p0).contentHash()]).toEqual([true, await freshHash(p0)]);
     expect(disk.logger.lines.filter(({ level }) => level === 'error')).toEqual([]);
   });
 
   it('is not surprised by a copy that is dropped meanwhile', async () => {
-    const replica = open();
-    const scan = scanOf(replica);
+    const replicas = open();
+    const scan = scanOf(replicas);
     await finish(scan.run([p0]));
     await finish(scan.rehash(p0), (step) => {
       if (step > 0) return;
-      replica.giveUp(p0);
-      for (const { key } of disk.store.scan(p0, undefined, 10)) replica.copy(p0).discard(key);
+      replicas.beginDrop(p0);
+      for (const { key } of disk.store.scan(p0, undefined, 10)) replicas.of(p0).discard(key);
     });
     expect(disk.logger.lines.filter(({ level }) => level === 'error')).toEqual([]);
   });
 
   it('counts a partition anew in rounds as well, while its hash is known', async () => {
-    const replica = open();
-    const scan = scanOf(replica);
+    const replicas = open();
+    const scan = scanOf(replicas);
     await finish(scan.run([p0]));
     disk.clock.advance(600_000);
     await oneStep(scan);
-    write(replica, p0, 'a', 'changed between two rounds');
-    expect(replica.copy(p0).contentHash()).toBe(await freshHash(p0));
+    write(replicas, p0, 'a', 'changed between two rounds');
+    expect(replicas.of(p0).contentHash()).toBe(await freshHash(p0));
     disk.store.apply(p0, objectKey('b', 'c'), undefined, []);
     await finish(scan.run([p0]));
-    expect(replica.copy(p0).contentHash()).toBe(await freshHash(p0));
+    expect(replicas.of(p0).contentHash()).toBe(await freshHash(p0));
     expect(disk.logger.lines).toContainEqual(expect.objectContaining({ message: CONTENT_MISMATCH }));
   });
 });

@@ -1,11 +1,11 @@
 import { keyOf, type ObjectKey, type Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import { type Clock, type Logger, pause, type Store } from '../ports.ts';
-import type { Replica } from '../replica/replica.ts';
+import type { Replicas } from '../replica/replicas.ts';
 
 export interface ContentScanOptions {
   readonly store: Store;
-  readonly replica: Replica;
+  readonly replicas: Replicas;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Keys read in one step. */
@@ -70,7 +70,7 @@ export class ContentScan {
 
   private beginNext(partitions: readonly Partition[]): Pass | undefined {
     const next =
-      partitions.find((partition) => this.options.replica.copy(partition).scan === 'due') ?? this.dueAgain(partitions);
+      partitions.find((partition) => this.options.replicas.of(partition).scan === 'due') ?? this.dueAgain(partitions);
     return next === undefined ? undefined : this.begin(next);
   }
 
@@ -82,9 +82,9 @@ export class ContentScan {
   }
 
   private begin(partition: Partition): Pass {
-    const copy = this.options.replica.copy(partition);
-    if (copy.scan === 'due') copy.scan = 'begun';
-    copy.content.beginScan();
+    const replica = this.options.replicas.of(partition);
+    if (replica.scan === 'due') replica.scan = 'begun';
+    replica.content.beginScan();
     const pass = { partition, lastKey: undefined, isIntact: true };
     this.latest.set(partition, pass);
     return pass;
@@ -96,7 +96,7 @@ export class ContentScan {
     try {
       if (!(await this.scanUntil(pass, endMs))) this.interrupted = pass;
     } catch (error) {
-      this.options.replica.copy(partition).content.abortScan();
+      this.options.replicas.of(partition).content.abortScan();
       if (!(error instanceof StoreError)) throw error;
       this.options.logger.error({ partition, reason: error.message }, 'a partition cannot be looked through');
     }
@@ -104,7 +104,7 @@ export class ContentScan {
 
   /** Returns false if the time is up. The last read and the end are one step: a key written between them would not be in the hash. */
   private async scanUntil(pass: Pass, endMs: number): Promise<boolean> {
-    const { store, clock, keys, replica } = this.options;
+    const { store, clock, keys, replicas } = this.options;
     const { partition } = pass;
     for (;;) {
       if (this.latest.get(partition) !== pass) return true;
@@ -114,16 +114,16 @@ export class ContentScan {
       pass.lastKey = found.at(-1)?.key;
       await pause(clock, PAUSE_MS);
       if (this.isStopped) {
-        replica.copy(partition).content.abortScan();
+        replicas.of(partition).content.abortScan();
         return true;
       }
       if (clock.monotonicMs() >= endMs) return false;
     }
-    const copy = replica.copy(partition);
+    const replica = replicas.of(partition);
     // The scan is due again if the copy was dropped meanwhile, or if a damaged record was restored.
-    if (copy.scan === 'begun') copy.scan = 'done';
-    if (!pass.isIntact) copy.content.abortScan();
-    else if (!copy.content.endScan()) {
+    if (replica.scan === 'begun') replica.scan = 'done';
+    if (!pass.isIntact) replica.content.abortScan();
+    else if (!replica.content.endScan()) {
       this.mismatches++;
       this.options.logger.error({ partition }, CONTENT_MISMATCH);
     }
@@ -133,7 +133,7 @@ export class ContentScan {
   /** Returns false for a damaged record, which must not hide those after it. */
   private note(partition: Partition, key: ObjectKey, object: Uint8Array | undefined): boolean {
     try {
-      this.options.replica.copy(partition).found(key, object);
+      this.options.replicas.of(partition).onScanned(key, object);
       return true;
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;

@@ -10,9 +10,9 @@ import { MembershipView } from '../membership/membership-view.ts';
 import { Permissions } from '../membership/permissions.ts';
 import { METHOD } from '../protocol.ts';
 import { HintStore } from '../replica/hint-store.ts';
-import { Replica } from '../replica/replica.ts';
 import { plainVersions } from '../replica/replica-builders.ts';
-import { replicateHandler, writeIntake } from '../replica/replicate.ts';
+import { Replicas } from '../replica/replicas.ts';
+import { replicateHandler, writeIngester } from '../replica/replicate.ts';
 import { Calls } from '../rpc/calls.ts';
 import { MemoryNetwork, peersInMemory } from '../rpc/test-network.ts';
 import { memoryLogger, seededRandom } from '../rpc/test-ports.ts';
@@ -72,16 +72,16 @@ const ownersOfAll = (owners: readonly MemberNumber[]) => [owners, owners, owners
 
 async function nodeOf(self: NodeId, network: MemoryNetwork, view: MembershipView) {
   const { store, clock } = await openTestStore();
-  const replica = new Replica({
+  const replicas = new Replicas({
     clock: { monotonicMs: () => 0 },
     ...plainVersions(),
     ...{ self, store, limits: { siblings: 10, objectBytes: 1000, valueBytes: 1000 }, currentView: () => view },
-    ...{ hashOf: () => 0, ownActor: () => undefined, forgot: () => {} },
+    ...{ hashOf: () => 0, ownActor: () => undefined, onOwnWriteLost: () => {} },
   });
   const permissions = new Permissions({ isOpen: () => false, isOver: true });
   const transport = network.transport(self);
   transport.setPeers(peersInMemory(...names.filter((id) => id !== self)));
-  const takeIn = writeIntake({ replica, store, admit: () => {}, permissions });
+  const takeIn = writeIngester({ replicas, store, admit: () => {}, permissions });
   const replicate = replicateHandler(takeIn, store);
   const calls = new Calls({
     ...{ transport, clock, random: seededRandom(1), logger: memoryLogger(), notices: new Map(), pendingMax: 10 },

@@ -9,8 +9,8 @@ import { epoch, logIndex, memberNumber, nodeId, objectKey, type Partition, parti
 import { MembershipView } from '../membership/membership-view.ts';
 import { siblingHash } from '../replica/content-hash.ts';
 import { GRACE_MS } from '../replica/ownership.ts';
-import { Replica } from '../replica/replica.ts';
 import { clientWrite, plainVersions } from '../replica/replica-builders.ts';
+import { Replicas } from '../replica/replicas.ts';
 import { openTestStore, type TestStore, turn } from '../storage/storage-builders.ts';
 import { loadHashes } from '../system/hash.ts';
 import { OwnershipSteps, type PartitionSteps } from './ownership-steps.ts';
@@ -38,7 +38,7 @@ let steps: OwnershipSteps;
 let proposed: PartitionSteps[];
 let drained: boolean[];
 let view: MembershipView;
-let replica: Replica;
+let replicas: Replicas;
 
 beforeEach(async () => {
   nowMs = 0;
@@ -49,7 +49,7 @@ beforeEach(async () => {
     index === moved ? { owners: [2, 3].map(memberNumber), since: epoch(1), former: [memberNumber(1)] } : each,
   );
   view = new MembershipView({ ...state, ownership });
-  replica = new Replica({
+  replicas = new Replicas({
     ...{
       self,
       hashOf,
@@ -60,13 +60,13 @@ beforeEach(async () => {
     },
     ...plainVersions(),
     ownActor: () => actor,
-    forgot: () => {},
+    onOwnWriteLost: () => {},
   });
-  replica.coordinate(clientWrite({ epoch: view.epoch, partition: moved, key: objectKey('b', 'k') }, 'v'), actor);
+  replicas.coordinate(clientWrite({ epoch: view.epoch, partition: moved, key: objectKey('b', 'k') }, 'v'), actor);
   proposed = [];
   drained = [];
   steps = new OwnershipSteps({
-    ...{ self, replica, clock, logger, store: disk.store, hints: { isEmpty: true }, currentView: () => view },
+    ...{ self, replicas, clock, logger, store: disk.store, hints: { isEmpty: true }, currentView: () => view },
     drain: (isDraining) => void drained.push(isDraining),
     drainNoticeMs: 1000,
     propose: async (done) => void proposed.push(done),
@@ -75,7 +75,7 @@ beforeEach(async () => {
 
 const written = dotSetOf([{ actor, counter: 1 }]);
 const tell = (owner: string, partition: Partition, causalClock: DotSet): void => {
-  replica.copy(partition).peer(nodeId(owner)).latestSync = {
+  replicas.of(partition).peer(nodeId(owner)).latestSync = {
     startedMs: 0,
     since: view.since(partition),
     causalClock,
@@ -104,7 +104,7 @@ describe('a former owner (C12)', () => {
 
   it('keeps it when one of them was away since: that one may have lost its data folder', async () => {
     allTell(moved, written);
-    replica.disconnected(nodeId('n2'));
+    replicas.onDisconnect(nodeId('n2'));
     await steps.run();
     expect([kept(), proposed]).toEqual([1, []]);
     allTell(moved, written);
@@ -115,17 +115,17 @@ describe('a former owner (C12)', () => {
   it('counts no damaged record of it any more', async () => {
     const key = objectKey('b', 'bad');
     disk.store.apply(moved, key, Uint8Array.of(9, 9, 9), []);
-    expect(() => replica.copy(moved).container(key)).toThrow('damaged');
-    replica.damaged.excepted.add(memberNumber(3));
+    expect(() => replicas.of(moved).container(key)).toThrow('damaged');
+    replicas.damaged.excepted.add(memberNumber(3));
     allTell(moved, written);
     await steps.run();
-    expect([kept(), replica.damaged.count, [...replica.damaged.excepted]]).toEqual([0, 0, []]);
+    expect([kept(), replicas.damaged.count, [...replicas.damaged.excepted]]).toEqual([0, 0, []]);
   });
 
   it('drops it in steps, none of which passes the keys that earlier ones have removed', async () => {
     for (let i = 0; i < 250; i++) {
       const address = { epoch: view.epoch, partition: moved, key: objectKey('b', `k${i}`) };
-      replica.coordinate(clientWrite(address, 'v'), actor);
+      replicas.coordinate(clientWrite(address, 'v'), actor);
     }
     const all = disk.store.scan(moved, undefined, 1000).map(({ key }) => key);
     allTell(moved, disk.store.causalClock(moved));
@@ -154,8 +154,8 @@ describe('a former owner (C12)', () => {
       const change = { stage: 'joint', others: [1, 2].map(memberNumber), done: [] } as const;
       view = withAgain({ owners, since, change });
       const address = { epoch: since, partition: again, key: objectKey('b', 'k') };
-      replica.ownership.check(address);
-      replica.merge({ ...address, dots: [{ actor, counter: 1 }], container: EMPTY_CONTAINER });
+      replicas.ownership.check(address);
+      replicas.merge({ ...address, dots: [{ actor, counter: 1 }], container: EMPTY_CONTAINER });
       nowMs += GRACE_MS;
     };
     await steps.run();

@@ -7,8 +7,8 @@ import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, type NodeId, nodeId, objectKey, partition } from '../core/ids.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import { METHOD } from '../protocol.ts';
-import { Replica } from '../replica/replica.ts';
 import { plainVersions } from '../replica/replica-builders.ts';
+import { Replicas } from '../replica/replicas.ts';
 import { Calls } from '../rpc/calls.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import { MemoryNetwork, peersInMemory } from '../rpc/test-network.ts';
@@ -25,7 +25,7 @@ const values = { a: dot('2.7.1'), k: dot('2.7.2') };
 const causalClock = dots('2.7.1', '2.7.2', '2.7.3');
 
 let disk: TestStore;
-let replica: Replica;
+let replicas: Replicas;
 let repairFrom: (peer: NodeId) => ContentRepair;
 /** Runs before n2 responds to the second request, which is for `k`. */
 let meanwhile: () => void | Promise<void>;
@@ -69,28 +69,28 @@ beforeEach(async () => {
   const { store, clock } = disk;
   const logger = memoryLogger();
   const currentView = () => view;
-  replica = new Replica({
+  replicas = new Replicas({
     ...{ self, store, clock, currentView, ...plainVersions(), hashOf: () => 1, ownActor: () => undefined },
-    ...{ limits: { siblings: 10, objectBytes: 1000, valueBytes: 1000 }, forgot: () => {} },
+    ...{ limits: { siblings: 10, objectBytes: 1000, valueBytes: 1000 }, onOwnWriteLost: () => {} },
   });
   for (const [name, value] of Object.entries(values))
     store.apply(at, objectKey('b', name), encodeContainer(containerOf([value])), [value]);
   store.applyClock(at, causalClock);
   for (const peer of [n2, n3])
-    replica.copy(at).peer(peer).completedSync = { startedMs: 0, since: epoch(1), causalClock };
+    replicas.of(at).peer(peer).completedSync = { startedMs: 0, since: epoch(1), causalClock };
   const network = new MemoryNetwork(clock);
   const calls = await callsOf(network, self);
   for (const peer of [n2, n3]) await callsOf(network, peer, answer);
-  const contents = new ContentChecks({ self, replica, clock, logger, currentView });
-  const scan = new ContentScan({ store, replica, clock, logger, keys: 10 });
-  const needs = { replica, store, calls, clock, logger, contents, scan };
+  const contents = new ContentChecks({ self, replicas, clock, logger, currentView });
+  const scan = new ContentScan({ store, replicas, clock, logger, keys: 10 });
+  const needs = { replicas, store, calls, clock, logger, contents, scan };
   repairFrom = (peer) => new ContentRepair(needs, view, peer, at);
 });
 
 it('brings nothing back into a copy that was dropped meanwhile', async () => {
   meanwhile = () => {
-    replica.giveUp(at);
-    for (const key of stored()) replica.copy(at).discard(key);
+    replicas.beginDrop(at);
+    for (const key of stored()) replicas.of(at).discard(key);
   };
   await finished(repairFrom(n2).run());
   expect(stored()).toEqual([]);
@@ -103,7 +103,7 @@ it('brings back no value that is deleted while a repair from another owner begin
     other = repairFrom(n3).run();
     for (let i = 0; i < 20; i++) await turn();
     const container = containerOf([], dots('2.7.2', '3.7.1'));
-    replica.merge({ epoch: epoch(1), partition: at, key: objectKey('b', 'k'), dots: [dot('3.7.1')], container });
+    replicas.merge({ epoch: epoch(1), partition: at, key: objectKey('b', 'k'), dots: [dot('3.7.1')], container });
     expect(stored()).toEqual([objectKey('b', 'a')]);
   };
   await finished(repairFrom(n2).run());

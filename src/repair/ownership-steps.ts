@@ -6,14 +6,14 @@ import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { type Clock, type Logger, pause, type Store } from '../ports.ts';
 import type { HintStore } from '../replica/hint-store.ts';
-import type { Replica } from '../replica/replica.ts';
+import type { Replicas } from '../replica/replicas.ts';
 
 export type PartitionSteps = readonly (readonly [Partition, Epoch])[];
 
 export interface OwnershipStepsNeeds {
   readonly self: NodeId;
   readonly store: Store;
-  readonly replica: Replica;
+  readonly replicas: Replicas;
   readonly hints: Pick<HintStore, 'isEmpty'>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -58,12 +58,13 @@ export class OwnershipSteps {
 
   /** The present owners with which a next one has yet to exchange, since they have refused requests from before the change. */
   waitsFor(view: MembershipView, partition: Partition): readonly Member[] {
-    const copy = this.needs.replica.copy(partition);
+    const replica = this.needs.replicas.of(partition);
     const since = view.since(partition);
     return view
       .readersOf(partition)
       .filter(
-        ({ id, state }) => id !== this.needs.self && state !== 'down' && copy.peer(id).completedSync?.since !== since,
+        ({ id, state }) =>
+          id !== this.needs.self && state !== 'down' && replica.peer(id).completedSync?.since !== since,
       );
   }
 
@@ -104,7 +105,7 @@ export class OwnershipSteps {
   ): Promise<boolean> {
     if (former.includes(number)) return this.hasDropped(view, partition, endMs);
     if (change === undefined || change.done.includes(number)) return false;
-    if (change.stage === 'switched') return this.needs.replica.ownership.isFenced(partition, view.epoch);
+    if (change.stage === 'switched') return this.needs.replicas.ownership.isFenced(partition, view.epoch);
     return change.others.includes(number) && this.waitsFor(view, partition).length === 0;
   }
 
@@ -137,25 +138,25 @@ export class OwnershipSteps {
   }
 
   private async hasDropped(view: MembershipView, partition: Partition, endMs: number): Promise<boolean> {
-    const { replica, store, clock, logger } = this.needs;
-    if (!replica.ownership.isFenced(partition, view.epoch)) return false;
-    const { causalClock } = replica.copy(partition);
+    const { replicas, store, clock, logger } = this.needs;
+    if (!replicas.ownership.isFenced(partition, view.epoch)) return false;
+    const { causalClock } = replicas.of(partition);
     if (causalClock.length > 0) {
       const since = view.since(partition);
       const isCovered = view.allOwnersOf(partition).every(({ id, state }) => {
-        const { latestSync } = replica.copy(partition).peer(id);
+        const { latestSync } = replicas.of(partition).peer(id);
         return state === 'down' || (latestSync?.since === since && isSubset(causalClock, latestSync.causalClock));
       });
       if (!isCovered) return false;
       logger.info({ partition }, 'the new owners have all of the partition: its copy here is dropped');
-      replica.giveUp(partition);
+      replicas.beginDrop(partition);
     }
-    const copy = replica.copy(partition);
+    const replica = replicas.of(partition);
     for (;;) {
       // Continues after the last removed key: until the next checkpoint, a scan would skip every removed key again.
-      const found = store.scan(partition, copy.droppedThrough, KEYS_PER_STEP);
+      const found = store.scan(partition, replica.droppedThrough, KEYS_PER_STEP);
       if (found.length === 0) return true;
-      for (const { key } of found) copy.discard(key);
+      for (const { key } of found) replica.discard(key);
       do await pause(clock, PAUSE_MS);
       while (store.isBehind && !this.isStopped);
       if (this.isStopped || clock.monotonicMs() >= endMs) return false;

@@ -9,8 +9,8 @@ import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, type NodeId, nodeId, objectKey, partition } from '../core/ids.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import { METHOD } from '../protocol.ts';
-import { Replica } from '../replica/replica.ts';
 import { plainVersions } from '../replica/replica-builders.ts';
+import { Replicas } from '../replica/replicas.ts';
 import { Calls } from '../rpc/calls.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import { MemoryNetwork, peersInMemory } from '../rpc/test-network.ts';
@@ -62,7 +62,7 @@ let disk: TestStore;
 let network: MemoryNetwork;
 let mine: Calls;
 let pull: PartitionPull;
-let replica: Replica;
+let replicas: Replicas;
 /** Whether the disk is overloaded. */
 let isBehind: boolean;
 /** The peer's responses to requests for the next piece, with one key each. */
@@ -74,7 +74,7 @@ async function begin(): Promise<void> {
   disk = await openTestStore();
   network = new MemoryNetwork(disk.clock);
   const view = new MembershipView(new History(createCommand()).present);
-  replica = new Replica({
+  replicas = new Replicas({
     clock: { monotonicMs: () => 0 },
     ...plainVersions(),
     ...{
@@ -83,7 +83,7 @@ async function begin(): Promise<void> {
       limits: { siblings: 10, objectBytes: 1000, valueBytes: 1000 },
       currentView: () => view,
     },
-    ...{ ownActor: () => undefined, hashOf: () => 0, forgot: () => {} },
+    ...{ ownActor: () => undefined, hashOf: () => 0, onOwnWriteLost: () => {} },
   });
   pieces = [];
   wanted = [];
@@ -98,7 +98,7 @@ async function begin(): Promise<void> {
   );
   isBehind = false;
   const store = Object.create(disk.store, { isBehind: { get: () => isBehind } });
-  const needs = { replica, store, calls: mine, clock: disk.clock, logger: memoryLogger() };
+  const needs = { replicas, store, calls: mine, clock: disk.clock, logger: memoryLogger() };
   pull = new PartitionPull(needs, view, peer, at, counts);
 }
 
@@ -195,7 +195,7 @@ function piecesOf(keys: readonly AnyKey[]): Piece[] {
 /** Delivers a message from long ago, which brings one value and covers nothing else. */
 function late(key: string, value: Dot): void {
   const container = containerOf([value]);
-  replica.merge({ epoch: epoch(1), partition: at, key: objectKey('b', key), dots: [value], container });
+  replicas.merge({ epoch: epoch(1), partition: at, key: objectKey('b', key), dots: [value], container });
 }
 
 function siblingsOf(key: string): readonly string[] {
@@ -226,7 +226,7 @@ describe('a full comparison', () => {
     ];
     await pulled();
     const late = { epoch: epoch(1), partition: at, key: objectKey('b', 'j'), dots: [a1], container: containerOf([a1]) };
-    replica.merge(late);
+    replicas.merge(late);
     expect(siblingsOf('j')).toEqual(['2.7.2']);
     expect(known()).toEqual(['2.7.1', '2.7.2']);
   });
@@ -368,12 +368,12 @@ it('a pull that ends after its copy was dropped leaves the next one of the parti
   const next = { peer: nodeId('n3'), begunMs: 0, receivedBytes: 0 };
   await pulled((step) => {
     if (step > 0) return;
-    replica.giveUp(at);
-    const copy = replica.copy(at);
-    copy.pull = next;
-    copy.beginComparison(dots('2.7.1')).lastKey = objectKey('b', 'z');
+    replicas.beginDrop(at);
+    const replica = replicas.of(at);
+    replica.pull = next;
+    replica.beginComparison(dots('2.7.1')).lastKey = objectKey('b', 'z');
   });
-  expect(replica.copy(at).pull).toBe(next);
+  expect(replicas.of(at).pull).toBe(next);
   late('j', a1);
   expect(siblingsOf('j')).toEqual([]);
 });

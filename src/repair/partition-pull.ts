@@ -7,8 +7,8 @@ import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { type Clock, type Logger, pause, type Store, type StoredObject } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
-import type { FullComparison, PartitionCopy, Pull } from '../replica/partition-copy.ts';
-import type { Replica } from '../replica/replica.ts';
+import type { FullComparison, PartitionReplica, Pull } from '../replica/partition-replica.ts';
+import type { Replicas } from '../replica/replicas.ts';
 import type { Calls } from '../rpc/calls.ts';
 import {
   type CompareAnswer,
@@ -23,7 +23,7 @@ import {
 } from './sync-messages.ts';
 
 export interface PullNeeds {
-  readonly replica: Replica;
+  readonly replicas: Replicas;
   readonly store: Store;
   readonly calls: Calls;
   readonly clock: Clock;
@@ -60,7 +60,7 @@ export class PartitionPull implements Pull {
   receivedBytes = 0;
   readonly begunMs: number;
   /** The copy at the start of the pull, even after it was dropped: a later copy has a pull of its own. */
-  private readonly copy: PartitionCopy;
+  private readonly replica: PartitionReplica;
 
   constructor(
     private readonly needs: PullNeeds,
@@ -70,7 +70,7 @@ export class PartitionPull implements Pull {
     private readonly counts: PullCounts,
   ) {
     this.begunMs = needs.clock.monotonicMs();
-    this.copy = needs.replica.copy(partition);
+    this.replica = needs.replicas.of(partition);
   }
 
   /**
@@ -78,11 +78,11 @@ export class PartitionPull implements Pull {
    * cannot be merged: storage-failed for damaged records here, disk-full when only deletes were accepted.
    */
   async run(): Promise<void> {
-    this.copy.pull = this;
+    this.replica.pull = this;
     try {
       await this.pullMissing();
     } finally {
-      this.copy.pull = undefined;
+      this.replica.pull = undefined;
     }
   }
 
@@ -96,14 +96,14 @@ export class PartitionPull implements Pull {
       // On a full disk the rest would be sent again with each response.
       if (damage !== undefined && (damage.keys === answer.keys.length || damage.error.code === 'disk-full'))
         throw damage.error;
-      if (isSubset(answer.causalClock, this.copy.causalClock)) return;
+      if (isSubset(answer.causalClock, this.replica.causalClock)) return;
       await this.pause(answer.keys);
     }
   }
 
   private async askMissing(): Promise<MissingAnswer | undefined> {
     const { store } = this.needs;
-    const { causalClock } = this.copy;
+    const { causalClock } = this.replica;
     // The peer forgets the keys of dots that this node has: they must be durable here (rule C3).
     await store.durable(store.lastSequence, 'flush');
     const out = new ByteWriter();
@@ -113,18 +113,18 @@ export class PartitionPull implements Pull {
 
   /**
    * Compares every key of the partition, in order and in pieces. The peer's clock of the first piece is adopted after the last one. Until then, late
-   * copies of the writes in it are dropped for the keys that were passed (rule C2, {@link PartitionCopy.beginComparison}).
+   * copies of the writes in it are dropped for the keys that were passed (rule C2, {@link PartitionReplica.beginComparison}).
    */
   private async compare(): Promise<void> {
     this.counts.comparisons++;
     this.needs.logger.info({ peer: this.peer, partition: this.partition }, 'comparing a partition in full');
     const first = await this.askCompare(undefined);
     if (first === undefined) return;
-    const comparison = this.copy.beginComparison(first.causalClock);
+    const comparison = this.replica.beginComparison(first.causalClock);
     try {
-      if (await this.compareAll(first, comparison)) this.copy.mergeClock(first.causalClock);
+      if (await this.compareAll(first, comparison)) this.replica.mergeClock(first.causalClock);
     } finally {
-      this.copy.endComparison(comparison);
+      this.replica.endComparison(comparison);
     }
   }
 
@@ -180,8 +180,8 @@ export class PartitionPull implements Pull {
     const { key, theirs } = received;
     if (omittedDot(theirs) === undefined) return received;
     try {
-      const mine = this.copy.container(key);
-      return { ...received, theirs: restoreVersions(theirs, mine, this.copy.causalClock) };
+      const mine = this.replica.container(key);
+      return { ...received, theirs: restoreVersions(theirs, mine, this.replica.causalClock) };
     } catch (error) {
       if (error instanceof StoreError || error instanceof MissingVersions) return undefined;
       throw error;
@@ -204,11 +204,11 @@ export class PartitionPull implements Pull {
   /** Merges keys. One that is unreadable here stays missing, and does not block the others. Errors: conflict if this node is not an owner any more. */
   private mergeKeys(keys: readonly ReceivedKey[], theirClock: DotSet): Damage | undefined {
     // A late response must not bring back a part of a copy that was dropped meanwhile.
-    this.needs.replica.ownership.check({ epoch: this.view.epoch, partition: this.partition });
+    this.needs.replicas.ownership.check({ epoch: this.view.epoch, partition: this.partition });
     let damage: Damage | undefined;
     for (const { key, dots, theirs, bytes } of keys) {
       try {
-        this.copy.mergeSynced(key, theirs, theirClock, dots);
+        this.replica.mergeSynced(key, theirs, theirClock, dots);
       } catch (error) {
         if (!(error instanceof StoreError)) throw error;
         damage = { error: damage?.error ?? error, keys: (damage?.keys ?? 0) + 1 };
@@ -225,7 +225,7 @@ export class PartitionPull implements Pull {
   private dropAbsent(mine: readonly StoredObject[], theirs: readonly ReceivedKey[], theirClock: DotSet): void {
     const there = new Set(theirs.map(({ key }) => key));
     for (const { key } of mine) {
-      if (!there.has(key)) this.copy.mergeSynced(key, EMPTY_CONTAINER, theirClock, []);
+      if (!there.has(key)) this.replica.mergeSynced(key, EMPTY_CONTAINER, theirClock, []);
     }
   }
 

@@ -21,8 +21,8 @@ import { StoreError } from '../errors.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import type { Store } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
-import { Replica } from '../replica/replica.ts';
 import { plainVersions } from '../replica/replica-builders.ts';
+import { Replicas } from '../replica/replicas.ts';
 import { IncomingRequest } from '../rpc/incoming.ts';
 import { openTestStore, type TestStore, turn } from '../storage/storage-builders.ts';
 import { InSyncPeers } from './in-sync-peers.ts';
@@ -50,7 +50,7 @@ let store: Store;
 let reads: number;
 let unreadable: ObjectKey | undefined;
 let isGranted: boolean;
-let replica: Replica;
+let replicas: Replicas;
 let nowMs: number;
 
 const digest = (causalClock: DotSet): bigint => BigInt(dotCount(causalClock));
@@ -66,7 +66,7 @@ async function ask(
   { dotsMax = 100 }: Asked = {},
 ): Promise<ByteReader> {
   const handler = syncHandlers({
-    ...{ replica, store, clock: disk.clock, limits: { ...SYNC_LIMITS, dots: dotsMax }, digest, life: 1 },
+    ...{ replicas, store, clock: disk.clock, limits: { ...SYNC_LIMITS, dots: dotsMax }, digest, life: 1 },
     admit: () => {
       if (!isGranted) throw new StoreError('not-ready', 'no grant');
     },
@@ -134,13 +134,13 @@ beforeEach(async () => {
     },
   });
   const view = new MembershipView(new History(createCommand()).present);
-  replica = new Replica({
+  replicas = new Replicas({
     clock: { monotonicMs: () => nowMs },
     ...plainVersions(),
     ...{ self: nodeId('n1'), store, limits: { siblings: 3, objectBytes: 1 << 20, valueBytes: 1000 }, hashOf: () => 0 },
     currentView: () => view,
     ownActor: () => undefined,
-    forgot: () => {},
+    onOwnWriteLost: () => {},
   });
 });
 
@@ -151,7 +151,7 @@ describe('an owner that is asked whether the clocks are equal', () => {
     const answer = ask(METHOD.sync, (out) => writeSyncRequest(out, { epoch: epoch(1), digests }));
     disk.store.apply(p0, key, undefined, [dot('1.4.1')]);
     expect(readSyncAnswer(await answer).differing).toEqual([]);
-    expect(replica.copy(p0).peer(peer)).toMatchObject({ theirs: dots('2.4.1'), divergedSinceMs: undefined });
+    expect(replicas.of(p0).peer(peer)).toMatchObject({ theirs: dots('2.4.1'), divergedSinceMs: undefined });
   });
 });
 
@@ -165,7 +165,7 @@ it('tells nothing before it has its grant: its folder may be an older copy (C9)'
   await expect(ask(METHOD.sync, (out) => writeSyncRequest(out, { epoch: epoch(1), digests }))).rejects.toMatchObject(
     refused,
   );
-  expect(replica.copy(p0).peer(peer).theirs).toBeUndefined();
+  expect(replicas.of(p0).peer(peer).theirs).toBeUndefined();
 });
 
 describe('an owner of large values', () => {
@@ -175,7 +175,7 @@ describe('an owner of large values', () => {
     for (const [i, name] of names.entries()) {
       const siblings = [{ dot: dot(`2.4.${i + 1}`), version: new Uint8Array(30_000) }];
       disk.store.apply(p0, name, encodeContainer({ siblings, context: [] }), [dot(`2.4.${i + 1}`)]);
-      replica.copy(p0).dotLog.add(dot(`2.4.${i + 1}`), name);
+      replicas.of(p0).dotLog.add(dot(`2.4.${i + 1}`), name);
     }
   });
 
@@ -226,7 +226,7 @@ describe('an owner that is compared while it has a delete without the value whic
   const last = objectKey('b', 'z');
   const value = dot('2.4.9');
   const take = (dots: readonly Dot[], container: Container): void => {
-    replica.merge({ epoch: epoch(1), partition: p0, key: last, dots, container });
+    replicas.merge({ epoch: epoch(1), partition: p0, key: last, dots, container });
   };
 
   beforeEach(() => {
@@ -249,9 +249,9 @@ describe('an owner that is compared while it has a delete without the value whic
   it('has begun another life once it has dropped that, because the other one has not asked for long', async () => {
     const { life } = await askCompare(undefined);
     take([value], containerOf([value]));
-    expect([replica.copy(p0).strip(10), replica.unstrippedCount]).toEqual([0, 1]);
+    expect([replicas.of(p0).strip(10), replicas.unstrippedCount]).toEqual([0, 1]);
     nowMs = 10_000;
-    expect([replica.copy(p0).strip(10), replica.unstrippedCount]).toEqual([1, 0]);
+    expect([replicas.of(p0).strip(10), replicas.unstrippedCount]).toEqual([1, 0]);
     const next = await askCompare(objectKey('b', 'c'));
     expect([next.keys, next.life === life]).toEqual([[], false]);
   });
@@ -268,7 +268,7 @@ describe('an owner that has folded, asked what another one lacks', () => {
 
   it('names what is missing beside the floor', async () => {
     disk.store.apply(p0, key, undefined, [dot('2.4.1')]);
-    replica.copy(p0).dotLog.add(dot('2.4.1'), key);
+    replicas.of(p0).dotLog.add(dot('2.4.1'), key);
     expect(await askMissing(entries)).toMatchObject({ kind: 'keys', keys: [{ key, dots: [dot('2.4.1')] }] });
     expect(await askMissing(union(entries, dots('2.4.1')))).toMatchObject({ kind: 'keys', keys: [] });
   });
@@ -288,13 +288,13 @@ describe('an owner that cannot read some of its records, asked what another one 
     unreadable = damaged;
     for (const [to, written] of [[damaged, first] as const, [key, second] as const]) {
       store.apply(p0, to, undefined, [written]);
-      replica.copy(p0).dotLog.add(written, to);
+      replicas.of(p0).dotLog.add(written, to);
     }
   });
 
   it('names all others, and has found what is damaged: that remains missing', async () => {
     expect(await askMissing([])).toMatchObject({ kind: 'keys', keys: [{ key, dots: [second] }] });
-    expect(replica.copy(p0).damaged.has(damaged)).toBe(true);
+    expect(replicas.of(p0).damaged.has(damaged)).toBe(true);
   });
 
   it('is not kept from naming those behind them by the limit of an answer', async () => {

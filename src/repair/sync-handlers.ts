@@ -11,8 +11,8 @@ import { METHOD } from '../protocol.ts';
 import type { Admit } from '../replica/admission.ts';
 import { decodeStored } from '../replica/damaged-records.ts';
 import { keysOfDots } from '../replica/dot-log.ts';
-import type { PartitionCopy } from '../replica/partition-copy.ts';
-import type { Replica } from '../replica/replica.ts';
+import type { PartitionReplica } from '../replica/partition-replica.ts';
+import type { Replicas } from '../replica/replicas.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import type { ContentChecks } from './content-repair.ts';
 import type { InSyncPeers } from './in-sync-peers.ts';
@@ -32,7 +32,7 @@ import {
 } from './sync-messages.ts';
 
 export interface SyncHandlerNeeds {
-  readonly replica: Replica;
+  readonly replicas: Replicas;
   readonly store: Store;
   readonly limits: SyncLimits;
   readonly digest: (causalClock: DotSet) => bigint;
@@ -60,7 +60,7 @@ export function syncHandlers(needs: SyncHandlerNeeds): ReadonlyMap<number, Reque
 }
 
 function syncHandler(needs: SyncHandlerNeeds): RequestHandler {
-  const { replica, store, clock, digest, contents, isGranted, inSync } = needs;
+  const { replicas, store, clock, digest, contents, isGranted, inSync } = needs;
   return async (body, request) => {
     const { epoch, digests } = readSyncRequest(body);
     if (!isGranted()) throw new StoreError('not-ready', NO_GRANT);
@@ -69,10 +69,10 @@ function syncHandler(needs: SyncHandlerNeeds): RequestHandler {
     const clocks: OwnedDigest[] = [];
     for (const theirs of digests) {
       const { partition } = theirs;
-      if (!mayShareClock(replica, epoch, partition) || !mayShareWith(replica, request.from, partition))
+      if (!mayShareClock(replicas, epoch, partition) || !mayShareWith(replicas, request.from, partition))
         refused.push(partition);
       else {
-        const { causalClock } = replica.copy(partition);
+        const { causalClock } = replicas.of(partition);
         clocks.push({ ...theirs, causalClock, mine: contents.hashOf(partition) });
       }
     }
@@ -82,7 +82,7 @@ function syncHandler(needs: SyncHandlerNeeds): RequestHandler {
     for (const one of clocks) (digest(one.causalClock) === one.digest ? equal : differing).push(one);
     // This node's own clock may have grown during the flush.
     for (const { partition, causalClock } of equal)
-      replica.copy(partition).peer(request.from).compared(causalClock, causalClock, clock.monotonicMs());
+      replicas.of(partition).peer(request.from).compared(causalClock, causalClock, clock.monotonicMs());
     const isInSync = equal.every(({ content, mine }) => content !== undefined && content === mine);
     if (isInSync && equal.length === digests.length) {
       if (present.view?.epoch === epoch) inSync.record(request.from, present);
@@ -113,8 +113,8 @@ function unchangedHandler({ inSync, isGranted, noteInSync }: SyncHandlerNeeds): 
  * Whether the clock of the partition may be shown to the peer. A fallback drops a hint when this clock has its write. If a record of the partition is
  * damaged, or may be, that hint may be what restores it.
  */
-function mayShareWith(replica: Replica, peer: NodeId, partition: Partition): boolean {
-  return replica.ownership.owns(peer, partition) || replica.copy(partition).isWhole;
+function mayShareWith(replicas: Replicas, peer: NodeId, partition: Partition): boolean {
+  return replicas.ownership.owns(peer, partition) || replicas.of(partition).hasAllData;
 }
 
 /** Compares the contents of partitions with equal clocks. */
@@ -142,21 +142,23 @@ const partitionsOf = (list: readonly { readonly partition: Partition }[]): reado
   list.map(({ partition }) => partition);
 
 function missingHandler(needs: SyncHandlerNeeds): RequestHandler {
-  const { replica, store, clock, limits, admit, retirements } = needs;
+  const { replicas, store, clock, limits, admit, retirements } = needs;
   return async (body, request) => {
     const { epoch, partition, causalClock: theirs } = readMissingRequest(body);
     admit('missing', { epoch, partition });
-    const copy = replica.copy(partition);
-    const { causalClock } = copy;
-    copy.peer(request.from).compared(causalClock, theirs, clock.monotonicMs());
+    const replica = replicas.of(partition);
+    const { causalClock } = replica;
+    replica.peer(request.from).compared(causalClock, theirs, clock.monotonicMs());
     const out = new ByteWriter();
     // A peer that only has not folded retired actors yet lacks nothing.
     const missing = subtract(causalClock, union(theirs, foldable(theirs, partition, retirements())));
-    const keys = hasFloor(missing) ? undefined : keysOfDots(copy.dotLog, readableDots(copy, missing), limits.dots);
+    const keys = hasFloor(missing)
+      ? undefined
+      : keysOfDots(replica.dotLog, readableDots(replica, missing), limits.dots);
     if (keys === undefined) {
       writeMissingAnswer(out, { kind: 'unknown' });
     } else {
-      const sent = takeWhileSmall(readable(copy, keys), limits.bytes);
+      const sent = takeWhileSmall(readable(replica, keys), limits.bytes);
       await store.durable(store.lastSequence, 'flush');
       writeMissingAnswer(out, { kind: 'keys', causalClock, keys: sent });
     }
@@ -165,7 +167,7 @@ function missingHandler(needs: SyncHandlerNeeds): RequestHandler {
 }
 
 /** Omits the dots of keys that are damaged here: they must not fill the response. */
-function* readableDots({ dotLog, damaged }: PartitionCopy, missing: DotSet): Generator<Dot> {
+function* readableDots({ dotLog, damaged }: PartitionReplica, missing: DotSet): Generator<Dot> {
   for (const dot of dotsIn(missing)) {
     const key = damaged.size === 0 ? undefined : dotLog.keyOf(dot);
     if (key === undefined || !damaged.has(key)) yield dot;
@@ -173,10 +175,10 @@ function* readableDots({ dotLog, damaged }: PartitionCopy, missing: DotSet): Gen
 }
 
 /** Omits unreadable records. They stay missing, and do not block the rest. */
-function* readable(copy: PartitionCopy, keys: ReadonlyMap<ObjectKey, readonly Dot[]>): Generator<SentKey> {
+function* readable(replica: PartitionReplica, keys: ReadonlyMap<ObjectKey, readonly Dot[]>): Generator<SentKey> {
   for (const [key, dots] of keys) {
     try {
-      yield { key, dots, object: copy.bytesOf(key) };
+      yield { key, dots, object: replica.bytesOf(key) };
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
     }
@@ -188,15 +190,15 @@ function* readable(copy: PartitionCopy, keys: ReadonlyMap<ObjectKey, readonly Do
  * comparison that clock has thousands of runs, one for nearly every merged key.
  */
 function compareHandler(needs: SyncHandlerNeeds): RequestHandler {
-  const { replica, store, life, limits, contents, admit } = needs;
+  const { replicas, store, life, limits, contents, admit } = needs;
   return async (body, request) => {
     const { epoch, partition, after, withAllVersions } = readCompareRequest(body);
     admit('compare', { epoch, partition });
-    const copy = replica.copy(partition);
-    const shrunkContexts = copy.pinContexts();
-    const { causalClock } = copy;
+    const replica = replicas.of(partition);
+    const shrunkContexts = replica.pinContexts();
+    const { causalClock } = replica;
     const content = contents.hashOf(partition);
-    const seen = withAllVersions ? undefined : copy.peer(request.from).theirs;
+    const seen = withAllVersions ? undefined : replica.peer(request.from).theirs;
     const keys = keysAfter(needs, partition, after, seen ?? EMPTY_DOTS);
     const last = keys.at(-1)?.key;
     const isLast = last === undefined || (keys.length < limits.keys && store.scan(partition, last, 1).length === 0);
@@ -209,7 +211,7 @@ function compareHandler(needs: SyncHandlerNeeds): RequestHandler {
 
 /** As many keys as fit into one response, and into one step. Errors: storage-failed. */
 function keysAfter(
-  { replica, store, limits }: SyncHandlerNeeds,
+  { replicas, store, limits }: SyncHandlerNeeds,
   partition: Partition,
   after: ObjectKey | undefined,
   seen: DotSet,
@@ -220,7 +222,7 @@ function keysAfter(
     const passed = keys.at(-1)?.key ?? after;
     const found = store.scan(partition, passed, limits.keys - keys.length, limits.bytes - sentBytes);
     if (found.length === 0) break;
-    checkIntact(replica, partition, found);
+    checkIntact(replicas, partition, found);
     for (const one of found) {
       const sent = withoutSeen(partition, one, seen);
       keys.push(sent);
@@ -243,9 +245,9 @@ export function withoutSeen(partition: Partition, { key, object }: StoredObject,
 const sizeOf = ({ key, object }: StoredObject): number => key.length + (object?.length ?? 0);
 
 /** A damaged record must not look like an absent one. Errors: storage-failed. */
-function checkIntact(replica: Replica, partition: Partition, found: readonly StoredObject[]): void {
+function checkIntact(replicas: Replicas, partition: Partition, found: readonly StoredObject[]): void {
   const damaged = found.filter(({ object }) => object === undefined);
-  for (const { key } of damaged) replica.copy(partition).damaged.note(key);
+  for (const { key } of damaged) replicas.of(partition).damaged.note(key);
   if (damaged.length > 0) throw new StoreError('storage-failed', `a damaged record in partition ${partition}`);
 }
 
@@ -262,10 +264,10 @@ function takeWhileSmall(keys: Iterable<SentKey>, bytesMax: number): readonly Sen
 }
 
 /** Whether the partition's clock may be shown. It must include every write of views that the asking node may have left behind (H23). */
-function mayShareClock(replica: Replica, epoch: Epoch, partition: Partition): boolean {
+function mayShareClock(replicas: Replicas, epoch: Epoch, partition: Partition): boolean {
   try {
-    replica.ownership.check({ epoch, partition }, 'holder');
-    return replica.ownership.isFenced(partition, epoch);
+    replicas.ownership.check({ epoch, partition }, 'holder');
+    return replicas.ownership.isFenced(partition, epoch);
   } catch (error) {
     if (error instanceof StoreError) return false;
     throw error;

@@ -113,7 +113,7 @@ export class SyncSession {
   }
 
   private async requestClocks(round: Round, peers: readonly NodeId[]): Promise<void> {
-    const { self, detector, clock, replica } = this.options;
+    const { self, detector, clock, replicas } = this.options;
     const { view } = round;
     for (const peer of peers) {
       if (this.isStopped) return;
@@ -126,9 +126,9 @@ export class SyncSession {
       const common = view.partitionsHeldBy(self).filter((partition) => view.holds(peer, partition));
       if (!detector.isUp(peer, clock.monotonicMs())) {
         // Assumes that the peer has only what it showed last.
-        for (const copy of common.map((partition) => replica.copy(partition))) {
-          const { theirs } = copy.peer(peer);
-          if (theirs !== undefined) copy.peer(peer).compared(copy.causalClock, theirs, clock.monotonicMs());
+        for (const replica of common.map((partition) => replicas.of(partition))) {
+          const { theirs } = replica.peer(peer);
+          if (theirs !== undefined) replica.peer(peer).compared(replica.causalClock, theirs, clock.monotonicMs());
         }
         continue;
       }
@@ -152,15 +152,15 @@ export class SyncSession {
 
   /** Pulls what this node lacks of the partition, from one peer after the other. Returns false if there is no disk space for more. */
   private async pull(round: Round, partition: Partition): Promise<boolean> {
-    const { self, replica, store, logger } = this.options;
+    const { self, replicas, store, logger } = this.options;
     const { view, peerClocks } = round;
-    const copy = replica.copy(partition);
+    const replica = replicas.of(partition);
     for (const [peer, clocks] of peerClocks) {
       const theirs = clocks.get(partition);
       clocks.delete(partition);
       // Never pulls from two peers in parallel (rule C2).
-      if (theirs === undefined || isSubset(theirs, copy.causalClock)) continue;
-      if (!view.owns(self, partition) || copy.pull !== undefined) continue;
+      if (theirs === undefined || isSubset(theirs, replica.causalClock)) continue;
+      if (!view.owns(self, partition) || replica.pull !== undefined) continue;
       const pull = new PartitionPull(this.options, view, peer, partition, this.pulled);
       await runOrLog(logger, partition, () => pull.run());
       if (this.isStopped) return false;
@@ -194,11 +194,11 @@ export class SyncSession {
     peer: NodeId,
     partitions: readonly Partition[],
   ): Promise<Map<Partition, DotSet>> {
-    const { store, calls, clock, digest, replica, contents, inSync } = this.options;
+    const { store, calls, clock, digest, replicas, contents, inSync } = this.options;
     const begunMs = clock.monotonicMs();
     const present = inSync.present();
     const mine = partitions.map((partition) => {
-      return { partition, causalClock: replica.copy(partition).causalClock, content: contents.hashOf(partition) };
+      return { partition, causalClock: replicas.of(partition).causalClock, content: contents.hashOf(partition) };
     });
     await store.durable(store.lastSequence, 'flush');
     const out = new ByteWriter();
@@ -217,7 +217,7 @@ export class SyncSession {
     for (const { partition, causalClock } of mine) {
       if (answer.refused.includes(partition)) continue;
       const theirs = differing.get(partition) ?? causalClock;
-      const other = replica.copy(partition).peer(peer);
+      const other = replicas.of(partition).peer(peer);
       other.compared(causalClock, theirs, clock.monotonicMs());
       other.latestSync = { startedMs: begunMs, since: view.since(partition), causalClock: theirs };
       clocks.set(partition, theirs);
@@ -242,12 +242,12 @@ export class SyncSession {
    * (rule C8).
    */
   private completeCovered({ view, lost }: Round, peer: NodeId, partitions: readonly Partition[]): void {
-    const { catchUp, replica } = this.options;
+    const { catchUp, replicas } = this.options;
     const owner = view.member(peer);
     const open = partitions.filter((partition) => {
-      const copy = replica.copy(partition);
-      const other = copy.peer(peer);
-      if (other.latestSync === undefined || !isSubset(other.latestSync.causalClock, copy.causalClock)) return false;
+      const replica = replicas.of(partition);
+      const other = replica.peer(peer);
+      if (other.latestSync === undefined || !isSubset(other.latestSync.causalClock, replica.causalClock)) return false;
       other.completedSync = other.latestSync;
       return catchUp.isOpen(partition) && lost.has(partition);
     });

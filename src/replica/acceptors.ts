@@ -17,7 +17,7 @@ import type { KeyAddress } from '../protocol.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import { type Admit, checkPace } from './admission.ts';
 import type { KeyHistories } from './key-histories.ts';
-import type { PartitionCopy } from './partition-copy.ts';
+import type { PartitionReplica } from './partition-replica.ts';
 import {
   type FloorRequest,
   readAcceptRequest,
@@ -27,11 +27,11 @@ import {
   writePromiseReply,
 } from './paxos-messages.ts';
 import type { PromiseStore } from './promise-store.ts';
-import type { Replica } from './replica.ts';
+import type { Replicas } from './replicas.ts';
 import type { Stamps } from './stamps.ts';
 
 export interface AcceptorsNeeds {
-  readonly replica: Replica;
+  readonly replicas: Replicas;
   readonly store: Store;
   readonly promises: PromiseStore;
   readonly histories: KeyHistories;
@@ -80,24 +80,24 @@ export class Acceptors {
    */
   accept(address: KeyAddress, version: Sibling): AnswerAfterFlush<Ballot | undefined> {
     this.check(address);
-    const { replica, admit, store } = this.needs;
+    const { replicas, admit, store } = this.needs;
     const { epoch, partition, key } = address;
     const ballot = ballotOf(version);
     this.checkClockSkew(ballot);
-    const copy = replica.copy(partition);
-    const before = copy.container(key);
+    const replica = replicas.of(partition);
+    const before = replica.container(key);
     const nack = acceptNack(this.acceptorState(address, before), ballot);
     if (nack !== undefined) return { answer: nack, sequence: store.unflushed(partition, key) };
-    const dots = dotsOfRound(version, copy.causalClock);
+    const dots = dotsOfRound(version, replica.causalClock);
     const container = { siblings: [version], context: dotSetOf(dots) };
     admit('replicate', { epoch, partition, key, dots, container });
-    if (!copy.mayKnow(version.dot)) {
-      const sequence = this.replace(copy, key, before, version, dots);
+    if (!replica.mayHaveSeen(version.dot)) {
+      const sequence = this.replace(replica, key, before, version, dots);
       return { answer: undefined, sequence: this.afterAccept(address, ballot, version, sequence) };
     }
     // The merge keeps the later one of the version before and this one (`linearizableKind`). It may know that this one was replaced too.
-    const sequence = copy.merge(key, before, container, dots, this.spaceClaimOf(before, version));
-    const [accepted] = copy.container(key).siblings;
+    const sequence = replica.merge(key, before, container, dots, this.spaceClaimOf(before, version));
+    const [accepted] = replica.container(key).siblings;
     return {
       answer: sameVersion(accepted, version) ? undefined : ballotOf(accepted),
       sequence: this.afterAccept(address, ballot, accepted, sequence),
@@ -111,28 +111,28 @@ export class Acceptors {
     propose: (counter: number) => Sibling,
   ): AnswerAfterFlush<Sibling | Ballot> {
     this.check(address);
-    const { replica, store } = this.needs;
+    const { replicas, store } = this.needs;
     const { partition, key } = address;
-    const copy = replica.copy(partition);
-    const before = copy.container(key);
+    const replica = replicas.of(partition);
+    const before = replica.container(key);
     const nack = acceptNack(this.acceptorState(address, before), ballot);
     if (nack !== undefined) return { answer: nack, sequence: store.unflushed(partition, key) };
-    const version = propose(copy.lastOwnCounter(ballot.actor) + 1);
-    const sequence = this.replace(copy, key, before, version, dotsOfRound(version, copy.causalClock));
+    const version = propose(replica.lastOwnCounter(ballot.actor) + 1);
+    const sequence = this.replace(replica, key, before, version, dotsOfRound(version, replica.causalClock));
     return { answer: version, sequence: this.afterAccept(address, ballot, version, sequence) };
   }
 
   /** Stores the version in place of the one before. */
   private replace(
-    copy: PartitionCopy,
+    replica: PartitionReplica,
     key: ObjectKey,
     before: Container,
     version: Sibling,
     dots: readonly Dot[],
   ): Sequence {
     const after = { siblings: [version], context: before.context };
-    this.needs.replica.room.checkDisk(before, after, this.spaceClaimOf(before, version));
-    return copy.apply(key, before, after, dots);
+    this.needs.replicas.room.checkDisk(before, after, this.spaceClaimOf(before, version));
+    return replica.apply(key, before, after, dots);
   }
 
   /**
@@ -147,11 +147,11 @@ export class Acceptors {
 
   /** Refuses all ballots up to the floor from now on, and returns the causal clock. Errors: conflict, not-ready. */
   raiseFloor({ epoch, partition, floor }: FloorRequest): DotSet {
-    const { replica, permissions, promises } = this.needs;
-    replica.ownership.check({ epoch, partition });
+    const { replicas, permissions, promises } = this.needs;
+    replicas.ownership.check({ epoch, partition });
     if (permissions.actorOf(partition) === undefined) throw new StoreError('not-ready', permissions.whyNot(partition));
     promises.raiseFloor(partition, floor);
-    return replica.copy(partition).causalClock;
+    return replicas.of(partition).causalClock;
   }
 
   private afterAccept(
@@ -168,7 +168,7 @@ export class Acceptors {
 
   private acceptorState(
     { partition, key }: KeyAddress,
-    stored = this.needs.replica.copy(partition).container(key),
+    stored = this.needs.replicas.of(partition).container(key),
   ): AcceptorState {
     const { promises } = this.needs;
     const [accepted] = stored.siblings;
@@ -177,9 +177,9 @@ export class Acceptors {
 
   /** Only an owner that has all of its data votes, and only on the view of its stage: a quorum of one stage need not meet that of a later one. */
   private check(address: KeyAddress): void {
-    const { replica, permissions, currentView, promises, stamps } = this.needs;
+    const { replicas, permissions, currentView, promises, stamps } = this.needs;
     const { partition } = address;
-    replica.ownership.check(address);
+    replicas.ownership.check(address);
     const view = currentView();
     if (view !== undefined && consistencyOf(view.state, bucketOf(address.key)) !== 'conflicts')
       throw new StoreError('conflict', 'the bucket does not refuse conflicts, as far as this node knows');

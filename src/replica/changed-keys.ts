@@ -96,8 +96,8 @@ function partChanges(
   const missing = enumerable(subtract(own, known), known, partition, retirements);
   if (missing === undefined) return { partition, clock: own, entries: undefined };
   if (missing.length === 0) return { partition, clock: own, entries: [] };
-  const copy = needs.replica.copy(partition);
-  const keys = keysOfDots(copy.dotLog, dotsIn(missing), Number.POSITIVE_INFINITY);
+  const replica = needs.replicas.of(partition);
+  const keys = keysOfDots(replica.dotLog, dotsIn(missing), Number.POSITIVE_INFINITY);
   if (keys === undefined) return { partition, clock: own, entries: undefined };
   const entries: ListedKey[] = [];
   const taken: Dot[] = [];
@@ -105,7 +105,7 @@ function partChanges(
     const isAsked = compareKeys(key, range.from) >= 0 && compareKeys(key, range.to) < 0;
     if (isAsked) {
       if (room.keys <= 0 || room.bytes <= 0) break;
-      const container = fill(copy.container(key), stored);
+      const container = fill(replica.container(key), stored);
       entries.push({ key, container });
       room.keys--;
       room.bytes -= versionBytes(container.siblings);
@@ -119,12 +119,12 @@ function partChanges(
 
 /** The clock of a partition that this node can list, else undefined. Errors: conflict (as `Ownership.check`). */
 export function clockToRead(
-  { replica, admit, permissions }: Omit<ListNeeds, 'store' | 'clock'>,
+  { replicas, admit, permissions }: Omit<ListNeeds, 'store' | 'clock'>,
   epoch: Epoch,
   partition: Partition,
 ): DotSet | undefined {
   admit('list', { epoch, partition });
-  const { causalClock, damaged } = replica.copy(partition);
+  const { causalClock, damaged } = replicas.of(partition);
   return permissions.isReadable(partition) && damaged.size === 0 ? causalClock : undefined;
 }
 

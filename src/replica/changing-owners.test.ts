@@ -13,8 +13,8 @@ import type { ForwardedWrite, ReplicateRequest } from '../protocol.ts';
 import { openTestStore, type TestStore } from '../storage/storage-builders.ts';
 import { Fallback } from './fallback.ts';
 import { HintStore } from './hint-store.ts';
-import { Replica } from './replica.ts';
 import { clientWrite, plainVersions } from './replica-builders.ts';
+import { Replicas } from './replicas.ts';
 
 const address = { epoch: epoch(1), partition: partition(0), key: objectKey('b', 'k') };
 const view = new MembershipView(new History(createCommand()).present);
@@ -28,7 +28,7 @@ class Node {
   readonly number: MemberNumber;
   isOwner: boolean;
   readonly hints: HintStore;
-  private readonly replica: Replica;
+  private readonly replicas: Replicas;
   private readonly fallback: Fallback;
 
   constructor(
@@ -38,14 +38,14 @@ class Node {
     const [{ store }, own] = [disk, actor(number)];
     this.number = memberNumber(number);
     this.isOwner = number < 3;
-    this.replica = new Replica({
+    this.replicas = new Replicas({
       ...{ self: nodeId(`n${number}`), store, currentView: () => view, clock: { monotonicMs: () => 0 } },
       ...{ limits: { siblings: 3, objectBytes: 10_000, valueBytes: 10_000 }, ...plainVersions(), hashOf: () => 0 },
       ownActor: () => own,
-      forgot: () => expect.fail('a dot was given twice'),
+      onOwnWriteLost: () => expect.fail('a dot was given twice'),
     });
     this.hints = new HintStore(store, disk.clock, 1e6, disk.logger);
-    this.fallback = new Fallback({ store, hints: this.hints, replica: this.replica, ...plainVersions() });
+    this.fallback = new Fallback({ store, hints: this.hints, replicas: this.replicas, ...plainVersions() });
   }
 
   get value(): number {
@@ -54,7 +54,7 @@ class Node {
   }
 
   private get stored() {
-    const { stored } = this.replica.read(address);
+    const { stored } = this.replicas.read(address);
     return stored === undefined ? EMPTY_CONTAINER : decodeContainer(stored);
   }
 
@@ -62,7 +62,7 @@ class Node {
   increment([first, second]: readonly Node[], hasRoom: boolean): ReplicateRequest | undefined {
     const by = actor(this.number);
     if (this.isOwner) {
-      const { dots, filled } = this.replica.coordinate(operation, by);
+      const { dots, filled } = this.replicas.coordinate(operation, by);
       return { ...address, dots, container: filled };
     }
     if (first === undefined || second === undefined) throw new Error('two owners');
@@ -72,7 +72,7 @@ class Node {
   }
 
   take(write: ReplicateRequest): void {
-    if (this.isOwner) this.replica.merge(write);
+    if (this.isOwner) this.replicas.merge(write);
   }
 
   /** Delivers a hint to its target, or to all owners if the target no longer is one. */
@@ -87,15 +87,15 @@ class Node {
 
   compareWith(other: Node): void {
     const causalClock = other.disk.store.causalClock(address.partition);
-    const copy = this.replica.copy(address.partition);
+    const copy = this.replicas.of(address.partition);
     copy.mergeSynced(address.key, other.stored, causalClock, []);
     copy.mergeClock(causalClock);
   }
 
   leave(): void {
     this.isOwner = false;
-    this.replica.giveUp(address.partition);
-    this.replica.copy(address.partition).discard(address.key);
+    this.replicas.beginDrop(address.partition);
+    this.replicas.of(address.partition).discard(address.key);
   }
 }
 

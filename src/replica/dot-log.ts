@@ -35,7 +35,7 @@ export class DotLogs {
   }
 
   /** Writes that all owners have are kept for change feeds while there is room. */
-  get isCrowded(): boolean {
+  get isHalfFull(): boolean {
     return this.size > this.slotsMax / 2;
   }
 
@@ -81,8 +81,8 @@ export class DotLog {
     this.all.keepWithinLimit();
   }
 
-  get isCrowded(): boolean {
-    return this.all.isCrowded;
+  get isHalfFull(): boolean {
+    return this.all.isHalfFull;
   }
 
   keyOf({ actor, counter }: Dot): ObjectKey | undefined {
@@ -179,10 +179,10 @@ const recordOf = (partition: Partition): string => `dot-log/${partition}`;
  */
 export function storeDotLogs(
   store: Pick<Store, 'applyMeta' | 'hasRoomFor'>,
-  copies: readonly { readonly partition: Partition; readonly dotLog: DotLog }[],
+  replicas: readonly { readonly partition: Partition; readonly dotLog: DotLog }[],
 ): void {
-  const changes = copies.map(({ partition, dotLog }): MetaChange => {
-    const value = dotLog.actors.size === 0 ? undefined : encoded(dotLog, RECORD_BYTES_MAX / copies.length);
+  const changes = replicas.map(({ partition, dotLog }): MetaChange => {
+    const value = dotLog.actors.size === 0 ? undefined : encoded(dotLog, RECORD_BYTES_MAX / replicas.length);
     return { key: recordOf(partition), value };
   });
   const bytes = changes.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);

@@ -12,9 +12,9 @@ it('looks ever more rarely at what has to stay, as deletes do while an owner is 
   const due = new DueKeys(store);
   const looks: number[] = [];
   const expiry = new Expiry({
-    replica: {
+    replicas: {
       due,
-      copy: () => ({
+      of: () => ({
         dropEnded: (_, nowMs) => {
           looks.push(nowMs);
           return { isChanged: false, waitsSinceMs: 0 };
@@ -37,9 +37,9 @@ it('looks once at a key that is due many times, as a set is whose members were a
   const due = new DueKeys(store);
   const looks: string[] = [];
   const expiry = new Expiry({
-    replica: {
+    replicas: {
       due,
-      copy: () => ({
+      of: () => ({
         dropEnded: (key) => {
           looks.push(key);
           return { isChanged: false, waitsSinceMs: undefined };
@@ -64,9 +64,9 @@ async function looksAtBacklog(waitsSinceMs: number | undefined): Promise<number>
   const due = new DueKeys(store);
   let looks = 0;
   const expiry = new Expiry({
-    replica: {
+    replicas: {
       due,
-      copy: () => ({
+      of: () => ({
         dropEnded: () => {
           looks++;
           return { isChanged: waitsSinceMs === undefined, waitsSinceMs };

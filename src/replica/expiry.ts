@@ -6,10 +6,10 @@ import { StoreError } from '../errors.ts';
 import type { Clock, Timer } from '../ports.ts';
 import type { DueKey, DueKeys } from './due-keys.ts';
 import type { HintStore } from './hint-store.ts';
-import type { PartitionCopy } from './partition-copy.ts';
+import type { PartitionReplica } from './partition-replica.ts';
 
 export interface ExpiryNeeds {
-  readonly replica: { readonly due: DueKeys; copy(partition: Partition): Pick<PartitionCopy, 'dropEnded'> };
+  readonly replicas: { readonly due: DueKeys; of(partition: Partition): Pick<PartitionReplica, 'dropEnded'> };
   readonly hints: Pick<HintStore, 'hintsOf' | 'reduce'>;
   /** The stamp up to which the last write wins in the key's bucket. */
   readonly lastWinsUntil: (key: ObjectKey) => Stamp;
@@ -54,7 +54,7 @@ export class Expiry {
   private inVainMs = 0;
 
   constructor(private readonly needs: ExpiryNeeds) {
-    this.due = needs.replica.due;
+    this.due = needs.replicas.due;
   }
 
   start(): void {
@@ -117,10 +117,10 @@ export class Expiry {
 
   /** Returns when the oldest sibling that must stay expired or was deleted. */
   private drop({ partition, key }: DueKey, nowMs: number): number | undefined {
-    const { replica, isStable } = this.needs;
+    const { replicas, isStable } = this.needs;
     try {
       const isPast: IsStable = (...write) => isStable(partition, ...write);
-      const { isChanged, waitsSinceMs } = replica.copy(partition).dropEnded(key, nowMs, isPast);
+      const { isChanged, waitsSinceMs } = replicas.of(partition).dropEnded(key, nowMs, isPast);
       if (isChanged) this.dropped++;
       this.reduceHints(key, nowMs);
       if (waitsSinceMs !== undefined) this.needs.waits?.(partition, key);

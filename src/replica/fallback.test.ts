@@ -13,8 +13,8 @@ import { MembershipView } from '../membership/membership-view.ts';
 import { openTestStore, type TestStore } from '../storage/storage-builders.ts';
 import { counterKey, Fallback } from './fallback.ts';
 import { HintStore } from './hint-store.ts';
-import { Replica } from './replica.ts';
 import { clientWrite, plainVersions } from './replica-builders.ts';
+import { Replicas } from './replicas.ts';
 
 const [first, second, third] = [1, 2, 3].map(memberNumber);
 const self = nodeId('n3');
@@ -25,7 +25,7 @@ const refused = (code: string) => expect.objectContaining({ code });
 let disk: TestStore;
 let hints: HintStore;
 let fallback: Fallback;
-let replica: Replica;
+let replicas: Replicas;
 
 /** Partition 0 belongs to the first two, partition 1 to the last two. */
 function open(hintBytes = 100_000): void {
@@ -34,7 +34,7 @@ function open(hintBytes = 100_000): void {
     [second, third],
   ].map((owners) => owners.map((number) => memberNumber(Number(number))));
   const view = new MembershipView(new History(createCommand({ n: 2, ownership })).present);
-  replica = new Replica({
+  replicas = new Replicas({
     clock: { monotonicMs: () => 0 },
     ...{
       self,
@@ -45,10 +45,10 @@ function open(hintBytes = 100_000): void {
     ...plainVersions(),
     hashOf: () => 0,
     ownActor: () => undefined,
-    forgot: () => {},
+    onOwnWriteLost: () => {},
   });
   hints = new HintStore(disk.store, disk.clock, hintBytes, disk.logger, (...change) => fallback.hintChanged(...change));
-  fallback = new Fallback({ store: disk.store, hints, replica, ...plainVersions() });
+  fallback = new Fallback({ store: disk.store, hints, replicas, ...plainVersions() });
 }
 
 beforeEach(async () => {
@@ -182,8 +182,8 @@ describe('a fallback that counts', () => {
 
   it('does not go on with a sum with which it has gone on as an owner meanwhile', () => {
     const asFallback = count('a');
-    replica.merge({ ...address, container: asFallback.filled, dots: asFallback.dots });
-    const asOwner = replica.coordinate(counting('a'), mine);
+    replicas.merge({ ...address, container: asFallback.filled, dots: asFallback.dots });
+    const asOwner = replicas.coordinate(counting('a'), mine);
     owner = hintedWrites(asOwner.filled, dotSetOf(asOwner.dots));
     count('a');
     expect(deliver()).toEqual({ a: 3 });

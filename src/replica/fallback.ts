@@ -23,12 +23,12 @@ import type { Admit } from './admission.ts';
 import type { LocalRequest, MayContinue } from './client-write.ts';
 import type { HintChanged, HintStore } from './hint-store.ts';
 import type { NewVersions } from './new-versions.ts';
-import type { LocalWrite, Replica } from './replica.ts';
+import type { LocalWrite, Replicas } from './replicas.ts';
 
 export interface FallbackNeeds {
   readonly store: Store;
   readonly hints: HintStore;
-  readonly replica: Replica;
+  readonly replicas: Replicas;
   readonly versions: NewVersions;
 }
 
@@ -53,7 +53,7 @@ export class Fallback {
 
   /** Errors: conflict (this node has no view yet, the sender's is outdated, or this node is an owner). */
   check(address: KeyAddress): void {
-    this.needs.replica.ownership.check(address, 'fallback');
+    this.needs.replicas.ownership.check(address, 'fallback');
   }
 
   /**
@@ -63,7 +63,7 @@ export class Fallback {
   keep(request: HintRequest): Sequence {
     this.check(request);
     const { target, container, dots } = request;
-    const { ownership, room } = this.needs.replica;
+    const { ownership, room } = this.needs.replicas;
     ownership.checkOwner(request, target);
     room.checkDisk(EMPTY_CONTAINER, container);
     return this.addHint(target, request, container, dots);
@@ -87,11 +87,11 @@ export class Fallback {
    * Errors: sibling-limit, idempotency-mismatch, overloaded (no space), disk-full, storage-failed; nothing was stored.
    */
   coordinate(write: LocalRequest, target: MemberNumber, actor: Actor): LocalWrite {
-    const { hints, replica, versions } = this.needs;
+    const { hints, replicas, versions } = this.needs;
     const { partition, key, context } = write;
     const hint = hints.mergedHint(key);
     const before: Container = hint?.container ?? EMPTY_CONTAINER;
-    const firstDots = versions.dotsOfFirstCopy(write, before);
+    const firstDots = versions.dotsOfFirstAttempt(write, before);
     if (firstDots?.[0] !== undefined)
       return {
         dot: firstDots[0],
@@ -100,12 +100,12 @@ export class Fallback {
         covered: context ?? EMPTY_DOTS,
         filled: before,
         change: undefined,
-        blind: versions.blindAgain(write, firstDots[0], before),
+        blind: versions.blindOfRetry(write, firstDots[0], before),
         sequence: hint?.sequence ?? 0,
       };
     const dot = this.nextDot(partition, actor);
     const series = this.series.get(key);
-    const isLatest = series !== undefined && series.last.counter > replica.copy(partition).ownDots.lastOperationAsOwner;
+    const isLatest = series !== undefined && series.last.counter > replicas.of(partition).ownDots.lastOperationAsOwner;
     // Otherwise the hint with the latest state of the sums was delivered, and the remaining ones have an earlier one.
     const goesOn = isLatest && hint !== undefined && hasDot(hint.dots, series.last);
     const firstCounter = goesOn ? series.firstCounter : dot.counter;
@@ -113,11 +113,11 @@ export class Fallback {
     const newWrite = versions.make(write, dot, before, EMPTY_DOTS, mayContinue);
     const { covered, dots, blind } = newWrite;
     const filled = fill(newWrite.stored, dotSetOf(dots));
-    if (write.change.kind !== 'delete') replica.room.checkWrite(key, before, filled);
+    if (write.change.kind !== 'delete') replicas.room.checkWrite(key, before, filled);
     const last = dots.at(-1) ?? dot;
     const counter = { key: counterKey(partition), value: encodeCounter(last) };
     const sequence = versions.reserveStamps(this.addHint(target, write, filled, dots, [counter]));
-    replica.copy(partition).ownDots.lastAsFallback = last;
+    replicas.of(partition).ownDots.lastAsFallback = last;
     if (write.change.kind === 'operate') this.remember(key, { last, firstCounter });
     return { dot, dots: newWrite.shownDots, sums: newWrite.sums, filled, change: undefined, blind, covered, sequence };
   }
@@ -127,12 +127,12 @@ export class Fallback {
    * values: some live for years.
    */
   hintChanged: HintChanged = ({ target, partition, key }, before, after) => {
-    const { hints, replica } = this.needs;
+    const { hints, replicas } = this.needs;
     if (![before, after].some(({ siblings }) => figuresOf(siblings).ending.length > 0)) return;
     try {
       const others = hints.hintsOf(key, target).map(({ container }) => container);
-      const held = [replica.copy(partition).container(key), ...others];
-      replica.due.changed(partition, key, allOf([...held, before]), allOf([...held, after]));
+      const held = [replicas.of(partition).container(key), ...others];
+      replicas.due.changed(partition, key, allOf([...held, before]), allOf([...held, after]));
     } catch (error) {
       // A missing or stale entry is harmless.
       if (!(error instanceof StoreError)) throw error;
@@ -149,9 +149,9 @@ export class Fallback {
   }
 
   private nextDot(partition: Partition, actor: Actor): Dot {
-    const copy = this.needs.replica.copy(partition);
-    copy.ownDots.lastAsFallback ??= this.storedCounter(partition);
-    return { actor, counter: copy.lastOwnCounter(actor) + 1 };
+    const replica = this.needs.replicas.of(partition);
+    replica.ownDots.lastAsFallback ??= this.storedCounter(partition);
+    return { actor, counter: replica.lastOwnCounter(actor) + 1 };
   }
 
   /** The last dot that an earlier start gave as a fallback. Undefined if the record is damaged: that was another actor, so nothing depends on it. */
@@ -209,7 +209,7 @@ export interface HintHandlerNeeds extends FallbackNeeds {
 }
 
 /** Stores a hint for an unreachable owner. Serves `METHOD.hint`. */
-export function hintHandler({ fallback, store, admit, replica }: HintHandlerNeeds): RequestHandler {
+export function hintHandler({ fallback, store, admit, replicas }: HintHandlerNeeds): RequestHandler {
   return (body, request) => {
     const hint = readHintRequest(body);
     admit('hint', hint);
@@ -217,7 +217,7 @@ export function hintHandler({ fallback, store, admit, replica }: HintHandlerNeed
     const hintSequence = fallback.keep(hint);
     // The answer also shows what else the hints hold, which must be durable too.
     const [answer, sequence] = missed === undefined ? [ACK, hintSequence] : [ackWith(missed), store.lastSequence];
-    const flush = sequence === 0 ? undefined : store.durable(sequence, replica.ownership.durability(hint.epoch));
+    const flush = sequence === 0 ? undefined : store.durable(sequence, replicas.ownership.durability(hint.epoch));
     return request.replyAfter(flush, answer);
   };
 }
@@ -226,14 +226,14 @@ export function hintHandler({ fallback, store, admit, replica }: HintHandlerNeed
  * Returns what the hints hold of a key, once that is durable. An empty answer proves nothing. It waits like other reads, because the hints of an
  * older data folder must be examined first (rule C9).
  */
-export function readHintHandler({ hints, store, admit, replica }: HintHandlerNeeds): RequestHandler {
+export function readHintHandler({ hints, store, admit, replicas }: HintHandlerNeeds): RequestHandler {
   const out = new ByteWriter();
   return async (body, request) => {
     const address = readReadRequest(body);
     admit('readHint', address);
     const hint = hints.mergedHint(address.key);
     if (hint !== undefined && hint.sequence !== 0)
-      await store.durable(hint.sequence, replica.ownership.durability(address.epoch));
+      await store.durable(hint.sequence, replicas.ownership.durability(address.epoch));
     writeHintAnswer(out.reset(), hint);
     request.reply(out.view());
   };

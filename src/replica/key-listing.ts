@@ -20,7 +20,7 @@ import { type Clock, pause, type Store } from '../ports.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import type { Admit } from './admission.ts';
 import { decodeStored } from './damaged-records.ts';
-import type { Replica } from './replica.ts';
+import type { Replicas } from './replicas.ts';
 
 /** `buckets`: the name of each bucket that has keys, followed by a NUL. */
 export type Listed = 'keys' | 'values' | 'buckets';
@@ -46,7 +46,7 @@ export interface OwnedPage extends KeyPage<ListedKey> {
 }
 
 export interface ListNeeds {
-  readonly replica: Replica;
+  readonly replicas: Replicas;
   readonly store: Store;
   readonly clock: Clock;
   readonly admit: Admit;
@@ -73,12 +73,12 @@ const KEPT_BYTES = 4096;
  * were too few: 1.3 are read for each listed key, as long as the page has several keys of each partition.
  */
 export async function listOwned(needs: ListNeeds, request: ListRequest, withinMs: number): Promise<OwnedPage> {
-  const { replica, store, clock, admit, permissions } = needs;
+  const { replicas, store, clock, admit, permissions } = needs;
   const { epoch, range, limit, listed } = request;
   const isServed = ({ partition }: { readonly partition: Partition }): boolean => {
     admit('list', { epoch, partition });
     // If a record is damaged, another owner has to list the partition.
-    return permissions.isReadable(partition) && replica.copy(partition).damaged.size === 0;
+    return permissions.isReadable(partition) && replicas.of(partition).damaged.size === 0;
   };
   const endMs = clock.monotonicMs() + withinMs / 2;
   let walks = request.partitions
@@ -107,7 +107,7 @@ export async function listOwned(needs: ListNeeds, request: ListRequest, withinMs
     limit,
   );
   const shown = listed === 'values' ? withContainers(needs, page) : page;
-  await store.durable(store.lastSequence, replica.ownership.durability(epoch));
+  await store.durable(store.lastSequence, replicas.ownership.durability(epoch));
   return { ...shown, partitions: [...served] };
 }
 
@@ -135,8 +135,8 @@ class PartitionWalk {
     this.end = to;
     this.passed = from;
     // The store scans from after a key.
-    const copy = needs.replica.copy(partition);
-    this.take(from, copy.causalClock, () => copy.container(from));
+    const replica = needs.replicas.of(partition);
+    this.take(from, replica.causalClock, () => replica.container(from));
   }
 
   get next(): ObjectKey | undefined {
@@ -159,8 +159,8 @@ class PartitionWalk {
   }
 
   private look(count: number): number {
-    const { store, replica } = this.needs;
-    const { causalClock } = replica.copy(this.partition);
+    const { store, replicas } = this.needs;
+    const { causalClock } = replicas.of(this.partition);
     const found = store.scanValues(this.partition, this.passed, count, LOOK_BYTES);
     if (found.length === 0) this.isOver = true;
     let bytes = 0;
@@ -193,34 +193,34 @@ class PartitionWalk {
 
   /** Undefined if there is nothing to show, and for a damaged record, which is noted. */
   private visible(key: ObjectKey, read: () => Container): Container | undefined {
-    const { replica } = this.needs;
+    const { replicas } = this.needs;
     try {
       const stored = read();
-      return replica.visible(key, stored.siblings).length > 0 ? stored : undefined;
+      return replicas.visible(key, stored.siblings).length > 0 ? stored : undefined;
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
-      replica.copy(this.partition).damaged.note(key);
+      replicas.of(this.partition).damaged.note(key);
       return undefined;
     }
   }
 }
 
 /** Adds the stored values to the keys. The page ends where they exceed the limit. */
-function withContainers({ replica }: ListNeeds, page: KeyPage<ScannedKey>): KeyPage<ListedKey> {
+function withContainers({ replicas }: ListNeeds, page: KeyPage<ScannedKey>): KeyPage<ListedKey> {
   const entries: ListedKey[] = [];
   let bytes = 0;
   for (const scanned of page.entries) {
-    const { key, container = containerNow(replica, scanned) } = scanned;
+    const { key, container = containerNow(replicas, scanned) } = scanned;
     bytes += versionBytes(container.siblings);
     if (bytes > PAGE_BYTES && entries.length > 0) return { entries, next: key };
-    if (replica.visible(key, container.siblings).length > 0) entries.push({ key, container });
+    if (replicas.visible(key, container.siblings).length > 0) entries.push({ key, container });
   }
   return { entries, next: page.next };
 }
 
-function containerNow(replica: Replica, { partition, key }: ScannedKey): Container {
-  const copy = replica.copy(partition);
-  return fill(copy.container(key), copy.causalClock);
+function containerNow(replicas: Replicas, { partition, key }: ScannedKey): Container {
+  const replica = replicas.of(partition);
+  return fill(replica.container(key), replica.causalClock);
 }
 
 const LISTED = ['keys', 'values', 'buckets'] as const satisfies readonly ListRequest['listed'][];

@@ -69,7 +69,7 @@ export class NewVersions {
   }
 
   /** The age of a write that was applied before, as `dot`. Undefined if it has been replaced since. */
-  blindAgain(write: ClientWrite, dot: Dot, container: Container): BlindWrite | undefined {
+  blindOfRetry(write: ClientWrite, dot: Dot, container: Container): BlindWrite | undefined {
     const version = write.change.kind === 'operate' ? undefined : versionOf(container, dot);
     return version === undefined ? undefined : this.blind(write, headOf(version).stamp, true);
   }
@@ -113,7 +113,7 @@ export class NewVersions {
   }
 
   /** The dots under which the write was applied before, by its `Idempotency-Key`. Errors: idempotency-mismatch if that was another write. */
-  dotsOfFirstCopy(write: ClientWrite, { siblings }: Container): readonly Dot[] | undefined {
+  dotsOfFirstAttempt(write: ClientWrite, { siblings }: Container): readonly Dot[] | undefined {
     const { idempotencyKey, change } = write;
     if (idempotencyKey === undefined) return undefined;
     const receipt =

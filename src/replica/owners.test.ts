@@ -32,8 +32,8 @@ import { openTestStore } from '../storage/storage-builders.ts';
 import { loadHashes } from '../system/hash.ts';
 import { siblingHash } from './content-hash.ts';
 import { NewVersions } from './new-versions.ts';
-import { type LocalWrite, Replica } from './replica.ts';
 import { clientWrite, plainVersions } from './replica-builders.ts';
+import { type LocalWrite, Replicas } from './replicas.ts';
 
 const address = { epoch: epoch(1), partition: partition(0), key: objectKey('b', 'k') };
 const hashes = await loadHashes();
@@ -49,7 +49,7 @@ const members = (count: number): readonly Step[] => Array.from({ length: count }
 class Owner {
   private constructor(
     readonly number: number,
-    readonly replica: Replica,
+    readonly replicas: Replicas,
   ) {}
 
   static async open(number: number, until = NO_STAMP): Promise<Owner> {
@@ -68,14 +68,14 @@ class Owner {
       ...hashes,
     };
     const { store } = await openTestStore();
-    const replica = new Replica({
+    const replicas = new Replicas({
       ...{ self: nodeId(`n${number}`), store, limits, clock: { monotonicMs: () => 0 }, currentView: () => view },
       ...{ ...plainVersions(until, () => nowMs), versions: new NewVersions(needs) },
-      ...{ hashOf: siblingHash(hashes.checksum32), ownActor: () => undefined, forgot: () => {} },
+      ...{ hashOf: siblingHash(hashes.checksum32), ownActor: () => undefined, onOwnWriteLost: () => {} },
     });
-    replica.copy(address.partition).content.beginScan();
-    replica.copy(address.partition).content.endScan();
-    return new Owner(number, replica);
+    replicas.of(address.partition).content.beginScan();
+    replicas.of(address.partition).content.endScan();
+    return new Owner(number, replicas);
   }
 
   operate(
@@ -84,40 +84,40 @@ class Owner {
     more: { ttlMs?: number; idempotencyKey?: string; context?: DotSet } = {},
   ) {
     const change = { kind: 'operate', operation: { type, steps } } as const;
-    return this.replica.coordinate({ ...clientWrite(address, ''), change, ...more }, actor(this.number));
+    return this.replicas.coordinate({ ...clientWrite(address, ''), change, ...more }, actor(this.number));
   }
 
   take({ dots, change, filled }: LocalWrite): void {
     try {
-      this.replica.merge({ ...address, dots, container: change ?? filled, changeAt: change && filled.context });
+      this.replicas.merge({ ...address, dots, container: change ?? filled, changeAt: change && filled.context });
     } catch (error) {
       if (!(error instanceof MissingVersions)) throw error;
-      this.replica.merge({ ...address, dots, container: filled });
+      this.replicas.merge({ ...address, dots, container: filled });
     }
   }
 
   /** Merges the other owner's container of the key, as a read repair does. */
   exchange(other: Owner): void {
-    this.replica.merge({ ...address, dots: [], container: other.filled });
+    this.replicas.merge({ ...address, dots: [], container: other.filled });
   }
 
   /** Merges the writes that it lacks and the other owner has, as anti-entropy does. */
   pull(other: Owner): void {
     const missing = subtract(other.causalClock, this.causalClock);
     if (missing.length > 0)
-      this.replica
-        .copy(address.partition)
-        .mergeSynced(address.key, other.replica.copy(address.partition).container(address.key), other.causalClock, [
+      this.replicas
+        .of(address.partition)
+        .mergeSynced(address.key, other.replicas.of(address.partition).container(address.key), other.causalClock, [
           ...dotsIn(missing),
         ]);
   }
 
   get causalClock(): DotSet {
-    return this.replica.read(address).causalClock;
+    return this.replicas.read(address).causalClock;
   }
 
   get filled(): Container {
-    return fill(this.replica.copy(address.partition).container(address.key), this.causalClock);
+    return fill(this.replicas.of(address.partition).container(address.key), this.causalClock);
   }
 
   /** What a read tells the client. */
@@ -128,7 +128,7 @@ class Owner {
 
   /** Whatever the key holds. */
   get shown(): string {
-    const siblings = this.replica.visible(address.key, this.filled.siblings);
+    const siblings = this.replicas.visible(address.key, this.filled.siblings);
     const values = siblings
       .filter(({ version }) => !isPart(version))
       .map(({ version }) => decodeVersion(version).value);
@@ -140,7 +140,7 @@ class Owner {
   }
 
   valueOf({ siblings }: Container): unknown {
-    const [value] = mergedValues(this.replica.visible(address.key, siblings));
+    const [value] = mergedValues(this.replicas.visible(address.key, siblings));
     return value === undefined ? undefined : JSON.parse(value.json);
   }
 }
@@ -190,7 +190,7 @@ describe('a large counter, set or map', () => {
     for (let i = 0; i < 100; i++)
       two.take(one.operate('counter', [increment(1)], { ttlMs: 1000, idempotencyKey: `${i}` }));
     nowMs = 2000;
-    one.replica.copy(address.partition).dropEnded(address.key, nowMs, () => true);
+    one.replicas.of(address.partition).dropEnded(address.key, nowMs, () => true);
     two.take(one.operate('counter', [increment(1)]));
     expect([one.value, two.value]).toEqual([1, 1]);
   });
@@ -301,7 +301,7 @@ describe.each([
       const written: (LocalWrite & { readonly stamp: Stamp })[] = [];
       const check = () => {
         const known = all.map(
-          (owner) => [owner.causalClock, owner.replica.copy(address.partition).contentHash()] as const,
+          (owner) => [owner.causalClock, owner.replicas.of(address.partition).contentHash()] as const,
         );
         for (const [causalClock, hash] of known)
           for (const [other, otherHash] of known)
@@ -310,7 +310,7 @@ describe.each([
       const dropEnded = (owner: Owner) => {
         const unheard = written.filter(({ dots }) => !isSubset(dotSetOf(dots), owner.causalClock));
         const isStable = (upTo: Stamp) => late.length === 0 && unheard.every((one) => one.stamp > upTo);
-        owner.replica.copy(address.partition).dropEnded(address.key, nowMs, isStable);
+        owner.replicas.of(address.partition).dropEnded(address.key, nowMs, isStable);
       };
       for (const [i, { what, at: by, arrives, ttlMs, pick }] of happenings.entries()) {
         if (what === 'late message') late.splice(pick % Math.max(1, late.length), 1)[0]?.();
@@ -351,7 +351,7 @@ describe.each([
       isRemoval ? undefined : `${i}`,
       pick % 2 === 0 ? undefined : owner.filled.context,
     );
-    return owner.replica.coordinate({ ...request, ...(isRemoval ? {} : more) }, actor(owner.number));
+    return owner.replicas.coordinate({ ...request, ...(isRemoval ? {} : more) }, actor(owner.number));
   };
 });
 
@@ -393,7 +393,7 @@ describe('a value that expires', () => {
     expect([one.value, two.value]).toEqual([1, 1]);
     one.take(two.operate('counter', [increment(1)]));
     two.take(one.operate('counter', [increment(1)]));
-    for (const { replica } of [one, two]) replica.copy(address.partition).dropEnded(address.key, nowMs, () => true);
+    for (const { replicas } of [one, two]) replicas.of(address.partition).dropEnded(address.key, nowMs, () => true);
     expect([one.value, two.value]).toEqual([3, 3]);
   });
 
@@ -477,7 +477,7 @@ describe('a deleted counter', () => {
         } else if (kind === 'delete') {
           const read = reads[pick % (reads.length + 1)];
           seen.push((read ?? owner.read()).context);
-          send(owner, owner.replica.coordinate({ ...clientWrite(address, undefined), ...read }, actor(owner.number)));
+          send(owner, owner.replicas.coordinate({ ...clientWrite(address, undefined), ...read }, actor(owner.number)));
         } else for (const { to, write } of late.splice(pick % Math.max(1, late.length), 1)) to.take(write);
       }
       for (const { to, write } of late) to.take(write);
@@ -485,7 +485,7 @@ describe('a deleted counter', () => {
       const total = left.length === 0 ? undefined : left.reduce((sum, { by }) => sum + by, 0);
       for (const owner of all) {
         expect(owner.value).toBe(total);
-        owner.replica.copy(address.partition).dropEnded(address.key, nowMs, () => true);
+        owner.replicas.of(address.partition).dropEnded(address.key, nowMs, () => true);
         expect(owner.value).toBe(total);
         if (total === undefined) expect(owner.filled.siblings).toEqual([]);
       }
@@ -500,7 +500,7 @@ describe('a deleted counter', () => {
     two.take({ covered, dots, sums, ...counted });
     two.take(one.operate('counter', [increment(5)]));
     const seen = { context: addDots(covered, dots), sums };
-    one.take(two.replica.coordinate({ ...clientWrite(address, undefined), ...seen }, actor(2)));
+    one.take(two.replicas.coordinate({ ...clientWrite(address, undefined), ...seen }, actor(2)));
     expect([one.value, two.value]).toEqual([5, 5]);
   });
 
@@ -510,7 +510,7 @@ describe('a deleted counter', () => {
     one.operate('counter', [increment(1)]);
     const { covered, dots, sums } = one.operate('counter', [increment(3)], { context });
     const seen = { context: addDots(covered, dots), sums };
-    one.replica.coordinate({ ...clientWrite(address, undefined), ...seen }, actor(1));
+    one.replicas.coordinate({ ...clientWrite(address, undefined), ...seen }, actor(1));
     expect(one.value).toBe(4);
   });
 });
@@ -522,7 +522,7 @@ it('a removal that waits is not taken away by a delete at an owner that has yet 
   const token = sealContext(address.key, removed.filled.context, NO_STAMP, removed.filled.siblings, mac);
   const context = openContext(address.key, token, mac)?.context;
   const three = await Owner.open(3);
-  const deleted = three.replica.coordinate(clientWrite(address, undefined, context), actor(3));
+  const deleted = three.replicas.coordinate(clientWrite(address, undefined, context), actor(3));
   for (const write of [removed, deleted, added]) for (const owner of [one, three]) owner.take(write);
   expect([one.value, three.value]).toEqual([undefined, undefined]);
 });

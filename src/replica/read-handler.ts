@@ -5,10 +5,10 @@ import type { Clock, Store } from '../ports.ts';
 import { readReadRequest, writeReadAnswer, writeReadDigest } from '../protocol.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import type { Admit } from './admission.ts';
-import type { Replica } from './replica.ts';
+import type { Replicas } from './replicas.ts';
 
 export interface ReadHandlerNeeds {
-  readonly replica: Replica;
+  readonly replicas: Replicas;
   readonly store: Store;
   readonly clock: Clock;
   readonly admit: Admit;
@@ -21,7 +21,7 @@ const DIGEST_BYTES = 1024;
 
 /** Answers another node's read with this replica's clock and stored container, once both are durable (rule C7). */
 export function readHandler(needs: ReadHandlerNeeds): RequestHandler {
-  const { replica, store, clock, admit, permissions, digestBytes = DIGEST_BYTES } = needs;
+  const { replicas, store, clock, admit, permissions, digestBytes = DIGEST_BYTES } = needs;
   const out = new ByteWriter();
   return (body, request) => {
     const address = readReadRequest(body);
@@ -31,8 +31,8 @@ export function readHandler(needs: ReadHandlerNeeds): RequestHandler {
     return isEnough || permissions.isReadable(partition) ? answer() : answerWhenReadable();
 
     async function answer(): Promise<void> {
-      const snapshot = replica.read(address);
-      if (snapshot.sequence !== 0) await store.durable(snapshot.sequence, replica.ownership.durability(address.epoch));
+      const snapshot = replicas.read(address);
+      if (snapshot.sequence !== 0) await store.durable(snapshot.sequence, replicas.ownership.durability(address.epoch));
       const { stored } = snapshot;
       if (digest && stored !== undefined && stored.length > digestBytes)
         writeReadDigest(out.reset(), snapshot, decodeContainer(stored));

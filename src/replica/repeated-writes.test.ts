@@ -14,8 +14,8 @@ import { decodeVersion } from '../core/kinds/version.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import { openTestStore } from '../storage/storage-builders.ts';
 import { NewVersions } from './new-versions.ts';
-import { type LocalWrite, Replica } from './replica.ts';
 import { clientWrite, plainVersions } from './replica-builders.ts';
+import { type LocalWrite, Replicas } from './replicas.ts';
 
 const address = { epoch: epoch(1), partition: partition(0), key: objectKey('b', 'k') };
 const view = new MembershipView(new History(createCommand()).present);
@@ -29,7 +29,7 @@ class Owner {
   private constructor(
     private readonly number: number,
     private readonly versions: NewVersions,
-    private readonly replica: Replica,
+    private readonly replicas: Replicas,
   ) {}
 
   static async open(number: number): Promise<Owner> {
@@ -44,27 +44,27 @@ class Owner {
     });
     const { store, clock } = await openTestStore();
     const limits = { siblings: 100, objectBytes: 1e6, valueBytes: 1e6 };
-    const replica = new Replica({
+    const replicas = new Replicas({
       ...{ self: nodeId(`n${number}`), store, limits, clock, currentView: () => view },
-      ...{ ...plainVersions(), versions, hashOf: () => 0, ownActor: () => undefined, forgot: () => {} },
+      ...{ ...plainVersions(), versions, hashOf: () => 0, ownActor: () => undefined, onOwnWriteLost: () => {} },
       ...{ lastWinsUntil: () => until, settingsKnownUntil: () => stamp },
     });
-    return new Owner(number, versions, replica);
+    return new Owner(number, versions, replicas);
   }
 
   write(idempotencyKey: string | undefined, value: string | undefined, context?: DotSet): LocalWrite {
     const write = { ...clientWrite(address, value, context), idempotencyKey };
-    return this.replica.coordinate(write, actor(this.number));
+    return this.replicas.coordinate(write, actor(this.number));
   }
 
   take({ dots, filled }: LocalWrite): void {
-    this.replica.merge({ ...address, dots, container: filled });
+    this.replicas.merge({ ...address, dots, container: filled });
   }
 
   /** Takes the write from its coordinator, and adds what it names to what others have named (C13). */
   acknowledge({ dot, dots, filled, blind }: LocalWrite, before?: MissedWrites): MissedWrites | undefined {
     let all = before;
-    this.replica.merge({ ...address, dots, container: filled, blind }, (named) => {
+    this.replicas.merge({ ...address, dots, container: filled, blind }, (named) => {
       all = addMissed(all, named, dot);
     });
     return all;
@@ -73,27 +73,27 @@ class Owner {
   /** The second write of a blind one. */
   cover({ dot, blind }: LocalWrite, missed: MissedWrites | undefined): LocalWrite[] {
     if (blind === undefined || missed === undefined || missed.dots.length === 0) return [];
-    this.replica.mergeToCover(address, missed.container);
+    this.replicas.mergeBeforeDelete(address, missed.container);
     const stamp = secondStamp(blind, hasDot(missed.dots, dot));
-    return [this.replica.coordinate({ ...clientWrite(address, undefined, missed.dots), stamp }, actor(this.number))];
+    return [this.replicas.coordinate({ ...clientWrite(address, undefined, missed.dots), stamp }, actor(this.number))];
   }
 
   get shown(): string[] {
-    const siblings = this.replica.visible(address.key, this.filled.siblings);
+    const siblings = this.replicas.visible(address.key, this.filled.siblings);
     return siblings.map(({ version }) => Buffer.from(decodeVersion(version).value).toString());
   }
 
   get causalClock(): DotSet {
-    return this.replica.read(address).causalClock;
+    return this.replicas.read(address).causalClock;
   }
 
   get filled() {
-    return fill(this.replica.copy(address.partition).container(address.key), this.causalClock);
+    return fill(this.replicas.of(address.partition).container(address.key), this.causalClock);
   }
 
   knows(idempotencyKey: string): boolean {
     const write = { ...clientWrite(address, ''), idempotencyKey };
-    return this.versions.dotsOfFirstCopy(write, this.filled) !== undefined;
+    return this.versions.dotsOfFirstAttempt(write, this.filled) !== undefined;
   }
 }
 

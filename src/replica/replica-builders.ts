@@ -6,13 +6,13 @@ import type { MembershipView } from '../membership/membership-view.ts';
 import type { ForwardedWrite, KeyAddress } from '../protocol.ts';
 import { openTestStore } from '../storage/storage-builders.ts';
 import { NewVersions } from './new-versions.ts';
-import { Replica, type ReplicaNeeds } from './replica.ts';
+import { Replicas, type ReplicasDeps } from './replicas.ts';
 
 /** For tests: what a replica needs to know of versions. By default, siblings are kept, and nothing expires. */
 export function plainVersions(
   until: Stamp = NO_STAMP,
   nowMs = () => 0,
-): Pick<ReplicaNeeds, 'versions' | 'lastWinsUntil' | 'settingsKnownUntil' | 'nowMs'> {
+): Pick<ReplicasDeps, 'versions' | 'lastWinsUntil' | 'settingsKnownUntil' | 'nowMs'> {
   const lastWinsUntil = () => until;
   let last = NO_STAMP;
   const stamps = {
@@ -44,14 +44,14 @@ export function clientWrite(address: KeyAddress, text: string | undefined, conte
 }
 
 /** For tests: the replica of n1 with an empty store. */
-export async function openReplica(currentView: () => MembershipView): Promise<Replica> {
+export async function openReplica(currentView: () => MembershipView): Promise<Replicas> {
   const { store, clock } = await openTestStore();
-  return new Replica({
+  return new Replicas({
     ...{ self: nodeId('n1'), store, clock, currentView, ...plainVersions(), hashOf: () => 0 },
     ...{
       limits: { siblings: 10, objectBytes: 10_000, valueBytes: 10_000 },
       ownActor: () => undefined,
-      forgot: () => {},
+      onOwnWriteLost: () => {},
     },
   });
 }

@@ -19,10 +19,10 @@ import {
 import type { Calls } from '../rpc/calls.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import type { Admit } from './admission.ts';
-import type { Replica } from './replica.ts';
+import type { Replicas } from './replicas.ts';
 
-export interface TakeInNeeds {
-  readonly replica: Replica;
+export interface IngestDeps {
+  readonly replicas: Replicas;
   readonly store: Store;
   readonly admit: Admit;
   readonly permissions: Pick<Permissions, 'isCatchingUp'>;
@@ -33,24 +33,24 @@ export interface TakeInNeeds {
  * a blind write has yet to replace something, or may have to.
  * Errors: conflict, not-ready, overloaded, disk-full, storage-failed, MissingVersions; nothing was stored.
  */
-export type TakeIn = (write: ReplicateRequest, tell?: (missed: MissedWrites) => void) => Promise<void> | undefined;
+export type IngestWrite = (write: ReplicateRequest, tell?: (missed: MissedWrites) => void) => Promise<void> | undefined;
 
 /** The entry point for replicated writes, including those that this node sends to itself. */
-export function writeIntake({ replica, store, admit, permissions }: TakeInNeeds): TakeIn {
+export function writeIngester({ replicas, store, admit, permissions }: IngestDeps): IngestWrite {
   return (write, tell) => {
     admit('replicate', write);
     const replacesMore = tell !== undefined && write.blind?.stamp !== NO_STAMP;
-    const isWhole = !replacesMore || !permissions.isCatchingUp(write.partition);
-    if (!isWhole) tell?.(MAYBE_MISSED);
-    const sequence = replica.merge(write, isWhole ? tell : (missed) => tell?.({ ...missed, isAll: false }));
+    const hasAllData = !replacesMore || !permissions.isCatchingUp(write.partition);
+    if (!hasAllData) tell?.(MAYBE_MISSED);
+    const sequence = replicas.merge(write, hasAllData ? tell : (missed) => tell?.({ ...missed, isAll: false }));
     if (sequence === 0) return undefined;
     // The sender deletes a delivered hint after this, so the write must be on disk, whatever the durability setting (H17).
-    return store.durable(sequence, write.delivery === true ? 'flush' : replica.ownership.durability(write.epoch));
+    return store.durable(sequence, write.delivery === true ? 'flush' : replicas.ownership.durability(write.epoch));
   };
 }
 
 /** Serves `METHOD.replicate`. */
-export function replicateHandler(takeIn: TakeIn, store: Pick<Store, 'causalClock'>): RequestHandler {
+export function replicateHandler(ingest: IngestWrite, store: Pick<Store, 'causalClock'>): RequestHandler {
   return (body, request) => {
     try {
       const write = readReplicateRequest(body);
@@ -59,8 +59,8 @@ export function replicateHandler(takeIn: TakeIn, store: Pick<Store, 'causalClock
       const tell = (missed: MissedWrites): void => {
         answer = ackWith(missed);
       };
-      const flush = takeIn(write, write.blind && tell);
-      if (write.changeAt !== undefined) answer = lacking(write.changeAt, store.causalClock(write.partition));
+      const flush = ingest(write, write.blind && tell);
+      if (write.changeAt !== undefined) answer = lackingReply(write.changeAt, store.causalClock(write.partition));
       return request.replyAfter(flush, answer);
     } catch (error) {
       if (!(error instanceof MissingVersions)) throw error;
@@ -70,7 +70,7 @@ export function replicateHandler(takeIn: TakeIn, store: Pick<Store, 'causalClock
 }
 
 /** Names the writes that this owner lacks. The coordinator knows whether one of them is to the same key. */
-function lacking(theirClock: DotSet, causalClock: DotSet): Uint8Array {
+function lackingReply(theirClock: DotSet, causalClock: DotSet): Uint8Array {
   const dots = subtract(theirClock, causalClock);
   return dots.length === 0 ? ACK : lackingWrites(dots);
 }
@@ -78,11 +78,11 @@ function lacking(theirClock: DotSet, causalClock: DotSet): Uint8Array {
 export interface ReplicateNeeds {
   readonly self: NodeId;
   readonly calls: Calls;
-  readonly takeIn: TakeIn;
+  readonly ingest: IngestWrite;
 }
 
 /** `failure` says in human-readable form why the owner has not stored the write durably; undefined if it has. */
-export type Replicated = (failure: string | undefined) => void;
+export type ReplicateCallback = (failure: string | undefined) => void;
 
 const message = new ByteWriter();
 
@@ -91,13 +91,13 @@ const message = new ByteWriter();
  * once, which may be before this returns if the owner is this node.
  */
 export function replicate(
-  { self, calls, takeIn }: ReplicateNeeds,
+  { self, calls, ingest }: ReplicateNeeds,
   owner: NodeId,
   write: ReplicateRequest,
   timeoutMs: number,
-  done: Replicated,
+  done: ReplicateCallback,
 ): void {
-  if (owner === self) return replicateHere(calls, takeIn, write, done);
+  if (owner === self) return replicateLocally(calls, ingest, write, done);
   writeReplicateRequest(message.reset(), write);
   calls.call(owner, METHOD.replicate, message.view(), timeoutMs, (outcome) => {
     if (outcome.kind === 'reply') done(undefined);
@@ -105,10 +105,10 @@ export function replicate(
   });
 }
 
-function replicateHere(calls: Calls, takeIn: TakeIn, write: ReplicateRequest, done: Replicated): void {
+function replicateLocally(calls: Calls, ingest: IngestWrite, write: ReplicateRequest, done: ReplicateCallback): void {
   if (calls.isStopped) return done('this node stops');
   try {
-    const flush = takeIn(write);
+    const flush = ingest(write);
     if (flush === undefined) return done(undefined);
     flush.then(
       () => done(undefined),

@@ -226,7 +226,7 @@ export function writeHandler(needs: EventualNeeds): RequestHandler {
   return coordinatorHandler<AppliedWrite>(needs, (body, view, from) => {
     const write = readForwardedWrite(body);
     if (write.sloppy && !view.owns(needs.self, write.partition)) needs.fallback.check(write);
-    else needs.replica.ownership.check(write);
+    else needs.replicas.ownership.check(write);
     requireKnownQuorum(view, { total: write.w, owners: write.pw });
     const plan = needs.plans.plan(view, write.partition, write.sloppy, write);
     const zone = view.member(from)?.zone ?? '';

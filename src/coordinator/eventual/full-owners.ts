@@ -10,15 +10,15 @@ import type { WriteNeeds, WriteTask } from './write-operation.ts';
  * Errors: Refusal if this node is full too and the write would add data, since another owner may have more of the key;
  * those of `Replica.coordinate`.
  */
-export function withFullOwners({ permissions, replica, store, plans }: WriteNeeds, task: WriteTask): WriteTask {
+export function withFullOwners({ permissions, replicas, store, plans }: WriteNeeds, task: WriteTask): WriteTask {
   const { view, write, plan } = task;
   if (!plan.passedOver.some(({ seen }) => seen === NO_ROOM)) return task;
   const actor = permissions.actorOf(write.partition);
   if (plan.here === undefined || !isOwner(plan.here) || actor === undefined) return task;
   const wouldAccept = plan.passedOver.every(({ seen, owner }) => seen !== NO_ROOM || acceptsReducingWrites(owner));
   try {
-    replica.ownership.check({ epoch: view.epoch, partition: write.partition });
-    if (wouldAccept && !replica.wouldGrow(write, actor))
+    replicas.ownership.check({ epoch: view.epoch, partition: write.partition });
+    if (wouldAccept && !replicas.wouldGrow(write, actor))
       return { ...task, plan: plans.plan(view, write.partition, write.sloppy, { ...write, change: DELETE }) };
   } catch (error) {
     throw error instanceof StoreError ? notApplied(error) : error;

@@ -50,9 +50,9 @@ export function beginWrite(needs: Needs, task: WriteTask, listener: OutcomeListe
 }
 
 async function readThenWrite(needs: Needs, task: WriteTask, listener: OutcomeListener<AppliedWrite>): Promise<void> {
-  const copy = new ByteWriter();
-  writeForwardedWrite(copy, task.write);
-  const write = readForwardedWrite(new ByteReader(copy.view()));
+  const encoded = new ByteWriter();
+  writeForwardedWrite(encoded, task.write);
+  const write = readForwardedWrite(new ByteReader(encoded.view()));
   const endMs = needs.clock.monotonicMs() + task.timeoutMs;
   const plannedAgain = (): WriteTask => {
     if (needs.calls.isStopped) throw new Refusal('not-ready', 'this node is stopping');
@@ -74,7 +74,7 @@ function mustLookUp(needs: Needs, task: WriteTask): boolean {
   if (context !== undefined && lastWinsUntil(view.state, key) !== LAST_WRITE_WINS) return false;
   const r = majorityAwaitedBy(task);
   if (r === undefined || !isAvailable(needs, task, r)) return false;
-  const held = orRefuse(() => needs.replica.copy(partition).container(key));
+  const held = orRefuse(() => needs.replicas.of(partition).container(key));
   return !remembers(held, write);
 }
 
@@ -92,8 +92,8 @@ async function findFirstAttempt(needs: Needs, task: WriteTask): Promise<void> {
   const found = { epoch: view.epoch, partition, key, dots: [], container };
   orRefuse(() => {
     rejectEventualWrite(needs.currentView(), found);
-    needs.replica.ownership.check(found);
-    needs.replica.merge(found);
+    needs.replicas.ownership.check(found);
+    needs.replicas.merge(found);
   });
 }
 
@@ -142,10 +142,10 @@ function catchUp(needs: Needs, { write: { key }, timeoutMs }: WriteTask): Promis
  * Whether this node has missed the latest writes that the client has seen. The client's context only has the receipts of these. Those of the writes
  * that they have replaced would be lost.
  */
-function lacksReceipts({ replica }: Needs, write: ForwardedWrite): boolean {
+function lacksReceipts({ replicas }: Needs, write: ForwardedWrite): boolean {
   const { receipts = NO_FACTS.receipts, partition } = write;
   if (receipts.length === 0) return false;
-  const { causalClock } = replica.copy(partition);
+  const { causalClock } = replicas.of(partition);
   return receipts.every(({ dot }) => !hasDot(causalClock, dot));
 }
 
@@ -154,13 +154,15 @@ function lacksReceipts({ replica }: Needs, write: ForwardedWrite): boolean {
  * would cost a read for every write until they are back.
  */
 function isBehind(needs: Needs, view: MembershipView, partition: Partition): boolean {
-  const { self, replica, detector, clock } = needs;
-  const copy = replica.copy(partition);
+  const { self, replicas, detector, clock } = needs;
+  const replica = replicas.of(partition);
   const others = view.allOwnersOf(partition).filter(({ id }) => id !== self);
   const unheard = others.filter(({ id }) => {
-    const { latestSync: latest } = copy.peer(id);
+    const { latestSync: latest } = replica.peer(id);
     return (
-      latest === undefined || latest.startedMs < detector.resumedMs || !isSubset(latest.causalClock, copy.causalClock)
+      latest === undefined ||
+      latest.startedMs < detector.resumedMs ||
+      !isSubset(latest.causalClock, replica.causalClock)
     );
   });
   if (unheard.length === 0) return false;

@@ -12,7 +12,7 @@ import { type ErrorCode, StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { Timer } from '../../ports.ts';
 import type { KeyAddress, ReplicateRequest } from '../../protocol.ts';
-import type { Replicated } from '../../replica/replicate.ts';
+import type { ReplicateCallback } from '../../replica/replicate.ts';
 import type { GetRequest, GetResult, QuorumReport, SiblingView } from '../api.ts';
 import { type AskedAs, explained, ReadTimeline } from '../explanation.ts';
 import { type OwnNode, requireView, zoneHere } from '../own-node.ts';
@@ -322,7 +322,7 @@ class ReadOperation implements ReadListener {
     this.slowed();
     this.awaitDeadline();
     const update = this.updateFor(behind);
-    const bring = (owner: NodeId, done: Replicated) => this.bring(owner, update, done);
+    const bring = (owner: NodeId, done: ReplicateCallback) => this.bring(owner, update, done);
     const own = {
       needed,
       behind: behind.map(({ node }) => node.id),
@@ -340,7 +340,7 @@ class ReadOperation implements ReadListener {
     });
   }
 
-  private bring(owner: NodeId, update: ReplicateRequest, done: Replicated): void {
+  private bring(owner: NodeId, update: ReplicateRequest, done: ReplicateCallback): void {
     this.timeline?.writesBack(owner);
     this.needs.readRepairs.writeBack(owner, update, this.leftMs(), (failure) => {
       this.timeline?.wroteBack(owner, failure);

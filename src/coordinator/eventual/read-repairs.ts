@@ -1,7 +1,7 @@
 import type { NodeId } from '../../core/ids.ts';
 import type { Clock } from '../../ports.ts';
 import type { ReplicateRequest } from '../../protocol.ts';
-import { type Replicated, type ReplicateNeeds, replicate } from '../../replica/replicate.ts';
+import { type ReplicateCallback, type ReplicateNeeds, replicate } from '../../replica/replicate.ts';
 
 export interface ReadRepairsNeeds extends ReplicateNeeds {
   readonly clock: Clock;
@@ -56,7 +56,7 @@ export class ReadRepairs {
   }
 
   /** Sends a result to an owner before the response (H11). `done` may be called synchronously if the owner is this node. */
-  writeBack(owner: NodeId, update: ReplicateRequest, timeoutMs: number, done: Replicated): void {
+  writeBack(owner: NodeId, update: ReplicateRequest, timeoutMs: number, done: ReplicateCallback): void {
     this.counts.writtenBack++;
     replicate(this.needs, owner, { ...update, writeBack: true }, timeoutMs, done);
   }

@@ -6,7 +6,7 @@ import { messageOf, StoreError } from '../../errors.ts';
 import type { Durability, Sequence } from '../../ports.ts';
 import { type KeyAddress, METHOD, readHintAnswer, readReadAnswer, writeReadRequest } from '../../protocol.ts';
 import type { HintStore } from '../../replica/hint-store.ts';
-import type { Replica } from '../../replica/replica.ts';
+import type { Replicas } from '../../replica/replicas.ts';
 import type { KnownCluster, OwnData, PeerCalls } from '../own-node.ts';
 import { type Contact, isOwner, MALFORMED } from '../request-plan.ts';
 
@@ -103,7 +103,7 @@ interface Found {
 }
 
 function readHere(
-  { replica, hints, store }: OwnData,
+  { replicas, hints, store }: OwnData,
   contact: Contact,
   address: KeyAddress,
   durability: Durability,
@@ -111,7 +111,7 @@ function readHere(
 ): void {
   let found: Found | undefined;
   try {
-    found = isOwner(contact) ? copyOf(replica, address) : hintsOf(hints, address);
+    found = isOwner(contact) ? copyOf(replicas, address) : hintsOf(hints, address);
   } catch (error) {
     return listener.lost(contact, failureHere(error));
   }
@@ -124,8 +124,8 @@ function readHere(
   );
 }
 
-function copyOf(replica: Replica, address: KeyAddress): Found {
-  const { stored, causalClock, deletions, sequence } = replica.read(address);
+function copyOf(replicas: Replicas, address: KeyAddress): Found {
+  const { stored, causalClock, deletions, sequence } = replicas.read(address);
   const container = fill(stored === undefined ? EMPTY_CONTAINER : decodeContainer(stored), causalClock);
   return { container, late: lateDeletions(deletions), sequence };
 }

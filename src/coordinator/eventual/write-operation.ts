@@ -26,7 +26,7 @@ import {
 import { checkPace, rejectEventualWrite } from '../../replica/admission.ts';
 import type { LocalRequest } from '../../replica/client-write.ts';
 import type { Fallback } from '../../replica/fallback.ts';
-import type { LocalWrite } from '../../replica/replica.ts';
+import type { LocalWrite } from '../../replica/replicas.ts';
 import type { CallOutcome } from '../../rpc/calls.ts';
 import { notApplied, Refusal } from '../../rpc/refusal.ts';
 import type { OutcomeListener, QuorumReport } from '../api.ts';
@@ -157,14 +157,14 @@ export class WriteOperation {
   /** Stores the write atomically. If that fails because of what this node holds, another node may coordinate the write. */
   private storeHere(here: Contact, actor: Actor): LocalWrite {
     const { write } = this.task;
-    const { replica, fallback, store } = this.needs;
+    const { replicas, fallback, store } = this.needs;
     const before = store.lastSequence;
     try {
       // While another node was asked to coordinate the write, the partition may have moved, or its bucket may have become linearizable.
       rejectEventualWrite(this.needs.currentView(), { key: write.key, container: EMPTY_CONTAINER });
-      if (isOwner(here)) replica.ownership.check(this.address);
+      if (isOwner(here)) replicas.ownership.check(this.address);
       else fallback.check(this.address);
-      return isOwner(here) ? replica.coordinate(write, actor) : fallback.coordinate(write, here.owner.number, actor);
+      return isOwner(here) ? replicas.coordinate(write, actor) : fallback.coordinate(write, here.owner.number, actor);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       invariant(store.lastSequence === before, 'a step that fails stores nothing');
@@ -244,7 +244,7 @@ export class WriteOperation {
       if (written?.blind === undefined) {
         const lacking = decoded(() => readLackingWrites(answer));
         if (lacking === undefined) return this.lost(contact, MALFORMED);
-        if (this.needs.replica.mayConcern(this.address, lacking)) return this.sendWhole(contact);
+        if (this.needs.replicas.mayTouchKey(this.address, lacking)) return this.sendWhole(contact);
       } else {
         const missed = decoded(() => readMissedWrites(new ByteReader(Uint8Array.from(answer.rest()))));
         if (missed === undefined) return this.lost(contact, MALFORMED);
@@ -346,7 +346,7 @@ export class WriteOperation {
       // After a process pause, responses may be handled before the timer (H33).
       if (timeoutMs <= 0) throw new StoreError('deadline-exceeded', 'the write timed out');
       const { here } = task.plan;
-      if (here === undefined || isOwner(here)) needs.replica.mergeToCover(address, container);
+      if (here === undefined || isOwner(here)) needs.replicas.mergeBeforeDelete(address, container);
       else needs.fallback.keep({ ...address, dots: [], container, target: here.owner.number });
       new WriteOperation(needs, { ...task, write, timeoutMs }, { done, failed }).start();
     } catch (error) {

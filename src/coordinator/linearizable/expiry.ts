@@ -57,8 +57,8 @@ export class LinearizableExpiry {
   }
 
   private expiredVersion(partition: Partition, key: ObjectKey): Sibling | undefined {
-    const { replica, peerClocks } = this.needs;
-    const { siblings } = replica.copy(partition).container(key);
+    const { replicas, peerClocks } = this.needs;
+    const { siblings } = replicas.of(partition).container(key);
     const [accepted] = siblings;
     return areLinearizable(siblings) && hasExpired(accepted, peerClocks.nowMs()) ? accepted : undefined;
   }

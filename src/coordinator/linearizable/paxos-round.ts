@@ -242,14 +242,14 @@ export class PaxosRound extends PaxosOperation {
    * adds data: the others may have missed the one before. Errors: disk-full, unless this node and a quorum have space.
    */
   private ownersWithoutSpace(proposed: Sibling): readonly NodeId[] {
-    const { self, detector, store, replica } = this.needs;
+    const { self, detector, store, replicas } = this.needs;
     const { owners } = this.electorate;
     let fullOwners = owners.filter((owner) => owner !== self && detector.isFull(owner));
     if (isAbsent(proposed) || (fullOwners.length === 0 && store.hasRoomFor(proposed.version.length))) return NOBODY;
     const { present } = this.proposer;
     const before = present === undefined ? [] : [present];
     if (isGrowth(before, [proposed]))
-      replica.room.checkDisk(EMPTY_CONTAINER, { ...EMPTY_CONTAINER, siblings: [proposed] });
+      replicas.room.checkDisk(EMPTY_CONTAINER, { ...EMPTY_CONTAINER, siblings: [proposed] });
     else
       fullOwners = fullOwners.filter(
         (id) => !this.view.state.members.some((one) => one.id === id && acceptsReducingWrites(one)),

@@ -48,14 +48,14 @@ export class PromiseResolver {
   }
 
   private look(): void {
-    const { peerClocks, currentView, self, replica, permissions } = this.needs;
+    const { peerClocks, currentView, self, replicas, permissions } = this.needs;
     const view = currentView();
     if (view === undefined) return;
     // All changes of owners before the grant have arrived with it.
     if (permissions.actor !== undefined) this.promises.onRestart(view.partitionsOf(self));
     this.recovery.look(view);
     for (const { partition, key } of this.promises.olderThan(peerClocks.nowMs() - REQUEST_MS_MAX, KEYS_PER_LOOK)) {
-      const [accepted] = replica.copy(partition).container(key).siblings;
+      const [accepted] = replicas.of(partition).container(key).siblings;
       // A repair may have brought the promised version, or a later one.
       const isFulfilled = compareBallots(this.promises.of(partition, key), ballotOf(accepted)) <= 0;
       if (isFulfilled || !view.owns(self, partition)) this.promises.discard(partition, key);
@@ -131,7 +131,7 @@ class AcceptorRecovery {
   }
 
   private finishIfCaughtUp(partition: Partition, { inDoubtUntil, clocks }: FloorRound): void {
-    const own = this.needs.replica.copy(partition).causalClock;
+    const own = this.needs.replicas.of(partition).causalClock;
     if (![...clocks.values()].every((clock) => isSubset(clock, own))) return;
     this.promises.resolveDoubt(partition, inDoubtUntil);
     this.rounds.delete(partition);

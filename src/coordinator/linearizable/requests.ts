@@ -306,7 +306,7 @@ export function beginInTurn(
 export function linearizableHandler(needs: LinearizableDeps): RequestHandler {
   return coordinatorHandler<LinearizableOutcome>(needs, (body, view) => {
     const task = readForwardedTask(body, needs.readUpdate);
-    needs.replica.ownership.check(task);
+    needs.replicas.ownership.check(task);
     requireKnownQuorum(view, { total: task.level, owners: 0 });
     return {
       begin: (timeoutMs, listener) => beginInTurn(needs, { ...task, timeoutMs }, listener),

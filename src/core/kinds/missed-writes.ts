@@ -78,7 +78,7 @@ export function findMissedWrites(
 ): MissedWrites | undefined {
   const version = versionOf(arriving.container, arriving.dot);
   const own = version && ownReceipt(rememberingHeadOf(version), arriving.dot);
-  const before = own && firstCopy(own, present);
+  const before = own && firstAttempt(own, present);
   const first = before && versionOf(present, before);
   if (before !== undefined && first === undefined) {
     if (replacesValue(arriving, present)) return undefined;
@@ -97,7 +97,7 @@ export function findMissedWrites(
 }
 
 /** The dot under which the write was applied first, as far as the node remembers that. */
-function firstCopy(own: Receipt, { siblings }: Container): Dot | undefined {
+function firstAttempt(own: Receipt, { siblings }: Container): Dot | undefined {
   const known = receiptWith(valuesIn(siblings), own.idempotencyKey);
   return known === undefined || known.digest !== own.digest || sameDot(known.dot, own.dot) ? undefined : known.dot;
 }

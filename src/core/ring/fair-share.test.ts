@@ -57,9 +57,9 @@ describe('fairShares', () => {
   });
 
   it('adds up to Q x copies, no member above Q (law 1)', () => {
-    forAll(({ members, partitions, copies }, { members: all, zones }) => {
+    forAll(({ members, partitions, replicas }, { members: all, zones }) => {
       const exact = all.map((share) => share.exact);
-      expect(total(exact)).toBeCloseTo(partitions * copies, 6);
+      expect(total(exact)).toBeCloseTo(partitions * replicas, 6);
       for (const share of all) expect(share.exact).toBeLessThanOrEqual(partitions);
       for (const [zone, share] of zones)
         expect(total(exact.filter((_, i) => members[i]?.zone === zone))).toBeCloseTo(share.exact, 6);
@@ -68,7 +68,7 @@ describe('fairShares', () => {
 
   it('keeps the limits of groups and parts (law 2)', () => {
     forAll((drawn, { members: all }) => {
-      for (const { parts, least, most } of spreadGroups(drawn.members, drawn.copies)) {
+      for (const { parts, least, most } of spreadGroups(drawn.members, drawn.replicas)) {
         const held = parts.map((part) => heldBy(part, drawn, all));
         for (const share of held) expect(share).toBeLessThan(drawn.partitions + 1e-6);
         expect(total(held)).toBeGreaterThan(drawn.partitions * least - 1e-6);
@@ -79,8 +79,8 @@ describe('fairShares', () => {
 
   it('is max-min fair by weight: nobody can be given more at the cost of one who has more per weight (law 3)', () => {
     forAll((drawn, { members: all }) => {
-      const { members, partitions, copies } = drawn;
-      const groups = spreadGroups(members, copies);
+      const { members, partitions, replicas } = drawn;
+      const groups = spreadGroups(members, replicas);
       const perWeight = all.map(({ exact }, i) => exact / (members[i]?.weight ?? 0));
       const holds = (those: readonly Holder[], limit: number) =>
         Math.abs(heldBy(those, drawn, all) - partitions * limit) < 1e-6;
@@ -111,7 +111,7 @@ describe('fairShares', () => {
 interface Case {
   readonly members: readonly Holder[];
   readonly partitions: number;
-  readonly copies: number;
+  readonly replicas: number;
 }
 
 const weight = fc.integer({ min: 1, max: 9 });
@@ -122,16 +122,16 @@ const cases: fc.Arbitrary<Case> = fc
       maxLength: 5,
     }),
     partitions: fc.integer({ min: 0, max: 8 }).map((power) => 2 ** power),
-    copies: fc.integer({ min: 1, max: 8 }),
+    replicas: fc.integer({ min: 1, max: 8 }),
   })
-  .map(({ zones, partitions, copies }) => {
+  .map(({ zones, partitions, replicas }) => {
     const members = holders(zones);
-    return { members, partitions, copies: Math.min(copies, members.length) };
+    return { members, partitions, replicas: Math.min(replicas, members.length) };
   });
 
 function forAll(check: (drawn: Case, shares: FairShares) => void): void {
   const property = fc.property(cases, (drawn) =>
-    check(drawn, fairShares(drawn.members, drawn.partitions, drawn.copies)),
+    check(drawn, fairShares(drawn.members, drawn.partitions, drawn.replicas)),
   );
   fc.assert(property, { numRuns: 500 });
 }
@@ -144,8 +144,8 @@ function holders(zones: Zones): Holder[] {
   );
 }
 
-function shares(zones: Zones, partitions: number, copies: number): number[] {
-  return fairShares(holders(zones), partitions, copies).members.map(({ exact }) => exact);
+function shares(zones: Zones, partitions: number, replicas: number): number[] {
+  return fairShares(holders(zones), partitions, replicas).members.map(({ exact }) => exact);
 }
 
 function heldBy(those: readonly Holder[], { members }: Case, all: readonly Share[]): number {

@@ -23,7 +23,7 @@ export interface FairShares {
 
 /** Members that share this many copies of every partition by weight. */
 interface Pool {
-  readonly copies: number;
+  readonly replicas: number;
   /** The sum of the members' weights. */
   readonly weight: number;
 }
@@ -44,9 +44,9 @@ type Part = readonly Holder[];
  * So a share is Q x copies x weight / sum of weights, unless a limit prevents it. Members that reach a limit stay there, and the others share the
  * rest by weight (water-filling, exact in integers).
  */
-export function fairShares(members: readonly Holder[], partitions: number, copies: number): FairShares {
+export function fairShares(members: readonly Holder[], partitions: number, replicas: number): FairShares {
   for (const { weight } of members) invariant(Number.isSafeInteger(weight) && weight > 0, `weight ${weight}`);
-  const pools = poolsOf(spreadGroups(members, copies), copies);
+  const pools = poolsOf(spreadGroups(members, replicas), replicas);
   const zones = groupsBy(members, ({ zone }) => zone);
   return {
     members: members.map((member) => shareOf([member], pools, partitions)),
@@ -58,11 +58,11 @@ export function fairShares(members: readonly Holder[], partitions: number, copie
  * Lets all groups share by weight. Those beyond their limits are set to them, either those below or those above, and the others share again. If the
  * groups below lack more than the others have too much, all levels can only fall, so they will not rise above their limits again; and the reverse.
  */
-function poolsOf(groups: readonly SpreadGroup<Holder>[], copies: number): Pools {
+function poolsOf(groups: readonly SpreadGroup<Holder>[], replicas: number): Pools {
   const limited = new Map<SpreadGroup<Holder>, number>();
   for (;;) {
     const free = groups.filter((group) => !limited.has(group));
-    const left = copies - sum([...limited.values()]);
+    const left = replicas - sum([...limited.values()]);
     const pools = new Map([
       ...filled(
         free.flatMap(({ parts }) => parts),
@@ -82,16 +82,16 @@ function poolsOf(groups: readonly SpreadGroup<Holder>[], copies: number): Pools 
 }
 
 /** Shares `copies` by weight among the parts, none of which gets more than one. */
-function filled(parts: readonly Part[], copies: number): Pools {
+function filled(parts: readonly Part[], replicas: number): Pools {
   const weights = parts.map(weightOf);
   // At level 1/x a part of weight w holds min(1, w/x) of every partition: full from w = x on.
-  const x = Math.min(...weights.filter((at) => sum(weights.map((weight) => Math.min(at, weight))) <= copies * at));
+  const x = Math.min(...weights.filter((at) => sum(weights.map((weight) => Math.min(at, weight))) <= replicas * at));
   const full = parts.filter((_, index) => (weights[index] ?? 0) >= x);
   const rest = parts.filter((part) => !full.includes(part)).flat();
-  const pools = [...full.map((part) => [part, 1] as const), [rest, copies - full.length] as const];
+  const pools = [...full.map((part) => [part, 1] as const), [rest, replicas - full.length] as const];
   return new Map(
     pools.flatMap(([members, share]) => {
-      const pool = { copies: share, weight: weightOf(members) };
+      const pool = { replicas: share, weight: weightOf(members) };
       return members.map((member) => [member, pool] as const);
     }),
   );
@@ -100,15 +100,15 @@ function filled(parts: readonly Part[], copies: number): Pools {
 /** What the members hold together. They are whole pools, except for a part of one at most, because levels divide each other. */
 function shareOf(members: readonly Holder[], pools: Pools, partitions: number): Share {
   let whole = 0;
-  let part: Pool = { copies: 0, weight: 1 };
+  let part: Pool = { replicas: 0, weight: 1 };
   for (const those of groupsBy(members, (member) => pools.get(member))) {
     const pool = those[0] && pools.get(those[0]);
     invariant(pool !== undefined, 'every member is in a pool');
     const weight = weightOf(those);
-    if (weight === pool.weight) whole += pool.copies;
-    else part = { copies: pool.copies * weight, weight: pool.weight };
+    if (weight === pool.weight) whole += pool.replicas;
+    else part = { replicas: pool.replicas * weight, weight: pool.weight };
   }
-  return share(partitions, whole * part.weight + part.copies, part.weight);
+  return share(partitions, whole * part.weight + part.replicas, part.weight);
 }
 
 /** partitions x numerator / denominator. Both sides of the division are exact, so rounding never reaches another integer. */

@@ -56,21 +56,23 @@ export class FallbackPlacement<N> {
   /** Whether no set of machines may hold more copies than the fullest set of that size holds without fallbacks. */
   private keepsSpread(substitutions: readonly Substitution<N>[]): boolean {
     return this.sides.every((owners) => {
-      const limits = this.mostCopies(owners, []);
-      return this.mostCopies(owners, substitutions).every((copies, index) => copies <= (limits[index] ?? copies));
+      const limits = this.mostReplicas(owners, []);
+      return this.mostReplicas(owners, substitutions).every(
+        (replicas, index) => replicas <= (limits[index] ?? replicas),
+      );
     });
   }
 
   /** Returns upper bounds of the copies on any one machine, on any two, and so on. */
-  private mostCopies(owners: readonly N[], substitutions: readonly Substitution<N>[]): readonly number[] {
-    const copies = new Map<string, number>();
+  private mostReplicas(owners: readonly N[], substitutions: readonly Substitution<N>[]): readonly number[] {
+    const replicas = new Map<string, number>();
     for (const owner of owners) {
       const fallbacks = substitutions.filter((one) => one.owner === owner).map(({ fallback }) => fallback);
       for (const machine of new Set([owner, ...fallbacks].map(this.machineOf)))
-        copies.set(machine, (copies.get(machine) ?? 0) + 1);
+        replicas.set(machine, (replicas.get(machine) ?? 0) + 1);
     }
     let sum = 0;
-    return [...copies.values()]
+    return [...replicas.values()]
       .sort((a, b) => b - a)
       .map((count) => {
         sum += count;

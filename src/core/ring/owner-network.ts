@@ -8,7 +8,7 @@ import { type SpreadGroup, spreadGroups } from './spread.ts';
 export interface Placement {
   readonly members: readonly (Holder & { readonly number: MemberNumber })[];
   readonly partitions: number;
-  readonly copies: number;
+  readonly replicas: number;
 }
 
 /** Divides the members. Each set gets a node for each partition that has copies there. */
@@ -56,8 +56,8 @@ export class OwnerNetwork {
     private readonly placement: Placement,
     before: readonly (readonly MemberNumber[])[],
   ) {
-    const { members, partitions, copies } = placement;
-    this.limits = spreadGroups(members, copies);
+    const { members, partitions, replicas } = placement;
+    this.limits = spreadGroups(members, replicas);
     this.groups = levelOf(
       members,
       this.limits.map(({ parts }) => parts.flat()),
@@ -66,13 +66,13 @@ export class OwnerNetwork {
       members,
       this.limits.flatMap(({ parts }) => parts),
     );
-    const shares = fairShares(members, partitions, copies);
+    const shares = fairShares(members, partitions, replicas);
     const zones = [...shares.zones.keys()];
     // The nodes are members, zones, the sink and partitions. Those of partitions in groups follow as they are needed.
     const sink = members.length + zones.length;
     this.firstPartition = sink + 1;
     this.network = new FlowNetwork(this.firstPartition + partitions);
-    this.network.supply(sink, -partitions * copies);
+    this.network.supply(sink, -partitions * replicas);
     for (const [zone, { floor, ceil }] of [...shares.zones.values()].entries()) {
       this.network.edge(members.length + zone, sink, { lower: floor, upper: ceil, cost: 0 });
     }
@@ -85,7 +85,7 @@ export class OwnerNetwork {
       this.addPartition(partition);
       for (const owner of before[partition] ?? []) {
         const member = positions.get(owner);
-        if (member !== undefined) this.addCopy(partition, member, 0);
+        if (member !== undefined) this.addReplica(partition, member, 0);
       }
     }
   }
@@ -110,7 +110,7 @@ export class OwnerNetwork {
   /** Every group needs a copy, so it needs its node from the start. */
   private addPartition(partition: number): void {
     const root = this.firstPartition + partition;
-    this.network.supply(root, this.placement.copies);
+    this.network.supply(root, this.placement.replicas);
     for (const [group, { least, most }] of this.limits.entries()) {
       const node = this.limits.length === 1 ? root : this.network.branch(root, least, most);
       this.addNode(this.groups, partition, group, node);
@@ -118,7 +118,7 @@ export class OwnerNetwork {
   }
 
   /** Lets the member have a copy of the partition. */
-  private addCopy(partition: number, member: number, cost: number): void {
+  private addReplica(partition: number, member: number, cost: number): void {
     const part = this.parts.setOf[member] ?? 0;
     // A member that is alone in its part needs no node. It has one where zones are the parts, because other paths make other tables, and recorded schedules
     // of the simulator go by these.
@@ -126,7 +126,7 @@ export class OwnerNetwork {
     if (!isAlone && nodeFor(this.parts, partition, member) === undefined)
       this.addNode(this.parts, partition, part, this.network.branch(this.nodeTowards(partition, member), 0, 1));
     const edge = this.network.edge(this.nodeTowards(partition, member), member, { lower: 0, upper: 1, cost });
-    this.edges.set(this.copyKey(partition, member), edge);
+    this.edges.set(this.replicaKey(partition, member), edge);
   }
 
   private addNode({ sets, nodes }: Level, partition: number, set: number, node: number): void {
@@ -166,17 +166,17 @@ export class OwnerNetwork {
       const member = members[drawn] ?? 0;
       members[drawn] = members[tried] ?? 0;
       members[tried] = member;
-      if (this.isShortcut(partition, member)) this.addCopy(partition, member, 1);
+      if (this.isShortcut(partition, member)) this.addReplica(partition, member, 1);
     }
   }
 
   private isShortcut(partition: number, member: number): boolean {
-    if (this.edges.has(this.copyKey(partition, member))) return false;
+    if (this.edges.has(this.replicaKey(partition, member))) return false;
     const from = this.nodeTowards(partition, member);
     return this.network.distanceTo(from) + 1 < this.network.distanceTo(member);
   }
 
-  private copyKey(partition: number, member: number): number {
+  private replicaKey(partition: number, member: number): number {
     return partition * this.placement.members.length + member;
   }
 }

@@ -29,14 +29,14 @@ describe('planOwnership', () => {
     const after = planOwnership({ members: members('a', 'a', 'a', 'a', 'a'), partitions: 64, n: 3, before });
     const share = holdings(after).get(memberNumber(5)) ?? 0;
     expect([38, 39]).toContain(share);
-    expect(copiesMoved(before, after)).toBe(share);
+    expect(replicasMoved(before, after)).toBe(share);
   });
 
   it('moves only what a leaving member held', () => {
     const before = planOwnership({ members: members('a', 'a', 'a', 'a', 'a'), partitions: 64, n: 3 });
     const stay = members('a', 'a', 'a', 'a', 'a').filter((member) => member.number !== 2);
     const after = planOwnership({ members: stay, partitions: 64, n: 3, before });
-    expect(copiesMoved(before, after)).toBe(holdings(before).get(memberNumber(2)));
+    expect(replicasMoved(before, after)).toBe(holdings(before).get(memberNumber(2)));
   });
 
   it('spreads the partners of a member over all others', () => {
@@ -50,8 +50,8 @@ describe('planOwnership', () => {
     const all = members(...'abcde'.repeat(11));
     const before = planOwnership({ members: all.slice(0, 50), partitions: 1024, n: 3 });
     const after = planOwnership({ members: all, partitions: 1024, n: 3, before });
-    const changed = after.filter((owners, partition) => copiesMoved([before[partition] ?? []], [owners]) > 0);
-    expect(changed.length).toBe(copiesMoved(before, after));
+    const changed = after.filter((owners, partition) => replicasMoved([before[partition] ?? []], [owners]) > 0);
+    expect(changed.length).toBe(replicasMoved(before, after));
   });
 
   it('plans 1024 partitions of 50 weighted members in 5 zones, and a join', () => {
@@ -60,7 +60,7 @@ describe('planOwnership', () => {
     const joined = [...fifty, member(51, 'z0', 2)];
     const after = planOwnership({ members: joined, partitions: 1024, n: 3, before });
     expectRules({ members: joined, partitions: 1024, n: 3 }, after);
-    expect(copiesMoved(before, after)).toBe(holdings(after).get(memberNumber(51)));
+    expect(replicasMoved(before, after)).toBe(holdings(after).get(memberNumber(51)));
   });
 
   it('plans 4,096 partitions of 256 members in 5 zones, and again after 10 have left and 10 have joined', () => {
@@ -71,20 +71,20 @@ describe('planOwnership', () => {
     const second = { ...first, members: all.slice(10) };
     const after = planOwnership({ ...second, before });
     expectRules(second, after);
-    expect(copiesMoved(before, after)).toBe(leastGrowth(second.members, second.partitions, second.n, before));
+    expect(replicasMoved(before, after)).toBe(leastGrowth(second.members, second.partitions, second.n, before));
   });
 
   it('gives each partition min(N, members) distinct owners in as many distinct zones, and on as many machines, as possible (law 1, H26)', () => {
     forAllRequests((request, table) => {
       const numbers = request.members.map(({ number }) => number);
-      const copies = Math.min(request.n, numbers.length);
+      const replicas = Math.min(request.n, numbers.length);
       const most = spreadOf(request.members, numbers);
       expect(table.length).toBe(request.partitions);
       for (const owners of table) {
         expect(owners.every((owner) => numbers.includes(owner))).toBe(true);
-        expect(new Set(owners).size).toBe(copies);
-        expect(owners.length).toBe(copies);
-        expect(spreadOf(request.members, owners)).toEqual(most.map((groups) => Math.min(copies, groups)));
+        expect(new Set(owners).size).toBe(replicas);
+        expect(owners.length).toBe(replicas);
+        expect(spreadOf(request.members, owners)).toEqual(most.map((groups) => Math.min(replicas, groups)));
         expect(isWellSpread(request, owners)).toBe(true);
       }
     });
@@ -99,7 +99,7 @@ describe('planOwnership', () => {
     fc.assert(
       fc.property(tiny, (request) => {
         const { before = [] } = request;
-        expect(copiesMoved(before, planOwnership(request))).toBe(fewestCopies(request, before));
+        expect(replicasMoved(before, planOwnership(request))).toBe(fewestReplicas(request, before));
       }),
       { numRuns: 150 },
     );
@@ -157,7 +157,7 @@ function counts(held: ReadonlyMap<MemberNumber, number>): number[] {
 }
 
 /** The number of new copies: owners that a partition has after and not before. */
-function copiesMoved(before: OwnershipTable, after: OwnershipTable): number {
+function replicasMoved(before: OwnershipTable, after: OwnershipTable): number {
   return after.flatMap((owners, partition) => owners.filter((owner) => !before[partition]?.includes(owner))).length;
 }
 
@@ -260,12 +260,12 @@ function expectBalance(request: PlanRequest, table: OwnershipTable): void {
 }
 
 function expectEvenOrder(request: PlanRequest, table: OwnershipTable): void {
-  const copies = table[0]?.length ?? 0;
-  for (let rank = 0; rank < copies; rank++) {
+  const replicas = table[0]?.length ?? 0;
+  for (let rank = 0; rank < replicas; rank++) {
     const left = holdings(table.map((owners) => owners.slice(rank)));
     const here = holdings(table.map((owners) => owners.slice(rank, rank + 1)));
     for (const { number } of request.members) {
-      const even = (left.get(number) ?? 0) / (copies - rank);
+      const even = (left.get(number) ?? 0) / (replicas - rank);
       expect(Math.abs((here.get(number) ?? 0) - even)).toBeLessThan(1);
     }
   }
@@ -300,8 +300,8 @@ function joinsAndLeaves({ zones, machines = 0 }: { readonly zones: number; reado
     const joined = planOwnership({ members: all, partitions, n, before: small });
     const left = planOwnership({ members: fewer, partitions, n, before: joined });
     return [
-      { copied: copiesMoved(small, joined), least: leastGrowth(all, partitions, n, small) },
-      { copied: copiesMoved(joined, left), least: leastGrowth(fewer, partitions, n, joined) },
+      { copied: replicasMoved(small, joined), least: leastGrowth(all, partitions, n, small) },
+      { copied: replicasMoved(joined, left), least: leastGrowth(fewer, partitions, n, joined) },
     ];
   });
 }
@@ -322,11 +322,11 @@ function leastGrowth(all: readonly PlanMember[], partitions: number, n: number, 
 }
 
 /** Brute force: tries every table that keeps laws 1 and 2. */
-function fewestCopies(request: PlanRequest, before: OwnershipTable): number {
+function fewestReplicas(request: PlanRequest, before: OwnershipTable): number {
   const zones = new Map(request.members.map(({ number, zone }) => [number, zone]));
-  const copies = Math.min(request.n, request.members.length);
+  const replicas = Math.min(request.n, request.members.length);
   const numbers = request.members.map(({ number }) => number);
-  const choices = subsets(numbers, copies).filter((owners) => isWellSpread(request, owners));
+  const choices = subsets(numbers, replicas).filter((owners) => isWellSpread(request, owners));
   const { members: own, zones: zoneShares } = sharesOf(request);
   const isBalanced = (held: ReadonlyMap<MemberNumber, number>): boolean =>
     [...own].every(([number, share]) => within(held.get(number) ?? 0, share)) &&

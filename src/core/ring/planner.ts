@@ -49,10 +49,10 @@ export function planOwnership(request: PlanRequest): OwnershipTable {
   invariant(Number.isInteger(n) && n >= 1, `n is ${n}`);
   invariant(new Set(members.map((member) => member.number)).size === members.length, 'each member is named once');
   invariant(request.before === undefined || before.length === partitions, 'the table before has as many partitions');
-  const copies = Math.min(n, members.length);
-  if (copies === 0) return Array.from({ length: partitions }, () => []);
+  const replicas = Math.min(n, members.length);
+  if (replicas === 0) return Array.from({ length: partitions }, () => []);
   const byZone = groupsBy(members, ({ zone }) => zone).flat();
-  const chosen = new OwnerNetwork({ members: byZone, partitions, copies }, before).solve();
+  const chosen = new OwnerNetwork({ members: byZone, partitions, replicas }, before).solve();
   const locations = new Map(members.map((member) => [member.number, member]));
   return orderOwners(withReachable(chosen, before, locations, away), before);
 }
@@ -149,8 +149,8 @@ function swaps(
   kept: Owners,
   isThere: (member: MemberNumber) => boolean,
 ): readonly Owners[] {
-  const hasCopy = (member: MemberNumber): number => Number(present.includes(member));
-  const gone = owners.filter((member) => !isThere(member)).toSorted((a, b) => hasCopy(a) - hasCopy(b));
+  const hasReplica = (member: MemberNumber): number => Number(present.includes(member));
+  const gone = owners.filter((member) => !isThere(member)).toSorted((a, b) => hasReplica(a) - hasReplica(b));
   const missing = kept.filter((member) => !owners.includes(member));
   return gone.flatMap((one) => missing.map((other) => owners.map((owner) => (owner === one ? other : owner))));
 }

@@ -17,17 +17,17 @@ export interface SpreadGroup<Member> {
  */
 export function spreadGroups<Member extends Location>(
   members: readonly Member[],
-  copies: number,
+  replicas: number,
 ): readonly SpreadGroup<Member>[] {
-  invariant(copies >= 1 && copies <= members.length, `${copies} distinct owners among ${members.length} members`);
+  invariant(replicas >= 1 && replicas <= members.length, `${replicas} distinct owners among ${members.length} members`);
   const zones = groupsBy(members, ({ zone }) => zone);
-  if (zones.length >= copies) return [{ parts: zones, least: copies, most: copies }];
+  if (zones.length >= replicas) return [{ parts: zones, least: replicas, most: replicas }];
   const machines = groupsBy(members, machineIn);
-  if (machines.length >= copies)
-    return zones.map((zone) => ({ parts: groupsBy(zone, machineIn), least: 1, most: copies }));
-  const fits = (height: number): boolean => sum(machines.map(({ length }) => Math.min(length, height))) <= copies;
+  if (machines.length >= replicas)
+    return zones.map((zone) => ({ parts: groupsBy(zone, machineIn), least: 1, most: replicas }));
+  const fits = (height: number): boolean => sum(machines.map(({ length }) => Math.min(length, height))) <= replicas;
   let height = 1;
-  while (height < copies && fits(height + 1)) height++;
+  while (height < replicas && fits(height + 1)) height++;
   return machines.map((machine) => ({
     parts: machine.map((member) => [member]),
     least: Math.min(machine.length, height),

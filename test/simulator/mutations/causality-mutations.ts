@@ -110,7 +110,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   {
     name: 'every write is the first of its actor',
     rule: 'I2',
-    file: 'replica/replica.js',
+    file: 'replica/replicas.js',
     find: 'counter: copy.lastOwnCounter(actor) + 1',
     replace: 'counter: 1',
     checkers: ['invariant', 'minting', 'crash', 'convergence'],

@@ -8,9 +8,9 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the hash of the contents misses objects that go',
     rule: 'C10',
-    file: 'replica/partition-copy.js',
-    find: 'this.content.changed(key, before, after, changed);',
-    replace: 'if (after.siblings.length > 0) this.content.changed(key, before, after, changed);',
+    file: 'replica/partition-replica.js',
+    find: 'this.content.onKeyChanged(key, before, after, onKeyChanged);',
+    replace: 'if (after.siblings.length > 0) this.content.onKeyChanged(key, before, after, onKeyChanged);',
     checkers: ['contents'],
     seedsMax: 5,
   },

@@ -158,7 +158,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     file: 'replica/fallback.js',
     find: 'const dot = this.nextDot(partition, actor);',
     replace: `this.storedCounter = () => undefined;
-        if (hints.mergedHint(key) === undefined) replica.copy(partition).ownDots.lastAsFallback = undefined;
+        if (hints.mergedHint(key) === undefined) replicas.copy(partition).ownDots.lastAsFallback = undefined;
         const dot = this.nextDot(partition, actor);`,
     checkers: ['minting', 'crash', 'clocks', 'acknowledged writes'],
     seedsMax: 1,
@@ -168,7 +168,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     name: 'a hint is acknowledged before its flush',
     rule: 'W',
     file: 'replica/fallback.js',
-    find: 'const flush = sequence === 0 ? undefined : store.durable(sequence, replica.ownership.durability(hint.epoch));',
+    find: 'const flush = sequence === 0 ? undefined : store.durable(sequence, replicas.ownership.durability(hint.epoch));',
     replace: 'const flush = undefined;',
     checkers: ['acknowledged writes', 'hints'],
     seedsMax: 1,

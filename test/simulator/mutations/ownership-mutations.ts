@@ -58,7 +58,7 @@ export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a new owner forgets what it has written as a fallback',
     rule: 'H1',
-    file: 'replica/partition-copy.js',
+    file: 'replica/partition-replica.js',
     find: 'return lastAsFallback?.actor === actor ? Math.max(inClock, lastAsFallback.counter) : inClock;',
     replace: 'return inClock;',
     checkers: ['minting', 'lost folders', ...LOSSES],

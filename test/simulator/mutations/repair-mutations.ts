@@ -33,7 +33,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an exchange is taken in without a look at what the other clock covers',
     rule: 'I5',
-    file: 'replica/partition-copy.js',
+    file: 'replica/partition-replica.js',
     find: 'fillForKey(theirs, theirClock, mine, dots)',
     replace: 'fillForKey(theirs, [], mine, dots)',
     checkers: ['contents', 'convergence', 'acknowledgements', 'clocks'],
@@ -82,7 +82,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a full comparison brings a value without what that has overwritten',
     rule: 'C2',
-    file: 'replica/partition-copy.js',
+    file: 'replica/partition-replica.js',
     find: 'const isNew = dots.length === 0 && ',
     replace: 'const isNew = false && ',
     checkers: ['contents', 'clocks', 'convergence', 'resurrection', 'siblings'],
@@ -113,7 +113,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'late copies come back to keys that a full comparison has passed',
     rule: 'C2',
-    file: 'replica/partition-copy.js',
+    file: 'replica/partition-replica.js',
     find: 'comparison !== undefined && hasScanned(comparison, key)',
     replace: 'false',
     checkers: ['contents', 'convergence', 'resurrection', 'acknowledgements', 'siblings'],
@@ -145,7 +145,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
     name: 'a full comparison leaves out versions that the other owner lacks',
     rule: 'C4',
     file: 'repair/sync-handlers.js',
-    find: 'const seen = withAllVersions ? undefined : copy.peer(request.from).theirs;',
+    find: 'const seen = isWhole ? undefined : copy.peer(request.from).theirs;',
     replace: 'const seen = causalClock;',
     checkers: ['contents', 'convergence', 'clocks'],
     seedsMax: 1,
@@ -165,7 +165,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a stored context is dropped before the clock has it',
     rule: 'I5',
-    file: 'replica/partition-copy.js',
+    file: 'replica/partition-replica.js',
     find: 'const stripped = strip(stored, causalClock);',
     replace: 'const stripped = strip(stored, stored.context);',
     checkers: ['clocks', 'resurrection', 'siblings', 'acknowledgements', 'convergence'],

@@ -81,7 +81,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a write that an owner has already is acknowledged before its flush',
     rule: 'C7',
-    file: 'replica/partition-copy.js',
+    file: 'replica/partition-replica.js',
     find: 'return this.needs.store.unflushed(this.partition, key);',
     replace: 'return 0;',
     checkers: ['monotonic reads', 'shown values', 'strict quorum', 'convergence'],
@@ -130,7 +130,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an owner does not tell that it has deleted what another one has never had',
     rule: 'H11',
-    file: 'replica/replica.js',
+    file: 'replica/replicas.js',
     find: 'copy.dotLog.deletionsOf(key)',
     replace: '[]',
     checkers: ['monotonic reads'],
@@ -186,7 +186,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the sibling limit is looked at after the write was stored',
     rule: 'H10',
-    file: 'replica/replica.js',
+    file: 'replica/replicas.js',
     find: `            this.room.checkWrite(key, before, stored);
         const sequence = versions.reserveStamps(copy.apply(key, before, stored, dots));`,
     replace: `{}

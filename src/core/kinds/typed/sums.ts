@@ -111,10 +111,10 @@ export function repeatedIncrements(decoded: DecodedParts): readonly RepeatedIncr
 function superfluous(decoded: DecodedParts, fingerprint: number): readonly RepeatedIncrement[] {
   const all = decoded.receipts.flatMap((one) => one.list.with(fingerprint).map((receipt) => ({ page: one, receipt })));
   // A repair of damage may have brought back an earlier state of a page.
-  const copies = all.filter((one, i) => all.findIndex((other) => isSame(one, other)) === i);
-  const fields = new Set(copies.map(({ receipt }) => receipt.field));
+  const attempts = all.filter((one, i) => all.findIndex((other) => isSame(one, other)) === i);
+  const fields = new Set(attempts.map(({ receipt }) => receipt.field));
   return [...fields].flatMap((field) => {
-    const ofField = copies.filter(({ receipt }) => receipt.field === field);
+    const ofField = attempts.filter(({ receipt }) => receipt.field === field);
     const counted = ofField.filter((one) => isInSum(decoded, one));
     return counted.length === ofField.length ? counted.slice(1) : counted;
   });

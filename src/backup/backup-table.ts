@@ -22,7 +22,7 @@ import {
 } from '../storage/state-format.ts';
 import type { Contents } from './backup-stream.ts';
 
-export interface CopiedEntry {
+export interface BackupEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
 }
@@ -39,7 +39,7 @@ const STEP_BYTES = 4 << 20;
  *
  * The copy is compact: entries that arrive in key order fill their B+ tree pages, and no page is left over from earlier data.
  */
-export class BackupCopy {
+export class BackupTable {
   private readonly table: CheckedTable;
   private batch: StateWrite[] = [];
   private batchBytes = 0;
@@ -52,7 +52,7 @@ export class BackupCopy {
     this.table = new CheckedTable(state, checksum32);
   }
 
-  /** Writes the records of a frame. {@link BackupCopy.flush} must follow the last one. */
+  /** Writes the records of a frame. {@link BackupTable.flush} must follow the last one. */
   async take(records: readonly LogRecord[]): Promise<void> {
     for (const record of records) {
       if (record.kind === 'meta') this.putMeta(record.changes);
@@ -64,12 +64,12 @@ export class BackupCopy {
   }
 
   /** Adds entries, except those that belong to the source folder alone, such as the position in its log. */
-  async takeEntries(entries: readonly CopiedEntry[]): Promise<void> {
+  async takeEntries(entries: readonly BackupEntry[]): Promise<void> {
     for (const { key, value } of entries) this.takeEntry(key, value);
     await this.flushFull();
   }
 
-  /** Like {@link BackupCopy.takeEntries}, but without waiting: the caller must check {@link BackupCopy.isFull}. */
+  /** Like {@link BackupTable.takeEntries}, but without waiting: the caller must check {@link BackupTable.isFull}. */
   takeEntry(key: Uint8Array, value: Uint8Array): void {
     if (parseStateKey(key).kind !== 'own') this.put(key, value);
   }
@@ -97,7 +97,7 @@ export class BackupCopy {
   }
 
   /** All entries in key order, a batch per event-loop tick. Errors: FatalError, if one is damaged. */
-  *entries(): Generator<readonly CopiedEntry[], void> {
+  *entries(): Generator<readonly BackupEntry[], void> {
     const [start, end] = EVERYTHING;
     for (let from = start; ; ) {
       const found = readable(() => this.step([from, end]));
@@ -108,11 +108,11 @@ export class BackupCopy {
     }
   }
 
-  private step(bounds: Bounds): readonly CopiedEntry[] {
-    const found: CopiedEntry[] = [];
+  private step(bounds: Bounds): readonly BackupEntry[] {
+    const found: BackupEntry[] = [];
     let bytes = 0;
     for (const { key, value } of this.table.range(bounds, 'a backup')) {
-      if (value === undefined) throw damagedCopy('a checksum does not match');
+      if (value === undefined) throw damagedBackup('a checksum does not match');
       found.push({ key, value });
       bytes += value.length;
       if (found.length === ENTRIES_PER_STEP || bytes >= STEP_BYTES) break;
@@ -133,7 +133,7 @@ export class BackupCopy {
 }
 
 /** Verifies a copy entry by entry, in key order: each must be readable, and the clocks must contain the dots of the objects (invariant 3). */
-export class CopyCheck implements Contents {
+export class BackupVerifier implements Contents {
   objects = 0;
   highestGrant = 0;
   private readonly clocks = new Map<Partition, DotSet>();
@@ -142,11 +142,11 @@ export class CopyCheck implements Contents {
    * False for an object of a partition without a clock: the node was dropping that replica, beginning with the clock, because other nodes have all of
    * it. Such leftovers must not be restored. Errors: FatalError.
    */
-  take({ key, value }: CopiedEntry): boolean {
+  take({ key, value }: BackupEntry): boolean {
     try {
       return this.look(key, value);
     } catch (error) {
-      if (error instanceof DecodeError) throw damagedCopy(error.message);
+      if (error instanceof DecodeError) throw damagedBackup(error.message);
       throw error;
     }
   }
@@ -168,7 +168,7 @@ export class CopyCheck implements Contents {
       this.objects++;
       const { siblings, context } = decodeContainer(value);
       if (!siblings.every(({ dot }) => hasDot(causalClock, dot)))
-        throw damagedCopy(`the clock of partition ${parsed.partition} lacks a write that is there`);
+        throw damagedBackup(`the clock of partition ${parsed.partition} lacks a write that is there`);
       this.note(context);
     } else if (parsed.kind === 'meta' && parsed.key.startsWith(HINTS)) {
       const { dots, container } = decodeHint(value).writes;
@@ -188,11 +188,11 @@ function readable<T>(read: () => T): T {
   try {
     return read();
   } catch (error) {
-    if (error instanceof StoreError) throw damagedCopy(error.message);
+    if (error instanceof StoreError) throw damagedBackup(error.message);
     throw error;
   }
 }
 
-export function damagedCopy(what: string): FatalError {
+export function damagedBackup(what: string): FatalError {
   return new FatalError(`the backup is damaged: ${what}`);
 }

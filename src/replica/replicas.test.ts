@@ -14,36 +14,36 @@ import type { KeyAddress } from '../protocol.ts';
 import { openTestStore, type TestStore } from '../storage/storage-builders.ts';
 import { loadHashes } from '../system/hash.ts';
 import { siblingHash } from './content-hash.ts';
-import { Replica } from './replica.ts';
 import { clientWrite, plainVersions } from './replica-builders.ts';
+import { Replicas } from './replicas.ts';
 
 const self = nodeId('n1');
 const address: KeyAddress = { epoch: epoch(1), partition: partition(1), key: objectKey('b', 'k') };
 const mine = actorOf(memberNumber(1), logIndex(5));
 const theirs = actorOf(memberNumber(2), logIndex(6));
 const coordinate = (at: KeyAddress, by: Actor, text: string | undefined, context: DotSet | undefined) =>
-  replica.coordinate(clientWrite(at, text, context), by);
+  replicas.coordinate(clientWrite(at, text, context), by);
 const hashOf = siblingHash((await loadHashes()).checksum32);
 const limits = { siblings: 3, objectBytes: 100, valueBytes: 1000 };
 
 let disk: TestStore;
-let replica: Replica;
+let replicas: Replicas;
 let view: MembershipView | undefined;
 
 beforeEach(async () => {
   disk = await openTestStore();
   view = new MembershipView(new History(createCommand()).present);
-  replica = new Replica({
+  replicas = new Replicas({
     clock: { monotonicMs: () => 0 },
     ...{ self, limits, hashOf, store: disk.store, currentView: () => view },
     ...plainVersions(),
     ownActor: () => undefined,
-    forgot: () => {},
+    onOwnWriteLost: () => {},
   });
 });
 
 const siblings = () => {
-  const { stored } = replica.read(address);
+  const { stored } = replicas.read(address);
   return stored === undefined
     ? []
     : decodeContainer(stored).siblings.map(({ version }) => Buffer.from(decodeVersion(version).value).toString());
@@ -52,25 +52,25 @@ const siblings = () => {
 describe('a replica is asked', () => {
   it('only when it knows the cluster; who does not yet is not like one that is catching up', () => {
     view = undefined;
-    expect(() => replica.ownership.check(address)).toThrow(expect.objectContaining({ code: 'conflict' }));
+    expect(() => replicas.ownership.check(address)).toThrow(expect.objectContaining({ code: 'conflict' }));
   });
 
   it('only on a view that is no older than the partition\u2019s latest change (H22)', () => {
     const { state } = new MembershipView(new History(createCommand()).present);
     const ownership = state.ownership.map((each) => ({ ...each, since: epoch(4) }));
     view = new MembershipView({ ...state, epoch: epoch(7), ownership });
-    expect(() => replica.ownership.check({ ...address, epoch: epoch(3) })).toThrow(
+    expect(() => replicas.ownership.check({ ...address, epoch: epoch(3) })).toThrow(
       expect.objectContaining({ code: 'conflict' }),
     );
     for (const version of [4, 7, 9])
-      expect(() => replica.ownership.check({ ...address, epoch: epoch(version) })).not.toThrow();
+      expect(() => replicas.ownership.check({ ...address, epoch: epoch(version) })).not.toThrow();
   });
 
   it('only for partitions that it owns, and that there are', () => {
     const numbers = [2, 3].map(memberNumber);
     view = new MembershipView(new History(createCommand({ n: 2, ownership: [numbers, numbers] })).present);
-    expect(() => replica.ownership.check(address)).toThrow(expect.objectContaining({ code: 'conflict' }));
-    expect(() => replica.ownership.check({ ...address, partition: partition(2) })).toThrow(DecodeError);
+    expect(() => replicas.ownership.check(address)).toThrow(expect.objectContaining({ code: 'conflict' }));
+    expect(() => replicas.ownership.check({ ...address, partition: partition(2) })).toThrow(DecodeError);
   });
 });
 
@@ -79,7 +79,7 @@ describe('a write at its coordinating owner', () => {
     const first = coordinate(address, mine, 'one', undefined);
     const other = coordinate({ ...address, key: objectKey('b', 'other') }, mine, 'two', undefined);
     expect([first.dot.counter, other.dot.counter]).toEqual([1, 2]);
-    const { causalClock, stored, sequence } = replica.read(address);
+    const { causalClock, stored, sequence } = replicas.read(address);
     expect(causalClock).toEqual(dotSetOf([first.dot, other.dot]));
     expect(stored && decodeContainer(stored).context).toEqual(EMPTY_DOTS);
     expect(sequence).toBe(first.sequence);
@@ -98,18 +98,18 @@ describe('a write at its coordinating owner', () => {
   it('that deletes leaves no record behind', () => {
     coordinate(address, mine, 'one', undefined);
     coordinate(address, mine, undefined, undefined);
-    expect(replica.read(address).stored).toBeUndefined();
+    expect(replicas.read(address).stored).toBeUndefined();
   });
 
   it('is refused, and changes nothing, when the key would have too many siblings or too many bytes of them', async () => {
     for (const text of ['1', '2', '3']) coordinate(address, mine, text, EMPTY_DOTS);
-    const before = replica.read(address);
+    const before = replicas.read(address);
     const refusal = expect.objectContaining({
       code: 'sibling-limit',
       details: { outcome: 'not_applied', retryable: false },
     });
     expect(() => coordinate(address, mine, '4', EMPTY_DOTS)).toThrow(refusal);
-    expect(replica.read(address)).toEqual(before);
+    expect(replicas.read(address)).toEqual(before);
     coordinate(address, mine, 'x'.repeat(500), undefined);
     expect(() => coordinate(address, mine, '4', EMPTY_DOTS)).toThrow(refusal);
     expect(siblings()).toEqual(['x'.repeat(500)]);
@@ -130,23 +130,23 @@ describe('a write from another owner', () => {
 
   it('is merged, however many siblings that makes: a replica refuses no acknowledged write', () => {
     coordinate(address, mine, 'own', undefined);
-    replica.merge(remote(['1', '2', '3', '4']));
+    replicas.merge(remote(['1', '2', '3', '4']));
     expect(siblings()).toEqual(['own', '1', '2', '3', '4']);
   });
 
   it('changes nothing when it comes again, and is then acknowledged when its first coming is on disk', async () => {
-    const sequence = replica.merge(remote(['1']));
+    const sequence = replicas.merge(remote(['1']));
     expect(sequence).toBeGreaterThan(0);
-    expect(replica.merge(remote(['1']))).toBe(sequence);
+    expect(replicas.merge(remote(['1']))).toBe(sequence);
     await disk.store.durable(sequence, 'flush');
-    expect(replica.merge(remote(['1']))).toBe(0);
+    expect(replicas.merge(remote(['1']))).toBe(0);
     expect(siblings()).toEqual(['1']);
   });
 
   it('adds to the clock the dots that it names, and none that its context only covers', () => {
     const elsewhere = { actor: theirs, counter: 9 };
-    replica.merge(remote(['1'], dotSetOf([elsewhere])));
-    expect(replica.read(address).causalClock).toEqual(dotSetOf([{ actor: theirs, counter: 1 }]));
+    replicas.merge(remote(['1'], dotSetOf([elsewhere])));
+    expect(replicas.read(address).causalClock).toEqual(dotSetOf([{ actor: theirs, counter: 1 }]));
   });
 });
 
@@ -159,51 +159,51 @@ describe('a full comparison', () => {
     ['before it began', seen],
     ['meanwhile', EMPTY_DOTS],
   ])('takes in a write of %s with all that it overwrote, though that was not known here', (_, startClock) => {
-    const comparison = replica.copy(address.partition).beginComparison(startClock);
+    const comparison = replicas.of(address.partition).beginComparison(startClock);
     const there = { siblings: [{ dot: successor, version: versionOf('new') }], context: EMPTY_DOTS };
-    replica.copy(address.partition).mergeSynced(address.key, there, seen, []);
-    replica.copy(address.partition).endComparison(comparison);
-    expect(replica.copy(address.partition).contentHash()).toBeUndefined();
+    replicas.of(address.partition).mergeSynced(address.key, there, seen, []);
+    replicas.of(address.partition).endComparison(comparison);
+    expect(replicas.of(address.partition).contentHash()).toBeUndefined();
     const container = { siblings: [{ dot: late, version: versionOf('old') }], context: dotSetOf([late]) };
-    replica.merge({ ...address, dots: [late], container });
+    replicas.merge({ ...address, dots: [late], container });
     expect(siblings()).toEqual(['new']);
   });
 
   it('stores little more than the value, in whatever order of the keys the writes were made', () => {
     const keys = 1000;
     const causalClock = dotSetOf(Array.from({ length: keys }, (_, i) => ({ actor: theirs, counter: i + 1 })));
-    const comparison = replica.copy(address.partition).beginComparison(causalClock);
+    const comparison = replicas.of(address.partition).beginComparison(causalClock);
     for (let i = 0; i < keys; i++) {
       // 7 and 1000 are coprime: every counter comes once, with gaps on both sides until the end.
       const dot = { actor: theirs, counter: ((7 * i) % keys) + 1 };
       const key = objectKey('b', `key ${i}`);
-      replica
-        .copy(address.partition)
+      replicas
+        .of(address.partition)
         .mergeSynced(key, { siblings: [{ dot, version: versionOf('v') }], context: EMPTY_DOTS }, causalClock, []);
       expect(disk.store.read(address.partition, key)?.length).toBeLessThan(100);
     }
-    replica.copy(address.partition).endComparison(comparison);
-    replica.copy(address.partition).strip(keys);
-    expect(replica.unstrippedCount).toBe(0);
+    replicas.of(address.partition).endComparison(comparison);
+    replicas.of(address.partition).strip(keys);
+    expect(replicas.unstrippedCount).toBe(0);
   });
 
   it('stores nothing anew of a key that is the same on both sides, however far the other clock is ahead', () => {
-    replica.merge({
+    replicas.merge({
       ...address,
       dots: [late],
       container: { siblings: [{ dot: late, version: versionOf('old') }], context: dotSetOf([late]) },
     });
     const before = disk.store.lastSequence;
-    const comparison = replica.copy(address.partition).beginComparison(seen);
-    replica
-      .copy(address.partition)
+    const comparison = replicas.of(address.partition).beginComparison(seen);
+    replicas
+      .of(address.partition)
       .mergeSynced(
         address.key,
         { siblings: [{ dot: late, version: versionOf('old') }], context: EMPTY_DOTS },
         seen,
         [],
       );
-    replica.copy(address.partition).endComparison(comparison);
+    replicas.of(address.partition).endComparison(comparison);
     expect(disk.store.lastSequence).toBe(before);
   });
 });
@@ -214,14 +214,14 @@ describe('mending', () => {
 
   it('takes in what the clock says was there, and tells whether there was anything', () => {
     disk.store.applyClock(address.partition, dotSetOf([lost.dot]));
-    expect(replica.copy(address.partition).repairSiblings(address.key, theirCopy, dotSetOf([lost.dot]))).toBe(true);
+    expect(replicas.of(address.partition).repairSiblings(address.key, theirCopy, dotSetOf([lost.dot]))).toBe(true);
     expect(siblings()).toEqual(['lost']);
-    expect(replica.copy(address.partition).repairSiblings(address.key, theirCopy, dotSetOf([lost.dot]))).toBe(false);
+    expect(replicas.of(address.partition).repairSiblings(address.key, theirCopy, dotSetOf([lost.dot]))).toBe(false);
   });
 
   it('knows which keys of the partition have changed since it began', () => {
     const changed = new Set<ObjectKey>();
-    replica.copy(address.partition).changedKeys = changed;
+    replicas.of(address.partition).changedKeys = changed;
     coordinate(address, mine, 'one', undefined);
     coordinate({ ...address, partition: partition(2) }, mine, 'elsewhere', undefined);
     expect([...changed]).toEqual([address.key]);
@@ -234,13 +234,13 @@ describe('keys that are stored with a context', () => {
 
   it('are stored anew when the clock has caught up with it, though one of them cannot be read', () => {
     const keys = ['damaged', 'one', 'two'].map((name) => objectKey('b', name));
-    for (const key of keys) replica.merge({ ...address, key, dots: [], container: { siblings: [], context: ahead } });
+    for (const key of keys) replicas.merge({ ...address, key, dots: [], container: { siblings: [], context: ahead } });
     const [damaged] = keys;
     if (damaged === undefined) throw new Error('a key');
     disk.store.apply(at, damaged, Uint8Array.of(9, 9, 9), []);
     disk.store.applyClock(at, ahead);
-    expect(() => replica.copy(at).strip(10)).toThrow(expect.objectContaining({ code: 'storage-failed' }));
-    replica.copy(at).strip(10);
+    expect(() => replicas.of(at).strip(10)).toThrow(expect.objectContaining({ code: 'storage-failed' }));
+    replicas.of(at).strip(10);
     expect(disk.store.scan(at, undefined, 10).map(({ key }) => key)).toEqual([damaged]);
   });
 });
@@ -252,20 +252,20 @@ describe('a damaged record', () => {
       expect.objectContaining({ code: 'storage-failed' }),
     );
     const dots = [{ actor: theirs, counter: 1 }];
-    expect(() => replica.merge({ ...address, dots, container: { siblings: [], context: [] } })).toThrow(
+    expect(() => replicas.merge({ ...address, dots, container: { siblings: [], context: [] } })).toThrow(
       expect.objectContaining({ code: 'storage-failed' }),
     );
-    expect(replica.read(address).causalClock).toEqual(EMPTY_DOTS);
+    expect(replicas.read(address).causalClock).toEqual(EMPTY_DOTS);
   });
 });
 
 describe('where the last write wins', () => {
   beforeEach(() => {
-    replica = new Replica({
+    replicas = new Replicas({
       clock: { monotonicMs: () => 0 },
       ...{ self, limits, hashOf, store: disk.store, currentView: () => view, ...plainVersions(LAST_WRITE_WINS) },
       ownActor: () => undefined,
-      forgot: () => {},
+      onOwnWriteLost: () => {},
     });
   });
   const older = { actor: theirs, counter: 1 };
@@ -273,9 +273,9 @@ describe('where the last write wins', () => {
   it('a remembered delete leaves nothing unguarded, also if the comparison that removes it breaks off', () => {
     const { dot } = coordinate(address, mine, undefined, undefined);
     // The other owner has both writes, and no value is left of them there.
-    replica.copy(address.partition).mergeSynced(address.key, EMPTY_CONTAINER, dotSetOf([dot, older]), []);
+    replicas.of(address.partition).mergeSynced(address.key, EMPTY_CONTAINER, dotSetOf([dot, older]), []);
     const container = { siblings: [{ dot: older, version: versionOf('older') }], context: dotSetOf([older]) };
-    replica.merge({ ...address, dots: [older], container });
+    replicas.merge({ ...address, dots: [older], container });
     expect(siblings()).toEqual([]);
   });
 
@@ -289,44 +289,44 @@ describe('where the last write wins', () => {
       older,
       brief,
     ]);
-    replica.copy(address.partition).dropEnded(address.key, 100, () => true);
+    replicas.of(address.partition).dropEnded(address.key, 100, () => true);
     expect(siblings()).toEqual([]);
   });
 
   it('siblings stay, and the copy is not compared, while this node may not know the latest settings', () => {
     let known = NO_STAMP;
-    replica = new Replica({
+    replicas = new Replicas({
       clock: { monotonicMs: () => 0 },
       ...{ self, limits, hashOf, store: disk.store, currentView: () => view, ...plainVersions(LAST_WRITE_WINS) },
       settingsKnownUntil: () => known,
       ownActor: () => undefined,
-      forgot: () => {},
+      onOwnWriteLost: () => {},
     });
-    replica.copy(address.partition).content.beginScan();
-    replica.copy(address.partition).content.endScan();
+    replicas.of(address.partition).content.beginScan();
+    replicas.of(address.partition).content.endScan();
     for (const text of ['one', 'two']) coordinate(address, mine, text, EMPTY_DOTS);
-    expect([siblings(), replica.copy(address.partition).contentHash()]).toEqual([['one', 'two'], undefined]);
+    expect([siblings(), replicas.of(address.partition).contentHash()]).toEqual([['one', 'two'], undefined]);
     known = LAST_WRITE_WINS;
-    expect(replica.copy(address.partition).contentHash()).toBeDefined();
+    expect(replicas.of(address.partition).contentHash()).toBeDefined();
     expect(siblings()).toEqual(['two']);
   });
 
   it('siblings that lose do not stay where this node comes to know the settings in the middle of a write', () => {
     const until = stampAt(5);
     let looks = 0;
-    replica = new Replica({
+    replicas = new Replicas({
       clock: { monotonicMs: () => 0 },
       ...{ self, limits, hashOf, store: disk.store, currentView: () => view, ...plainVersions(until) },
       settingsKnownUntil: () => (looks++ === 0 ? NO_STAMP : until),
       ownActor: () => undefined,
-      forgot: () => {},
+      onOwnWriteLost: () => {},
     });
     for (const text of ['one', 'two']) {
       looks = 0;
       coordinate(address, mine, text, EMPTY_DOTS);
     }
     expect(siblings()).toEqual(['one', 'two']);
-    replica.copy(address.partition).contentHash();
+    replicas.of(address.partition).contentHash();
     expect(siblings()).toEqual(['two']);
   });
 });

@@ -27,7 +27,7 @@ import { type DotLog, DotLogs, restoreDotLog, storeDotLogs } from './dot-log.ts'
 import { DueKeys } from './due-keys.ts';
 import type { NewVersions } from './new-versions.ts';
 import { Ownership } from './ownership.ts';
-import { type CopyNeeds, PartitionCopy } from './partition-copy.ts';
+import { PartitionReplica, type PartitionReplicaDeps } from './partition-replica.ts';
 import { isGrowth, type ObjectLimits, Room } from './room.ts';
 import { StoredContainers } from './stored-containers.ts';
 
@@ -57,9 +57,9 @@ export interface LocalWrite extends Pick<CoordinatedWrite, 'covered'> {
   readonly sequence: Sequence;
 }
 
-export interface ReplicaNeeds
+export interface ReplicasDeps
   extends Pick<
-    CopyNeeds,
+    PartitionReplicaDeps,
     'store' | 'hashOf' | 'lastWinsUntil' | 'settingsKnownUntil' | 'ownActor' | 'forgot' | 'forgets' | 'changed'
   > {
   readonly self: NodeId;
@@ -78,39 +78,39 @@ export interface ReplicaNeeds
 const DOTS_LOOKED_UP_MAX = 1000;
 
 /** Serves requests about keys from this node's copies of partitions. Each change is one synchronous step. */
-export class Replica {
+export class Replicas {
   readonly ownership: Ownership;
   readonly room: Room;
   readonly due: DueKeys;
   readonly damaged = new DamageTotals();
-  private readonly copyNeeds: CopyNeeds;
-  private readonly all = new Map<Partition, PartitionCopy>();
+  private readonly partitionDeps: PartitionReplicaDeps;
+  private readonly byPartition = new Map<Partition, PartitionReplica>();
 
-  constructor(private readonly needs: ReplicaNeeds) {
+  constructor(private readonly needs: ReplicasDeps) {
     const { store, currentView } = needs;
     this.ownership = new Ownership(needs.self, currentView, needs.clock);
     this.room = new Room(store, needs.limits, currentView, needs.nowMs);
     this.due = new DueKeys(store);
     const { due, room, damaged } = this;
     const containers = new StoredContainers(store);
-    this.copyNeeds = { ...needs, containers, due, room, damaged, dotLogs: new DotLogs(needs.dotLogMax) };
+    this.partitionDeps = { ...needs, containers, due, room, damaged, dotLogs: new DotLogs(needs.dotLogMax) };
   }
 
   /** This node's copy of the partition, whether it owns it or not. Get it again after each `await`: the copy may have been dropped. */
-  copy(partition: Partition): PartitionCopy {
-    return this.all.get(partition) ?? this.renew(partition);
+  of(partition: Partition): PartitionReplica {
+    return this.byPartition.get(partition) ?? this.recreate(partition);
   }
 
-  copies(): Iterable<PartitionCopy> {
-    return this.all.values();
+  all(): Iterable<PartitionReplica> {
+    return this.byPartition.values();
   }
 
   read({ partition, key }: KeyAddress): ReadSnapshot {
-    const copy = this.copy(partition);
+    const replica = this.of(partition);
     return {
-      causalClock: copy.causalClock,
-      stored: copy.bytesOf(key),
-      deletions: copy.dotLog.deletionsOf(key),
+      causalClock: replica.causalClock,
+      stored: replica.bytesOf(key),
+      deletions: replica.dotLog.deletionsOf(key),
       sequence: this.needs.store.unflushed(partition, key),
     };
   }
@@ -122,28 +122,28 @@ export class Replica {
   coordinate(write: LocalRequest, actor: Actor): LocalWrite {
     const { partition, key, context } = write;
     const { versions, store } = this.needs;
-    const copy = this.copy(partition);
-    const { causalClock } = copy;
-    const before = copy.container(key);
+    const replica = this.of(partition);
+    const { causalClock } = replica;
+    const before = replica.container(key);
     // No client was shown the others, so the client's context need not have them.
-    const current = copy.reduced(key, before);
-    const firstDots = versions.dotsOfFirstCopy(write, current);
+    const current = replica.reduced(key, before);
+    const firstDots = versions.dotsOfFirstAttempt(write, current);
     if (firstDots?.[0] !== undefined) {
       const sequence = store.unflushed(partition, key);
       const filled = fill(current, causalClock);
       const sums = write.sums ?? NO_STATES;
-      const blind = versions.blindAgain(write, firstDots[0], current);
+      const blind = versions.blindOfRetry(write, firstDots[0], current);
       const covered = context ?? EMPTY_DOTS;
       return { dot: firstDots[0], dots: firstDots, sums, filled, change: undefined, blind, covered, sequence };
     }
-    const dot = nextDot(copy, actor);
+    const dot = nextDot(replica, actor);
     const newWrite = versions.make(write, dot, current, causalClock, mayContinue);
     const { covered, dots, blind, change } = newWrite;
-    const stored = copy.reduced(key, newWrite.stored);
+    const stored = replica.reduced(key, newWrite.stored);
     if (write.change.kind !== 'delete') this.room.checkWrite(key, before, stored);
-    const sequence = versions.reserveStamps(copy.apply(key, before, stored, dots));
-    if (write.change.kind === 'operate') copy.ownDots.lastOperationAsOwner = dot.counter;
-    const filled = fill(stored, copy.causalClock);
+    const sequence = versions.reserveStamps(replica.apply(key, before, stored, dots));
+    if (write.change.kind === 'operate') replica.ownDots.lastOperationAsOwner = dot.counter;
+    const filled = fill(stored, replica.causalClock);
     return { dot, dots: newWrite.shownDots, sums: newWrite.sums, filled, change, blind, covered, sequence };
   }
 
@@ -151,13 +151,13 @@ export class Replica {
   wouldGrow(write: LocalRequest, actor: Actor): boolean {
     const { versions } = this.needs;
     const { partition, key } = write;
-    const copy = this.copy(partition);
-    const before = copy.container(key);
-    const current = copy.reduced(key, before);
-    if (versions.dotsOfFirstCopy(write, current) !== undefined) return false;
-    const dot = nextDot(copy, actor);
-    const { stored } = versions.make(write, dot, current, copy.causalClock, mayContinue);
-    return isGrowth(before.siblings, copy.reduced(key, stored).siblings);
+    const replica = this.of(partition);
+    const before = replica.container(key);
+    const current = replica.reduced(key, before);
+    if (versions.dotsOfFirstAttempt(write, current) !== undefined) return false;
+    const dot = nextDot(replica, actor);
+    const { stored } = versions.make(write, dot, current, replica.causalClock, mayContinue);
+    return isGrowth(before.siblings, replica.reduced(key, stored).siblings);
   }
 
   /**
@@ -167,12 +167,12 @@ export class Replica {
    */
   merge(request: ReplicateRequest, tell?: (missed: MissedWrites) => void): Sequence {
     const { partition, key, dots, blind, writeBack } = request;
-    const copy = this.copy(partition);
-    if (request.changeAt !== undefined) checkReplaced(request.container, dots, copy.causalClock);
-    const mine = copy.container(key);
-    const theirs = restoreVersions(request.container, mine, copy.causalClock);
-    const missed = blind && missedWrites(request, mine, copy, this.needs.versions.latestStamp);
-    const sequence = copy.merge(key, mine, theirs, dots, writeBack ? 'awaited' : 'growing');
+    const replica = this.of(partition);
+    if (request.changeAt !== undefined) checkReplaced(request.container, dots, replica.causalClock);
+    const mine = replica.container(key);
+    const theirs = restoreVersions(request.container, mine, replica.causalClock);
+    const missed = blind && missedWrites(request, mine, replica, this.needs.versions.latestStamp);
+    const sequence = replica.merge(key, mine, theirs, dots, writeBack ? 'awaited' : 'growing');
     if (missed !== undefined) tell?.(missed);
     return sequence;
   }
@@ -181,17 +181,17 @@ export class Replica {
    * Merges what other nodes have of a key. What follows in the same step deletes all or some of it, so it needs no space. Errors: conflict,
    * storage-failed; nothing was stored.
    */
-  mergeToCover(address: KeyAddress, theirs: Container): void {
+  mergeBeforeDelete(address: KeyAddress, theirs: Container): void {
     this.ownership.check(address);
-    const copy = this.copy(address.partition);
-    copy.merge(address.key, copy.container(address.key), theirs, [], 'unlimited');
+    const replica = this.of(address.partition);
+    replica.merge(address.key, replica.container(address.key), theirs, [], 'unlimited');
   }
 
   /** Whether one of these writes may be to the key. */
-  mayConcern({ partition, key }: KeyAddress, writes: DotSet): boolean {
+  mayTouchKey({ partition, key }: KeyAddress, writes: DotSet): boolean {
     const named = withoutFloors(writes);
     if (dotCount(named) > DOTS_LOOKED_UP_MAX) return true;
-    const { dotLog } = this.copy(partition);
+    const { dotLog } = this.of(partition);
     for (const dot of dotsIn(named)) if ((dotLog.keyOf(dot) ?? key) === key) return true;
     return false;
   }
@@ -205,25 +205,25 @@ export class Replica {
    * The first step of dropping a copy: removes its clock, and what was known of the copy. Without the clock, the remaining objects say nothing about
    * other copies.
    */
-  giveUp(partition: Partition): void {
-    const copy = this.copy(partition);
+  beginDrop(partition: Partition): void {
+    const replica = this.of(partition);
     const actor = this.needs.ownActor();
-    if (copy.causalClock.length === 0) return;
-    if (actor !== undefined) copy.ownDots.lastAsFallback = { actor, counter: copy.lastOwnCounter(actor) };
+    if (replica.causalClock.length === 0) return;
+    if (actor !== undefined) replica.ownDots.lastAsFallback = { actor, counter: replica.lastOwnCounter(actor) };
     this.needs.store.replaceClock(partition, EMPTY_DOTS);
-    this.renew(partition);
+    this.recreate(partition);
   }
 
   /** The number of keys that are stored with a context, in all partitions. */
   get unstrippedCount(): number {
     let count = 0;
-    for (const copy of this.copies()) count += copy.unstrippedCount;
+    for (const replica of this.all()) count += replica.unstrippedCount;
     return count;
   }
 
   /** The peer may come back without its folder. */
-  disconnected(peer: NodeId): void {
-    for (const { knownPeers } of this.copies()) {
+  onDisconnect(peer: NodeId): void {
+    for (const { knownPeers } of this.all()) {
       const known = knownPeers.get(peer);
       if (known !== undefined) known.latestSync = undefined;
     }
@@ -234,33 +234,36 @@ export class Replica {
    * write-ahead log.
    */
   start(): void {
-    const { dotLogs } = this.copyNeeds;
+    const { dotLogs } = this.partitionDeps;
     const logged = this.needs.store.takeLogged();
-    for (const { partition } of logged) this.copy(partition);
+    for (const { partition } of logged) this.of(partition);
     const { size } = dotLogs;
     for (const { partition, key, dots, isRemoval } of logged)
-      for (const dot of dots) this.copy(partition).dotLog.add(dot, key, isRemoval);
-    if (dotLogs.size !== size) this.keep();
+      for (const dot of dots) this.of(partition).dotLog.add(dot, key, isRemoval);
+    if (dotLogs.size !== size) this.persistDotLogs();
   }
 
   /** Stores the dot logs for the next process. Call it last. */
-  keep(): void {
-    storeDotLogs(this.needs.store, [...this.copies()]);
+  persistDotLogs(): void {
+    storeDotLogs(this.needs.store, [...this.all()]);
   }
 
-  private renew(partition: Partition): PartitionCopy {
-    const before = this.all.get(partition);
-    if (before !== undefined) this.copyNeeds.dotLogs.remove(before.dotLog);
+  private recreate(partition: Partition): PartitionReplica {
+    const before = this.byPartition.get(partition);
+    if (before !== undefined) this.partitionDeps.dotLogs.remove(before.dotLog);
     before?.damaged.clear();
     const ownDots = before?.ownDots ?? { lastAsFallback: undefined, lastOperationAsOwner: 0 };
-    const copy = new PartitionCopy(partition, this.copyNeeds, ownDots);
-    if (before === undefined) restoreDotLog(this.needs.store, partition, copy.dotLog);
-    this.all.set(partition, copy);
-    return copy;
+    const replica = new PartitionReplica(partition, this.partitionDeps, ownDots);
+    if (before === undefined) restoreDotLog(this.needs.store, partition, replica.dotLog);
+    this.byPartition.set(partition, replica);
+    return replica;
   }
 }
 
-const nextDot = (copy: PartitionCopy, actor: Actor): Dot => ({ actor, counter: copy.lastOwnCounter(actor) + 1 });
+const nextDot = (replica: PartitionReplica, actor: Actor): Dot => ({
+  actor,
+  counter: replica.lastOwnCounter(actor) + 1,
+});
 
 /**
  * Returns the older writes to the key that this owner knows and a blind write has yet to replace. Must be called before the write is merged.
@@ -269,7 +272,7 @@ const nextDot = (copy: PartitionCopy, actor: Actor): Dot => ({ actor, counter: c
 function missedWrites(
   { key, dots: [dot], blind, container }: ReplicateRequest,
   stored: Container,
-  { causalClock, dotLog }: PartitionCopy,
+  { causalClock, dotLog }: PartitionReplica,
   latestStamp: Stamp,
 ): MissedWrites | undefined {
   if (blind === undefined || dot === undefined) return undefined;

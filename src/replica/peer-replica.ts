@@ -24,7 +24,7 @@ export interface Mismatch {
 }
 
 /** What this node knows of another node's copy of a partition. It is in memory: after a start the other nodes are asked again. */
-export class PeerCopy {
+export class PeerReplica {
   /** The clocks of both copies when they were last compared. Either node may have started that. */
   theirs: DotSet | undefined;
   mine: DotSet | undefined;

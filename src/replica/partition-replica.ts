@@ -27,11 +27,11 @@ import { ContentHash, hasScanned, type SiblingHash } from './content-hash.ts';
 import { DamagedKeys, type DamageTotals, decodeStored } from './damaged-records.ts';
 import type { DotLog, DotLogs } from './dot-log.ts';
 import type { DueKeys } from './due-keys.ts';
-import { PeerCopy } from './peer-copy.ts';
+import { PeerReplica } from './peer-replica.ts';
 import type { Room } from './room.ts';
 import type { StoredContainers } from './stored-containers.ts';
 
-export interface CopyNeeds {
+export interface PartitionReplicaDeps {
   readonly store: Store;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly containers: StoredContainers;
@@ -47,11 +47,11 @@ export interface CopyNeeds {
   /** The actor as which this process writes now. */
   readonly ownActor: () => Actor | undefined;
   /** Must be called before a delete that was agreed on is forgotten for good. Default: there is none. */
-  readonly forgets?: ((partition: Partition, stamp: Stamp) => void) | undefined;
+  readonly beforeTombstoneDrop?: ((partition: Partition, stamp: Stamp) => void) | undefined;
   /** Called after each change of a key. */
-  readonly changed?: ((key: ObjectKey) => void) | undefined;
+  readonly onKeyChanged?: ((key: ObjectKey) => void) | undefined;
   /** Must be called when this process turns out to have lost a write of its own. */
-  readonly forgot: (partition: Partition) => void;
+  readonly onOwnWriteLost: (partition: Partition) => void;
 }
 
 /** An owner that compares all keys with a copy requests the next piece long before this, unless its disk is slow. */
@@ -85,7 +85,7 @@ export interface Pull {
  * Each write touches another copy. So sets that are mostly empty do not exist until they are needed: with many partitions, each would cost another
  * cache miss.
  */
-export class PartitionCopy {
+export class PartitionReplica {
   readonly content: ContentHash;
   readonly dotLog: DotLog;
   readonly damaged: DamagedKeys;
@@ -98,20 +98,20 @@ export class PartitionCopy {
   changedKeys: Set<ObjectKey> | undefined;
   /** The last key that was removed, if the copy is being dropped. */
   droppedThrough: ObjectKey | undefined;
-  private readonly peers = new Map<NodeId, PeerCopy>();
+  private readonly peers = new Map<NodeId, PeerReplica>();
   private comparison: FullComparison | undefined;
   /** Keys that are stored with a context, because the clock lacks some of it: the non-stripped keys of DottedDB. */
   private unstripped: Set<ObjectKey> | undefined;
-  /** Until then contexts do not shrink: see {@link PartitionCopy.pinContexts}. */
+  /** Until then contexts do not shrink: see {@link PartitionReplica.pinContexts}. */
   private pinnedUntilMs = Number.NEGATIVE_INFINITY;
   /** How many contexts have shrunk so far. */
   private shrunkContexts = 0;
-  /** Keys with siblings that lose if the settings are still as this node knows them ({@link CopyNeeds.settingsKnownUntil}). */
+  /** Keys with siblings that lose if the settings are still as this node knows them ({@link PartitionReplicaDeps.settingsKnownUntil}). */
   private undecided: Set<ObjectKey> | undefined;
 
   constructor(
     readonly partition: Partition,
-    private readonly needs: CopyNeeds,
+    private readonly needs: PartitionReplicaDeps,
     readonly ownDots: OwnDots,
   ) {
     this.content = new ContentHash(needs.hashOf);
@@ -124,7 +124,7 @@ export class PartitionCopy {
   }
 
   /** Whether every record is known to be readable. */
-  get isWhole(): boolean {
+  get hasAllData(): boolean {
     return this.scan === 'done' && this.damaged.size === 0;
   }
 
@@ -133,21 +133,21 @@ export class PartitionCopy {
     return this.unstripped?.size ?? 0;
   }
 
-  peer(id: NodeId): PeerCopy {
+  peer(id: NodeId): PeerReplica {
     let peer = this.peers.get(id);
     if (peer === undefined) {
-      peer = new PeerCopy();
+      peer = new PeerReplica();
       this.peers.set(id, peer);
     }
     return peer;
   }
 
-  get knownPeers(): ReadonlyMap<NodeId, PeerCopy> {
+  get knownPeers(): ReadonlyMap<NodeId, PeerReplica> {
     return this.peers;
   }
 
   /** Forgets nodes that no longer have a copy, and content mismatches with those that no longer own it. */
-  forgetFormer(view: MembershipView, self: NodeId): void {
+  forgetFormerPeers(view: MembershipView, self: NodeId): void {
     const { partition } = this;
     for (const [id, peer] of this.peers) {
       if (!view.holds(id, partition) || !view.holds(self, partition)) this.peers.delete(id);
@@ -164,12 +164,12 @@ export class PartitionCopy {
 
   /** The container as it is stored. Errors: storage-failed. */
   container(key: ObjectKey): Container {
-    return this.noting(key, () => this.needs.containers.read(this.partition, key));
+    return this.trackingDamage(key, () => this.needs.containers.read(this.partition, key));
   }
 
   /** The stored record. Errors: storage-failed. */
   bytesOf(key: ObjectKey): Uint8Array | undefined {
-    return this.noting(key, () => this.needs.store.read(this.partition, key));
+    return this.trackingDamage(key, () => this.needs.store.read(this.partition, key));
   }
 
   /** Drops siblings that lose to a later one. Their dots must be in the clock, or be added to it in the same change. */
@@ -192,7 +192,7 @@ export class PartitionCopy {
     return this.shrunkContexts;
   }
 
-  /** Replaces `before` by `after`, which must have been {@link PartitionCopy.reduced}. */
+  /** Replaces `before` by `after`, which must have been {@link PartitionReplica.reduced}. */
   apply(key: ObjectKey, before: Container, after: Container, added: readonly Dot[]): Sequence {
     return this.replace(key, before, this.withContextOf(before, after), added);
   }
@@ -201,7 +201,7 @@ export class PartitionCopy {
     const { containers, due } = this.needs;
     const [gone] = before.siblings;
     const floor = gone !== undefined && after.siblings.length === 0 ? floorAfterDrop(gone) : NO_STAMP;
-    if (floor !== NO_STAMP) this.needs.forgets?.(this.partition, floor);
+    if (floor !== NO_STAMP) this.needs.beforeTombstoneDrop?.(this.partition, floor);
     const sequence = containers.replace(this.partition, key, before, after, added);
     const changed = difference(before.siblings, after.siblings);
     moveIndex(before.siblings, after.siblings, changed);
@@ -212,7 +212,7 @@ export class PartitionCopy {
     this.noteContext(key, after);
     this.noteUndecided(key, after);
     for (const dot of added) this.dotLog.add(dot, key, !hasSibling(after, dot));
-    this.needs.changed?.(key);
+    this.needs.onKeyChanged?.(key);
     return sequence;
   }
 
@@ -253,9 +253,9 @@ export class PartitionCopy {
     const { causalClock } = this;
     const isNew = dots.length === 0 && theirs.siblings.some(({ dot }) => !hasDot(causalClock, dot));
     const until = this.needs.lastWinsUntil(key);
-    const isGuardGone =
+    const isMaskGone =
       dots.length === 0 && mine.siblings.some((one) => isGuard(one, until) && !hasSibling(theirs, one.dot));
-    const remote = isNew || isGuardGone ? fill(theirs, theirClock) : fillForKey(theirs, theirClock, mine, dots);
+    const remote = isNew || isMaskGone ? fill(theirs, theirClock) : fillForKey(theirs, theirClock, mine, dots);
     return this.merge(key, mine, remote, dots);
   }
 
@@ -275,7 +275,7 @@ export class PartitionCopy {
   }
 
   /** Whether the write is known here, or may have been replaced: a comparison may have shown what followed it. */
-  mayKnow(dot: Dot): boolean {
+  mayHaveSeen(dot: Dot): boolean {
     return this.comparison !== undefined || hasDot(this.causalClock, dot);
   }
 
@@ -287,8 +287,8 @@ export class PartitionCopy {
   strip(limit: number): number {
     if (this.areContextsPinned) return 0;
     const { causalClock } = this;
-    const looked = Math.min(limit, this.unstrippedCount);
-    let left = looked;
+    const checked = Math.min(limit, this.unstrippedCount);
+    let left = checked;
     for (const key of this.unstripped ?? []) {
       if (left-- === 0) break;
       // The key leaves the set or moves to its end: one that cannot be stripped yet, or not be read, must not block the others.
@@ -298,12 +298,12 @@ export class PartitionCopy {
       if (stripped.context !== stored.context) this.apply(key, stored, this.reduced(key, stripped), []);
       else this.noteContext(key, stored);
     }
-    return looked;
+    return checked;
   }
 
   /** Must be called for every stored key, in order, while the partition is counted. `object` is undefined if it is damaged. Errors: storage-failed. */
-  found(key: ObjectKey, object: Uint8Array | undefined): void {
-    const stored = this.noting(key, () => decodeStored(this.partition, object));
+  onScanned(key: ObjectKey, object: Uint8Array | undefined): void {
+    const stored = this.trackingDamage(key, () => decodeStored(this.partition, object));
     this.noteContext(key, stored);
     this.noteUndecided(key, stored);
     this.needs.due.found(this.partition, key, stored);
@@ -312,7 +312,7 @@ export class PartitionCopy {
 
   /** The hash of all siblings. Undefined while it is not comparable with that of another owner whose clock is equal. */
   contentHash(): number | undefined {
-    for (const key of this.undecided ?? []) if (!this.decide(key)) return undefined;
+    for (const key of this.undecided ?? []) if (!this.resolveUndecided(key)) return undefined;
     return this.content.at(this.causalClock);
   }
 
@@ -371,7 +371,7 @@ export class PartitionCopy {
    * Reads what is left of a damaged record. Release 0.1.0 wrote the dots that it could not restore after the container: such a record counts as
    * damaged, but its siblings must not be lost.
    */
-  remains(key: ObjectKey): Container {
+  salvage(key: ObjectKey): Container {
     try {
       const bytes = this.needs.store.read(this.partition, key);
       return bytes === undefined ? EMPTY_CONTAINER : readContainer(new ByteReader(bytes));
@@ -415,11 +415,11 @@ export class PartitionCopy {
   /** Detects a write of this very process above its own counter: it was lost here while the process ran, and its dot would be given again (H1). */
   private checkOwnDot({ actor, counter }: Dot): void {
     if (actor !== this.needs.ownActor() || counter <= this.lastOwnCounter(actor)) return;
-    this.needs.forgot(this.partition);
+    this.needs.onOwnWriteLost(this.partition);
   }
 
   /** Runs `read`. If the key turns out to be damaged, notes that. */
-  private noting<T>(key: ObjectKey, read: () => T): T {
+  private trackingDamage<T>(key: ObjectKey, read: () => T): T {
     try {
       return read();
     } catch (error) {
@@ -429,7 +429,7 @@ export class PartitionCopy {
   }
 
   /** Drops siblings that lose, once the settings are known for certain. False if they are not, or the record cannot be read. */
-  private decide(key: ObjectKey): boolean {
+  private resolveUndecided(key: ObjectKey): boolean {
     try {
       const stored = this.container(key);
       const reduced = this.reduced(key, stored);
