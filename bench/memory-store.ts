@@ -13,7 +13,7 @@ import {
   type AccessToken,
   type ClusterAccess,
   changedAccess,
-  OPEN,
+  UNSECURED,
 } from '../src/core/cluster/access.ts';
 import { type BucketProperties, UNLIMITED } from '../src/core/cluster/bucket-properties.ts';
 import type { ClusterSettings } from '../src/core/cluster/cluster-state.ts';
@@ -83,7 +83,7 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
   };
   readonly requests = new RequestHistory(systemClock);
   isDraining = false;
-  access: ClusterAccess = OPEN;
+  access: ClusterAccess = UNSECURED;
   private readonly entries = new Map<ObjectKey, Entry>();
   private readonly signal = new ChangeSignal();
   private readonly properties = new Map<string, BucketProperties>();
@@ -266,7 +266,7 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
     this.access = changed;
   }
 
-  async closeCluster(): Promise<void> {
+  async secureCluster(): Promise<void> {
     throw new StoreError('conflict', 'this node has no secret', { retryable: false });
   }
 

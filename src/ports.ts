@@ -99,7 +99,7 @@ export interface PeerKey {
 /** Encryption between nodes, for a node whose cluster has a secret. */
 export interface PeerSecurity {
   /** A closed cluster allows only encrypted connections. It is assumed to be closed until this is called. */
-  setClosed(isClosed: boolean): void;
+  setSecured(isSecured: boolean): void;
   /** Whether the peer is connected and uses the same secret as this node. */
   isEncrypted(peer: NodeId): boolean;
 }

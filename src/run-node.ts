@@ -7,9 +7,9 @@ import { nodeOf } from './config/load-config.ts';
 import { recordDifferences } from './config/record-differences.ts';
 import type { NodeId } from './core/ids.ts';
 import { FatalError } from './errors.ts';
+import type { TlsOptions } from './http/connections/tls-port.ts';
 import { configuredLimits } from './http/http-limits.ts';
 import { readPageFiles } from './http/own-page.ts';
-import type { SecurePort } from './http/secured-port.ts';
 import { createHttpServer } from './http/server.ts';
 import { createNode, type Node } from './node.ts';
 import { registerNodeMetrics } from './node-metrics.ts';
@@ -187,7 +187,7 @@ function certificateOf(
   { id, host, bind }: NodeConfig,
   authorities: Authorities,
   logger: Logger,
-): SecurePort['certificate'] {
+): TlsOptions['certificate'] {
   if (typeof tls === 'object') return certificateInFiles(tls, { clock: systemClock, logger });
   const names = new Set([host, bind, ...hosts, 'localhost', '127.0.0.1', '::1']);
   return ownCertificate(() => authorities.used(), id, [...names], systemClock);

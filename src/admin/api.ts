@@ -67,7 +67,7 @@ export interface StoreApi {
    * Closes the cluster for good: from then on it requires the secret from nodes, and a token from clients. Errors: conflict, if a member would be
    * locked out; no-leader, deadline-exceeded.
    */
-  closeCluster(timeoutMs: number): Promise<void>;
+  secureCluster(timeoutMs: number): Promise<void>;
   readonly changes: ClusterChanges;
   /** Whether the node is about to stop. It still serves requests. */
   readonly isDraining: boolean;

@@ -231,7 +231,7 @@ export class LocalApi implements StoreApi {
     return this.membership.changeAccess({ kind: 'remove', name }, timeoutMs);
   }
 
-  async closeCluster(timeoutMs: number): Promise<void> {
+  async secureCluster(timeoutMs: number): Promise<void> {
     // A member may have been admitted just now.
     await this.membership.refresh(timeoutMs);
     const access = this.access();

@@ -175,7 +175,7 @@ function describe(
   const command = (name: string): string => nextCommand(name, options);
   const hints = [
     ...problems,
-    ...closingHints(access, command('close')),
+    ...securingHints(access, command('close')),
     ...byEntry(members).flatMap((nodes) => admissions(nodes, isWaiting, command)),
     ...staged.map((change) => `staged: ${describeChange(change)}`),
     ...(staged.length === 0 ? [] : [`\`${command('plan')}\` shows what would move, \`${command('apply')}\` begins`]),
@@ -199,7 +199,7 @@ function admissions(
 }
 
 /** The progress towards closing an open cluster. */
-function closingHints(access: AccessView | undefined, command: string): readonly string[] {
+function securingHints(access: AccessView | undefined, command: string): readonly string[] {
   if (access === undefined || access.closed) return [];
   if (access.waitsFor.length === 0)
     return [`unsecured: every member has the secret, so \`${command}\` can secure the cluster`];

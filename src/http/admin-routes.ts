@@ -218,7 +218,7 @@ function routes(edge: Edge): Readonly<Record<string, Methods>> {
     '/v1/cluster/close': {
       POST: change(access, (exchange, leftMs) => {
         refuseBody(exchange);
-        return api.closeCluster(leftMs());
+        return api.secureCluster(leftMs());
       }),
     },
     '/v1/cluster/transfers': { GET: view(admin, () => api.changes.transfers()) },

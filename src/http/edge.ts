@@ -110,7 +110,7 @@ export class Edge implements Service {
       'nosniff',
     ];
     // Otherwise a stored page could act with the credentials that the browser has saved.
-    if (this.asksForTokens) headers.push('Content-Security-Policy', 'sandbox');
+    if (this.isSecured) headers.push('Content-Security-Policy', 'sandbox');
     // Needed even if the request has no `Origin`: a cache must not give that response to a page.
     if (this.pages.origins.size > 0) headers.push('Vary', 'Origin');
     return headers;
@@ -122,8 +122,8 @@ export class Edge implements Service {
     if (refusal !== undefined) throw refusal;
   }
 
-  get asksForTokens(): boolean {
-    return this.guard?.isClosed === true;
+  get isSecured(): boolean {
+    return this.guard?.isSecured === true;
   }
 
   /** Distinguishes this creation of the cluster from others in ETags. Valid once the store has served a request: it knows its cluster then. */

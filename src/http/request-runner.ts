@@ -81,7 +81,7 @@ function checkHead(edge: Edge, exchange: Exchange): void {
   if (host === undefined && incoming.httpVersion === '1.1') {
     throw new StoreError('bad-header', 'Host is missing', { field: 'Host' });
   }
-  exchange.allowedOrigin = edge.pages.check(exchange, edge.asksForTokens);
+  exchange.allowedOrigin = edge.pages.check(exchange, edge.isSecured);
   if (contentRange !== undefined) {
     throw new StoreError('bad-header', 'partial bodies are not supported', { field: 'Content-Range' });
   }

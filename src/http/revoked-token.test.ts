@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { MemoryStore } from '../../bench/memory-store.ts';
 import { parseScope } from '../core/access/access-rules.ts';
-import { type ClusterAccess, OPEN } from '../core/cluster/access.ts';
+import { type ClusterAccess, UNSECURED } from '../core/cluster/access.ts';
 import { newToken } from '../serving/guard.ts';
 import { systemRandom } from '../system/system-random.ts';
 import { connectTo, readAnswers, readUntil, requestBytes, startEdge, type TestEdge } from './test-edge.ts';
@@ -88,7 +88,7 @@ describe('an answer that is sent in parts', () => {
   });
 
   test('ends also while there is nothing to send, and when an open cluster is closed', async () => {
-    access = OPEN;
+    access = UNSECURED;
     const edge = await start(new LateStore(SECRET));
     const socket = connectTo(edge.port);
     const begun = readUntil(socket, (text) => text.includes('first'));

@@ -7,23 +7,23 @@ import { cannotListen, StoreError } from '../errors.ts';
 import type { OtherProtocol, Service } from '../serving/service.ts';
 import { createAdminRoutes } from './admin-routes.ts';
 import { Connection, STOPS } from './connection.ts';
+import { type TlsOptions, TlsPort } from './connections/tls-port.ts';
 import { Edge, type EdgeOptions } from './edge.ts';
 import { Exchange, Incoming } from './exchange.ts';
 import { HEAD_BYTES_MAX, REFUSED_MAX } from './http-limits.ts';
 import { kvRoutes } from './kv-routes.ts';
 import { type Router, run } from './request-runner.ts';
 import { KV_PREFIX, TYPES_PREFIX } from './request-target.ts';
-import { SecuredPort, type SecurePort } from './secured-port.ts';
 import { typesRoutes } from './types-route.ts';
 
 /** `secure`: TLS; default: clients are not encrypted. `other`: a second protocol on the same port. */
 export function createHttpServer(
   options: EdgeOptions,
-  secure?: SecurePort,
+  tls?: TlsOptions,
   other?: (service: Service) => OtherProtocol,
 ): HttpServer {
   const edge = new Edge(options);
-  return new HttpServer(edge, secure, other?.(edge));
+  return new HttpServer(edge, tls, other?.(edge));
 }
 
 /** Interval of the checks for slow and silent clients. Tests, with limits under a second, check more often. */
@@ -40,7 +40,7 @@ export const WITHOUT_EMPTY_BODIES = { optimizeEmptyRequests: true };
 export class HttpServer {
   private readonly server: Server<typeof Incoming, typeof ServerResponse>;
   /** Accepts connections for the server, and passes on the decrypted ones. */
-  private readonly secured: SecuredPort | undefined;
+  private readonly tlsPort: TlsPort | undefined;
   /** The server that listens. */
   private readonly port: NetServer;
   private readonly connections = new Map<Duplex, Connection>();
@@ -59,7 +59,7 @@ export class HttpServer {
 
   constructor(
     private readonly edge: Edge,
-    secure?: SecurePort,
+    tls?: TlsOptions,
     private readonly other?: OtherProtocol,
   ) {
     this.kv = kvRoutes(edge);
@@ -83,9 +83,8 @@ export class HttpServer {
     // Node would silently drop headers over its count. Their bytes are limited anyway.
     this.server.maxHeadersCount = 0;
     const { limits, logger } = edge.options;
-    this.secured =
-      secure && new SecuredPort(secure, limits, logger, (socket) => this.server.emit('connection', socket), other);
-    this.port = this.secured?.server ?? this.server;
+    this.tlsPort = tls && new TlsPort(tls, limits, logger, (socket) => this.server.emit('connection', socket), other);
+    this.port = this.tlsPort?.server ?? this.server;
     this.limitOwnPort();
     // A client may close its sending side after its last request and still read the response. Node's types lack this property.
     Object.assign(this.server, { httpAllowHalfOpen: true });
@@ -97,7 +96,7 @@ export class HttpServer {
 
   /** Resolves once connections are accepted; port 0 takes a free one. Errors: `FatalError` naming host and port. */
   async listen(host: string, port: number): Promise<{ readonly port: number }> {
-    await this.secured?.begin();
+    await this.tlsPort?.begin();
     return new Promise((resolve, reject) => {
       const refuse = (cause: NodeJS.ErrnoException): void => {
         reject(cannotListen(httpUrl(host, port), 'http', cause));
@@ -161,13 +160,13 @@ export class HttpServer {
     const end = setTimeout(() => {
       for (const socket of this.connections.keys()) socket.destroy();
       this.other?.cut();
-      this.secured?.cut();
+      this.tlsPort?.cut();
       for (const socket of this.given) socket.destroy();
     }, withinMs);
     if (noticeMs > 0) await new Promise((resolve) => setTimeout(resolve, Math.min(noticeMs, withinMs)));
     const closeIdle = (): void => {
       this.server.closeIdleConnections();
-      this.secured?.closeIdle();
+      this.tlsPort?.closeIdle();
       this.other?.closeIdle();
     };
     const closing = setInterval(closeIdle, DRAIN_CHECK_MS);
@@ -176,7 +175,7 @@ export class HttpServer {
     closeIdle();
     await new Promise((resolve) => this.port.close(resolve));
     await Promise.all([...this.given].map((socket) => new Promise((resolve) => socket.once('close', resolve))));
-    this.secured?.end();
+    this.tlsPort?.end();
     clearInterval(closing);
     clearTimeout(end);
     clearInterval(this.watching);

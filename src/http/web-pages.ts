@@ -37,21 +37,21 @@ export class WebPages {
   }
 
   /**
-   * Returns the page's origin if CORS headers must allow it to read the response. `needsToken`: a page at a hostname of its own has no token, so that
+   * Returns the page's origin if CORS headers must allow it to read the response. `isSecured`: a page at a hostname of its own has no token, so that
    * only other origins must be refused. Errors: `forbidden-host`, `forbidden-origin`.
    */
-  check({ path, headers }: Pick<Exchange, 'path' | 'headers'>, needsToken: boolean): string | undefined {
+  check({ path, headers }: Pick<Exchange, 'path' | 'headers'>, isSecured: boolean): string | undefined {
     const { origin } = headers;
     const isListed = origin !== undefined && this.origins.has(origin);
-    const refusal = this.refusal(headers, isListed, needsToken);
+    const refusal = this.refusal(headers, isListed, isSecured);
     // The web UI itself is not secret. It can explain the problem, instead of a blank page.
     if (refusal !== undefined && !path.startsWith(PAGE_PATH)) throw refusal;
     return isListed ? origin : undefined;
   }
 
-  private refusal(headers: RequestHeaders, isListed: boolean, needsToken: boolean): StoreError | undefined {
+  private refusal(headers: RequestHeaders, isListed: boolean, isSecured: boolean): StoreError | undefined {
     const { host = '', origin, fetchSite } = headers;
-    const mayBeRebound = !needsToken && !isListed && fetchSite === undefined && isOfBrowser(headers);
+    const mayBeRebound = !isSecured && !isListed && fetchSite === undefined && isOfBrowser(headers);
     if ((this.isStrict || mayBeRebound) && !this.isOwn(host))
       return new StoreError(
         'forbidden-host',
@@ -60,7 +60,7 @@ export class WebPages {
       );
     if (origin === undefined || isListed || fetchSite === 'same-origin') return undefined;
     const isOfNode = origin === `http://${host}` || origin === `https://${host}`;
-    if (isOfNode && (needsToken || this.isOwn(host))) return undefined;
+    if (isOfNode && (isSecured || this.isOwn(host))) return undefined;
     return new StoreError(
       'forbidden-origin',
       `web pages may call only from the origins that the setting \`origins\` lists. If this is the node's own page, ${HOST_CHANGED}`,

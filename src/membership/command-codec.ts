@@ -8,7 +8,7 @@ import {
   readPartitionDots,
   writePartitionDots,
 } from '../core/causality/retirement.ts';
-import { OPEN } from '../core/cluster/access.ts';
+import { UNSECURED } from '../core/cluster/access.ts';
 import type { BucketRecord } from '../core/cluster/bucket-properties.ts';
 import type { AppliedProposal, ClusterState, Member } from '../core/cluster/cluster-state.ts';
 import type { Command } from '../core/cluster/command.ts';
@@ -199,7 +199,7 @@ export function decodeState(bytes: Uint8Array): ClusterState | undefined {
     lastNumber: memberNumber(Math.max(...packed.members.map(({ number }) => number))),
     waiting: [],
     staged: [],
-    access: OPEN,
+    access: UNSECURED,
     ...rest,
     members: packed.members.map((one) => ({ protocol: 0, ...one })),
     target: packed.target,

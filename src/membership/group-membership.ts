@@ -137,7 +137,7 @@ export class GroupMembership {
     const state = stored && clusterStateIn(stored, stored.hardState.commit);
     if (state !== undefined) {
       this.requireSecret(state);
-      security?.setClosed(state.access.isClosed);
+      security?.setSecured(state.access.isClosed);
     }
     peers.know(state?.members ?? this.folder.members, false);
   }

@@ -448,7 +448,7 @@ export class Membership {
     }
     const isFirst = this.current === undefined;
     this.current = new MembershipView(state);
-    this.options.security?.setClosed(state.access.isClosed);
+    this.options.security?.setSecured(state.access.isClosed);
     for (const [waiting, epoch] of this.onViews) if (epoch <= state.epoch) waiting();
     this.options.onView?.();
     void this.locate();

@@ -147,7 +147,7 @@ function logIn(service: Service, session: Session, user: string, password: strin
 
 /** Returns whether the client may send commands. Each command also checks its own right. */
 export const isLoggedIn = ({ guard }: Pick<Service, 'guard'>, { permit }: Session): boolean =>
-  guard === undefined || permit !== undefined || !guard.isClosed;
+  guard === undefined || permit !== undefined || !guard.isSecured;
 
 /** Returns whether the client may list others, from which it learns the names of buckets. */
 function mayAdminister({ guard }: Service, session: Session): boolean {

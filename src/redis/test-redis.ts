@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net';
 import { MemoryStore } from '../../bench/memory-store.ts';
+import type { TlsOptions } from '../http/connections/tls-port.ts';
 import type { EdgeOptions } from '../http/edge.ts';
 import type { HttpLimits } from '../http/http-limits.ts';
-import type { SecurePort } from '../http/secured-port.ts';
 import { createHttpServer, type HttpServer } from '../http/server.ts';
 import { connectTo, edgeOptions } from '../http/test-edge.ts';
 import { RedisServer } from './server.ts';
@@ -12,7 +12,7 @@ export async function startRedis(
   store = new MemoryStore(),
   limits: Partial<HttpLimits> = {},
   more: Partial<EdgeOptions> = {},
-  secure?: SecurePort,
+  secure?: TlsOptions,
 ): Promise<{ readonly server: HttpServer; readonly port: number; readonly store: MemoryStore }> {
   const options = { ...edgeOptions(store, limits), ...more };
   const server = createHttpServer(options, secure, (service) => new RedisServer(service));

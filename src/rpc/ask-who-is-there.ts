@@ -2,7 +2,7 @@ import type { NodeId } from '../core/ids.ts';
 import type { Clock, PeerAddress } from '../ports.ts';
 import { encodeFrame, FrameReader } from './frame.ts';
 import { type Counterpart, encodeHello, HANDSHAKE_BYTES_MAX, type Identity, judgeAnswer } from './handshake.ts';
-import { connectToPeer, type Encryption, type Way, waysToConnect } from './peer-encryption.ts';
+import { connectToPeer, type DialKey, dialKeysOf, type Encryption } from './peer-encryption.ts';
 
 /** The asking process. */
 export interface Asker extends Encryption {
@@ -25,8 +25,8 @@ export async function askWhoIsThere(
 ): Promise<Answer> {
   const endMs = asker.clock.monotonicMs() + withinMs;
   let reason = '';
-  for (const way of waysToConnect(asker)) {
-    const answer = await ask(address, node, asker, way, endMs - asker.clock.monotonicMs());
+  for (const dialKey of dialKeysOf(asker)) {
+    const answer = await ask(address, node, asker, dialKey, endMs - asker.clock.monotonicMs());
     if (answer === undefined || answer === 'silent' || 'from' in answer) return answer;
     reason = answer.refusal;
     if (!answer.mayTryOtherwise) break;
@@ -45,7 +45,7 @@ function ask(
   address: PeerAddress,
   node: NodeId | undefined,
   { self, clock }: Asker,
-  way: Way,
+  dialKey: DialKey,
   withinMs: number,
 ): Promise<Answer | Refusal> {
   return new Promise((resolve) => {
@@ -60,7 +60,7 @@ function ask(
       if (verdict.kind === 'refused') end({ refusal: verdict.reason, mayTryOtherwise: false });
       else end(verdict.kind === 'accepted' ? verdict : undefined);
     });
-    const socket = connectToPeer(address, way, {
+    const socket = connectToPeer(address, dialKey, {
       ready: () => socket.write(encodeFrame(encodeHello(self, node, 'ask'))),
       refused: (refusal) => end({ refusal, mayTryOtherwise: true }),
     });

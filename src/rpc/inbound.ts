@@ -18,10 +18,10 @@ import type { TransportContext } from './outbound.ts';
 import {
   acceptEncrypted,
   beginsEncrypted,
-  isUnproved,
+  isAuthError,
   NO_SECRET_HERE,
   OTHER_SECRET_HERE,
-  TELLING_BYTES,
+  SNIFF_BYTES,
 } from './peer-encryption.ts';
 
 interface PeerConnection {
@@ -96,7 +96,7 @@ export class Inbound {
     let first = Buffer.alloc(0);
     const look = (chunk: Buffer): void => {
       first = Buffer.concat([first, chunk]);
-      if (first.length < TELLING_BYTES) return;
+      if (first.length < SNIFF_BYTES) return;
       socket.off('data', look);
       connection.isEncrypted = beginsEncrypted(first);
       if (connection.isEncrypted) {
@@ -119,7 +119,7 @@ export class Inbound {
   }
 
   private failed(connection: PeerConnection, error: NodeJS.ErrnoException): void {
-    if (connection.hello === undefined && isUnproved(error)) return this.reject(connection, OTHER_SECRET_HERE);
+    if (connection.hello === undefined && isAuthError(error)) return this.reject(connection, OTHER_SECRET_HERE);
     const peer = connection.hello?.from;
     this.context.logger.debug({ peer, reason: error.message }, 'receiving failed');
     if (peer !== undefined && this.connections.get(peer) === connection && UNREACHABLE.has(error.code))
@@ -134,7 +134,7 @@ export class Inbound {
   }
 
   /** Closes all connections without encryption. */
-  endPlain(): void {
+  closeUnencrypted(): void {
     for (const connection of [...this.strangers, ...this.connections.values()])
       if (!connection.isEncrypted) cut(connection);
   }
@@ -155,7 +155,7 @@ export class Inbound {
     const { self } = this.context;
     const verdict = judgeHello(frame, self, (node) => this.visits.isPeer(node));
     if (verdict.kind === 'garbage') return this.reject(connection, verdict.reason);
-    if (this.context.isClosed && !connection.isEncrypted)
+    if (this.context.isSecured && !connection.isEncrypted)
       return this.refuse(connection, { kind: 'refused', reason: ONLY_ENCRYPTED });
     if (verdict.kind === 'refused') return this.refuse(connection, verdict);
     const { incarnation } = this.connections.get(verdict.from)?.hello ?? verdict;

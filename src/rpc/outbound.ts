@@ -14,7 +14,7 @@ import {
 import type { RpcLimits } from './limits.ts';
 import { localPath } from './local-socket.ts';
 import { PeerAddresses } from './peer-addresses.ts';
-import { connectToPeer, type Encryption, type Way, waysToConnect } from './peer-encryption.ts';
+import { connectToPeer, type DialKey, dialKeysOf, type Encryption } from './peer-encryption.ts';
 import { SocketWriter } from './socket-writer.ts';
 
 /** State that all connections of a transport share. */
@@ -42,15 +42,15 @@ export class Outbound {
   private dialed: PeerAddress | undefined;
   readonly addresses: PeerAddresses;
   private socket: Socket | undefined;
-  /** The present kind of connection, or the last one, and its index in {@link ways}. */
-  private way: Way;
-  private wayAt = 0;
+  /** The present kind of connection, or the last one, and its index in {@link dialKeys}. */
+  private dialKey: DialKey;
+  private keyIndex = 0;
   /** Address of the peer's socket on this machine. Undefined once nobody answered there. */
   private localPath: string | undefined;
   /** Whether the present socket has connected. */
   private isReached = false;
   /** Whether the node at the present address refuses this kind of connection. */
-  private isWayRefused = false;
+  private isKeyRejected = false;
   /** Whether the peer has proved a key when it last dialed. Then it is never dialed without one: this prevents a downgrade attack. */
   private isEncrypting = false;
   /** Defined while messages can be sent. */
@@ -87,25 +87,25 @@ export class Outbound {
   /** Whether the peer is connected, and knows the key that this node proves first. */
   get isEncrypted(): boolean {
     const { keys } = this.context;
-    return this.writer !== undefined && this.way !== undefined && this.way === keys[0];
+    return this.writer !== undefined && this.dialKey !== undefined && this.dialKey === keys[0];
   }
 
   dial(): void {
     const { next } = this.addresses;
     this.localPath = next?.host === this.context.self.address?.host && next ? localPath(next) : undefined;
-    this.wayAt = 0;
+    this.keyIndex = 0;
     this.connect();
   }
 
-  private get ways(): readonly Way[] {
-    return this.isEncrypting ? this.context.keys : waysToConnect(this.context);
+  private get dialKeys(): readonly DialKey[] {
+    return this.isEncrypting ? this.context.keys : dialKeysOf(this.context);
   }
 
   private connect(): void {
     const { limits, clock } = this.context;
     const address = this.addresses.next;
-    this.way = this.ways[this.wayAt];
-    this.isWayRefused = false;
+    this.dialKey = this.dialKeys[this.keyIndex];
+    this.isKeyRejected = false;
     this.dialed = address;
     this.reason = undefined;
     if (address === undefined) {
@@ -114,10 +114,10 @@ export class Outbound {
     }
     const purpose = this.context.isGuest(this.peer) ? 'return' : 'stay';
     this.isReached = false;
-    const socket = connectToPeer(this.localPath === undefined ? address : { path: this.localPath }, this.way, {
+    const socket = connectToPeer(this.localPath === undefined ? address : { path: this.localPath }, this.dialKey, {
       ready: () => socket.write(encodeFrame(encodeHello(this.context.self, this.peer, purpose))),
       refused: (reason) => {
-        this.isWayRefused = true;
+        this.isKeyRejected = true;
         this.abandon(reason);
       },
     });
@@ -147,7 +147,7 @@ export class Outbound {
     const isOther = this.answer !== undefined && Buffer.compare(this.answer.incarnation, incarnation) !== 0;
     if (isOther) this.abandon('another process of the peer has dialed');
     else if (isNew && this.writer === undefined) this.abandon('the peer has dialed from another address');
-    else if (isEncrypted) this.endPlain();
+    else if (isEncrypted) this.closeUnencrypted();
     this.dialAgain();
   }
 
@@ -160,8 +160,9 @@ export class Outbound {
   }
 
   /** Closes a connection without encryption, so that the peer is dialed again with it. */
-  endPlain(): void {
-    if (this.socket !== undefined && this.way === undefined) this.abandon('an encrypted connection takes its place');
+  closeUnencrypted(): void {
+    if (this.socket !== undefined && this.dialKey === undefined)
+      this.abandon('an encrypted connection takes its place');
   }
 
   /** Closes the connection if the peer speaks only earlier versions of the protocol. */
@@ -220,7 +221,7 @@ export class Outbound {
     this.reasons = [];
     const incarnation = Buffer.from(answer.incarnation).toString('hex');
     const fields = { peer: this.peer, ...this.dialed, version: answer.version, incarnation };
-    const encrypted = this.context.keys.length === 0 ? {} : { encrypted: this.way !== undefined };
+    const encrypted = this.context.keys.length === 0 ? {} : { encrypted: this.dialKey !== undefined };
     this.context.logger.info({ ...fields, ...encrypted }, 'connected');
     this.context.receiver?.connected(this.peer);
   }
@@ -241,8 +242,8 @@ export class Outbound {
     this.socket = undefined;
     this.timer?.cancel();
     this.timer = undefined;
-    if (this.isWayRefused && this.wayAt + 1 < this.ways.length && !this.isClosed) {
-      this.wayAt++;
+    if (this.isKeyRejected && this.keyIndex + 1 < this.dialKeys.length && !this.isClosed) {
+      this.keyIndex++;
       return this.connect();
     }
     if (this.localPath !== undefined && !this.isReached && !this.isClosed) {

@@ -29,8 +29,8 @@ describe('connections between nodes', () => {
     await Promise.all(started.splice(0).map((transport) => transport.stop()));
   });
 
-  /** `secret`: a letter for each line. `isClosed`: what the node knows from its cluster. */
-  const start = async (node: string, secret: string, isClosed = true, options: Partial<TcpNodeOptions> = {}) => {
+  /** `secret`: a letter for each line. `isSecured`: what the node knows from its cluster. */
+  const start = async (node: string, secret: string, isSecured = true, options: Partial<TcpNodeOptions> = {}) => {
     const logger = memoryLogger();
     const secrets = secret === '' ? {} : { secret: secretOf(secret) };
     const transport = tcpTransport(node, { port: 0, logger, ...secrets, ...options });
@@ -43,7 +43,7 @@ describe('connections between nodes', () => {
       disconnected: (peer) => connected.delete(peer),
     });
     started.push(transport);
-    transport.setClosed(isClosed);
+    transport.setSecured(isSecured);
     const warnings = () => [
       ...new Set(logger.lines.filter(({ level }) => level === 'warn').map(({ fields }) => fields.reason)),
     ];
@@ -107,7 +107,7 @@ describe('connections between nodes', () => {
     const [a, b] = [await start('a', 'x', false), await start('b', '', false)];
     join(a, b);
     await until(() => areConnected(a, b));
-    a.transport.setClosed(true);
+    a.transport.setSecured(true);
     await until(() => a.connected.size === 0 && b.connected.size === 0);
     expect(a.transport.send(B, Buffer.from('hello'))).toBe('disconnected');
   });
@@ -206,13 +206,13 @@ describe('connections between nodes', () => {
   });
 
   /** Begins a handshake with these bytes, and stalls. Resolves once they are sent. */
-  const stall = async (port: number, bytes: readonly number[]): Promise<{ isClosed: boolean }> => {
-    const seen = { isClosed: false };
+  const stall = async (port: number, bytes: readonly number[]): Promise<{ isSecured: boolean }> => {
+    const seen = { isSecured: false };
     const socket = connect({ host: HOST, port });
     sockets.push(socket);
     socket.on('error', () => {});
     socket.on('close', () => {
-      seen.isClosed = true;
+      seen.isSecured = true;
     });
     await new Promise((resolve) => socket.write(Buffer.from(bytes), resolve));
     return seen;
@@ -223,7 +223,7 @@ describe('connections between nodes', () => {
     const a = await start('a', 'x', true, { limits: { strangersMax: 1 } });
     const stranger = await stall(a.transport.port, BEGUN);
     expect(await answers(dial(a.transport.port, secretOf('x').peerKeys[0]))).toBe(true);
-    await until(() => stranger.isClosed);
+    await until(() => stranger.isSecured);
     expect(a.warnings()).toEqual(['too many connections without a handshake']);
   });
 
@@ -233,7 +233,7 @@ describe('connections between nodes', () => {
   ])('have a limit of time for whoever stands still %s', async (_, bytes) => {
     const a = await start('a', 'x', true, { limits: { handshakeMs: 20 } });
     const stranger = await stall(a.transport.port, bytes);
-    await until(() => stranger.isClosed);
+    await until(() => stranger.isSecured);
     expect(a.warnings()).toEqual(['no handshake within 20 ms']);
   });
 });

@@ -13,15 +13,15 @@ export interface Encryption {
   /** The keys that others may prove. Empty: no encryption. */
   readonly keys: readonly PeerKey[];
   /** Only encrypted connections are allowed. */
-  readonly isClosed: boolean;
+  readonly isSecured: boolean;
 }
 
 /** A key to prove, or undefined to connect without encryption. */
-export type Way = PeerKey | undefined;
+export type DialKey = PeerKey | undefined;
 
 /** The kinds of connections to try with an unknown node, in order. While a cluster gets a secret, some nodes have none yet. */
-export function waysToConnect({ keys, isClosed }: Encryption): readonly Way[] {
-  return isClosed ? keys : [...keys, undefined];
+export function dialKeysOf({ keys, isSecured }: Encryption): readonly DialKey[] {
+  return isSecured ? keys : [...keys, undefined];
 }
 
 export const NO_SECRET_THERE = 'the node there has no secret, or has just ended';
@@ -40,31 +40,31 @@ export interface DialEvents {
 /** `address`: also the `path` of a socket on this machine. */
 export function connectToPeer(
   address: PeerAddress | { readonly path: string },
-  way: Way,
+  dialKey: DialKey,
   { ready, refused }: DialEvents,
 ): Socket {
-  if (way === undefined) {
+  if (dialKey === undefined) {
     const socket = connect({ ...address, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS });
     return socket.once('connect', ready);
   }
   const socket = connectEncrypted({
     ...address,
     secureContext: secureContext(),
-    pskCallback: () => ({ psk: way.key, identity: way.identity }),
+    pskCallback: () => ({ psk: dialKey.key, identity: dialKey.identity }),
     // Called only for a server that presents a certificate instead of proving the key.
     checkServerIdentity: () => new Error(OTHER_SECRET_THERE),
   });
-  let isProving = false;
+  let isHandshaking = false;
   const ended = (error?: NodeJS.ErrnoException): void => {
-    if (isProving) refused(error?.code?.includes('ALERT') === true ? OTHER_SECRET_THERE : NO_SECRET_THERE);
+    if (isHandshaking) refused(error?.code?.includes('ALERT') === true ? OTHER_SECRET_THERE : NO_SECRET_THERE);
   };
   socket.once('connect', () => {
-    isProving = true;
+    isHandshaking = true;
     socket.setNoDelay(true);
     socket.setKeepAlive(true, KEEP_ALIVE_MS);
   });
   socket.once('secureConnect', () => {
-    isProving = false;
+    isHandshaking = false;
     ready();
   });
   return socket.once('end', ended).once('error', ended);
@@ -72,7 +72,7 @@ export function connectToPeer(
 
 /**
  * Takes over an accepted connection that has begun with `first`. Nothing can be read from the returned socket before the dialer has proved one of the
- * keys. If it does not, the socket fails with an error for which {@link isUnproved} holds.
+ * keys. If it does not, the socket fails with an error for which {@link isAuthError} holds.
  */
 export function acceptEncrypted(socket: Socket, first: Buffer, keys: readonly PeerKey[]): Socket {
   socket.pause();
@@ -86,12 +86,12 @@ export function acceptEncrypted(socket: Socket, first: Buffer, keys: readonly Pe
   return new TLSSocket(socket, options);
 }
 
-export function isUnproved({ code }: NodeJS.ErrnoException): boolean {
+export function isAuthError({ code }: NodeJS.ErrnoException): boolean {
   return code?.startsWith('ERR_SSL') === true;
 }
 
 /** The number of bytes that reveal whether a connection is encrypted. */
-export const TELLING_BYTES = 3;
+export const SNIFF_BYTES = 3;
 
 /** A hello of this protocol is shorter than 64 KiB, so the third byte of its frame is 0. In a TLS record it is part of the version. */
 export function beginsEncrypted(bytes: Buffer): boolean {

@@ -56,12 +56,12 @@ describe('the TCP transport', () => {
   const dial = (port: number) => {
     const socket = connect({ host: HOST, port });
     const frames: Buffer[] = [];
-    const seen = { frames, isClosed: false, socket };
+    const seen = { frames, isSecured: false, socket };
     const reader = new FrameReader(1_000, (frame) => frames.push(frame));
     socket.on('data', (chunk) => reader.push(chunk));
     socket.on('error', () => {});
     socket.on('close', () => {
-      seen.isClosed = true;
+      seen.isSecured = true;
     });
     sockets.push(socket);
     return seen;
@@ -154,7 +154,7 @@ describe('the TCP transport', () => {
     const { port, received } = await listener();
     const peer = dial(port);
     peer.socket.write(Buffer.concat([frame, text('message')]));
-    await until(() => peer.isClosed);
+    await until(() => peer.isSecured);
     expect(judgeAnswer(peer.frames[0] ?? Buffer.of(), identity(), A)).toEqual({ kind: 'refused', reason });
     expect(received).toEqual([]);
   });
@@ -168,7 +168,7 @@ describe('the TCP transport', () => {
     const { port, received } = await listener();
     const [stranger, peer] = [dial(port), dial(port)];
     stranger.socket.write(garbage);
-    await until(() => stranger.isClosed);
+    await until(() => stranger.isSecured);
     expect(stranger.frames).toEqual([]);
     peer.socket.write(Buffer.concat([hello(), text('message')]));
     await until(() => received.length === 1);
@@ -178,7 +178,7 @@ describe('the TCP transport', () => {
     const { port, received } = await listener({ limits: { frameBytesMax: 10 } });
     const peer = dial(port);
     peer.socket.write(Buffer.concat([hello(), text('1234567890'), text('12345678901'), text('more')]));
-    await until(() => peer.isClosed);
+    await until(() => peer.isSecured);
     expect(received).toEqual(['b: 1234567890']);
   });
 
@@ -186,7 +186,7 @@ describe('the TCP transport', () => {
     const { port } = await listener({ limits: { handshakeMs: 20 } });
     const peer = dial(port);
     peer.socket.write(hello().subarray(0, 20));
-    await until(() => peer.isClosed);
+    await until(() => peer.isSecured);
     expect(peer.frames).toEqual([]);
   });
 
@@ -211,8 +211,8 @@ describe('the TCP transport', () => {
     }
     const peer = dial(port);
     peer.socket.write(Buffer.concat([hello(), text('message')]));
-    await until(() => received.length === 1 && strangers[0]?.isClosed === true);
-    expect(strangers.map(({ isClosed }) => isClosed)).toEqual([true, false, false]);
+    await until(() => received.length === 1 && strangers[0]?.isSecured === true);
+    expect(strangers.map(({ isSecured }) => isSecured)).toEqual([true, false, false]);
   });
 
   it('bounds the nodes that are connected without being peers, and takes the next one when one of them has gone', async () => {
@@ -250,10 +250,10 @@ describe('the TCP transport', () => {
     await until(() => older.frames.length === 1);
     const newer = dial(port);
     newer.socket.write(Buffer.concat([hello(), text('new')]));
-    await until(() => older.isClosed && received.length === 1);
+    await until(() => older.isSecured && received.length === 1);
     newer.socket.write(text('newer'));
     await until(() => received.length === 2);
-    expect(newer.isClosed).toBe(false);
+    expect(newer.isSecured).toBe(false);
   });
 
   it('reports and logs a refusal once per reason, and tries again until it is accepted', async () => {

@@ -65,7 +65,7 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
   self: Identity;
   receiver: TransportReceiver | undefined;
   readonly keys: readonly PeerKey[];
-  isClosed: boolean;
+  isSecured: boolean;
   private readonly listenAt: PeerAddress;
   private readonly reachedAt: string;
   private readonly server: Server;
@@ -101,7 +101,7 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
     secret,
   }: TcpTransportOptions) {
     this.keys = secret?.peerKeys ?? [];
-    this.isClosed = secret !== undefined;
+    this.isSecured = secret !== undefined;
     this.clock = clock;
     this.random = random;
     this.logger = logger;
@@ -164,12 +164,12 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
     for (const peer of this.outbound.values()) peer.endBefore(least);
   }
 
-  setClosed(isClosed: boolean): void {
-    if (this.keys.length === 0 || isClosed === this.isClosed) return;
-    this.isClosed = isClosed;
-    if (!isClosed) return;
-    this.inbound.endPlain();
-    for (const peer of this.outbound.values()) peer.endPlain();
+  setSecured(isSecured: boolean): void {
+    if (this.keys.length === 0 || isSecured === this.isSecured) return;
+    this.isSecured = isSecured;
+    if (!isSecured) return;
+    this.inbound.closeUnencrypted();
+    for (const peer of this.outbound.values()) peer.closeUnencrypted();
   }
 
   isEncrypted(peer: NodeId): boolean {

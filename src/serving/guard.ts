@@ -51,7 +51,7 @@ export class Guard {
   }
 
   /** Whether clients need a token. True while this node does not know it. */
-  get isClosed(): boolean {
+  get isSecured(): boolean {
     return this.options.state()?.isClosed ?? true;
   }
 

@@ -26,7 +26,7 @@ export type AccessChange =
   | { readonly kind: 'add'; readonly token: AccessToken }
   | { readonly kind: 'remove'; readonly name: string };
 
-export const OPEN: ClusterAccess = { isClosed: false, tokens: [] };
+export const UNSECURED: ClusterAccess = { isClosed: false, tokens: [] };
 export const TOKENS_MAX = 10_000;
 /** The maximum length of the buckets and prefixes in all tokens' rules, in characters: every snapshot of the state has them. */
 const RULE_CHARS_MAX = 1024 * 1024;

@@ -16,7 +16,7 @@ import { invariant, unreachable } from '../invariant.ts';
 import { isWithin } from '../quorum/quorum-spec.ts';
 import { isPartitionCount } from '../ring/partitioner.ts';
 import type { OwnershipTable } from '../ring/planner.ts';
-import { changedAccess, OPEN } from './access.ts';
+import { changedAccess, UNSECURED } from './access.ts';
 import { type BucketProperties, nextRecord } from './bucket-properties.ts';
 import {
   type ClusterState,
@@ -127,7 +127,7 @@ function create(command: CreateCommand): Applied {
     buckets: new Map(),
     proposals: new Map(),
     retirements: new Map(),
-    access: { ...OPEN, isClosed: command.isClosed === true },
+    access: { ...UNSECURED, isClosed: command.isClosed === true },
   };
   return { state, result: { kind: 'done', epoch: first } };
 }

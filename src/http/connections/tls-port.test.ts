@@ -2,12 +2,12 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import { afterEach, describe, expect, it } from 'vitest';
-import { MemoryStore } from '../../bench/memory-store.ts';
-import { type Certificate, certificateAuthority } from '../system/certificate-authority.ts';
-import { SecuredPort } from './secured-port.ts';
-import { createHttpServer, type HttpServer } from './server.ts';
-import { connectTo, edgeOptions, readAnswers, requestBytes } from './test-edge.ts';
-import { LARGE_BYTES, LargeStore, WaitingStore } from './test-stores.ts';
+import { MemoryStore } from '../../../bench/memory-store.ts';
+import { type Certificate, certificateAuthority } from '../../system/certificate-authority.ts';
+import { createHttpServer, type HttpServer } from '../server.ts';
+import { connectTo, edgeOptions, readAnswers, requestBytes } from '../test-edge.ts';
+import { LARGE_BYTES, LargeStore, WaitingStore } from '../test-stores.ts';
+import { TlsPort } from './tls-port.ts';
 
 const authority = certificateAuthority(Buffer.alloc(32, 1));
 const issue = (): Certificate =>
@@ -116,7 +116,7 @@ describe('a port with a certificate', () => {
     const secure = { certificate: async () => certificate, refusesPlain: () => false };
     const echo = (socket: Socket): void => void socket.pipe(socket);
     const { limits, logger } = edgeOptions(new MemoryStore());
-    const port = new SecuredPort(secure, limits, logger, echo);
+    const port = new TlsPort(secure, limits, logger, echo);
     await port.look();
     await new Promise<void>((resolve) => port.server.listen(0, '127.0.0.1', resolve));
     const address = port.server.address();

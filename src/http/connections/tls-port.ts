@@ -1,15 +1,15 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type SecureContextOptions, type Server as TlsServer } from 'node:tls';
-import { StoreError } from '../errors.ts';
-import type { Logger } from '../ports.ts';
-import type { OtherProtocol } from '../serving/service.ts';
-import type { Certificate } from '../system/certificate-authority.ts';
-import type { CertificateSource } from '../system/node-certificate.ts';
-import { bareProblem } from './answer.ts';
-import type { HttpLimits } from './http-limits.ts';
+import { StoreError } from '../../errors.ts';
+import type { Logger } from '../../ports.ts';
+import type { OtherProtocol } from '../../serving/service.ts';
+import type { Certificate } from '../../system/certificate-authority.ts';
+import type { CertificateSource } from '../../system/node-certificate.ts';
+import { bareProblem } from '../answer.ts';
+import type { HttpLimits } from '../http-limits.ts';
 
 /** The TLS settings of a node for its clients. */
-export interface SecurePort {
+export interface TlsOptions {
   readonly certificate: CertificateSource;
   /** Whether clients must use HTTPS. */
   readonly refusesPlain: () => boolean;
@@ -38,7 +38,7 @@ const PLAIN_REFUSED = new StoreError(
 );
 
 /** A port for HTTPS, and for plain HTTP as long as that is allowed. */
-export class SecuredPort {
+export class TlsPort {
   /** The listening server. Decrypted connections are passed to `accept`. */
   readonly server: Server = createServer({ allowHalfOpen: true, noDelay: true });
   private readonly tls: TlsServer;
@@ -47,12 +47,12 @@ export class SecuredPort {
   /** Connections that have not sent anything yet. */
   private readonly silent = new Set<Socket>();
   /** Connections during the handshake, by {@link peerOf}. */
-  private readonly greeting = new Map<string, Socket>();
+  private readonly handshaking = new Map<string, Socket>();
   /** Encrypted connections, and refused ones. */
-  private readonly taken = new Set<Socket>();
+  private readonly routed = new Set<Socket>();
 
   constructor(
-    private readonly options: SecurePort,
+    private readonly options: TlsOptions,
     private readonly limits: Pick<HttpLimits, 'silenceMs'>,
     private readonly logger: Logger,
     private readonly accept: (socket: Socket) => void,
@@ -60,7 +60,7 @@ export class SecuredPort {
   ) {
     this.tls = createTlsServer({ ...SETTINGS, ALPNProtocols: ['http/1.1'], handshakeTimeout: HANDSHAKE_MS });
     this.tls.on('secureConnection', (socket) => {
-      this.greeting.delete(peerOf(socket));
+      this.handshaking.delete(peerOf(socket));
       accept(socket);
     });
     this.tls.on('tlsClientError', (err, socket) => {
@@ -78,12 +78,12 @@ export class SecuredPort {
 
   /** Closes connections without a request. */
   closeIdle(): void {
-    for (const socket of [...this.silent, ...this.greeting.values()]) socket.destroy();
+    for (const socket of [...this.silent, ...this.handshaking.values()]) socket.destroy();
   }
 
   /** Closes all connections, except plain ones that were passed to `accept`. */
   cut(): void {
-    for (const socket of [...this.silent, ...this.taken]) socket.destroy();
+    for (const socket of [...this.silent, ...this.routed]) socket.destroy();
   }
 
   end(): void {
@@ -106,17 +106,17 @@ export class SecuredPort {
     const drop = (): void => void socket.destroy();
     const timer = setTimeout(drop, this.limits.silenceMs);
     this.silent.add(socket);
-    const hear = (): void => {
+    const stopWaiting = (): void => {
       clearTimeout(timer);
       this.silent.delete(socket);
     };
     socket.once('error', drop);
-    socket.once('close', hear);
+    socket.once('close', stopWaiting);
     socket.once('readable', () => {
       const first: Buffer | null = socket.read();
-      hear();
+      stopWaiting();
       if (first === null) return drop();
-      socket.off('error', drop).off('close', hear);
+      socket.off('error', drop).off('close', stopWaiting);
       this.route(socket, first);
     });
   }
@@ -125,13 +125,13 @@ export class SecuredPort {
     const isTls = first[0] === TLS_HANDSHAKE;
     const isRefused = !isTls && this.options.refusesPlain();
     if (isTls || isRefused) {
-      this.taken.add(socket);
-      socket.once('close', () => this.taken.delete(socket));
+      this.routed.add(socket);
+      socket.once('close', () => this.routed.delete(socket));
     }
     if (isTls) {
       const peer = peerOf(socket);
-      this.greeting.set(peer, socket);
-      socket.once('close', () => this.greeting.delete(peer));
+      this.handshaking.set(peer, socket);
+      socket.once('close', () => this.handshaking.delete(peer));
     }
     if (isRefused)
       return refuse(socket, this.other?.isSpokenIn(first) ? this.other.plainRefused : bareProblem(PLAIN_REFUSED));
