@@ -10,7 +10,7 @@ import { ReadRepairs } from './coordinator/eventual/read-repairs.ts';
 import { KeyWatch } from './coordinator/key-watch.ts';
 import { Keys } from './coordinator/keys.ts';
 import { LinearizableExpiry } from './coordinator/linearizable/expiry.ts';
-import { KeyTurns } from './coordinator/linearizable/key-turns.ts';
+import { KeyQueues } from './coordinator/linearizable/key-queues.ts';
 import { Electorates } from './coordinator/linearizable/paxos-operation.ts';
 import { OwnVersions } from './coordinator/linearizable/paxos-round.ts';
 import { PromiseResolver } from './coordinator/linearizable/promise-resolver.ts';
@@ -353,7 +353,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     acceptors,
     histories,
     versions,
-    turns: new KeyTurns(clock),
+    queues: new KeyQueues(clock),
     electorates: new Electorates(self),
     ownVersions: new OwnVersions(),
     readUpdate: (input, key) => readUpdate(input, replicas.room.valueBytesOf(key)),

@@ -47,7 +47,7 @@ export async function* changeFeed(
   const controller = new AbortController();
   const ended = controller.signal;
   const forget = whenAborted(feed.signal, () => controller.abort());
-  const turns = new Turns(nodes, feed.bucket);
+  const rotation = new RoundRobin(nodes, feed.bucket);
   let { since } = feed;
   let hasBegun = false;
   let isInterrupted = false;
@@ -57,7 +57,7 @@ export async function* changeFeed(
   let tooLong = 0;
   try {
     while (!ended.aborted) {
-      const url = turns.next();
+      const url = rotation.next();
       const beganMs = performance.now();
       try {
         const options = { ...patience, document: { since } };
@@ -69,10 +69,10 @@ export async function* changeFeed(
           hasBegun = true;
           isInterrupted = false;
           tooLong = 0;
-          turns.served(url);
+          rotation.served(url);
           yield event;
           if (ended.aborted) return;
-          isLeft = event.kind === 'cursor' && performance.now() - beganMs >= stayMs && turns.first !== url;
+          isLeft = event.kind === 'cursor' && performance.now() - beganMs >= stayMs && rotation.first !== url;
           if (isLeft) break;
         }
         if (!isLeft) throw new Error('the node has ended the feed');
@@ -80,13 +80,13 @@ export async function* changeFeed(
         if (ended.aborted) return;
         const error = cause instanceof ClientError ? cause : brokenFeed(url, cause);
         if (error.problem.status === TOO_LONG) tooLong++;
-        if (FINAL.has(error.problem.status) || tooLong >= turns.count) throw error;
+        if (FINAL.has(error.problem.status) || tooLong >= rotation.count) throw error;
         nodes.failed(url);
         if (performance.now() - beganMs > STEADY_MS) failures = 0;
         failures++;
         // An unreachable node says less than the response of another one.
         if (refusal === undefined || error.code !== 'unreachable') refusal = error;
-        if (!hasBegun && failures >= ROUNDS * turns.count) throw refusal;
+        if (!hasBegun && failures >= ROUNDS * rotation.count) throw refusal;
         if (hasBegun && !isInterrupted) yield { kind: 'interrupted', error };
         isInterrupted = true;
         const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_MS * 2 ** failures) * (1 - Math.random() / 2);
@@ -100,7 +100,7 @@ export async function* changeFeed(
 }
 
 /** Round-robin in the present order: a node that serves other requests may still refuse this one. */
-class Turns {
+class RoundRobin {
   private readonly asked = new Set<string>();
 
   constructor(

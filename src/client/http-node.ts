@@ -41,14 +41,14 @@ const WAY_BACK_MS = 500;
 export class HttpNode {
   readonly life: SignOfLife;
   private readonly connections: ReturnType<typeof connectionsTo>;
-  private readonly turns = new ConnectionTurns();
+  private readonly permits = new RequestSemaphore();
 
   constructor(
     private readonly url: string,
     credentials?: Credentials,
   ) {
     this.connections = connectionsTo(url, credentials);
-    this.life = new SignOfLife(this.connections, () => this.turns.turnAway());
+    this.life = new SignOfLife(this.connections, () => this.permits.evictWaiting());
   }
 
   /**
@@ -58,12 +58,12 @@ export class HttpNode {
    * While there are other nodes, this one gets a write only after it has responded to a probe: afterwards no other node may get the write.
    */
   async ask(request: NodeRequest, time: CallTime, others: Others): Promise<Answer | ClientError> {
-    const hasTurn = await this.turns.take(time, others.hasNext);
-    if (!hasTurn) return this.failure(request, time, false, 'all connections are in use');
+    const hasPermit = await this.permits.acquire(time, others.hasNext);
+    if (!hasPermit) return this.failure(request, time, false, 'all connections are in use');
     try {
       return await this.answer(request, time, others);
     } finally {
-      this.turns.release();
+      this.permits.release();
     }
   }
 
@@ -136,12 +136,12 @@ function targetOf({ target, timeoutMs }: NodeRequest, { leftMs }: CallTime): str
 const REQUESTS_MAX = 64;
 
 interface Waiting {
-  readonly canGoElsewhere: boolean;
-  readonly end: (hasTurn: boolean) => void;
+  readonly canFailOver: boolean;
+  readonly end: (hasPermit: boolean) => void;
 }
 
 /** Semaphore for the requests to a node. The others wait in FIFO order. */
-export class ConnectionTurns {
+export class RequestSemaphore {
   private free = REQUESTS_MAX;
   private readonly waiting = new Set<Waiting>();
   /** Continues where it was. A new iterator for each release would first skip everything that has left the set. */
@@ -151,7 +151,7 @@ export class ConnectionTurns {
    * Resolves with true when the request may be sent; the caller must then {@link release} its slot. False if the call's time is up before that, or if
    * the node hangs and the caller can ask another one.
    */
-  take(time: CallTime, canGoElsewhere: boolean): Promise<boolean> | boolean {
+  acquire(time: CallTime, canFailOver: boolean): Promise<boolean> | boolean {
     if (time.isOver) return false;
     if (this.free > 0) {
       this.free--;
@@ -160,11 +160,11 @@ export class ConnectionTurns {
     return new Promise((resolve) => {
       const leave = (): void => waiting.end(false);
       const waiting = {
-        canGoElsewhere,
-        end: (hasTurn: boolean): void => {
+        canFailOver,
+        end: (hasPermit: boolean): void => {
           this.waiting.delete(waiting);
           time.forget(leave);
-          resolve(hasTurn);
+          resolve(hasPermit);
         },
       };
       this.waiting.add(waiting);
@@ -182,7 +182,7 @@ export class ConnectionTurns {
     else next.value.end(true);
   }
 
-  turnAway(): void {
-    for (const waiting of this.waiting) if (waiting.canGoElsewhere) waiting.end(false);
+  evictWaiting(): void {
+    for (const waiting of this.waiting) if (waiting.canFailOver) waiting.end(false);
   }
 }

@@ -44,7 +44,7 @@ export class RingRouter implements NodeOrder {
   private ring: RingMap | undefined;
   private isFetching = false;
   private nextFetchMs = Number.NEGATIVE_INFINITY;
-  private turn = 0;
+  private rotation = 0;
 
   /** Errors: `ClientError` `bad-parameter` for an empty list, and for anything but `http://host:port`. */
   constructor(urls: readonly string[], options: RingRouterOptions = {}) {
@@ -64,7 +64,7 @@ export class RingRouter implements NodeOrder {
     const near = owners.filter(isNear);
     const isInOrder = use.isBlindWrite || use.isUpdate === true;
     const others = [...given, ...ring.urls];
-    const urls = [...(isInOrder ? near : this.inTurn(near)), ...others.filter(isNear), ...owners, ...others];
+    const urls = [...(isInOrder ? near : this.rotated(near)), ...others.filter(isNear), ...owners, ...others];
     return this.failures.last([...new Set(urls)]);
   }
 
@@ -124,8 +124,8 @@ export class RingRouter implements NodeOrder {
     }
   }
 
-  private inTurn(owners: readonly string[]): readonly string[] {
-    const first = this.turn++ % Math.max(1, owners.length);
+  private rotated(owners: readonly string[]): readonly string[] {
+    const first = this.rotation++ % Math.max(1, owners.length);
     return [...owners.slice(first), ...owners.slice(0, first)];
   }
 }

@@ -14,7 +14,7 @@ import {
 import { dataFolder, disagreements, type Problem, usualData, usualOwners } from './config-checks.ts';
 import type { Environment } from './environment.ts';
 import { withEnvironment } from './merged-settings.ts';
-import { expandProcesses, inTurns } from './processes.ts';
+import { expandProcesses, interleaved } from './processes.ts';
 import { withRoom } from './settings.ts';
 import { parseYaml } from './yaml-text.ts';
 
@@ -74,7 +74,7 @@ function complete(file: z.infer<typeof CONFIG_SCHEMA>, raw: unknown, folder: str
         ? { cert: dataFolder(file.tls.cert, folder), key: dataFolder(file.tls.key, folder) }
         : file.tls,
     limits: withRoom(file.limits, (name) => isGiven(raw, `limits.${name}`)),
-    nodes: inTurns(file.nodes.map((entry) => nodesOf(entry, folder))),
+    nodes: interleaved(file.nodes.map((entry) => nodesOf(entry, folder))),
     given: new Set(RECORDED_SETTINGS.filter((setting) => isGiven(raw, setting))),
     timeouts: {
       requestMs: request,

@@ -43,7 +43,7 @@ export function expandProcesses(
  * Interleaves the entries round-robin: the first process of each, then the second ones, and so on. So the first nodes, which bootstrap the cluster,
  * are on different machines.
  */
-export function inTurns<Node>(entries: readonly (readonly Node[])[]): readonly Node[] {
+export function interleaved<Node>(entries: readonly (readonly Node[])[]): readonly Node[] {
   const longest = Math.max(0, ...entries.map(({ length }) => length));
   return Array.from({ length: longest }, (_, index) =>
     entries.flatMap((nodes) => nodes.slice(index, index + 1)),

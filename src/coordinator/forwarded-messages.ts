@@ -17,7 +17,7 @@ import type { MembershipView } from '../membership/membership-view.ts';
 import { readAddress, writeAddress } from '../protocol.ts';
 import type { QuorumReport } from './api.ts';
 import type { AppliedWrite } from './eventual/write-operation.ts';
-import type { LinearizableOutcome, LinearizableTask } from './linearizable/key-turns.ts';
+import type { LinearizableOutcome, LinearizableTask } from './linearizable/key-queues.ts';
 
 const DONE = 0;
 const FAILED = 1;

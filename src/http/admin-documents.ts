@@ -9,7 +9,7 @@ import { parseTtl, TTL_FORMS } from '../core/cluster/bucket-properties.ts';
 import type { StagedChange } from '../core/cluster/cluster-state.ts';
 import { epoch, KEY_BYTES_MAX, nodeId } from '../core/ids.ts';
 import { LEVEL_NAMES, LEVEL_WORDS, type QuorumLevel, resolveLevel } from '../core/quorum/quorum-spec.ts';
-import type { Permit } from '../serving/guard.ts';
+import type { AuthState } from '../serving/guard.ts';
 import { isBucket } from '../serving/names.ts';
 import type { Edge } from './edge.ts';
 import { badParameter, readQuery } from './query-parameters.ts';
@@ -121,8 +121,8 @@ export function shownToken({ name, id, rules }: AccessToken): TokenView {
 }
 
 /** What the request's token allows. Empty if that is everything. */
-export function rightsOf(permit: Permit | undefined): { readonly rights?: TokenRights } {
-  const { rules = 'anybody' } = permit ?? {};
+export function rightsOf(auth: AuthState | undefined): { readonly rights?: TokenRights } {
+  const { rules = 'anybody' } = auth ?? {};
   return typeof rules === 'string' ? {} : { rights: shownRights(rules) };
 }
 

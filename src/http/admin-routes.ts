@@ -147,7 +147,7 @@ function routes(edge: Edge): Readonly<Record<string, Methods>> {
         const cluster = api.cluster();
         const machine = edge.machineAskedBy(exchange);
         const processes = machine && { processes: machine.processes(cluster.members) };
-        return { ...cluster, creation: edge.creation, ...processes, ...rightsOf(exchange.permit) };
+        return { ...cluster, creation: edge.creation, ...processes, ...rightsOf(exchange.auth) };
       }),
     },
     '/v1/cluster/health': { GET: view('token', () => api.health()) },

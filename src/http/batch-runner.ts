@@ -74,7 +74,7 @@ export class BatchRunner {
   ended(item: RunningItem): void {
     const { key } = item.item;
     if (this.latest.get(key) === item) this.latest.delete(key);
-    this.edge.batchTurns.next();
+    this.edge.batchPermits.release();
     item.next?.queue();
   }
 }
@@ -105,7 +105,7 @@ class RunningItem implements Work {
     const { edge } = this.runner;
     this.queuedMs = edge.options.clock.monotonicMs();
     this.deadlineMs = Math.min(this.deadlineMs, this.queuedMs + this.timeoutMs);
-    edge.batchTurns.take(this);
+    edge.batchPermits.acquire(this);
   }
 
   start(): void {

@@ -103,10 +103,10 @@ class LineStream {
 
   private followDisk(): void {
     if (this.writtenBytes === 0) return;
-    const turn = this.runner.edge.writePace.take(this.writtenBytes, Number.POSITIVE_INFINITY);
+    const delay = this.runner.edge.writePace.take(this.writtenBytes, Number.POSITIVE_INFINITY);
     this.writtenBytes = 0;
-    this.isHeld = turn !== undefined;
-    void turn?.then(() => {
+    this.isHeld = delay !== undefined;
+    void delay?.then(() => {
       this.isHeld = false;
       this.pace();
     });

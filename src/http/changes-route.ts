@@ -4,7 +4,7 @@ import type { FeedEvent, FeedRequest, FeedStep } from '../coordinator/change-fee
 import { KEY_BYTES_MAX } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import { pause } from '../ports.ts';
-import { turnOf } from '../serving/load-limits.ts';
+import { acquirePermit } from '../serving/load-limits.ts';
 import { errorEvent, problemText, sendEmpty, sendHead } from './answer.ts';
 import type { Edge } from './edge.ts';
 import type { Exchange } from './exchange.ts';
@@ -111,8 +111,8 @@ class Feed implements LongAnswer {
   private position: FeedStep;
   private first: FeedStep | undefined;
   private failingMs: number | undefined;
-  private turn: Promise<() => void> | undefined;
-  private endTurn = (): void => {};
+  private permit: Promise<() => void> | undefined;
+  private releasePermit = (): void => {};
 
   constructor(
     private readonly edge: Edge,
@@ -130,22 +130,22 @@ class Feed implements LongAnswer {
    * never reads, and filling them for hundreds of readers together would delay all requests, above all with TLS. Readers that wait get heartbeats.
    */
   async next(): Promise<AnswerPart> {
-    this.endTurn();
+    this.releasePermit();
     const isSnapshot = this.first === undefined && this.position.positions.some(({ kind }) => kind === 'anew');
     if (!isSnapshot) return this.made();
-    this.turn ??= this.ownTurn();
-    const end = await Promise.race([this.turn, pause(this.edge.options.clock, SIGN_MS)]);
+    this.permit ??= this.acquire();
+    const end = await Promise.race([this.permit, pause(this.edge.options.clock, SIGN_MS)]);
     if (this.isLeft) throw new ClientGone();
     if (typeof end !== 'function') return this.encode(this.position);
-    this.turn = undefined;
-    this.endTurn = end;
+    this.permit = undefined;
+    this.releasePermit = end;
     return this.made();
   }
 
   /** Waits for the semaphore. A waiting reader cannot be removed from its queue. If it has left by its turn, the next one starts immediately. */
-  private async ownTurn(): Promise<() => void> {
-    const { copyTurns, options } = this.edge;
-    const end = await turnOf(copyTurns, options.clock);
+  private async acquire(): Promise<() => void> {
+    const { snapshotPermits, options } = this.edge;
+    const end = await acquirePermit(snapshotPermits, options.clock);
     if (this.isLeft) end();
     return end;
   }

@@ -6,7 +6,7 @@ import { StoreError } from '../errors.ts';
 import type { Standstill } from '../membership/heartbeats.ts';
 import type { Clock, Logger, Random } from '../ports.ts';
 import { type AccessOptions, Guard } from '../serving/guard.ts';
-import { BodyBudget, ConcurrencyLimit, Turns, WritePace } from '../serving/load-limits.ts';
+import { BodyBudget, ConcurrencyLimit, Semaphore, WritePace } from '../serving/load-limits.ts';
 import type { MachineProcess } from '../serving/machine-process.ts';
 import type { Service } from '../serving/service.ts';
 import { SocketBacklog, timeLeft } from '../serving/socket-backlog.ts';
@@ -54,9 +54,9 @@ export class Edge implements Service {
   readonly backlog: SocketBacklog;
   readonly concurrency: ConcurrencyLimit;
   /** Semaphore for the items of batches: as many run concurrently as there may be requests. */
-  readonly batchTurns: Turns;
+  readonly batchPermits: Semaphore;
   /** Semaphore for readers of change feeds that are sent a snapshot. Otherwise requests would wait for all of them. */
-  readonly copyTurns = new Turns(SNAPSHOTS_MAX);
+  readonly snapshotPermits = new Semaphore(SNAPSHOTS_MAX);
   readonly writePace: WritePace;
   readonly metrics: HttpMetrics;
   readonly pages: WebPages;
@@ -77,7 +77,7 @@ export class Edge implements Service {
     this.budget = new BodyBudget(options.limits.bodyBytes);
     this.backlog = new SocketBacklog(options.standstill);
     this.concurrency = new ConcurrencyLimit(options.clock, options.limits.requests, () => this.inFlight);
-    this.batchTurns = new Turns(options.limits.requests);
+    this.batchPermits = new Semaphore(options.limits.requests);
     this.writePace = new WritePace(options.clock, options.writeRate);
     this.metrics = new HttpMetrics(options.metrics, () => ({
       inFlight: this.inFlight,

@@ -1,7 +1,7 @@
 import { IncomingMessage, type ServerResponse } from 'node:http';
 import type { Need } from '../core/access/access-rules.ts';
 import type { StoreError } from '../errors.ts';
-import type { Permit } from '../serving/guard.ts';
+import type { AuthState } from '../serving/guard.ts';
 import { credentialsIn, noHeaders, type RequestHeaders } from './request-headers.ts';
 import { splitTarget } from './request-target.ts';
 
@@ -33,7 +33,7 @@ export class Exchange {
   /** The origin of the web page that has sent the request, if that is allowed. */
   allowedOrigin: string | undefined;
   /** What its token allows. Undefined until that is checked. */
-  permit: Permit | undefined;
+  auth: AuthState | undefined;
   /** The right that it needs until it ends. Undefined if any token will do. */
   needOf: (() => Need) | undefined;
   /** Bytes of the bodies of request and response that count against the node's limit. */

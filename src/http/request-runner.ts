@@ -57,16 +57,21 @@ function admitAndServe(edge: Edge, exchange: Exchange, { needs, serve }: Route):
     edge.guard.check(exchange, exchange.needOf);
   }
   // Health checks and metrics are served even during an overload.
-  const turn = exchange.path.startsWith('/v1') ? edge.admit(isForData(exchange.path)) : undefined;
-  return turn === undefined ? serve(exchange) : inTurn(edge, turn, exchange, serve);
+  const admission = exchange.path.startsWith('/v1') ? edge.admit(isForData(exchange.path)) : undefined;
+  return admission === undefined ? serve(exchange) : serveWhenAdmitted(edge, admission, exchange, serve);
 }
 
 /** Serves a request that has to wait. Its body is not read before that. */
-async function inTurn(edge: Edge, turn: Promise<void>, exchange: Exchange, handler: Handler): Promise<void> {
+async function serveWhenAdmitted(
+  edge: Edge,
+  admission: Promise<void>,
+  exchange: Exchange,
+  handler: Handler,
+): Promise<void> {
   const failed = new Promise<never>((_, reject) => {
     exchange.failBody = reject;
   });
-  await Promise.race([turn, failed]);
+  await Promise.race([admission, failed]);
   exchange.failBody = undefined;
   if (exchange.incoming.socket.destroyed) throw new ClientGone();
   edge.requireRight(exchange);
@@ -172,7 +177,7 @@ function finish(edge: Edge, exchange: Exchange, status: number): void {
   const kind = kindOf(exchange, status);
   if (kind !== undefined) edge.api.requests.count(kind, fateOf(status), tookMs, nowMs);
   edge.inFlight--;
-  edge.concurrency.next();
+  edge.concurrency.admitWaiting();
   exchange.connection.next();
 }
 

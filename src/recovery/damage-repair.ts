@@ -34,7 +34,7 @@ type KeyReply = { readonly container: Container; readonly causalClock: DotSet } 
 const KEYS_PER_ROUND = 100;
 const NOTHING_DAMAGED: readonly DamagedKey[] = [];
 /** The maximum duration of a round: after it, anti-entropy continues. */
-const TURN_MS = 1000;
+const TIME_SLICE_MS = 1000;
 const CALL_MS = 5000;
 /** Writes that no node has returned for this long are lost. A disk with intermittent errors has been read by then, here or at another owner. */
 const UNREADABLE_MS = 60_000;
@@ -63,9 +63,9 @@ export class DamageRepair {
 
   async run(): Promise<void> {
     const { clock } = this.needs;
-    const endMs = clock.monotonicMs() + TURN_MS;
+    const endMs = clock.monotonicMs() + TIME_SLICE_MS;
     this.silent = new Set();
-    for (const damaged of this.inTurn()) {
+    for (const damaged of this.dueKeys()) {
       if (this.isStopped || clock.monotonicMs() >= endMs) break;
       damaged.triedMs = clock.monotonicMs();
       await this.restore(damaged);
@@ -73,7 +73,7 @@ export class DamageRepair {
   }
 
   /** Least recently tried first, so that a key that cannot be restored yet does not block the others. */
-  private inTurn(): readonly DamagedKey[] {
+  private dueKeys(): readonly DamagedKey[] {
     if (this.needs.replicas.damaged.count === 0) return NOTHING_DAMAGED;
     const all = [...this.needs.replicas.all()].flatMap(({ damaged }) => [...damaged.list()]);
     return all.sort((a, b) => a.triedMs - b.triedMs).slice(0, KEYS_PER_ROUND);

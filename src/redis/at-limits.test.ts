@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { MemoryStore } from '../../bench/memory-store.ts';
 import { InProcessCluster } from '../../test/in-process-cluster.ts';
 import { edgeOptions } from '../http/test-edge.ts';
-import { Turns } from '../serving/load-limits.ts';
+import { Semaphore } from '../serving/load-limits.ts';
 import type { Service } from '../serving/service.ts';
 import { WaitingClients } from './blocking/waiting-clients.ts';
 import { Buckets } from './buckets.ts';
@@ -34,8 +34,14 @@ async function start(older: readonly string[] = []) {
   const { api } = cluster.node(cluster.node('n1').api.ringOf('redis', 'k').preferenceList[3] ?? '');
   const options = { ...edgeOptions(new MemoryStore()), clock: cluster.clock };
   const service = { api, options } as Pick<Service, 'api' | 'options'> as Service;
-  const turns = { reads: new Turns(10), writes: new Turns(10) };
-  const needs = { service, turns, buckets: new Buckets(api, cluster.clock), written: () => {}, hasRoom: () => true };
+  const permits = { reads: new Semaphore(10), writes: new Semaphore(10) };
+  const needs = {
+    service,
+    turns: permits,
+    buckets: new Buckets(api, cluster.clock),
+    written: () => {},
+    hasRoom: () => true,
+  };
 
   /** Sends the commands on a connection of their own. Returns their replies, and of errors only the code. */
   const send = (lines: readonly string[], isTransaction = false): Promise<string[]> => {

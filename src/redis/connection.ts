@@ -12,7 +12,7 @@ import { isLoggedIn } from './session-commands.ts';
 
 /** Shared by all connections of a node. */
 export interface ConnectionNeeds extends InterpreterNeeds {
-  readonly turns: QueueNeeds['turns'];
+  readonly permits: QueueNeeds['permits'];
   /** Schedules {@link Connection.send}, once for all replies that are ready until then. */
   readonly sendSoon: (connection: Connection) => void;
 }
@@ -82,13 +82,13 @@ export class Connection {
     private readonly needs: ConnectionNeeds,
     id: number,
   ) {
-    const { service, buckets, turns } = needs;
+    const { service, buckets, permits } = needs;
     this.session = new Session(id);
     this.parser = new RequestParser(STRANGERS_LIMITS);
     const written = (owners: number): void => {
       this.session.owners = owners;
     };
-    this.queue = new KeyQueue({ service, buckets, turns, written, hasRoom: (isFirst) => this.hasRoom(isFirst) });
+    this.queue = new KeyQueue({ service, buckets, permits, written, hasRoom: (isFirst) => this.hasRoom(isFirst) });
     const origin = {
       waitedMs: () => this.waitedMs,
       quit: () => this.quit(),
@@ -234,7 +234,7 @@ export class Connection {
     const { service } = this.needs;
     this.waiter = waiter;
     service.inFlight += waiter === undefined ? 1 : -1;
-    if (waiter !== undefined) service.concurrency.next();
+    if (waiter !== undefined) service.concurrency.admitWaiting();
     if (!this.mayWait) this.stopWaiting();
   }
 
@@ -322,19 +322,19 @@ export class Connection {
   private enter(): void {
     const { service } = this.needs;
     service.inFlight++;
-    let turn: Promise<void> | undefined;
+    let admission: Promise<void> | undefined;
     try {
-      turn = service.admit(true);
+      admission = service.admit(true);
     } catch (error) {
-      turn = Promise.reject(error);
+      admission = Promise.reject(error);
     }
-    if (turn === undefined) return;
+    if (admission === undefined) return;
     this.isHeldUp = true;
     const goOn = (): void => {
       this.isHeldUp = false;
       this.begin();
     };
-    turn.then(goOn, (error: unknown) => {
+    admission.then(goOn, (error: unknown) => {
       if (!(error instanceof StoreError)) throw error;
       this.queue.refuse(error);
       goOn();
@@ -345,7 +345,7 @@ export class Connection {
   private rest(): void {
     const { service } = this.needs;
     service.inFlight--;
-    service.concurrency.next();
+    service.concurrency.admitWaiting();
     if (this.isEnding) this.close();
   }
 

@@ -228,9 +228,9 @@ export class Interpreter {
     done: Done,
   ): void {
     const { service, buckets, clients, waiting } = this.needs;
-    const { bucket, allBuckets, token, permit } = this.session;
+    const { bucket, allBuckets, token, auth } = this.session;
     // The client's identity is fixed now: later commands may log in again.
-    const bearer = { token, permit };
+    const bearer = { token, auth };
     const check = (one: string): void =>
       service.guard?.check(bearer, () => ({ kind: isWrite ? 'write' : 'read', bucket: one, prefix: '' }));
     check(bucket);
@@ -263,7 +263,7 @@ export class Interpreter {
     const steps = [...new Set(keys)].map((key) => ({ name, command, key, args: argsFor(key) }));
     const targeted = steps.map((step) => ({ ...step, target: this.targetOf(step.key, command) }));
     // The client's identity is fixed now: later commands may log in again.
-    const bearer = { token: this.session.token, permit: this.session.permit };
+    const bearer = { token: this.session.token, auth: this.session.auth };
     const check = (): void => {
       for (const { target } of targeted)
         this.needs.service.guard?.check(bearer, () => ({ kind: 'write', bucket: target.bucket, prefix: target.key }));

@@ -1,7 +1,7 @@
 import type { RequestFate } from '../admin/request-history.ts';
 import type { GetResult, WriteRequest, WriteResult } from '../coordinator/api.ts';
 import { type ErrorCode, StoreError } from '../errors.ts';
-import type { Turns, Work } from '../serving/load-limits.ts';
+import type { Semaphore, Work } from '../serving/load-limits.ts';
 import type { Service } from '../serving/service.ts';
 import { valueBytesMax } from '../serving/value-limit.ts';
 import type { Buckets } from './buckets.ts';
@@ -34,7 +34,7 @@ export interface GroupNeeds {
   readonly service: Service;
   readonly buckets: Buckets;
   /** Semaphores shared by all connections. Pipelines may have more keys than the owners can agree on in time: the rest waits here. */
-  readonly turns: Readonly<Record<'reads' | 'writes', Turns>>;
+  readonly permits: Readonly<Record<'reads' | 'writes', Semaphore>>;
   /** Reports how many owners have a write. */
   readonly written: (owners: number) => void;
 }
@@ -76,7 +76,7 @@ export class KeyGroup implements Work {
   private isWrite = false;
   private reads = 0;
   private isBegun = false;
-  private turns: Turns | undefined;
+  private permits: Semaphore | undefined;
   private isOver = false;
   private readonly addedMs: number;
   private startedMs = 0;
@@ -108,9 +108,9 @@ export class KeyGroup implements Work {
   }
 
   /** Waits for the semaphore. Reads have their own: they need not wait for the disk, as writes do. */
-  wait({ reads, writes }: GroupNeeds['turns']): void {
-    this.turns = this.isWrite ? writes : reads;
-    this.turns.take(this);
+  wait({ reads, writes }: GroupNeeds['permits']): void {
+    this.permits = this.isWrite ? writes : reads;
+    this.permits.acquire(this);
   }
 
   /** Called when the semaphore admits the group. */
@@ -253,7 +253,7 @@ export class KeyGroup implements Work {
       service.api.requests.count(command.isWrite ? 'writes' : 'reads', fate, nowMs - this.startedMs, nowMs);
     if (this.startNext()) return;
     this.isOver = true;
-    this.turns?.next();
+    this.permits?.release();
     this.queue.ended(this, fate === 'served');
   }
 }

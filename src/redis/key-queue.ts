@@ -34,7 +34,7 @@ interface Stage {
 }
 
 interface Waiting {
-  wait(turns: GroupNeeds['turns']): void;
+  wait(permits: GroupNeeds['permits']): void;
   refuse(error: StoreError): void;
 }
 
@@ -114,7 +114,7 @@ export class KeyQueue {
     if (!hasRoom && !(this.running === 0 && needs.hasRoom(true))) return;
     const next = waiting.splice(0, hasRoom ? GROUPS_MAX - this.running : 1);
     this.running += next.length;
-    for (const one of next) one.wait(needs.turns);
+    for (const one of next) one.wait(needs.permits);
   }
 
   /** Replies with the error to everything that has not started. */

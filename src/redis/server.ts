@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { Turns } from '../serving/load-limits.ts';
+import { Semaphore } from '../serving/load-limits.ts';
 import type { OtherProtocol, Service } from '../serving/service.ts';
 import { WaitingClients } from './blocking/waiting-clients.ts';
 import { Buckets } from './buckets.ts';
@@ -17,7 +17,7 @@ const LOOK_MS = 1000;
 /** TCP keep-alive delay. */
 const ALIVE_MS = 60_000;
 /** Maximum number of keys that are read concurrently, and of keys that are written. More would take longer, until all of them time out. */
-const AT_ONCE = 256;
+const PERMITS = 256;
 
 const OTHER_COMMANDS: readonly string[] = ['MULTI', 'QUIT'];
 
@@ -48,13 +48,13 @@ export class RedisServer implements OtherProtocol {
   constructor(service: Service) {
     const { connections } = this;
     const buckets = new Buckets(service.api, service.options.clock);
-    const turns = { reads: new Turns(AT_ONCE), writes: new Turns(AT_ONCE) };
+    const permits = { reads: new Semaphore(PERMITS), writes: new Semaphore(PERMITS) };
     this.needs = {
       service,
       buckets,
-      turns,
+      permits,
       scripts: new Scripts(service),
-      waiting: new WaitingClients({ service, buckets, turns }),
+      waiting: new WaitingClients({ service, buckets, permits }),
       metrics: new RedisMetrics(service.options.metrics, () => connections.size),
       clients: () => Array.from(connections, ({ session }) => describeClient(session)),
       sendSoon: (connection) => this.sendSoon(connection),

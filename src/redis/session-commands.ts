@@ -129,16 +129,16 @@ function hello({ service, session }: SessionContext, [version, ...args]: readonl
 
 /** Authenticates the client. The user names the bucket, and the password is a token. Errors: `WRONGPASS`. */
 function logIn(service: Service, session: Session, user: string, password: string): void {
-  const { token, permit } = session;
+  const { token, auth } = session;
   // An open cluster accepts any password. A long one cannot be a token, and would only take memory.
   session.token = password.length > TOKEN_CHARS_MAX ? '' : password;
-  session.permit = undefined;
+  session.auth = undefined;
   try {
     service.guard?.check(session);
     session.setUser(user);
   } catch (error) {
     session.token = token;
-    session.permit = permit;
+    session.auth = auth;
     if (error instanceof StoreError && error.code === 'unauthorized')
       throw new CommandError('WRONGPASS invalid username-password pair or user is disabled.');
     throw error;
@@ -146,8 +146,8 @@ function logIn(service: Service, session: Session, user: string, password: strin
 }
 
 /** Returns whether the client may send commands. Each command also checks its own right. */
-export const isLoggedIn = ({ guard }: Pick<Service, 'guard'>, { permit }: Session): boolean =>
-  guard === undefined || permit !== undefined || !guard.isSecured;
+export const isLoggedIn = ({ guard }: Pick<Service, 'guard'>, { auth }: Session): boolean =>
+  guard === undefined || auth !== undefined || !guard.isSecured;
 
 /** Returns whether the client may list others, from which it learns the names of buckets. */
 function mayAdminister({ guard }: Service, session: Session): boolean {

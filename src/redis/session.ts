@@ -1,4 +1,4 @@
-import type { Permit } from '../serving/guard.ts';
+import type { AuthState } from '../serving/guard.ts';
 import { isBucket } from '../serving/names.ts';
 import { CommandError } from './commands/command.ts';
 import type { RespVersion } from './reply.ts';
@@ -25,7 +25,7 @@ export class Session {
   owners = 1;
   /** The client's password. */
   token: string | undefined;
-  permit: Permit | undefined;
+  auth: AuthState | undefined;
   database = 0;
   private user = DEFAULT_USER;
 
@@ -63,7 +63,7 @@ export class Session {
     this.isReadOnly = false;
     this.isForOneServer = false;
     this.token = undefined;
-    this.permit = undefined;
+    this.auth = undefined;
     this.user = DEFAULT_USER;
     this.database = 0;
   }

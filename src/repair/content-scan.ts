@@ -17,7 +17,7 @@ const STEP_BYTES = 1 << 20;
 /** The pause between two steps, so that requests take precedence. */
 const PAUSE_MS = 2;
 /** The duration of one turn, after which exchanges with other owners follow. The scan continues in the next round. */
-const TURN_MS = 1000;
+const TIME_SLICE_MS = 1000;
 /** Scrubbing: at this interval one more partition is read again, round-robin. That detects what has vanished from the disk while the node ran. */
 const RESCAN_MS = 600_000;
 
@@ -55,7 +55,7 @@ export class ContentScan {
   /** Scans the partitions that were not read since the start, until its time is up, and periodically one of the others. */
   async run(partitions: readonly Partition[]): Promise<void> {
     const { clock } = this.options;
-    const endMs = clock.monotonicMs() + TURN_MS;
+    const endMs = clock.monotonicMs() + TIME_SLICE_MS;
     while (!this.isStopped && clock.monotonicMs() < endMs) {
       const pass = this.interrupted ?? this.beginNext(partitions);
       if (pass === undefined) return;

@@ -35,8 +35,8 @@ const START_SPREAD_MS = 500;
 const BACK_OFF_MIN_MS = 100;
 const BACK_OFF_MAX_MS = 5000;
 /** Hints removed in one batch because their owner has them already. */
-const KNOWN_PER_TURN = 32;
-const NEXT_TURN_MS = 5;
+const KNOWN_PER_STEP = 32;
+const NEXT_STEP_MS = 5;
 /** The maximum number of hints in flight, to all targets together. */
 const IN_FLIGHT_MAX = 16;
 
@@ -128,7 +128,7 @@ export class HintedHandoff {
     for (const key of hints.keysFor(number)) {
       if (target.busy.has(key)) continue;
       if (this.removeIfKnown(number, key)) {
-        if (++known < KNOWN_PER_TURN) continue;
+        if (++known < KNOWN_PER_STEP) continue;
         return this.pumpSoon(number, target);
       }
       this.begin(number, target, key);
@@ -153,7 +153,7 @@ export class HintedHandoff {
   private pumpSoon(number: MemberNumber, target: Target): void {
     if (target.isPumpDue) return;
     target.isPumpDue = true;
-    this.needs.clock.after(NEXT_TURN_MS, () => {
+    this.needs.clock.after(NEXT_STEP_MS, () => {
       target.isPumpDue = false;
       this.pump(number, target);
     });

@@ -30,7 +30,7 @@ export interface OwnershipStepsNeeds {
 const KEYS_PER_STEP = 100;
 const PAUSE_MS = 2;
 /** The maximum duration of dropping in one round. */
-const TURN_MS = 1000;
+const TIME_SLICE_MS = 1000;
 
 /**
  * This node's part in moving partitions ({@link ../core/cluster/ownership-change.ts}):
@@ -76,7 +76,7 @@ export class OwnershipSteps {
     if (own !== undefined && own.state !== 'leaving') this.stay();
     if (view === undefined || own === undefined || !this.isDue) return;
     const steps: [Partition, Epoch][] = [];
-    const endMs = this.needs.clock.monotonicMs() + TURN_MS;
+    const endMs = this.needs.clock.monotonicMs() + TIME_SLICE_MS;
     for (const partition of view.partitionsHeldBy(self)) {
       const owners = view.state.ownership[partition];
       // The previous steps take time, and a drop in an earlier round may have been recorded only now.

@@ -22,14 +22,14 @@ export interface ExpiryNeeds {
 }
 
 const LOOK_MS = 500;
-const NEXT_TURN_MS = 5;
+const NEXT_BATCH_MS = 5;
 /**
  * Keys per ms since the last batch: this takes a fifth of the time, even under load, when timers fire late. With a fixed number, keys would fall due
  * faster than they are dropped.
  */
 const KEYS_PER_MS = 13;
 /** A batch of this size takes 4 ms. */
-const KEYS_PER_TURN_MAX = 256;
+const BATCH_KEYS_MAX = 256;
 /**
  * The pause for each ms spent on keys that had to stay, so that these take a tenth of the time. Expired values of a linearizable bucket
  * stay until their owners have agreed on the delete: with a large backlog, looking at them again would leave no time for that, nor for clients.
@@ -71,7 +71,7 @@ export class Expiry {
     this.timer = clock.after(ms, () => {
       const keys = Math.ceil((clock.monotonicMs() - fromMs) * KEYS_PER_MS);
       this.inVainMs = 0;
-      const nextMs = this.hasMore(Math.min(KEYS_PER_TURN_MAX, keys)) ? NEXT_TURN_MS : LOOK_MS;
+      const nextMs = this.hasMore(Math.min(BATCH_KEYS_MAX, keys)) ? NEXT_BATCH_MS : LOOK_MS;
       this.lookAfter(Math.max(nextMs, Math.min(PAUSE_MS_MAX, PAUSE_PER_MS_IN_VAIN * this.inVainMs)));
     });
   }

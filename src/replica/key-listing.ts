@@ -56,7 +56,7 @@ export interface ListNeeds {
 /** Allows for an uneven distribution of keys over the partitions. */
 const SPREAD = 1.25;
 /** After this many entries, which take 2 us each, the event loop serves other requests. */
-const TURN_ENTRIES = 500;
+const YIELD_ENTRIES = 500;
 /** This many bytes count as one entry. */
 const ENTRY_BYTES = 4096;
 /** The maximum size of one read from the store; one object at least. */
@@ -93,7 +93,7 @@ export async function listOwned(needs: ListNeeds, request: ListRequest, withinMs
     for (const walk of behind) {
       // With a single partition, the page needs exactly as many keys as are left.
       looked += walk.proceed(request.partitions.length === 1 ? limit - found.length : count);
-      if (looked < TURN_ENTRIES) continue;
+      if (looked < YIELD_ENTRIES) continue;
       looked = 0;
       await pause(clock, 0);
     }

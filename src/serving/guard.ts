@@ -4,7 +4,7 @@ import type { AccessToken, ClusterAccess } from '../core/cluster/access.ts';
 import { StoreError } from '../errors.ts';
 
 /** The access rights of a request's sender. */
-export interface Permit {
+export interface AuthState {
   /** The cluster's access state from which `rules` was derived. */
   readonly state: ClusterAccess | undefined;
   /** `operator`: full access. `anybody`: an anonymous client of an open cluster, who may do everything but manage tokens. */
@@ -16,7 +16,7 @@ export interface Bearer {
   /** The bearer token that was sent. It may not be one of this cluster's: a proxy may have added it. */
   readonly token: string | undefined;
   /** The rights of its token. Undefined until it has been checked. */
-  permit: Permit | undefined;
+  auth: AuthState | undefined;
   /** The right that it needs for as long as it lasts. Undefined if any token will do. */
   readonly needOf?: (() => Need) | undefined;
 }
@@ -66,12 +66,12 @@ export class Guard {
    */
   check(bearer: Bearer, needOf?: () => Need): void {
     const state = this.options.state();
-    if (bearer.permit === undefined || bearer.permit.state !== state) {
+    if (bearer.auth === undefined || bearer.auth.state !== state) {
       const rules = this.rulesFor(bearer.token, state);
-      if (rules === 'anybody' && bearer.permit === undefined) this.withoutToken++;
-      bearer.permit = { state, rules };
+      if (rules === 'anybody' && bearer.auth === undefined) this.withoutToken++;
+      bearer.auth = { state, rules };
     }
-    const { rules } = bearer.permit;
+    const { rules } = bearer.auth;
     if (rules === 'operator' || needOf === undefined) return;
     const need = needOf();
     if (rules === 'anybody') {
@@ -87,20 +87,20 @@ export class Guard {
    * waited, and before applying a change that had to wait. Unless the cluster's tokens have changed, this only compares two references.
    */
   refusal(bearer: Bearer): StoreError | undefined {
-    const { permit, needOf } = bearer;
-    if (permit === undefined || permit.state === this.options.state()) return undefined;
+    const { auth, needOf } = bearer;
+    if (auth === undefined || auth.state === this.options.state()) return undefined;
     try {
       this.check(bearer, needOf);
       return undefined;
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       // A second call must return the same error.
-      bearer.permit = permit;
+      bearer.auth = auth;
       return error;
     }
   }
 
-  private rulesFor(sent: string | undefined, state: ClusterAccess | undefined): Permit['rules'] {
+  private rulesFor(sent: string | undefined, state: ClusterAccess | undefined): AuthState['rules'] {
     const token = sent?.startsWith(TOKEN_START) ? sent : undefined;
     const digest = token === undefined ? NO_DIGEST : digestOf(token);
     if (this.operators.some((operator) => crypto.timingSafeEqual(operator, digest))) return 'operator';

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it, test } from 'vitest';
 import { MemoryStore } from '../../bench/memory-store.ts';
 import { startEdge, type TestEdge } from '../http/test-edge.ts';
 import { ManualClock } from '../system/manual-clock.ts';
-import { ConcurrencyLimit, Turns, turnOf, WritePace } from './load-limits.ts';
+import { acquirePermit, ConcurrencyLimit, Semaphore, WritePace } from './load-limits.ts';
 
 const MOST = 1000;
 /** The delay of every timer. */
@@ -49,7 +49,7 @@ function ask(requests: number): void {
 function answer(requests: number): void {
   for (let i = 0; i < requests; i++) {
     inFlight--;
-    limit.next();
+    limit.admitWaiting();
   }
 }
 
@@ -196,9 +196,9 @@ const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolv
 
 it('each waits for its turn, which others get after a while', async () => {
   const clock = new ManualClock();
-  const turns = new Turns(1);
+  const semaphore = new Semaphore(1);
   const ends: (() => void)[] = [];
-  for (let i = 0; i < 4; i++) void turnOf(turns, clock).then((end) => ends.push(end));
+  for (let i = 0; i < 4; i++) void acquirePermit(semaphore, clock).then((end) => ends.push(end));
   await settle();
   expect(ends).toHaveLength(1);
   ends[0]?.();

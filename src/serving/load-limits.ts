@@ -2,7 +2,7 @@
  * Admission control and backpressure, so that a node finishes the work that it has accepted:
  *
  * - {@link ConcurrencyLimit}: an adaptive limit of concurrent data requests. Those over it are queued for a moment, and then refused.
- * - {@link Turns}: a semaphore for items of batches, and for readers of change feeds that are sent all current keys. They are queued, and never
+ * - {@link Semaphore}: a semaphore for items of batches, and for readers of change feeds that are sent all current keys. They are queued, and never
  *   refused.
  * - {@link WritePace}: a rate limit for the bytes that batches write.
  * - {@link BodyBudget}: a memory budget for the bodies of requests and responses.
@@ -86,7 +86,7 @@ export class ConcurrencyLimit {
   }
 
   /** Call it when a request has ended. */
-  next(): void {
+  admitWaiting(): void {
     while (this.waiting.length > 0 && this.inFlight() - this.waiting.length < Math.floor(this.atOnce)) {
       this.waiting.shift()?.begin();
     }
@@ -103,7 +103,7 @@ export class ConcurrencyLimit {
     const tookMs = this.clock.monotonicMs() - this.lookedMs;
     this.workedMs += Math.min(tookMs, WORK_MS_MAX);
     this.follow(tookMs > LOOK_MS + LATE_MS);
-    this.next();
+    this.admitWaiting();
     if (this.waiting.length === 0) this.isOverloaded = false;
     else this.refuseOverdue();
     if (this.hasNewRequests || this.waiting.length > 0 || this.isOverloaded) this.lookLater();
@@ -140,16 +140,16 @@ export class ConcurrencyLimit {
 const LATE = new StoreError('overloaded', 'this node is overloaded: it cannot serve more requests in time');
 
 /** A semaphore with a FIFO queue. */
-export class Turns {
+export class Semaphore {
   private free: number;
   private readonly waiting: Work[] = [];
 
-  constructor(atOnce: number) {
-    this.free = atOnce;
+  constructor(permits: number) {
+    this.free = permits;
   }
 
   /** Starts the work, immediately or later. The work must call {@link next} when it ends. */
-  take(work: Work): void {
+  acquire(work: Work): void {
     if (this.free === 0) {
       this.waiting.push(work);
       return;
@@ -158,7 +158,7 @@ export class Turns {
     work.start();
   }
 
-  next(): void {
+  release(): void {
     const work = this.waiting.shift();
     if (work === undefined) this.free++;
     else work.start();
@@ -170,19 +170,19 @@ export interface Work {
 }
 
 /** A permit that is held for longer is released, so that others can start. */
-const TURN_MS = 500;
+const PERMIT_MS_MAX = 500;
 
 /** Acquires a permit, and resolves with the function that releases it. */
-export async function turnOf(turns: Turns, clock: Clock): Promise<() => void> {
-  await new Promise<void>((start) => turns.take({ start }));
+export async function acquirePermit(semaphore: Semaphore, clock: Clock): Promise<() => void> {
+  await new Promise<void>((start) => semaphore.acquire({ start }));
   let isOver = false;
-  const end = (): void => {
+  const release = (): void => {
     timer.cancel();
-    if (!isOver) turns.next();
+    if (!isOver) semaphore.release();
     isOver = true;
   };
-  const timer = clock.after(TURN_MS, end);
-  return end;
+  const timer = clock.after(PERMIT_MS_MAX, release);
+  return release;
 }
 
 /** The maximum delay that one batch causes for the next, so that a few always get through, however slow the disk is. */

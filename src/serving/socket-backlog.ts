@@ -27,7 +27,7 @@ const KEPT_BYTES_MAX = 16 * 1024 * 1024;
 /** The maximum number of connections that wait to be accepted: the `backlog` of Node's `server.listen`. */
 const UNACCEPTED_MAX = 511;
 /** Node accepts one connection per event-loop tick. After this many ticks without one, none was waiting. */
-const QUIET_TURNS = 2;
+const QUIET_TICKS = 2;
 /** The interval of checking sockets that take longer to drain. */
 const LOOK_MS = 20;
 
@@ -45,7 +45,7 @@ export class SocketBacklog {
   private isLooking = false;
   /** The maximum number of connections that may have been opened during the pause and are not accepted yet. */
   private unaccepted = 0;
-  private quietTurns = 0;
+  private quietTicks = 0;
 
   /** `standstill`: undefined if pauses are not detected. */
   constructor(private readonly standstill: Standstill | undefined) {
@@ -54,7 +54,7 @@ export class SocketBacklog {
       this.stoodMs = Math.max(endedMs - beganMs, this.marks.size > 0 ? this.stoodMs : 0);
       for (const source of this.sources) this.mark(source);
       this.unaccepted = UNACCEPTED_MAX;
-      this.quietTurns = 0;
+      this.quietTicks = 0;
       if (!this.isLooking) this.lookLater();
     });
   }
@@ -73,7 +73,7 @@ export class SocketBacklog {
     if (this.unaccepted === 0) return;
     this.mark(source);
     this.unaccepted--;
-    this.quietTurns = 0;
+    this.quietTicks = 0;
   }
 
   closed(source: Source): void {
@@ -93,7 +93,7 @@ export class SocketBacklog {
   }
 
   private look(): void {
-    if (++this.quietTurns > QUIET_TURNS) this.unaccepted = 0;
+    if (++this.quietTicks > QUIET_TICKS) this.unaccepted = 0;
     for (const [source, mark] of this.marks) {
       const { bytesRead, isReading, isEncrypted } = source;
       const isEmptied = isReading && bytesRead - mark.lastBytes < (isEncrypted ? DECRYPTED_BYTES : READ_BYTES);

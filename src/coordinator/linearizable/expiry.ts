@@ -6,7 +6,7 @@ import { DELETE } from '../../core/key-change.ts';
 import { areLinearizable } from '../../core/kinds/linearizable.ts';
 import { hasExpired } from '../../core/paxos/linearizable-write.ts';
 import type { Timer } from '../../ports.ts';
-import { beginInTurn, type LinearizableDeps } from './requests.ts';
+import { enqueueRequest, type LinearizableDeps } from './requests.ts';
 
 /** Maximum number of rounds in a batch, which shares messages and flushes. */
 const ROUNDS_MAX = 64;
@@ -78,7 +78,7 @@ export class LinearizableExpiry {
   /** A read of an expired value writes its deletion. What fails is found overdue later. */
   private startRound(partition: Partition, key: ObjectKey): void {
     const read = { write: undefined, level: 'quorum', sent: NO_STAMP, mayHaveBegun: false } as const;
-    beginInTurn(this.needs, { partition, key, ...read, timeoutMs: ROUND_MS }, this.listener);
+    enqueueRequest(this.needs, { partition, key, ...read, timeoutMs: ROUND_MS }, this.listener);
   }
 
   private roundEnded(): void {

@@ -8,7 +8,7 @@ import { StoreError } from '../../errors.ts';
 import type { Timer } from '../../ports.ts';
 import { readPromiseReply, writePrepareRequest } from '../../replica/paxos-messages.ts';
 import type { QuorumReport } from '../api.ts';
-import type { LinearizableKey } from './key-turns.ts';
+import type { LinearizableKey } from './key-queues.ts';
 import { PaxosOperation, type PaxosOperationDeps } from './paxos-operation.ts';
 
 /** Exactly one of these is called, once. */

@@ -13,7 +13,7 @@ import type { GatheredCalls } from '../../rpc/gathered-calls.ts';
 import type { QuorumReport } from '../api.ts';
 import { type OwnNode, requireView } from '../own-node.ts';
 import { MALFORMED, NO_ROOM } from '../request-plan.ts';
-import type { LinearizableKey } from './key-turns.ts';
+import type { LinearizableKey } from './key-queues.ts';
 
 export interface PaxosOperationDeps extends OwnNode {
   readonly acceptors: Acceptors;

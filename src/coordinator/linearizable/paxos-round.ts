@@ -20,7 +20,7 @@ import {
 import { acceptsReducingWrites, isGrowth } from '../../replica/room.ts';
 import { isRefusal, notApplied, Refusal } from '../../rpc/refusal.ts';
 import { FastRead } from './fast-read.ts';
-import type { TurnRequest } from './key-turns.ts';
+import type { QueuedRequest } from './key-queues.ts';
 import { NOBODY, PaxosOperation, type PaxosOperationDeps, type QuorumCallListener } from './paxos-operation.ts';
 
 export interface PaxosRoundDeps extends PaxosOperationDeps {
@@ -71,11 +71,11 @@ export class PaxosRound extends PaxosOperation {
   /** `ended` is called once, before the requests get their responses. */
   constructor(
     needs: PaxosRoundDeps,
-    private readonly requests: readonly TurnRequest[],
+    private readonly requests: readonly QueuedRequest[],
     /** `alone`: requests that must be retried one by one. */
-    private readonly onEnd: (retryAlone: readonly TurnRequest[]) => void,
+    private readonly onEnd: (retryAlone: readonly QueuedRequest[]) => void,
   ) {
-    const [{ task }] = requests as readonly [TurnRequest];
+    const [{ task }] = requests as readonly [QueuedRequest];
     super(needs, task, Math.max(...requests.map(({ deadlineMs }) => deadlineMs)));
     const historyOf = (present: Sibling | undefined) => needs.histories.historyOf(task.key, present);
     this.proposer = new Proposer(
@@ -274,7 +274,7 @@ export class PaxosRound extends PaxosOperation {
   }
 
   /** Returns the error of a request that has timed out. The others continue. */
-  onTimeout(request: TurnRequest): StoreError {
+  onTimeout(request: QueuedRequest): StoreError {
     const index = this.requests.indexOf(request);
     const error = this.errorOf(index, 'in time');
     this.proposer.exclude(index);
@@ -328,7 +328,7 @@ export class PaxosRound extends PaxosOperation {
     return new StoreError(code, `the owners have not agreed ${reason}; ${rest}`, details);
   }
 
-  private endRound(retryAlone: readonly TurnRequest[] = []): void {
+  private endRound(retryAlone: readonly QueuedRequest[] = []): void {
     if (this.isOver) return;
     this.end();
     this.read?.stop();

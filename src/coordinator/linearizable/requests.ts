@@ -27,12 +27,12 @@ import { lifeMsOf, requireView } from '../own-node.ts';
 import { type PlannedWrite, type RequestPlan, requireKnownQuorum, requireQuorum } from '../request-plan.ts';
 import { siblingView } from '../shown-siblings.ts';
 import { FastRead } from './fast-read.ts';
-import { type KeyTurns, type LinearizableOutcome, type LinearizableTask, TurnRequest } from './key-turns.ts';
+import { type KeyQueues, type LinearizableOutcome, type LinearizableTask, QueuedRequest } from './key-queues.ts';
 import { PaxosRound, type PaxosRoundDeps, withUnknownOutcome } from './paxos-round.ts';
 
 /** The dependencies of requests for linearizable buckets. */
 export interface LinearizableDeps extends PaxosRoundDeps {
-  readonly turns: KeyTurns;
+  readonly queues: KeyQueues;
   /** Generates the name of a write without an `Idempotency-Key`. */
   readonly newIdempotencyKey: () => string;
   readonly versions: Pick<NewVersions, 'digest'>;
@@ -232,7 +232,7 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
 
   protected beginHere(_plan: RequestPlan, timeoutMs: number): void {
     const { needs, task, mayHaveBegun } = this;
-    beginInTurn(needs, { ...task, mayHaveBegun, timeoutMs }, this);
+    enqueueRequest(needs, { ...task, mayHaveBegun, timeoutMs }, this);
   }
 
   protected writeRequest(out: ByteWriter): void {
@@ -284,19 +284,19 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
 }
 
 /** Coordinates the request on this node, in the next round for its key. */
-export function beginInTurn(
+export function enqueueRequest(
   needs: LinearizableDeps,
   task: LinearizableTask,
   listener: OutcomeListener<LinearizableOutcome>,
 ): void {
-  needs.turns.join(new TurnRequest(needs.clock, task, listener), (requests, ended) => {
+  needs.queues.enqueue(new QueuedRequest(needs.clock, task, listener), (requests, onEnd) => {
     try {
-      const round = new PaxosRound(needs, requests, ended);
+      const round = new PaxosRound(needs, requests, onEnd);
       for (const request of requests) request.round = round;
       round.start();
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
-      ended([]);
+      onEnd([]);
       for (const request of requests) request.failed(notApplied(error));
     }
   });
@@ -309,7 +309,7 @@ export function linearizableHandler(needs: LinearizableDeps): RequestHandler {
     needs.replicas.ownership.check(task);
     requireKnownQuorum(view, { total: task.level, owners: 0 });
     return {
-      begin: (timeoutMs, listener) => beginInTurn(needs, { ...task, timeoutMs }, listener),
+      begin: (timeoutMs, listener) => enqueueRequest(needs, { ...task, timeoutMs }, listener),
       writeOutcome: (out, outcome) => writeLinearizableOutcome(out, view, outcome, task.withValue),
     };
   });

@@ -119,10 +119,10 @@ export class FlowNetwork {
   private connectSources(): number {
     let units = 0;
     let waiting = [...this.excess.keys()].filter((node) => at(this.excess, node) > 0);
-    for (let turn = 1; waiting.length > 0; turn++) {
+    for (let round = 1; waiting.length > 0; round++) {
       for (const node of waiting) this.connect(this.source, node, 1, 0);
       units += waiting.length;
-      waiting = waiting.filter((node) => at(this.excess, node) > turn);
+      waiting = waiting.filter((node) => at(this.excess, node) > round);
     }
     return units;
   }

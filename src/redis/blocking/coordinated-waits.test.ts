@@ -4,7 +4,7 @@ import { InProcessCluster } from '../../../test/in-process-cluster.ts';
 import { isChanged, isReply } from '../../../test/messages.ts';
 import { get } from '../../../test/requests.ts';
 import { edgeOptions } from '../../http/test-edge.ts';
-import { Turns } from '../../serving/load-limits.ts';
+import { Semaphore } from '../../serving/load-limits.ts';
 import type { Service } from '../../serving/service.ts';
 import { Buckets } from '../buckets.ts';
 import { blockingCallOf } from '../commands/blocking-call.ts';
@@ -32,8 +32,8 @@ function clientsOf(id: string): WaitingClients {
   const { api } = cluster.node(id);
   const options = { ...edgeOptions(new MemoryStore()), clock: cluster.clock };
   const service = { api, options } as Pick<Service, 'api' | 'options'> as Service;
-  const turns = { reads: new Turns(10), writes: new Turns(10) };
-  return new WaitingClients({ service, turns, buckets: new Buckets(api, cluster.clock) });
+  const permits = { reads: new Semaphore(10), writes: new Semaphore(10) };
+  return new WaitingClients({ service, permits, buckets: new Buckets(api, cluster.clock) });
 }
 
 /** Starts a blocking command on this node. */

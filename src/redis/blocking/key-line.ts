@@ -1,7 +1,7 @@
 import type { WriteRequest } from '../../coordinator/api.ts';
 import { StoreError } from '../../errors.ts';
 import { pause, type Timer } from '../../ports.ts';
-import { turnOf } from '../../serving/load-limits.ts';
+import { acquirePermit } from '../../serving/load-limits.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
 import type { KeyCommand, Step } from '../commands/command.ts';
 import { COMMANDS_ON_KEYS } from '../commands/table.ts';
@@ -111,17 +111,17 @@ export class KeyLine implements Line {
   }
 
   private async serve(): Promise<void> {
-    const { turns, service } = this.needs;
+    const { permits, service } = this.needs;
     this.isServing = true;
     while (this.isStale && this.waiting.size > 0) {
       this.isStale = false;
-      const end = await turnOf(turns.writes, service.options.clock);
+      const release = await acquirePermit(permits.writes, service.options.clock);
       try {
         await this.serveFirst();
       } catch (error) {
         this.failed(error);
       } finally {
-        end();
+        release();
       }
     }
     this.isServing = false;

@@ -6,7 +6,7 @@ import type { SiblingView, WriteResult } from '../../coordinator/api.ts';
 import { DELETE } from '../../core/key-change.ts';
 import type { Condition } from '../../core/paxos/linearizable-write.ts';
 import { StoreError } from '../../errors.ts';
-import { turnOf } from '../../serving/load-limits.ts';
+import { acquirePermit } from '../../serving/load-limits.ts';
 import type { Service } from '../../serving/service.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
 import { CommandError } from '../commands/command.ts';
@@ -41,14 +41,17 @@ export async function carriedOut(
 ): Promise<Reply> {
   const keys = new KeyAccess(needs, targets);
   const isWrite = writes.length > 0;
-  const end = await turnOf(isWrite ? needs.turns.writes : needs.turns.reads, needs.service.options.clock);
+  const release = await acquirePermit(
+    isWrite ? needs.permits.writes : needs.permits.reads,
+    needs.service.options.clock,
+  );
   try {
     return await run(keys);
   } catch (error) {
     if (error instanceof StoreError) return keys.failureOf(error, isWrite);
     throw error;
   } finally {
-    end();
+    release();
   }
 }
 

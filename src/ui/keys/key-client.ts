@@ -154,14 +154,14 @@ const DAY_MS = 86_400_000;
 export function useKey({ bucket, key }: Address): KeyState {
   const [seen, setSeen] = useState<Seen | undefined>(undefined);
   const [error, setError] = useState<unknown>(undefined);
-  const turns = useRef(0);
+  const latestRead = useRef(0);
   const read = useCallback(async () => {
-    const turn = ++turns.current;
+    const readId = ++latestRead.current;
     const [found, failed] = await readKey(bucket, key).then(
       (found) => [found, undefined] as const,
       (error: unknown) => [undefined, error] as const,
     );
-    if (turn !== turns.current) return;
+    if (readId !== latestRead.current) return;
     setError(failed);
     if (found !== undefined) setSeen((before) => (before && isUnchanged(before, found) ? before : found));
   }, [bucket, key]);
@@ -171,7 +171,7 @@ export function useKey({ bucket, key }: Address): KeyState {
     void follow({ bucket, key }, read, ended.signal);
     return () => {
       ended.abort();
-      turns.current++;
+      latestRead.current++;
     };
   }, [bucket, key, read]);
   const ends = seen?.versions.flatMap(({ expires }) => (expires === undefined ? [] : Date.parse(expires))) ?? [];

@@ -14,19 +14,22 @@ const WAITING_MAX = 1000;
 const ROUND_MAX = 64;
 
 /** Call `ended` once, before the requests get their responses. The requests passed to it are retried one by one. */
-export type BeginRound = (requests: readonly TurnRequest[], ended: (alone: readonly TurnRequest[]) => void) => void;
+export type BeginRound = (
+  requests: readonly QueuedRequest[],
+  onEnd: (retryAlone: readonly QueuedRequest[]) => void,
+) => void;
 
 /**
  * Serializes the requests for a key, since concurrent ballots would only void each other. Requests that wait at the same time share a round (group
  * commit): its messages and flushes serve all of them.
  */
-export class KeyTurns {
+export class KeyQueues {
   /** For each key with a round in flight, the requests that wait for the next one. */
-  private readonly waiting = new Map<ObjectKey, TurnRequest[]>();
+  private readonly waiting = new Map<ObjectKey, QueuedRequest[]>();
 
   constructor(private readonly clock: Clock) {}
 
-  join(request: TurnRequest, begin: BeginRound): void {
+  enqueue(request: QueuedRequest, begin: BeginRound): void {
     const { key } = request.task;
     const others = this.waiting.get(key);
     if (others === undefined) {
@@ -43,38 +46,38 @@ export class KeyTurns {
   private run(key: ObjectKey, begin: BeginRound): void {
     let isBeginning = true;
     let isOver = true;
-    const ended = (alone: readonly TurnRequest[]): void => {
-      for (const request of alone) request.isAlone = true;
-      this.waiting.get(key)?.unshift(...alone);
+    const onEnd = (retryAlone: readonly QueuedRequest[]): void => {
+      for (const request of retryAlone) request.isAlone = true;
+      this.waiting.get(key)?.unshift(...retryAlone);
       if (isBeginning) isOver = true;
       else this.run(key, begin);
     };
     while (isOver) {
-      const requests = this.taken(key, this.clock.monotonicMs());
+      const requests = this.takeBatch(key, this.clock.monotonicMs());
       if (requests.length === 0) {
         this.waiting.delete(key);
         return;
       }
       isOver = false;
-      begin(requests, ended);
+      begin(requests, onEnd);
     }
     isBeginning = false;
   }
 
   /** Takes as many of the first requests as can share a round. */
-  private taken(key: ObjectKey, nowMs: number): readonly TurnRequest[] {
+  private takeBatch(key: ObjectKey, nowMs: number): readonly QueuedRequest[] {
     const waiting = this.waiting.get(key) ?? [];
-    const taken: TurnRequest[] = [];
+    const takeBatch: QueuedRequest[] = [];
     for (let next = waiting[0]; next !== undefined; next = waiting[0]) {
       // If this node was paused, the timer is late.
       if (next.deadlineMs <= nowMs) next.expire();
-      const [first = next] = taken;
-      const isTogether = next.task.level === first.task.level && !(first.isAlone || next.isAlone);
-      if (!next.isOver && taken.length > 0 && (!isTogether || taken.length === ROUND_MAX)) break;
+      const [first = next] = takeBatch;
+      const canShareRound = next.task.level === first.task.level && !(first.isAlone || next.isAlone);
+      if (!next.isOver && takeBatch.length > 0 && (!canShareRound || takeBatch.length === ROUND_MAX)) break;
       waiting.shift();
-      if (!next.isOver) taken.push(next);
+      if (!next.isOver) takeBatch.push(next);
     }
-    return taken;
+    return takeBatch;
   }
 }
 
@@ -100,12 +103,12 @@ export interface LinearizableOutcome {
 }
 
 /** A request at its coordinator, from its arrival to its response. */
-export class TurnRequest {
+export class QueuedRequest {
   readonly deadlineMs: number;
   isOver = false;
   /** The request must not share its round. */
   isAlone = false;
-  round: { onTimeout(request: TurnRequest): StoreError } | undefined;
+  round: { onTimeout(request: QueuedRequest): StoreError } | undefined;
   private readonly timer: Timer;
 
   constructor(
@@ -127,10 +130,10 @@ export class TurnRequest {
 
   expire(): void {
     if (this.isOver) return;
-    this.failed(this.round?.onTimeout(this) ?? this.hadNoTurn());
+    this.failed(this.round?.onTimeout(this) ?? this.queueTimeoutError());
   }
 
-  private hadNoTurn(): StoreError {
+  private queueTimeoutError(): StoreError {
     const outcome = this.task.mayHaveBegun ? 'unknown' : 'not_applied';
     const detail = 'timed out waiting for other requests for this key';
     return new StoreError('quorum-impossible', detail, { outcome, retryable: true });
