@@ -9,9 +9,9 @@ import { omittedDot, omitVersions } from './core/causality/partial-container.ts'
 import { stampAt } from './core/causality/stamp.ts';
 import { epoch, logIndex, memberNumber, objectKey, partition } from './core/ids.ts';
 import { DELETE } from './core/key-change.ts';
-import type { Operation, Step } from './core/kinds/typed/operation.ts';
-import type { SumState } from './core/kinds/typed/sum-states.ts';
-import { DATA_TYPES } from './core/kinds/version.ts';
+import type { Operation, Step } from './core/kinds/crdt/operation.ts';
+import type { SumState } from './core/kinds/crdt/sum-states.ts';
+import { CRDT_TYPES } from './core/kinds/version.ts';
 import {
   type ForwardedWrite,
   type HintRequest,
@@ -76,7 +76,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ kind: fc.constant('assign' as const), field: text, json: text }),
 );
 const operation: fc.Arbitrary<Operation> = fc.record({
-  type: fc.constantFrom(...DATA_TYPES),
+  type: fc.constantFrom(...CRDT_TYPES),
   steps: fc.array(step, { maxLength: 3 }),
 });
 const forwarded: fc.Arbitrary<ForwardedWrite> = fc

@@ -25,11 +25,11 @@ import {
 } from './core/ids.ts';
 import { DELETE, type KeyChange, type Operate, type Put } from './core/key-change.ts';
 import { NO_FACTS, readFacts, writeFacts } from './core/kinds/context-facts.ts';
+import { decodeOperation, encodeOperation } from './core/kinds/crdt/operation.ts';
+import type { SumState } from './core/kinds/crdt/sum-states.ts';
 import type { BlindWrite, MissedWrites } from './core/kinds/missed-writes.ts';
 import type { Receipt } from './core/kinds/receipt.ts';
-import { decodeOperation, encodeOperation } from './core/kinds/typed/operation.ts';
-import type { SumState } from './core/kinds/typed/sum-states.ts';
-import { DATA_TYPES, type DataType } from './core/kinds/version.ts';
+import { CRDT_TYPES, type CrdtType } from './core/kinds/version.ts';
 import { LEVEL_WORDS, type QuorumLevel } from './core/quorum/quorum-spec.ts';
 
 /** Incremented with every change of these encodings. Two nodes use the highest version that both support. */
@@ -385,7 +385,7 @@ export function writeForwardedWrite(out: ByteWriter, request: ForwardedWrite): v
   if (context !== undefined) writeDotSet(out, context);
   if (ttlMs !== undefined) out.varint(ttlMs);
   if (idempotencyKey !== undefined) out.string(idempotencyKey);
-  if (change.kind === 'operate') out.u8(DATA_TYPES.indexOf(change.operation.type));
+  if (change.kind === 'operate') out.u8(CRDT_TYPES.indexOf(change.operation.type));
   if (hasShown) writeFacts(out, { receipts, sums });
   if (change.kind === 'put') {
     out.string(change.contentType).varint(change.meta.length);
@@ -417,7 +417,7 @@ export function readForwardedWrite(source: ByteReader): ForwardedWrite {
   const context = (flags & HAS_CONTEXT) === 0 ? undefined : readDotSet(source);
   const ttlMs = (flags & HAS_TTL) === 0 ? undefined : source.varint();
   const idempotencyKey = (flags & HAS_IDEMPOTENCY_KEY) === 0 ? undefined : source.string();
-  const type = (flags & HAS_TYPE) === 0 ? undefined : DATA_TYPES[source.u8()];
+  const type = (flags & HAS_TYPE) === 0 ? undefined : CRDT_TYPES[source.u8()];
   const shown = (flags & HAS_SHOWN) === 0 ? undefined : readFacts(source);
   const put = (flags & HAS_VALUE) === 0 ? undefined : readPut(source);
   source.end();
@@ -426,7 +426,7 @@ export function readForwardedWrite(source: ByteReader): ForwardedWrite {
   return { epoch, partition, key, w, pw, sloppy, returnValue, context, change, ttlMs, idempotencyKey, ...shown };
 }
 
-function operationIn(put: Put | undefined, type: DataType | undefined): Operate {
+function operationIn(put: Put | undefined, type: CrdtType | undefined): Operate {
   const operation = put && decodeOperation(put.value);
   if (operation === undefined || operation.type !== type) throw new DecodeError('an operation without its type');
   return { kind: 'operate', operation };

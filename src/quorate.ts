@@ -44,7 +44,7 @@ export type {
   MergedReadOptions,
   OperationOptions,
   TextSet,
-} from './client/data-types.ts';
+} from './client/crdts.ts';
 export type { ListedEntry, ListPage } from './client/listing.ts';
 export { type AskedRights, type ClusterChange, QuorateClient } from './client/quorate-client.ts';
 export type {

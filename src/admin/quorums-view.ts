@@ -80,7 +80,7 @@ export function cheapest(rows: readonly QuorumRow[], aim: QuorumAim): QuorumSett
   return best === undefined ? null : { r: best.r, w: best.w };
 }
 
-interface AimPart {
+interface AimField {
   readonly field: keyof QuorumAim;
   /** The expected format, as human-readable text. */
   readonly expected: string;
@@ -101,7 +101,7 @@ const number = (form: RegExp) => (text: string) => (form.test(text) ? Number(tex
 const time = { expected: '0ms..60s, such as 0.5ms, 10ms or 2s', read: milliseconds };
 
 /** The parts of an aim, as they are named and formatted in a query string and on the command line. */
-export const AIM_PARTS: Readonly<Record<'stale' | 'after' | 'reads' | 'writes' | 'survives', AimPart>> = {
+export const AIM_FIELDS: Readonly<Record<'stale' | 'after' | 'reads' | 'writes' | 'survives', AimField>> = {
   stale: {
     field: 'stale',
     expected: 'a probability 0..1, such as 0.001',

@@ -55,15 +55,15 @@ export async function* framesIn(
   chunks: AsyncIterable<Uint8Array>,
   checksum32: Checksum32,
 ): AsyncGenerator<readonly LogRecord[], void> {
-  let parts: Uint8Array[] = [];
+  let buffers: Uint8Array[] = [];
   let length = 0;
   let needed = LENGTH_BYTES;
   let next = 1;
   for await (const chunk of chunks) {
-    parts.push(chunk);
+    buffers.push(chunk);
     length += chunk.length;
     if (length < needed) continue;
-    let rest = Buffer.concat(parts);
+    let rest = Buffer.concat(buffers);
     for (;;) {
       needed = LENGTH_BYTES + (rest.length < LENGTH_BYTES ? 0 : rest.readUInt32LE());
       if (rest.length < LENGTH_BYTES || rest.length < needed) break;
@@ -73,7 +73,7 @@ export async function* framesIn(
       yield recordsOf(group);
       rest = rest.subarray(needed);
     }
-    parts = [rest];
+    buffers = [rest];
     length = rest.length;
   }
   if (length > 0) throw new DecodeError(`record ${next} is cut short`);

@@ -22,7 +22,7 @@ export interface RestoredFolder extends FoundBackup {
   readonly target: StateTable;
 }
 
-type RestorePlan = Pick<RestoredCluster, 'changes' | 'owns' | 'partitions' | 'into'>;
+type RestorePlan = Pick<RestoredCluster, 'changes' | 'owns' | 'partitions' | 'splitFactor'>;
 
 export interface RestoreHashes {
   readonly checksum32: Checksum32;
@@ -47,7 +47,7 @@ export async function mergeBackups(
   { checksum32, hash64 }: RestoreHashes,
   step: Step,
 ): Promise<void> {
-  const split = new SplitPartitions(plan.partitions, plan.into, hash64);
+  const split = new SplitPartitions(plan.partitions, plan.splitFactor, hash64);
   const inputs = folders.map((folder) => new MergeInput(folder, plan, split, checksum32));
   /** For each partition, the dots that any of the backups has seen. */
   const clocks = new Map<Partition, DotSet>();

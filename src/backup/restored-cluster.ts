@@ -19,7 +19,7 @@ import { MembershipView } from '../membership/membership-view.ts';
 import { startingRecords } from '../membership/raft-storage.ts';
 import type { MetaChange, Random } from '../ports.ts';
 import type { BackupFacts, Contents } from './backup-stream.ts';
-import { partsOfEach, splitOwnership } from './split-partitions.ts';
+import { splitFactorOf, splitOwnership } from './split-partitions.ts';
 
 export interface FoundBackup {
   readonly identity: StoreIdentity;
@@ -36,7 +36,7 @@ export interface RestoredCluster {
   readonly changes: ReadonlyMap<NodeId, readonly MetaChange[]>;
   readonly partitions: number;
   /** The number of parts into which each partition of the backups is split ({@link SplitPartitions}). */
-  readonly into: number;
+  readonly splitFactor: number;
   /** Whether the node owns this partition of the backups, or is about to. */
   readonly owns: (node: NodeId, partition: Partition) => boolean;
   readonly access: ClusterAccess;
@@ -71,8 +71,8 @@ export function restoredCluster(
 ): RestoredCluster {
   const latest = latestOf(backups);
   const { node } = latest.identity;
-  const into = partsOfEach(latest.facts.state.ownership.length, partitions);
-  const ownership = splitOwnership(latest.facts.state.ownership, into);
+  const splitFactor = splitFactorOf(latest.facts.state.ownership.length, partitions);
+  const ownership = splitOwnership(latest.facts.state.ownership, splitFactor);
   const size = { partitions: ownership.length };
   const highest = Math.max(...backups.flatMap(({ facts }) => [facts.appliedIndex, facts.highestGrant]));
   const recovery = drawRecovery(logIndex(highest), () => random.next());
@@ -114,9 +114,9 @@ export function restoredCluster(
     (_, index) => !backups.some((backup) => isWhole(backup, index)),
   ).length;
   const view = new MembershipView(state);
-  const owns = (id: NodeId, partition: Partition): boolean => view.owns(id, partitionAt(partition * into));
+  const owns = (id: NodeId, partition: Partition): boolean => view.owns(id, partitionAt(partition * splitFactor));
   const members = state.members.map(({ id }) => id);
-  return { founder: node, members, missing: missing * into, changes, ...size, into, owns, access };
+  return { founder: node, members, missing: missing * splitFactor, changes, ...size, splitFactor, owns, access };
 }
 
 /** Whether the node was an owner that served reads. A next or former one may have had only a part of the partition. */

@@ -26,7 +26,7 @@ export class SplitPartitions {
   constructor(
     partitions: number,
     /** The number of parts of each partition. */
-    private readonly into: number,
+    private readonly splitFactor: number,
     hash64: (text: string) => bigint,
   ) {
     this.partitionOf = partitioner(partitions, hash64);
@@ -35,9 +35,9 @@ export class SplitPartitions {
   /** Returns the entries that replace one entry of the state table. */
   entriesFor({ key, value }: BackupEntry): readonly BackupEntry[] {
     const parsed = parseStateKey(key);
-    if (this.into === 1 || parsed.kind === 'own') return [{ key, value }];
+    if (this.splitFactor === 1 || parsed.kind === 'own') return [{ key, value }];
     if (parsed.kind === 'clock')
-      return partsOf(parsed.partition, this.into).map((part) => ({ key: clockKey(part), value }));
+      return childrenOf(parsed.partition, this.splitFactor).map((child) => ({ key: clockKey(child), value }));
     if (parsed.kind === 'object') return [{ key: objectStateKey(this.partitionOf(parsed.key), parsed.key), value }];
     return [{ key, value: parsed.key.startsWith(HINTS) ? this.hint(parsed.key, value) : value }];
   }
@@ -49,13 +49,13 @@ export class SplitPartitions {
   }
 }
 
-const partsOf = (partition: Partition, into: number): readonly Partition[] =>
-  Array.from({ length: into }, (_, part) => partitionAt(partition * into + part));
+const childrenOf = (partition: Partition, splitFactor: number): readonly Partition[] =>
+  Array.from({ length: splitFactor }, (_, child) => partitionAt(partition * splitFactor + child));
 
 /**
  * Returns the number of parts into which each partition is split. `wanted`: the new number of partitions. Default: `before`. Errors: FatalError (2).
  */
-export function partsOfEach(before: number, wanted = before): number {
+export function splitFactorOf(before: number, wanted = before): number {
   if (isPartitionCount(wanted) && wanted >= before) return wanted / before;
   const fewer = 'For fewer, create an empty cluster, and fill it with `quorate dump` and `quorate load`';
   throw new FatalError(
@@ -64,6 +64,8 @@ export function partsOfEach(before: number, wanted = before): number {
   );
 }
 
-export function splitOwnership(ownership: readonly PartitionOwners[], into: number): readonly PartitionOwners[] {
-  return into === 1 ? ownership : ownership.flatMap((owners) => Array.from({ length: into }, () => owners));
+export function splitOwnership(ownership: readonly PartitionOwners[], splitFactor: number): readonly PartitionOwners[] {
+  return splitFactor === 1
+    ? ownership
+    : ownership.flatMap((owners) => Array.from({ length: splitFactor }, () => owners));
 }

@@ -4,8 +4,8 @@ import { decodeBase64 } from '../client/json-value.ts';
 import type { ListedEntry } from '../client/listing.ts';
 import type { StoredValue } from '../client/stored-value.ts';
 import { hasUtf8 } from '../core/bytes.ts';
-import { TYPES } from '../core/kinds/typed/data-types.ts';
-import { DATA_TYPES, type DataType } from '../core/kinds/version.ts';
+import { CRDT_RULES } from '../core/kinds/crdt/crdt-rules.ts';
+import { CRDT_TYPES, type CrdtType } from '../core/kinds/version.ts';
 import { messageOf } from '../errors.ts';
 
 /** A key with the values to store under it. */
@@ -14,7 +14,7 @@ export interface DumpedKey {
   /** One value, or siblings. Empty if there is `merged`. */
   readonly versions: readonly DumpedVersion[];
   /** A counter, set or map. */
-  readonly merged?: DumpedOperation;
+  readonly merged?: DumpedCrdt;
 }
 
 export interface DumpedVersion extends DumpedLife {
@@ -23,8 +23,8 @@ export interface DumpedVersion extends DumpedLife {
   readonly meta: Readonly<Record<string, string>> | undefined;
 }
 
-export interface DumpedOperation extends DumpedLife {
-  readonly type: DataType;
+export interface DumpedCrdt extends DumpedLife {
+  readonly type: CrdtType;
   /** Creates the value from an empty one. */
   readonly operation: object;
 }
@@ -144,13 +144,13 @@ function versionOf(fields: Fields): DumpedVersion {
 }
 
 /** Uses only the operation, since the value itself is redundant. */
-function operationOf(fields: Fields): DumpedOperation {
+function operationOf(fields: Fields): DumpedCrdt {
   refuseUnknown(fields, ['type', 'operation', ...VERSION_FIELDS, ...PASSED_OVER]);
-  const type = DATA_TYPES.find((known) => known === fields.type);
-  if (type === undefined) throw new Error(`type: expected ${DATA_TYPES.join(', ')}`);
+  const type = CRDT_TYPES.find((known) => known === fields.type);
+  if (type === undefined) throw new Error(`type: expected ${CRDT_TYPES.join(', ')}`);
   const { operation = {} } = fields;
   // The server would report this too, but only after the key has been deleted.
-  TYPES[type].read(operation, (path, reason) => new Error(`operation${path && `.${path}`}: ${reason}`));
+  CRDT_RULES[type].read(operation, (path, reason) => new Error(`operation${path && `.${path}`}: ${reason}`));
   if (typeof operation !== 'object' || operation === null || 'remove' in operation)
     throw new Error('operation: expected one that makes the whole value, and removes nothing');
   return { type, operation, ...lifeOf(fields) };

@@ -5,10 +5,10 @@ import { ClientError } from '../client/client-error.ts';
 import { NODE_FAILED } from '../client/http-exchange.ts';
 import type { QuorateClient } from '../client/quorate-client.ts';
 import type { Content, ReadResult } from '../client/results.ts';
-import { TYPES } from '../core/kinds/typed/data-types.ts';
+import { CRDT_RULES } from '../core/kinds/crdt/crdt-rules.ts';
 import { FatalError, messageOf } from '../errors.ts';
 import { type Hashes, loadHashes } from '../system/hash.ts';
-import { type DumpedKey, type DumpedLife, type DumpedOperation, type DumpedVersion, dumpedKeyOf } from './dump-line.ts';
+import { type DumpedCrdt, type DumpedKey, type DumpedLife, type DumpedVersion, dumpedKeyOf } from './dump-line.ts';
 import { KeyCount } from './key-count.ts';
 import { say } from './terminal.ts';
 
@@ -258,14 +258,14 @@ export class KeyWriter {
 
   private async operationOf(
     key: string,
-    merged: DumpedOperation,
+    merged: DumpedCrdt,
     found: ReadResult,
     deletesFirst: boolean,
   ): Promise<Writes> {
     const { context } = found;
     const isAnew = deletesFirst || found.kind === 'siblings';
     const present = found.kind === 'value' ? jsonOf(found) : undefined;
-    const operation = isAnew ? merged.operation : TYPES[merged.type].replace({ ...merged.operation }, present);
+    const operation = isAnew ? merged.operation : CRDT_RULES[merged.type].replace({ ...merged.operation }, present);
     const { ttl, expires } = merged;
     const options = { ...this.options, ttl, expires, context, idempotencyKey: randomUUID() };
     const operate = () => this.client.merged(merged.type, this.bucket, key).operate(operation, options);

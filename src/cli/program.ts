@@ -7,7 +7,7 @@ import { addBucket } from './bucket-command.ts';
 import { addCatchUp } from './catch-up-command.ts';
 import { addChangeCommands } from './change-commands.ts';
 import { addClusterCommands, addDataCommands } from './client-commands.ts';
-import { addDataTypeCommands } from './data-type-commands.ts';
+import { addCrdtCommands } from './data/crdt-commands.ts';
 import { addDrain } from './drain-command.ts';
 import { EXIT, type ExitWith } from './exit-codes.ts';
 import type { InitOptions } from './init-command.ts';
@@ -68,7 +68,7 @@ export function allCommands({ runNode, version }: CliDependencies, exitWith: Exi
   addRecover(program, exitWith);
   addBackup(program, exitWith);
   addDataCommands(program, exitWith);
-  addDataTypeCommands(program, exitWith);
+  addCrdtCommands(program, exitWith);
   addBucket(program, exitWith);
   addToken(program, exitWith);
   addApi(program, exitWith);

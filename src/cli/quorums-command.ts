@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
-import { AIM_PARTS, type QuorumAim, type QuorumRow, type QuorumsView } from '../admin/quorums-view.ts';
+import { AIM_FIELDS, type QuorumAim, type QuorumRow, type QuorumsView } from '../admin/quorums-view.ts';
 import type { ExitWith } from './exit-codes.ts';
 import { expecting } from './option-values.ts';
 import { clientOf, remote, show, type UrlOptions } from './remote-command.ts';
 import { table } from './terminal.ts';
 
-type AimName = keyof typeof AIM_PARTS;
+type AimName = keyof typeof AIM_FIELDS;
 type QuorumsOptions = UrlOptions & { readonly [name in AimName]?: number };
 
 const HELP: Readonly<Record<AimName, string>> = {
@@ -22,13 +22,13 @@ export function addQuorums(program: Command, exitWith: ExitWith): void {
     'quorums',
     'predict latency and staleness for each r and w, from the latencies of this cluster',
   );
-  for (const [name, { expected, read }] of Object.entries(AIM_PARTS))
+  for (const [name, { expected, read }] of Object.entries(AIM_FIELDS))
     command.option(`--${name} <value>`, HELP[name as AimName], expecting(expected, read));
   command.option('--json', "print the server's JSON response").action(exitWith(quorums));
 }
 
 async function quorums(options: QuorumsOptions): Promise<number> {
-  const named = Object.entries(AIM_PARTS).map(([name, { field }]) => [field, options[name as AimName]]);
+  const named = Object.entries(AIM_FIELDS).map(([name, { field }]) => [field, options[name as AimName]]);
   const aim: QuorumAim = Object.fromEntries(named.filter(([, value]) => value !== undefined));
   return show(await clientOf(options).quorums(aim), options.json, describe);
 }

@@ -1,6 +1,6 @@
 /** Encodes the items of a batch, and parses the response into a result for each. */
 import { unpack } from 'msgpackr';
-import type { DataType } from '../core/kinds/version.ts';
+import type { CrdtType } from '../core/kinds/version.ts';
 import { type Answer, badAnswer, type Fields, fieldsOf, outcomeOf } from './answer.ts';
 import {
   badOption,
@@ -29,14 +29,14 @@ export type BatchItem =
   | { readonly op: 'get'; readonly key: string }
   | ({ readonly op: 'put'; readonly key: string; readonly value: StoredValue } & VersionOptions)
   | ({ readonly op: 'delete'; readonly key: string } & Pick<PutOptions, 'context' | 'ifMatch' | 'idempotencyKey'>)
-  | (TypedOperation & { readonly op: 'update'; readonly key: string } & Omit<
+  | (CrdtOperation & { readonly op: 'update'; readonly key: string } & Omit<
         VersionOptions,
         'contentType' | 'meta' | 'ifMatch' | 'ifAbsent'
       >);
 
 /** The change of a counter, set or map, in the server's form: `{ increment: 5 }`. */
-interface TypedOperation {
-  readonly type: DataType;
+interface CrdtOperation {
+  readonly type: CrdtType;
   readonly operation: object;
 }
 
@@ -58,7 +58,7 @@ export interface FailedResult {
 }
 
 /** An item as it is sent. */
-export interface SentItem extends Partial<TypedOperation>, Pick<VersionOptions, 'idempotencyKey'> {
+export interface SentItem extends Partial<CrdtOperation>, Pick<VersionOptions, 'idempotencyKey'> {
   readonly op: BatchItem['op'];
   readonly key: string;
   /** Missing in a put whose bytes are read later, such as a `Blob`: it cannot be in a batch. */
@@ -108,7 +108,7 @@ export function deleteItem(key: string, { context, ifMatch, idempotencyKey }: Ve
   return { op: 'delete', key, ...given({ context: context || undefined, ifMatch, idempotencyKey }) };
 }
 
-export function updateItem(key: string, { type, operation }: TypedOperation, options: VersionOptions): SentItem {
+export function updateItem(key: string, { type, operation }: CrdtOperation, options: VersionOptions): SentItem {
   const { context, idempotencyKey, ttl } = options;
   const expires = expiryIn(options);
   return { op: 'update', key, type, operation, ...given({ context, idempotencyKey, ttl, expires }) };

@@ -1,5 +1,5 @@
 import { hasUtf8 } from '../core/bytes.ts';
-import type { DataType } from '../core/kinds/version.ts';
+import type { CrdtType } from '../core/kinds/version.ts';
 import { ClientError } from './client-error.ts';
 
 /**
@@ -14,7 +14,7 @@ export function objectPath(bucket: string, key: string): string {
 }
 
 /** `/v1/types/TYPE/BUCKET/KEY`, as {@link objectPath}. */
-export function typePath(type: DataType, bucket: string, key: string): string {
+export function typePath(type: CrdtType, bucket: string, key: string): string {
   checkBucketAndKey(bucket, key);
   return `/v1/types/${type}/${bucket}/${encoded(key)}`;
 }

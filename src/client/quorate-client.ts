@@ -16,7 +16,7 @@ import type { QuorumAim, QuorumsView } from '../admin/quorums-view.ts';
 import type { RequestsView } from '../admin/request-history.ts';
 import type { StagedChange } from '../core/cluster/cluster-state.ts';
 import type { NodeId } from '../core/ids.ts';
-import type { DataType } from '../core/kinds/version.ts';
+import type { CrdtType } from '../core/kinds/version.ts';
 import { aimQuery } from './aim-query.ts';
 import { type Answer, badAnswer, documentOf, problemOf } from './answer.ts';
 import {
@@ -59,8 +59,8 @@ import {
   writeOnce,
 } from './client-calls.ts';
 import { ClientError } from './client-error.ts';
+import { Counter, FieldMap, type MergedKey, TextSet } from './crdts.ts';
 import { credentialsOf } from './credentials.ts';
-import { Counter, FieldMap, type MergedKey, TextSet } from './data-types.ts';
 import { readyCheck } from './failed-nodes.ts';
 import { given } from './given.ts';
 import { HttpExchange, NODE_FAILED } from './http-exchange.ts';
@@ -255,7 +255,7 @@ export class QuorateClient {
    * The key behind {@link counter}, {@link set} and {@link map}: distinguishes 0 from a missing value, and accepts any operation, such as a
    * {@link Sibling.operation}.
    */
-  merged(type: DataType, bucket: string, key: string): MergedKey {
+  merged(type: CrdtType, bucket: string, key: string): MergedKey {
     const target = { path: typePath(type, bucket, key), bucket, key };
     const path = `${bucket}/${key}`;
     return {
@@ -568,7 +568,7 @@ export class QuorateClient {
 const targetOf = (bucket: string, key: string): KeyTarget => ({ path: objectPath(bucket, key), bucket, key });
 
 /** The call in messages. Errors: {@link ClientError} `bad-parameter` for more arguments than it accepts, such as a value. */
-function handleName(type: DataType, bucket: string, key: string, more: readonly unknown[]): string {
+function handleName(type: CrdtType, bucket: string, key: string, more: readonly unknown[]): string {
   const name = `client.${type}(${[bucket, key].map((text) => JSON.stringify(text)).join(', ')})`;
   if (more.every((one) => one === undefined)) return name;
   throw badOption(`${name} takes no third argument: client.put(bucket, key, value) stores a value`);

@@ -1,5 +1,5 @@
 /** The results of calls about keys, parsed from headers and bodies of responses. */
-import { DATA_TYPES, type DataType } from '../core/kinds/version.ts';
+import { CRDT_TYPES, type CrdtType } from '../core/kinds/version.ts';
 import { messageOf } from '../errors.ts';
 import { type Answer, badAnswer, type Fields, fieldsOf, jsonOf, problemOf } from './answer.ts';
 import { ClientError } from './client-error.ts';
@@ -59,7 +59,7 @@ export interface Sibling extends Content {
   /** When the value expires, ISO 8601. Missing: never. */
   readonly expires?: string;
   /** Set for a counter, set or map; missing for a value that was put. */
-  readonly type?: DataType;
+  readonly type?: CrdtType;
   /** With `type`: the operation that creates this value from nothing. */
   readonly operation?: object;
 }
@@ -144,7 +144,7 @@ export function siblingOf(sibling: unknown, answer: Answer, path: string): Sibli
   if (typeof dot !== 'string') throw badAnswer(answer, 'a sibling without dot');
   const stamp = typeof lastModified === 'string' ? lastModified : '';
   const end = typeof expires === 'string' ? { expires } : {};
-  const type = DATA_TYPES.find((known) => known === fields.type);
+  const type = CRDT_TYPES.find((known) => known === fields.type);
   const merged = type === undefined ? {} : { type, operation: fieldsOf(operation) };
   return withContent({ dot, ...contentOf(fields, answer), lastModified: stamp, ...end, ...merged }, path);
 }

@@ -3,8 +3,8 @@ import type { Dot } from '../core/causality/dot.ts';
 import type { Epoch, NodeId } from '../core/ids.ts';
 import type { KeyChange, Update, Updated } from '../core/key-change.ts';
 import type { KeyBounds } from '../core/key-range.ts';
-import type { SumState } from '../core/kinds/typed/sum-states.ts';
-import type { DataType } from '../core/kinds/version.ts';
+import type { SumState } from '../core/kinds/crdt/sum-states.ts';
+import type { CrdtType } from '../core/kinds/version.ts';
 import type { Condition } from '../core/paxos/linearizable-write.ts';
 import type { CountLevel, QuorumLevel } from '../core/quorum/quorum-spec.ts';
 import type { Durability } from '../ports.ts';
@@ -103,11 +103,11 @@ export interface SiblingView {
   /** Only in linearizable buckets: a fencing token, which grows with each write to the key. */
   readonly fencingToken?: number | undefined;
   /** Set for a counter, set or map. Its value is JSON, merged from parts; `dot` and the times are those of the part written last. */
-  readonly merged?: MergedFrom;
+  readonly merged?: CrdtInfo;
 }
 
-export interface MergedFrom {
-  readonly type: DataType;
+export interface CrdtInfo {
+  readonly type: CrdtType;
   /** The operation that creates this value in an empty key, as JSON. */
   readonly operation: string;
   /** The dots of all parts. */

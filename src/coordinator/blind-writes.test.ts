@@ -3,7 +3,7 @@ import { InProcessCluster } from '../../test/in-process-cluster.ts';
 import { isNotice, requestMethod } from '../../test/messages.ts';
 import { get, put, remove, valuesOf } from '../../test/requests.ts';
 import { objectKey, partition } from '../core/ids.ts';
-import { increment } from '../core/kinds/typed/datatypes-builders.ts';
+import { increment } from '../core/kinds/crdt/datatypes-builders.ts';
 import { METHOD } from '../protocol.ts';
 import type { WriteRequest } from './api.ts';
 

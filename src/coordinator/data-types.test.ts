@@ -1,15 +1,15 @@
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { InProcessCluster } from '../../test/in-process-cluster.ts';
 import { errorOf, get, put, remove } from '../../test/requests.ts';
-import { TYPES } from '../core/kinds/typed/data-types.ts';
-import { add, assign, increment, remove as removal } from '../core/kinds/typed/datatypes-builders.ts';
-import type { Step } from '../core/kinds/typed/operation.ts';
-import type { DataType } from '../core/kinds/version.ts';
+import { CRDT_RULES } from '../core/kinds/crdt/crdt-rules.ts';
+import { add, assign, increment, remove as removal } from '../core/kinds/crdt/datatypes-builders.ts';
+import type { Step } from '../core/kinds/crdt/operation.ts';
+import type { CrdtType } from '../core/kinds/version.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST, RELEASE_LEAST } from '../protocol.ts';
 import type { GetRequest, WriteRequest } from './api.ts';
 
 const change = (
-  type: DataType,
+  type: CrdtType,
   key: string,
   steps: readonly Step[],
   more: Partial<WriteRequest> = {},
@@ -325,9 +325,9 @@ describe('counters, sets and maps', () => {
     const mixed = new InProcessCluster({ partitions: 1 });
     mixed.versions.set('n3', { least: PROTOCOL_VERSION_LEAST, latest: PROTOCOL_VERSION - 1, release: RELEASE_LEAST });
     await mixed.start();
-    const { since } = TYPES.set;
-    Object.assign(TYPES.set, { since: PROTOCOL_VERSION });
-    onTestFinished(() => void Object.assign(TYPES.set, { since }));
+    const { since } = CRDT_RULES.set;
+    Object.assign(CRDT_RULES.set, { since: PROTOCOL_VERSION });
+    onTestFinished(() => void Object.assign(CRDT_RULES.set, { since }));
     const { keys } = mixed.node('n1').api;
     const error = await mixed.settle(errorOf(keys.write(change('set', 'new', [add('x')]))));
     expect(error).toMatchObject({

@@ -7,7 +7,7 @@ import { readDotSet, writeDotSet } from '../core/causality/dot-set.ts';
 import type { Stamp } from '../core/causality/stamp.ts';
 import { type Epoch, epoch, memberNumber, type NodeId } from '../core/ids.ts';
 import { DELETE, type Put, type ReadUpdate, type Update } from '../core/key-change.ts';
-import { NO_STATES, readSumStates, writeSumStates } from '../core/kinds/typed/sum-states.ts';
+import { NO_STATES, readSumStates, writeSumStates } from '../core/kinds/crdt/sum-states.ts';
 import { decodeVersion, encodeVersion, NO_CONTENT } from '../core/kinds/version.ts';
 import { type Condition, type LinearizableWrite, VERDICTS } from '../core/paxos/linearizable-write.ts';
 import { LEVEL_WORDS, parseLevel } from '../core/quorum/quorum-spec.ts';

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/in-process-cluster.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../test/requests.ts';
 import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
-import type { Step } from '../core/kinds/typed/operation.ts';
+import type { Step } from '../core/kinds/crdt/operation.ts';
 import { COMMANDS_ON_KEYS } from '../redis/commands/table.ts';
 import { encodeReply } from '../redis/reply.ts';
 import { readAnswers, updateOf } from '../redis/update.ts';

@@ -1,5 +1,5 @@
 import type { ObjectKey } from './ids.ts';
-import type { Operation } from './kinds/typed/operation.ts';
+import type { Operation } from './kinds/crdt/operation.ts';
 import type { Version } from './kinds/version.ts';
 
 /** A client's change of a key. */

@@ -1,7 +1,7 @@
 /** The documents of the admin API: validates those that operators send, and removes secrets from those that they get. */
 import { z } from 'zod';
 import type { TokenRights, TokenView } from '../admin/api.ts';
-import { AIM_PARTS, type QuorumAim } from '../admin/quorums-view.ts';
+import { AIM_FIELDS, type QuorumAim } from '../admin/quorums-view.ts';
 import type { RequestsView } from '../admin/request-history.ts';
 import { type AccessRules, ALL_BUCKETS, formatScope, type KeyScope, parseScope } from '../core/access/access-rules.ts';
 import type { AccessToken } from '../core/cluster/access.ts';
@@ -102,10 +102,10 @@ function isScope({ bucket, prefix }: KeyScope): boolean {
 
 /** Parses what the quorums are to achieve, from the query of `GET /v1/cluster/quorums`. Errors: `bad-parameter`. */
 export function aimOf(query: string | undefined): QuorumAim {
-  const given = readQuery(query, Object.keys(AIM_PARTS));
+  const given = readQuery(query, Object.keys(AIM_FIELDS));
   if (given.has('after') && !given.has('stale')) throw badParameter('after', 'goes with stale');
   const aim: { -readonly [field in keyof QuorumAim]: number } = {};
-  for (const [name, { field, expected, read }] of Object.entries(AIM_PARTS)) {
+  for (const [name, { field, expected, read }] of Object.entries(AIM_FIELDS)) {
     const text = given.get(name);
     if (text === undefined) continue;
     const value = read(text);

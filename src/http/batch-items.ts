@@ -4,9 +4,9 @@ import { headerBytes } from '../client/header-text.ts';
 import { decodeBase64 } from '../client/json-value.ts';
 import { bufferOf, hasUtf8 } from '../core/bytes.ts';
 import { DELETE, type KeyChange, type Operate } from '../core/key-change.ts';
-import { TYPES } from '../core/kinds/typed/data-types.ts';
-import { encodeOperation } from '../core/kinds/typed/operation.ts';
-import { DATA_TYPES } from '../core/kinds/version.ts';
+import { CRDT_RULES } from '../core/kinds/crdt/crdt-rules.ts';
+import { encodeOperation } from '../core/kinds/crdt/operation.ts';
+import { CRDT_TYPES } from '../core/kinds/version.ts';
 import { type ErrorDetails, messageOf, StoreError } from '../errors.ts';
 import { checkKey } from '../serving/names.ts';
 import { valueBytesMax, valueBytesMaxOfKey } from '../serving/value-limit.ts';
@@ -166,12 +166,12 @@ function valueIn({ value, valueBase64 }: Fields): Buffer {
   return bytes;
 }
 
-/** An operation on a counter, set or map, as in {@link ./types-route.ts}. */
+/** An operation on a counter, set or map, as in {@link ./data/crdt-routes.ts}. */
 function operationIn({ type: sent, operation: steps }: Fields, bytesMax: number): Operate {
-  const type = DATA_TYPES.find((known) => known === sent);
-  if (type === undefined) throw badField('type', `expected ${DATA_TYPES.join(', ')}`);
+  const type = CRDT_TYPES.find((known) => known === sent);
+  if (type === undefined) throw badField('type', `expected ${CRDT_TYPES.join(', ')}`);
   const fail = (path: string, reason: string) => badField(path === '' ? 'operation' : `operation.${path}`, reason);
-  const operation = { type, steps: TYPES[type].read(steps, fail) };
+  const operation = { type, steps: CRDT_RULES[type].read(steps, fail) };
   const isSmall = type === 'counter' || encodeOperation(operation).length <= bytesMax;
   if (isSmall) return { kind: 'operate', operation };
   throw new StoreError('value-too-large', `the operation is over ${bytesMax} bytes`, { field: 'operation' });

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { JSON_LEVELS_MAX } from '../core/kinds/typed/sent-operation.ts';
+import { JSON_LEVELS_MAX } from '../core/kinds/crdt/parse-operation.ts';
 import { StoreError } from '../errors.ts';
 import { tooManyValues } from './request-body.ts';
 

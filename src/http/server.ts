@@ -8,13 +8,13 @@ import type { OtherProtocol, Service } from '../serving/service.ts';
 import { createAdminRoutes } from './admin-routes.ts';
 import { Connection, STOPS } from './connection.ts';
 import { type TlsOptions, TlsPort } from './connections/tls-port.ts';
+import { crdtRoutes } from './data/crdt-routes.ts';
 import { Edge, type EdgeOptions } from './edge.ts';
 import { Exchange, Incoming } from './exchange.ts';
 import { HEAD_BYTES_MAX, REFUSED_MAX } from './http-limits.ts';
 import { kvRoutes } from './kv-routes.ts';
 import { type Router, run } from './request-runner.ts';
 import { KV_PREFIX, TYPES_PREFIX } from './request-target.ts';
-import { typesRoutes } from './types-route.ts';
 
 /** `secure`: TLS; default: clients are not encrypted. `other`: a second protocol on the same port. */
 export function createHttpServer(
@@ -49,7 +49,7 @@ export class HttpServer {
   /** The number of open sockets, whoever accepted them and whatever their protocol. */
   private sockets = 0;
   private readonly kv: Router;
-  private readonly types: Router;
+  private readonly crdts: Router;
   private readonly admin: (incoming: Incoming, outgoing: ServerResponse) => Promise<void>;
   private watching: NodeJS.Timeout | undefined;
   /** The access rights at the last check. */
@@ -63,7 +63,7 @@ export class HttpServer {
     private readonly other?: OtherProtocol,
   ) {
     this.kv = kvRoutes(edge);
-    this.types = typesRoutes(edge);
+    this.crdts = crdtRoutes(edge);
     this.admin = adminListener(edge);
     this.server = createServer({
       IncomingMessage: Incoming,
@@ -298,7 +298,7 @@ export class HttpServer {
   /** Requests for keys, the hot path, bypass Hono and its adapter. */
   private serve(exchange: Exchange): void {
     if (exchange.path.startsWith(KV_PREFIX)) return run(this.edge, exchange, this.kv);
-    if (exchange.path.startsWith(TYPES_PREFIX)) return run(this.edge, exchange, this.types);
+    if (exchange.path.startsWith(TYPES_PREFIX)) return run(this.edge, exchange, this.crdts);
     const { incoming, outgoing } = exchange;
     incoming.exchange = exchange;
     // The adapter would refuse or rewrite some valid targets and hosts. Routes use the exchange's own path.

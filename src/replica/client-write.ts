@@ -2,8 +2,8 @@ import type { Container, CoordinatedWrite } from '../core/causality/container.ts
 import type { Dot } from '../core/causality/dot.ts';
 import type { DotSet } from '../core/causality/dot-set.ts';
 import type { Stamp } from '../core/causality/stamp.ts';
+import type { SumState } from '../core/kinds/crdt/sum-states.ts';
 import type { BlindWrite } from '../core/kinds/missed-writes.ts';
-import type { SumState } from '../core/kinds/typed/sum-states.ts';
 import type { ForwardedWrite } from '../protocol.ts';
 
 /** A write as its coordinator stores it. */

@@ -6,9 +6,9 @@ import { type HintedWrites, hintedWrites, mergeHinted } from '../core/causality/
 import { NO_STAMP } from '../core/causality/stamp.ts';
 import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, memberNumber, nodeId, objectKey, partition } from '../core/ids.ts';
+import { increment } from '../core/kinds/crdt/datatypes-builders.ts';
+import { mergedValues } from '../core/kinds/crdt/merged-value.ts';
 import { visible } from '../core/kinds/reduction.ts';
-import { increment } from '../core/kinds/typed/datatypes-builders.ts';
-import { mergedValues } from '../core/kinds/typed/merged-value.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import { openTestStore, type TestStore } from '../storage/storage-builders.ts';
 import { counterKey, Fallback } from './fallback.ts';

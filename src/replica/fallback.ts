@@ -4,9 +4,9 @@ import { type Actor, type Dot, readDot, writeDot } from '../core/causality/dot.t
 import { dotSetOf, EMPTY_DOTS, hasDot, subtract } from '../core/causality/dot-set.ts';
 import { hintedWrites } from '../core/causality/hinted-writes.ts';
 import type { MemberNumber, ObjectKey, Partition } from '../core/ids.ts';
+import { NO_STATES } from '../core/kinds/crdt/sum-states.ts';
 import { figuresOf } from '../core/kinds/figures.ts';
 import { findMissedWrites, type MissedWrites } from '../core/kinds/missed-writes.ts';
-import { NO_STATES } from '../core/kinds/typed/sum-states.ts';
 import { StoreError } from '../errors.ts';
 import type { MetaChange, Sequence, Store } from '../ports.ts';
 import {

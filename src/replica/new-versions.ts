@@ -4,22 +4,22 @@ import type { Dot } from '../core/causality/dot.ts';
 import { type DotSet, hasDot } from '../core/causality/dot-set.ts';
 import type { Sibling } from '../core/causality/sibling-list.ts';
 import { endMs, NO_STAMP, type Stamp } from '../core/causality/stamp.ts';
-import { hasParts } from '../core/kinds/encoded-version.ts';
+import { encodeOperation } from '../core/kinds/crdt/operation.ts';
+import { NO_STATES } from '../core/kinds/crdt/sum-states.ts';
+import { hasCrdtEntries } from '../core/kinds/encoded-version.ts';
 import { LAST_WRITE_WINS } from '../core/kinds/kind.ts';
 import type { BlindWrite } from '../core/kinds/missed-writes.ts';
 import type { Receipt } from '../core/kinds/receipt.ts';
 import { RECEIPTS_MS, receiptsOf, receiptWith } from '../core/kinds/receipts.ts';
 import { lastStamp } from '../core/kinds/reduction.ts';
-import { encodeOperation } from '../core/kinds/typed/operation.ts';
-import { NO_STATES } from '../core/kinds/typed/sum-states.ts';
 import { encodeVersion, headOf, NO_CONTENT } from '../core/kinds/version.ts';
 import { StoreError } from '../errors.ts';
 import type { Sequence } from '../ports.ts';
 import type { ClientWrite, MayContinue, NewWrite } from './client-write.ts';
-import { Operations, type OperationsNeeds } from './operations.ts';
+import { CrdtOperations, type CrdtOperationsDeps } from './crdt-operations.ts';
 import type { Stamps } from './stamps.ts';
 
-export interface NewVersionsNeeds extends OperationsNeeds {
+export interface NewVersionsNeeds extends CrdtOperationsDeps {
   readonly stamps: Pick<Stamps, 'next' | 'reserve' | 'last'>;
   readonly checksum32: (bytes: Uint8Array) => number;
 }
@@ -27,10 +27,10 @@ export interface NewVersionsNeeds extends OperationsNeeds {
 /** Creates versions of clients' writes, and recognises retries of applied writes. */
 export class NewVersions {
   private readonly scratch = new ByteWriter();
-  private readonly operations: Operations;
+  private readonly operations: CrdtOperations;
 
   constructor(private readonly needs: NewVersionsNeeds) {
-    this.operations = new Operations(needs, (write) => this.digest(write));
+    this.operations = new CrdtOperations(needs, (write) => this.digest(write));
   }
 
   /** Computes the container after the write, and stores nothing. The causal clock of a fallback is empty. Errors: wrong-type, value-too-large. */
@@ -38,7 +38,9 @@ export class NewVersions {
     const { change } = write;
     if (change.kind === 'operate')
       return this.operations.make(write, change.operation, dot, { container, causalClock, mayContinue });
-    const context = hasParts(container.siblings) ? this.operations.coveredByValue(write, container) : write.context;
+    const context = hasCrdtEntries(container.siblings)
+      ? this.operations.coveredByValue(write, container)
+      : write.context;
     // The stamp is also later than those of siblings that the write does not replace: where the last write wins, it must not lose to an earlier one.
     const stamp = write.stamp ?? this.needs.stamps.next(lastStamp(container.siblings));
     const version = this.encode(write, dot, container, context ?? dotsOf(container), stamp);

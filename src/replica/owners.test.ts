@@ -19,14 +19,14 @@ import { NO_STAMP, type Stamp, stampAfter } from '../core/causality/stamp.ts';
 import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, nodeId, objectKey, partition } from '../core/ids.ts';
 import { openContext, sealContext, TOKEN_MAC_BYTES } from '../core/kinds/context-token.ts';
-import { isPart } from '../core/kinds/encoded-version.ts';
+import { add, increment, remove } from '../core/kinds/crdt/datatypes-builders.ts';
+import { coverable } from '../core/kinds/crdt/entries.ts';
+import { mergedValues } from '../core/kinds/crdt/merged-value.ts';
+import type { Step } from '../core/kinds/crdt/operation.ts';
+import type { SumState } from '../core/kinds/crdt/sum-states.ts';
+import { isCrdtEntry } from '../core/kinds/encoded-version.ts';
 import { LAST_WRITE_WINS } from '../core/kinds/kind.ts';
-import { add, increment, remove } from '../core/kinds/typed/datatypes-builders.ts';
-import { mergedValues } from '../core/kinds/typed/merged-value.ts';
-import type { Step } from '../core/kinds/typed/operation.ts';
-import { coverable } from '../core/kinds/typed/parts.ts';
-import type { SumState } from '../core/kinds/typed/sum-states.ts';
-import { type DataType, decodeVersion } from '../core/kinds/version.ts';
+import { type CrdtType, decodeVersion } from '../core/kinds/version.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import { openTestStore } from '../storage/storage-builders.ts';
 import { loadHashes } from '../system/hash.ts';
@@ -79,7 +79,7 @@ class Owner {
   }
 
   operate(
-    type: DataType,
+    type: CrdtType,
     steps: readonly Step[],
     more: { ttlMs?: number; idempotencyKey?: string; context?: DotSet } = {},
   ) {
@@ -130,7 +130,7 @@ class Owner {
   get shown(): string {
     const siblings = this.replicas.visible(address.key, this.filled.siblings);
     const values = siblings
-      .filter(({ version }) => !isPart(version))
+      .filter(({ version }) => !isCrdtEntry(version))
       .map(({ version }) => decodeVersion(version).value);
     return JSON.stringify([values.map(String), mergedValues(siblings).map(({ json }) => json)]);
   }

@@ -15,10 +15,10 @@ import { type DotSet, hasDot, isSubset, lastCounter, subtract, union } from '../
 import { areSame, difference } from '../core/causality/sibling-list.ts';
 import { NO_STAMP, type Stamp } from '../core/causality/stamp.ts';
 import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
+import { moveIndex } from '../core/kinds/crdt/entry-index.ts';
+import { withoutSupersededSums } from '../core/kinds/crdt/sums.ts';
 import type { IsStable } from '../core/kinds/kind.ts';
 import { isGuard, reduce, withoutEnded } from '../core/kinds/reduction.ts';
-import { moveIndex } from '../core/kinds/typed/part-index.ts';
-import { withoutContinued } from '../core/kinds/typed/sums.ts';
 import { floorAfterDrop } from '../core/paxos/acceptor.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
@@ -320,7 +320,7 @@ export class PartitionReplica {
   repairSiblings(key: ObjectKey, theirs: Container, shared: DotSet): boolean {
     const mine = this.container(key);
     const both = repairSiblings(mine, theirs, shared);
-    const kept = both === mine ? mine : { ...both, siblings: withoutContinued(both.siblings) };
+    const kept = both === mine ? mine : { ...both, siblings: withoutSupersededSums(both.siblings) };
     const repaired = this.reduced(key, kept);
     const isSame = areSame(repaired.siblings, mine.siblings);
     if (!isSame) this.apply(key, mine, repaired, []);

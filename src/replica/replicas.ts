@@ -14,10 +14,10 @@ import {
 import { checkReplaced, restoreVersions } from '../core/causality/partial-container.ts';
 import { NO_STAMP, type Stamp } from '../core/causality/stamp.ts';
 import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
+import { NO_STATES, type SumState } from '../core/kinds/crdt/sum-states.ts';
+import { mayContinue } from '../core/kinds/crdt/sums.ts';
 import { type BlindWrite, findMissedWrites, type MissedWrites } from '../core/kinds/missed-writes.ts';
 import { visible } from '../core/kinds/reduction.ts';
-import { NO_STATES, type SumState } from '../core/kinds/typed/sum-states.ts';
-import { mayContinue } from '../core/kinds/typed/sums.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Clock, Sequence, Store } from '../ports.ts';
 import type { KeyAddress, ReplicateRequest } from '../protocol.ts';

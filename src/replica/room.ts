@@ -3,9 +3,9 @@ import { difference, type Siblings } from '../core/causality/sibling-list.ts';
 import { valueBytesIn } from '../core/cluster/bucket-properties.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
 import type { ObjectKey } from '../core/ids.ts';
+import { visibleEntries } from '../core/kinds/crdt/crdt-kind.ts';
 import { isDelete, isRemoval } from '../core/kinds/encoded-version.ts';
-import { contentBytes, figuresOf, partBytes, valuesIn } from '../core/kinds/figures.ts';
-import { visibleParts } from '../core/kinds/typed/ended-parts.ts';
+import { contentBytes, crdtBytes, figuresOf, valuesIn } from '../core/kinds/figures.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { SpaceClaim, Store } from '../ports.ts';
@@ -47,7 +47,7 @@ export class Room {
   checkWrite(key: ObjectKey, before: Container, after: Container): void {
     const values = valuesIn(after.siblings);
     if (values.length > 1) this.checkSiblings(valuesIn(before.siblings), values);
-    if (values !== after.siblings) this.checkParts(key, before, after);
+    if (values !== after.siblings) this.checkCrdt(key, before, after);
     this.checkDisk(before, after);
   }
 
@@ -81,20 +81,20 @@ export class Room {
   }
 
   /** Checks a change of a counter, set or map. One that makes it smaller always passes. */
-  private checkParts(key: ObjectKey, before: Container, after: Container): void {
+  private checkCrdt(key: ObjectKey, before: Container, after: Container): void {
     const { objectBytes } = this.limits;
     const valueBytes = this.valueBytesOf(key);
-    let bytes = partBytes(after.siblings);
+    let bytes = crdtBytes(after.siblings);
     // Expired parts may still be stored.
-    if (bytes > valueBytes) bytes = partBytes(visibleParts(after.siblings, this.nowMs()));
-    if (bytes > valueBytes && bytes > partBytes(before.siblings))
+    if (bytes > valueBytes) bytes = crdtBytes(visibleEntries(after.siblings, this.nowMs()));
+    if (bytes > valueBytes && bytes > crdtBytes(before.siblings))
       throw new StoreError('value-too-large', `the value would take ${bytes} bytes, the limit is ${valueBytes}`, {
         outcome: 'not_applied',
         retryable: false,
       });
     const all = figuresOf(after.siblings).bytes;
     if (all <= objectBytes || all <= figuresOf(before.siblings).bytes) return;
-    if (partBytes(after.siblings) < partBytes(before.siblings)) return;
+    if (crdtBytes(after.siblings) < crdtBytes(before.siblings)) return;
     const detail = 'the key remembers as many removals and operations with an Idempotency-Key as it can';
     throw new StoreError('overloaded', detail, { outcome: 'not_applied', retryable: true, retryAfterS: 60 });
   }

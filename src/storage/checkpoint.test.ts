@@ -54,15 +54,15 @@ describe('the pace of a checkpoint', () => {
   it('lets it rest while it empties its memtable faster than the next one fills', async () => {
     for (let i = 0; i < 500; i++) pace.isOverAfterNext();
     contents.activeBytes = 200;
-    expect([pace.parts, await rest()]).toEqual([1, 6]);
+    expect([pace.chunks, await rest()]).toEqual([1, 6]);
   });
 
   it('lets it do more at once, without a rest, the later it is', async () => {
-    const parts = [50, 250, 500, 5000].map((bytes) => {
+    const chunks = [50, 250, 500, 5000].map((bytes) => {
       contents.activeBytes = bytes;
-      return pace.parts;
+      return pace.chunks;
     });
-    expect(parts).toEqual([2, 8, 16, 16]);
+    expect(chunks).toEqual([2, 8, 16, 16]);
     expect(await rest()).toBe(0);
   });
 });

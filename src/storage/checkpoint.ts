@@ -73,8 +73,8 @@ export class Checkpointer {
     const vanished = new Set(contents.counts.vanished);
     await flushed();
     const pace = new CheckpointPace(clock, limits, contents, frozen);
-    let parts: StateWrite[][] = [];
-    let partsBytes = 0;
+    let chunks: StateWrite[][] = [];
+    let chunksBytes = 0;
     let batch: StateWrite[] = [];
     let batchBytes = 0;
     for (const writes of this.writes(frozen)) {
@@ -84,18 +84,18 @@ export class Checkpointer {
       }
       if (pace.isOverAfterNext()) await pace.leaveFor(pause(clock, 0));
       if (batch.length < limits.batchEntries && batchBytes < limits.batchBytes) continue;
-      parts.push([...batch, ...contents.counts.writes([], vanished)]);
-      partsBytes += batchBytes;
+      chunks.push([...batch, ...contents.counts.writes([], vanished)]);
+      chunksBytes += batchBytes;
       batch = [];
       batchBytes = 0;
-      if (parts.length < pace.parts && partsBytes < limits.batchBytes) continue;
-      await pace.leaveFor(this.commit(parts, mayRest));
-      parts = [];
-      partsBytes = 0;
+      if (chunks.length < pace.chunks && chunksBytes < limits.batchBytes) continue;
+      await pace.leaveFor(this.commit(chunks, mayRest));
+      chunks = [];
+      chunksBytes = 0;
       if (mayRest()) await pace.rest();
     }
     const last = [...contents.counts.writes(partitions, vanished), ...this.lastWrites(clocks, through)];
-    await this.commit([...parts, [...batch, ...last]], mayRest);
+    await this.commit([...chunks, [...batch, ...last]], mayRest);
     contents.release();
     this.moved = 0;
     this.completed = through ?? this.completed;
@@ -133,9 +133,9 @@ export class Checkpointer {
   }
 
   /** Writes the parts in one transaction. If the disk has no space for all of them, one after the other, in order. */
-  private async commit(parts: readonly (readonly StateWrite[])[], mayWait: () => boolean): Promise<void> {
+  private async commit(chunks: readonly (readonly StateWrite[])[], mayWait: () => boolean): Promise<void> {
     const { clock, limits, state } = this.settings;
-    const batch = parts.flat();
+    const batch = chunks.flat();
     for (;;) {
       try {
         if (!(await endsWithin(clock, limits.commitTimeoutMs, state.write(batch))))
@@ -149,10 +149,10 @@ export class Checkpointer {
         }
         return;
       } catch (error) {
-        if (!isNoSpace(error) || (parts.length === 1 && !mayWait())) throw error;
+        if (!isNoSpace(error) || (chunks.length === 1 && !mayWait())) throw error;
       }
-      if (parts.length > 1) {
-        for (const part of parts) await this.commit([part], mayWait);
+      if (chunks.length > 1) {
+        for (const chunk of chunks) await this.commit([chunk], mayWait);
         return;
       }
       await this.makeRoom();
@@ -199,8 +199,8 @@ export class CheckpointPace {
   }
 
   /** How many parts the next transaction should have. */
-  get parts(): number {
-    return Math.max(1, Math.ceil(this.lateness * PARTS_MAX));
+  get chunks(): number {
+    return Math.max(1, Math.ceil(this.lateness * CHUNKS_MAX));
   }
 
   /** Yields to requests until `work` is done. The next slice is in proportion to that time. */
@@ -231,7 +231,7 @@ const SLICE_MS_MIN = 1;
 const SLICE_MS_MAX = 5;
 /** The length of a slice, relative to the time that requests had before. Writing an entry takes a tenth of the time of the request that brought it. */
 const SHARE = 0.25;
-const PARTS_MAX = 16;
+const CHUNKS_MAX = 16;
 /** A rest is this many times as long as the work before it ... */
 const RESTS_FOR_WORK = 3;
 /** ... up to this. */

@@ -131,7 +131,7 @@ const SHARED_MEMORY = '/dev/shm';
 
 /**
  * `no`: blocks are written in place. `unset`: copy-on-write, since this file or folder on btrfs lacks the attribute `nodatacow` (`chattr +C`), which
- * files inherit from their folder when they are created. `always`: copy-on-write that no attribute disables.
+ * files inherit from their folder when they are created. `alwaysAffected`: copy-on-write that no attribute disables.
  */
 export type CopyOnWrite = 'no' | 'unset' | 'always';
 

@@ -15,7 +15,7 @@ it('tells the processor time and memory of this process', () => {
 });
 
 const shown = (delay: EventLoopDelay): number[] => [
-  ...[0, 0.5, 0.9, 0.99, 1].map((part) => delay.quantileMs(part)),
+  ...[0, 0.5, 0.9, 0.99, 1].map((fraction) => delay.quantileMs(fraction)),
   delay.meanMs(),
   delay.deviationMs(),
 ];

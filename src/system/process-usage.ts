@@ -66,9 +66,9 @@ export class EventLoopDelay {
   }
 
   /** The quantile `part` of the delays, from 0 (the minimum) to 1 (the maximum); 0 before the first sample. */
-  quantileMs(part: number): number {
+  quantileMs(fraction: number): number {
     const sorted = this.delaysMs.toSorted((a, b) => a - b);
-    return sorted[Math.max(0, Math.ceil(part * sorted.length) - 1)] ?? 0;
+    return sorted[Math.max(0, Math.ceil(fraction * sorted.length) - 1)] ?? 0;
   }
 
   meanMs(): number {

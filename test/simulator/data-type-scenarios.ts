@@ -1,5 +1,5 @@
-import type { Step } from '../../src/core/kinds/typed/operation.ts';
-import type { DataType } from '../../src/core/kinds/version.ts';
+import type { Step } from '../../src/core/kinds/crdt/operation.ts';
+import type { CrdtType } from '../../src/core/kinds/version.ts';
 import type { Scenarios } from './hint-scenarios.ts';
 import type { Fault, Plan } from './plan.ts';
 import { disk, plan, powerCut, read, rounds } from './schedules.ts';
@@ -19,7 +19,7 @@ function typed(seed: number, healMs: number, asked: readonly Ask[], faults: read
   return { ...plan(seed, healMs, [read(healMs / 2, 0, 0)], faults), typedOperations };
 }
 
-function change(atMs: number, node: number, type: DataType, key: number, steps: readonly Step[]): Ask {
+function change(atMs: number, node: number, type: CrdtType, key: number, steps: readonly Step[]): Ask {
   return {
     ...{ atMs, node, type, key, kind: 'change', steps },
   };
@@ -169,7 +169,7 @@ function incrementedUnheard(): Plan {
 /** Each value is read until it is over, and for a while after that. */
 function expiring(): Plan {
   const types = ['counter', 'set', 'map'] as const;
-  const first = (type: DataType, round: number): readonly Step[] =>
+  const first = (type: CrdtType, round: number): readonly Step[] =>
     type === 'counter' ? [{ kind: 'increment', field: '', by: incrementOf(round) }] : [];
   return typed(
     34,

@@ -4,11 +4,11 @@ import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { NO_STAMP } from '../../src/core/causality/stamp.ts';
 import { bucketOf, keyOf, type ObjectKey, objectKey } from '../../src/core/ids.ts';
 import { DELETE } from '../../src/core/key-change.ts';
+import { type DecodedEntry, decodeEntries } from '../../src/core/kinds/crdt/entries.ts';
+import { mergedValues } from '../../src/core/kinds/crdt/merged-value.ts';
+import type { Step } from '../../src/core/kinds/crdt/operation.ts';
 import { visible } from '../../src/core/kinds/reduction.ts';
-import { mergedValues } from '../../src/core/kinds/typed/merged-value.ts';
-import type { Step } from '../../src/core/kinds/typed/operation.ts';
-import { type DecodedPart, decodeParts } from '../../src/core/kinds/typed/parts.ts';
-import type { DataType } from '../../src/core/kinds/version.ts';
+import type { CrdtType } from '../../src/core/kinds/version.ts';
 import { StoreError } from '../../src/errors.ts';
 import { roll } from './chance.ts';
 import type { Asked, WriteEvent } from './history.ts';
@@ -32,8 +32,8 @@ export interface TypedEvent extends WriteEvent {
   /** Of all that it has added; its own if that is nothing. */
   readonly dots: readonly Dot[];
   /** What was there before it: all that it can have seen without a context. */
-  readonly before: readonly DecodedPart[];
-  readonly added: readonly DecodedPart[];
+  readonly before: readonly DecodedEntry[];
+  readonly added: readonly DecodedEntry[];
   /** What was shown there before it, and after it. */
   readonly shown: Fields;
   readonly left: Fields;
@@ -91,20 +91,20 @@ export class DataTypes {
   }
 
   minted(event: Minted, { before, added }: MintedChange): void {
-    const held = decodeParts(added).parts;
-    const markers = held.flatMap(({ part }) => (part.kind === 'member' ? (markedBy(part.member) ?? []) : []));
+    const held = decodeEntries(added).entries;
+    const markers = held.flatMap(({ entry: part }) => (part.kind === 'member' ? (markedBy(part.member) ?? []) : []));
     const name = formatDot(event.dot);
     this.simulation.say(
       name,
       () => `${event.key} ${markers}: ${held.map(partText).join(', ')}, for ${event.replaced.map(formatDot)}`,
     );
     if (event.asFallback) this.simulation.tally.note('a fallback changed a data type');
-    if (held.some(({ part }) => part.kind === 'removal'))
+    if (held.some(({ entry: part }) => part.kind === 'removal'))
       this.simulation.tally.note('a removal waited for what it removes');
-    const earlier = decodeParts(before).parts;
+    const earlier = decodeEntries(before).entries;
     const isReplaced = (one: Sibling): boolean => event.replaced.some((dot) => sameDot(dot, one.dot));
     const replaced = earlier.filter(({ sibling }) => isReplaced(sibling));
-    const isDelete = markers.length === 0 && held.every(({ part }) => part.kind === 'removed sums');
+    const isDelete = markers.length === 0 && held.every(({ entry: part }) => part.kind === 'removed sums');
     this.events.push({
       ...{ ...event, atMs: this.simulation.world.nowMs, name, operation: undefined },
       ...{ before: earlier, added: held, request: markers[0], isDelete },
@@ -119,10 +119,14 @@ export class DataTypes {
   }
 
   /** Those that the sum has, and the ones that it has replaced had not. */
-  private incrementsIn(key: ObjectKey, { part }: DecodedPart, replaced: readonly DecodedPart[]): readonly number[] {
+  private incrementsIn(
+    key: ObjectKey,
+    { entry: part }: DecodedEntry,
+    replaced: readonly DecodedEntry[],
+  ): readonly number[] {
     if (part.kind !== 'sum') return [];
-    const earlier = new Set(replaced.flatMap((one) => (one.part.field === part.field ? digitsIn(one) : [])));
-    const added = [...digitsIn({ part })].filter((digit) => !earlier.has(digit));
+    const earlier = new Set(replaced.flatMap((one) => (one.entry.field === part.field ? digitsIn(one) : [])));
+    const added = [...digitsIn({ entry: part })].filter((digit) => !earlier.has(digit));
     return added.flatMap((digit) => this.requestOf(key, part.field, digit) ?? []);
   }
 
@@ -267,7 +271,7 @@ export class DataTypes {
   }
 }
 
-const digitsIn = ({ part }: Pick<DecodedPart, 'part'>): readonly number[] =>
+const digitsIn = ({ entry: part }: Pick<DecodedEntry, 'entry'>): readonly number[] =>
   part.kind === 'sum' ? digitsShown(part.sum) : [];
 
 /** Those that are in the sum at all. */
@@ -277,7 +281,7 @@ export function digitsShown(content: unknown): readonly number[] {
 }
 
 /** Of what a read shows as JSON. */
-export function fieldsOf(type: DataType, json: string): Fields {
+export function fieldsOf(type: CrdtType, json: string): Fields {
   const value: unknown = JSON.parse(json);
   return type === 'map' ? new Map(Object.entries(value ?? {})) : new Map([['', value]]);
 }
@@ -298,7 +302,7 @@ const digitName = (key: ObjectKey, field: string, digit: number): string => `${k
 
 const isSame = (a: Step, b: Step): boolean => JSON.stringify(a) === JSON.stringify(b);
 
-function partText({ sibling, part }: DecodedPart): string {
+function partText({ sibling, entry: part }: DecodedEntry): string {
   const { kind, field, ...rest } = part;
   return `${formatDot(sibling.dot)} ${kind} ${field} ${JSON.stringify(Object.values(rest))}`;
 }

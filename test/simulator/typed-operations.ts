@@ -1,5 +1,5 @@
-import type { Step } from '../../src/core/kinds/typed/operation.ts';
-import type { DataType } from '../../src/core/kinds/version.ts';
+import type { Step } from '../../src/core/kinds/crdt/operation.ts';
+import type { CrdtType } from '../../src/core/kinds/version.ts';
 import { Dice, mix } from './chance.ts';
 import type { ClusterShape } from './plan.ts';
 import { type Asks, drawAsks, drawManners, drawMoment } from './request-parameters.ts';
@@ -9,7 +9,7 @@ export interface TypedOperation extends Partial<Asks> {
   readonly id: number;
   readonly atMs: number;
   readonly node: number;
-  readonly type: DataType;
+  readonly type: CrdtType;
   /** What has an even number is never deleted as a whole. */
   readonly key: number;
   readonly kind: 'get' | 'change' | 'delete';
@@ -73,7 +73,7 @@ export function drawTypedOperations(
 }
 
 function drawSteps(
-  type: DataType,
+  type: CrdtType,
   id: number,
   dice: Dice,
   increment: (field: string) => readonly Step[],
@@ -102,7 +102,7 @@ function drawSteps(
   ];
 }
 
-export function markerOf(type: DataType, id: number): Step {
+export function markerOf(type: CrdtType, id: number): Step {
   return addStep(type === 'map' ? LOG_FIELD : '', `#${id}`);
 }
 

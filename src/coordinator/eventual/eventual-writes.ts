@@ -4,8 +4,8 @@ import { olderMember } from '../../core/cluster/standing.ts';
 import { type NodeId, type ObjectKey, objectKey } from '../../core/ids.ts';
 import { NO_FACTS } from '../../core/kinds/context-facts.ts';
 import { type OpenedContext, openContext, sealContext } from '../../core/kinds/context-token.ts';
+import { CRDT_RULES } from '../../core/kinds/crdt/crdt-rules.ts';
 import type { Receipt } from '../../core/kinds/receipt.ts';
-import { TYPES } from '../../core/kinds/typed/data-types.ts';
 import { requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { type ErrorDetails, StoreError } from '../../errors.ts';
 import { type ForwardedWrite, readForwardedWrite, writeForwardedWrite } from '../../protocol.ts';
@@ -55,7 +55,7 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
       const detail = `${request.bucket} is not linearizable: set its property conflict to refuse before its first use`;
       throw new StoreError('wrong-type', detail, { outcome: 'not_applied', retryable: false });
     }
-    const older = change.kind === 'operate' && olderMember(view.state, TYPES[change.operation.type].since);
+    const older = change.kind === 'operate' && olderMember(view.state, CRDT_RULES[change.operation.type].since);
     if (older) {
       const detail = `${older.id} has yet to be upgraded: it does not know the type ${change.operation.type}`;
       throw new StoreError('not-supported', detail, { outcome: 'not_applied' });

@@ -9,7 +9,7 @@ type Named = Pick<Member, 'id' | 'zone' | 'host' | 'rpc'> & { readonly machine?:
 export const processName = (entry: string, number: number): string => (number === 1 ? entry : `${entry}.${number}`);
 
 /** The name of the entry and the number of the process, as the node's name has them. */
-function partsOf(id: NodeId): readonly [entry: string, number: number] {
+function parseName(id: NodeId): readonly [entry: string, number: number] {
   const [, entry = id, number = '1'] = /^(.+)\.([1-9]\d?)$/.exec(id) ?? [];
   return [entry, Number(number)];
 }
@@ -27,7 +27,7 @@ export function nodesNamed<Node extends Named>(nodes: readonly Node[], name: str
 }
 
 function isProcessOf(node: Named, first: Named): boolean {
-  const [entry, number] = partsOf(node.id);
+  const [entry, number] = parseName(node.id);
   const isBeside = locationOf(node).machine === locationOf(first).machine;
   return entry === first.id && number > 1 && isBeside && node.rpc === first.rpc + number - 1;
 }
@@ -36,7 +36,7 @@ function isProcessOf(node: Named, first: Named): boolean {
 export function byEntry<Node extends Named>(nodes: readonly Node[]): readonly (readonly Node[])[] {
   const known = new Map<string, Node>(nodes.map((node) => [node.id, node]));
   const firstOf = (node: Node): Node => {
-    const first = known.get(partsOf(node.id)[0]);
+    const first = known.get(parseName(node.id)[0]);
     return first !== undefined && isProcessOf(node, first) ? first : node;
   };
   const entries = new Map<Node, Node[]>();

@@ -1,6 +1,6 @@
 import { type ByteReader, type ByteWriter, DecodeError } from '../bytes.ts';
+import { NO_STATES, readSumStates, type SumState, writeSumStates } from './crdt/sum-states.ts';
 import { type Receipt, readReceipts, writeReceipts } from './receipt.ts';
-import { NO_STATES, readSumStates, type SumState, writeSumStates } from './typed/sum-states.ts';
 
 /** What a client's context says beside dots. The owner that coordinates the client's next write may not know these facts yet. */
 export interface ContextFacts {

@@ -16,11 +16,11 @@ import type { Sibling } from '../causality/sibling-list.ts';
 import { NO_STAMP, type Stamp } from '../causality/stamp.ts';
 import type { ObjectKey } from '../ids.ts';
 import { type ContextFacts, NO_FACTS, readFacts, writeFacts } from './context-facts.ts';
-import { isPart, isPlain } from './encoded-version.ts';
+import { coverable } from './crdt/entries.ts';
+import type { SumState } from './crdt/sum-states.ts';
+import { isCrdtEntry, isPlain } from './encoded-version.ts';
 import type { Receipt } from './receipt.ts';
 import { receiptsOf } from './receipts.ts';
-import { coverable } from './typed/parts.ts';
-import type { SumState } from './typed/sum-states.ts';
 
 /** The MAC of a token's body for one key: {@link TOKEN_MAC_BYTES} bytes, as one character each. */
 export type TokenMac = (key: ObjectKey, body: Uint8Array) => string;
@@ -67,7 +67,7 @@ export function sealContext(
 /** The receipts of what was read, the latest first. */
 export function receiptsShown(siblings: readonly MaybeVersion[]): readonly Receipt[] {
   const values = siblings.flatMap(({ dot, version }) =>
-    version === undefined || isPlain(version) || isPart(version) ? [] : { dot, version },
+    version === undefined || isPlain(version) || isCrdtEntry(version) ? [] : { dot, version },
   );
   return values.length === 0 ? NO_FACTS.receipts : receiptsOf(values);
 }

@@ -10,7 +10,7 @@ export const FORMAT_1 = 1;
 export const EXPIRES = 1;
 export const IS_DELETION = 2;
 export const HAS_RECEIPTS = 4;
-export const IS_PART = 8;
+export const IS_CRDT_ENTRY = 8;
 export const IS_LINEARIZABLE = 16;
 /** The receipts have stamps. Those of earlier releases have none: before 0.4.0, and in versions that were agreed on before 0.5.0. */
 export const HAS_STAMPS = 32;
@@ -18,7 +18,7 @@ export const HAS_STAMPS = 32;
 const STAMP_AT = 2;
 /** Varint continuation bit. */
 const CONTINUED = 0x80;
-export const FLAGS_ALL = EXPIRES | IS_DELETION | HAS_RECEIPTS | IS_PART | IS_LINEARIZABLE | HAS_STAMPS;
+export const FLAGS_ALL = EXPIRES | IS_DELETION | HAS_RECEIPTS | IS_CRDT_ENTRY | IS_LINEARIZABLE | HAS_STAMPS;
 
 /** The type number of `receipts` among the parts. */
 export const RECEIPTS = 0;
@@ -30,18 +30,18 @@ export function isPlain(version: Uint8Array): boolean {
 
 /** Whether the version is a value of its own that does not end. If it is alone in its key, it is shown, and every owner has it. */
 export function isLasting(version: Uint8Array): boolean {
-  return version[0] === FORMAT_1 || ((version[1] ?? 0) & (EXPIRES | IS_DELETION | IS_PART)) === 0;
+  return version[0] === FORMAT_1 || ((version[1] ?? 0) & (EXPIRES | IS_DELETION | IS_CRDT_ENTRY)) === 0;
 }
 
 /** Whether any of the siblings belongs to a data type. Hot path of every request. */
-export function hasParts(siblings: readonly { readonly version: Uint8Array }[]): boolean {
-  for (const { version } of siblings) if (isPart(version)) return true;
+export function hasCrdtEntries(siblings: readonly { readonly version: Uint8Array }[]): boolean {
+  for (const { version } of siblings) if (isCrdtEntry(version)) return true;
   return false;
 }
 
 /** Whether the version belongs to a data type. */
-export function isPart(version: Uint8Array): boolean {
-  return version[0] === FORMAT && ((version[1] ?? 0) & IS_PART) !== 0;
+export function isCrdtEntry(version: Uint8Array): boolean {
+  return version[0] === FORMAT && ((version[1] ?? 0) & IS_CRDT_ENTRY) !== 0;
 }
 
 export function mayExpire(version: Uint8Array): boolean {
@@ -65,12 +65,12 @@ export function mayEnd(version: Uint8Array): boolean {
 
 /** Whether the version removes parts that its coordinator had not seen. */
 export function isRemoval(version: Uint8Array): boolean {
-  return isPart(version) && ((version[1] ?? 0) & IS_DELETION) !== 0;
+  return isCrdtEntry(version) && ((version[1] ?? 0) & IS_DELETION) !== 0;
 }
 
 /** Whether the version is a page of receipts. */
-export function isReceipts(version: Uint8Array): boolean {
-  if (!isPart(version) || !mayExpire(version)) return false;
+export function isReceiptPage(version: Uint8Array): boolean {
+  if (!isCrdtEntry(version) || !mayExpire(version)) return false;
   return version[afterVarint(version, afterVarint(version, STAMP_AT))] === RECEIPTS;
 }
 

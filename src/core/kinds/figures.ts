@@ -1,6 +1,6 @@
 import { versionBytes } from '../causality/container.ts';
 import { LONG, type Sibling, type Siblings, spliced, whenReplaced } from '../causality/sibling-list.ts';
-import { hasParts, isPart, isReceipts, isRemoval, mayEnd } from './encoded-version.ts';
+import { hasCrdtEntries, isCrdtEntry, isReceiptPage, isRemoval, mayEnd } from './encoded-version.ts';
 import { contentBytesOf } from './version.ts';
 
 export interface Figures {
@@ -41,15 +41,15 @@ whenReplaced((before, after, gone, added) => {
 
 /** The siblings that are values of their own: all, if no counter, set or map is among them. Hot path of every request. */
 export function valuesIn(siblings: Siblings): Siblings {
-  if (!hasParts(siblings)) return siblings;
-  return figuresOf(siblings).values === 0 ? NO_SIBLINGS : siblings.filter(({ version }) => !isPart(version));
+  if (!hasCrdtEntries(siblings)) return siblings;
+  return figuresOf(siblings).values === 0 ? NO_SIBLINGS : siblings.filter(({ version }) => !isCrdtEntry(version));
 }
 
 /** The parts of counters, sets and maps. */
-export const partsIn = (siblings: Siblings): Siblings => siblings.filter(({ version }) => isPart(version));
+export const crdtEntriesIn = (siblings: Siblings): Siblings => siblings.filter(({ version }) => isCrdtEntry(version));
 
 /** The size of the parts of a counter, set or map, without those that outlive it. */
-export function partBytes(siblings: Siblings): number {
+export function crdtBytes(siblings: Siblings): number {
   const { bytes, outliving } = figuresOf(siblings);
   return bytes - versionBytes(outliving) - versionBytes(valuesIn(siblings));
 }
@@ -59,7 +59,7 @@ export function partBytes(siblings: Siblings): number {
  * remembered deletes. It is 0 only if there is no value, not even an empty one.
  */
 export function contentBytes(siblings: Siblings): number {
-  let bytes = hasParts(siblings) ? partBytes(siblings) : 0;
+  let bytes = hasCrdtEntries(siblings) ? crdtBytes(siblings) : 0;
   for (const { version } of valuesIn(siblings)) bytes += contentBytesOf(version);
   return bytes;
 }
@@ -71,11 +71,11 @@ function counted(siblings: Siblings): Figures {
   let outliving: Sibling[] | undefined;
   for (const sibling of siblings) {
     const { version } = sibling;
-    if (!isPart(version)) values++;
+    if (!isCrdtEntry(version)) values++;
     if (mayEnd(version)) {
       ending ??= [];
       ending.push(sibling);
-      if (isRemoval(version) || isReceipts(version)) {
+      if (isRemoval(version) || isReceiptPage(version)) {
         outliving ??= [];
         outliving.push(sibling);
       }

@@ -31,11 +31,11 @@ import { compareDots, type Dot, sameDot } from '../causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, EMPTY_DOTS, hasDot, subtract, union } from '../causality/dot-set.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { NO_STAMP, type Stamp } from '../causality/stamp.ts';
-import { isPart } from './encoded-version.ts';
+import { outlivesValue } from './crdt/entries.ts';
+import { isCrdtEntry } from './encoded-version.ts';
 import { valuesIn } from './figures.ts';
 import type { Receipt } from './receipt.ts';
 import { hasReceipt, receiptWith } from './receipts.ts';
-import { outlivesValue } from './typed/parts.ts';
 import { headOf, ownReceipt, rememberingHeadOf } from './version.ts';
 
 /** The age of a blind write. */
@@ -115,7 +115,7 @@ function replacesValue({ dot, container }: ArrivingWrite, { siblings }: Containe
 
 /** Whether the version is a copy of the write with this receipt, or has replaced one. */
 function remembers(version: Uint8Array, own: Receipt | undefined): boolean {
-  return own !== undefined && !isPart(version) && hasReceipt(rememberingHeadOf(version), own);
+  return own !== undefined && !isCrdtEntry(version) && hasReceipt(rememberingHeadOf(version), own);
 }
 
 function isNamed(sibling: Sibling, write: ArrivingWrite, present: Container, latestStamp: Stamp): boolean {
@@ -128,7 +128,7 @@ function isNamed(sibling: Sibling, write: ArrivingWrite, present: Container, lat
   if (version === undefined || headOf(version).isDeletion)
     return (!isKnown && !blind.sparesLater) || (stamp < blind.stamp && blind.stamp <= latestStamp);
   // A put over a counter, set or map is refused where that is known.
-  if (isPart(sibling.version)) return false;
+  if (isCrdtEntry(sibling.version)) return false;
   return !isOrdered || stamp < blind.stamp || (stamp === blind.stamp && compareDots(sibling.dot, dot) < 0);
 }
 

@@ -4,10 +4,10 @@ import { anyDot, bytesOf, dot, versionOf } from '../causality/causality-builders
 import { formatDot } from '../causality/dot.ts';
 import { inOrder, type Sibling } from '../causality/sibling-list.ts';
 import { NO_STAMP, type Stamp, stampAt } from '../causality/stamp.ts';
+import { encodeEntry } from './crdt/entries.ts';
 import { LAST_WRITE_WINS } from './kind.ts';
 import { receiptWith } from './receipts.ts';
 import { lasting, reduce, visible, withoutEnded } from './reduction.ts';
-import { partVersion } from './typed/parts.ts';
 import type { Version } from './version.ts';
 
 const stamp = (at: number): Stamp => at as Stamp;
@@ -105,7 +105,7 @@ describe('a write that a client has sent twice', () => {
 
 describe('siblings of several kinds', () => {
   const value = sibling('1.1.1', { stamp: stamp(1), expiresMs: 100 });
-  const member = partVersion(
+  const member = encodeEntry(
     'set',
     { kind: 'member', field: '', member: 'm' },
     { stamp: stamp(9), expiresMs: undefined, sinceMs: undefined },

@@ -21,11 +21,11 @@ import {
   type Siblings,
 } from '../causality/sibling-list.ts';
 import { NO_STAMP, type Stamp, stampMs } from '../causality/stamp.ts';
+import { crdtKind, onlyReceiptsExpire } from './crdt/crdt-kind.ts';
 import { expiryIn, isDelete, isLasting, isLinearizable, mayEnd, mayExpire } from './encoded-version.ts';
-import { partsIn, valuesIn } from './figures.ts';
+import { crdtEntriesIn, valuesIn } from './figures.ts';
 import type { IsStable, Kind, Remaining } from './kind.ts';
 import { linearizableKind } from './linearizable.ts';
-import { onlyReceiptsEnd, partKind } from './typed/ended-parts.ts';
 import { valueKind } from './value.ts';
 import { headOf } from './version.ts';
 
@@ -82,11 +82,11 @@ export function areLasting(siblings: Siblings): boolean {
  */
 function byKind(siblings: Siblings): readonly (readonly [Kind, Siblings])[] {
   const values = valuesIn(siblings);
-  if (values.length === 0) return [[partKind, siblings]];
+  if (values.length === 0) return [[crdtKind, siblings]];
   const linearizable = values.filter(({ version }) => isLinearizable(version));
   const ofValues =
     linearizable.length > 0 ? ([linearizableKind, linearizable] as const) : ([valueKind, values] as const);
-  return values === siblings ? [ofValues] : [ofValues, [partKind, partsIn(siblings)]];
+  return values === siblings ? [ofValues] : [ofValues, [crdtKind, crdtEntriesIn(siblings)]];
 }
 
 function joined(all: readonly Siblings[]): Siblings {
@@ -102,7 +102,7 @@ export function lastingDifference(before: Siblings, after: Siblings, changed: Di
 }
 
 /** Whether each sibling lasts or not, whatever the others are. */
-const areIndependent = (siblings: Siblings): boolean => areLasting(siblings) || onlyReceiptsEnd(siblings);
+const areIndependent = (siblings: Siblings): boolean => areLasting(siblings) || onlyReceiptsExpire(siblings);
 
 /** The greatest stamp among the siblings. */
 export function lastStamp(siblings: readonly Sibling[]): Stamp {

@@ -1,7 +1,7 @@
 import { ByteReader, DecodeError } from '../bytes.ts';
 import { readDot } from '../causality/dot.ts';
 import { readDotSet } from '../causality/dot-set.ts';
-import { isDelete, isReceipts } from './encoded-version.ts';
+import { isDelete, isReceiptPage } from './encoded-version.ts';
 
 /**
  * Whether an encoded container shows nothing to any reader, whatever the time: it remembers deletes and receipts, or only a context. What cannot be read
@@ -14,7 +14,7 @@ export function isTombstone(stored: Uint8Array): boolean {
     for (let left = source.varint(); left > 0; left--) {
       readDot(source);
       const version = source.bytes();
-      if (!isDelete(version) && !isReceipts(version)) return false;
+      if (!isDelete(version) && !isReceiptPage(version)) return false;
     }
     return source.remaining === 0;
   } catch (error) {

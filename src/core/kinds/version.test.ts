@@ -3,9 +3,9 @@ import { describe, expect, it } from 'vitest';
 import { DecodeError } from '../bytes.ts';
 import { anyDot, damaged, versionOf } from '../causality/causality-builders.ts';
 import type { Stamp } from '../causality/stamp.ts';
-import { expiryIn, isReceipts, mayExpire } from './encoded-version.ts';
+import { expiryIn, isReceiptPage, mayExpire } from './encoded-version.ts';
 import type { Receipt } from './receipt.ts';
-import { DATA_TYPES, decodeVersion, encodeVersion, type Version } from './version.ts';
+import { CRDT_TYPES, decodeVersion, encodeVersion, type Version } from './version.ts';
 
 const anyStamp = fc.maxSafeNat().map((stamp) => stamp as Stamp);
 const anyReceipt: fc.Arbitrary<Receipt> = fc.record({
@@ -22,7 +22,7 @@ const anyVersion: fc.Arbitrary<Version> = fc
     isOrdered: fc.constant(true),
     expiresMs: fc.option(fc.maxSafeNat(), { nil: undefined }),
     isDeletion: fc.boolean(),
-    partOf: fc.constantFrom(undefined, 'receipts' as const, ...DATA_TYPES),
+    crdtTag: fc.constantFrom(undefined, 'receipts' as const, ...CRDT_TYPES),
     receipts: fc.array(anyReceipt, { maxLength: 3 }),
     roundSize: fc.nat(),
   })
@@ -60,10 +60,10 @@ describe('version', () => {
     fc.assert(
       fc.property(anyVersion, (any) => {
         // Parts have no receipts of writes, and are not agreed on.
-        const version = any.partOf === undefined ? any : { ...any, receipts: [], written: undefined };
+        const version = any.crdtTag === undefined ? any : { ...any, receipts: [], written: undefined };
         const bytes = encodeVersion(version);
         expect(mayExpire(bytes) ? expiryIn(bytes) : undefined).toBe(version.expiresMs);
-        expect(isReceipts(bytes)).toBe(version.partOf === 'receipts' && version.expiresMs !== undefined);
+        expect(isReceiptPage(bytes)).toBe(version.crdtTag === 'receipts' && version.expiresMs !== undefined);
       }),
     );
   });

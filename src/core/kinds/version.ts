@@ -9,22 +9,22 @@ import {
   FORMAT_1,
   HAS_RECEIPTS,
   HAS_STAMPS,
+  IS_CRDT_ENTRY,
   IS_DELETION,
   IS_LINEARIZABLE,
-  IS_PART,
 } from './encoded-version.ts';
 import { type Receipt, type ReceiptBytes, readReceipts, writeReceipts } from './receipt.ts';
 
-/** CRDTs, whose parts are siblings of their own ({@link ./typed/parts.ts}). */
-export const DATA_TYPES = ['counter', 'set', 'map'] as const;
+/** CRDTs, whose parts are siblings of their own ({@link ./crdt/entries.ts}). */
+export const CRDT_TYPES = ['counter', 'set', 'map'] as const;
 
-export type DataType = (typeof DATA_TYPES)[number];
+export type CrdtType = (typeof CRDT_TYPES)[number];
 
 /** `receipts` belong to no type: they outlive the value for which they were given. */
-export type PartOf = DataType | 'receipts';
+export type CrdtTag = CrdtType | 'receipts';
 
 /** The index of a type is its number in an encoded version. */
-const PARTS_OF: readonly PartOf[] = ['receipts', ...DATA_TYPES];
+const CRDT_TAGS: readonly CrdtTag[] = ['receipts', ...CRDT_TYPES];
 
 /** The fields by which replicas drop versions on their own. Everything else in a version matters to clients only. */
 export interface VersionHead {
@@ -39,7 +39,7 @@ export interface VersionHead {
   /** A delete that must be remembered, because an older write could still arrive. */
   readonly isDeletion: boolean;
   /** Undefined for a plain value. */
-  readonly partOf: PartOf | undefined;
+  readonly crdtTag: CrdtTag | undefined;
 }
 
 export function isExpired({ expiresMs }: Pick<VersionHead, 'expiresMs'>, nowMs: number): boolean {
@@ -73,28 +73,28 @@ export const NO_CONTENT: Pick<Version, 'value' | 'contentType' | 'meta'> = {
 const scratch = new ByteWriter();
 
 /** A version to be encoded: always ordered, and a part only where it says so. */
-export type NewVersion = Omit<Version, 'isOrdered' | 'partOf' | 'receipts' | 'roundSize'> & {
-  readonly partOf?: PartOf | undefined;
+export type NewVersion = Omit<Version, 'isOrdered' | 'crdtTag' | 'receipts' | 'roundSize'> & {
+  readonly crdtTag?: CrdtTag | undefined;
   readonly roundSize?: number;
   readonly receipts: readonly Receipt[] | ReceiptBytes;
 };
 
 /** Encodes in the newest format. An encoded version is never empty. */
 export function encodeVersion(version: NewVersion): Uint8Array {
-  const { stamp, written, expiresMs, isDeletion, partOf, receipts, roundSize = 1, contentType, meta, value } = version;
+  const { stamp, written, expiresMs, isDeletion, crdtTag, receipts, roundSize = 1, contentType, meta, value } = version;
   const out = scratch.reset().u8(FORMAT);
   out.u8(
     (expiresMs === undefined ? 0 : EXPIRES) |
       (isDeletion ? IS_DELETION : 0) |
       (receipts.length === 0 ? 0 : HAS_RECEIPTS | HAS_STAMPS) |
-      (partOf === undefined ? 0 : IS_PART) |
+      (crdtTag === undefined ? 0 : IS_CRDT_ENTRY) |
       (written === undefined ? 0 : IS_LINEARIZABLE),
   );
   out.varint(stamp);
   if (written !== undefined) out.varint(written);
   if (expiresMs !== undefined) out.varint(expiresMs);
   if (receipts.length > 0) writeReceipts(written === undefined ? out : out.varint(roundSize), receipts);
-  if (partOf !== undefined) out.u8(PARTS_OF.indexOf(partOf));
+  if (crdtTag !== undefined) out.u8(CRDT_TAGS.indexOf(crdtTag));
   out.string(contentType).varint(meta.length);
   for (const [name, text] of meta) out.string(name).string(text);
   return out.raw(value).copy();
@@ -108,14 +108,14 @@ export function decodeVersion(bytes: Uint8Array, receiptsMost = Number.POSITIVE_
   const count = source.varint();
   if (count > source.remaining) throw new DecodeError('more metadata than bytes');
   const meta = count === 0 ? NO_META : Array.from({ length: count }, () => [source.string(), source.string()] as const);
-  const { stamp, written, isOrdered, expiresMs, isDeletion, partOf, receipts, roundSize } = head;
+  const { stamp, written, isOrdered, expiresMs, isDeletion, crdtTag, receipts, roundSize } = head;
   return {
     stamp,
     written,
     isOrdered,
     expiresMs,
     isDeletion,
-    partOf,
+    crdtTag,
     receipts,
     roundSize,
     contentType,
@@ -136,7 +136,7 @@ export function contentBytesOf(version: Uint8Array): number {
 }
 
 /** Reads the head of a part, and leaves its value unread. Errors: DecodeError. */
-export function openPart(version: Uint8Array): { readonly head: VersionHead; readonly value: ByteReader } {
+export function openCrdtEntry(version: Uint8Array): { readonly head: VersionHead; readonly value: ByteReader } {
   const value = new ByteReader(version);
   const head = readHead(value);
   if (value.bytes().length + value.varint() > 0) throw new DecodeError('a part with a content type or metadata');
@@ -187,16 +187,16 @@ function readHead(source: ByteReader, receiptsMost = Number.POSITIVE_INFINITY): 
   let roundSize = written !== undefined && areStamped ? source.varint() : 1;
   let receipts = hasReceipts ? readReceipts(source, areStamped, isOfBefore050 ? undefined : receiptsMost) : NO_RECEIPTS;
   if (isOfBefore050) ({ receipts, roundSize } = withStamps(receipts, written, receiptsMost));
-  const partOf = (flags & IS_PART) === 0 ? undefined : readPartOf(source);
+  const crdtTag = (flags & IS_CRDT_ENTRY) === 0 ? undefined : readCrdtTag(source);
   const isDeletion = (flags & IS_DELETION) !== 0;
-  return { stamp, written, isOrdered: true, expiresMs, isDeletion, partOf, receipts, roundSize };
+  return { stamp, written, isOrdered: true, expiresMs, isDeletion, crdtTag, receipts, roundSize };
 }
 
-function readPartOf(source: ByteReader): PartOf {
+function readCrdtTag(source: ByteReader): CrdtTag {
   const number = source.u8();
-  const partOf = PARTS_OF[number];
-  if (partOf === undefined) throw new DecodeError(`a part of type ${number}`);
-  return partOf;
+  const crdtTag = CRDT_TAGS[number];
+  if (crdtTag === undefined) throw new DecodeError(`a part of type ${number}`);
+  return crdtTag;
 }
 
 const NO_META: Version['meta'] = [];
@@ -207,7 +207,7 @@ const UNKNOWN_HEAD: RememberingHead = {
   isOrdered: false,
   expiresMs: undefined,
   isDeletion: false,
-  partOf: undefined,
+  crdtTag: undefined,
   receipts: NO_RECEIPTS,
   roundSize: 1,
 };

@@ -4,7 +4,7 @@
  */
 
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
-import type { DataType } from '../../core/kinds/version.ts';
+import type { CrdtType } from '../../core/kinds/version.ts';
 import { ask, Problem, sendJson } from '../api.ts';
 import { type Draft, draftOf, EMPTY, fieldsOf } from './draft.ts';
 import type { Operation, Version } from './value-text.ts';
@@ -78,7 +78,7 @@ export async function writeAgain({ bucket, key }: Address, query: string): Promi
  */
 export async function update(
   { bucket, key }: Address,
-  type: DataType,
+  type: CrdtType,
   operation: Operation,
   seen: Seen,
   check: (present: Operation) => void = () => undefined,

@@ -9,10 +9,10 @@ import { Missing, Outcome, Select, takeFocus } from '../shared.tsx';
 import { useSignal } from '../signal.ts';
 import { useUnsaved } from '../unsaved.ts';
 import { useAction, usePoll } from '../use-poll.ts';
+import { CrdtValue, type CrdtValueProps, DATA_TYPES, isDataType } from './crdt-value.tsx';
 import { type Draft, draftOf, type Edited, EMPTY, editedFrom } from './draft.ts';
 import { type Address, areSame, change, newName, type Seen, useKey } from './key-client.ts';
 import { Merge } from './merge.tsx';
-import { DATA_TYPES, isDataType, TypedValue, type TypedValueProps } from './typed-value.tsx';
 import { ValueForm } from './value-form.tsx';
 import type { Version } from './value-text.ts';
 import { Download, ValueView } from './value-view.tsx';
@@ -109,7 +109,7 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
       const { type, operation: made = {} } = only;
       return (
         <fieldset disabled={!isWritable}>
-          <TypedValue address={address} type={type} made={made} seen={seen} changed={read} />
+          <CrdtValue address={address} type={type} made={made} seen={seen} changed={read} />
         </fieldset>
       );
     }
@@ -149,7 +149,7 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
   );
 }
 
-interface CreationProps extends Pick<TypedValueProps, 'address' | 'seen' | 'changed'> {
+interface CreationProps extends Pick<CrdtValueProps, 'address' | 'seen' | 'changed'> {
   /** The form for a plain value. */
   readonly children: ComponentChildren;
 }
@@ -162,7 +162,7 @@ function Creation({ children, ...place }: CreationProps): VNode {
       <div class="row">
         <Select label="Create a" value={kind} options={['value', ...DATA_TYPES]} onChoose={setKind} />
       </div>
-      {isDataType(kind) ? <TypedValue key={kind} {...place} type={kind} made={{}} /> : children}
+      {isDataType(kind) ? <CrdtValue key={kind} {...place} type={kind} made={{}} /> : children}
     </>
   );
 }

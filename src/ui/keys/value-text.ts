@@ -2,7 +2,7 @@
  * Conversion of values to text and back: JSON, bytes, and the fields of typed values. JSON is processed as tokens, because parsed numbers would lose
  * digits.
  */
-import type { DataType } from '../../core/kinds/version.ts';
+import type { CrdtType } from '../../core/kinds/version.ts';
 import { originsOf } from '../text-diff.ts';
 
 /** A string, a punctuation mark or another token, with the whitespace before it. */
@@ -177,7 +177,7 @@ export interface Version {
   readonly expires?: string;
   readonly meta: Readonly<Record<string, string>>;
   /** Only for counters, sets and maps, with the operation that would create the value. */
-  readonly type?: DataType;
+  readonly type?: CrdtType;
   readonly operation?: Operation;
 }
 

@@ -4,12 +4,12 @@ import { type DotSet, hasDot } from '../../../src/core/causality/dot-set.ts';
 import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
 import { NO_STAMP } from '../../../src/core/causality/stamp.ts';
 import type { ObjectKey } from '../../../src/core/ids.ts';
+import { type DecodedEntry, decodeEntries, removalsFrom } from '../../../src/core/kinds/crdt/entries.ts';
+import { mergedValues } from '../../../src/core/kinds/crdt/merged-value.ts';
+import type { Step } from '../../../src/core/kinds/crdt/operation.ts';
+import { duplicateIncrements } from '../../../src/core/kinds/crdt/sums.ts';
 import { isRemoval } from '../../../src/core/kinds/encoded-version.ts';
 import { lasting, visible } from '../../../src/core/kinds/reduction.ts';
-import { mergedValues } from '../../../src/core/kinds/typed/merged-value.ts';
-import type { Step } from '../../../src/core/kinds/typed/operation.ts';
-import { type DecodedPart, decodeParts, removalsFrom } from '../../../src/core/kinds/typed/parts.ts';
-import { repeatedIncrements } from '../../../src/core/kinds/typed/sums.ts';
 import { digitsShown, type Fields, fieldsOf, isBrief, type TypedEvent } from '../data-types.ts';
 import type { Simulation } from '../simulation.ts';
 import { digitsOf } from '../typed-operations.ts';
@@ -46,7 +46,7 @@ export function arePartsForgotten(simulation: Simulation): boolean {
   const events = new Map(simulation.dataTypes.events.map((event) => [event.key, event]));
   return [...events.values()].every((event) =>
     copiesOf(simulation, event).every(({ siblings }) => {
-      const { parts } = decodeParts(siblings);
+      const { entries: parts } = decodeEntries(siblings);
       const needed = removalsFrom(parts, parts).map(({ sibling }) => sibling);
       return isBrief(event.key)
         ? parts.length === 0
@@ -75,7 +75,7 @@ function checkKey(simulation: Simulation, key: ObjectKey): void {
   }
   const expected = new Expected(simulation, key, events);
   for (const { id, siblings } of copies) {
-    if (repeatedIncrements(decodeParts(siblings)).length > 0) simulation.tally.note('an increment was in two sums');
+    if (duplicateIncrements(decodeEntries(siblings)).length > 0) simulation.tally.note('an increment was in two sums');
     const [value] = mergedValues(visible(siblings, NO_STAMP, 0));
     const difference = expected.differenceTo(value === undefined ? new Map() : fieldsOf(value.type, value.json));
     if (difference !== undefined) report(`${id} has ${difference}`);
@@ -89,20 +89,22 @@ function checkKey(simulation: Simulation, key: ObjectKey): void {
 /** What the writes that have taken effect come to. */
 class Expected {
   /** Members and registers. */
-  private readonly parts: readonly DecodedPart[];
+  private readonly parts: readonly DecodedEntry[];
 
   constructor(
     private readonly simulation: Simulation,
     private readonly key: ObjectKey,
     private readonly events: readonly TypedEvent[],
   ) {
-    const all = events.flatMap(({ added }) => added).filter(({ part }) => ['member', 'register'].includes(part.kind));
+    const all = events
+      .flatMap(({ added }) => added)
+      .filter(({ entry: part }) => ['member', 'register'].includes(part.kind));
     this.parts = all.filter((one) => !events.some((event) => this.removes(event, one)));
   }
 
   /** For a person. Undefined: there is none. */
   differenceTo(fields: Fields): string | undefined {
-    const names = new Set([...fields.keys(), ...this.parts.map(({ part }) => part.field), ...this.counters]);
+    const names = new Set([...fields.keys(), ...this.parts.map(({ entry: part }) => part.field), ...this.counters]);
     for (const name of names) {
       const difference = this.differenceIn(name, fields.get(name));
       if (difference !== undefined) return `${name} ${difference}`;
@@ -111,21 +113,25 @@ class Expected {
   }
 
   private differenceIn(field: string, content: unknown): string | undefined {
-    const parts = this.parts.filter(({ part }) => part.field === field);
+    const parts = this.parts.filter(({ entry: part }) => part.field === field);
     const [first] = parts;
     if (typeof content === 'number' || this.counters.has(field)) return this.differenceOfSums(field, content);
-    const isRegister = first?.part.kind === 'register';
+    const isRegister = first?.entry.kind === 'register';
     const last = parts.reduce((latest, { stamp }) => Math.max(latest, stamp), 0);
     const due = isRegister
-      ? parts.flatMap(({ part, stamp }) => (part.kind === 'register' && stamp === last ? [part.json] : []))
-      : [JSON.stringify([...new Set(parts.flatMap(({ part }) => ('member' in part ? [part.member] : [])))].sort())];
+      ? parts.flatMap(({ entry: part, stamp }) => (part.kind === 'register' && stamp === last ? [part.json] : []))
+      : [
+          JSON.stringify(
+            [...new Set(parts.flatMap(({ entry: part }) => ('member' in part ? [part.member] : [])))].sort(),
+          ),
+        ];
     const found = JSON.stringify(content ?? []);
     return due.includes(found) ? undefined : `${found} instead of ${due}`;
   }
 
   private get counters(): ReadonlySet<string> {
-    const sums = this.events.flatMap(({ added }) => added).filter(({ part }) => part.kind === 'sum');
-    return new Set(sums.map(({ part }) => part.field));
+    const sums = this.events.flatMap(({ added }) => added).filter(({ entry: part }) => part.kind === 'sum');
+    return new Set(sums.map(({ entry: part }) => part.field));
   }
 
   private differenceOfSums(field: string, content: unknown): string | undefined {
@@ -158,7 +164,7 @@ class Expected {
     return isRemoved ? digitsShown((dataTypes.sent.get(request)?.fields ?? shown).get(field)) : [];
   }
 
-  private removes(event: TypedEvent, one: DecodedPart): boolean {
+  private removes(event: TypedEvent, one: DecodedEntry): boolean {
     const { dataTypes } = this.simulation;
     const { request, before } = event;
     const isHeld = before.some(({ sibling }) => formatDot(sibling.dot) === formatDot(one.sibling.dot));
@@ -171,7 +177,7 @@ class Expected {
   }
 }
 
-function takesAway(step: Step, { part }: DecodedPart): boolean {
+function takesAway(step: Step, { entry: part }: DecodedEntry): boolean {
   if (step.field !== part.field) return false;
   if (step.kind === 'assign') return part.kind === 'register';
   if (step.kind === 'increment' || part.kind === 'removal') return false;

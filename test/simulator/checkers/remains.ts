@@ -10,7 +10,7 @@ import {
   type Partition,
   partition as partitionOf,
 } from '../../../src/core/ids.ts';
-import { hasParts } from '../../../src/core/kinds/encoded-version.ts';
+import { hasCrdtEntries } from '../../../src/core/kinds/encoded-version.ts';
 import { visible } from '../../../src/core/kinds/reduction.ts';
 import { headOf } from '../../../src/core/kinds/version.ts';
 import type { Store } from '../../../src/ports.ts';
@@ -117,7 +117,7 @@ function objectsAt(
     .flatMap((partition) => store.scan(partition, undefined, ALL))
     .map(({ key, object }) => {
       const siblings = object === undefined ? [] : decodeContainer(object).siblings;
-      return { key, siblings: hasParts(siblings) ? [] : siblings };
+      return { key, siblings: hasCrdtEntries(siblings) ? [] : siblings };
     });
 }
 

@@ -12,7 +12,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a node that has started again goes on with its earlier sum at once',
     rule: 'H32',
-    file: 'core/kinds/typed/sums.js',
+    file: 'core/kinds/crdt/sums.js',
     find: 'return floorGrant(causalClock, actorMember(actor)) >= actorGrant(actor) - 1;',
     replace: 'return true;',
     checkers: ['data types'],
@@ -22,7 +22,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an increment that came again at another owner counts twice',
     rule: 'H32',
-    file: 'core/kinds/typed/sums.js',
+    file: 'core/kinds/crdt/sums.js',
     find: 'return counted.length === ofField.length ? counted.slice(1) : counted;',
     replace: 'return [];',
     checkers: ['data types'],
@@ -42,7 +42,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a removal takes away what its client had not seen',
     rule: 'H32',
-    file: 'core/kinds/typed/operate.js',
+    file: 'core/kinds/crdt/apply-operation.js',
     find: 'if (context === undefined || hasDot(context, one.sibling.dot))',
     replace: '',
     checkers: ['data types'],
@@ -52,7 +52,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a removal forgets what its coordinator has not seen yet',
     rule: 'H32',
-    file: 'core/kinds/typed/operate.js',
+    file: 'core/kinds/crdt/apply-operation.js',
     find: 'if (seen.length > 0)',
     replace: 'if (false)',
     checkers: ['data types'],
@@ -62,9 +62,9 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a removed field leaves its sums behind',
     rule: 'H32',
-    file: 'core/kinds/typed/operate.js',
-    find: 'member === undefined ? present.parts : ',
-    replace: "member === undefined ? present.parts.filter(({ part }) => part.kind !== 'sum') : ",
+    file: 'core/kinds/crdt/apply-operation.js',
+    find: 'member === undefined ? present.entries : ',
+    replace: "member === undefined ? present.entries.filter(({ entry }) => entry.kind !== 'sum') : ",
     checkers: ['data types'],
     seedsMax: 1,
     scenario: UNSEEN,
@@ -72,8 +72,8 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a removal leaves a sum that has grown since as it was',
     rule: 'H32',
-    file: 'core/kinds/typed/operate.js',
-    find: 'this.noteStates(field, present.parts)',
+    file: 'core/kinds/crdt/apply-operation.js',
+    find: 'this.noteStates(field, present.entries)',
     replace: 'undefined',
     checkers: ['data types'],
     seedsMax: 1,
@@ -82,7 +82,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a deleted key leaves a sum that has grown since as it was',
     rule: 'H32',
-    file: 'replica/operations.js',
+    file: 'replica/crdt-operations.js',
     find: 'if (states.length === 0)',
     replace: '',
     checkers: ['data types'],
@@ -92,7 +92,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a deleted key forgets what its removals wait for',
     rule: 'H32',
-    file: 'replica/operations.js',
+    file: 'replica/crdt-operations.js',
     find: 'container.siblings.filter(outlivesValue)',
     replace: "container.siblings.filter((one) => outlivesValue(one) && headOf(one.version).partOf === 'receipts')",
     checkers: ['data types', 'contents'],
@@ -102,7 +102,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a counter, set or map is shown until it is dropped',
     rule: 'H28',
-    file: 'core/kinds/typed/ended-parts.js',
+    file: 'core/kinds/crdt/crdt-kind.js',
     find: 'isOver(value, nowMs) || ',
     replace: '',
     checkers: ['data types'],
@@ -112,9 +112,9 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a counter, set or map that has expired stays on the disk',
     rule: 'H28',
-    file: 'core/kinds/typed/ended-parts.js',
-    find: 'const mayGo = isStable(stampAt(expiresMs));',
-    replace: 'const mayGo = false;',
+    file: 'core/kinds/crdt/crdt-kind.js',
+    find: 'const canDrop = isStable(stampAt(expiresMs));',
+    replace: 'const canDrop = false;',
     checkers: ['data types'],
     seedsMax: 1,
     scenario: EXPIRING,

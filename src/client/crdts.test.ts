@@ -1,7 +1,7 @@
 /** What the calls send, and when they retry. For the results see test/cluster/data-types.test.ts. */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { type CannedAnswer, CannedServer, FACTS, problem } from '../../test/canned-server.ts';
-import { TextSet } from './data-types.ts';
+import { TextSet } from './crdts.ts';
 import { packDocument } from './message-pack.ts';
 import { QuorateClient } from './quorate-client.ts';
 

@@ -9,7 +9,7 @@
  */
 import { bufferOf, DecodeError } from '../../bytes.ts';
 
-export interface Receipt {
+export interface OperationReceipt {
   /** Hash of the `Idempotency-Key`: 53 bits. */
   readonly fingerprint: number;
   /** The counter of the operation's first dot. */
@@ -51,7 +51,7 @@ export class ReceiptList {
     return this.length >= PAGE_RECEIPTS;
   }
 
-  private at(index: number): Receipt {
+  private at(index: number): OperationReceipt {
     const [{ bytes }, start] = [this, index * BYTES];
     return {
       fingerprint: bytes.readDoubleLE(start),
@@ -64,15 +64,15 @@ export class ReceiptList {
   }
 
   /** The receipts of one operation. */
-  with(fingerprint: number): readonly Receipt[] {
-    const found: Receipt[] = [];
+  with(fingerprint: number): readonly OperationReceipt[] {
+    const found: OperationReceipt[] = [];
     for (let at = this.firstFrom(fingerprint); at < this.length && this.fingerprintAt(at) === fingerprint; at++)
       found.push(this.at(at));
     return found;
   }
 
   /** The encoded list with the receipts of one more operation. */
-  plus(receipts: readonly Receipt[]): Uint8Array {
+  plus(receipts: readonly OperationReceipt[]): Uint8Array {
     const at = this.firstFrom(receipts[0]?.fingerprint ?? 0) * BYTES;
     const end = at + receipts.length * BYTES;
     const longer = Buffer.allocUnsafe(this.bytes.length + end - at);
@@ -93,7 +93,11 @@ export class ReceiptList {
   }
 }
 
-function write(bytes: Buffer, start: number, { fingerprint, counter, by, digest, field, dots }: Receipt): void {
+function write(
+  bytes: Buffer,
+  start: number,
+  { fingerprint, counter, by, digest, field, dots }: OperationReceipt,
+): void {
   bytes.writeDoubleLE(fingerprint, start);
   bytes.writeDoubleLE(counter, start + COUNTER);
   bytes.writeDoubleLE(by, start + BY);

@@ -1,20 +1,27 @@
 import type { Dot } from '../../causality/dot.ts';
 import type { Sibling } from '../../causality/sibling-list.ts';
-import { DATA_TYPES, type DataType } from '../version.ts';
-import { TYPES } from './data-types.ts';
-import { type DecodedPart, type DecodedParts, decodeParts, isOfValue, latestOf, removalsFrom } from './parts.ts';
+import { CRDT_TYPES, type CrdtType } from '../version.ts';
+import { CRDT_RULES } from './crdt-rules.ts';
+import {
+  type DecodedEntries,
+  type DecodedEntry,
+  decodeEntries,
+  isValueEntry,
+  latestOf,
+  removalsFrom,
+} from './entries.ts';
 import type { SumState } from './sum-states.ts';
-import { repeatedIncrements } from './sums.ts';
+import { duplicateIncrements } from './sums.ts';
 
 /** The value that the parts of a key add up to. */
 export interface MergedValue {
-  readonly type: DataType;
+  readonly type: CrdtType;
   /** The value as JSON: a number, a list of texts in order, or an object. */
   readonly json: string;
   /** The operation that creates this value from nothing, as clients send it, in JSON. */
   readonly operation: string;
   /** The part that was written last. */
-  readonly latest: DecodedPart;
+  readonly latest: DecodedEntry;
   /** The dots of all parts, and of removals that affect the value. */
   readonly dots: readonly Dot[];
   readonly sums: readonly SumState[];
@@ -22,27 +29,27 @@ export interface MergedValue {
 
 /** Returns one value for each data type among the siblings. There are several only after concurrent writes of different types. Errors: DecodeError. */
 export function mergedValues(siblings: readonly Sibling[]): readonly MergedValue[] {
-  const decoded = decodeParts(siblings);
-  return DATA_TYPES.flatMap((type) => {
-    const parts = decoded.parts.filter((one) => one.type === type && isOfValue(one));
-    const latest = latestOf(parts);
-    const isEmpty = parts.every(({ part }) => part.kind === 'expiry');
+  const decoded = decodeEntries(siblings);
+  return CRDT_TYPES.flatMap((type) => {
+    const entries = decoded.entries.filter((one) => one.type === type && isValueEntry(one));
+    const latest = latestOf(entries);
+    const isEmpty = entries.every(({ entry }) => entry.kind === 'expiry');
     if (latest === undefined || isEmpty) return [];
-    return [mergedValue(type, { parts, receipts: decoded.receipts }, latest, removalsFrom(parts, decoded.parts))];
+    return [mergedValue(type, { entries, receipts: decoded.receipts }, latest, removalsFrom(entries, decoded.entries))];
   });
 }
 
 function mergedValue(
-  type: DataType,
-  decoded: DecodedParts,
-  latest: DecodedPart,
-  removals: readonly DecodedPart[],
+  type: CrdtType,
+  decoded: DecodedEntries,
+  latest: DecodedEntry,
+  removals: readonly DecodedEntry[],
 ): MergedValue {
-  const parts = decoded.parts.filter(({ part }) => part.kind !== 'expiry');
-  const [json, operation] = TYPES[type].show(parts, latest, repeatedIncrements(decoded));
+  const entries = decoded.entries.filter(({ entry }) => entry.kind !== 'expiry');
+  const [json, operation] = CRDT_RULES[type].render(entries, latest, duplicateIncrements(decoded));
   const dots: Dot[] = [];
   const sums: SumState[] = [];
-  for (const { sibling, state } of decoded.parts) {
+  for (const { sibling, state } of decoded.entries) {
     if (sibling.dot !== dots.at(-1)) dots.push(sibling.dot);
     if (state !== undefined) sums.push(state);
   }

@@ -1,9 +1,9 @@
 import { ByteReader, ByteWriter, DecodeError } from '../../bytes.ts';
-import { DATA_TYPES, type DataType } from '../version.ts';
+import { CRDT_TYPES, type CrdtType } from '../version.ts';
 
 /** A client's atomic change of a counter, set or map. Removals come first: a member that is both removed and added is there afterwards. */
 export interface Operation {
-  readonly type: DataType;
+  readonly type: CrdtType;
   readonly steps: readonly Step[];
 }
 
@@ -24,7 +24,7 @@ const KINDS = ['remove member', 'remove', 'increment', 'add', 'assign'] as const
 
 /** Encodes an operation to be sent to its coordinator. Equal operations have equal bytes. */
 export function encodeOperation({ type, steps }: Operation): Uint8Array {
-  const out = new ByteWriter().u8(DATA_TYPES.indexOf(type)).varint(steps.length);
+  const out = new ByteWriter().u8(CRDT_TYPES.indexOf(type)).varint(steps.length);
   for (const step of steps) {
     const kind = step.kind === 'remove' && step.member !== undefined ? 'remove member' : step.kind;
     out.u8(KINDS.indexOf(kind)).string(step.field);
@@ -38,7 +38,7 @@ export function encodeOperation({ type, steps }: Operation): Uint8Array {
 /** Errors: DecodeError. */
 export function decodeOperation(bytes: Uint8Array): Operation {
   const source = new ByteReader(bytes);
-  const type = DATA_TYPES[source.u8()];
+  const type = CRDT_TYPES[source.u8()];
   const count = source.varint();
   if (type === undefined || count > source.remaining) throw new DecodeError('a malformed operation');
   const steps = Array.from({ length: count }, () => readStep(source));

@@ -2,27 +2,27 @@ import type { Dot } from '../../causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS, hasDot, subtract } from '../../causality/dot-set.ts';
 import type { Sibling } from '../../causality/sibling-list.ts';
 import type { Stamp } from '../../causality/stamp.ts';
-import type { DataType } from '../version.ts';
-import type { Operation, Step } from './operation.ts';
+import type { CrdtType } from '../version.ts';
 import {
-  type DecodedPart,
-  type DecodedParts,
-  decodeParts,
+  type CrdtEntry,
+  type DecodedEntries,
+  type DecodedEntry,
+  decodeEntries,
+  encodeEntry,
   expiryOf,
-  isOfValue,
-  isOver,
+  isValueEntry,
+  isValueExpired,
   latestOf,
   ownState,
-  type Part,
-  partVersion,
   receiptsVersion,
   valuesOf,
-} from './parts.ts';
-import { fieldHash, type Receipt, ReceiptList } from './receipt-list.ts';
+} from './entries.ts';
+import type { Operation, Step } from './operation.ts';
+import { fieldHash, type OperationReceipt, ReceiptList } from './receipt-list.ts';
 import { LatestStates, type SumState } from './sum-states.ts';
-import { grownSum, type Remover, removedSums, statesRemoved, sumOf } from './sums.ts';
+import { incrementedSum, type RemovalContext, removedSums, statesRemoved, sumOf } from './sums.ts';
 
-export interface Operator extends Remover {
+export interface OperationContext extends RemovalContext {
   /** The dot of the first new part; those of the others follow it. */
   readonly dot: Dot;
   readonly stamp: Stamp;
@@ -33,12 +33,12 @@ export interface Operator extends Remover {
   readonly receipt: NewReceipt | undefined;
 }
 
-export interface NewReceipt extends Pick<Receipt, 'fingerprint' | 'digest'> {
+export interface NewReceipt extends Pick<OperationReceipt, 'fingerprint' | 'digest'> {
   readonly expiresMs: number;
 }
 
 /** The change that an operation makes to a key: `added` replaces the siblings that `covered` has. */
-export interface Operated {
+export interface OperationDelta {
   readonly covered: DotSet;
   /** Ascending. */
   readonly added: readonly Sibling[];
@@ -61,22 +61,26 @@ export class OperationRefusal extends Error {
 }
 
 /** Applies an operation to a replica's siblings of the key. Errors: OperationRefusal, DecodeError. */
-export function operate(siblings: readonly Sibling[], { type, steps }: Operation, operator: Operator): Operated {
-  const { parts, receipts } = decodeParts(siblings);
-  const change = new Change(
+export function applyOperation(
+  siblings: readonly Sibling[],
+  { type, steps }: Operation,
+  ctx: OperationContext,
+): OperationDelta {
+  const { entries, receipts } = decodeEntries(siblings);
+  const change = new DeltaBuilder(
     type,
-    { parts: parts.filter((one) => one.type === type && isOfValue(one)), receipts },
-    operator,
+    { entries: entries.filter((one) => one.type === type && isValueEntry(one)), receipts },
+    ctx,
   );
-  for (const step of steps) change.take(step);
+  for (const step of steps) change.applyStep(step);
   change.noteExpiry(steps.every(({ kind }) => kind === 'remove'));
   change.noteReceipts();
-  change.noteRemovedSums(parts);
-  const sums = new LatestStates([...operator.sums, ...change.counted]).all;
+  change.noteRemovedSums(entries);
+  const sums = new LatestStates([...ctx.sums, ...change.counted]).all;
   return { covered: dotSetOf(change.covered), added: change.added, sums, unseen: dotSetOf(change.unseen) };
 }
 
-class Change {
+class DeltaBuilder {
   readonly covered: Dot[] = [];
   readonly added: Sibling[] = [];
   /** States of sums that the client has made, and has seen all of. */
@@ -85,8 +89,8 @@ class Change {
   readonly unseen: Dot[] = [];
   private readonly removedStates: SumState[] = [];
   /** The parts that the key has and that have not expired, by field. */
-  private readonly fields = new Map<string, FieldParts>();
-  private readonly expiries: DecodedPart[] = [];
+  private readonly fields = new Map<string, FieldEntries>();
+  private readonly expiries: DecodedEntry[] = [];
   /** When the present value expires. */
   private readonly expiresMs: number | undefined;
   /** When the present value began. Undefined if none of its parts expires: then it does not matter. */
@@ -95,27 +99,27 @@ class Change {
   private readonly hashes = new Set<number>();
 
   constructor(
-    private readonly type: DataType,
-    private readonly before: DecodedParts,
-    private readonly operator: Operator,
+    private readonly type: CrdtType,
+    private readonly before: DecodedEntries,
+    private readonly ctx: OperationContext,
   ) {
-    const { nowMs } = operator;
-    const all = valuesOf(before.parts);
-    const present = all.filter((value) => !isOver(value, nowMs)).flat();
+    const { nowMs } = ctx;
+    const all = valuesOf(before.entries);
+    const present = all.filter((value) => !isValueExpired(value, nowMs)).flat();
     for (const one of present) {
-      if (one.part.kind === 'expiry') this.expiries.push(one);
-      else this.field(one.part.field).parts.push(one);
+      if (one.entry.kind === 'expiry') this.expiries.push(one);
+      else this.field(one.entry.field).entries.push(one);
     }
     // A value that has just expired may have been prolonged elsewhere. The last part stays: it says that parts which only another owner has are over,
     // too.
-    const over = all.filter((value) => isOver(value, nowMs - PROLONGED_MS)).flat();
-    const last = latestOf(over)?.sibling;
-    for (const { sibling } of over) if (sibling !== last) this.covered.push(sibling.dot);
+    const expired = all.filter((value) => isValueExpired(value, nowMs - EXPIRY_GRACE_MS)).flat();
+    const last = latestOf(expired)?.sibling;
+    for (const { sibling } of expired) if (sibling !== last) this.covered.push(sibling.dot);
     this.expiresMs = expiryOf(present);
     this.sinceMs = present.some(({ expiresMs }) => expiresMs !== undefined) ? present[0]?.sinceMs : undefined;
   }
 
-  take(step: Step): void {
+  applyStep(step: Step): void {
     switch (step.kind) {
       case 'remove':
         return this.remove(step.field, step.member);
@@ -126,7 +130,7 @@ class Change {
         this.add({ kind: 'member', field: step.field, member: step.member });
         return;
       case 'assign':
-        for (const one of this.ofKind(step.field, 'register').parts) this.cover(one);
+        for (const one of this.ofKind(step.field, 'register').entries) this.cover(one);
         this.add({ kind: 'register', field: step.field, json: step.json });
         return;
       default:
@@ -140,21 +144,21 @@ class Change {
    */
   noteExpiry(isRemoval: boolean): void {
     const isChanged = this.covered.length + this.added.length > 0;
-    if (!isChanged && this.operator.expiresMs === undefined) return;
+    if (!isChanged && this.ctx.expiresMs === undefined) return;
     for (const { sibling } of this.expiries) this.covered.push(sibling.dot);
     if (!isRemoval) return;
-    const { stamp, expiresMs = this.expiresMs } = this.operator;
+    const { stamp, expiresMs = this.expiresMs } = this.ctx;
     const left = valuesOf([...this.fields.values()].flatMap((field) => field.left));
     const isWaiting = this.added.length > 0;
     if (left.length === 0 ? isWaiting && expiresMs !== undefined : left.some((value) => expiryOf(value) !== expiresMs))
       this.addVersion(
-        partVersion(this.type, { kind: 'expiry', field: '' }, { stamp, expiresMs, sinceMs: this.sinceMs }),
+        encodeEntry(this.type, { kind: 'expiry', field: '' }, { stamp, expiresMs, sinceMs: this.sinceMs }),
       );
   }
 
   /** Call it after all parts of the value are added. Receipts are stored in pages: an operation rewrites one page, and each page expires as a whole. */
   noteReceipts(): void {
-    const { dot, stamp, receipt } = this.operator;
+    const { dot, stamp, receipt } = this.ctx;
     if (receipt === undefined) return;
     const open = this.before.receipts.find(({ sibling, list }) => sibling.dot.actor === dot.actor && !list.isFull);
     if (open !== undefined) this.covered.push(open.sibling.dot);
@@ -162,67 +166,67 @@ class Change {
     this.addVersion(receiptsVersion(list, stamp, Math.max(receipt.expiresMs, open?.expiresMs ?? 0)));
   }
 
-  private newReceipts({ fingerprint, digest }: NewReceipt): readonly Receipt[] {
-    const { counter } = this.operator.dot;
+  private newReceipts({ fingerprint, digest }: NewReceipt): readonly OperationReceipt[] {
+    const { counter } = this.ctx.dot;
     const increments = this.increments.length === 0 ? [{ by: 0, field: 0 }] : this.increments;
     return increments.map(({ by, field }) => ({ fingerprint, digest, counter, dots: this.added.length, by, field }));
   }
 
   private remove(field: string, member: string | undefined): void {
-    const { context, causalClock } = this.operator;
+    const { context, causalClock } = this.ctx;
     const present = this.field(field);
-    for (const one of member === undefined ? present.parts : present.withMember(member))
+    for (const one of member === undefined ? present.entries : present.withMember(member))
       if (context === undefined || hasDot(context, one.sibling.dot)) this.cover(one);
-    if (member === undefined) this.noteStates(field, present.parts);
+    if (member === undefined) this.noteStates(field, present.entries);
     const seen = context === undefined ? EMPTY_DOTS : subtract(context, causalClock);
     if (seen.length > 0) this.add({ kind: 'removal', field, member, seen });
   }
 
-  private noteStates(field: string, parts: readonly DecodedPart[]): void {
+  private noteStates(field: string, entries: readonly DecodedEntry[]): void {
     const hash = fieldHash(field);
-    this.removedStates.push(...statesRemoved(parts, this.operator, (state) => state.field === hash));
+    this.removedStates.push(...statesRemoved(entries, this.ctx, (state) => state.field === hash));
   }
 
   /** Call it last: the part that it adds must not be among those that the client's context covers. */
-  noteRemovedSums(parts: readonly DecodedPart[]): void {
+  noteRemovedSums(entries: readonly DecodedEntry[]): void {
     if (this.removedStates.length === 0) return;
-    const { part, replaced } = removedSums(parts, this.removedStates);
+    const { entry, replaced } = removedSums(entries, this.removedStates);
     this.covered.push(...replaced);
-    this.add(part);
+    this.add(entry);
   }
 
   /** Continues the last sum of this actor, and takes over its other sums and those of earlier starts of its node. */
   private increment({ field, by }: Step & { readonly kind: 'increment' }): void {
-    const { context, dot } = this.operator;
+    const { context, dot } = this.ctx;
     const sums = this.ofKind(field, 'sum').left;
     const total = sumOf(sums, field) + by;
     if (!Number.isSafeInteger(total) && Math.sign(total) === Math.sign(by))
       throw new OperationRefusal('too-large', `the counter would be ${total}`);
-    const mine = sums.filter(({ sibling }) => this.operator.continues(sibling.dot));
+    const mine = sums.filter(({ sibling }) => this.ctx.continues(sibling.dot));
     for (const one of mine) this.cover(one);
     const hash = fieldHash(field);
     // Hash and first dot name a sum. If two fields have the same hash, the sum of the second begins with the dot of its own part.
     const first = this.hashes.has(hash) ? { ...dot, counter: dot.counter + this.added.length } : dot;
     this.hashes.add(hash);
     this.increments.push({ by, field: hash });
-    const part = grownSum(mine, { field, by, dot: first }, this.before.receipts);
-    const sibling = this.add(part);
+    const entry = incrementedSum(mine, { field, by, dot: first }, this.before.receipts);
+    const sibling = this.add(entry);
     if (context === undefined || mine.every((one) => hasDot(context, one.sibling.dot)))
-      this.counted.push(ownState(sibling.dot, part), ...part.others);
+      this.counted.push(ownState(sibling.dot, entry), ...entry.others);
     else this.unseen.push(sibling.dot);
   }
 
-  private field(name: string): FieldParts {
+  private field(name: string): FieldEntries {
     let field = this.fields.get(name);
     if (field === undefined) {
-      field = new FieldParts();
+      field = new FieldEntries();
       this.fields.set(name, field);
     }
     return field;
   }
 
   /** Errors: OperationRefusal, if the field holds something else. */
-  private ofKind(name: string, kind: Part['kind']): FieldParts {
+  private ofKind(name: string, kind: CrdtEntry['kind']): FieldEntries {
     const field = this.field(name);
     const other = field.kindLeft();
     if (other === undefined || other === kind) return field;
@@ -232,20 +236,20 @@ class Change {
     );
   }
 
-  private cover(one: DecodedPart): void {
-    const { gone } = this.field(one.part.field);
+  private cover(one: DecodedEntry): void {
+    const { gone } = this.field(one.entry.field);
     if (gone.has(one)) return;
     gone.add(one);
     this.covered.push(one.sibling.dot);
   }
 
-  private add(part: Part): Sibling {
-    const { stamp, expiresMs } = this.operator;
-    return this.addVersion(partVersion(this.type, part, { stamp, expiresMs, sinceMs: this.sinceMs }));
+  private add(entry: CrdtEntry): Sibling {
+    const { stamp, expiresMs } = this.ctx;
+    return this.addVersion(encodeEntry(this.type, entry, { stamp, expiresMs, sinceMs: this.sinceMs }));
   }
 
   private addVersion(version: Uint8Array): Sibling {
-    const { actor, counter } = this.operator.dot;
+    const { actor, counter } = this.ctx.dot;
     const sibling = { dot: { actor, counter: counter + this.added.length }, version };
     this.added.push(sibling);
     return sibling;
@@ -253,11 +257,11 @@ class Change {
 }
 
 /** A value that has expired stays for this long, because another owner may have prolonged it. */
-const PROLONGED_MS = 60_000;
+const EXPIRY_GRACE_MS = 60_000;
 const NO_RECEIPTS = new ReceiptList(new Uint8Array(0));
 
 /** The names of field types in messages, by the kind of their parts. */
-const NAMES: Readonly<Record<Part['kind'], string>> = {
+const NAMES: Readonly<Record<CrdtEntry['kind'], string>> = {
   sum: 'counter',
   member: 'set',
   register: 'value',
@@ -269,33 +273,33 @@ const NAMES: Readonly<Record<Part['kind'], string>> = {
 /** Linear searches for a member before an index is built, which costs more than a few searches. */
 const SEARCHES_MAX = 8;
 
-class FieldParts {
-  readonly parts: DecodedPart[] = [];
-  readonly gone = new Set<DecodedPart>();
+class FieldEntries {
+  readonly entries: DecodedEntry[] = [];
+  readonly gone = new Set<DecodedEntry>();
   private searches = 0;
-  private byMember: Map<string, DecodedPart[]> | undefined;
-  private kind: { readonly left: Part['kind'] | undefined } | undefined;
+  private byMember: Map<string, DecodedEntry[]> | undefined;
+  private kind: { readonly left: CrdtEntry['kind'] | undefined } | undefined;
 
   /** The parts that the operation has not covered. */
-  get left(): readonly DecodedPart[] {
-    return this.parts.filter((one) => !this.gone.has(one));
+  get left(): readonly DecodedEntry[] {
+    return this.entries.filter((one) => !this.gone.has(one));
   }
 
   /** The kind of the latest part that is left. Call it after all removals. */
-  kindLeft(): Part['kind'] | undefined {
-    this.kind ??= { left: latestOf(this.left)?.part.kind };
+  kindLeft(): CrdtEntry['kind'] | undefined {
+    this.kind ??= { left: latestOf(this.left)?.entry.kind };
     return this.kind.left;
   }
 
-  withMember(member: string): readonly DecodedPart[] {
+  withMember(member: string): readonly DecodedEntry[] {
     if (this.searches++ < SEARCHES_MAX)
-      return this.parts.filter(({ part }) => part.kind === 'member' && part.member === member);
+      return this.entries.filter(({ entry }) => entry.kind === 'member' && entry.member === member);
     if (this.byMember === undefined) {
       this.byMember = new Map();
-      for (const one of this.parts) {
-        if (one.part.kind !== 'member') continue;
-        const same = this.byMember.get(one.part.member);
-        if (same === undefined) this.byMember.set(one.part.member, [one]);
+      for (const one of this.entries) {
+        if (one.entry.kind !== 'member') continue;
+        const same = this.byMember.get(one.entry.member);
+        if (same === undefined) this.byMember.set(one.entry.member, [one]);
         else same.push(one);
       }
     }

@@ -4,31 +4,31 @@ import { addDots, type DotSet, dotSetOf, hasDot } from '../core/causality/dot-se
 import { type Sibling, siblingsIn } from '../core/causality/sibling-list.ts';
 import { endMs, type Stamp } from '../core/causality/stamp.ts';
 import type { ObjectKey } from '../core/ids.ts';
-import { hasParts } from '../core/kinds/encoded-version.ts';
-import { figuresOf } from '../core/kinds/figures.ts';
-import { lastStamp, visible } from '../core/kinds/reduction.ts';
-import { type Operated, OperationRefusal, operate } from '../core/kinds/typed/operate.ts';
-import type { Operation } from '../core/kinds/typed/operation.ts';
-import { concernedBy } from '../core/kinds/typed/part-index.ts';
+import { applyOperation, type OperationDelta, OperationRefusal } from '../core/kinds/crdt/apply-operation.ts';
 import {
+  contextWithout,
   coverable,
-  decodeParts,
-  hasLasting,
+  decodeEntries,
+  encodeEntry,
+  hasPermanentEntry,
   outlivesValue,
-  partVersion,
-  receiptsIn,
-  sparing,
+  receiptPagesIn,
   typesIn,
   type ValueType,
-} from '../core/kinds/typed/parts.ts';
-import { NO_STATES } from '../core/kinds/typed/sum-states.ts';
-import { removedSums, statesRemoved } from '../core/kinds/typed/sums.ts';
-import type { DataType } from '../core/kinds/version.ts';
+} from '../core/kinds/crdt/entries.ts';
+import { affectedBy } from '../core/kinds/crdt/entry-index.ts';
+import type { Operation } from '../core/kinds/crdt/operation.ts';
+import { NO_STATES } from '../core/kinds/crdt/sum-states.ts';
+import { removedSums, statesRemoved } from '../core/kinds/crdt/sums.ts';
+import { hasCrdtEntries } from '../core/kinds/encoded-version.ts';
+import { figuresOf } from '../core/kinds/figures.ts';
+import { lastStamp, visible } from '../core/kinds/reduction.ts';
+import type { CrdtType } from '../core/kinds/version.ts';
 import { StoreError } from '../errors.ts';
 import type { ClientWrite, MayContinue, NewWrite } from './client-write.ts';
 import type { Stamps } from './stamps.ts';
 
-export interface OperationsNeeds {
+export interface CrdtOperationsDeps {
   readonly stamps: Pick<Stamps, 'next'>;
   readonly nowMs: () => number;
   /** 0..2^64-1. */
@@ -40,34 +40,39 @@ export interface OperationsNeeds {
 }
 
 /** The coordinator's copy of the key before the write. */
-interface Before {
+interface KeyBefore {
   readonly container: Container;
   readonly causalClock: DotSet;
   readonly mayContinue: MayContinue;
 }
 
 /** Receipts expire at multiples of this. Otherwise each operation would cause another scan of its whole key when it expires. */
-const FORGOTTEN_MS = 10_000;
+const RECEIPT_EXPIRY_STEP_MS = 10_000;
 /** A number has room for 53 of a hash's 64 bits. */
 const FINGERPRINT_SHIFT = 11n;
 
 /** Applies operations on CRDTs (counters, sets and maps), each as one write of several siblings. */
-export class Operations {
+export class CrdtOperations {
   constructor(
-    private readonly needs: OperationsNeeds,
+    private readonly needs: CrdtOperationsDeps,
     private readonly digest: (write: ClientWrite) => number,
   ) {}
 
   /** Errors: wrong-type, value-too-large. */
-  make(write: ClientWrite, operation: Operation, dot: Dot, { container, causalClock, mayContinue }: Before): NewWrite {
+  make(
+    write: ClientWrite,
+    operation: Operation,
+    dot: Dot,
+    { container, causalClock, mayContinue }: KeyBefore,
+  ): NewWrite {
     const { key, ttlMs, context, idempotencyKey, sums: seen = NO_STATES } = write;
     const { type } = operation;
     const { stamps, receiptMs } = this.needs;
     const nowMs = Math.floor(this.needs.nowMs());
-    const concerned = concernedBy(container.siblings, operation, nowMs, ttlMs !== undefined);
-    if (concerned === undefined) this.checkType(key, container, type);
-    const stamp = stamps.next(concerned?.lastStamp ?? lastStamp(container.siblings));
-    const { covered, added, sums, unseen } = operated(concerned?.siblings ?? container.siblings, operation, {
+    const affected = affectedBy(container.siblings, operation, nowMs, ttlMs !== undefined);
+    if (affected === undefined) this.checkType(key, container, type);
+    const stamp = stamps.next(affected?.lastStamp ?? lastStamp(container.siblings));
+    const { covered, added, sums, unseen } = applyOrReject(affected?.siblings ?? container.siblings, operation, {
       dot,
       causalClock,
       context,
@@ -82,7 +87,7 @@ export class Operations {
           : {
               fingerprint: this.fingerprint(idempotencyKey),
               digest: this.digest(write),
-              expiresMs: Math.ceil(endMs(stamp, nowMs, receiptMs) / FORGOTTEN_MS) * FORGOTTEN_MS,
+              expiresMs: Math.ceil(endMs(stamp, nowMs, receiptMs) / RECEIPT_EXPIRY_STEP_MS) * RECEIPT_EXPIRY_STEP_MS,
             },
     });
     const dots = added.length === 0 ? [dot] : added.map((sibling) => sibling.dot);
@@ -99,19 +104,19 @@ export class Operations {
   }
 
   /** Adds to a delete what it has to remember of sums: they may have grown at owners that do not know of the delete yet. */
-  withRemovedSums(deleted: NewWrite, { context, sums = NO_STATES }: ClientWrite, before: Before): NewWrite {
-    if (sums.length === 0 && !hasParts(before.container.siblings)) return deleted;
+  withRemovedSums(deleted: NewWrite, { context, sums = NO_STATES }: ClientWrite, before: KeyBefore): NewWrite {
+    if (sums.length === 0 && !hasCrdtEntries(before.container.siblings)) return deleted;
     const { stamps } = this.needs;
     const [dot] = deleted.dots;
     const { container, causalClock, mayContinue } = before;
     if (dot === undefined) return deleted;
-    const { parts } = decodeParts(container.siblings);
+    const { entries } = decodeEntries(container.siblings);
     const continues = (earlier: Dot): boolean => mayContinue(causalClock, dot, earlier);
-    const states = statesRemoved(parts, { causalClock, context, sums, continues }, () => true);
+    const states = statesRemoved(entries, { causalClock, context, sums, continues }, () => true);
     if (states.length === 0) return deleted;
-    const { part, replaced } = removedSums(parts, states);
+    const { entry, replaced } = removedSums(entries, states);
     const head = { stamp: stamps.next(lastStamp(deleted.stored.siblings)), expiresMs: undefined, sinceMs: undefined };
-    const added = { dot: { ...dot, counter: dot.counter + 1 }, version: partVersion('counter', part, head) };
+    const added = { dot: { ...dot, counter: dot.counter + 1 }, version: encodeEntry('counter', entry, head) };
     const stored = replaceCovered(deleted.stored, causalClock, dotSetOf(replaced), [added]);
     return { ...deleted, stored, dots: [dot, added.dot] };
   }
@@ -124,7 +129,7 @@ export class Operations {
     const types = this.typesIn(key, container);
     if (change.kind === 'put' && types.some((type) => type !== 'value')) throw wrongType(types, 'value');
     const staying = container.siblings.filter(outlivesValue);
-    return sparing(context ?? dotsOf(container), container.siblings, staying);
+    return contextWithout(context ?? dotsOf(container), container.siblings, staying);
   }
 
   /** The receipt of an earlier operation with this `Idempotency-Key`. */
@@ -133,7 +138,7 @@ export class Operations {
     idempotencyKey: string,
   ): { dots: readonly Dot[]; digest: number } | undefined {
     const fingerprint = this.fingerprint(idempotencyKey);
-    for (const { sibling, list } of receiptsIn(figuresOf(siblings).outliving)) {
+    for (const { sibling, list } of receiptPagesIn(figuresOf(siblings).outliving)) {
       const [receipt] = list.with(fingerprint);
       if (receipt === undefined) continue;
       const { counter, dots, digest } = receipt;
@@ -144,8 +149,8 @@ export class Operations {
   }
 
   /** Errors: wrong-type. */
-  private checkType(key: ObjectKey, container: Container, type: DataType): void {
-    if (hasLasting(container.siblings, type)) return;
+  private checkType(key: ObjectKey, container: Container, type: CrdtType): void {
+    if (hasPermanentEntry(container.siblings, type)) return;
     const types = this.typesIn(key, container);
     if (types.length > 0 && !types.includes(type)) throw wrongType(types, type);
   }
@@ -160,13 +165,13 @@ export class Operations {
   }
 }
 
-function operated(
+function applyOrReject(
   siblings: readonly Sibling[],
   operation: Operation,
-  operator: Parameters<typeof operate>[2],
-): Operated {
+  ctx: Parameters<typeof applyOperation>[2],
+): OperationDelta {
   try {
-    return operate(siblings, operation, operator);
+    return applyOperation(siblings, operation, ctx);
   } catch (error) {
     if (!(error instanceof OperationRefusal)) throw error;
     const code = error.reason === 'wrong-type' ? 'wrong-type' : 'value-too-large';
@@ -174,7 +179,7 @@ function operated(
   }
 }
 
-function wrongType(present: readonly ValueType[], asked: ValueType): StoreError {
-  const detail = `the key holds a ${present.join(' and a ')}, not a ${asked}: delete it first, or take another key`;
+function wrongType(present: readonly ValueType[], requested: ValueType): StoreError {
+  const detail = `the key holds a ${present.join(' and a ')}, not a ${requested}: delete it first, or take another key`;
   return new StoreError('wrong-type', detail, { retryable: false });
 }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { actor } from '../../causality/causality-builders.ts';
 import { increment, TypedCopy } from './datatypes-builders.ts';
-import { decodeParts } from './parts.ts';
+import { decodeEntries } from './entries.ts';
 
 const LIFE_MS = 600_000;
 const by = (amount: number) => ({ type: 'counter', steps: [increment(amount)] }) as const;
@@ -11,7 +11,7 @@ describe('receipts that have expired', () => {
     receipt: { fingerprint, digest: 1, expiresMs: copy.nowMs + LIFE_MS },
   });
   const count = (copy: TypedCopy): number =>
-    decodeParts(copy.siblings).receipts.reduce((all, { list }) => all + list.length, 0);
+    decodeEntries(copy.siblings).receipts.reduce((all, { list }) => all + list.length, 0);
 
   it('stay while an owner is away that may have carried out the same operation', () => {
     const [away, present] = [new TypedCopy(actor(1)), new TypedCopy(actor(2))];

@@ -3,28 +3,28 @@
 import { type DotSet, EMPTY_DOTS, hasDot, union } from '../../causality/dot-set.ts';
 import type { Sibling, Siblings } from '../../causality/sibling-list.ts';
 import { stampAt, stampMs } from '../../causality/stamp.ts';
-import { isReceipts, isRemoval } from '../encoded-version.ts';
+import { isReceiptPage, isRemoval } from '../encoded-version.ts';
 import { figuresOf } from '../figures.ts';
 import type { IsStable, Kind, Remaining } from '../kind.ts';
 import {
-  type DecodedParts,
-  type DecodedReceipts,
-  decodeParts,
+  type DecodedEntries,
+  decodeEntries,
+  entryName,
   expiryOf,
-  isOfValue,
-  isOver,
   isRemovedSum,
-  nameOf,
+  isValueEntry,
+  isValueExpired,
   outlivesValue,
+  type ReceiptPage,
   removalsFrom,
   valuesOf,
-} from './parts.ts';
-import { repeatedIncrements } from './sums.ts';
+} from './entries.ts';
+import { duplicateIncrements } from './sums.ts';
 
 /** The parts of counters, sets and maps. None of them is the whole value, so the last write does not win here. */
-export const partKind: Kind = {
+export const crdtKind: Kind = {
   reduce: withoutRemoved,
-  visible: (siblings, _until, nowMs) => visibleParts(siblings, nowMs),
+  visible: (siblings, _until, nowMs) => visibleEntries(siblings, nowMs),
   lasting,
   withoutEnded: (siblings, _until, nowMs, isStable) => withoutEndedParts(siblings, nowMs, isStable),
   isGuard: () => true,
@@ -33,21 +33,21 @@ export const partKind: Kind = {
 /** Applies removals to the parts that they have waited for. */
 function withoutRemoved(siblings: Siblings): Siblings {
   if (!figuresOf(siblings).outliving.some(({ version }) => isRemoval(version))) return siblings;
-  const { parts } = decodeParts(siblings);
+  const { entries } = decodeEntries(siblings);
   const removed = new Map<string, DotSet>();
-  for (const { part } of parts) {
-    if (part.kind !== 'removal') continue;
-    const name = nameOf(part.field, part.member);
-    removed.set(name, union(removed.get(name) ?? EMPTY_DOTS, part.seen));
+  for (const { entry } of entries) {
+    if (entry.kind !== 'removal') continue;
+    const name = entryName(entry.field, entry.member);
+    removed.set(name, union(removed.get(name) ?? EMPTY_DOTS, entry.seen));
   }
   const isRemoved = (name: string, { dot }: Sibling): boolean => hasDot(removed.get(name) ?? EMPTY_DOTS, dot);
   const gone = new Set<Sibling>();
   // A part with several sums goes with the last of them.
   const left = new Set<Sibling>();
-  for (const one of parts.filter(isOfValue)) {
-    const { part, sibling } = one;
-    const isMember = part.kind === 'member' && isRemoved(nameOf(part.field, part.member), sibling);
-    if (isMember || isRemovedSum(one) || isRemoved(nameOf(part.field, undefined), sibling)) gone.add(sibling);
+  for (const one of entries.filter(isValueEntry)) {
+    const { entry, sibling } = one;
+    const isMember = entry.kind === 'member' && isRemoved(entryName(entry.field, entry.member), sibling);
+    if (isMember || isRemovedSum(one) || isRemoved(entryName(entry.field, undefined), sibling)) gone.add(sibling);
     else left.add(sibling);
   }
   for (const sibling of left) gone.delete(sibling);
@@ -55,13 +55,13 @@ function withoutRemoved(siblings: Siblings): Siblings {
 }
 
 /** The parts that a read shows, with the receipts and removed states that are needed to add up sums. Empty if no value is left. */
-export function visibleParts(siblings: Siblings, nowMs: number): Siblings {
+export function visibleEntries(siblings: Siblings, nowMs: number): Siblings {
   if (figuresOf(siblings).ending.length === 0) return siblings;
-  const { parts, receipts } = decodeParts(withoutRemoved(siblings));
-  const present = valuesOf(parts).flatMap((value) =>
-    isOver(value, nowMs) || value.every(({ part }) => part.kind === 'expiry') ? [] : value,
+  const { entries, receipts } = decodeEntries(withoutRemoved(siblings));
+  const present = valuesOf(entries).flatMap((value) =>
+    isValueExpired(value, nowMs) || value.every(({ entry }) => entry.kind === 'expiry') ? [] : value,
   );
-  const removed = parts.filter(({ part }) => part.kind === 'removed sums');
+  const removed = entries.filter(({ entry }) => entry.kind === 'removed sums');
   return present.length === 0 ? [] : [...new Set([...present, ...removed, ...receipts].map(({ sibling }) => sibling))];
 }
 
@@ -69,19 +69,19 @@ function lasting(siblings: Siblings): Siblings {
   const { ending, outliving } = figuresOf(siblings);
   // A counter, set or map of which some part expires does not last.
   if (ending.length === siblings.length) return [];
-  if (onlyReceiptsEnd(siblings))
+  if (onlyReceiptsExpire(siblings))
     return outliving.length === 0 ? siblings : siblings.filter((one) => !outlivesValue(one));
-  const { parts } = decodeParts(siblings);
-  const values = valuesOf(parts).filter((value) => value.every((one) => one.expiresMs === undefined));
+  const { entries } = decodeEntries(siblings);
+  const values = valuesOf(entries).filter((value) => value.every((one) => one.expiresMs === undefined));
   const kept = new Set(values.flat().map(({ sibling }) => sibling));
-  for (const { sibling } of removalsFrom(values.flat(), parts)) kept.add(sibling);
+  for (const { sibling } of removalsFrom(values.flat(), entries)) kept.add(sibling);
   return siblings.filter((one) => kept.has(one));
 }
 
 /** Whether all siblings are parts, of which only receipts may end. */
-export function onlyReceiptsEnd(siblings: Siblings): boolean {
+export function onlyReceiptsExpire(siblings: Siblings): boolean {
   const { values, ending } = figuresOf(siblings);
-  return values === 0 && ending.every(({ version }) => isReceipts(version));
+  return values === 0 && ending.every(({ version }) => isReceiptPage(version));
 }
 
 /**
@@ -92,39 +92,41 @@ export function onlyReceiptsEnd(siblings: Siblings): boolean {
  *   is in the sums twice, and stay.
  */
 export function withoutEndedParts(siblings: Siblings, nowMs: number, isStable: IsStable): Remaining {
-  const decoded = decodeParts(siblings);
+  const decoded = decodeEntries(siblings);
   const ended = new Set<Sibling>();
   let waitsSinceMs: number | undefined;
-  const end = (one: Sibling, sinceMs: number, mayGo: boolean): void => {
-    if (mayGo) ended.add(one);
+  const dropOrWait = (one: Sibling, sinceMs: number, canDrop: boolean): void => {
+    if (canDrop) ended.add(one);
     else waitsSinceMs = Math.min(waitsSinceMs ?? nowMs, sinceMs);
   };
-  const needed = removalsFrom(decoded.parts, decoded.parts);
-  for (const one of decoded.parts)
-    if (!isOfValue(one))
-      end(one.sibling, stampMs(one.stamp), !needed.includes(one) && isStable(one.stamp, one.sibling.dot));
-  for (const value of valuesOf(decoded.parts)) {
+  const needed = removalsFrom(decoded.entries, decoded.entries);
+  for (const one of decoded.entries)
+    if (!isValueEntry(one))
+      dropOrWait(one.sibling, stampMs(one.stamp), !needed.includes(one) && isStable(one.stamp, one.sibling.dot));
+  for (const value of valuesOf(decoded.entries)) {
     const expiresMs = expiryOf(value);
     if (expiresMs === undefined || expiresMs > nowMs) continue;
-    const mayGo = isStable(stampAt(expiresMs));
-    for (const { sibling } of value) end(sibling, expiresMs, mayGo);
+    const canDrop = isStable(stampAt(expiresMs));
+    for (const { sibling } of value) dropOrWait(sibling, expiresMs, canDrop);
   }
-  const past = endedPages(decoded, nowMs);
-  const unstable = new Set(past.filter(({ endedMs }) => !isStable(stampAt(endedMs))));
+  const expiredReceipts = endedPages(decoded, nowMs);
+  const unstable = new Set(expiredReceipts.filter(({ endedMs }) => !isStable(stampAt(endedMs))));
   const untilMs = awaitedUntilMs([...unstable]);
-  for (const one of past) end(one.sibling, one.endedMs, !unstable.has(one) || stampMs(one.stamp) > untilMs);
+  for (const one of expiredReceipts)
+    dropOrWait(one.sibling, one.endedMs, !unstable.has(one) || stampMs(one.stamp) > untilMs);
   return { siblings: siblings.filter((one) => !ended.has(one)), waitsSinceMs };
 }
 
-type EndedPage = DecodedReceipts & { readonly endedMs: number };
+type EndedPage = ReceiptPage & { readonly endedMs: number };
 
 /** The pages of receipts that have expired, without those that name an increment which is in the sums twice. */
-function endedPages(decoded: DecodedParts, nowMs: number): readonly EndedPage[] {
-  const past = decoded.receipts.flatMap((one) =>
+function endedPages(decoded: DecodedEntries, nowMs: number): readonly EndedPage[] {
+  const expiredReceipts = decoded.receipts.flatMap((one) =>
     one.expiresMs !== undefined && one.expiresMs <= nowMs ? { ...one, endedMs: one.expiresMs } : [],
   );
-  const repeated = past.length === 0 ? [] : repeatedIncrements(decoded).map(({ receipt }) => receipt.fingerprint);
-  return past.filter(({ list }) => !repeated.some((fingerprint) => list.with(fingerprint).length > 0));
+  const duplicates =
+    expiredReceipts.length === 0 ? [] : duplicateIncrements(decoded).map(({ receipt }) => receipt.fingerprint);
+  return expiredReceipts.filter(({ list }) => !duplicates.some((fingerprint) => list.with(fingerprint).length > 0));
 }
 
 /**

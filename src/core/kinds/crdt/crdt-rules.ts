@@ -1,58 +1,66 @@
-import type { DataType } from '../version.ts';
-import { type DecodedPart, latestOf } from './parts.ts';
-import { counterSteps, type Fields, mapSteps, type ReadSteps, setSteps } from './sent-operation.ts';
-import { type RepeatedIncrement, totalOf } from './sums.ts';
+import type { CrdtType } from '../version.ts';
+import { type DecodedEntry, latestOf } from './entries.ts';
+import { counterSteps, type Fields, mapSteps, type ParseSteps, setSteps } from './parse-operation.ts';
+import { type DuplicateIncrement, totalOf } from './sums.ts';
 
 /** What differs between the CRDTs. */
-export interface TypeRules {
+export interface CrdtRules {
   /** The first version of the protocol between nodes that knows the type. */
   readonly since: number;
   /** The JSON of an empty value, from which all has been removed. */
   readonly empty: string;
   /** Parses an operation as clients send it. */
-  readonly read: ReadSteps;
-  readonly show: (parts: readonly DecodedPart[], latest: DecodedPart, repeated: readonly RepeatedIncrement[]) => Shown;
+  readonly read: ParseSteps;
+  readonly render: (
+    entries: readonly DecodedEntry[],
+    latest: DecodedEntry,
+    duplicates: readonly DuplicateIncrement[],
+  ) => Rendered;
   /** Returns an operation that replaces the `present` value, in one step, by what `operation` would create from nothing. */
   readonly replace: (operation: Fields, present: unknown) => object;
 }
 
 /** The value, and the operation that creates it from nothing, both in JSON. */
-type Shown = readonly [json: string, operation: string];
+type Rendered = readonly [json: string, operation: string];
 
-export const TYPES: Readonly<Record<DataType, TypeRules>> = {
-  counter: { since: 13, empty: '0', read: counterSteps, show: showField, replace: replaceNumber },
-  set: { since: 13, empty: '[]', read: setSteps, show: showField, replace: replaceMembers },
-  map: { since: 13, empty: '{}', read: mapSteps, show: showFields, replace: replaceFields },
+export const CRDT_RULES: Readonly<Record<CrdtType, CrdtRules>> = {
+  counter: { since: 13, empty: '0', read: counterSteps, render: renderField, replace: replaceNumber },
+  set: { since: 13, empty: '[]', read: setSteps, render: renderField, replace: replaceMembers },
+  map: { since: 13, empty: '{}', read: mapSteps, render: renderFields, replace: replaceFields },
 };
 
 /** Shows the kind that was written last, if concurrent writers have made two kinds of the field. */
-function showField(
-  parts: readonly DecodedPart[],
-  { part }: DecodedPart,
-  repeated: readonly RepeatedIncrement[],
+function renderField(
+  entries: readonly DecodedEntry[],
+  { entry }: DecodedEntry,
+  duplicates: readonly DuplicateIncrement[],
   field = '',
-): Shown {
-  if (part.kind === 'register') return [part.json, `{"assign":${part.json}}`];
-  if (part.kind === 'sum') {
-    const total = String(totalOf(parts, field, repeated));
+): Rendered {
+  if (entry.kind === 'register') return [entry.json, `{"assign":${entry.json}}`];
+  if (entry.kind === 'sum') {
+    const total = String(totalOf(entries, field, duplicates));
     return [total, `{"increment":${total}}`];
   }
-  const members = new Set(parts.flatMap((one) => (one.part.kind === 'member' ? [one.part.member] : [])));
+  const members = new Set(entries.flatMap((one) => (one.entry.kind === 'member' ? [one.entry.member] : [])));
   const json = JSON.stringify([...members].sort());
   return [json, `{"add":${json}}`];
 }
 
-function showFields(all: readonly DecodedPart[], latest: DecodedPart, repeated: readonly RepeatedIncrement[]): Shown {
-  const fields = new Map<string, DecodedPart[]>();
+function renderFields(
+  all: readonly DecodedEntry[],
+  latest: DecodedEntry,
+  duplicates: readonly DuplicateIncrement[],
+): Rendered {
+  const fields = new Map<string, DecodedEntry[]>();
   for (const one of all) {
-    const ofField = fields.get(one.part.field);
-    if (ofField === undefined) fields.set(one.part.field, [one]);
+    const ofField = fields.get(one.entry.field);
+    if (ofField === undefined) fields.set(one.entry.field, [one]);
     else ofField.push(one);
   }
   const values: string[] = [];
   const updates: string[] = [];
-  for (const [field, parts] of [...fields].sort(([a], [b]) => (a < b ? -1 : 1))) {
-    const [json, operation] = showField(parts, latestOf(parts) ?? latest, repeated, field);
+  for (const [field, entries] of [...fields].sort(([a], [b]) => (a < b ? -1 : 1))) {
+    const [json, operation] = renderField(entries, latestOf(entries) ?? latest, duplicates, field);
     values.push(`${JSON.stringify(field)}:${json}`);
     updates.push(`${JSON.stringify(field)}:${operation}`);
   }

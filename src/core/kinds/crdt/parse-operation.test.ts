@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import type { DataType } from '../version.ts';
-import { TYPES } from './data-types.ts';
+import type { CrdtType } from '../version.ts';
+import { CRDT_RULES } from './crdt-rules.ts';
 import { add, assign, increment, remove } from './datatypes-builders.ts';
 import { decodeOperation, encodeOperation } from './operation.ts';
 
-const read = (type: DataType, sent: unknown) =>
-  TYPES[type].read(sent, (path, reason) => new Error(`${path}: ${reason}`));
+const read = (type: CrdtType, input: unknown) =>
+  CRDT_RULES[type].read(input, (path, reason) => new Error(`${path}: ${reason}`));
 
 describe('an operation', () => {
   it('is read into steps, removals first', () => {

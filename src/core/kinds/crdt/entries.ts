@@ -17,14 +17,14 @@ import type { Dot } from '../../causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, hasDot, readDotSet, without, writeDotSet } from '../../causality/dot-set.ts';
 import type { Sibling } from '../../causality/sibling-list.ts';
 import { type Stamp, stampMs } from '../../causality/stamp.ts';
-import { isPart, isReceipts, isRemoval, mayEnd } from '../encoded-version.ts';
-import { DATA_TYPES, type DataType, encodeVersion, headOf, openPart, type PartOf } from '../version.ts';
+import { isCrdtEntry, isReceiptPage, isRemoval, mayEnd } from '../encoded-version.ts';
+import { CRDT_TYPES, type CrdtTag, type CrdtType, encodeVersion, headOf, openCrdtEntry } from '../version.ts';
 import { fieldHash, ReceiptList } from './receipt-list.ts';
 import { LatestStates, NO_STATES, readSumStates, type SumState, writeSumStates } from './sum-states.ts';
 
 /** `field` is empty outside maps. */
-export type Part =
-  | SumPart
+export type CrdtEntry =
+  | SumEntry
   | { readonly kind: 'member'; readonly field: string; readonly member: string }
   | { readonly kind: 'register'; readonly field: string; readonly json: string }
   /** Says when the value expires, after a write that has only removed something. */
@@ -33,7 +33,7 @@ export type Part =
   /** States of sums that removals have taken away, in all fields. */
   | { readonly kind: 'removed sums'; readonly field: ''; readonly states: readonly SumState[] };
 
-export interface SumPart {
+export interface SumEntry {
   readonly kind: 'sum';
   readonly field: string;
   /** The counter of the first write that is in it. */
@@ -54,14 +54,14 @@ export interface Removal {
 }
 
 /** A part, with what its sibling's version says beside it. */
-export interface DecodedPart {
+export interface DecodedEntry {
   readonly sibling: Sibling;
-  readonly type: DataType;
+  readonly type: CrdtType;
   readonly stamp: Stamp;
   readonly expiresMs: number | undefined;
   /** When the value began, as far as the writer of the part knew: with this part, or earlier. */
   readonly sinceMs: number;
-  readonly part: Part;
+  readonly entry: CrdtEntry;
   /** The state of a sum. A part with several sums is listed once for each of them. */
   readonly state?: SumState;
   /** The latest state of that sum that removals have taken away. */
@@ -69,7 +69,7 @@ export interface DecodedPart {
 }
 
 /** One page of the receipts that one actor has given. */
-export interface DecodedReceipts {
+export interface ReceiptPage {
   readonly sibling: Sibling;
   /** When the latest of them was given. */
   readonly stamp: Stamp;
@@ -77,60 +77,61 @@ export interface DecodedReceipts {
   readonly list: ReceiptList;
 }
 
-export interface DecodedParts {
-  readonly parts: readonly DecodedPart[];
-  readonly receipts: readonly DecodedReceipts[];
+export interface DecodedEntries {
+  readonly entries: readonly DecodedEntry[];
+  readonly receipts: readonly ReceiptPage[];
 }
 
 /** Decodes the parts among the siblings, and skips plain values. Errors: DecodeError. */
-export function decodeParts(siblings: readonly Sibling[]): DecodedParts {
-  const parts: DecodedPart[] = [];
-  const receipts: DecodedReceipts[] = [];
+export function decodeEntries(siblings: readonly Sibling[]): DecodedEntries {
+  const entries: DecodedEntry[] = [];
+  const receipts: ReceiptPage[] = [];
   const removed: SumState[] = [];
   for (const sibling of siblings) {
-    if (!isPart(sibling.version)) continue;
-    const { head, value } = openPart(sibling.version);
-    const { partOf, stamp, expiresMs } = head;
-    if (partOf === 'receipts') receipts.push({ sibling, stamp, expiresMs, list: new ReceiptList(value.rest()) });
-    else if (partOf !== undefined) {
+    if (!isCrdtEntry(sibling.version)) continue;
+    const { head, value } = openCrdtEntry(sibling.version);
+    const { crdtTag, stamp, expiresMs } = head;
+    if (crdtTag === 'receipts') receipts.push({ sibling, stamp, expiresMs, list: new ReceiptList(value.rest()) });
+    else if (crdtTag !== undefined) {
       const sinceMs = value.varint() || stampMs(stamp);
-      const part = readPart(value);
+      const entry = readEntry(value);
       // Spreads with further fields behind them would double the time.
-      if (part.kind !== 'sum') parts.push({ sibling, type: partOf, stamp, expiresMs, sinceMs, part });
+      if (entry.kind !== 'sum') entries.push({ sibling, type: crdtTag, stamp, expiresMs, sinceMs, entry });
       else {
-        const own = ownState(sibling.dot, part);
-        parts.push({ sibling, type: partOf, stamp, expiresMs, sinceMs, part, state: own });
-        for (const state of part.others) parts.push({ sibling, type: partOf, stamp, expiresMs, sinceMs, part, state });
+        const own = ownState(sibling.dot, entry);
+        entries.push({ sibling, type: crdtTag, stamp, expiresMs, sinceMs, entry, state: own });
+        for (const state of entry.others)
+          entries.push({ sibling, type: crdtTag, stamp, expiresMs, sinceMs, entry, state });
       }
-      if (part.kind === 'removed sums') removed.push(...part.states);
+      if (entry.kind === 'removed sums') removed.push(...entry.states);
     }
   }
-  return { parts: removed.length === 0 ? parts : withoutStates(parts, new LatestStates(removed)), receipts };
+  return { entries: removed.length === 0 ? entries : withRemovedStates(entries, new LatestStates(removed)), receipts };
 }
 
 /** The state of the part's own sum, without those that it has taken over. */
-export function ownState({ actor, counter }: Dot, { field, since, sum }: SumPart): SumState {
+export function ownState({ actor, counter }: Dot, { field, since, sum }: SumEntry): SumState {
   return { field: fieldHash(field), actor, since, upTo: counter, total: sum };
 }
 
-const withoutStates = (parts: readonly DecodedPart[], removed: LatestStates): readonly DecodedPart[] =>
-  parts.map((one) => (one.state === undefined ? one : { ...one, removed: removed.of(one.state) }));
+const withRemovedStates = (entries: readonly DecodedEntry[], removed: LatestStates): readonly DecodedEntry[] =>
+  entries.map((one) => (one.state === undefined ? one : { ...one, removed: removed.of(one.state) }));
 
 /** The removals without which one of the sums would be too great. */
-export function removalsFrom(sums: readonly DecodedPart[], parts: readonly DecodedPart[]): readonly DecodedPart[] {
-  const removals = parts.filter(({ part }) => part.kind === 'removed sums');
+export function removalsFrom(sums: readonly DecodedEntry[], entries: readonly DecodedEntry[]): readonly DecodedEntry[] {
+  const removals = entries.filter(({ entry }) => entry.kind === 'removed sums');
   if (removals.length === 0) return removals;
   const states = new LatestStates(sums.flatMap(({ state = [] }) => state));
-  return removals.filter(({ part }) => part.kind === 'removed sums' && part.states.some((one) => states.of(one)));
+  return removals.filter(({ entry }) => entry.kind === 'removed sums' && entry.states.some((one) => states.of(one)));
 }
 
 /** Whether removals have taken away the whole sum. */
-export function isRemovedSum({ state, removed }: DecodedPart): boolean {
+export function isRemovedSum({ state, removed }: DecodedEntry): boolean {
   return state !== undefined && removed !== undefined && removed.upTo >= state.upTo;
 }
 
 /** Whether the part belongs to a value. Removals do not. */
-export function isOfValue({ part: { kind } }: DecodedPart): boolean {
+export function isValueEntry({ entry: { kind } }: DecodedEntry): boolean {
   return kind !== 'removal' && kind !== 'removed sums';
 }
 
@@ -138,21 +139,21 @@ export function isOfValue({ part: { kind } }: DecodedPart): boolean {
  * The parts of each value, without removals. Usually there is one. A writer that does not know the value begins another one. The two are one value,
  * and expire together, unless the first was over by then: what has expired must not come back with a write that knows nothing of it.
  */
-export function valuesOf(parts: readonly DecodedPart[]): readonly (readonly DecodedPart[])[] {
-  return DATA_TYPES.flatMap((type) => {
-    const ofType = parts.filter((one) => one.type === type && isOfValue(one));
+export function valuesOf(entries: readonly DecodedEntry[]): readonly (readonly DecodedEntry[])[] {
+  return CRDT_TYPES.flatMap((type) => {
+    const ofType = entries.filter((one) => one.type === type && isValueEntry(one));
     if (ofType.every(({ expiresMs }) => expiresMs === undefined)) return ofType.length === 0 ? [] : [ofType];
-    return successive(ofType.toSorted((a, b) => a.sinceMs - b.sinceMs));
+    return splitByExpiry(ofType.toSorted((a, b) => a.sinceMs - b.sinceMs));
   });
 }
 
-function successive(parts: readonly DecodedPart[]): readonly (readonly DecodedPart[])[] {
-  const values: DecodedPart[][] = [];
-  let latest: DecodedPart | undefined;
-  for (const one of parts) {
+function splitByExpiry(entries: readonly DecodedEntry[]): readonly (readonly DecodedEntry[])[] {
+  const values: DecodedEntry[][] = [];
+  let latest: DecodedEntry | undefined;
+  for (const one of entries) {
     const value = values.at(-1);
-    const wasOver = (latest?.expiresMs ?? Number.POSITIVE_INFINITY) <= one.sinceMs;
-    if (value === undefined || (wasOver && value.at(-1)?.sinceMs !== one.sinceMs)) {
+    const hadExpired = (latest?.expiresMs ?? Number.POSITIVE_INFINITY) <= one.sinceMs;
+    if (value === undefined || (hadExpired && value.at(-1)?.sinceMs !== one.sinceMs)) {
       values.push([one]);
       latest = one;
     } else {
@@ -164,53 +165,57 @@ function successive(parts: readonly DecodedPart[]): readonly (readonly DecodedPa
 }
 
 /** When the value expires: as a whole, at the time that its latest part names. */
-export function expiryOf(value: readonly DecodedPart[]): number | undefined {
+export function expiryOf(value: readonly DecodedEntry[]): number | undefined {
   return latestOf(value)?.expiresMs;
 }
 
-export function isOver(value: readonly DecodedPart[], nowMs: number): boolean {
+export function isValueExpired(value: readonly DecodedEntry[], nowMs: number): boolean {
   const expiresMs = expiryOf(value);
   return expiresMs !== undefined && expiresMs <= nowMs;
 }
 
 /** The part that was written last. */
-export function latestOf(parts: readonly DecodedPart[]): DecodedPart | undefined {
-  return parts.reduce<DecodedPart | undefined>(later, undefined);
+export function latestOf(entries: readonly DecodedEntry[]): DecodedEntry | undefined {
+  return entries.reduce<DecodedEntry | undefined>(later, undefined);
 }
 
-const later = (latest: DecodedPart | undefined, one: DecodedPart): DecodedPart =>
+const later = (latest: DecodedEntry | undefined, one: DecodedEntry): DecodedEntry =>
   latest === undefined || one.stamp >= latest.stamp ? one : latest;
 
-export function receiptsIn(siblings: readonly Sibling[]): readonly DecodedReceipts[] {
-  return decodeParts(siblings.filter(({ version }) => isReceipts(version))).receipts;
+export function receiptPagesIn(siblings: readonly Sibling[]): readonly ReceiptPage[] {
+  return decodeEntries(siblings.filter(({ version }) => isReceiptPage(version))).receipts;
 }
 
-type MaybePart = Pick<Sibling, 'dot'> & Partial<Sibling>;
+type MaybeEntry = Pick<Sibling, 'dot'> & Partial<Sibling>;
 
 /**
  * The part of a key's context that a client may cover. Receipts are spared, because their operations may be repeated, and removals, because they wait
  * for parts. A delete may be coordinated by an owner that has yet to get them, and would take them away unseen.
  */
-export function coverable(context: DotSet, siblings: readonly MaybePart[]): DotSet {
-  return siblings.some(outlivesValue) ? sparing(context, siblings, siblings.filter(outlivesValue)) : context;
+export function coverable(context: DotSet, siblings: readonly MaybeEntry[]): DotSet {
+  return siblings.some(outlivesValue) ? contextWithout(context, siblings, siblings.filter(outlivesValue)) : context;
 }
 
 /** The type that a client's request expects: a plain value, or a data type. */
-export type ValueType = DataType | 'value';
+export type ValueType = CrdtType | 'value';
 
 /** The types of the siblings' values. There are several only after concurrent writes of different types. */
 export function typesIn(siblings: readonly Sibling[]): readonly ValueType[] {
-  const types = siblings.filter((one) => !outlivesValue(one)).map(({ version }) => headOf(version).partOf ?? 'value');
+  const types = siblings.filter((one) => !outlivesValue(one)).map(({ version }) => headOf(version).crdtTag ?? 'value');
   return [...new Set(types)].filter((type) => type !== 'receipts');
 }
 
 /** Whether one of the siblings is a part of this type that does not end. */
-export const hasLasting = (siblings: readonly Sibling[], type: DataType): boolean =>
-  siblings.some(({ version }) => !mayEnd(version) && headOf(version).partOf === type);
+export const hasPermanentEntry = (siblings: readonly Sibling[], type: CrdtType): boolean =>
+  siblings.some(({ version }) => !mayEnd(version) && headOf(version).crdtTag === type);
 
-/** The context without the dots of `spared`. */
-export function sparing(context: DotSet, siblings: readonly MaybePart[], spared: readonly MaybePart[]): DotSet {
-  const gone = dotSetOf(spared.map(({ dot }) => dot));
+/** The context without the dots of `excluded`. */
+export function contextWithout(
+  context: DotSet,
+  siblings: readonly MaybeEntry[],
+  excluded: readonly MaybeEntry[],
+): DotSet {
+  const gone = dotSetOf(excluded.map(({ dot }) => dot));
   const others = siblings.filter(({ dot }) => hasDot(context, dot) && !hasDot(gone, dot));
   // `without` drops a floor as a whole, so dots of the other siblings may have gone with it.
   return addDots(
@@ -220,12 +225,12 @@ export function sparing(context: DotSet, siblings: readonly MaybePart[], spared:
 }
 
 /** Whether the sibling is a removal or a page of receipts, which stay when the value is deleted. */
-export function outlivesValue({ version }: MaybePart): boolean {
-  return version !== undefined && (isRemoval(version) || isReceipts(version));
+export function outlivesValue({ version }: MaybeEntry): boolean {
+  return version !== undefined && (isRemoval(version) || isReceiptPage(version));
 }
 
 /** Names a field, or a member in it, uniquely. */
-export const nameOf = (field: string, member: string | undefined): string =>
+export const entryName = (field: string, member: string | undefined): string =>
   member === undefined ? `:${field}` : `${field.length}:${field}${member}`;
 
 const scratch = new ByteWriter();
@@ -241,71 +246,71 @@ const KINDS = [
   'removed sums',
 ] as const;
 
-function kindOf(part: Part): (typeof KINDS)[number] {
-  if (part.kind === 'removal' && part.member !== undefined) return 'removal of a member';
-  return part.kind === 'sum' && part.others.length > 0 ? 'sum of several' : part.kind;
+function kindOf(entry: CrdtEntry): (typeof KINDS)[number] {
+  if (entry.kind === 'removal' && entry.member !== undefined) return 'removal of a member';
+  return entry.kind === 'sum' && entry.others.length > 0 ? 'sum of several' : entry.kind;
 }
 
 /** Encodes a part. `sinceMs` is undefined if the value begins with it. */
-export function partVersion(
-  type: DataType,
-  part: Part,
-  { stamp, expiresMs, sinceMs }: Pick<DecodedPart, 'stamp' | 'expiresMs'> & { readonly sinceMs: number | undefined },
+export function encodeEntry(
+  type: CrdtType,
+  entry: CrdtEntry,
+  { stamp, expiresMs, sinceMs }: Pick<DecodedEntry, 'stamp' | 'expiresMs'> & { readonly sinceMs: number | undefined },
 ): Uint8Array {
-  const isDeletion = part.kind === 'removal' || part.kind === 'removed sums';
+  const isDeletion = entry.kind === 'removal' || entry.kind === 'removed sums';
   const out = scratch
     .reset()
     .varint(sinceMs ?? 0)
-    .u8(KINDS.indexOf(kindOf(part)))
-    .string(part.field);
-  writeRest(out, part);
-  return versionOfPart(type, out.view(), stamp, isDeletion ? undefined : expiresMs, isDeletion);
+    .u8(KINDS.indexOf(kindOf(entry)))
+    .string(entry.field);
+  writeRest(out, entry);
+  return entryVersion(type, out.view(), stamp, isDeletion ? undefined : expiresMs, isDeletion);
 }
 
-function writeRest(out: ByteWriter, part: Part): void {
-  switch (part.kind) {
+function writeRest(out: ByteWriter, entry: CrdtEntry): void {
+  switch (entry.kind) {
     case 'sum':
-      out.varint(part.since).signed(part.sum);
-      if (part.others.length > 0) writeSumStates(out, part.others);
+      out.varint(entry.since).signed(entry.sum);
+      if (entry.others.length > 0) writeSumStates(out, entry.others);
       return;
     case 'member':
-      out.string(part.member);
+      out.string(entry.member);
       return;
     case 'register':
-      out.string(part.json);
+      out.string(entry.json);
       return;
     case 'removal':
-      if (part.member !== undefined) out.string(part.member);
-      return writeDotSet(out, part.seen);
+      if (entry.member !== undefined) out.string(entry.member);
+      return writeDotSet(out, entry.seen);
     case 'removed sums':
-      return writeSumStates(out, part.states);
+      return writeSumStates(out, entry.states);
     case 'expiry':
   }
 }
 
 export function receiptsVersion(list: Uint8Array, stamp: Stamp, expiresMs: number): Uint8Array {
-  return versionOfPart('receipts', list, stamp, expiresMs, false);
+  return entryVersion('receipts', list, stamp, expiresMs, false);
 }
 
-function versionOfPart(
-  partOf: PartOf,
+function entryVersion(
+  crdtTag: CrdtTag,
   value: Uint8Array,
   stamp: Stamp,
   expiresMs: number | undefined,
   isDeletion: boolean,
 ): Uint8Array {
-  return encodeVersion({ stamp, expiresMs, isDeletion, partOf, receipts: [], contentType: '', meta: [], value });
+  return encodeVersion({ stamp, expiresMs, isDeletion, crdtTag, receipts: [], contentType: '', meta: [], value });
 }
 
-function readPart(source: ByteReader): Part {
+function readEntry(source: ByteReader): CrdtEntry {
   const kind = KINDS[source.u8()];
   const field = source.string();
-  const part = readRest(kind, field, source);
+  const entry = readRest(kind, field, source);
   source.end();
-  return part;
+  return entry;
 }
 
-function readRest(kind: (typeof KINDS)[number] | undefined, field: string, source: ByteReader): Part {
+function readRest(kind: (typeof KINDS)[number] | undefined, field: string, source: ByteReader): CrdtEntry {
   switch (kind) {
     case 'sum':
       return { kind, field, since: source.varint(), sum: source.signed(), others: NO_STATES };

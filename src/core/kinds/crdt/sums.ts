@@ -2,21 +2,21 @@ import { actorGrant, actorMember, compareDots, type Dot, sameMember } from '../.
 import { type DotSet, floorGrant, hasDot, unbrokenUpTo } from '../../causality/dot-set.ts';
 import type { Sibling } from '../../causality/sibling-list.ts';
 import {
-  type DecodedPart,
-  type DecodedParts,
-  type DecodedReceipts,
-  decodeParts,
+  type CrdtEntry,
+  type DecodedEntries,
+  type DecodedEntry,
+  decodeEntries,
   isRemovedSum,
-  type Part,
-  type SumPart,
-} from './parts.ts';
-import { fieldHash, type Receipt, sharedFingerprints } from './receipt-list.ts';
+  type ReceiptPage,
+  type SumEntry,
+} from './entries.ts';
+import { fieldHash, type OperationReceipt, sharedFingerprints } from './receipt-list.ts';
 import { LatestStates, type SumState } from './sum-states.ts';
 
 /** A duplicate increment: it is in a sum, although another actor has added the same one. */
-export interface RepeatedIncrement {
-  readonly page: DecodedReceipts;
-  readonly receipt: Receipt;
+export interface DuplicateIncrement {
+  readonly page: ReceiptPage;
+  readonly receipt: OperationReceipt;
 }
 
 const NONE: readonly never[] = [];
@@ -38,11 +38,11 @@ export function mayContinue(causalClock: DotSet, { actor, counter }: Dot, earlie
 const OTHERS_MAX = 8;
 
 /** The actor's sums after one more increment. `mine` are those that it may continue. */
-export function grownSum(
-  mine: readonly DecodedPart[],
+export function incrementedSum(
+  mine: readonly DecodedEntry[],
   { field, by, dot }: { readonly field: string; readonly by: number; readonly dot: Dot },
-  receipts: readonly DecodedReceipts[],
-): SumPart {
+  receipts: readonly ReceiptPage[],
+): SumEntry {
   const latest = mine.toSorted((a, b) => compareDots(lastDot(b), lastDot(a)));
   const own = latest[0]?.state;
   // If one node only adds and another one only subtracts, their sums outgrow the total.
@@ -53,20 +53,20 @@ export function grownSum(
     if (one.state === undefined || one.state === earlier || isRemovedSum(one)) continue;
     const both = sumOf([one], field) + sum;
     // A receipt says which sum of its actor has the increment.
-    const isNamed = receipts.some(({ sibling }) => sibling.dot.actor === one.state?.actor);
-    if (others.length < OTHERS_MAX || isNamed || !Number.isSafeInteger(both)) others.push(one.state);
+    const hasReceipts = receipts.some(({ sibling }) => sibling.dot.actor === one.state?.actor);
+    if (others.length < OTHERS_MAX || hasReceipts || !Number.isSafeInteger(both)) others.push(one.state);
     else sum = both;
   }
   return { kind: 'sum', field, since: earlier?.since ?? dot.counter, sum, others };
 }
 
-const lastDot = ({ sibling: { dot }, state }: DecodedPart): Dot =>
+const lastDot = ({ sibling: { dot }, state }: DecodedEntry): Dot =>
   state === undefined ? dot : { actor: state.actor, counter: state.upTo };
 
 /** Drops parts whose sums are all in later ones. Only a repair of damage brings such parts back (rule C10). */
-export function withoutContinued(siblings: readonly Sibling[]): readonly Sibling[] {
-  const sums = decodeParts(siblings).parts.flatMap(({ sibling, part, state }) =>
-    state === undefined ? [] : { sibling, field: part.field, state },
+export function withoutSupersededSums(siblings: readonly Sibling[]): readonly Sibling[] {
+  const sums = decodeEntries(siblings).entries.flatMap(({ sibling, entry, state }) =>
+    state === undefined ? [] : { sibling, field: entry.field, state },
   );
   const begun = new Map<string, number>();
   const left = new Set<Sibling>();
@@ -82,10 +82,10 @@ export function withoutContinued(siblings: readonly Sibling[]): readonly Sibling
 }
 
 /** The total of the field's sums, without what removals have taken away. Exact, even if some of the numbers together are not. */
-export function sumOf(parts: readonly DecodedPart[], field: string): number {
+export function sumOf(entries: readonly DecodedEntry[], field: string): number {
   const numbers: number[] = [];
-  for (const one of parts) {
-    if (one.state === undefined || one.part.field !== field || isRemovedSum(one)) continue;
+  for (const one of entries) {
+    if (one.state === undefined || one.entry.field !== field || isRemovedSum(one)) continue;
     numbers.push(one.state.total);
     if (one.removed !== undefined) numbers.push(-one.removed.total);
   }
@@ -93,22 +93,29 @@ export function sumOf(parts: readonly DecodedPart[], field: string): number {
 }
 
 /** The total of the field's sums, with each repeated increment counted once. `repeated` has those of the whole key. */
-export function totalOf(parts: readonly DecodedPart[], field: string, repeated: readonly RepeatedIncrement[]): number {
+export function totalOf(
+  entries: readonly DecodedEntry[],
+  field: string,
+  duplicates: readonly DuplicateIncrement[],
+): number {
   const hash = fieldHash(field);
-  return repeated.reduce((sum, { receipt }) => (receipt.field === hash ? sum - receipt.by : sum), sumOf(parts, field));
+  return duplicates.reduce(
+    (sum, { receipt }) => (receipt.field === hash ? sum - receipt.by : sum),
+    sumOf(entries, field),
+  );
 }
 
 /**
  * Duplicate increments, because a client has retried them at a node that did not know of the first attempt: all copies but one. If one copy has been
  * removed meanwhile, all others are named.
  */
-export function repeatedIncrements(decoded: DecodedParts): readonly RepeatedIncrement[] {
-  if (decoded.receipts.length < 2 || !decoded.parts.some(({ part }) => part.kind === 'sum')) return NONE;
+export function duplicateIncrements(decoded: DecodedEntries): readonly DuplicateIncrement[] {
+  if (decoded.receipts.length < 2 || !decoded.entries.some(({ entry }) => entry.kind === 'sum')) return NONE;
   const shared = sharedFingerprints(decoded.receipts.map(({ list }) => list));
-  return shared.length === 0 ? NONE : shared.flatMap((fingerprint) => superfluous(decoded, fingerprint));
+  return shared.length === 0 ? NONE : shared.flatMap((fingerprint) => duplicatesOf(decoded, fingerprint));
 }
 
-function superfluous(decoded: DecodedParts, fingerprint: number): readonly RepeatedIncrement[] {
+function duplicatesOf(decoded: DecodedEntries, fingerprint: number): readonly DuplicateIncrement[] {
   const all = decoded.receipts.flatMap((one) => one.list.with(fingerprint).map((receipt) => ({ page: one, receipt })));
   // A repair of damage may have brought back an earlier state of a page.
   const attempts = all.filter((one, i) => all.findIndex((other) => isSame(one, other)) === i);
@@ -120,15 +127,15 @@ function superfluous(decoded: DecodedParts, fingerprint: number): readonly Repea
   });
 }
 
-function isSame(one: RepeatedIncrement, other: RepeatedIncrement): boolean {
+function isSame(one: DuplicateIncrement, other: DuplicateIncrement): boolean {
   const [a, b] = [one.receipt, other.receipt];
   return one.page.sibling.dot.actor === other.page.sibling.dot.actor && a.counter === b.counter && a.field === b.field;
 }
 
-function isInSum({ parts }: DecodedParts, { page, receipt }: RepeatedIncrement): boolean {
+function isInSum({ entries }: DecodedEntries, { page, receipt }: DuplicateIncrement): boolean {
   const { actor } = page.sibling.dot;
   const { counter, field } = receipt;
-  return parts.some(
+  return entries.some(
     ({ state, removed }) =>
       state?.actor === actor &&
       state.field === field &&
@@ -139,7 +146,7 @@ function isInSum({ parts }: DecodedParts, { page, receipt }: RepeatedIncrement):
 }
 
 /** What decides which parts a removal removes. */
-export interface Remover {
+export interface RemovalContext {
   readonly causalClock: DotSet;
   /** The context that the client had seen. Undefined: it removes all that is there. */
   readonly context: DotSet | undefined;
@@ -150,42 +157,42 @@ export interface Remover {
 }
 
 /**
- * The states of sums that a removal has to keep, because the sums have grown since its client saw them, or may have at other owners. `isMeant`
+ * The states of sums that a removal has to keep, because the sums have grown since its client saw them, or may have at other owners. `isTargeted`
  * chooses among the states that the client had seen: this owner may have yet to hear of their sums.
  */
 export function statesRemoved(
-  parts: readonly DecodedPart[],
-  { causalClock, context, sums, continues }: Remover,
-  isMeant: (state: SumState) => boolean,
+  entries: readonly DecodedEntry[],
+  { causalClock, context, sums, continues }: RemovalContext,
+  isTargeted: (state: SumState) => boolean,
 ): readonly SumState[] {
-  const seen = new LatestStates(sums.filter(isMeant));
-  const present = new LatestStates(parts.flatMap(({ state = [] }) => state));
-  const known = parts.flatMap(({ state, removed, sibling: { dot } }) => {
+  const seen = new LatestStates(sums.filter(isTargeted));
+  const present = new LatestStates(entries.flatMap(({ state = [] }) => state));
+  const known = entries.flatMap(({ state, removed, sibling: { dot } }) => {
     if (state === undefined) return [];
-    const isWhole = context === undefined || hasDot(context, dot);
-    const taken = isWhole && !seen.has(state) ? state : seen.of(state);
+    const isCovered = context === undefined || hasDot(context, dot);
+    const taken = isCovered && !seen.has(state) ? state : seen.of(state);
     const isAgain = taken !== undefined && removed !== undefined && removed.upTo >= taken.upTo;
     // Only this actor can have continued its last sum, and the part is covered.
-    const hasGone = isWhole && removed === undefined && taken?.upTo === state.upTo && continues(dot);
+    const hasGone = isCovered && removed === undefined && taken?.upTo === state.upTo && continues(dot);
     return taken === undefined || isAgain || hasGone ? [] : taken;
   });
-  const unheard = seen.all.filter(
+  const unknown = seen.all.filter(
     (state) => present.of(state) === undefined && !hasDot(causalClock, { actor: state.actor, counter: state.upTo }),
   );
-  return [...known, ...unheard];
+  return [...known, ...unknown];
 }
 
 /** The part that tells other owners which states a removal has removed. It supersedes the `replaced` parts, which say no more. */
 export function removedSums(
-  parts: readonly DecodedPart[],
+  entries: readonly DecodedEntry[],
   states: readonly SumState[],
-): { readonly part: Part; readonly replaced: readonly Dot[] } {
+): { readonly entry: CrdtEntry; readonly replaced: readonly Dot[] } {
   const latest = new LatestStates(states);
-  const replaced = parts.filter(
-    ({ part }) => part.kind === 'removed sums' && part.states.every((one) => latest.has(one)),
+  const replaced = entries.filter(
+    ({ entry }) => entry.kind === 'removed sums' && entry.states.every((one) => latest.has(one)),
   );
   return {
-    part: { kind: 'removed sums', field: '', states: latest.all },
+    entry: { kind: 'removed sums', field: '', states: latest.all },
     replaced: replaced.map(({ sibling }) => sibling.dot),
   };
 }

@@ -6,7 +6,7 @@ import { add, increment, remove, TypedCopy } from './datatypes-builders.ts';
 import { mergedValues } from './merged-value.ts';
 import type { Step } from './operation.ts';
 import { fieldHash } from './receipt-list.ts';
-import { withoutContinued } from './sums.ts';
+import { withoutSupersededSums } from './sums.ts';
 
 const MAX = Number.MAX_SAFE_INTEGER;
 
@@ -36,7 +36,7 @@ describe('an increment', () => {
     count(1);
     count(-5);
     expect(one.value).toBe(-4);
-    expect(withoutContinued(one.siblings)).toBe(one.siblings);
+    expect(withoutSupersededSums(one.siblings)).toBe(one.siblings);
   });
 
   it('counts from 0 once the value has expired', () => {
@@ -66,7 +66,7 @@ describe('two counters of a map whose names have the same hash', () => {
     const copy = new TypedCopy(actor(1, 1));
     copy.operate(both);
     copy.operate(both);
-    expect(withoutContinued(copy.siblings)).toEqual(copy.siblings);
+    expect(withoutSupersededSums(copy.siblings)).toEqual(copy.siblings);
   });
 });
 
@@ -103,7 +103,7 @@ it('a counter does not grow when an owner whose disk has gone back to an earlier
   const copies = [one, two].map(({ copy }) => copy.stored());
   for (const [i, copy] of [one, two].entries()) {
     const mended = repairSiblings(copies[i] ?? earlier, copies[1 - i] ?? earlier, shared);
-    copy.copy.keep({ ...mended, siblings: withoutContinued(mended.siblings) }, shared);
+    copy.copy.keep({ ...mended, siblings: withoutSupersededSums(mended.siblings) }, shared);
     expect(copy.value).toBe(2);
   }
   expect(one.siblings.map(({ dot }) => dot)).toEqual(two.siblings.map(({ dot }) => dot));

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { DataType } from '../../core/kinds/version.ts';
+import type { CrdtType } from '../../core/kinds/version.ts';
 import { Name } from '../name.tsx';
 import { useOneStop } from '../one-stop.ts';
 import { Lines, Outcome, Text } from '../shared.tsx';
@@ -10,16 +10,16 @@ import { type Action, useAction } from '../use-poll.ts';
 import { type Address, type Seen, update } from './key-client.ts';
 import { noteOn, type Operation, textOfField, valueOfField } from './value-text.ts';
 
-export interface TypedValueProps {
+export interface CrdtValueProps {
   readonly address: Address;
-  readonly type: DataType;
+  readonly type: CrdtType;
   /** The operation that would create the current value. */
   readonly made: Operation;
   readonly seen: Seen;
   readonly changed: () => Promise<void>;
 }
 
-interface PartProps extends Pick<TypedValueProps, 'made'> {
+interface PartProps extends Pick<CrdtValueProps, 'made'> {
   /** The name under which unsaved text is kept. */
   readonly draftId: string;
   readonly action: Action;
@@ -28,7 +28,7 @@ interface PartProps extends Pick<TypedValueProps, 'made'> {
 }
 
 /** A counter, set or map (CRDT). Each click is one operation, which the store merges with concurrent ones. */
-export function TypedValue({ address, type, made, seen, changed }: TypedValueProps): VNode {
+export function CrdtValue({ address, type, made, seen, changed }: CrdtValueProps): VNode {
   const action = useAction();
   const apply: PartProps['apply'] = (operation, done, check) =>
     action.run(async () => {
@@ -48,11 +48,11 @@ export function TypedValue({ address, type, made, seen, changed }: TypedValuePro
   );
 }
 
-const PARTS: Readonly<Record<DataType, (props: PartProps) => VNode>> = { counter: Counter, set: Members, map: Fields };
+const PARTS: Readonly<Record<CrdtType, (props: PartProps) => VNode>> = { counter: Counter, set: Members, map: Fields };
 
 export const DATA_TYPES = Object.keys(PARTS);
 
-export const isDataType = (name: string): name is DataType => Object.hasOwn(PARTS, name);
+export const isDataType = (name: string): name is CrdtType => Object.hasOwn(PARTS, name);
 
 function Counter({ made, action, apply }: PartProps): VNode {
   const [step, setStep] = useState('1');

@@ -1,30 +1,30 @@
 import { z } from 'zod';
-import type { SiblingView } from '../coordinator/api.ts';
-import { TYPES } from '../core/kinds/typed/data-types.ts';
-import { DATA_TYPES, type DataType } from '../core/kinds/version.ts';
-import { StoreError } from '../errors.ts';
-import type { Edge } from './edge.ts';
-import type { Exchange } from './exchange.ts';
-import { operationBytesMax } from './http-limits.ts';
-import { answerRead, answerWrite } from './kv-answer.ts';
-import { checkWriteHeaders, needOf, readRequest, writeRequest } from './kv-routes.ts';
-import { badParameter, writeParameters } from './query-parameters.ts';
-import { badBody, readJson } from './request-body.ts';
-import { methodNotAllowed, type Route, type Router } from './request-runner.ts';
-import { addressAt, TYPES_PREFIX } from './request-target.ts';
-import { refuseConditionalWrite } from './write-condition.ts';
+import type { SiblingView } from '../../coordinator/api.ts';
+import { CRDT_RULES } from '../../core/kinds/crdt/crdt-rules.ts';
+import { CRDT_TYPES, type CrdtType } from '../../core/kinds/version.ts';
+import { StoreError } from '../../errors.ts';
+import type { Edge } from '../edge.ts';
+import type { Exchange } from '../exchange.ts';
+import { operationBytesMax } from '../http-limits.ts';
+import { answerRead, answerWrite } from '../kv-answer.ts';
+import { checkWriteHeaders, needOf, readRequest, writeRequest } from '../kv-routes.ts';
+import { badParameter, writeParameters } from '../query-parameters.ts';
+import { badBody, readJson } from '../request-body.ts';
+import { methodNotAllowed, type Route, type Router } from '../request-runner.ts';
+import { addressAt, TYPES_PREFIX } from '../request-target.ts';
+import { refuseConditionalWrite } from '../write-condition.ts';
 
 /** Every path below `/v1/types/`. */
-export function typesRoutes(edge: Edge): Router {
+export function crdtRoutes(edge: Edge): Router {
   return (exchange) => {
     const { method, path } = exchange;
     const slash = path.indexOf('/', TYPES_PREFIX.length);
     const name = path.slice(TYPES_PREFIX.length, slash);
-    const type = DATA_TYPES.find((known) => known === name);
+    const type = CRDT_TYPES.find((known) => known === name);
     if (type === undefined || slash < 0 || path.indexOf('/', slash + 1) < 0)
       throw new StoreError(
         'not-found',
-        `expected ${TYPES_PREFIX}TYPE/BUCKET/KEY with the type ${DATA_TYPES.join(', ')}`,
+        `expected ${TYPES_PREFIX}TYPE/BUCKET/KEY with the type ${CRDT_TYPES.join(', ')}`,
       );
     const route = (kind: 'read' | 'write', serve: typeof read): Route => ({
       needs: () => needOf(kind, addressAt(path, slash + 1)),
@@ -36,14 +36,14 @@ export function typesRoutes(edge: Edge): Router {
   };
 }
 
-async function read(edge: Edge, exchange: Exchange, type: DataType, at: number): Promise<void> {
+async function read(edge: Edge, exchange: Exchange, type: CrdtType, at: number): Promise<void> {
   const request = readRequest(edge, exchange, addressAt(exchange.path, at));
   if (request.dot !== undefined) throw badParameter('dot', 'is unknown here: there is one value');
   const result = await edge.api.keys.get(request);
   answerRead(edge, exchange, { ...result, siblings: ofType(result.siblings, type) });
 }
 
-async function change(edge: Edge, exchange: Exchange, type: DataType, at: number): Promise<void> {
+async function change(edge: Edge, exchange: Exchange, type: CrdtType, at: number): Promise<void> {
   const { bucket, key } = addressAt(exchange.path, at);
   const { headers } = exchange;
   const parameters = writeParameters(exchange.query, 'POST');
@@ -52,7 +52,7 @@ async function change(edge: Edge, exchange: Exchange, type: DataType, at: number
   if (headers.meta !== undefined)
     throw new StoreError('bad-header', `a ${type} has no metadata`, { field: `Quorate-Meta-${headers.meta[0]?.[0]}` });
   const sent = await readJson(edge, exchange, z.unknown(), operationBytesMax(edge.options.limits));
-  const change = { kind: 'operate', operation: { type, steps: TYPES[type].read(sent, badBody) } } as const;
+  const change = { kind: 'operate', operation: { type, steps: CRDT_RULES[type].read(sent, badBody) } } as const;
   const result = await edge.api.keys.write(
     writeRequest(edge, exchange, { bucket, key }, parameters, change, undefined),
   );
@@ -66,7 +66,7 @@ async function change(edge: Edge, exchange: Exchange, type: DataType, at: number
 }
 
 /** The one value of this type. Errors: wrong-type, if the key has only others. */
-function ofType(siblings: readonly SiblingView[], type: DataType): readonly SiblingView[] {
+function ofType(siblings: readonly SiblingView[], type: CrdtType): readonly SiblingView[] {
   const found = siblings.filter(({ merged }) => merged?.type === type);
   if (found.length > 0 || siblings.length === 0) return found;
   const held = siblings.map(({ merged }) => merged?.type ?? 'value');

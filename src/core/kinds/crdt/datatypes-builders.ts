@@ -6,11 +6,11 @@ import { checkReplaced, MissingVersions } from '../../causality/partial-containe
 import { NO_STAMP, type Stamp, stampAfter } from '../../causality/stamp.ts';
 import type { IsStable } from '../kind.ts';
 import { lastStamp, reduce, visible } from '../reduction.ts';
-import { withoutEndedParts } from './ended-parts.ts';
+import { applyOperation, type OperationContext } from './apply-operation.ts';
+import { withoutEndedParts } from './crdt-kind.ts';
+import { decodeEntries } from './entries.ts';
 import { mergedValues } from './merged-value.ts';
-import { type Operator, operate } from './operate.ts';
 import type { Operation, Step } from './operation.ts';
-import { decodeParts } from './parts.ts';
 import { mayContinue } from './sums.ts';
 
 export const increment = (by: number, field = ''): Step => ({ kind: 'increment', field, by });
@@ -46,7 +46,7 @@ export class TypedCopy {
   }
 
   /** The facts that a client learns from a read. */
-  read(): Pick<Operator, 'context' | 'sums'> {
+  read(): Pick<OperationContext, 'context' | 'sums'> {
     return { context: this.copy.filled().context, sums: mergedValues(this.siblings).flatMap(({ sums }) => sums) };
   }
 
@@ -56,13 +56,13 @@ export class TypedCopy {
   }
 
   /** Applies the operation, and returns what the other owners are sent. */
-  operate(operation: Operation, more: Partial<Operator> = {}): Sent {
+  operate(operation: Operation, more: Partial<OperationContext> = {}): Sent {
     const { copy, actor, nowMs } = this;
     const dot = this.nextDot();
     const stored = copy.stored();
     this.before = { stored, causalClock: copy.causalClock };
     this.lastStamp = stampAfter(Math.max(this.lastStamp, lastStamp(stored.siblings)) as Stamp, nowMs);
-    const { covered, added } = operate(stored.siblings, operation, {
+    const { covered, added } = applyOperation(stored.siblings, operation, {
       ...{ dot, nowMs, causalClock: copy.causalClock, context: undefined, expiresMs: undefined, receipt: undefined },
       sums: [],
       stamp: this.lastStamp,
@@ -110,7 +110,7 @@ export class TypedCopy {
 
   /** The first dot of the operation whose receipt has this fingerprint. */
   receiptOf(fingerprint: number): Dot | undefined {
-    for (const { sibling, list } of decodeParts(this.siblings).receipts) {
+    for (const { sibling, list } of decodeEntries(this.siblings).receipts) {
       const [receipt] = list.with(fingerprint);
       if (receipt !== undefined) return { actor: sibling.dot.actor, counter: receipt.counter };
     }

@@ -26,7 +26,7 @@ export interface MergedKey {
 let hasWarned = false;
 
 /** A program's handle on such a key. It sends nothing before a method is called. */
-export abstract class MergedHandle {
+export abstract class CrdtHandle {
   private isUsed = false;
 
   /** `name`: the call that has created it, for a warning. */
@@ -60,7 +60,7 @@ export abstract class MergedHandle {
 }
 
 /** A counter for concurrent increments. */
-export class Counter extends MergedHandle {
+export class Counter extends CrdtHandle {
   /** Adds an integer, which may be negative. Returns the sum, without concurrent increments at other nodes. */
   async increment(by = 1, options: OperationOptions = {}): Promise<number> {
     return jsonIn<number>(await this.key.operate({ increment: by }, options, true)) ?? 0;
@@ -73,7 +73,7 @@ export class Counter extends MergedHandle {
 }
 
 /** A set of strings. An element that one client adds while another one removes it stays (add wins). */
-export class TextSet extends MergedHandle {
+export class TextSet extends CrdtHandle {
   private readonly shown = new Shown();
 
   async add(members: string | Iterable<string>, options: OperationOptions = {}): Promise<void> {
@@ -125,7 +125,7 @@ type MembersOf<Held> = Held extends readonly (infer Member extends string)[]
   : never;
 
 /** Named fields, each merged on its own. `Fields`: their types, if a program knows them; a set is a list there. */
-export class FieldMap<Fields extends object = Record<string, unknown>> extends MergedHandle {
+export class FieldMap<Fields extends object = Record<string, unknown>> extends CrdtHandle {
   private readonly shown = new Shown();
 
   /** Changes fields: `{ name: 'Ada', visits: { increment: 1 }, tags: { add: ['x'], remove: ['y'] } }`. Removes as {@link TextSet.remove}. */

@@ -9,7 +9,7 @@ export type Fields = Readonly<Record<string, unknown>>;
 export type Fail = (path: string, reason: string) => Error;
 
 /** Returns the steps, removals first. `field`: the one that they change, in a map. Errors: what `fail` returns for the first invalid field. */
-export type ReadSteps = (sent: unknown, fail: Fail, field?: string) => readonly Step[];
+export type ParseSteps = (input: unknown, fail: Fail, field?: string) => readonly Step[];
 
 /** The maximum nesting of a value in a map: each level takes some of the reader's stack. */
 export const JSON_LEVELS_MAX = 100;
@@ -46,13 +46,13 @@ const registerSteps = operation('a value', ['assign'], ({ assign }, fail, field)
 });
 
 /** An object must be an operation. Otherwise a mistyped one would be stored as a value. */
-const fieldSteps: ReadSteps = (sent, fail, field = '') => {
+const fieldSteps: ParseSteps = (input, fail, field = '') => {
   const problem = textProblem(field);
   if (problem !== undefined) throw fail('', `the name: ${problem}`);
-  if (!isObject(sent)) return registerSteps({ assign: sent }, (_, reason) => fail('', reason), field);
-  if ('assign' in sent) return registerSteps(sent, fail, field);
-  if ('increment' in sent) return counterSteps(sent, fail, field);
-  if ('add' in sent || 'remove' in sent) return setSteps(sent, fail, field);
+  if (!isObject(input)) return registerSteps({ assign: input }, (_, reason) => fail('', reason), field);
+  if ('assign' in input) return registerSteps(input, fail, field);
+  if ('increment' in input) return counterSteps(input, fail, field);
+  if ('add' in input || 'remove' in input) return setSteps(input, fail, field);
   const forms = 'list, true, false, null, {"assign":...}, {"increment":...} or {"add":[...],"remove":[...]}';
   throw fail('', `expected a text, number, ${forms}`);
 };
@@ -62,42 +62,43 @@ function operation(
   what: string,
   known: readonly string[],
   read: (fields: Fields, fail: Fail, field: string) => readonly Step[],
-): ReadSteps {
-  return (sent, fail, field = '') => {
-    const found = sent === null ? 'null' : Array.isArray(sent) ? 'array' : typeof sent;
-    if (!isObject(sent)) throw fail('', `Invalid input: expected object, received ${found}`);
-    const steps = read(sent, fail, field);
-    for (const name in sent)
+): ParseSteps {
+  return (input, fail, field = '') => {
+    const found = input === null ? 'null' : Array.isArray(input) ? 'array' : typeof input;
+    if (!isObject(input)) throw fail('', `Invalid input: expected object, received ${found}`);
+    const steps = read(input, fail, field);
+    for (const name in input)
       if (!known.includes(name)) throw fail(name, `there is no such field: expected ${known.join(', ')}`);
     if (steps.length === 0) throw fail('', `expected ${what} to \`${known.join('` or `')}\``);
     return steps;
   };
 }
 
-const isObject = (sent: unknown): sent is Fields => typeof sent === 'object' && sent !== null && !Array.isArray(sent);
+const isObject = (input: unknown): input is Fields =>
+  typeof input === 'object' && input !== null && !Array.isArray(input);
 
 /** Stops at the first invalid text: a list of 1 MiB may have 500,000. */
-function textsIn(sent: unknown, name: string, fail: Fail): readonly string[] {
-  if (sent === undefined) return [];
-  if (!Array.isArray(sent)) throw fail(name, 'expected a list of texts');
-  for (const [at, one] of sent.entries()) {
+function textsIn(input: unknown, name: string, fail: Fail): readonly string[] {
+  if (input === undefined) return [];
+  if (!Array.isArray(input)) throw fail(name, 'expected a list of texts');
+  for (const [at, one] of input.entries()) {
     const problem = textProblem(one);
     if (problem !== undefined) throw fail(`${name}.${at}`, problem);
   }
-  return sent;
+  return input;
 }
 
 /** Why the text cannot be a member or the name of a field. Undefined if it can. */
-function textProblem(sent: unknown): string | undefined {
-  if (typeof sent !== 'string') return 'expected text';
-  if (!hasUtf8(sent)) return 'a lone surrogate is not valid UTF-8';
-  return Buffer.byteLength(sent) > KEY_BYTES_MAX ? `expected at most ${KEY_BYTES_MAX} bytes` : undefined;
+function textProblem(input: unknown): string | undefined {
+  if (typeof input !== 'string') return 'expected text';
+  if (!hasUtf8(input)) return 'a lone surrogate is not valid UTF-8';
+  return Buffer.byteLength(input) > KEY_BYTES_MAX ? `expected at most ${KEY_BYTES_MAX} bytes` : undefined;
 }
 
 /** MessagePack also brings bytes and infinite numbers. */
-function isJson(sent: unknown, levels: number): boolean {
-  if (typeof sent === 'number') return Number.isFinite(sent);
-  if (typeof sent !== 'object' || sent === null) return sent !== undefined;
-  if (levels === 0 || sent instanceof Uint8Array) return false;
-  return Object.values(sent).every((one) => isJson(one, levels - 1));
+function isJson(input: unknown, levels: number): boolean {
+  if (typeof input === 'number') return Number.isFinite(input);
+  if (typeof input !== 'object' || input === null) return input !== undefined;
+  if (levels === 0 || input instanceof Uint8Array) return false;
+  return Object.values(input).every((one) => isJson(one, levels - 1));
 }

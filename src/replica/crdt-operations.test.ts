@@ -6,9 +6,9 @@ import { type DotSet, dotSetOf, EMPTY_DOTS } from '../core/causality/dot-set.ts'
 import { NO_STAMP } from '../core/causality/stamp.ts';
 import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, objectKey, partition } from '../core/ids.ts';
+import { add, increment, remove } from '../core/kinds/crdt/datatypes-builders.ts';
+import type { Step } from '../core/kinds/crdt/operation.ts';
 import { reduce, visible } from '../core/kinds/reduction.ts';
-import { add, increment, remove } from '../core/kinds/typed/datatypes-builders.ts';
-import type { Step } from '../core/kinds/typed/operation.ts';
 import { headOf } from '../core/kinds/version.ts';
 import type { ForwardedWrite } from '../protocol.ts';
 import { clientWrite, plainVersions } from './replica-builders.ts';
@@ -130,6 +130,6 @@ it('operations are remembered as long by a node whose clock has been put back', 
 it('a delete takes sums of ended actors, and leaves their receipts', () => {
   const counted = apply({ ...change('counter', [increment(1)]), idempotencyKey: 'a' }, there, 1);
   const deleted = apply(deletion(floor(2, 1)), here, 1, counted.stored);
-  expect(deleted.stored.siblings.map(({ version }) => headOf(version).partOf)).toEqual(['counter', 'receipts']);
+  expect(deleted.stored.siblings.map(({ version }) => headOf(version).crdtTag)).toEqual(['counter', 'receipts']);
   expect(visible(deleted.stored.siblings, NO_STAMP, 0)).toEqual([]);
 });

@@ -1,22 +1,22 @@
 /** Counters, sets and maps from the shell: each command combines its options in one operation, and prints the resulting value as JSON. */
 import type { Command } from 'commander';
-import type { PutOptions, ReadOptions } from '../client/call-options.ts';
-import { TYPES } from '../core/kinds/typed/data-types.ts';
-import type { DataType } from '../core/kinds/version.ts';
-import { EXIT, type ExitWith } from './exit-codes.ts';
-import { expecting, levelFrom, timeoutMs, ttl } from './option-values.ts';
-import { clientOf, remote, type UrlOptions } from './remote-command.ts';
-import { forTerminal, print, say } from './terminal.ts';
+import type { PutOptions, ReadOptions } from '../../client/call-options.ts';
+import { CRDT_RULES } from '../../core/kinds/crdt/crdt-rules.ts';
+import type { CrdtType } from '../../core/kinds/version.ts';
+import { EXIT, type ExitWith } from '../exit-codes.ts';
+import { expecting, levelFrom, timeoutMs, ttl } from '../option-values.ts';
+import { clientOf, remote, type UrlOptions } from '../remote-command.ts';
+import { forTerminal, print, say } from '../terminal.ts';
 
-interface TypeOptions
+interface CrdtOptions
   extends UrlOptions,
     Pick<ReadOptions, 'r'>,
     Pick<PutOptions, 'w' | 'ttl' | 'expires' | 'idempotencyKey'> {
   readonly timeout?: number | undefined;
 }
 
-export function addDataTypeCommands(program: Command, exitWith: ExitWith): void {
-  const add = (type: DataType, description: string, options: (command: Command) => Command): void => {
+export function addCrdtCommands(program: Command, exitWith: ExitWith): void {
+  const add = (type: CrdtType, description: string, options: (command: Command) => Command): void => {
     options(remote(program, type, description).arguments('<bucket> <key>'))
       .option('--r <level>', 'replicas that must respond to a read', levelFrom(1))
       .option('--w <level>', 'replicas that must acknowledge a change', levelFrom(1))
@@ -25,7 +25,7 @@ export function addDataTypeCommands(program: Command, exitWith: ExitWith): void 
       .option('--idempotency-key <name>', 'a name for this change: retries with the same name are applied once')
       .option('--timeout <duration>', "the request's deadline", timeoutMs)
       .action(
-        exitWith((bucket: string, key: string, options: TypeOptions, command: Command) => {
+        exitWith((bucket: string, key: string, options: CrdtOptions, command: Command) => {
           const { url, r, timeout, w, ttl, expires, idempotencyKey, ...operation } = options;
           const ofChange = { w, ttl, expires, idempotencyKey };
           const isChange = Object.keys(operation).length > 0;
@@ -50,7 +50,7 @@ export function addDataTypeCommands(program: Command, exitWith: ExitWith): void 
   );
 }
 
-async function read(type: DataType, bucket: string, key: string, { url, r, timeout }: TypeOptions): Promise<number> {
+async function read(type: CrdtType, bucket: string, key: string, { url, r, timeout }: CrdtOptions): Promise<number> {
   const result = await clientOf({ url }).merged(type, bucket, key).get({ r, timeoutMs: timeout });
   if (result.kind === 'value') return show(result.text());
   say(`${bucket}/${key} does not exist`);
@@ -59,15 +59,15 @@ async function read(type: DataType, bucket: string, key: string, { url, r, timeo
 
 /** `operation`: the options that define the change. They have the names of its fields. */
 async function change(
-  type: DataType,
+  type: CrdtType,
   bucket: string,
   key: string,
   operation: object,
-  { url, timeout, ...options }: TypeOptions,
+  { url, timeout, ...options }: CrdtOptions,
 ): Promise<number> {
   const merged = clientOf({ url }).merged(type, bucket, key);
   const result = await merged.operate(operation, { ...options, timeoutMs: timeout }, true);
-  return show(result.kind === 'value' ? result.text() : TYPES[type].empty);
+  return show(result.kind === 'value' ? result.text() : CRDT_RULES[type].empty);
 }
 
 async function show(json: string): Promise<number> {

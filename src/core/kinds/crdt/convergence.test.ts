@@ -4,10 +4,10 @@ import { runs } from '../../../../test/times.ts';
 import { actor, floor } from '../../causality/causality-builders.ts';
 import { actorGrant, type Dot } from '../../causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, equalDotSets, hasDot, union } from '../../causality/dot-set.ts';
+import type { OperationContext } from './apply-operation.ts';
 import { add, assign, increment, remove, type Sent, TypedCopy } from './datatypes-builders.ts';
-import type { Operator } from './operate.ts';
+import { decodeEntries } from './entries.ts';
 import type { Step } from './operation.ts';
-import { decodeParts } from './parts.ts';
 
 const OWNERS = 3;
 const MEMBERS = ['a', 'b', 'c'];
@@ -138,7 +138,7 @@ class Counting {
     this.removals.push({ seen, dots: this.operate(copy, remove(undefined, this.field), read) });
   }
 
-  private operate(copy: TypedCopy, step: Step, more?: Partial<Operator>): readonly Dot[] {
+  private operate(copy: TypedCopy, step: Step, more?: Partial<OperationContext>): readonly Dot[] {
     const sent = copy.operate({ type: this.isInMap ? 'map' : 'counter', steps: [step] }, more);
     this.owners.send(copy, sent);
     return sent.dots;
@@ -270,7 +270,7 @@ describe('set and map', () => {
     owners.settle();
     for (const copy of owners.copies) expect(copy.value).toEqual({ name: 'Ada', tags: ['new'], visits: 1 });
     one.dropEnded();
-    expect(decodeParts(one.siblings).parts).toHaveLength(3);
+    expect(decodeEntries(one.siblings).entries).toHaveLength(3);
   });
 });
 

@@ -7,10 +7,10 @@ import type { Actor } from '../../causality/dot.ts';
 import { EMPTY_DOTS } from '../../causality/dot-set.ts';
 import { difference, LONG } from '../../causality/sibling-list.ts';
 import type { Stamp } from '../../causality/stamp.ts';
+import { applyOperation, type OperationContext, type OperationDelta } from './apply-operation.ts';
 import { add, assign, increment, remove } from './datatypes-builders.ts';
-import { type Operated, type Operator, operate } from './operate.ts';
+import { affectedBy, moveIndex } from './entry-index.ts';
 import type { Operation, Step } from './operation.ts';
-import { concernedBy, moveIndex } from './part-index.ts';
 
 interface Change {
   readonly by: Actor;
@@ -39,7 +39,7 @@ const changes = fc.array(
   { maxLength: 30 },
 );
 
-const outcome = (run: () => Operated): unknown => {
+const outcome = (run: () => OperationDelta): unknown => {
   try {
     return run();
   } catch (error) {
@@ -56,7 +56,7 @@ it('finds all that decides what an operation changes', () => {
       let nowMs = 0;
       const change = ({ by, steps, ttlMs, repeats }: Change): void => {
         const operation: Operation = { type: 'map', steps };
-        const operator: Operator = {
+        const operator: OperationContext = {
           dot: { actor: by, counter: count },
           ...{ stamp: (++nowMs * 1024) as Stamp, nowMs, causalClock: EMPTY_DOTS, context: undefined, sums: [] },
           expiresMs: ttlMs === undefined ? undefined : nowMs + ttlMs,
@@ -64,14 +64,14 @@ it('finds all that decides what an operation changes', () => {
           receipt: repeats ? { fingerprint: count, digest: 0, expiresMs: 1e6 } : undefined,
         };
         const { siblings } = container;
-        const concerned = concernedBy(siblings, operation, nowMs, ttlMs !== undefined);
-        const whole = outcome(() => operate(siblings, operation, operator));
+        const concerned = affectedBy(siblings, operation, nowMs, ttlMs !== undefined);
+        const whole = outcome(() => applyOperation(siblings, operation, operator));
         if (concerned !== undefined) {
           found++;
-          expect(outcome(() => operate(concerned.siblings, operation, operator))).toEqual(whole);
+          expect(outcome(() => applyOperation(concerned.siblings, operation, operator))).toEqual(whole);
         }
         if (typeof whole === 'string') return;
-        const { covered, added } = whole as Operated;
+        const { covered, added } = whole as OperationDelta;
         const next = replaceCovered(container, EMPTY_DOTS, covered, added);
         moveIndex(siblings, next.siblings, difference(siblings, next.siblings));
         container = next;
