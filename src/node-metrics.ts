@@ -177,7 +177,7 @@ export function registerNodeMetrics(
   total(
     'retired_actors',
     'Entries of earlier starts that were folded into one in the causal clocks',
-    () => node.recovery.folded,
+    () => node.recovery.pruned,
   );
   total(
     'ended_actor_refusals',

@@ -215,7 +215,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
   const digest = clockDigest(ports.hash64);
   const contents = new ContentChecks({ self, replicas, clock, logger, currentView });
   const limits = ports.exchange ?? SYNC_LIMITS;
-  const life = new ByteReader(random.bytes(4)).u32();
+  const runId = new ByteReader(random.bytes(4)).u32();
   const hints = new HintStore(store, clock, config.limits.hintBytes, logger, (...change) =>
     fallback.hintChanged(...change),
   );
@@ -240,7 +240,13 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     lookMs: ports.retirementMs,
   });
   const checkStart = (write: ReplicateRequest): void => recovery.check(write);
-  const admit = admission({ ownership: replicas.ownership, permissions, store, checkStart, currentView });
+  const admit = admission({
+    ownership: replicas.ownership,
+    permissions,
+    store,
+    checkIncarnation: checkStart,
+    currentView,
+  });
   const histories = new KeyHistories();
   const acceptors = new Acceptors({ replicas, store, promises, histories, stamps, permissions, admit, currentView });
   const takeIn = writeIngester({ replicas, store, admit, permissions });
@@ -282,12 +288,12 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
           clock,
           admit,
           digest,
-          life,
+          runId,
           limits,
           contents,
           inSync,
           retirements: () => membership.view?.state.retirements.values() ?? [],
-          isGranted: () => permissions.actor !== undefined,
+          hasIncarnation: () => permissions.actor !== undefined,
           noteInSync: (peer) => antiEntropy.noteInSync(peer),
         }),
       ]),

@@ -38,7 +38,10 @@ const dot: fc.Arbitrary<Dot> = fc
     grant: fc.integer({ min: 1, max: 1e9 }),
     counter: fc.integer({ min: 1, max: 9 }),
   })
-  .map(({ member, grant, counter }) => ({ actor: actorOf(memberNumber(member), logIndex(grant)), counter }));
+  .map(({ member, grant: incarnation, counter }) => ({
+    actor: actorOf(memberNumber(member), logIndex(incarnation)),
+    counter,
+  }));
 const dots = fc.array(dot, { maxLength: 5 });
 const bytes = fc.uint8Array({ minLength: 1, maxLength: 20 }).map((array) => Buffer.from(array));
 const container: fc.Arbitrary<Container> = fc

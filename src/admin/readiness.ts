@@ -5,7 +5,7 @@ import { byEntry } from '../core/cluster/processes.ts';
 import { type NodeId, partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import { COMPARES, NO_GRANT } from '../membership/permissions.ts';
+import { COMPARES, NO_INCARNATION } from '../membership/permissions.ts';
 import type { CatchUpView, DrainView, HintsView } from './api.ts';
 import { byNumber, defaultLevels, hasQuorum, named, type Reach } from './seen-members.ts';
 import { problemsOf, type Viewpoint } from './troubles.ts';
@@ -36,7 +36,7 @@ export class Readiness {
     const { node, membership, members } = this.here;
     const view = node.currentView();
     if (view === undefined) return membership.whyNoView;
-    if (!membership.permissions.mayRead) return NO_GRANT;
+    if (!membership.permissions.mayRead) return NO_INCARNATION;
     if (view.partitionsOf(node.self).some((partition) => membership.catchUp.isOpen(partition)))
       return `this node ${COMPARES}`;
     const index = this.partitionWithoutQuorum(view);
@@ -144,8 +144,8 @@ export class Readiness {
     const { node, members } = this.here;
     const entry = byEntry(state.members).find((processes) => processes.some(({ id }) => id === node.self)) ?? [];
     return entry.filter((member) => {
-      const { isUp, hasGrant, condition } = members.see(member);
-      return member.id === node.self || (isUp && hasGrant && !condition.isCatchingUp && !condition.mayCoordinate);
+      const { isUp, hasIncarnation, condition } = members.see(member);
+      return member.id === node.self || (isUp && hasIncarnation && !condition.isCatchingUp && !condition.mayCoordinate);
     });
   }
 }

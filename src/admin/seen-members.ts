@@ -17,7 +17,7 @@ export interface SeenMember {
   readonly isUp: boolean;
   readonly condition: Condition;
   /** Whether it has a grant, and so may create dots for writes. */
-  readonly hasGrant: boolean;
+  readonly hasIncarnation: boolean;
   /** The first release that this node is compatible with, if the member runs an older one. */
   readonly needs?: string | undefined;
   /** Whether it runs without its last data folder, and has not rejoined the cluster. */
@@ -50,13 +50,13 @@ export class SeenMembers implements Reach {
       // A draining node still coordinates requests that it receives.
       const condition = { ...this.membership.condition, mayCoordinate: permissions.isWhole };
       const seen = store.stalled ? 'stalled' : 'up';
-      const hasGrant = permissions.actor !== undefined;
+      const hasIncarnation = permissions.actor !== undefined;
       return {
         member,
         seen,
         isUp: true,
         condition,
-        hasGrant,
+        hasIncarnation,
         hasLostFolder: false,
         clockLeadMs: peerClocks.leadMs,
       };
@@ -67,8 +67,8 @@ export class SeenMembers implements Reach {
     const needs = this.membership.releaseNeededBy(member.id);
     const hasLostFolder = !isUp && this.membership.hasLostFolder(member.id);
     const clockLeadMs = peerClocks.leadOf(member.id);
-    const hasGrant = !condition.awaitsGrant;
-    return { member, seen, isUp, condition, hasGrant, needs, hasLostFolder, clockLeadMs };
+    const hasIncarnation = !condition.awaitsIncarnation;
+    return { member, seen, isUp, condition, hasIncarnation, needs, hasLostFolder, clockLeadMs };
   }
 
   /** `seenAs` in `/v1/cluster`. It is stricter than {@link SeenMember.seen}: a node that is up, but stalled or flapping, is shown as suspect. */
@@ -82,7 +82,7 @@ export class SeenMembers implements Reach {
   mayAnswer(id: NodeId): boolean {
     const { self, detector, clock, permissions } = this.needs;
     if (id === self) return permissions.mayRead;
-    return detector.isUp(id, clock.monotonicMs()) && detector.conditionOf(id).awaitsGrant !== true;
+    return detector.isUp(id, clock.monotonicMs()) && detector.conditionOf(id).awaitsIncarnation !== true;
   }
 
   mayCoordinate(id: NodeId): boolean {
@@ -91,8 +91,8 @@ export class SeenMembers implements Reach {
   }
 
   /** Whether the member is unreachable, or lacks data that others have. False for a member that has not started yet. */
-  readonly isAway = ({ id, grant }: Member): boolean =>
-    !this.mayCoordinate(id) && (grant !== 0 || id === this.needs.self);
+  readonly isAway = ({ id, grant: incarnation }: Member): boolean =>
+    !this.mayCoordinate(id) && (incarnation !== 0 || id === this.needs.self);
 
   get zone(): string {
     return zoneHere(this.needs, requireView(this.needs));

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { createCommand, grantCommand, History, n1 } from '../core/cluster/cluster-builders.ts';
+import { createCommand, History, incarnationCommand, n1 } from '../core/cluster/cluster-builders.ts';
 import type { PartitionOwners } from '../core/cluster/cluster-state.ts';
 import { epoch, memberNumber, type NodeId, nodeId, partition } from '../core/ids.ts';
 import type { Transfer } from './api.ts';
@@ -7,7 +7,7 @@ import { type IncomingTransfer, type NodeReports, transfersOf } from './transfer
 
 const n4 = nodeId('n4');
 const numbers = (...members: readonly number[]) => members.map(memberNumber);
-const { present } = new History(createCommand(), grantCommand('a', []));
+const { present } = new History(createCommand(), incarnationCommand('a', []));
 const [first] = present.members;
 
 /** The transfers shown for one partition with 100 bytes, in a cluster of n1 to n4. */

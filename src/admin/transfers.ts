@@ -143,7 +143,9 @@ export function transfersOf(
 ): readonly Transfer[] {
   const ids = new Map(state.members.map(({ number, id }) => [number, id]));
   const named = (members: readonly MemberNumber[]): readonly NodeId[] => members.flatMap((one) => ids.get(one) ?? []);
-  const absent = state.members.filter(({ state, grant }) => state === 'joining' && grant === 0).map(({ id }) => id);
+  const absent = state.members
+    .filter(({ state, grant: incarnation }) => state === 'joining' && incarnation === 0)
+    .map(({ id }) => id);
   const givenUp = state.members.filter((member) => member.state === 'down').map(({ number }) => number);
   return state.ownership.flatMap((owners, index) => {
     const partition = partitionAt(index);

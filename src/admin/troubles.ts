@@ -159,7 +159,7 @@ const PASSING: Kinds<SeenMember> = {
     action: () => 'Wait. `quorate status --wait` shows the progress',
   },
   'without-grant': {
-    holds: ({ member, isUp, hasGrant }) => member.state !== 'down' && isUp && !hasGrant,
+    holds: ({ member, isUp, hasIncarnation }) => member.state !== 'down' && isUp && !hasIncarnation,
     problem: (id) => `${id} has no grant of the metadata group yet`,
     action: () => 'Wait. The leader of the metadata group gives it one, as soon as there is a leader',
   },
@@ -283,7 +283,7 @@ const isOneOfSeveral = (id: NodeId, { state }: MembershipView): boolean =>
   byEntry(state.members).some((nodes) => nodes.length > 1 && nodes.some((node) => node.id === id));
 
 /** Whether the member comes from a backup of the cluster, and has not started with a data folder yet. */
-const isRestored = ({ grant, store }: Member): boolean => grant !== 0 && store === '';
+const isRestored = ({ grant: incarnation, store }: Member): boolean => incarnation !== 0 && store === '';
 const isLate = ({ loopDelayMs = 0 }: Condition): boolean => loopDelayMs > 0;
 const isSlow = ({ slowWritesMs = 0, loopDelayMs = 0 }: Condition): boolean => slowWritesMs + loopDelayMs > 0;
 

@@ -1,6 +1,6 @@
 import { DecodeError } from '../core/bytes.ts';
 import { decodeContainer } from '../core/causality/container.ts';
-import { actorGrant, type Dot } from '../core/causality/dot.ts';
+import { actorIncarnation, type Dot } from '../core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, hasDot } from '../core/causality/dot-set.ts';
 import type { Partition } from '../core/ids.ts';
 import { FatalError, StoreError } from '../errors.ts';
@@ -180,7 +180,7 @@ export class BackupVerifier implements Contents {
   }
 
   private note(dots: readonly Pick<Dot, 'actor'>[]): void {
-    for (const { actor } of dots) this.highestGrant = Math.max(this.highestGrant, actorGrant(actor));
+    for (const { actor } of dots) this.highestGrant = Math.max(this.highestGrant, actorIncarnation(actor));
   }
 }
 

@@ -32,9 +32,9 @@ export async function receiveBackup(
   const table = new BackupTable(state, checksum32);
   const marks = await received(chunks, table, checksum32, steps.received);
   const check = await readThrough(table, steps.readBack);
-  const { objects, highestGrant } = check;
+  const { objects, highestGrant: highestIncarnation } = check;
   const sent = marks.find(({ key }) => key === BACKUP)?.value ?? new Uint8Array(0);
-  const facts = { ...decodeFacts(sent), objects, highestGrant };
+  const facts = { ...decodeFacts(sent), objects, highestGrant: highestIncarnation };
   table.putMeta([...marks, { key: BACKUP, value: encodeFacts(facts) }]);
   await table.flush();
   return facts;

@@ -165,7 +165,8 @@ describe('a cluster that is restored from backups', () => {
     const late = await backupOf(cluster, 'n2');
     expect(late.facts.highestGrant).toBeGreaterThan(early.facts.highestGrant);
     await restoreAll([early, late]);
-    for (const { grant } of stateOf('n3')?.members ?? []) expect(grant).toBeGreaterThan(late.facts.highestGrant);
+    for (const { grant: incarnation } of stateOf('n3')?.members ?? [])
+      expect(incarnation).toBeGreaterThan(late.facts.highestGrant);
     expect(await read('n3', 'k')).toEqual(['later']);
   });
 

@@ -6,7 +6,7 @@ import { FatalError } from '../errors.ts';
 import type { Logger, PeerKey } from '../ports.ts';
 import { LeftFolder } from '../recovery/left-folder.ts';
 import { askWhoIsThere } from '../rpc/ask-who-is-there.ts';
-import { INCARNATION_BYTES, UNAFFILIATED } from '../rpc/handshake.ts';
+import { RUN_ID_BYTES, UNAFFILIATED } from '../rpc/handshake.ts';
 import { blamingFolder, openStoreFolder } from '../storage/store-folder.ts';
 import { readClusterSecret } from '../system/cluster-secret.ts';
 import { loadHashes } from '../system/hash.ts';
@@ -60,7 +60,7 @@ async function checkMajorityIsLost({ identity, state }: LeftFolder, keys: readon
   const { cluster, node } = identity;
   const { clusterId } = state;
   const affiliation = { clusterId, recoveries: identity.recoveries ?? [] };
-  const incarnation = systemRandom().bytes(INCARNATION_BYTES);
+  const incarnation = systemRandom().bytes(RUN_ID_BYTES);
   const self = { cluster, node, incarnation, ...UNAFFILIATED, affiliation };
   const asker = { self, clock: systemClock, keys, isClosed: keys.length > 0 };
   const voters = state.members.filter(({ raft }) => state.metadata.voters.includes(raft));

@@ -134,13 +134,13 @@ describe('a process that has forgotten a write of its own', () => {
     const keys = Array.from({ length: 20 }, (_, i) => `k${i}`);
     const one = keys[0] ?? never();
     const other = keys.find((key) => partitionOf(key) !== partitionOf(one)) ?? never();
-    const grants = () => memberOf('n2')?.starts.length ?? 0;
-    const had = grants();
+    const incarnations = () => memberOf('n2')?.starts.length ?? 0;
+    const had = incarnations();
     forgets('n2', one, 1000);
     forgets('n2', other, 1000);
-    await cluster.until(() => grants() > had, 'a grant');
+    await cluster.until(() => incarnations() > had, 'a grant');
     await cluster.pass(1000);
-    expect(grants()).toBe(had + 1);
+    expect(incarnations()).toBe(had + 1);
     await whole('n2');
     expect(memberOf('n2')?.raft).toBe(raft);
   });

@@ -9,8 +9,8 @@ import { applyCommand } from '../core/cluster/apply-command.ts';
 import {
   bucketCommand,
   createCommand,
-  grantCommand,
   History,
+  incarnationCommand,
   retireCommand,
   settingsCommand,
 } from '../core/cluster/cluster-builders.ts';
@@ -22,8 +22,8 @@ import { COMMAND_BYTES_MAX, decodeCommand, decodeState, encodeCommand, encodeSta
 
 const commands: readonly Command[] = [
   createCommand(),
-  grantCommand('a', []),
-  grantCommand('b', ['a']),
+  incarnationCommand('a', []),
+  incarnationCommand('b', ['a']),
   settingsCommand(1, { r: 'one', durability: 'os' }, 'b'),
   bucketCommand(2, 'b', { w: 3, conflict: 'siblings', valueBytes: 7 }, 'b'),
   bucketCommand(3, 'c', {}, 'b'),
@@ -60,7 +60,7 @@ describe('commands as bytes', () => {
   });
 
   it('of 0.1.0 have no protocol version', () => {
-    const { protocol, ...earlier } = grantCommand('a', []);
+    const { protocol, ...earlier } = incarnationCommand('a', []);
     expect(decodeCommand(pack(earlier))).toEqual({ ...earlier, protocol: 0 });
   });
 
@@ -98,7 +98,7 @@ describe('commands as bytes', () => {
     ['a floor of nothing', { ...retireCommand(1, 0, dots()), entries: Buffer.of(0) }],
     ['a short secret', createCommand({ secret: new Uint8Array(31) })],
     ['a member without a number', { ...createCommand(), members: [{ ...createCommand().members[0], number: 0 }] }],
-    ['a port out of range', grantCommand('a', [], { addresses: { host: 'h', http: 70_000, rpc: 1 } })],
+    ['a port out of range', incarnationCommand('a', [], { addresses: { host: 'h', http: 70_000, rpc: 1 } })],
   ])('are not decoded from %s', (_, value) => {
     expect(() => decodeCommand(pack(value))).toThrow(DecodeError);
   });

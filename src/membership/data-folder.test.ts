@@ -2,7 +2,7 @@ import { pack, unpack } from 'msgpackr';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { TestDisk } from '../../test/faulty-ports.ts';
 import { applyCommand } from '../core/cluster/apply-command.ts';
-import { createCommand, grantCommand, History } from '../core/cluster/cluster-builders.ts';
+import { createCommand, History, incarnationCommand } from '../core/cluster/cluster-builders.ts';
 import { logIndex, nodeId, term } from '../core/ids.ts';
 import { foundingState, raftId } from '../core/raft/types.ts';
 import { FatalError } from '../errors.ts';
@@ -98,7 +98,7 @@ describe('a data folder of an earlier release', () => {
     disk.store.applyMeta([{ key: 'identity', value: pack({ ...expected, format: 1, store: 's' }) }]);
     const storage = new RaftStorage(disk.store);
     storage.create(foundingState({ voters: [raftId(1)], outgoing: [], learners: [] }, new Uint8Array(0)));
-    const entries = [createCommand(), grantCommand('a', [])].map((command, i) => {
+    const entries = [createCommand(), incarnationCommand('a', [])].map((command, i) => {
       return { index: logIndex(i + 2), term: term(2), data: encodeCommand(command) };
     });
     const hardState = { term: term(2), vote: undefined, commit: logIndex(commit) };
@@ -147,14 +147,14 @@ describe('the record of starts', () => {
   it('names the start that has the grant, and every attempt since', async () => {
     const first = await begin();
     expect(first.attempts).toEqual([]);
-    await folderOn(disk).granted(first.start, logIndex(3));
+    await folderOn(disk).recordIncarnation(first.start, logIndex(3));
     await restart();
     const second = await begin();
     await restart();
     const third = await begin();
     expect(second.attempts).toEqual([first.start]);
     expect(third.attempts).toEqual([first.start, second.start]);
-    await folderOn(disk).granted(third.start, logIndex(4));
+    await folderOn(disk).recordIncarnation(third.start, logIndex(4));
     await restart();
     expect((await begin()).attempts).toEqual([third.start]);
   });
@@ -162,9 +162,9 @@ describe('the record of starts', () => {
   it('knows its own starts that never got a grant, however late a log names one of them', async () => {
     const lost = await begin();
     const second = await begin();
-    await folderOn(disk).granted(second.start, logIndex(3));
+    await folderOn(disk).recordIncarnation(second.start, logIndex(3));
     const third = await begin();
-    await folderOn(disk).granted(third.start, logIndex(4));
+    await folderOn(disk).recordIncarnation(third.start, logIndex(4));
     await restart();
     const folder = folderOn(disk);
     for (const { start } of [lost, second, third]) expect(folder.isBehind(logIndex(9), start)).toBe(false);
@@ -174,7 +174,7 @@ describe('the record of starts', () => {
   it('earns the node a grant though it crashed during the one before, but not with an older copy of the folder', async () => {
     const history = new History(createCommand());
     const ask = ({ start, attempts }: Awaited<ReturnType<typeof begin>>) =>
-      history.apply(grantCommand(start, attempts)).kind;
+      history.apply(incarnationCommand(start, attempts)).kind;
     expect(ask(await begin())).toBe('granted');
     const copy = disk;
     disk = await afterPowerCut(disk);
@@ -186,12 +186,12 @@ describe('the record of starts', () => {
 
   it('still holds the start that has the grant after a thousand restarts without a metadata leader', async () => {
     const first = await begin();
-    await folderOn(disk).granted(first.start, logIndex(3));
+    await folderOn(disk).recordIncarnation(first.start, logIndex(3));
     for (let i = 0; i < 1000; i++) await begin();
     const last = await begin();
     expect(last.attempts.length).toBeLessThanOrEqual(256);
-    const { state } = new History(createCommand(), grantCommand(first.start, []));
-    const { result } = applyCommand(state, grantCommand(last.start, last.attempts), logIndex(9));
+    const { state } = new History(createCommand(), incarnationCommand(first.start, []));
+    const { result } = applyCommand(state, incarnationCommand(last.start, last.attempts), logIndex(9));
     expect(result.kind).toBe('granted');
   });
 });

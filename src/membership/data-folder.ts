@@ -198,7 +198,7 @@ export class DataFolder {
     return changes;
   }
 
-  /** Records a new start, durably, before any other node is told. `attempts`: see GrantCommand. */
+  /** Records a new start, durably, before any other node is told. `attempts`: see IncarnationCommand. */
   async beginStart(): Promise<{ readonly start: string; readonly attempts: readonly string[] }> {
     const start = nonce(this.needs.random);
     const { attempts: earlier } = this.starts;
@@ -209,16 +209,16 @@ export class DataFolder {
   }
 
   /** Records that the start got its grant, so no earlier one can get any. */
-  async granted(start: string, grant: LogIndex): Promise<void> {
+  async recordIncarnation(start: string, incarnation: LogIndex): Promise<void> {
     const { attempts, former = [] } = this.starts;
     const ended = [...former, ...attempts.filter((attempt) => attempt !== start)];
-    await this.keepStarts({ grant, attempts: [start], former: ended.slice(-ATTEMPTS_MAX) });
+    await this.keepStarts({ grant: incarnation, attempts: [start], former: ended.slice(-ATTEMPTS_MAX) });
   }
 
   /** Whether this folder is an older copy, given the latest grant of its node and the start that got it. */
-  isBehind(grant: LogIndex, start: string): boolean {
+  isBehind(incarnation: LogIndex, start: string): boolean {
     const { grant: known, attempts, former = [] } = this.starts;
-    return grant > known && !attempts.includes(start) && !former.includes(start);
+    return incarnation > known && !attempts.includes(start) && !former.includes(start);
   }
 
   private async keepStarts(starts: Starts): Promise<void> {

@@ -31,7 +31,7 @@ export interface Condition {
   /** Its data folder lacks data that it has yet to fetch. */
   readonly isCatchingUp?: boolean;
   /** It serves no reads yet, because it has no grant. */
-  readonly awaitsGrant?: boolean;
+  readonly awaitsIncarnation?: boolean;
   /** Its process has not yet seen the default quorums of all partitions: writes that it would coordinate may fail. */
   readonly lacksQuorums?: boolean;
   /** As `Store.slowWritesMs`. */

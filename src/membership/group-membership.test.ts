@@ -63,7 +63,7 @@ describe('a node that loses its place in the metadata group while its grant is f
   });
 
   it('joins again while it runs, and does not write under that grant', async () => {
-    await untilGrantedAndNotFlushed(() => membershipOf('n2').forgot(partition(0)));
+    await untilGrantedAndNotFlushed(() => membershipOf('n2').onLostWrite(partition(0)));
     await loseLog();
     expect(isGranted()).toBe(false);
     cluster.disk('n2').release();

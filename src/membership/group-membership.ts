@@ -21,7 +21,7 @@ import type { Calls } from '../rpc/calls.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import { CatchUp } from './catch-up.ts';
 import { DataFolder } from './data-folder.ts';
-import { type Granted, obtainGrant } from './grant.ts';
+import { type Incarnation, requestIncarnation } from './incarnation.ts';
 import { introductionHandler } from './introduction.ts';
 import { creationCommand, type JoinNeeds, joinCluster, type Obstacle } from './join-cluster.ts';
 import { LatestFolder, latestStartHandler } from './latest-folder.ts';
@@ -69,7 +69,7 @@ export interface GroupMembershipOptions extends MembershipOptions {
   /** Whether the node is up, and not about to stop. */
   readonly mayLead: (node: NodeId) => boolean;
   /** Undefined: the data folder is abandoned, and the grant with it. All partitions must catch up. */
-  readonly onGrant: (granted: Granted | undefined) => void;
+  readonly onIncarnation: (incarnation: Incarnation | undefined) => void;
 }
 
 /**
@@ -85,12 +85,12 @@ export class GroupMembership {
   /** Whether the group must not take part: the data folder may not be the latest. */
   private isWaiting = false;
   private isJoining = false;
-  private isRegranting = false;
+  private isRenewing = false;
   private isStopped = false;
   /** Whether this process has waited for admission. */
   private isNewcomer = false;
   /** Whether this process has had a grant. Its folder was the latest then, and nothing was retired without it since. */
-  private wasGranted = false;
+  private hadIncarnation = false;
   /** Whether this node was leaving in the latest cluster state, and handed over its partitions. */
   private isLeaving = false;
   /** Set while the node waits for admission: the command that admits it, or why that is not possible yet. */
@@ -173,16 +173,16 @@ export class GroupMembership {
   }
 
   /** Requests another grant for the running process, which has lost writes that it made under the present one. */
-  async regrant(): Promise<void> {
+  async renewIncarnation(): Promise<void> {
     const { current: group, needs } = this;
-    if (group === undefined || needs === undefined || this.isJoining || this.isRegranting) return;
-    this.isRegranting = true;
+    if (group === undefined || needs === undefined || this.isJoining || this.isRenewing) return;
+    this.isRenewing = true;
     try {
-      const granted = await obtainGrant(needs, group);
-      if (granted !== undefined) this.options.onGrant(granted);
+      const incarnation = await requestIncarnation(needs, group);
+      if (incarnation !== undefined) this.options.onIncarnation(incarnation);
       else if (!group.isStopped) this.joinAgain();
     } finally {
-      this.isRegranting = false;
+      this.isRenewing = false;
     }
   }
 
@@ -195,7 +195,7 @@ export class GroupMembership {
 
   /** Returns false if the data folder is not the latest, or has lost what was acknowledged from it. */
   private async joinOnce(needs: JoinNeeds): Promise<boolean> {
-    const { store, onAffiliation, onGrant, onFatal } = this.options;
+    const { store, onAffiliation, onIncarnation, onFatal } = this.options;
     const storage = new RaftStorage(store);
     const stored = storage.load();
     const state = stored ?? (await this.initialState(needs, storage));
@@ -208,10 +208,10 @@ export class GroupMembership {
     if (group.isStopped) return this.isStopped;
     group.start();
     if (this.isNewcomer) await this.meetOthers(group);
-    const granted = await this.firstGrant(needs, group, latest);
-    if (granted === undefined) return this.isStopped;
-    this.wasGranted = true;
-    onGrant(granted);
+    const incarnation = await this.firstIncarnation(needs, group, latest);
+    if (incarnation === undefined) return this.isStopped;
+    this.hadIncarnation = true;
+    onIncarnation(incarnation);
     onAffiliation(this.folder.affiliation, true);
     latest.failIfReplaced().catch(onFatal);
     return true;
@@ -313,7 +313,7 @@ export class GroupMembership {
     const { self, config } = this.options;
     return new FatalError(
       `${self} has left the cluster ${config.cluster} for good: its data folder can be deleted. To take part again, start with another one`,
-      this.isLeaving && this.wasGranted ? 0 : 2,
+      this.isLeaving && this.hadIncarnation ? 0 : 2,
     );
   }
 
@@ -329,15 +329,19 @@ export class GroupMembership {
    * Gets a grant, and examines a restored or damaged folder before the grant takes effect. Earlier, writes could still be retired without this
    * folder. Later, its data is compared with that of other owners.
    */
-  private async firstGrant(needs: JoinNeeds, group: MetadataGroup, latest: LatestFolder): Promise<Granted | undefined> {
+  private async firstIncarnation(
+    needs: JoinNeeds,
+    group: MetadataGroup,
+    latest: LatestFolder,
+  ): Promise<Incarnation | undefined> {
     const { catchUp, examine, store, onFatal } = this.options;
     let isOver = false;
     latest.stopIfOlder(() => isOver).catch(onFatal);
     try {
-      const granted = await obtainGrant(needs, group);
-      if (granted === undefined || !(catchUp.isUnexamined || store.vanished.length > 0)) return granted;
-      await examine(granted.state);
-      return group.isStopped ? undefined : granted;
+      const incarnation = await requestIncarnation(needs, group);
+      if (incarnation === undefined || !(catchUp.isUnexamined || store.vanished.length > 0)) return incarnation;
+      await examine(incarnation.state);
+      return group.isStopped ? undefined : incarnation;
     } finally {
       isOver = true;
     }
@@ -355,7 +359,7 @@ export class GroupMembership {
 
   /** Abandons the Raft state and the id of the folder. Its objects stay, except those that the examination finds to be lost. */
   private async renewFolder(): Promise<void> {
-    const { store, logger, catchUp, onGrant } = this.options;
+    const { store, logger, catchUp, onIncarnation } = this.options;
     logger.warn(
       { store: this.folder.id },
       'this data folder is older than the latest one that the cluster knows of this node, or has lost what was acknowledged from it: it takes part as a new one, and catches up with the other owners',
@@ -363,11 +367,11 @@ export class GroupMembership {
     this.group?.stop();
     const storage = new RaftStorage(store);
     storage.load();
-    const behind = CatchUp.ofWholeFolder(!this.wasGranted);
+    const behind = CatchUp.ofWholeFolder(!this.hadIncarnation);
     const sequence = store.applyMeta([...this.folder.renew(), ...storage.removal(), behind]);
     // Before the flush: an exchange that completes meanwhile must be recorded in the new record.
     catchUp.reload();
-    onGrant(undefined);
+    onIncarnation(undefined);
     await store.durable(sequence, 'flush');
   }
 }

@@ -103,7 +103,7 @@ export class Heartbeats {
       isFull: has('isFull'),
       hasHints: has('hasHints'),
       isCatchingUp: has('isCatchingUp'),
-      awaitsGrant: has('awaitsGrant'),
+      awaitsIncarnation: has('awaitsGrant'),
       lacksQuorums: has('lacksQuorums'),
       slowWritesMs,
       loopDelayMs,

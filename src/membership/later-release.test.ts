@@ -70,8 +70,8 @@ it('is proposed by nobody while a member cannot read it', async () => {
   invariant(member !== undefined && metadata !== undefined, 'the cluster runs');
   // As if the previous release had been started there.
   const { store, starts, host, http, rpc } = member;
-  const grant = { kind: 'grant', member: member.id, store, addresses: { host, http, rpc } } as const;
-  const before = { ...grant, start: 'earlier', attempts: starts, protocol: PROTOCOL_VERSION_LEAST };
+  const incarnation = { kind: 'grant', member: member.id, store, addresses: { host, http, rpc } } as const;
+  const before = { ...incarnation, start: 'earlier', attempts: starts, protocol: PROTOCOL_VERSION_LEAST };
   await cluster.settle(metadata.propose(before, 5000));
 
   const origin = { member: member.id, start: 'earlier', sequence: 1 };

@@ -115,9 +115,9 @@ export class LatestFolder {
   }
 
   /** A lower Raft id than this node's proves nothing: the peer itself lags behind. */
-  private isLater({ start, grant, raft } = NOTHING_KNOWN): boolean {
+  private isLater({ start, grant: incarnation, raft } = NOTHING_KNOWN): boolean {
     const { id } = this.group;
-    return raft > id || (raft === id && start !== '' && this.needs.folder.isBehind(grant, start));
+    return raft > id || (raft === id && start !== '' && this.needs.folder.isBehind(incarnation, start));
   }
 
   /** Undefined for a peer that does not respond. Errors: FatalError (2) if this node has left the cluster. */

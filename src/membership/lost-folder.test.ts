@@ -193,7 +193,7 @@ describe('an owner that will never come back', () => {
     await loseFolder('n2');
     await cluster.until(() => isGranted('n2'), 'n2 to be granted');
     await except('n3');
-    membershipOf('n2').permissions.doubt();
+    membershipOf('n2').permissions.noteLostWrite();
     const { api } = cluster.node('n1');
     await cluster.settle(api.changes.stage({ kind: 'replace', dead: nodeId('n3'), with: nodeId('n1') }, 5000));
     await cluster.settle(api.changes.apply(api.cluster().epoch, 5000));

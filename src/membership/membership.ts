@@ -12,16 +12,16 @@ import type { Calls } from '../rpc/calls.ts';
 import type { NoticeHandler, RequestHandler } from '../rpc/incoming.ts';
 import { CatchUp } from './catch-up.ts';
 import { type Condition, FailureDetector } from './failure-detector.ts';
-import type { Granted } from './grant.ts';
 import { GroupMembership, type MembershipOptions } from './group-membership.ts';
 import { Heartbeats, Standstill } from './heartbeats.ts';
+import type { Incarnation } from './incarnation.ts';
 import type { Obstacle } from './join-cluster.ts';
 import { leaderAdvice } from './lost-folders.ts';
 import { MembershipView } from './membership-view.ts';
 import type { MetadataGroup } from './metadata-group.ts';
 import { PeerClocks, SKEW_MS_MAX } from './peer-clocks.ts';
 import { locatedBy, Peers } from './peers.ts';
-import { NO_GRANT, Permissions } from './permissions.ts';
+import { NO_INCARNATION, Permissions } from './permissions.ts';
 
 /** How long reads wait for a metadata leader. Then a data folder that is not empty serves them provisionally. */
 const PROVISIONAL_AFTER_MS = 5000;
@@ -82,7 +82,7 @@ export class Membership {
       catchUp: this.catchUp,
       peers: this.peers,
       onState: (state) => this.onState(state),
-      onGrant: (granted) => this.onGrant(granted),
+      onIncarnation: (incarnation) => this.onIncarnation(incarnation),
       mayLead: (node) => this.detector.mayCoordinate(node, options.clock.monotonicMs()),
     });
   }
@@ -234,7 +234,7 @@ export class Membership {
       isFull: !store.hasRoomFor(1),
       hasHints: hasHints(),
       isCatchingUp: !this.catchUp.isOver,
-      awaitsGrant: !this.permissions.mayRead,
+      awaitsIncarnation: !this.permissions.mayRead,
       lacksQuorums: !this.hasSeenQuorums,
       slowWritesMs: store.slowWritesMs,
       loopDelayMs: loopDelayMs(),
@@ -319,16 +319,16 @@ export class Membership {
    * This process no longer has a write that it made. The partition has to catch up before it is served again (rule C8), and later writes
    * need a new grant, since they could otherwise get the name of the lost one (H1).
    */
-  forgot(partition: Partition): void {
+  onLostWrite(partition: Partition): void {
     if (this.catchUp.isOpen(partition)) return;
     this.logger.error(
       { partition },
       'a write of this process is known to others and not here: the partition catches up',
     );
     this.catchUp.lose(partition);
-    this.permissions.doubt();
+    this.permissions.noteLostWrite();
     this.heartbeats?.beat();
-    this.groupMembership.regrant().catch(this.options.onFatal);
+    this.groupMembership.renewIncarnation().catch(this.options.onFatal);
   }
 
   /** Reports that this node has done its part in an ownership change. Errors: no-leader. */
@@ -413,7 +413,7 @@ export class Membership {
     const { metadata, start } = this;
     if (metadata === undefined || start === undefined) {
       const leaderless = metadata?.whyNoLeader;
-      const reason = leaderless === undefined ? NO_GRANT : `${NO_GRANT}: ${leaderless}`;
+      const reason = leaderless === undefined ? NO_INCARNATION : `${NO_INCARNATION}: ${leaderless}`;
       throw new StoreError('no-leader', reason, { retryable: true, retryAfterS: 1 });
     }
     const origin = { member: this.options.self, start, sequence: ++this.proposals };
@@ -423,12 +423,12 @@ export class Membership {
     throw new StoreError(code, result.detail, { retryable: false });
   }
 
-  private onGrant(granted: Granted | undefined): void {
-    if (granted === undefined) this.permissions.revoke();
+  private onIncarnation(incarnation: Incarnation | undefined): void {
+    if (incarnation === undefined) this.permissions.revoke();
     else {
-      this.start = granted.start;
-      this.peers.know(granted.state.members, true);
-      this.permissions.grant(granted.actor);
+      this.start = incarnation.start;
+      this.peers.know(incarnation.state.members, true);
+      this.permissions.setActor(incarnation.actor);
       void this.locate();
     }
     this.heartbeats?.beat();

@@ -7,7 +7,7 @@ import { Permissions } from './permissions.ts';
 const first = partition(0);
 const second = partition(1);
 const whole = { isOpen: () => false, isOver: true };
-const actor = (grant: number) => actorOf(memberNumber(1), logIndex(grant));
+const actor = (incarnation: number) => actorOf(memberNumber(1), logIndex(incarnation));
 
 describe('the permissions of a node', () => {
   it('lets reads wait until it has a grant', () => {
@@ -16,7 +16,7 @@ describe('the permissions of a node', () => {
     permissions.whenReadable(first, () => ran.push('waited'));
     expect(permissions).toMatchObject({ actor: undefined, mayRead: false });
     expect(ran).toEqual([]);
-    permissions.grant(actor(5));
+    permissions.setActor(actor(5));
     permissions.whenReadable(first, () => ran.push('at once'));
     expect(permissions).toMatchObject({ actor: actor(5), mayRead: true, isProvisional: false });
     expect(ran).toEqual(['waited', 'at once']);
@@ -28,7 +28,7 @@ describe('the permissions of a node', () => {
     permissions.whenReadable(first, () => runs++);
     permissions.readProvisionally();
     expect(permissions).toMatchObject({ actor: undefined, mayRead: true, isProvisional: true });
-    permissions.grant(actor(5));
+    permissions.setActor(actor(5));
     expect(permissions.isProvisional).toBe(false);
     expect(runs).toBe(1);
   });
@@ -37,20 +37,20 @@ describe('the permissions of a node', () => {
     const permissions = new Permissions(whole);
     let runs = 0;
     permissions.whenReadable(first, () => runs++)();
-    permissions.grant(actor(5));
+    permissions.setActor(actor(5));
     expect(runs).toBe(0);
   });
 
   it('takes later grants only', () => {
     const permissions = new Permissions(whole);
-    permissions.grant(actor(5));
-    permissions.grant(actor(6));
-    expect(() => permissions.grant(actor(6))).toThrow(InvariantViolation);
+    permissions.setActor(actor(5));
+    permissions.setActor(actor(6));
+    expect(() => permissions.setActor(actor(6))).toThrow(InvariantViolation);
   });
 
   it('neither reads nor coordinates where it is catching up, and does elsewhere', () => {
     const permissions = new Permissions({ isOpen: (one) => one === first, isOver: false });
-    permissions.grant(actor(5));
+    permissions.setActor(actor(5));
     expect([permissions.isReadable(first), permissions.actorOf(first)]).toEqual([false, undefined]);
     expect(() => permissions.whenReadable(first, () => {})).toThrow('this node compares its data with other owners');
     expect([permissions.isReadable(second), permissions.actorOf(second)]).toEqual([true, actor(5)]);
@@ -60,11 +60,11 @@ describe('the permissions of a node', () => {
   it('ends no catch-up under a grant that is doubted, nor without one', () => {
     const permissions = new Permissions({ isOpen: () => true, isOver: false });
     expect(permissions.mayEndCatchUp).toBe(false);
-    permissions.grant(actor(5));
+    permissions.setActor(actor(5));
     expect(permissions.mayEndCatchUp).toBe(true);
-    permissions.doubt();
+    permissions.noteLostWrite();
     expect(permissions).toMatchObject({ actor: actor(5), mayEndCatchUp: false });
-    permissions.grant(actor(6));
+    permissions.setActor(actor(6));
     expect(permissions.mayEndCatchUp).toBe(true);
     permissions.revoke();
     expect(permissions).toMatchObject({ actor: undefined, mayEndCatchUp: false });
@@ -76,7 +76,7 @@ describe('the permissions of a node', () => {
     let runs = 0;
     permissions.whenReadable(first, () => runs++);
     isOpen = true;
-    permissions.grant(actor(5));
+    permissions.setActor(actor(5));
     expect(runs).toBe(0);
   });
 });

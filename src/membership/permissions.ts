@@ -5,7 +5,7 @@ import { StoreError } from '../errors.ts';
 import type { CatchUp } from './catch-up.ts';
 
 /** Why a node does not serve, in human-readable form: in its status, at `/readyz` and in errors. */
-export const NO_GRANT = 'this node has no grant of the metadata group yet';
+export const NO_INCARNATION = 'this node has no grant of the metadata group yet';
 export const COMPARES = 'compares its data with other owners, and serves each partition after that';
 
 /**
@@ -16,10 +16,10 @@ export const COMPARES = 'compares its data with other owners, and serves each pa
  * coordinates writes, since it may lack writes that a quorum has acknowledged.
  */
 export class Permissions {
-  private granted: Actor | undefined;
+  private ownActor: Actor | undefined;
   private provisional = false;
   /** Whether this process has lost a write that it made under the present grant. */
-  private isDoubted = false;
+  private hasLostWrite = false;
   /** Reads that wait for the grant. */
   private waiting = new Map<() => void, Partition>();
 
@@ -27,17 +27,17 @@ export class Permissions {
 
   /** The actor of this node's writes; undefined while it has no grant. */
   get actor(): Actor | undefined {
-    return this.granted;
+    return this.ownActor;
   }
 
   /** The actor of writes to a partition that this node owns. Also undefined while the partition is catching up. */
   actorOf(partition: Partition): Actor | undefined {
-    return this.catchUp.isOpen(partition) ? undefined : this.granted;
+    return this.catchUp.isOpen(partition) ? undefined : this.ownActor;
   }
 
   /** Whether it has a grant and all of its data, so that other nodes may choose it as a coordinator. */
   get isWhole(): boolean {
-    return this.granted !== undefined && this.catchUp.isOver;
+    return this.ownActor !== undefined && this.catchUp.isOver;
   }
 
   isReadable(partition: Partition): boolean {
@@ -50,12 +50,12 @@ export class Permissions {
 
   /** Whether writes of other nodes are applied. A folder that lacks data must be examined first, under its first grant. */
   takesIn(partition: Partition): boolean {
-    return this.granted !== undefined || !this.catchUp.isOpen(partition);
+    return this.ownActor !== undefined || !this.catchUp.isOpen(partition);
   }
 
   /** Whether reads are served without a grant. */
   get isProvisional(): boolean {
-    return this.provisional && this.granted === undefined;
+    return this.provisional && this.ownActor === undefined;
   }
 
   get waitingReads(): number {
@@ -64,24 +64,24 @@ export class Permissions {
 
   /** False after the loss of a write, until the next grant: under the present one a new write could get the same dot (H1). */
   get mayEndCatchUp(): boolean {
-    return this.granted !== undefined && !this.isDoubted;
+    return this.ownActor !== undefined && !this.hasLostWrite;
   }
 
-  grant(actor: Actor): void {
-    invariant(this.granted === undefined || this.granted < actor, 'grants ascend');
-    this.granted = actor;
-    this.isDoubted = false;
+  setActor(actor: Actor): void {
+    invariant(this.ownActor === undefined || this.ownActor < actor, 'grants ascend');
+    this.ownActor = actor;
+    this.hasLostWrite = false;
     this.release();
   }
 
   /** Call it when this process has lost a write of its own: no partition ends its catch-up before the next grant. */
-  doubt(): void {
-    this.isDoubted = true;
+  noteLostWrite(): void {
+    this.hasLostWrite = true;
   }
 
   /** Revokes the grant, because the data folder was abandoned. */
   revoke(): void {
-    this.granted = undefined;
+    this.ownActor = undefined;
   }
 
   readProvisionally(): void {
@@ -104,11 +104,11 @@ export class Permissions {
 
   /** Why this node does not serve the partition, in human-readable form. */
   whyNot(partition: Partition): string {
-    return this.catchUp.isOpen(partition) ? `this node ${COMPARES}` : NO_GRANT;
+    return this.catchUp.isOpen(partition) ? `this node ${COMPARES}` : NO_INCARNATION;
   }
 
   get mayRead(): boolean {
-    return this.granted !== undefined || this.provisional;
+    return this.ownActor !== undefined || this.provisional;
   }
 
   private release(): void {

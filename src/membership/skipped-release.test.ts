@@ -30,8 +30,8 @@ it('a node coordinates no writes while they could reach a member that is too old
   const cluster = new InProcessCluster();
   cluster.versions.set('n2', { ...OWN_VERSIONS, latest: PREVIOUS });
   await cluster.start();
-  const hasGrant = (id: string) => cluster.node(id).membership.permissions.actor !== undefined;
-  await cluster.until(() => cluster.ids.every(hasGrant), 'grants');
+  const hasIncarnation = (id: string) => cluster.node(id).membership.permissions.actor !== undefined;
+  await cluster.until(() => cluster.ids.every(hasIncarnation), 'grants');
 
   // As if n3 had been started with a release that is too old.
   const { metadata } = cluster.node('n1').membership;
@@ -39,13 +39,13 @@ it('a node coordinates no writes while they could reach a member that is too old
   invariant(metadata !== undefined && n3 !== undefined, 'the cluster runs');
   await cluster.stop('n3');
   const { id, store, starts, host, http, rpc } = n3;
-  const grant = { member: id, store, start: 'old', attempts: starts, addresses: { host, http, rpc } };
-  await cluster.settle(metadata.propose({ kind: 'grant', ...grant, protocol: TOO_OLD }, 5000));
+  const incarnation = { member: id, store, start: 'old', attempts: starts, addresses: { host, http, rpc } };
+  await cluster.settle(metadata.propose({ kind: 'grant', ...incarnation, protocol: TOO_OLD }, 5000));
 
   await cluster.stop('n1');
   await cluster.launch('n1');
   await cluster.pass(10_000);
-  expect(hasGrant('n1')).toBe(false);
+  expect(hasIncarnation('n1')).toBe(false);
   expect(cluster.node('n1').api.health().problems).toContainEqual({
     problem: 'n3 last ran a release before 0.5.0, which would misread the writes of this one',
     effect: expect.any(String),
@@ -55,5 +55,8 @@ it('a node coordinates no writes while they could reach a member that is too old
   await cluster.stop('n2');
   cluster.versions.delete('n2');
   await cluster.launch('n2');
-  await cluster.until(() => hasGrant('n1') && hasGrant('n2'), 'grants without a node of the previous release');
+  await cluster.until(
+    () => hasIncarnation('n1') && hasIncarnation('n2'),
+    'grants without a node of the previous release',
+  );
 });

@@ -2,21 +2,21 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { dot, dots } from '../core/causality/causality-builders.ts';
 import { actorOf } from '../core/causality/dot.ts';
 import { hintedWrites } from '../core/causality/hinted-writes.ts';
-import { createCommand, grantCommand, History, n2 } from '../core/cluster/cluster-builders.ts';
+import { createCommand, History, incarnationCommand, n2 } from '../core/cluster/cluster-builders.ts';
 import { epoch, logIndex, memberNumber, type ObjectKey, objectKey, partition } from '../core/ids.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import { Permissions } from '../membership/permissions.ts';
 import { HintStore } from '../replica/hint-store.ts';
 import { openTestStore, type TestStore } from '../storage/storage-builders.ts';
-import { EndedActors } from './ended-actors.ts';
+import { PreviousIncarnations } from './previous-incarnations.ts';
 import { answerRetirement, type RetirementAnswer } from './retirements.ts';
 
 const key = (name: string): ObjectKey => objectKey('b', name);
 const history = new History(
   createCommand(),
-  grantCommand('of n2', [], { member: n2, store: 'folder 2' }),
-  grantCommand('before', []),
-  grantCommand('now', []),
+  incarnationCommand('of n2', [], { member: n2, store: 'folder 2' }),
+  incarnationCommand('before', []),
+  incarnationCommand('now', []),
 );
 const ended = logIndex(history.member('n1').grant - 1);
 
@@ -26,12 +26,12 @@ let hints: HintStore;
 /** The second node's answer about the ended actors of the first one. */
 function ask(): Promise<RetirementAnswer> {
   const permissions = new Permissions({ isOpen: () => false, isOver: true });
-  permissions.grant(actorOf(memberNumber(2), history.member('n2').grant));
+  permissions.setActor(actorOf(memberNumber(2), history.member('n2').grant));
   const { store } = disk;
   const view = new MembershipView(history.present);
   const needs = { self: n2, store, hints, permissions, currentView: () => view, isWhole: () => true };
   const request = { member: memberNumber(1), floor: ended, entries: undefined };
-  return answerRetirement({ ...needs, ended: new EndedActors(store, () => new Map()) }, request);
+  return answerRetirement({ ...needs, previous: new PreviousIncarnations(store, () => new Map()) }, request);
 }
 
 function keep(name: string, version = new Uint8Array(1)): void {

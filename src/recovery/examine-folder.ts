@@ -10,7 +10,7 @@ import { MembershipView } from '../membership/membership-view.ts';
 import { type Clock, type Logger, pause, type Store, type StoredObject } from '../ports.ts';
 import { decodeStored } from '../replica/damaged-records.ts';
 import type { HintStore } from '../replica/hint-store.ts';
-import { discardStray } from './ended-actors.ts';
+import { discardStray } from './previous-incarnations.ts';
 
 export interface FolderNeeds {
   readonly self: NodeId;

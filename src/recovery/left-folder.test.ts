@@ -89,13 +89,14 @@ describe('a cluster that is recovered from one folder', () => {
 
   it('grants nothing that the lost group may have granted, and understands the contexts that it gave', async () => {
     const { context } = await write('n1', 'k', 'before');
-    const granted = Math.max(...(stateOf('n1')?.members.map(({ grant }) => grant) ?? []));
+    const granted = Math.max(...(stateOf('n1')?.members.map(({ grant: incarnation }) => incarnation) ?? []));
     await lose('n1', 'n2');
     await cluster.crash('n3');
     await recover('n3');
     await cluster.start();
     await whole(...cluster.ids);
-    for (const { grant } of stateOf('n3')?.members ?? []) expect(grant).toBeGreaterThan(granted + 1_000_000);
+    for (const { grant: incarnation } of stateOf('n3')?.members ?? [])
+      expect(incarnation).toBeGreaterThan(granted + 1_000_000);
     await cluster.settle(cluster.node('n2').api.keys.write(put('k', 'after', { w: 'all', context })));
     expect(await read('n3', 'k', 'all')).toEqual(['after']);
   });

@@ -5,13 +5,13 @@ import { METHOD, type ReplicateRequest } from '../protocol.ts';
 import type { Calls } from '../rpc/calls.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import { DamageRepair, type DamageRepairNeeds } from './damage-repair.ts';
-import { EndedActors, foldRetired, RetiredHints } from './ended-actors.ts';
 import { examineFolder, type FolderNeeds } from './examine-folder.ts';
+import { PreviousIncarnations, pruneRetired, RetiredHints } from './previous-incarnations.ts';
 import { Retirements, type RetirementsNeeds, readRetirementRequest, writeRetirementAnswer } from './retirements.ts';
 
 export type RecoveryNeeds = FolderNeeds &
   Omit<DamageRepairNeeds, 'calls'> &
-  Omit<RetirementsNeeds, 'ended' | 'isWhole'>;
+  Omit<RetirementsNeeds, 'previous' | 'isWhole'>;
 
 const NONE_RETIRED: ClusterState['retirements'] = new Map();
 
@@ -20,19 +20,19 @@ const NONE_RETIRED: ClusterState['retirements'] = new Map();
  * All of it is rare or runs in the background. Only {@link Recovery.check} is on the path of requests.
  */
 export class Recovery {
-  private readonly ended: EndedActors;
+  private readonly previous: PreviousIncarnations;
   private readonly retirements: Retirements;
   private readonly retiredHints: RetiredHints;
   private damage: DamageRepair | undefined;
   /** Entries of ended actors that were removed from this node's clocks, since the start. */
-  folded = 0;
+  pruned = 0;
 
   /** Errors: storage-failed. */
   constructor(private readonly needs: RecoveryNeeds) {
-    this.ended = new EndedActors(needs.store, () => needs.currentView()?.state.retirements ?? NONE_RETIRED);
+    this.previous = new PreviousIncarnations(needs.store, () => needs.currentView()?.state.retirements ?? NONE_RETIRED);
     this.retirements = new Retirements({
       ...needs,
-      ended: this.ended,
+      previous: this.previous,
       isWhole: (partition) => this.isWhole(partition),
     });
     this.retiredHints = new RetiredHints(needs);
@@ -45,7 +45,7 @@ export class Recovery {
 
   /** Messages refused since the start because they brought a write of an ended actor. */
   get refused(): number {
-    return this.ended.refused;
+    return this.previous.refused;
   }
 
   /** The total number of clock entries in this node's partitions, which retirement keeps small. */
@@ -69,7 +69,7 @@ export class Recovery {
 
   /** Errors: conflict, if the message brings a write that is no longer accepted. */
   check(write: ReplicateRequest): void {
-    this.ended.check(write);
+    this.previous.check(write);
   }
 
   /** Prepares a restored or damaged folder before the grant takes effect. Errors: storage-failed. */
@@ -89,11 +89,11 @@ export class Recovery {
   }
 
   /** Call it when clocks have grown. Errors: storage-failed. */
-  fold(): void {
+  pruneRetired(): void {
     const { store, self, currentView, isStopped } = this.needs;
     const view = currentView();
     if (view === undefined || isStopped()) return;
-    this.folded += foldRetired(store, view, self);
+    this.pruned += pruneRetired(store, view, self);
     this.retiredHints.discard(view.state.retirements);
   }
 

@@ -7,7 +7,7 @@ import { epoch, logIndex, type MemberNumber, memberNumber, objectKey, partition 
 import type { Store } from '../ports.ts';
 import { HintStore } from '../replica/hint-store.ts';
 import { openTestStore, type TestStore } from '../storage/storage-builders.ts';
-import { RetiredHints } from './ended-actors.ts';
+import { RetiredHints } from './previous-incarnations.ts';
 
 const first = memberNumber(1);
 const retirement: Retirement = { member: first, floor: logIndex(3), entries: new Map([[partition(0), dots('1.3.1')]]) };

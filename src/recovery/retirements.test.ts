@@ -4,8 +4,8 @@ import { isRaft, requestMethod, requestOf } from '../../test/messages.ts';
 import { get, put, remove, valuesOf } from '../../test/requests.ts';
 import { ByteWriter } from '../core/bytes.ts';
 import { containerOf } from '../core/causality/causality-builders.ts';
-import { actorGrant, actorMember, actorOf, type Dot, formatDot } from '../core/causality/dot.ts';
-import { type DotSet, EMPTY_DOTS, floorGrant, hasDot, hasFloor } from '../core/causality/dot-set.ts';
+import { actorIncarnation, actorMember, actorOf, type Dot, formatDot } from '../core/causality/dot.ts';
+import { type DotSet, EMPTY_DOTS, floorIncarnation, hasDot, hasFloor } from '../core/causality/dot-set.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import { type LogIndex, logIndex, memberNumber, nodeId, objectKey, type Partition, partition } from '../core/ids.ts';
 import { METHOD, writeHintRequest, writeReplicateRequest } from '../protocol.ts';
@@ -28,16 +28,18 @@ function state(node: string): ClusterState {
   return view.state;
 }
 
-const grantOf = (id: string, as = 'n2'): LogIndex =>
+const incarnationOf = (id: string, as = 'n2'): LogIndex =>
   state(as).members.find((member) => member.id === id)?.grant ?? logIndex(0);
 const floorOf = (id: string, as = 'n2'): number =>
   state(as).retirements.get(memberNumber(Number(id.slice(1))))?.floor ?? 0;
 
 /** Whether every entry of the node's clocks belongs to a current actor, or is the floor of the ended ones. */
 function isFolded(node: string): boolean {
-  const grants = new Map(state(node).members.map(({ number, grant }) => [number, grant]));
+  const incarnations = new Map(state(node).members.map(({ number, grant: incarnation }) => [number, incarnation]));
   return clocksOf(node).every((causalClock) =>
-    causalClock.every(({ actor, runs }) => runs[0] === 0 || actorGrant(actor) === grants.get(actorMember(actor))),
+    causalClock.every(
+      ({ actor, runs }) => runs[0] === 0 || actorIncarnation(actor) === incarnations.get(actorMember(actor)),
+    ),
   );
 }
 
@@ -105,7 +107,9 @@ describe('actors that have ended', () => {
     await cluster.launch('n2');
     await cluster.until(() => cluster.isRunning('n2'), 'the node to run');
     expect(
-      clocksOf('n2').every((causalClock) => floorGrant(causalClock, memberNumber(1)) === grantOf('n1', 'n3') - 1),
+      clocksOf('n2').every(
+        (causalClock) => floorIncarnation(causalClock, memberNumber(1)) === incarnationOf('n1', 'n3') - 1,
+      ),
     ).toBe(true);
   });
 
@@ -121,7 +125,7 @@ describe('actors that have ended', () => {
     await cluster.pass(5000);
     expect([asked, floorOf('n1')]).toEqual([0, 0]);
     await cluster.start(['n3']);
-    await cluster.until(() => floorOf('n1') === grantOf('n1') - 1, 'the retirement');
+    await cluster.until(() => floorOf('n1') === incarnationOf('n1') - 1, 'the retirement');
   });
 
   it('are left alone while owners differ in what they wrote', async () => {
@@ -142,25 +146,25 @@ describe('actors that have ended', () => {
 });
 
 describe('a late write of an actor that has ended', () => {
-  const stray = (grant: LogIndex): Dot => ({ actor: actorOf(memberNumber(1), grant), counter: 999 });
+  const stray = (incarnation: LogIndex): Dot => ({ actor: actorOf(memberNumber(1), incarnation), counter: 999 });
 
   it('is taken in as long as nobody has promised anything', async () => {
-    const grant = grantOf('n1');
-    expect(await bring('n2', 'n3', 'key-0', stray(grant))).toMatchObject({ kind: 'reply' });
+    const incarnation = incarnationOf('n1');
+    expect(await bring('n2', 'n3', 'key-0', stray(incarnation))).toMatchObject({ kind: 'reply' });
   });
 
   it('is refused after the retirement, and overwrites nothing', async () => {
-    const grant = grantOf('n1');
+    const incarnation = incarnationOf('n1');
     await restart('n1');
     await foldedEverywhere();
-    const outcome = await bring('n2', 'n3', 'key-0', stray(grant));
+    const outcome = await bring('n2', 'n3', 'key-0', stray(incarnation));
     expect(outcome).toMatchObject({ kind: 'refused', code: 'conflict' });
     expect(await shownOf('key-0')).toEqual(['before']);
     expect(cluster.node('n2').recovery.refused).toBe(1);
   });
 
   it('is refused after a promise that led to nothing, by a later start of the node too', async () => {
-    const grant = grantOf('n1');
+    const incarnation = incarnationOf('n1');
     cluster.node('n1').membership.handOver();
     await cluster.until(() => cluster.node('n2').membership.leader !== 'n1', 'another leader');
     let asked = 0;
@@ -171,10 +175,16 @@ describe('a late write of an actor that has ended', () => {
     // The leader has asked itself, and no other node has asked it.
     const promised = cluster.node('n1').membership.leader ?? 'n1';
     expect([promised === 'n1', floorOf('n1')]).toEqual([false, 0]);
-    expect(await bring(promised, 'n1', 'key-0', stray(grant))).toMatchObject({ kind: 'refused', code: 'conflict' });
+    expect(await bring(promised, 'n1', 'key-0', stray(incarnation))).toMatchObject({
+      kind: 'refused',
+      code: 'conflict',
+    });
     cluster.loses = (_, __, message) => isRetirement(message);
     await restart(promised);
-    expect(await bring(promised, 'n1', 'key-0', stray(grant))).toMatchObject({ kind: 'refused', code: 'conflict' });
+    expect(await bring(promised, 'n1', 'key-0', stray(incarnation))).toMatchObject({
+      kind: 'refused',
+      code: 'conflict',
+    });
     expect(await shownOf('key-0')).toEqual(['before']);
   });
 });
@@ -203,7 +213,7 @@ describe('a late write of an actor that has ended, and that a fallback was to ke
     const key = KEYS.find((each) => !ownersOf(each).includes(nodeId(fallback))) ?? '';
     const { partition: at, owners } = api('n1').ringOf('b', key);
     const storedAt = (id: string) => cluster.store(id).read(at, objectKey('b', key));
-    const stray = { actor: actorOf(memberNumber(2), grantOf('n2', 'n1')), counter: 999 };
+    const stray = { actor: actorOf(memberNumber(2), incarnationOf('n2', 'n1')), counter: 999 };
     let heldBack: Uint8Array | undefined;
     cluster.loses = (_, to, message) => {
       if (to !== fallback || heldBack !== undefined || !isPromise(message)) return false;
@@ -218,7 +228,7 @@ describe('a late write of an actor that has ended, and that a fallback was to ke
     await cluster.until(() => cluster.node(fallback).hints.count === 0, 'the hint to be delivered');
     expect(hasDot(cluster.store(owner).causalClock(at), stray)).toBe(true);
     cluster.send('n1', fallback, heldBack ?? new Uint8Array(0));
-    await cluster.until(() => floorOf('n2', 'n1') === grantOf('n2', 'n1') - 1, 'the retirement');
+    await cluster.until(() => floorOf('n2', 'n1') === incarnationOf('n2', 'n1') - 1, 'the retirement');
     const { entries } = state('n1').retirements.get(memberNumber(2)) ?? {};
     expect(hasDot(entries?.get(at) ?? EMPTY_DOTS, stray)).toBe(true);
     await foldedEverywhere();

@@ -12,20 +12,20 @@
  * This is maintenance, on which nothing depends. If anything is wrong, above all if a node is unreachable, it is skipped until the next attempt.
  */
 import { type ByteReader, ByteWriter, DecodeError, decoded } from '../core/bytes.ts';
-import { actorGrant } from '../core/causality/dot.ts';
+import { actorIncarnation } from '../core/causality/dot.ts';
 import { restrictedTo } from '../core/causality/dot-set.ts';
 import {
   agreementOf,
-  type EndedWrites,
   equalPartitionDots,
   type PartitionDots,
   type Retirement,
+  type RetiringDots,
   readPartitionDots,
   withinBytes,
   writePartitionDots,
 } from '../core/causality/retirement.ts';
 import { firstRaftId, type Member } from '../core/cluster/cluster-state.ts';
-import type { Life } from '../core/cluster/command.ts';
+import type { MemberIncarnation } from '../core/cluster/command.ts';
 import { isAtRest } from '../core/cluster/ownership-change.ts';
 import {
   type Epoch,
@@ -47,7 +47,7 @@ import type { Clock, Logger, Random, Store, Timer } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import type { HintStore } from '../replica/hint-store.ts';
 import type { Calls } from '../rpc/calls.ts';
-import { type EndedActors, hintedDots } from './ended-actors.ts';
+import { hintedDots, type PreviousIncarnations } from './previous-incarnations.ts';
 
 export interface RetirementRequest {
   readonly member: MemberNumber;
@@ -59,19 +59,19 @@ export interface RetirementRequest {
 
 export type RetirementAnswer =
   | { readonly kind: 'refused'; readonly reason: string }
-  | (EndedWrites & {
+  | (RetiringDots & {
       readonly kind: 'writes';
       /** The epoch of the answering node's view, which determines the owners. */
       readonly epoch: Epoch;
       /** The grant of the answering process. */
-      readonly grant: LogIndex;
+      readonly incarnation: LogIndex;
     });
 
 export interface AnswerNeeds {
   readonly self: NodeId;
   readonly store: Store;
   readonly hints: HintStore;
-  readonly ended: EndedActors;
+  readonly previous: PreviousIncarnations;
   readonly permissions: Permissions;
   readonly currentView: () => MembershipView | undefined;
   /** Whether this node has caught up with the partition. */
@@ -84,7 +84,10 @@ export interface RetirementsNeeds extends AnswerNeeds {
   readonly logger: Logger;
   readonly detector: FailureDetector;
   readonly isLeader: () => boolean;
-  readonly propose: (retirement: Retirement & { readonly lives: readonly Life[] }, timeoutMs: number) => Promise<void>;
+  readonly propose: (
+    retirement: Retirement & { readonly lives: readonly MemberIncarnation[] },
+    timeoutMs: number,
+  ) => Promise<void>;
   /** The interval between two attempts, with ±50 % jitter. Default: {@link LOOK_MS}. */
   readonly lookMs?: number | undefined;
 }
@@ -122,7 +125,7 @@ export class Retirements {
     try {
       const view = this.needs.currentView();
       if (view !== undefined && this.needs.isLeader() && this.areAllUp(view)) {
-        for (const member of view.state.members) if (hasEnded(view, member)) await this.retire(calls, view, member);
+        for (const member of view.state.members) if (hasRestarted(view, member)) await this.retire(calls, view, member);
       }
     } catch (error) {
       // A failed store or a violated invariant ends the process by itself.
@@ -140,16 +143,24 @@ export class Retirements {
     return state.members.every(({ id, state: is }) => is === 'active' && (id === self || detector.isUp(id, nowMs)));
   }
 
-  private async retire(calls: Calls, view: MembershipView, { number: member, grant, id }: Member): Promise<void> {
+  private async retire(
+    calls: Calls,
+    view: MembershipView,
+    { number: member, grant: incarnation, id }: Member,
+  ): Promise<void> {
     const { logger } = this.needs;
-    const all = await this.agree(calls, view, { member, floor: logIndex(grant - 1), entries: undefined });
+    const all = await this.collectAgreement(calls, view, {
+      member,
+      floor: logIndex(incarnation - 1),
+      entries: undefined,
+    });
     if (all === undefined) return;
-    const within = withinBytes({ member, floor: logIndex(grant - 1), entries: all }, ENTRIES_BYTES_MAX);
+    const within = withinBytes({ member, floor: logIndex(incarnation - 1), entries: all }, ENTRIES_BYTES_MAX);
     if (within === undefined)
       return logger.info({ member: id }, 'an ended actor was not retired: its entries are too large');
     const { floor, entries } = within;
     for (const promise of [entries, undefined]) {
-      const present = await this.agree(calls, view, { member, floor, entries: promise });
+      const present = await this.collectAgreement(calls, view, { member, floor, entries: promise });
       if (present === undefined || !equalPartitionDots(present, entries) || this.isStopped) return;
     }
     const lives = view.state.members.map((one) => ({ member: one.number, grant: one.grant }));
@@ -158,7 +169,7 @@ export class Retirements {
   }
 
   /** The writes of the actors that all owners have. Undefined if the owners differ, if a hint has more, or if a member cannot answer. */
-  private async agree(
+  private async collectAgreement(
     calls: Calls,
     view: MembershipView,
     request: RetirementRequest,
@@ -174,11 +185,11 @@ export class Retirements {
       own: () => this.answer(request),
       read: (body) => decoded(() => readRetirementAnswer(body)),
     });
-    const writes = new Map<MemberNumber, EndedWrites>();
-    for (const [i, { id, number, grant }] of members.entries()) {
+    const writes = new Map<MemberNumber, RetiringDots>();
+    for (const [i, { id, number, grant: incarnation }] of members.entries()) {
       const one = answers[i];
       const answer = one !== undefined && 'answer' in one ? one.answer : undefined;
-      if (answer?.kind !== 'writes' || answer.epoch !== view.epoch || answer.grant !== grant) {
+      if (answer?.kind !== 'writes' || answer.epoch !== view.epoch || answer.incarnation !== incarnation) {
         const reason = answer?.kind === 'refused' ? answer.reason : 'no answer, or one of another start or epoch';
         this.needs.logger.debug({ member: id, reason }, 'no agreement about ended actors');
         return undefined;
@@ -199,21 +210,21 @@ export class Retirements {
  * Whether the member has started more than once since its last retirement. This is true of a readmitted one, although its starts are counted from the
  * beginning again.
  */
-function hasEnded({ state }: MembershipView, { number, grant, starts, raft }: Member): boolean {
+function hasRestarted({ state }: MembershipView, { number, grant: incarnation, starts, raft }: Member): boolean {
   const retired = state.retirements.get(number);
-  return retired === undefined ? starts.length > 1 || raft !== firstRaftId(number) : grant > retired.floor + 1;
+  return retired === undefined ? starts.length > 1 || raft !== firstRaftId(number) : incarnation > retired.floor + 1;
 }
 
 /** Answers with a consistent state: after the promise has taken effect, and once both are flushed (rule C3). */
 export async function answerRetirement(needs: AnswerNeeds, request: RetirementRequest): Promise<RetirementAnswer> {
-  const { self, store, hints, ended, permissions } = needs;
+  const { self, store, hints, previous, permissions } = needs;
   const view = needs.currentView();
   if (view === undefined) return refused('the cluster state is not known yet');
   const { member, floor, entries } = request;
   const objection = objectionTo(needs, view, request);
   if (objection !== undefined || permissions.actor === undefined) return refused(objection ?? 'no grant yet');
-  const grant = actorGrant(permissions.actor);
-  if (entries !== undefined) ended.promise({ member, floor, entries });
+  const incarnation = actorIncarnation(permissions.actor);
+  if (entries !== undefined) previous.promise({ member, floor, entries });
   const inClocks = view
     .partitionsOf(self)
     .map((partition) => [partition, restrictedTo(store.causalClock(partition), member, floor)] as const)
@@ -222,7 +233,7 @@ export async function answerRetirement(needs: AnswerNeeds, request: RetirementRe
   // Hints that remain unreadable are ignored in the end: their writes reach no node, or are refused.
   if (hints.damaged.mayBeReadLater) return refused('hints that cannot be read now');
   await store.durable(store.lastSequence, 'flush');
-  return { kind: 'writes', epoch: view.epoch, grant, inClocks: new Map(inClocks), inHints };
+  return { kind: 'writes', epoch: view.epoch, incarnation, inClocks: new Map(inClocks), inHints };
 }
 
 /** Why this node cannot answer for these actors now. */
@@ -232,7 +243,7 @@ function objectionTo(
   { member, floor }: RetirementRequest,
 ): string | undefined {
   const own = view.member(self);
-  if (permissions.actor === undefined || own?.grant !== actorGrant(permissions.actor))
+  if (permissions.actor === undefined || own?.grant !== actorIncarnation(permissions.actor))
     return 'no grant that is the latest';
   const asked = view.state.members.find(({ number }) => number === member);
   if (asked === undefined || asked.grant <= floor) return `member ${member} has not started again, as far as is known`;
@@ -274,7 +285,7 @@ export function writeRetirementAnswer(out: ByteWriter, answer: RetirementAnswer)
     out.u8(REFUSED).string(answer.reason);
     return;
   }
-  out.u8(WRITES).varint(answer.epoch).varint(answer.grant);
+  out.u8(WRITES).varint(answer.epoch).varint(answer.incarnation);
   writePartitionDots(out, answer.inClocks);
   writePartitionDots(out, answer.inHints);
 }
@@ -290,6 +301,12 @@ export function readRetirementAnswer(source: ByteReader): RetirementAnswer {
 
 function readWrites(source: ByteReader): RetirementAnswer {
   const at = epoch(source.varint());
-  const grant = logIndex(source.varint());
-  return { kind: 'writes', epoch: at, grant, inClocks: readPartitionDots(source), inHints: readPartitionDots(source) };
+  const incarnation = logIndex(source.varint());
+  return {
+    kind: 'writes',
+    epoch: at,
+    incarnation,
+    inClocks: readPartitionDots(source),
+    inHints: readPartitionDots(source),
+  };
 }

@@ -9,11 +9,11 @@ export interface AntiEntropyOptions extends Omit<SyncSessionDeps, 'isAwaited'> {
   readonly random: Random;
   readonly stability: CausalStability;
   /** Work that belongs to each round: see `src/recovery/recovery.ts`. `fold` is called whenever clocks have grown. */
-  readonly recovery: { fold(): void; restoreDamaged(): Promise<void> };
+  readonly recovery: { pruneRetired(): void; restoreDamaged(): Promise<void> };
 }
 
 /** Poll interval while there is no grant. */
-const UNGRANTED_MS = 50;
+const STARTUP_POLL_MS = 50;
 /** The mean interval of exchanges with a peer, with jitter of half of it; and while a partition cannot be served yet. */
 const ROUND_MS = 2000;
 const CATCH_UP_ROUND_MS = 200;
@@ -109,7 +109,7 @@ export class AntiEntropy {
     if (this.isStopped || this.running !== undefined) return;
     this.timer?.cancel();
     const { clock } = this.options;
-    const waitMs = this.isGranted ? Math.max(0, this.peers.nextMs - clock.monotonicMs()) : UNGRANTED_MS;
+    const waitMs = this.hasIncarnation ? Math.max(0, this.peers.nextMs - clock.monotonicMs()) : STARTUP_POLL_MS;
     this.timer = clock.after(waitMs, () => {
       this.running = this.run().finally(() => {
         this.running = undefined;
@@ -118,22 +118,22 @@ export class AntiEntropy {
     });
   }
 
-  private get isGranted(): boolean {
+  private get hasIncarnation(): boolean {
     return this.options.permissions.actor !== undefined;
   }
 
   private async run(): Promise<void> {
     const { currentView, self, scan, recovery } = this.options;
-    if (!this.isGranted) return;
+    if (!this.hasIncarnation) return;
     try {
       await scan.run(currentView()?.partitionsOf(self) ?? []);
       if (this.isStopped) return;
-      recovery.fold();
+      recovery.pruneRetired();
       await this.syncWith(this.duePeers());
       if (this.isStopped) return;
       await this.options.steps.run();
       if (this.isStopped) return;
-      recovery.fold();
+      recovery.pruneRetired();
       await recovery.restoreDamaged();
       if (!this.isStopped) await this.cleanUp();
     } catch (error) {

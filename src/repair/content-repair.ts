@@ -236,7 +236,7 @@ export class ContentRepair {
   private async repairAll(first: CompareAnswer, changed: ReadonlySet<ObjectKey>): Promise<boolean> {
     let page: CompareAnswer | undefined = first;
     for (let step = 0; step < STEPS_MAX; step++) {
-      if (page === undefined || page.life !== first.life || changed.size > CHANGED_MAX) return false;
+      if (page === undefined || page.runId !== first.runId || changed.size > CHANGED_MAX) return false;
       // This node has dropped its copy meanwhile, as a former owner.
       if (this.needs.replicas.of(this.partition) !== this.replica) return false;
       this.repairPage(page, first, changed);

@@ -21,7 +21,7 @@ const waitingFor = (id: string) =>
     .api.catchUp()
     .partitions.filter(({ waitsFor }) => waitsFor.some((owner) => owner === id));
 const isMember = () => cluster.node('n3').membership.view !== undefined;
-const hasGrant = () => cluster.node('n3').membership.permissions.actor !== undefined;
+const hasIncarnation = () => cluster.node('n3').membership.permissions.actor !== undefined;
 
 /** n3 is down, and its folder is lost. */
 async function begin(nodes: number, partitions = PARTITIONS): Promise<void> {
@@ -37,7 +37,7 @@ describe('a node that returns with an empty folder', () => {
   it('serves each partition as soon as it has that one', async () => {
     await begin(3);
     await cluster.launch('n3');
-    await cluster.until(() => isMember() && hasGrant() && open().length < PARTITIONS, 'n3 to serve a partition');
+    await cluster.until(() => isMember() && hasIncarnation() && open().length < PARTITIONS, 'n3 to serve a partition');
     const counts = new Set<number>();
     await cluster.until(() => {
       counts.add(open().length);
@@ -49,7 +49,10 @@ describe('a node that returns with an empty folder', () => {
   it('answers for those that it has although another owner falls silent', async () => {
     await begin(3);
     await cluster.launch('n3');
-    await cluster.until(() => isMember() && hasGrant() && open().length < PARTITIONS / 2, 'n3 to serve half of them');
+    await cluster.until(
+      () => isMember() && hasIncarnation() && open().length < PARTITIONS / 2,
+      'n3 to serve half of them',
+    );
     await cluster.crash('n2');
     const left = open();
     const key = keys.find((one) => !left.includes(partitionOf(one))) ?? '';
@@ -61,7 +64,7 @@ describe('a node that returns with an empty folder', () => {
     cluster.cut('n3', 'n5');
     await cluster.launch('n3');
     const owned = () => cluster.node('n3').membership.view?.partitionsOf('n3' as never).length ?? 0;
-    await cluster.until(() => isMember() && hasGrant() && open().length < owned(), 'n3 to serve a partition');
+    await cluster.until(() => isMember() && hasIncarnation() && open().length < owned(), 'n3 to serve a partition');
     const waiting = waitingFor('n5');
     cluster.mend('n3', 'n5');
     await cluster.until(() => waitingFor('n5').length < waiting.length, 'n3 to have asked n5');

@@ -51,7 +51,7 @@ const answer: RequestHandler = async (body, request) => {
   const object = Buffer.from(encodeContainer(containerOf([values[name]])));
   const keys = [{ key: objectKey('b', name), object, omitted: [] }];
   const out = new ByteWriter();
-  writeCompareAnswer(out, { life: 1, causalClock, content: 99, keys, isLast: after !== undefined });
+  writeCompareAnswer(out, { runId: 1, causalClock, content: 99, keys, isLast: after !== undefined });
   request.reply(out.view());
 };
 

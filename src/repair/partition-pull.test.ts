@@ -26,7 +26,7 @@ const at = partition(1);
 const counts = { keys: 0, bytes: 0, comparisons: 0 };
 
 interface Piece {
-  readonly life: number;
+  readonly runId: number;
   readonly causalClock: DotSet;
   readonly keys: Readonly<Record<string, Container>>;
   /** The omitted siblings, unless all versions are requested. */
@@ -133,7 +133,7 @@ const nextPiece: RequestHandler = (body, request) => {
   wanted.push(withAllVersions);
   const page = pieces.shift();
   if (page === undefined) throw new Error('nothing more was to be asked');
-  const { life, causalClock, omitted: seen = [] } = page;
+  const { runId, causalClock, omitted: seen = [] } = page;
   const keys = Object.entries(page.keys).map(([name, holds]) => {
     return withoutSeen(
       at,
@@ -142,7 +142,7 @@ const nextPiece: RequestHandler = (body, request) => {
     );
   });
   const out = new ByteWriter();
-  writeCompareAnswer(out, { life, causalClock, content: undefined, keys, isLast: pieces.length === 0 });
+  writeCompareAnswer(out, { runId, causalClock, content: undefined, keys, isLast: pieces.length === 0 });
   request.reply(out.view());
 };
 
@@ -170,7 +170,7 @@ const newOf = (i: number): Dot => dot(`3.7.${i + 1}`);
 function deletedThere(count: number, bytes = 1): void {
   const values = Array.from({ length: count }, (_, i) => latestOf(i));
   for (const [i, own] of values.entries()) store(name(i), own, bytes);
-  pieces = [{ life: 1, causalClock: dotSetOf([...values, latestOf(count)]), keys: {} }];
+  pieces = [{ runId: 1, causalClock: dotSetOf([...values, latestOf(count)]), keys: {} }];
 }
 
 function store(key: string, own: Dot, bytes: number): void {
@@ -189,7 +189,7 @@ function piecesOf(keys: readonly AnyKey[]): Piece[] {
     if (isEnd) cut.push({});
   }
   const omitted = dotSetOf(keys.flatMap(({ mine }, i) => (mine === 'known' ? [latestOf(i)] : [])));
-  return cut.map((holds) => ({ life: 1, causalClock, keys: holds, omitted }));
+  return cut.map((holds) => ({ runId: 1, causalClock, keys: holds, omitted }));
 }
 
 /** Delivers a message from long ago, which brings one value and covers nothing else. */
@@ -212,8 +212,8 @@ const a2 = dot('2.7.2');
 describe('a full comparison', () => {
   it('takes in the clock of its first piece once the last one has come (C2)', async () => {
     pieces = [
-      { life: 1, causalClock: dots('2.7.1', '2.7.2', '2.7.3'), keys: { j: containerOf([a1]) } },
-      { life: 1, causalClock: dots('2.7.1', '2.7.2', '2.7.3', '2.7.4'), keys: { k: containerOf([a2]) } },
+      { runId: 1, causalClock: dots('2.7.1', '2.7.2', '2.7.3'), keys: { j: containerOf([a1]) } },
+      { runId: 1, causalClock: dots('2.7.1', '2.7.2', '2.7.3', '2.7.4'), keys: { k: containerOf([a2]) } },
     ];
     await pulled();
     expect(known()).toEqual(['2.7.1', '2.7.2', '2.7.3']);
@@ -221,8 +221,8 @@ describe('a full comparison', () => {
 
   it('brings with each value what that has overwritten, so that when it breaks off no late copy lives beside it (C2)', async () => {
     pieces = [
-      { life: 1, causalClock: dots('2.7.1', '2.7.2'), keys: { j: containerOf([a2]) } },
-      { life: 2, causalClock: dots('2.7.1', '2.7.2'), keys: { k: containerOf([]) } },
+      { runId: 1, causalClock: dots('2.7.1', '2.7.2'), keys: { j: containerOf([a2]) } },
+      { runId: 2, causalClock: dots('2.7.1', '2.7.2'), keys: { k: containerOf([]) } },
     ];
     await pulled();
     const late = { epoch: epoch(1), partition: at, key: objectKey('b', 'j'), dots: [a1], container: containerOf([a1]) };
@@ -238,7 +238,7 @@ describe('a full comparison', () => {
     const causalClock = dots('2.7.1', '2.7.2', '2.7.3');
     const keys = { j: containerOf([a1, dot('2.7.3')]), k: containerOf([a2]), l: containerOf([dot('2.7.4')]) };
     disk.store.apply(at, objectKey('b', 'l'), undefined, [dot('2.7.4')]);
-    pieces = [{ life: 1, causalClock, keys, omitted: dots('2.7.1', '2.7.2', '2.7.4') }];
+    pieces = [{ runId: 1, causalClock, keys, omitted: dots('2.7.1', '2.7.2', '2.7.4') }];
     await pulled();
     expect(['j', 'k', 'l'].map(siblingsOf)).toEqual([['2.7.1', '2.7.3'], ['2.7.2'], []]);
     expect(versionOf(holds('j'), a1)).toEqual(versionOf(decodeContainer(before ?? new Uint8Array()), a1));
@@ -249,12 +249,12 @@ describe('a full comparison', () => {
     store('j', a1, 10);
     const causalClock = dots('2.7.1', '2.7.2', '2.7.3');
     const first = {
-      life: 1,
+      runId: 1,
       causalClock,
       omitted: dots('2.7.1', '2.7.2'),
       keys: { j: containerOf([a1]), k: containerOf([a2]) },
     };
-    pieces = [first, first, { life: 1, causalClock, keys: { l: containerOf([dot('2.7.3')]) } }];
+    pieces = [first, first, { runId: 1, causalClock, keys: { l: containerOf([dot('2.7.3')]) } }];
     await pulled();
     expect(wanted).toEqual([false, true, false]);
     expect(['j', 'k', 'l'].map(siblingsOf)).toEqual([['2.7.1'], ['2.7.2'], ['2.7.3']]);
@@ -264,8 +264,8 @@ describe('a full comparison', () => {
   it('asks for no more while the disk is behind', async () => {
     const causalClock = dots('2.7.1', '2.7.2');
     pieces = [
-      { life: 1, causalClock, keys: { j: containerOf([a1]) } },
-      { life: 1, causalClock, keys: { k: containerOf([a2]) } },
+      { runId: 1, causalClock, keys: { j: containerOf([a1]) } },
+      { runId: 1, causalClock, keys: { k: containerOf([a2]) } },
     ];
     isBehind = true;
     const done = pulled();
@@ -354,8 +354,8 @@ describe('a full comparison', () => {
 
   it('ends without its clock when the peer has begun another life, which need not have what the former told of (C1)', async () => {
     pieces = [
-      { life: 1, causalClock: dots('2.7.1', '2.7.2', '2.7.3'), keys: { j: containerOf([a1]) } },
-      { life: 2, causalClock: dots('2.7.1', '2.7.2'), keys: { k: containerOf([a2]) } },
+      { runId: 1, causalClock: dots('2.7.1', '2.7.2', '2.7.3'), keys: { j: containerOf([a1]) } },
+      { runId: 2, causalClock: dots('2.7.1', '2.7.2'), keys: { k: containerOf([a2]) } },
     ];
     await pulled();
     expect(known()).toEqual(['2.7.1']);
@@ -364,7 +364,7 @@ describe('a full comparison', () => {
 
 it('a pull that ends after its copy was dropped leaves the next one of the partition alone (C2)', async () => {
   store('i', a2, 1);
-  pieces = [{ life: 1, causalClock: dots('2.7.2'), keys: {} }];
+  pieces = [{ runId: 1, causalClock: dots('2.7.2'), keys: {} }];
   const next = { peer: nodeId('n3'), begunMs: 0, receivedBytes: 0 };
   await pulled((step) => {
     if (step > 0) return;

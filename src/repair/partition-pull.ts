@@ -132,7 +132,7 @@ export class PartitionPull implements Pull {
   private async compareAll(first: CompareAnswer, comparison: FullComparison): Promise<boolean> {
     let page: CompareAnswer | undefined = first;
     for (let step = 0; step < STEPS_MAX; step++) {
-      if (page === undefined || page.life !== first.life) return false;
+      if (page === undefined || page.runId !== first.runId) return false;
       if (!page.isLast && page.keys.length === 0) return false;
       const progress = this.mergePage(page, comparison);
       if (progress === 'passed' && page.isLast) return true;

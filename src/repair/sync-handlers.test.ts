@@ -49,7 +49,7 @@ let disk: TestStore;
 let store: Store;
 let reads: number;
 let unreadable: ObjectKey | undefined;
-let isGranted: boolean;
+let hasIncarnation: boolean;
 let replicas: Replicas;
 let nowMs: number;
 
@@ -66,12 +66,12 @@ async function ask(
   { dotsMax = 100 }: Asked = {},
 ): Promise<ByteReader> {
   const handler = syncHandlers({
-    ...{ replicas, store, clock: disk.clock, limits: { ...SYNC_LIMITS, dots: dotsMax }, digest, life: 1 },
+    ...{ replicas, store, clock: disk.clock, limits: { ...SYNC_LIMITS, dots: dotsMax }, digest, runId: 1 },
     admit: () => {
-      if (!isGranted) throw new StoreError('not-ready', 'no grant');
+      if (!hasIncarnation) throw new StoreError('not-ready', 'no grant');
     },
     contents: { hashOf: () => undefined, compared: () => undefined },
-    isGranted: () => isGranted,
+    hasIncarnation: () => hasIncarnation,
     noteInSync: () => undefined,
     inSync: new InSyncPeers({ store, scan: { mismatches: 0 }, currentView: () => undefined }),
     retirements: () => [retirement],
@@ -119,7 +119,7 @@ const askCompare = async (after: ObjectKey | undefined, withAllVersions = false)
 const bytesOf = ({ keys }: CompareAnswer): number => keys.reduce((sum, one) => sum + one.bytes, 0);
 
 beforeEach(async () => {
-  isGranted = true;
+  hasIncarnation = true;
   nowMs = 0;
   disk = await openTestStore();
   unreadable = undefined;
@@ -157,7 +157,7 @@ describe('an owner that is asked whether the clocks are equal', () => {
 
 it('tells nothing before it has its grant: its folder may be an older copy (C9)', async () => {
   disk.store.apply(p0, key, undefined, [dot('2.4.1')]);
-  isGranted = false;
+  hasIncarnation = false;
   const refused = { code: 'not-ready' };
   await expect(askMissing([])).rejects.toMatchObject(refused);
   await expect(askCompare(undefined)).rejects.toMatchObject(refused);
@@ -240,20 +240,20 @@ describe('an owner that is compared while it has a delete without the value whic
   it('tells of the value when the turn of its key comes, though it has come late: the clock of the first piece lacks it (C2)', async () => {
     const first = await askCompare(undefined);
     take([value], containerOf([value]));
-    const { keys, isLast, life } = await askCompare(objectKey('b', 'c'));
+    const { keys, isLast, runId } = await askCompare(objectKey('b', 'c'));
     expect(hasDot(first.causalClock, value)).toBe(false);
     expect(keys).toMatchObject([{ key: last, theirs: { siblings: [], context: dotSetOf([value]) } }]);
-    expect([isLast, life]).toEqual([true, first.life]);
+    expect([isLast, runId]).toEqual([true, first.runId]);
   });
 
   it('has begun another life once it has dropped that, because the other one has not asked for long', async () => {
-    const { life } = await askCompare(undefined);
+    const { runId } = await askCompare(undefined);
     take([value], containerOf([value]));
     expect([replicas.of(p0).strip(10), replicas.unstrippedCount]).toEqual([0, 1]);
     nowMs = 10_000;
     expect([replicas.of(p0).strip(10), replicas.unstrippedCount]).toEqual([1, 0]);
     const next = await askCompare(objectKey('b', 'c'));
-    expect([next.keys, next.life === life]).toEqual([[], false]);
+    expect([next.keys, next.runId === runId]).toEqual([[], false]);
   });
 });
 

@@ -2,10 +2,10 @@ import { ByteWriter } from '../core/bytes.ts';
 import { encodeContainer, isVoid } from '../core/causality/container.ts';
 import type { Dot } from '../core/causality/dot.ts';
 import { type DotSet, dotsIn, EMPTY_DOTS, hasDot, hasFloor, subtract, union } from '../core/causality/dot-set.ts';
-import { foldable, type Retirement } from '../core/causality/retirement.ts';
+import { adoptableFloors, type Retirement } from '../core/causality/retirement.ts';
 import { type Epoch, epoch as epochOf, type NodeId, type ObjectKey, type Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
-import { NO_GRANT } from '../membership/permissions.ts';
+import { NO_INCARNATION } from '../membership/permissions.ts';
 import type { Clock, Store, StoredObject } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import type { Admit } from '../replica/admission.ts';
@@ -39,9 +39,9 @@ export interface SyncHandlerNeeds {
   readonly retirements: () => Iterable<Retirement>;
   readonly admit: Admit;
   /** Without a grant this node shows nothing: its folder may be an older copy (rule C9). */
-  readonly isGranted: () => boolean;
+  readonly hasIncarnation: () => boolean;
   /** Distinguishes this process from earlier ones (rule C1). Any 32 bits. */
-  readonly life: number;
+  readonly runId: number;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly contents: Pick<ContentChecks, 'hashOf' | 'compared'>;
   /** Called when a peer's request has shown that nothing differs: then this node need not ask the same. */
@@ -60,10 +60,10 @@ export function syncHandlers(needs: SyncHandlerNeeds): ReadonlyMap<number, Reque
 }
 
 function syncHandler(needs: SyncHandlerNeeds): RequestHandler {
-  const { replicas, store, clock, digest, contents, isGranted, inSync } = needs;
+  const { replicas, store, clock, digest, contents, hasIncarnation, inSync } = needs;
   return async (body, request) => {
     const { epoch, digests } = readSyncRequest(body);
-    if (!isGranted()) throw new StoreError('not-ready', NO_GRANT);
+    if (!hasIncarnation()) throw new StoreError('not-ready', NO_INCARNATION);
     const present = inSync.present();
     const refused: Partition[] = [];
     const clocks: OwnedDigest[] = [];
@@ -101,9 +101,9 @@ interface OwnedDigest extends PartitionDigest {
 }
 
 /** Responds whether this node still has the same as at the last exchange, which found no difference. */
-function unchangedHandler({ inSync, isGranted, noteInSync }: SyncHandlerNeeds): RequestHandler {
+function unchangedHandler({ inSync, hasIncarnation, noteInSync }: SyncHandlerNeeds): RequestHandler {
   return (body, request) => {
-    const isUnchanged = isGranted() && inSync.isUnchanged(request.from, epochOf(body.varint()));
+    const isUnchanged = hasIncarnation() && inSync.isUnchanged(request.from, epochOf(body.varint()));
     if (isUnchanged) noteInSync(request.from);
     request.reply(new ByteWriter().u8(isUnchanged ? 1 : 0).view());
   };
@@ -151,7 +151,7 @@ function missingHandler(needs: SyncHandlerNeeds): RequestHandler {
     replica.peer(request.from).compared(causalClock, theirs, clock.monotonicMs());
     const out = new ByteWriter();
     // A peer that only has not folded retired actors yet lacks nothing.
-    const missing = subtract(causalClock, union(theirs, foldable(theirs, partition, retirements())));
+    const missing = subtract(causalClock, union(theirs, adoptableFloors(theirs, partition, retirements())));
     const keys = hasFloor(missing)
       ? undefined
       : keysOfDots(replica.dotLog, readableDots(replica, missing), limits.dots);
@@ -190,7 +190,7 @@ function* readable(replica: PartitionReplica, keys: ReadonlyMap<ObjectKey, reado
  * comparison that clock has thousands of runs, one for nearly every merged key.
  */
 function compareHandler(needs: SyncHandlerNeeds): RequestHandler {
-  const { replicas, store, life, limits, contents, admit } = needs;
+  const { replicas, store, runId, limits, contents, admit } = needs;
   return async (body, request) => {
     const { epoch, partition, after, withAllVersions } = readCompareRequest(body);
     admit('compare', { epoch, partition });
@@ -204,7 +204,7 @@ function compareHandler(needs: SyncHandlerNeeds): RequestHandler {
     const isLast = last === undefined || (keys.length < limits.keys && store.scan(partition, last, 1).length === 0);
     await store.durable(store.lastSequence, 'flush');
     const out = new ByteWriter();
-    writeCompareAnswer(out, { life: (life + shrunkContexts) >>> 0, causalClock, content, keys, isLast });
+    writeCompareAnswer(out, { runId: (runId + shrunkContexts) >>> 0, causalClock, content, keys, isLast });
     request.reply(out.view());
   };
 }

@@ -91,7 +91,7 @@ describe('a piece of a full comparison', () => {
   it('tells whether it is the last one, and the hash of the contents where that is known', () => {
     fc.assert(
       fc.property(anyHash, fc.boolean(), (content, isLast) => {
-        const answer = { life: 5, causalClock: dots('1.1.3'), content, keys: [], isLast };
+        const answer = { runId: 5, causalClock: dots('1.1.3'), content, keys: [], isLast };
         expect(readCompareAnswer(new ByteReader(written((out) => writeCompareAnswer(out, answer))))).toEqual(answer);
       }),
     );
@@ -103,7 +103,7 @@ describe('a piece of a full comparison', () => {
       { key: objectKey('b', 'j'), object: encodeContainer(container).slice(), omitted: [dot('1.1.1'), dot('2.1.1')] },
       { key: objectKey('b', 'k'), object: undefined, omitted: [dot('1.1.2')] },
     ];
-    const answer = { life: 5, causalClock: dots('1.1.3'), content: undefined, keys, isLast: true };
+    const answer = { runId: 5, causalClock: dots('1.1.3'), content: undefined, keys, isLast: true };
     const received = readCompareAnswer(new ByteReader(written((out) => writeCompareAnswer(out, answer))));
     const omitted = (text: string) => ({ dot: dot(text), version: NO_VERSION });
     expect(received.keys.map(({ theirs }) => theirs.siblings)).toEqual([

@@ -219,7 +219,7 @@ export interface ComparedKey extends Pick<SentKey, 'key' | 'object'> {
 
 export interface CompareAnswer<Key = ReceivedKey> {
   /** Identifies the responding process. If it has restarted, the comparison must start over (rule C1). */
-  readonly life: number;
+  readonly runId: number;
   readonly causalClock: DotSet;
   /** The hash of the contents under that clock. Undefined if it is not known. */
   readonly content: number | undefined;
@@ -232,8 +232,8 @@ const IS_LAST = 1;
 const HAS_CONTENT = 2;
 
 export function writeCompareAnswer(out: ByteWriter, answer: CompareAnswer<ComparedKey>): void {
-  const { life, causalClock, content, keys, isLast } = answer;
-  out.u32(life).u8((isLast ? IS_LAST : 0) | (content === undefined ? 0 : HAS_CONTENT));
+  const { runId, causalClock, content, keys, isLast } = answer;
+  out.u32(runId).u8((isLast ? IS_LAST : 0) | (content === undefined ? 0 : HAS_CONTENT));
   if (content !== undefined) out.u32(content);
   writeDotSet(out, causalClock);
   out.varint(keys.length);
@@ -244,7 +244,7 @@ export function writeCompareAnswer(out: ByteWriter, answer: CompareAnswer<Compar
 }
 
 export function readCompareAnswer(source: ByteReader): CompareAnswer {
-  const life = source.u32();
+  const runId = source.u32();
   const flags = source.u8();
   if (flags > (IS_LAST | HAS_CONTENT)) throw new DecodeError(`flags ${flags}`);
   const content = (flags & HAS_CONTENT) === 0 ? undefined : source.u32();
@@ -259,7 +259,7 @@ export function readCompareAnswer(source: ByteReader): CompareAnswer {
     return { key, dots: [], theirs, bytes: before - source.remaining };
   });
   source.end();
-  return { life, isLast, content, causalClock, keys };
+  return { runId, isLast, content, causalClock, keys };
 }
 
 function writeKeys(out: ByteWriter, keys: readonly SentKey[]): void {

@@ -3,7 +3,7 @@ import { bucketOf } from '../core/ids.ts';
 import { areLinearizable } from '../core/kinds/linearizable.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import { NO_GRANT, type Permissions } from '../membership/permissions.ts';
+import { NO_INCARNATION, type Permissions } from '../membership/permissions.ts';
 import type { Store } from '../ports.ts';
 import type { KeyAddress, ReplicateRequest } from '../protocol.ts';
 import type { Ownership, PartitionRole } from './ownership.ts';
@@ -38,7 +38,7 @@ export interface AdmissionNeeds {
   readonly permissions: Pick<Permissions, 'actor' | 'mayRead' | 'takesIn'>;
   readonly store: Pick<Store, 'isBehind'>;
   /** Errors: conflict, for late writes of ended starts. */
-  readonly checkStart: (write: ReplicateRequest) => void;
+  readonly checkIncarnation: (write: ReplicateRequest) => void;
   readonly currentView: () => MembershipView | undefined;
 }
 
@@ -48,7 +48,7 @@ export type Admit = <K extends keyof typeof DEMANDS>(
   address: (typeof DEMANDS)[K] extends { isWrite: true } ? ReplicateRequest : Omit<KeyAddress, 'key'>,
 ) => void;
 
-export function admission({ ownership, permissions, store, checkStart, currentView }: AdmissionNeeds): Admit {
+export function admission({ ownership, permissions, store, checkIncarnation, currentView }: AdmissionNeeds): Admit {
   const isReady = {
     examined: permissions.takesIn.bind(permissions),
     granted: () => permissions.actor !== undefined,
@@ -57,10 +57,10 @@ export function admission({ ownership, permissions, store, checkStart, currentVi
   return (message, address) => {
     const { role, data, isWrite }: Demand = DEMANDS[message];
     ownership.check(address, role);
-    if (data !== undefined && !isReady[data](address.partition)) throw new StoreError('not-ready', NO_GRANT);
+    if (data !== undefined && !isReady[data](address.partition)) throw new StoreError('not-ready', NO_INCARNATION);
     if (isWrite !== true) return;
     rejectEventualWrite(currentView(), address as ReplicateRequest);
-    checkStart(address as ReplicateRequest);
+    checkIncarnation(address as ReplicateRequest);
     checkPace(store);
   };
 }

@@ -1,6 +1,6 @@
 import { type ByteReader, ByteWriter } from '../core/bytes.ts';
 import { fill, readContainer, versionBytes, writeContainer } from '../core/causality/container.ts';
-import { actorGrant, actorMember, type Dot } from '../core/causality/dot.ts';
+import { actorIncarnation, actorMember, type Dot } from '../core/causality/dot.ts';
 import {
   type DotSet,
   dotSetOf,
@@ -14,7 +14,7 @@ import {
   withoutFloors,
   writeDotSet,
 } from '../core/causality/dot-set.ts';
-import { foldable, type Retirement } from '../core/causality/retirement.ts';
+import { adoptableFloors, type Retirement } from '../core/causality/retirement.ts';
 import {
   compareKeys,
   decodedObjectKey,
@@ -89,11 +89,11 @@ function partChanges(
 ): PartChanges | undefined {
   const stored = clockToRead(needs, epoch, partition);
   if (stored === undefined) return undefined;
-  const own = folded(stored, partition, retirements);
+  const own = withFloors(stored, partition, retirements);
   if (clock === undefined) return { partition, clock: own, entries: [] };
-  const known = folded(clock, partition, retirements);
+  const known = withFloors(clock, partition, retirements);
   if (!isSubset(known, own)) return undefined;
-  const missing = enumerable(subtract(own, known), known, partition, retirements);
+  const missing = expandFloors(subtract(own, known), known, partition, retirements);
   if (missing === undefined) return { partition, clock: own, entries: undefined };
   if (missing.length === 0) return { partition, clock: own, entries: [] };
   const replica = needs.replicas.of(partition);
@@ -128,11 +128,11 @@ export function clockToRead(
   return permissions.isReadable(partition) && damaged.size === 0 ? causalClock : undefined;
 }
 
-const folded = (clock: DotSet, partition: Partition, retirements: readonly Retirement[]): DotSet =>
-  union(clock, foldable(clock, partition, retirements));
+const withFloors = (clock: DotSet, partition: Partition, retirements: readonly Retirement[]): DotSet =>
+  union(clock, adoptableFloors(clock, partition, retirements));
 
 /** Enumerates the writes that a floor stands for. Undefined if they are no longer known. */
-function enumerable(
+function expandFloors(
   missing: DotSet,
   known: DotSet,
   partition: Partition,
@@ -143,13 +143,13 @@ function enumerable(
   const floors = missing.filter((entry) => !dots.includes(entry));
   // After a start, this node may not know yet what a floor on its disk stands for.
   const isKnown = floors.every(({ actor }) =>
-    retirements.some(({ member, floor }) => member === actorMember(actor) && floor >= actorGrant(actor)),
+    retirements.some(({ member, floor }) => member === actorMember(actor) && floor >= actorIncarnation(actor)),
   );
   if (!isKnown) return undefined;
   for (const { entries } of retirements) {
-    const ended = subtract(entries.get(partition) ?? EMPTY_DOTS, known);
-    if (hasFloor(ended)) return undefined;
-    dots = union(dots, ended);
+    const retired = subtract(entries.get(partition) ?? EMPTY_DOTS, known);
+    if (hasFloor(retired)) return undefined;
+    dots = union(dots, retired);
   }
   return dots;
 }

@@ -18,13 +18,13 @@ const A = nodeId('a');
 const B = nodeId('b');
 const address = { host: 'h', port: 9081 };
 const identity = (changes: Partial<Identity> = {}): Identity => {
-  return { cluster: 'test', node: A, address, incarnation: new Uint8Array(16).fill(7), ...UNAFFILIATED, ...changes };
+  return { cluster: 'test', node: A, address, runId: new Uint8Array(16).fill(7), ...UNAFFILIATED, ...changes };
 };
 const self = identity({ node: B });
 const counterpart = {
   from: A,
   affiliation: UNAFFILIATED.affiliation,
-  incarnation: new Uint8Array(16).fill(7),
+  runId: new Uint8Array(16).fill(7),
   version: PROTOCOL_VERSION,
 };
 const of = (clusterId: string, ...recoveries: number[]) => ({ affiliation: { clusterId, recoveries } });

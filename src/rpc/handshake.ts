@@ -63,7 +63,7 @@ function rangeOf({ least, latest }: ProtocolVersions): string {
 
 /** Names and reasons are short: a node that announces a longer frame does not speak this protocol. */
 export const HANDSHAKE_BYTES_MAX = 1024;
-export const INCARNATION_BYTES = 16;
+export const RUN_ID_BYTES = 16;
 
 const MAGIC = 0x54_52_51_ab;
 const REASON_CHARS_MAX = 240;
@@ -80,7 +80,7 @@ export interface Identity {
   /** The address for other nodes. Missing for a process that only asks who is there. */
   readonly address?: PeerAddress;
   /** Random bytes, drawn at each start. */
-  readonly incarnation: Uint8Array;
+  readonly runId: Uint8Array;
   /** The cluster of its data folder. */
   readonly affiliation: Affiliation;
   /** Whether the metadata group has confirmed this process, which proves that the folder is the right one. */
@@ -99,7 +99,7 @@ export const UNAFFILIATED: Pick<Identity, 'versions' | 'affiliation' | 'isConfir
 export interface Counterpart {
   readonly from: NodeId;
   readonly affiliation: Affiliation;
-  readonly incarnation: Uint8Array;
+  readonly runId: Uint8Array;
   /** The protocol version of the connection. */
   readonly version: number;
 }
@@ -147,7 +147,7 @@ export function encodeHello(self: Identity, to: NodeId | undefined, purpose: Pur
   return out
     .string(self.node)
     .string(to ?? ANYBODY)
-    .raw(self.incarnation)
+    .raw(self.runId)
     .u8(PURPOSES.indexOf(purpose))
     .string(host)
     .varint(port)
@@ -166,13 +166,13 @@ export function judgeHello(frame: Uint8Array, self: Identity, isPeer: (node: Nod
     const affiliation = readAffiliation(reader);
     const from = nodeId(reader.string());
     const to = nodeId(reader.string());
-    const incarnation = Uint8Array.from(reader.raw(INCARNATION_BYTES));
+    const runId = Uint8Array.from(reader.raw(RUN_ID_BYTES));
     const purpose = PURPOSES[reader.u8()];
     const address = { host: reader.string(), port: reader.varint() };
     endOf(reader, theirs, self);
     if (purpose === undefined) throw new DecodeError('an unknown purpose');
     if (purpose !== 'ask' && !isReachable(address)) throw new DecodeError('a dialer that cannot be dialed');
-    const welcome = { kind: 'welcome', from, affiliation, incarnation, version, purpose, address } as const;
+    const welcome = { kind: 'welcome', from, affiliation, runId, version, purpose, address } as const;
     if (cluster !== self.cluster) return refused(`${self.node} belongs to cluster ${self.cluster}, not ${cluster}`);
     if (to === ANYBODY && purpose === 'ask') return welcome;
     if (to !== self.node) return refused(`this is ${self.node}, not ${to}`);
@@ -185,7 +185,7 @@ export function judgeHello(frame: Uint8Array, self: Identity, isPeer: (node: Nod
 export function encodeAcceptance(self: Identity): Uint8Array {
   const out = begin(self).u8(1).varint(self.versions.least).string(self.cluster);
   writeAffiliation(out, self.affiliation);
-  return out.string(self.node).raw(self.incarnation).copy();
+  return out.string(self.node).raw(self.runId).copy();
 }
 
 export function encodeRefusal(
@@ -217,10 +217,10 @@ export function judgeAnswer(answer: Uint8Array, self: Identity, to: NodeId | und
     const cluster = reader.string();
     const affiliation = readAffiliation(reader);
     const from = nodeId(reader.string());
-    const incarnation = Uint8Array.from(reader.raw(INCARNATION_BYTES));
+    const runId = Uint8Array.from(reader.raw(RUN_ID_BYTES));
     endOf(reader, theirs, self);
     if (cluster !== self.cluster) return refused(`${from} belongs to cluster ${cluster}, not ${self.cluster}`);
-    const accepted = { kind: 'accepted', from, affiliation, incarnation, version } as const;
+    const accepted = { kind: 'accepted', from, affiliation, runId, version } as const;
     if (to === undefined) return accepted;
     if (from !== to) return refused(`${to} was dialed, but ${from} answered`);
     // The acceptor has compared them too, but this node may have joined a cluster since it dialed.
@@ -259,7 +259,7 @@ function objectionTo(from: NodeId, theirs: Affiliation, self: Identity): Refused
  * The process that responds at a node's address. `silent`: it accepts connections, but sends nothing. Undefined: no process responds, or that of
  * another node.
  */
-export type WhoIsThere = Pick<Counterpart, 'incarnation'> | 'silent' | undefined;
+export type WhoIsThere = Pick<Counterpart, 'runId'> | 'silent' | undefined;
 
 /**
  * Checks a hello while another process of the same node is connected. That process may run on another machine, or have ended unnoticed. The process
@@ -267,13 +267,13 @@ export type WhoIsThere = Pick<Counterpart, 'incarnation'> | 'silent' | undefined
  * retry.
  */
 export function judgeSecond(
-  { from, incarnation }: Pick<Welcome, 'from' | 'incarnation'>,
+  { from, runId }: Pick<Welcome, 'from' | 'runId'>,
   there: WhoIsThere,
   { host, port }: PeerAddress,
 ): Refused | undefined {
   if (there === 'silent')
     return refused(`${from} may run already, at ${host}:${port}, where somebody listens and is silent`);
-  if (there === undefined || Buffer.compare(there.incarnation, incarnation) === 0) return undefined;
+  if (there === undefined || Buffer.compare(there.runId, runId) === 0) return undefined;
   return rejected({ grounds: 'doubled', isConfirmed: true }, `${from} runs already, at ${host}:${port}`);
 }
 

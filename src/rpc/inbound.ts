@@ -158,11 +158,11 @@ export class Inbound {
     if (this.context.isSecured && !connection.isEncrypted)
       return this.refuse(connection, { kind: 'refused', reason: ONLY_ENCRYPTED });
     if (verdict.kind === 'refused') return this.refuse(connection, verdict);
-    const { incarnation } = this.connections.get(verdict.from)?.hello ?? verdict;
+    const { runId } = this.connections.get(verdict.from)?.hello ?? verdict;
     const objection = verdict.purpose === 'stay' ? this.visits.objectionTo(verdict.from) : undefined;
     if (verdict.purpose === 'ask') connection.socket.end(encodeFrame(encodeAcceptance(self)));
     else if (objection !== undefined) this.refuse(connection, { kind: 'refused', reason: objection });
-    else if (Buffer.compare(incarnation, verdict.incarnation) === 0) this.welcome(connection, verdict);
+    else if (Buffer.compare(runId, verdict.runId) === 0) this.welcome(connection, verdict);
     else void this.greetSecond(connection, verdict);
   }
 
@@ -188,7 +188,7 @@ export class Inbound {
 
   private welcome(connection: PeerConnection, hello: Welcome): void {
     const { limits, logger, self } = this.context;
-    const { from: peer, incarnation } = hello;
+    const { from: peer, runId } = hello;
     this.strangers.delete(connection);
     connection.timer.cancel();
     const older = this.connections.get(peer);
@@ -197,7 +197,7 @@ export class Inbound {
     connection.hello = hello;
     connection.reader.setLimit(limits.frameBytesMax);
     connection.socket.write(encodeFrame(encodeAcceptance(self)));
-    logger.debug({ peer, incarnation: Buffer.from(incarnation).toString('hex') }, 'peer has dialed');
+    logger.debug({ peer, incarnation: Buffer.from(runId).toString('hex') }, 'peer has dialed');
     this.visits.began(hello, connection.isEncrypted);
   }
 

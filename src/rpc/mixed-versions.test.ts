@@ -110,7 +110,7 @@ describe('this release and the ones before and after it', () => {
     const identity = {
       cluster: 'test',
       address: { host: 'h', port: 1 },
-      incarnation: new Uint8Array(16),
+      runId: new Uint8Array(16),
       ...UNAFFILIATED,
     };
     const [self, next] = [

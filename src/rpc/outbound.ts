@@ -141,10 +141,10 @@ export class Outbound {
   }
 
   /** Call it when the peer has dialed this node, so that it is reachable. */
-  met({ address, incarnation }: Pick<Welcome, 'address' | 'incarnation'>, isEncrypted: boolean): void {
+  met({ address, runId }: Pick<Welcome, 'address' | 'runId'>, isEncrypted: boolean): void {
     this.isEncrypting = isEncrypted;
     const isNew = this.addresses.tell(address);
-    const isOther = this.answer !== undefined && Buffer.compare(this.answer.incarnation, incarnation) !== 0;
+    const isOther = this.answer !== undefined && Buffer.compare(this.answer.runId, runId) !== 0;
     if (isOther) this.abandon('another process of the peer has dialed');
     else if (isNew && this.writer === undefined) this.abandon('the peer has dialed from another address');
     else if (isEncrypted) this.closeUnencrypted();
@@ -219,8 +219,8 @@ export class Outbound {
     this.upSinceMs = this.context.clock.monotonicMs();
     this.reported = undefined;
     this.reasons = [];
-    const incarnation = Buffer.from(answer.incarnation).toString('hex');
-    const fields = { peer: this.peer, ...this.dialed, version: answer.version, incarnation };
+    const runId = Buffer.from(answer.runId).toString('hex');
+    const fields = { peer: this.peer, ...this.dialed, version: answer.version, runId };
     const encrypted = this.context.keys.length === 0 ? {} : { encrypted: this.dialKey !== undefined };
     this.context.logger.info({ ...fields, ...encrypted }, 'connected');
     this.context.receiver?.connected(this.peer);

@@ -153,7 +153,7 @@ describe('connections between nodes', () => {
   };
   const hello = () => {
     const address = { host: HOST, port: 1 };
-    const self = { cluster: 'test', node: B, address, incarnation: new Uint8Array(16), ...UNAFFILIATED };
+    const self = { cluster: 'test', node: B, address, runId: new Uint8Array(16), ...UNAFFILIATED };
     return encodeFrame(encodeHello(self, A, 'ask'));
   };
   const answers = async (socket: TLSSocket): Promise<boolean> => {

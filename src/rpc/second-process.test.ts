@@ -53,7 +53,7 @@ async function leftBehind(port: number, ownPort: number): Promise<{ isClosed: bo
     cluster: 'test',
     node: B,
     address: { host: HOST, port: ownPort },
-    incarnation: new Uint8Array(16).fill(1),
+    runId: new Uint8Array(16).fill(1),
     ...UNAFFILIATED,
   };
   let isWelcome = false;

@@ -67,7 +67,7 @@ describe('the TCP transport', () => {
     return seen;
   };
   const identity = (changes: Partial<Identity> = {}): Identity => {
-    return { cluster: 'test', node: B, address: NOBODY, incarnation: new Uint8Array(16), ...UNAFFILIATED, ...changes };
+    return { cluster: 'test', node: B, address: NOBODY, runId: new Uint8Array(16), ...UNAFFILIATED, ...changes };
   };
   const hello = (changes: Partial<Identity> = {}, to = A) => encodeFrame(encodeHello(identity(changes), to));
   const text = (message: string) => encodeFrame(Buffer.from(message));

@@ -19,9 +19,9 @@ import {
   encodeHello,
   HANDSHAKE_BYTES_MAX,
   type Identity,
-  INCARNATION_BYTES,
   OWN_VERSIONS,
   type OwnVersions,
+  RUN_ID_BYTES,
   UNAFFILIATED,
   type Welcome,
 } from './handshake.ts';
@@ -108,8 +108,8 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
     this.limits = { ...DEFAULT_RPC_LIMITS, ...limits };
     this.reachedAt = reachedAt;
     const address = { host: reachedAt, port };
-    const incarnation = random.bytes(INCARNATION_BYTES);
-    this.self = { cluster, node, address, incarnation, ...UNAFFILIATED, versions };
+    const runId = random.bytes(RUN_ID_BYTES);
+    this.self = { cluster, node, address, runId, ...UNAFFILIATED, versions };
     invariant(
       encodeHello(this.self, node).length <= HANDSHAKE_BYTES_MAX,
       'the names of cluster, node and host are too long',

@@ -15,11 +15,11 @@ import {
   encodeHello,
   encodeRefusal,
   type Identity,
-  INCARNATION_BYTES,
   judgeAnswer,
   judgeHello,
   OWN_VERSIONS,
   type OwnVersions,
+  RUN_ID_BYTES,
   UNAFFILIATED,
 } from './handshake.ts';
 
@@ -112,8 +112,8 @@ export class MemoryTransport implements Transport {
     private readonly queueBytesMax: number,
     versions: OwnVersions,
   ) {
-    const incarnation = new Uint8Array(INCARNATION_BYTES);
-    this.identity = { cluster: 'memory', node, address, incarnation, ...UNAFFILIATED, versions };
+    const runId = new Uint8Array(RUN_ID_BYTES);
+    this.identity = { cluster: 'memory', node, address, runId, ...UNAFFILIATED, versions };
   }
 
   async start(receiver: TransportReceiver): Promise<void> {

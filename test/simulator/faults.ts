@@ -8,7 +8,7 @@ import { Hosts } from './hosts.ts';
 import { Ledger } from './ledger.ts';
 import type { Machine } from './machine.ts';
 import { haveFewerCopies, MemberChanges } from './member-changes.ts';
-import { grantOf } from './moments.ts';
+import { incarnationOf } from './moments.ts';
 import type { Fault } from './plan.ts';
 import { Recoveries } from './recoveries.ts';
 import { Rotting } from './rotting.ts';
@@ -146,11 +146,11 @@ export class Faults {
     machine.isHeldDown = true;
     this.later(forMs, () => {
       const { clusterState, moments, tally } = this.simulation;
-      const grant = clusterState?.members.find(({ id }) => id === machine.id)?.grant;
+      const incarnation = clusterState?.members.find(({ id }) => id === machine.id)?.grant;
       this.startAgain(machine);
-      if (moment !== 'granted' || grant === undefined) return;
-      moments.whenGranted(machine, grant, () => {
-        if (grantOf(machine) > grant) tally.note('crash: just granted');
+      if (moment !== 'granted' || incarnation === undefined) return;
+      moments.whenGranted(machine, incarnation, () => {
+        if (incarnationOf(machine) > incarnation) tally.note('crash: just granted');
         this.crashNow(machine, { ...fault, moment: 'now' });
       });
     });

@@ -47,7 +47,8 @@ export class Moments {
   /** The metadata group has granted the node's present start, and the node has just heard of it. `before` is the grant of the last one. */
   whenGranted(machine: Machine, before: number, task: () => void): void {
     this.watch(task, (happening, strike) => {
-      if (happening.kind === 'event' && grantOf(machine) > before) this.world.schedule(BARELY_MS, LABEL.fault, strike);
+      if (happening.kind === 'event' && incarnationOf(machine) > before)
+        this.world.schedule(BARELY_MS, LABEL.fault, strike);
     });
   }
 
@@ -62,6 +63,6 @@ export class Moments {
 }
 
 /** As the node itself knows it; 0 if it knows none. */
-export function grantOf({ id, node }: Machine): number {
+export function incarnationOf({ id, node }: Machine): number {
   return node?.membership.view?.member(id)?.grant ?? 0;
 }

@@ -1,5 +1,5 @@
-import { actorGrant, actorMember } from '../../src/core/causality/dot.ts';
-import { EMPTY_DOTS, floorGrant, hasDot } from '../../src/core/causality/dot-set.ts';
+import { actorIncarnation, actorMember } from '../../src/core/causality/dot.ts';
+import { EMPTY_DOTS, floorIncarnation, hasDot } from '../../src/core/causality/dot-set.ts';
 import type { Retirement } from '../../src/core/causality/retirement.ts';
 import type { ClusterState } from '../../src/core/cluster/cluster-state.ts';
 import type { MemberNumber } from '../../src/core/ids.ts';
@@ -40,7 +40,8 @@ export class RetirementWatch {
     simulation.tally.note('ended actors were retired');
     for (const event of [...simulation.history.events.values(), ...simulation.dataTypes.events]) {
       const { actor } = event.dot;
-      if (actorMember(actor) !== member || actorGrant(actor) <= before || actorGrant(actor) > floor) continue;
+      if (actorMember(actor) !== member || actorIncarnation(actor) <= before || actorIncarnation(actor) > floor)
+        continue;
       if (!hasDot(entries.get(event.partition) ?? EMPTY_DOTS, event.dot)) this.lost(simulation, event);
     }
   }
@@ -59,5 +60,7 @@ function holds({ node, store }: Machine, { dot, partition, key }: WriteEvent): b
   if (node === undefined || store === undefined) return false;
   if (node.hints.hintsOf(key).some(({ dots }) => hasDot(dots, dot))) return true;
   const causalClock = store.causalClock(partition);
-  return hasDot(causalClock, dot) && floorGrant(causalClock, actorMember(dot.actor)) < actorGrant(dot.actor);
+  return (
+    hasDot(causalClock, dot) && floorIncarnation(causalClock, actorMember(dot.actor)) < actorIncarnation(dot.actor)
+  );
 }

@@ -7,7 +7,7 @@ import {
   type Transport,
   type TransportReceiver,
 } from '../../src/ports.ts';
-import { type Identity, INCARNATION_BYTES, judgeSecond, type Refused, UNAFFILIATED } from '../../src/rpc/handshake.ts';
+import { type Identity, judgeSecond, type Refused, RUN_ID_BYTES, UNAFFILIATED } from '../../src/rpc/handshake.ts';
 import { KEEP_ALIVE_MS } from '../../src/rpc/limits.ts';
 import { greet } from '../../src/rpc/test-network.ts';
 import { roll } from './chance.ts';
@@ -231,9 +231,9 @@ export class SimulatedTransport implements Transport {
     private readonly life: NodeLife,
     readonly number: number,
   ) {
-    const incarnation = new Uint8Array(INCARNATION_BYTES);
+    const incarnation = new Uint8Array(RUN_ID_BYTES);
     new DataView(incarnation.buffer).setUint32(0, number);
-    this.identity = { cluster: 'simulated', node, address, incarnation, ...UNAFFILIATED };
+    this.identity = { cluster: 'simulated', node, address, runId: incarnation, ...UNAFFILIATED };
   }
 
   async start(receiver: TransportReceiver): Promise<void> {
@@ -387,7 +387,7 @@ export class SimulatedTransport implements Transport {
     if (other === undefined) return undefined;
     const answering = target.find(this.node);
     const there = answering?.life.isPaused ? 'silent' : answering?.identity;
-    const hello = { from: this.node, incarnation: this.identity.incarnation };
+    const hello = { from: this.node, runId: this.identity.runId };
     const refusal = judgeSecond(hello, there, answering?.address ?? this.address);
     if (refusal === undefined) other.loseLink(target.node, target, 'another process of the node has dialed');
     return refusal;

@@ -17,7 +17,7 @@ import type { Sibling } from './sibling-list.ts';
 import { stampAt } from './stamp.ts';
 
 /** Builders of dots, versions and containers for tests. */
-export const actor = (member: number, grant = 1): Actor => actorOf(memberNumber(member), logIndex(grant));
+export const actor = (member: number, incarnation = 1): Actor => actorOf(memberNumber(member), logIndex(incarnation));
 
 /** Parses `member.grant.counter`. */
 export function dot(text: string): Dot {
@@ -28,7 +28,8 @@ export function dot(text: string): Dot {
 
 export const dots = (...texts: string[]): DotSet => dotSetOf(texts.map(dot));
 /** Every dot of the member's actors with this grant or a lower one. */
-export const floor = (member: number, grant: number): DotSet => floorOf(memberNumber(member), logIndex(grant));
+export const floor = (member: number, incarnation: number): DotSet =>
+  floorOf(memberNumber(member), logIndex(incarnation));
 export const textsOf = (set: Iterable<Dot>): string[] => [...set].map(formatDot).sort();
 
 /** A value's bytes; one dot names one value, so that the dot's text makes a good one. */
@@ -96,19 +97,19 @@ const anyCounter = fc.oneof(
 export const anyDot: fc.Arbitrary<Dot> = fc.record({ actor: anyActor, counter: anyCounter });
 export const anyDots: fc.Arbitrary<Dot[]> = fc.array(anyDot, { maxLength: 24, size: 'max' });
 export const anyDotSet: fc.Arbitrary<DotSet> = anyDots.map(dotSetOf);
-export const anyFloor: fc.Arbitrary<{ readonly member: number; readonly grant: number }> = fc.constantFrom(
-  { member: 1, grant: 1 },
-  { member: 1, grant: 3 },
-  { member: 1, grant: 7 },
-  { member: 2, grant: 1 },
-  { member: 300, grant: 69_999 },
-  { member: 300, grant: 70_000 },
-  { member: 7, grant: 2 },
+export const anyFloor: fc.Arbitrary<{ readonly member: number; readonly incarnation: number }> = fc.constantFrom(
+  { member: 1, incarnation: 1 },
+  { member: 1, incarnation: 3 },
+  { member: 1, incarnation: 7 },
+  { member: 2, incarnation: 1 },
+  { member: 300, incarnation: 69_999 },
+  { member: 300, incarnation: 70_000 },
+  { member: 7, incarnation: 2 },
 );
 /** A set of dots with floors. */
 export const anyClock: fc.Arbitrary<DotSet> = fc
   .tuple(anyDotSet, fc.array(anyFloor, { maxLength: 2 }))
-  .map(([set, floors]) => floors.map(({ member, grant }) => floor(member, grant)).reduce(union, set));
+  .map(([set, floors]) => floors.map(({ member, incarnation }) => floor(member, incarnation)).reduce(union, set));
 /** A filled container. */
 export const anyContainer: fc.Arbitrary<Container> = fc
   .tuple(fc.array(anyDot, { maxLength: 6, size: 'max' }), anyDotSet)

@@ -13,7 +13,7 @@ import {
   floor,
   textsOf,
 } from './causality-builders.ts';
-import { actorGrant, actorMember, type Dot, formatDot } from './dot.ts';
+import { actorIncarnation, actorMember, type Dot, formatDot } from './dot.ts';
 import {
   addDot,
   addDots,
@@ -200,7 +200,7 @@ describe('dot set', () => {
   it('writes a base as one distance: seven bytes for an actor with 100,000 writes', () => {
     const of = actor(3, 40);
     expect([...encode([{ actor: of, runs: [1, 100_000] }])]).toEqual([1, 3, 40, 3, 0x9f, 0x8d, 6]);
-    expect([actorMember(of), actorGrant(of)]).toEqual([3, 40]);
+    expect([actorMember(of), actorIncarnation(of)]).toEqual([3, 40]);
   });
 
   it('decodes anything else to an error, or to a canonical set that encodes to the same bytes', () => {

@@ -24,7 +24,7 @@ import type { LogIndex, MemberNumber } from '../ids.ts';
 import { invariant } from '../invariant.ts';
 import {
   type Actor,
-  actorGrant,
+  actorIncarnation,
   actorMember,
   actorOf,
   compareDots,
@@ -73,14 +73,14 @@ export function unbrokenUpTo(set: DotSet, { actor, counter }: Dot): number {
 }
 
 /** Every dot of every actor of the member with this grant or a lower one. */
-export function floorOf(member: MemberNumber, grant: LogIndex): DotSet {
-  return [{ actor: actorOf(member, grant), runs: ALL_COUNTERS }];
+export function floorOf(member: MemberNumber, incarnation: LogIndex): DotSet {
+  return [{ actor: actorOf(member, incarnation), runs: ALL_COUNTERS }];
 }
 
 /** The grant of the member's floor; 0 if it has none. */
-export function floorGrant(set: DotSet, member: MemberNumber): number {
+export function floorIncarnation(set: DotSet, member: MemberNumber): number {
   const entry = set.find(({ actor, runs }) => isAll(runs) && actorMember(actor) === member);
-  return entry === undefined ? 0 : actorGrant(entry.actor);
+  return entry === undefined ? 0 : actorIncarnation(entry.actor);
 }
 
 export function withoutFloors(set: DotSet): DotSet {
@@ -92,8 +92,10 @@ export function hasFloor(set: DotSet): boolean {
 }
 
 /** The set's dots of the member's actors with this grant or a lower one. A floor stays whole, even if it is higher. */
-export function restrictedTo(set: DotSet, member: MemberNumber, grant: LogIndex): DotSet {
-  return set.filter(({ actor, runs }) => actorMember(actor) === member && (isAll(runs) || actorGrant(actor) <= grant));
+export function restrictedTo(set: DotSet, member: MemberNumber, incarnation: LogIndex): DotSet {
+  return set.filter(
+    ({ actor, runs }) => actorMember(actor) === member && (isAll(runs) || actorIncarnation(actor) <= incarnation),
+  );
 }
 
 /** Hot path of every write. Returns the set itself if it has the dot. */

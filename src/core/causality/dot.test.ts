@@ -5,7 +5,7 @@ import { logIndex, memberNumber } from '../ids.ts';
 import { InvariantViolation } from '../invariant.ts';
 import { actor, anyDot, damaged } from './causality-builders.ts';
 import {
-  actorGrant,
+  actorIncarnation,
   actorMember,
   actorOf,
   compareDots,
@@ -17,15 +17,15 @@ import {
 } from './dot.ts';
 
 const anyMember = fc.integer({ min: 1, max: 2 ** 20 - 1 });
-const anyGrant = fc.integer({ min: 1, max: 2 ** 32 - 1 });
+const anyIncarnation = fc.integer({ min: 1, max: 2 ** 32 - 1 });
 
 describe('dot', () => {
   it('keeps member and grant of an actor, and orders the actors of a member by grant', () => {
     fc.assert(
-      fc.property(anyMember, anyGrant, anyGrant, (member, grant, other) => {
-        const one = actor(member, grant);
-        expect([actorMember(one), actorGrant(one)]).toEqual([member, grant]);
-        expect(Math.sign(one - actor(member, other))).toBe(Math.sign(grant - other));
+      fc.property(anyMember, anyIncarnation, anyIncarnation, (member, incarnation, other) => {
+        const one = actor(member, incarnation);
+        expect([actorMember(one), actorIncarnation(one)]).toEqual([member, incarnation]);
+        expect(Math.sign(one - actor(member, other))).toBe(Math.sign(incarnation - other));
       }),
     );
   });
@@ -35,8 +35,8 @@ describe('dot', () => {
     [2 ** 20, 1],
     [1, 0],
     [1, 2 ** 32],
-  ])('has no actor of member %d and grant %d', (member, grant) => {
-    expect(() => actorOf(memberNumber(member), logIndex(grant))).toThrow(InvariantViolation);
+  ])('has no actor of member %d and grant %d', (member, incarnation) => {
+    expect(() => actorOf(memberNumber(member), logIndex(incarnation))).toThrow(InvariantViolation);
   });
 
   it('has one text per dot', () => {

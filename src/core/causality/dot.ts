@@ -17,31 +17,32 @@ export interface Dot {
   readonly counter: number;
 }
 
-const GRANTS = 2 ** 32;
+const INCARNATIONS = 2 ** 32;
 const MEMBERS = 2 ** 20;
 
-export function actorOf(member: MemberNumber, grant: LogIndex): Actor {
+export function actorOf(member: MemberNumber, incarnation: LogIndex): Actor {
   invariant(
-    member > 0 && member < MEMBERS && grant > 0 && grant < GRANTS,
-    `an actor of member ${member}, grant ${grant}`,
+    member > 0 && member < MEMBERS && incarnation > 0 && incarnation < INCARNATIONS,
+    `an actor of member ${member}, grant ${incarnation}`,
   );
-  return (member * GRANTS + grant) as Actor;
+  return (member * INCARNATIONS + incarnation) as Actor;
 }
 
 /** Skips the range checks, for numbers that {@link writeDot} has written. */
-export const dotOf = (member: number, grant: number, counter: number): Dot => ({
-  actor: (member * GRANTS + grant) as Actor,
+export const dotOf = (member: number, incarnation: number, counter: number): Dot => ({
+  actor: (member * INCARNATIONS + incarnation) as Actor,
   counter,
 });
 
-export const actorMember = (actor: Actor): MemberNumber => Math.floor(actor / GRANTS) as MemberNumber;
-export const actorGrant = (actor: Actor): LogIndex => (actor % GRANTS) as LogIndex;
+export const actorMember = (actor: Actor): MemberNumber => Math.floor(actor / INCARNATIONS) as MemberNumber;
+export const actorIncarnation = (actor: Actor): LogIndex => (actor % INCARNATIONS) as LogIndex;
 
 /** The lower bound of the member's actors, above those of all members before it. */
-export const firstActor = (actor: Actor): Actor => (Math.floor(actor / GRANTS) * GRANTS) as Actor;
+export const firstActor = (actor: Actor): Actor => (Math.floor(actor / INCARNATIONS) * INCARNATIONS) as Actor;
 
 /** Whether both are starts of one member. */
-export const sameMember = (a: Actor, b: Actor): boolean => Math.floor(a / GRANTS) === Math.floor(b / GRANTS);
+export const sameMember = (a: Actor, b: Actor): boolean =>
+  Math.floor(a / INCARNATIONS) === Math.floor(b / INCARNATIONS);
 
 /** Orders dots by actor, then by counter. Siblings and dot sets have this order, so that equal ones have equal bytes. */
 export function compareDots(a: Dot, b: Dot): number {
@@ -54,7 +55,7 @@ export function sameDot(a: Dot, b: Dot): boolean {
 
 /** The text that clients see: `member.grant.counter`. */
 export function formatDot(dot: Dot): string {
-  return `${actorMember(dot.actor)}.${actorGrant(dot.actor)}.${dot.counter}`;
+  return `${actorMember(dot.actor)}.${actorIncarnation(dot.actor)}.${dot.counter}`;
 }
 
 const DOT_TEXT = /^([1-9]\d{0,6})\.([1-9]\d{0,9})\.([1-9]\d{0,15})$/;
@@ -63,21 +64,21 @@ const DOT_TEXT = /^([1-9]\d{0,6})\.([1-9]\d{0,9})\.([1-9]\d{0,15})$/;
 export function parseDot(text: string): Dot | undefined {
   const parts = DOT_TEXT.exec(text);
   if (parts === null) return undefined;
-  const [member, grant, counter] = [Number(parts[1]), Number(parts[2]), Number(parts[3])];
-  if (member >= MEMBERS || grant >= GRANTS || counter > Number.MAX_SAFE_INTEGER) return undefined;
-  return { actor: (member * GRANTS + grant) as Actor, counter };
+  const [member, incarnation, counter] = [Number(parts[1]), Number(parts[2]), Number(parts[3])];
+  if (member >= MEMBERS || incarnation >= INCARNATIONS || counter > Number.MAX_SAFE_INTEGER) return undefined;
+  return { actor: (member * INCARNATIONS + incarnation) as Actor, counter };
 }
 
 export function writeActor(out: ByteWriter, actor: Actor): void {
-  out.varint(Math.floor(actor / GRANTS)).varint(actor % GRANTS);
+  out.varint(Math.floor(actor / INCARNATIONS)).varint(actor % INCARNATIONS);
 }
 
 export function readActor(source: ByteReader): Actor {
   const member = source.varint();
-  const grant = source.varint();
-  if (member === 0 || member >= MEMBERS || grant === 0 || grant >= GRANTS)
+  const incarnation = source.varint();
+  if (member === 0 || member >= MEMBERS || incarnation === 0 || incarnation >= INCARNATIONS)
     throw new DecodeError('an actor out of range');
-  return (member * GRANTS + grant) as Actor;
+  return (member * INCARNATIONS + incarnation) as Actor;
 }
 
 export function writeDot(out: ByteWriter, dot: Dot): void {

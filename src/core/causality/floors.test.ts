@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import { logIndex, memberNumber } from '../ids.ts';
 import { actor, anyClock, anyDot, anyDots, anyFloor, damaged, dots, floor } from './causality-builders.ts';
-import { actorGrant, actorMember, type Dot, sameDot, sameMember } from './dot.ts';
+import { actorIncarnation, actorMember, type Dot, sameDot, sameMember } from './dot.ts';
 import {
   addDot,
   type DotSet,
@@ -12,7 +12,7 @@ import {
   dotsIn,
   EMPTY_DOTS,
   equalDotSets,
-  floorGrant,
+  floorIncarnation,
   hasDot,
   hasFloor,
   isSubset,
@@ -29,16 +29,16 @@ import {
 /** A naive model of a set with floors. */
 interface Made {
   readonly dots: readonly Dot[];
-  readonly floors: readonly { readonly member: number; readonly grant: number }[];
+  readonly floors: readonly { readonly member: number; readonly incarnation: number }[];
 }
 
 const anyMade: fc.Arbitrary<Made> = fc.record({ dots: anyDots, floors: fc.array(anyFloor, { maxLength: 3 }) });
 
 const setOf = ({ dots: listed, floors }: Made): DotSet =>
-  floors.map(({ member, grant }) => floor(member, grant)).reduce(union, dotSetOf(listed));
+  floors.map(({ member, incarnation }) => floor(member, incarnation)).reduce(union, dotSetOf(listed));
 
 function isBelow({ floors }: Made, { actor: of }: Dot): boolean {
-  return floors.some(({ member, grant }) => actorMember(of) === member && actorGrant(of) <= grant);
+  return floors.some(({ member, incarnation }) => actorMember(of) === member && actorIncarnation(of) <= incarnation);
 }
 
 function isIn(made: Made, one: Dot): boolean {
@@ -51,7 +51,10 @@ const probes: fc.Arbitrary<Dot[]> = fc.array(
     anyDot,
     fc
       .tuple(anyFloor, fc.integer({ min: -1, max: 1 }), fc.integer({ min: 1, max: 14 }))
-      .map(([{ member, grant }, by, counter]) => ({ actor: actor(member, Math.max(1, grant + by)), counter })),
+      .map(([{ member, incarnation }, by, counter]) => ({
+        actor: actor(member, Math.max(1, incarnation + by)),
+        counter,
+      })),
   ),
   { minLength: 20, maxLength: 40, size: 'max' },
 );
@@ -101,7 +104,7 @@ describe('a dot set with floors', () => {
           expect(hasDot(a, one)).toBe(inA);
           expect(hasDot(union(a, b), one)).toBe(inA || inB);
           const member = actorMember(one.actor);
-          const staysWhole = isBelow(left, one) && floorGrant(a, member) > floorGrant(b, member);
+          const staysWhole = isBelow(left, one) && floorIncarnation(a, member) > floorIncarnation(b, member);
           expect(hasDot(subtract(a, b), one)).toBe(staysWhole || (inA && !inB));
           if (isSubset(a, b) && inA) expect(inB).toBe(true);
         }
@@ -118,7 +121,7 @@ describe('a dot set with floors', () => {
       fc.property(anyMade, anyMade, (left, right) => {
         const all = { dots: [...right.dots, ...left.dots], floors: [...right.floors, ...left.floors] };
         const one = union(setOf(left), setOf(right));
-        let other = all.floors.map(({ member, grant }) => floor(member, grant)).reduce(union, EMPTY_DOTS);
+        let other = all.floors.map(({ member, incarnation }) => floor(member, incarnation)).reduce(union, EMPTY_DOTS);
         for (const added of all.dots.toReversed()) other = addDot(other, added);
         expect(other).toEqual(one);
         expect(encode(other)).toEqual(encode(one));
@@ -203,13 +206,13 @@ describe('a dot set with floors', () => {
 
   it('knows how far its floors reach', () => {
     const set = union(floor(1, 7), dots('1.9.1', '2.4.1'));
-    expect([1, 2, 3].map((member) => floorGrant(set, memberNumber(member)))).toEqual([7, 0, 0]);
+    expect([1, 2, 3].map((member) => floorIncarnation(set, memberNumber(member)))).toEqual([7, 0, 0]);
     expect([hasFloor(set), hasFloor(dots('1.9.1'))]).toEqual([true, false]);
   });
 
   it('leaves no counter to an actor below a floor, and every other actor its own', () => {
     const set = union(floor(1, 7), dots('1.9.4'));
-    expect([3, 7, 9, 10].map((grant) => lastCounter(set, actor(1, grant)))).toEqual([
+    expect([3, 7, 9, 10].map((incarnation) => lastCounter(set, actor(1, incarnation)))).toEqual([
       Number.POSITIVE_INFINITY,
       Number.POSITIVE_INFINITY,
       4,

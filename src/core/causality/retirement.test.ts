@@ -5,16 +5,16 @@ import { logIndex, memberNumber, type Partition, partition } from '../ids.ts';
 import { anyClock, damaged, dot, dots, floor } from './causality-builders.ts';
 import { type DotSet, dotSetOf, dotsIn, EMPTY_DOTS, isSubset, union, without, withoutFloors } from './dot-set.ts';
 import {
+  adoptableFloors,
   agreementOf,
-  type EndedWrites,
   equalPartitionDots,
-  foldable,
-  following,
-  isSound,
   isStray,
+  isValidRetirement,
   mayHaveStrays,
+  mergeRetirements,
   type PartitionDots,
   type Retirement,
+  type RetiringDots,
   readPartitionDots,
   restrictedEntries,
   withinBytes,
@@ -49,28 +49,30 @@ function decode(bytes: Uint8Array): PartitionDots {
 describe('folding', () => {
   it('waits until the clock covers the entries of the partition', () => {
     const retired = [retirement(inPartitions(entries))];
-    expect(foldable(dots('1.3.1', '1.3.2', '1.9.1'), p0, retired)).toEqual(EMPTY_DOTS);
-    expect(foldable(union(entries, dots('1.9.1')), p0, retired)).toEqual(floor(1, 7));
-    expect(foldable(EMPTY_DOTS, p1, retired)).toEqual(floor(1, 7));
+    expect(adoptableFloors(dots('1.3.1', '1.3.2', '1.9.1'), p0, retired)).toEqual(EMPTY_DOTS);
+    expect(adoptableFloors(union(entries, dots('1.9.1')), p0, retired)).toEqual(floor(1, 7));
+    expect(adoptableFloors(EMPTY_DOTS, p1, retired)).toEqual(floor(1, 7));
   });
 
   it('is done once', () => {
     const retired = [retirement(inPartitions(entries))];
-    expect(foldable(floor(1, 7), p0, retired)).toEqual(EMPTY_DOTS);
-    expect(foldable(floor(1, 9), p0, retired)).toEqual(EMPTY_DOTS);
+    expect(adoptableFloors(floor(1, 7), p0, retired)).toEqual(EMPTY_DOTS);
+    expect(adoptableFloors(floor(1, 9), p0, retired)).toEqual(EMPTY_DOTS);
   });
 
   it('takes each member for itself', () => {
     const other = { member: second, floor: logIndex(4), entries: inPartitions(dots('2.4.1')) };
-    expect(foldable(entries, p0, [retirement(inPartitions(entries)), other])).toEqual(floor(1, 7));
+    expect(adoptableFloors(entries, p0, [retirement(inPartitions(entries)), other])).toEqual(floor(1, 7));
     const all = union(entries, dots('2.4.1'));
-    expect(foldable(all, p0, [retirement(inPartitions(entries)), other])).toEqual(union(floor(1, 7), floor(2, 4)));
+    expect(adoptableFloors(all, p0, [retirement(inPartitions(entries)), other])).toEqual(
+      union(floor(1, 7), floor(2, 4)),
+    );
   });
 
   it('goes on from the floor before, which stands for its own entries', () => {
     const later = { ...retirement(inPartitions(union(floor(1, 7), dots('1.9.1')))), floor: logIndex(9) };
-    expect(foldable(dots('1.3.1', '1.9.1'), p0, [later])).toEqual(EMPTY_DOTS);
-    expect(foldable(union(floor(1, 7), dots('1.9.1')), p0, [later])).toEqual(floor(1, 9));
+    expect(adoptableFloors(dots('1.3.1', '1.9.1'), p0, [later])).toEqual(EMPTY_DOTS);
+    expect(adoptableFloors(union(floor(1, 7), dots('1.9.1')), p0, [later])).toEqual(floor(1, 9));
   });
 });
 
@@ -88,11 +90,11 @@ describe('a folder that had no say in a retirement', () => {
   it('never has any that the entries themselves name, and has each that is stray', () => {
     fc.assert(
       fc.property(anyClock, anyClock, (causalClock, linearizable) => {
-        const told = retirement(inPartitions(linearizable));
+        const reported = retirement(inPartitions(linearizable));
         const named = [...dotsIn(withoutFloors(causalClock))];
-        const isSafe = !mayHaveStrays(causalClock, p0, [told]);
-        expect(mayHaveStrays(withoutFloors(linearizable), p0, [told])).toBe(false);
-        if (isSafe) expect(named.some((one) => isStray(told, p0, one))).toBe(false);
+        const isSafe = !mayHaveStrays(causalClock, p0, [reported]);
+        expect(mayHaveStrays(withoutFloors(linearizable), p0, [reported])).toBe(false);
+        if (isSafe) expect(named.some((one) => isStray(reported, p0, one))).toBe(false);
       }),
     );
   });
@@ -107,32 +109,32 @@ describe('a retirement that follows another one', () => {
   const later = (set: DotSet): Retirement => ({ ...retirement(inPartitions(set)), floor: logIndex(9) });
 
   it('keeps what the floor of the one before stands for', () => {
-    const kept = following(retirement(inPartitions(entries)), later(union(floor(1, 7), dots('1.9.1'))));
+    const kept = mergeRetirements(retirement(inPartitions(entries)), later(union(floor(1, 7), dots('1.9.1'))));
     expect(kept).toEqual(later(union(entries, dots('1.9.1'))));
     expect(['1.3.3', '1.9.2', '1.3.2'].map((text) => isStray(kept, p0, dot(text)))).toEqual([true, true, false]);
   });
 
   it('forgets the oldest actors: what comes of them then is taken for theirs', () => {
-    const kept = following(retirement(inPartitions(entries)), later(union(floor(1, 7), dots('1.9.1'))), 2);
+    const kept = mergeRetirements(retirement(inPartitions(entries)), later(union(floor(1, 7), dots('1.9.1'))), 2);
     expect(kept).toEqual(later(union(floor(1, 3), dots('1.7.4', '1.9.1'))));
-    expect(following(undefined, later(dots('1.9.1')))).toEqual(later(dots('1.9.1')));
+    expect(mergeRetirements(undefined, later(dots('1.9.1')))).toEqual(later(dots('1.9.1')));
   });
 
   it('can be folded by whoever covers what was told, however many actors have ended since the one before', () => {
-    const told = union(floor(1, 7), dots('1.8.1', '1.9.1', '1.9.3', '1.10.1', '1.11.1', '1.12.1', '1.13.1'));
-    const kept = following(retirement(inPartitions(entries)), { ...later(told), floor: logIndex(13) });
-    expect(foldable(told, p0, [kept])).toEqual(floor(1, 13));
-    expect(foldable(without(told, dots('1.8.1')), p0, [kept])).toEqual([]);
+    const reported = union(floor(1, 7), dots('1.8.1', '1.9.1', '1.9.3', '1.10.1', '1.11.1', '1.12.1', '1.13.1'));
+    const kept = mergeRetirements(retirement(inPartitions(entries)), { ...later(reported), floor: logIndex(13) });
+    expect(adoptableFloors(reported, p0, [kept])).toEqual(floor(1, 13));
+    expect(adoptableFloors(without(reported, dots('1.8.1')), p0, [kept])).toEqual([]);
     const notFolded = union(entries, dots('1.9.1', '1.10.1', '1.11.1', '1.12.1', '1.13.1'));
-    const unfolded = following(retirement(inPartitions(entries)), { ...later(notFolded), floor: logIndex(13) });
-    expect(foldable(notFolded, p0, [unfolded])).toEqual(floor(1, 13));
+    const unfolded = mergeRetirements(retirement(inPartitions(entries)), { ...later(notFolded), floor: logIndex(13) });
+    expect(adoptableFloors(notFolded, p0, [unfolded])).toEqual(floor(1, 13));
   });
 });
 
 describe('a retirement whose entries are too large', () => {
   const bytesOf = (set: PartitionDots): number => encode(set).length;
-  const large = (grant: number): DotSet =>
-    dotSetOf(Array.from({ length: 50 }, (_, i) => dot(`1.${grant}.${2 * i + 1}`)));
+  const large = (incarnation: number): DotSet =>
+    dotSetOf(Array.from({ length: 50 }, (_, i) => dot(`1.${incarnation}.${2 * i + 1}`)));
 
   it('is made of the older ones of its actors', () => {
     const whole = retirement(inPartitions(union(large(3), large(5)), union(large(3), large(7))));
@@ -187,14 +189,17 @@ describe('agreement', () => {
     [first, second],
     [second, third],
   ];
-  const told = (inClocks: PartitionDots, inHints: PartitionDots = new Map()): EndedWrites => ({ inClocks, inHints });
-  const answers = (...each: readonly EndedWrites[]) => new Map(each.map((one, i) => [memberNumber(i + 1), one]));
+  const reported = (inClocks: PartitionDots, inHints: PartitionDots = new Map()): RetiringDots => ({
+    inClocks,
+    inHints,
+  });
+  const answers = (...each: readonly RetiringDots[]) => new Map(each.map((one, i) => [memberNumber(i + 1), one]));
 
   it('is on what all owners of each partition hold', () => {
     const linearizable = answers(
-      told(inPartitions(entries)),
-      told(inPartitions(entries, dots('1.3.7'))),
-      told(inPartitions(EMPTY_DOTS, dots('1.3.7'))),
+      reported(inPartitions(entries)),
+      reported(inPartitions(entries, dots('1.3.7'))),
+      reported(inPartitions(EMPTY_DOTS, dots('1.3.7'))),
     );
     expect(agreementOf(linearizable, ownership)).toEqual({
       kind: 'agreed',
@@ -204,14 +209,14 @@ describe('agreement', () => {
 
   it('is not reached while one owner holds more, or less', () => {
     for (const other of [EMPTY_DOTS, dots('1.3.1'), union(entries, dots('1.3.3')), floor(1, 3)]) {
-      const differing = answers(told(inPartitions(entries)), told(inPartitions(other)), told(new Map()));
+      const differing = answers(reported(inPartitions(entries)), reported(inPartitions(other)), reported(new Map()));
       expect(agreementOf(differing, ownership)).toEqual({ kind: 'differs', partition: p0 });
     }
   });
 
   it('is not reached while somebody keeps a write that the owners lack', () => {
     const keeping = (set: DotSet) =>
-      answers(told(inPartitions(entries)), told(inPartitions(entries)), told(new Map(), inPartitions(set)));
+      answers(reported(inPartitions(entries)), reported(inPartitions(entries)), reported(new Map(), inPartitions(set)));
     expect(agreementOf(keeping(dots('1.3.3')), ownership)).toEqual({ kind: 'hinted', partition: p0 });
     expect(agreementOf(keeping(dots('1.3.2')), ownership)).toEqual({ kind: 'agreed', entries: inPartitions(entries) });
   });
@@ -219,7 +224,7 @@ describe('agreement', () => {
 
 describe('entries', () => {
   it('are sound when they are of the retired actors, in partitions that there are', () => {
-    const isSoundWith = (set: PartitionDots) => isSound(retirement(set), 2);
+    const isSoundWith = (set: PartitionDots) => isValidRetirement(retirement(set), 2);
     expect(isSoundWith(inPartitions(entries, floor(1, 5)))).toBe(true);
     expect([dots('1.8.1'), dots('2.1.1'), floor(1, 7)].map((set) => isSoundWith(inPartitions(set)))).toEqual([
       false,

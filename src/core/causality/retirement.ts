@@ -17,12 +17,12 @@
  */
 import { type ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import { type LogIndex, logIndex, type MemberNumber, type Partition, partition as partitionOf } from '../ids.ts';
-import { actorGrant, actorMember, type Dot } from './dot.ts';
+import { actorIncarnation, actorMember, type Dot } from './dot.ts';
 import {
   type DotSet,
   EMPTY_DOTS,
   equalDotSets,
-  floorGrant,
+  floorIncarnation,
   floorOf,
   hasDot,
   isSubset,
@@ -45,10 +45,10 @@ export interface Retirement {
 }
 
 /** The floors that the partition's clock may adopt now: it has the entries, but not yet the floor. */
-export function foldable(causalClock: DotSet, partition: Partition, retirements: Iterable<Retirement>): DotSet {
+export function adoptableFloors(causalClock: DotSet, partition: Partition, retirements: Iterable<Retirement>): DotSet {
   let floors = EMPTY_DOTS;
   for (const { member, floor, entries } of retirements) {
-    if (floorGrant(causalClock, member) >= floor) continue;
+    if (floorIncarnation(causalClock, member) >= floor) continue;
     if (isSubset(entries.get(partition) ?? EMPTY_DOTS, causalClock)) floors = union(floors, floorOf(member, floor));
   }
   return floors;
@@ -62,14 +62,19 @@ export const ACTORS_KEPT = 4;
  * later than both retirements. Older ones are replaced by a floor, but by no higher one than the owners have told: a replica must have all
  * that is kept before it folds, and no clock has a higher floor until then.
  */
-export function following(earlier: Retirement | undefined, next: Retirement, actorsMax = ACTORS_KEPT): Retirement {
+export function mergeRetirements(
+  earlier: Retirement | undefined,
+  next: Retirement,
+  actorsMax = ACTORS_KEPT,
+): Retirement {
   const { member, floor } = next;
   if (earlier === undefined) return { member, floor, entries: next.entries };
   const entries = new Map(earlier.entries);
-  for (const [partition, told] of next.entries) {
-    const all = union(entries.get(partition) ?? EMPTY_DOTS, withoutFloors(told));
+  for (const [partition, reported] of next.entries) {
+    const all = union(entries.get(partition) ?? EMPTY_DOTS, withoutFloors(reported));
     const oldest = withoutFloors(all).at(-actorsMax - 1);
-    const dropped = oldest === undefined ? 0 : Math.min(actorGrant(oldest.actor), floorGrant(told, member));
+    const dropped =
+      oldest === undefined ? 0 : Math.min(actorIncarnation(oldest.actor), floorIncarnation(reported, member));
     const kept = dropped === 0 ? all : union(all, floorOf(member, logIndex(dropped)));
     if (kept.length > 0) entries.set(partition, kept);
   }
@@ -78,7 +83,7 @@ export function following(earlier: Retirement | undefined, next: Retirement, act
 
 /** Whether the dot belongs to an ended actor and is not among the entries: no owner had this write when they agreed. */
 export function isStray({ member, floor, entries }: Retirement, partition: Partition, dot: Dot): boolean {
-  if (actorMember(dot.actor) !== member || actorGrant(dot.actor) > floor) return false;
+  if (actorMember(dot.actor) !== member || actorIncarnation(dot.actor) > floor) return false;
   return !hasDot(entries.get(partition) ?? EMPTY_DOTS, dot);
 }
 
@@ -88,23 +93,23 @@ export function isStray({ member, floor, entries }: Retirement, partition: Parti
  */
 export function mayHaveStrays(dots: DotSet, partition: Partition, retirements: Iterable<Retirement>): boolean {
   for (const { member, floor, entries } of retirements) {
-    const ended = withoutFloors(restrictedTo(dots, member, floor));
-    if (!isSubset(ended, withoutFloors(entries.get(partition) ?? EMPTY_DOTS))) return true;
+    const retired = withoutFloors(restrictedTo(dots, member, floor));
+    if (!isSubset(retired, withoutFloors(entries.get(partition) ?? EMPTY_DOTS))) return true;
   }
   return false;
 }
 
 /** Whether the entries belong to the retired actors, and to partitions that exist. */
-export function isSound({ member, floor, entries }: Retirement, partitions: number): boolean {
+export function isValidRetirement({ member, floor, entries }: Retirement, partitions: number): boolean {
   for (const [partition, dots] of entries) {
     if (partition >= partitions || dots.length === 0) return false;
-    if (!equalDotSets(dots, restrictedTo(dots, member, floor)) || floorGrant(dots, member) >= floor) return false;
+    if (!equalDotSets(dots, restrictedTo(dots, member, floor)) || floorIncarnation(dots, member) >= floor) return false;
   }
   return true;
 }
 
 /** The dots of ended actors that one member has. */
-export interface EndedWrites {
+export interface RetiringDots {
   /** In its flushed clocks. */
   readonly inClocks: PartitionDots;
   readonly inHints: PartitionDots;
@@ -116,7 +121,7 @@ export type Agreement =
 
 /** Compares the dots of all members, each of which must have answered. `ownership` has the owners of each partition. */
 export function agreementOf(
-  answers: ReadonlyMap<MemberNumber, EndedWrites>,
+  answers: ReadonlyMap<MemberNumber, RetiringDots>,
   ownership: readonly (readonly MemberNumber[])[],
 ): Agreement {
   const entries = new Map<Partition, DotSet>();
@@ -155,9 +160,11 @@ export function withinBytes(retirement: Retirement, bytesMax: number): Retiremen
   writePartitionDots(out, entries);
   if (out.length <= bytesMax) return retirement;
   // Actors below a floor are retired already.
-  const actors = [...entries.values()].flatMap((dots) => withoutFloors(dots).map(({ actor }) => actorGrant(actor)));
-  const grants = [...new Set(actors)].sort((a, b) => a - b);
-  const floor = grants[Math.floor(grants.length / 2) - 1];
+  const actors = [...entries.values()].flatMap((dots) =>
+    withoutFloors(dots).map(({ actor }) => actorIncarnation(actor)),
+  );
+  const incarnations = [...new Set(actors)].sort((a, b) => a - b);
+  const floor = incarnations[Math.floor(incarnations.length / 2) - 1];
   if (floor === undefined) return undefined;
   return withinBytes({ member, floor, entries: restrictedEntries(entries, member, floor) }, bytesMax);
 }

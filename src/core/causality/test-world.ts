@@ -14,7 +14,7 @@ import {
   nextDot,
   strip,
 } from './container.ts';
-import { type Actor, actorGrant, actorMember, type Dot, formatDot } from './dot.ts';
+import { type Actor, actorIncarnation, actorMember, type Dot, formatDot } from './dot.ts';
 import {
   addDot,
   addDots,
@@ -27,7 +27,7 @@ import {
   subtract,
   union,
 } from './dot-set.ts';
-import { foldable, following, isStray, type Retirement } from './retirement.ts';
+import { adoptableFloors, isStray, mergeRetirements, type Retirement } from './retirement.ts';
 
 /**
  * A model of the owners of one partition and a few keys, under any schedule of writes, reads, repairs, lost, late and repeated messages, full
@@ -65,13 +65,13 @@ class Replica {
 
   constructor(
     private readonly member: number,
-    grant: number,
+    incarnation: number,
   ) {
-    this.actor = actor(member, grant);
+    this.actor = actor(member, incarnation);
   }
 
-  restart(grant: number): void {
-    this.actor = actor(this.member, grant);
+  restart(incarnation: number): void {
+    this.actor = actor(this.member, incarnation);
   }
 
   stored(key: string): Container {
@@ -120,7 +120,7 @@ class Replica {
   }
 
   fold(retirements: Iterable<Retirement>): void {
-    this.causalClock = union(this.causalClock, foldable(this.causalClock, PARTITION, retirements));
+    this.causalClock = union(this.causalClock, adoptableFloors(this.causalClock, PARTITION, retirements));
     for (const [key, stored] of this.objects) this.put(key, strip(stored, this.causalClock));
   }
 
@@ -138,11 +138,11 @@ export class World {
   private readonly lost = new Set<Write>();
   private readonly minted = new Set<string>();
   private readonly contexts = new Map<string, DotSet[]>();
-  private grants: number;
+  private incarnations: number;
 
   constructor(size: number) {
     this.replicas = Array.from({ length: size }, (_, i) => new Replica(i + 1, i + 1));
-    this.grants = size;
+    this.incarnations = size;
   }
 
   replica(pick: number): Replica {
@@ -207,8 +207,8 @@ export class World {
   }
 
   restart(replica: Replica): void {
-    this.grants++;
-    replica.restart(this.grants);
+    this.incarnations++;
+    replica.restart(this.incarnations);
   }
 
   /**
@@ -226,7 +226,7 @@ export class World {
 
   /** The actors of the replica that have ended, if all replicas hold the same writes of them. */
   retire(ended: Replica): void {
-    const [member, floor] = [actorMember(ended.actor), logIndex(actorGrant(ended.actor) - 1)];
+    const [member, floor] = [actorMember(ended.actor), logIndex(actorIncarnation(ended.actor) - 1)];
     const [entries = EMPTY_DOTS, ...others] = this.replicas.map(({ causalClock }) =>
       restrictedTo(causalClock, member, floor),
     );
@@ -234,10 +234,10 @@ export class World {
     if (this.replicas.some(({ missing }) => missing.size > 0)) return;
     if (!others.every((dots) => equalDotSets(dots, entries))) return;
     const next = { member, floor, entries: new Map([[PARTITION, entries]]) };
-    this.retirements.set(member, following(this.retirements.get(member), next, Number.POSITIVE_INFINITY));
+    this.retirements.set(member, mergeRetirements(this.retirements.get(member), next, Number.POSITIVE_INFINITY));
     for (const write of this.writes) {
       const { actor: of } = write.dot;
-      const isRetired = actorMember(of) === member && actorGrant(of) <= floor;
+      const isRetired = actorMember(of) === member && actorIncarnation(of) <= floor;
       if (isRetired && !hasDot(entries, write.dot)) this.lost.add(write);
     }
   }
@@ -278,7 +278,7 @@ export class World {
     for (const replica of this.replicas) {
       this.restart(replica);
       this.retire(replica);
-      expect(this.retirements.get(actorMember(replica.actor))?.floor).toBe(actorGrant(replica.actor) - 1);
+      expect(this.retirements.get(actorMember(replica.actor))?.floor).toBe(actorIncarnation(replica.actor) - 1);
     }
     for (const replica of this.replicas) this.fold(replica);
   }

@@ -7,8 +7,8 @@ import {
   bucketCommand,
   createCommand,
   done,
-  grantCommand,
   History,
+  incarnationCommand,
   n1,
   n2,
   settingsCommand,
@@ -16,20 +16,29 @@ import {
 import { STARTS_KEPT } from './cluster-state.ts';
 import type { Command, CreateCommand } from './command.ts';
 
-const granted = (grant: number, previousStart?: string) => ({ kind: 'granted', grant: logIndex(grant), previousStart });
+const granted = (newIncarnation: number, previousStart?: string) => ({
+  kind: 'granted',
+  grant: logIndex(newIncarnation),
+  previousStart,
+});
 const refused = (reason: string) => expect.objectContaining({ kind: 'refused', reason });
 
 /** A cluster whose member n1 has the grant of start `a`. */
-const running = () => new History(createCommand(), grantCommand('a', []));
+const running = () => new History(createCommand(), incarnationCommand('a', []));
 
 describe('creation', () => {
   it('makes the cluster in epoch 1, with members that have no grant yet', () => {
     const { state, results } = new History(createCommand());
     expect(results).toEqual([done(1)]);
     expect(state).toMatchObject({ clusterId: 'first', epoch: 1, n: 3, buckets: new Map(), proposals: new Map() });
-    expect(state?.members.map(({ id, grant, store, starts }) => ({ id, grant, store, starts }))).toEqual(
-      ['n1', 'n2', 'n3'].map((id) => ({ id, grant: 0, store: '', starts: [] })),
-    );
+    expect(
+      state?.members.map(({ id, grant: newIncarnation, store, starts }) => ({
+        id,
+        grant: newIncarnation,
+        store,
+        starts,
+      })),
+    ).toEqual(['n1', 'n2', 'n3'].map((id) => ({ id, grant: 0, store: '', starts: [] })));
     expect(state?.ownership).toEqual([1, 2, 3, 4].map(() => ({ owners: [1, 2, 3], since: 1 })));
   });
 
@@ -41,7 +50,7 @@ describe('creation', () => {
   });
 
   it('comes before everything else', () => {
-    for (const command of [grantCommand('a', []), settingsCommand(1, { r: 1 }), bucketCommand(1, 'b', {})]) {
+    for (const command of [incarnationCommand('a', []), settingsCommand(1, { r: 1 }), bucketCommand(1, 'b', {})]) {
       const history = new History(command);
       expect(history.results).toEqual([refused('no-cluster')]);
       expect(history.state).toBeUndefined();
@@ -78,54 +87,54 @@ describe('a grant', () => {
 
   it('ascends with every start, and names the start before', () => {
     const history = running();
-    expect(history.apply(grantCommand('b', ['a']))).toEqual(granted(4, 'a'));
-    expect(history.apply(grantCommand('c', ['b']))).toEqual(granted(5, 'b'));
+    expect(history.apply(incarnationCommand('b', ['a']))).toEqual(granted(4, 'a'));
+    expect(history.apply(incarnationCommand('c', ['b']))).toEqual(granted(5, 'b'));
   });
 
   it('that is asked for again is the same one', () => {
     const history = running();
-    history.apply(grantCommand('b', ['a']));
+    history.apply(incarnationCommand('b', ['a']));
     const before = history.state;
-    expect(history.apply(grantCommand('b', ['a']))).toEqual(granted(4, 'a'));
+    expect(history.apply(incarnationCommand('b', ['a']))).toEqual(granted(4, 'a'));
     expect(history.state).toBe(before);
   });
 
   it('is given to a start that follows attempts of which nobody knows whether one got it', () => {
-    const history = new History(createCommand(), grantCommand('a', []), grantCommand('b', ['a']));
-    expect(history.apply(grantCommand('d', ['a', 'b', 'c']))).toEqual(granted(5, 'b'));
+    const history = new History(createCommand(), incarnationCommand('a', []), incarnationCommand('b', ['a']));
+    expect(history.apply(incarnationCommand('d', ['a', 'b', 'c']))).toEqual(granted(5, 'b'));
   });
 
   it('is refused to an earlier start once a later one has it, however late the message comes', () => {
     const history = running();
-    for (let i = 1; i < STARTS_KEPT; i++) history.apply(grantCommand(`s${i}`, [i === 1 ? 'a' : `s${i - 1}`]));
+    for (let i = 1; i < STARTS_KEPT; i++) history.apply(incarnationCommand(`s${i}`, [i === 1 ? 'a' : `s${i - 1}`]));
     const before = history.state;
-    expect(history.apply(grantCommand('a', []))).toEqual(refused('superseded'));
-    history.apply(grantCommand('more', [`s${STARTS_KEPT - 1}`]));
-    expect(history.apply(grantCommand('a', []))).toEqual(refused('restored'));
+    expect(history.apply(incarnationCommand('a', []))).toEqual(refused('superseded'));
+    history.apply(incarnationCommand('more', [`s${STARTS_KEPT - 1}`]));
+    expect(history.apply(incarnationCommand('a', []))).toEqual(refused('restored'));
     expect(before?.epoch).toBe(history.present.epoch);
   });
 
   it('is refused to a folder that does not know the start with the latest one: an older copy', () => {
-    const history = new History(createCommand(), grantCommand('a', []), grantCommand('b', ['a']));
+    const history = new History(createCommand(), incarnationCommand('a', []), incarnationCommand('b', ['a']));
     const before = history.state;
-    expect(history.apply(grantCommand('c', ['a']))).toEqual(refused('restored'));
+    expect(history.apply(incarnationCommand('c', ['a']))).toEqual(refused('restored'));
     expect(history.state).toBe(before);
   });
 
   it('is refused to another folder than the registered one', () => {
     const history = running();
-    expect(history.apply(grantCommand('b', ['a'], { store: 'folder 2' }))).toEqual(refused('other-store'));
+    expect(history.apply(incarnationCommand('b', ['a'], { store: 'folder 2' }))).toEqual(refused('other-store'));
     expect(history.member('n1')).toMatchObject({ store: 'folder 1', grant: 3 });
   });
 
   it('is refused to a stranger', () => {
-    expect(running().apply(grantCommand('b', [], { member: nodeId('n9') }))).toEqual(refused('unknown-member'));
+    expect(running().apply(incarnationCommand('b', [], { member: nodeId('n9') }))).toEqual(refused('unknown-member'));
   });
 
   it('is a new epoch only when the addresses have changed', () => {
     const history = running();
     expect(history.present.epoch).toBe(1);
-    history.apply(grantCommand('b', ['a'], { addresses: { host: 'elsewhere', http: 1, rpc: 2 } }));
+    history.apply(incarnationCommand('b', ['a'], { addresses: { host: 'elsewhere', http: 1, rpc: 2 } }));
     expect(history.present.epoch).toBe(2);
     expect(history.member('n1')).toMatchObject({ host: 'elsewhere', http: 1, rpc: 2 });
   });
@@ -191,7 +200,7 @@ describe('a proposal', () => {
   it('counts from the beginning in a new start, and an earlier start has no voice any more', () => {
     const history = running();
     history.apply(settingsCommand(7, { r: 1 }));
-    history.apply(grantCommand('b', ['a']));
+    history.apply(incarnationCommand('b', ['a']));
     expect(history.apply(settingsCommand(8, { r: 2 }))).toEqual(refused('superseded'));
     expect(history.apply(settingsCommand(1, { r: 3 }, 'b'))).toEqual(done(3));
     expect(history.present.settings.r).toBe(3);
@@ -214,7 +223,7 @@ const command: fc.Arbitrary<Command> = fc.oneof(
   fc.constant(createCommand()),
   fc
     .record({ start, attempts: fc.array(start), member: origin.map((o) => o.member), store: fc.constantFrom('x', 'y') })
-    .map(({ start, attempts, ...more }) => grantCommand(start, attempts, more)),
+    .map(({ start, attempts, ...more }) => incarnationCommand(start, attempts, more)),
   fc
     .record({ origin, settings: fc.record({ r: level, w: level }, { requiredKeys: [] }) })
     .map((fields): Command => ({ kind: 'settings', ...fields })),

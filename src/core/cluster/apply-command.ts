@@ -10,7 +10,7 @@
  *    metadata group, and with a grant only if an address changes.
  * 5. The floor below which a member's actors are retired only rises, and stays below its latest grant.
  */
-import { following, isSound } from '../causality/retirement.ts';
+import { isValidRetirement, mergeRetirements } from '../causality/retirement.ts';
 import { type Epoch, epoch, type LogIndex, type MemberNumber, memberNumber } from '../ids.ts';
 import { invariant, unreachable } from '../invariant.ts';
 import { isWithin } from '../quorum/quorum-spec.ts';
@@ -35,7 +35,7 @@ import type {
   Command,
   CreateCommand,
   DiscardCommand,
-  GrantCommand,
+  IncarnationCommand,
   IntroduceCommand,
   LocateCommand,
   ReadmitCommand,
@@ -65,7 +65,7 @@ export function applyCommand(state: ClusterState | undefined, command: Command, 
   if (state === undefined) return refused(state, 'no-cluster', 'the cluster has not been created');
   switch (command.kind) {
     case 'grant':
-      return grant(state, command, index);
+      return newIncarnation(state, command, index);
     case 'readmit':
       return readmit(state, command, index);
     case 'reconfigure':
@@ -132,7 +132,7 @@ function create(command: CreateCommand): Applied {
   return { state, result: { kind: 'done', epoch: first } };
 }
 
-function grant(state: ClusterState, command: GrantCommand, index: LogIndex): Applied {
+function newIncarnation(state: ClusterState, command: IncarnationCommand, index: LogIndex): Applied {
   const member = state.members.find(({ id }) => id === command.member);
   if (member === undefined) return refused(state, 'unknown-member', `${command.member} is not a member`);
   if (member.state === 'down') return refused(state, 'removed', `${member.id} was removed as lost by an operator`);
@@ -203,12 +203,12 @@ function retire(state: ClusterState, command: RetireCommand): Applied {
   const before = earlier?.floor ?? 0;
   if (floor <= before) return refused(state, 'invalid', `actors up to grant ${before} are retired already`);
   if (!isAtRest(state)) return refused(state, 'superseded', 'owners are changing');
-  if (!isSound(command, state.ownership.length)) return refused(state, 'invalid', 'entries of other actors');
-  const grants = new Map(lives.map((life) => [life.member, life.grant]));
+  if (!isValidRetirement(command, state.ownership.length)) return refused(state, 'invalid', 'entries of other actors');
+  const incarnations = new Map(lives.map((entry) => [entry.member, entry.grant]));
   const isLate =
-    lives.length !== state.members.length || state.members.some((one) => grants.get(one.number) !== one.grant);
+    lives.length !== state.members.length || state.members.some((one) => incarnations.get(one.number) !== one.grant);
   if (isLate) return refused(state, 'superseded', 'a member has started since the owners agreed');
-  const retirements = new Map(state.retirements).set(number, following(earlier, command));
+  const retirements = new Map(state.retirements).set(number, mergeRetirements(earlier, command));
   return done({ ...state, retirements });
 }
 

@@ -6,7 +6,14 @@ import { epoch, logIndex, memberNumber, nodeId, partition } from '../ids.ts';
 import { invariant } from '../invariant.ts';
 import { applyCommand } from './apply-command.ts';
 import type { ClusterState, CommandResult } from './cluster-state.ts';
-import type { BucketCommand, Command, CreateCommand, GrantCommand, RetireCommand, SettingsCommand } from './command.ts';
+import type {
+  BucketCommand,
+  Command,
+  CreateCommand,
+  IncarnationCommand,
+  RetireCommand,
+  SettingsCommand,
+} from './command.ts';
 
 export const n1 = nodeId('n1');
 export const n2 = nodeId('n2');
@@ -30,11 +37,11 @@ export function createCommand(more: Partial<CreateCommand> = {}): CreateCommand 
   };
 }
 
-export function grantCommand(
+export function incarnationCommand(
   start: string,
   attempts: readonly string[],
-  more: Partial<GrantCommand> = {},
-): GrantCommand {
+  more: Partial<IncarnationCommand> = {},
+): IncarnationCommand {
   const addresses = { host: 'localhost', http: 8081, rpc: 9081 };
   return { kind: 'grant', member: n1, store: 'folder 1', start, attempts, addresses, protocol: 11, ...more };
 }
@@ -70,7 +77,7 @@ export function retireCommand(
     member: memberNumber(1),
     floor: logIndex(floor),
     entries: new Map(entries.length === 0 ? [] : [[partition(0), entries]]),
-    lives: [4, 0, 0].map((grant, i) => ({ member: memberNumber(i + 1), grant: logIndex(grant) })),
+    lives: [4, 0, 0].map((incarnation, i) => ({ member: memberNumber(i + 1), grant: logIndex(incarnation) })),
     ...more,
   };
 }

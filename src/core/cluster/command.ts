@@ -18,7 +18,7 @@ import type {
 /** An entry of the metadata group's log, with all that {@link applyCommand} needs besides the state. */
 export type Command =
   | CreateCommand
-  | GrantCommand
+  | IncarnationCommand
   | ReadmitCommand
   | ReconfigureCommand
   | SettingsCommand
@@ -61,7 +61,7 @@ export interface LocateCommand extends Located {
 }
 
 /** Grants one start of a node the right to write. */
-export interface GrantCommand {
+export interface IncarnationCommand {
   readonly kind: 'grant';
   readonly member: NodeId;
   readonly store: string;
@@ -127,10 +127,10 @@ export interface RetireCommand extends Retirement {
    * The latest grant of every member when it agreed. If a member has started since, the agreement is void, because its
    * folder may be another one than that which holds the promise.
    */
-  readonly lives: readonly Life[];
+  readonly lives: readonly MemberIncarnation[];
 }
 
-export interface Life {
+export interface MemberIncarnation {
   readonly member: MemberNumber;
   readonly grant: LogIndex;
 }

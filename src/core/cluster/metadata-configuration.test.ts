@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { logIndex, memberNumber } from '../ids.ts';
 import { type RaftId, raftId } from '../raft/types.ts';
-import { createCommand, grantCommand, History, n2 } from './cluster-builders.ts';
+import { createCommand, History, incarnationCommand, n2 } from './cluster-builders.ts';
 import type { Member, MemberState, MetadataConfiguration } from './cluster-state.ts';
 import { isGivenBefore, laterRaftId, nextConfiguration, stepProblem, VOTERS_MAX } from './metadata-configuration.ts';
 
@@ -31,17 +31,17 @@ function steps(history: History, isCaughtUp: (id: number) => boolean): MetadataC
 
 describe('a member that is readmitted', () => {
   it('has another folder, no starts and a Raft id that was never given', () => {
-    const history = new History(createCommand(), grantCommand('a', [], { member: n2, store: 'old' }));
+    const history = new History(createCommand(), incarnationCommand('a', [], { member: n2, store: 'old' }));
     history.apply(readmit('old', 'new'));
     expect(history.member('n2')).toMatchObject({ store: 'new', starts: [], raft: laterRaftId(logIndex(4)), grant: 3 });
-    expect(history.apply(grantCommand('b', [], { member: n2, store: 'new' }))).toMatchObject({
+    expect(history.apply(incarnationCommand('b', [], { member: n2, store: 'new' }))).toMatchObject({
       kind: 'granted',
       grant: 5,
     });
   });
 
   it('is readmitted once with the same folder, and not in the place of one that it does not name', () => {
-    const history = new History(createCommand(), grantCommand('a', [], { member: n2, store: 'old' }));
+    const history = new History(createCommand(), incarnationCommand('a', [], { member: n2, store: 'old' }));
     expect(history.apply(readmit('older', 'new'))).toMatchObject({ kind: 'refused', reason: 'other-store' });
     history.apply(readmit('old', 'new'));
     const before = history.state;
@@ -59,7 +59,7 @@ describe('a member that is readmitted', () => {
   });
 
   it('gives up its vote at once, learns, and votes again when it has caught up', () => {
-    const history = new History(createCommand(), grantCommand('a', [], { member: n2, store: 'old' }));
+    const history = new History(createCommand(), incarnationCommand('a', [], { member: n2, store: 'old' }));
     history.apply(readmit('old', 'new'));
     const id = history.member('n2')?.raft;
     expect(steps(history, (each) => each !== id)).toEqual([{ voters: [1, 3], learners: [id] }]);
@@ -67,7 +67,7 @@ describe('a member that is readmitted', () => {
   });
 
   it('gives up the later id as well when it loses its folder again', () => {
-    const history = new History(createCommand(), grantCommand('a', [], { member: n2, store: 'old' }));
+    const history = new History(createCommand(), incarnationCommand('a', [], { member: n2, store: 'old' }));
     history.apply(readmit('old', 'new'));
     const first = history.member('n2')?.raft;
     steps(history, (id) => id !== first);

@@ -42,7 +42,7 @@ export function advanceOwnership(state: ClusterState): ClusterState {
   const stepped = state.ownership.map((partition, index) =>
     completed(partition, target?.ownership[index] ?? partition.change?.others ?? [], givenUp, next),
   );
-  const absent = state.members.filter(({ state, grant }) => state === 'joining' && grant === 0);
+  const absent = state.members.filter(({ state, grant: incarnation }) => state === 'joining' && incarnation === 0);
   const unable = new Set(absent.map(({ number }) => number));
   let room = changingMax(state) - stepped.filter(({ change }) => change !== undefined).length;
   const ownership = stepped.map((partition, index): PartitionOwners => {

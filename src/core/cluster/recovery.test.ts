@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { actorOf } from '../causality/dot.ts';
 import { logIndex, memberNumber } from '../ids.ts';
 import { applyCommand } from './apply-command.ts';
-import { bucketCommand, createCommand, grantCommand, History, n1, n2 } from './cluster-builders.ts';
+import { bucketCommand, createCommand, History, incarnationCommand, n1, n2 } from './cluster-builders.ts';
 import { laterRaftId, nextConfiguration } from './metadata-configuration.ts';
 import { drawRecovery, recoveredState } from './recovery.ts';
 
@@ -15,7 +15,7 @@ const drawn = (numbers: readonly number[]) => {
   return () => numbers[at++ % numbers.length] ?? 0;
 };
 
-const lost = new History(createCommand(), grantCommand('a', []), bucketCommand(1, 'b', { r: 1 }));
+const lost = new History(createCommand(), incarnationCommand('a', []), bucketCommand(1, 'b', { r: 1 }));
 
 describe('a recovery number', () => {
   it('begins above a million entries behind the last known one, and within the grants that there are', () => {
@@ -79,7 +79,7 @@ describe('the state of a metadata group that is founded anew', () => {
 
   it('takes every folder from before for an older copy, and the one that it was founded from for its own', () => {
     const ask = (member: typeof n1, store: string) =>
-      applyCommand(state, grantCommand('b', ['a'], { member, store }), logIndex(at.index + 1)).result;
+      applyCommand(state, incarnationCommand('b', ['a'], { member, store }), logIndex(at.index + 1)).result;
     expect(state.members.map(({ starts }) => starts)).toEqual([[], [], []]);
     expect(ask(n2, 'renamed')).toMatchObject({ kind: 'granted', grant: at.index + 1 });
     expect(ask(n2, 'folder 2')).toMatchObject({ kind: 'refused', reason: 'other-store' });

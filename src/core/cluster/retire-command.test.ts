@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { dots, floor } from '../causality/causality-builders.ts';
 import { logIndex, memberNumber, partition } from '../ids.ts';
-import { createCommand, done, grantCommand, History, n2, retireCommand } from './cluster-builders.ts';
+import { createCommand, done, History, incarnationCommand, n2, retireCommand } from './cluster-builders.ts';
 
 const refused = (reason: string) => expect.objectContaining({ kind: 'refused', reason });
 const first = memberNumber(1);
 const entries = dots('1.3.1', '1.3.2');
 
 /** The first member's first start has grant 3, its second one grant 4. */
-const restarted = () => new History(createCommand(), grantCommand('a', []), grantCommand('b', ['a']));
+const restarted = () => new History(createCommand(), incarnationCommand('a', []), incarnationCommand('b', ['a']));
 
 describe('a retirement', () => {
   it('is kept with its entries, in the epoch that was', () => {
@@ -33,7 +33,7 @@ describe('a retirement', () => {
 
   it('does not go back', () => {
     const history = restarted();
-    history.apply(grantCommand('c', ['b']));
+    history.apply(incarnationCommand('c', ['b']));
     const origin = { ...retireCommand(1, 3, entries).origin, start: 'c' };
     const lives = retireCommand(1, 3, entries).lives.map((life, i) =>
       i === 0 ? { ...life, grant: logIndex(5) } : life,
@@ -48,7 +48,7 @@ describe('a retirement', () => {
 
   it('is undone by any start since the owners agreed', () => {
     const history = restarted();
-    history.apply(grantCommand('x', [], { member: n2, store: 'folder 2' }));
+    history.apply(incarnationCommand('x', [], { member: n2, store: 'folder 2' }));
     expect(history.apply(retireCommand(1, 3, entries))).toEqual(refused('superseded'));
     expect(history.present.retirements.size).toBe(0);
   });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { nodeId } from '../ids.ts';
 import type { BucketProperties } from './bucket-properties.ts';
-import { createCommand, grantCommand, History, n1, n2 } from './cluster-builders.ts';
+import { createCommand, History, incarnationCommand, n1, n2 } from './cluster-builders.ts';
 import type { ClusterSettings, StagedChange } from './cluster-state.ts';
 import { plannedOwnership, unfitQuorums, unknownNodeIn, withChanges, withStaged } from './staged-changes.ts';
 
@@ -12,7 +12,7 @@ const n9 = nodeId('n9');
 function aCluster() {
   const addresses = { host: 'localhost', http: 8084, rpc: 9084 };
   const node = { id: n4, zone: 'z4', weight: 1, store: 'folder 4', ...addresses };
-  return new History(createCommand(), grantCommand('a', []), { kind: 'introduce', node }).present;
+  return new History(createCommand(), incarnationCommand('a', []), { kind: 'introduce', node }).present;
 }
 
 describe('a change that is staged again', () => {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { nodeId } from '../ids.ts';
-import { createCommand, grantCommand, History } from './cluster-builders.ts';
+import { createCommand, History, incarnationCommand } from './cluster-builders.ts';
 import { membersBefore } from './standing.ts';
 
 it('a protocol version is known to all once each member has started with a release that speaks it', () => {
@@ -8,7 +8,7 @@ it('a protocol version is known to all once each member has started with a relea
   const start = (id: string, protocol: number) => {
     const member = nodeId(id);
     const { starts } = history.member(id);
-    history.apply(grantCommand(`${starts.length}`, starts, { member, store: id, protocol }));
+    history.apply(incarnationCommand(`${starts.length}`, starts, { member, store: id, protocol }));
     return [11, 12].map((version) => membersBefore(history.present, version).length === 0);
   };
   expect([start('n1', 12), start('n2', 11), start('n3', 12)]).toEqual([

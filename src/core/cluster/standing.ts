@@ -20,7 +20,9 @@ export function membersBefore({ members }: Pick<ClusterState, 'members'>, versio
  * no command.
  */
 export function olderMember({ members }: Pick<ClusterState, 'members'>, version: number): Member | undefined {
-  return members.find(({ grant, protocol, state }) => grant > 0 && state !== 'down' && protocol < version);
+  return members.find(
+    ({ grant: incarnation, protocol, state }) => incarnation > 0 && state !== 'down' && protocol < version,
+  );
 }
 
 /**

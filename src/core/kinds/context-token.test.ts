@@ -190,9 +190,9 @@ describe('context token', () => {
   it('drops exceptions first, and then the oldest grants only', () => {
     const context = crowd(600);
     const opened = open(seal(context)) ?? EMPTY_DOTS;
-    const grants = opened.map((entry) => entry.actor % 2 ** 32);
+    const incarnations = opened.map((entry) => entry.actor % 2 ** 32);
     expect(opened.every(({ runs }) => runs.join() === '1,1000')).toBe(true);
-    expect(Math.min(...grants)).toBe(600 - opened.length + 1);
+    expect(Math.min(...incarnations)).toBe(600 - opened.length + 1);
     expect(opened.length).toBeGreaterThan(400);
   });
 

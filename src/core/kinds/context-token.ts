@@ -9,7 +9,7 @@
  * Covering less is always safe; it can only leave siblings, and sums that have grown.
  */
 import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
-import { type Actor, actorGrant } from '../causality/dot.ts';
+import { type Actor, actorIncarnation } from '../causality/dot.ts';
 import { type DotSet, dotSetOf, hasDot, readDotSet, union, writeDotSet } from '../causality/dot-set.ts';
 import { isAll } from '../causality/runs.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
@@ -119,11 +119,11 @@ function narrow(context: DotSet, siblings: readonly Pick<Sibling, 'dot'>[]): Dot
   const dots = siblings
     .map(({ dot }) => dot)
     .filter((dot) => hasDot(context, dot))
-    .toSorted(newestGrant);
+    .toSorted(newestIncarnationFirst);
   const bases = context.flatMap(({ actor, runs }) =>
     runs[0] === 1 || isAll(runs) ? [{ actor, runs: runs.slice(0, 2) }] : [],
   );
-  const newest = bases.toSorted(newestGrant);
+  const newest = bases.toSorted(newestIncarnationFirst);
   const kept = longestThatFits(dots.length, (count) => dotSetOf(dots.slice(0, count)));
   return longestThatFits(newest.length, (count) =>
     union(
@@ -150,8 +150,8 @@ function mostThatFit(most: number, encode: (count: number) => void): number {
   return low;
 }
 
-function newestGrant(a: { readonly actor: Actor }, b: { readonly actor: Actor }): number {
-  return actorGrant(b.actor) - actorGrant(a.actor);
+function newestIncarnationFirst(a: { readonly actor: Actor }, b: { readonly actor: Actor }): number {
+  return actorIncarnation(b.actor) - actorIncarnation(a.actor);
 }
 
 function equalInConstantTime(a: string, b: string): boolean {

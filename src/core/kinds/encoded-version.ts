@@ -134,8 +134,12 @@ export const firstReceiptIn = (version: Uint8Array): number =>
 
 export function dotInReceipt(version: Uint8Array, receipt: number): Dot {
   const member = dotOffset(version, receipt);
-  const grant = afterVarint(version, member);
-  return dotOf(varintAt(version, member), varintAt(version, grant), varintAt(version, afterVarint(version, grant)));
+  const incarnation = afterVarint(version, member);
+  return dotOf(
+    varintAt(version, member),
+    varintAt(version, incarnation),
+    varintAt(version, afterVarint(version, incarnation)),
+  );
 }
 
 /** The stamp of the receipt that ends at this offset. */

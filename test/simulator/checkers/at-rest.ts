@@ -1,6 +1,6 @@
 import { sharedMachines } from '../../../src/admin/shared-machines.ts';
 import { formatDot } from '../../../src/core/causality/dot.ts';
-import { floorGrant, hasDot } from '../../../src/core/causality/dot-set.ts';
+import { floorIncarnation, hasDot } from '../../../src/core/causality/dot-set.ts';
 import type { ClusterState } from '../../../src/core/cluster/cluster-state.ts';
 import { locationOf } from '../../../src/core/cluster/member-location.ts';
 import { type Location, machineIn } from '../../../src/core/ring/location.ts';
@@ -199,7 +199,7 @@ function checkFolded(simulation: Simulation, key: Parameters<typeof ownedContain
     const retirements = machine.node?.membership.view?.state.retirements ?? new Map();
     for (const { member, floor } of retirements.values()) {
       if (simulation.world.nowMs - simulation.retirements.lastMs(member) < FOLD_MS) continue;
-      if (floorGrant(causalClock, member) < floor)
+      if (floorIncarnation(causalClock, member) < floor)
         simulation.violated('retirement', `${machine.id} has not folded ${member}.${floor} in partition ${partition}`);
       else simulation.tally.note('ended actors were folded');
     }

@@ -119,7 +119,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   {
     name: 'every start of a node writes as the same actor',
     rule: 'H1',
-    file: 'membership/grant.js',
+    file: 'membership/incarnation.js',
     find: 'actorOf(member.number, result.grant)',
     replace: 'actorOf(member.number, 1)',
     checkers: [

@@ -13,7 +13,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
     name: 'a node that has started again goes on with its earlier sum at once',
     rule: 'H32',
     file: 'core/kinds/crdt/sums.js',
-    find: 'return floorGrant(causalClock, actorMember(actor)) >= actorGrant(actor) - 1;',
+    find: 'return floorIncarnation(causalClock, actorMember(actor)) >= actorIncarnation(actor) - 1;',
     replace: 'return true;',
     checkers: ['data types'],
     seedsMax: 1,

@@ -24,7 +24,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     name: 'a node answers reads before it knows its grant',
     rule: 'C8',
     file: 'membership/permissions.js',
-    find: 'return this.granted !== undefined || this.provisional;',
+    find: 'return this.ownActor !== undefined || this.provisional;',
     replace: 'return true;',
     checkers: ['strict quorum'],
     seedsMax: 1,
@@ -36,9 +36,9 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     file: 'membership/membership.js',
     find: 'this.current = new MembershipView(state);',
     replace: `this.current = new MembershipView(state);
-        const { number = 0, grant = 0 } = state.members.find(({ id }) => id === this.options.self) ?? {};
-        if (this.held > 0 && grant > this.held) this.permissions.granted = number * 2 ** 32 + this.held;
-        this.held = grant;`,
+        const { number = 0, setActor = 0 } = state.members.find(({ id }) => id === this.options.self) ?? {};
+        if (this.held > 0 && setActor > this.held) this.permissions.incarnation = number * 2 ** 32 + this.held;
+        this.held = setActor;`,
     checkers: [
       'lost folders',
       'minting',
@@ -83,7 +83,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     name: 'the second process of a node takes the place of the first',
     rule: 'H7',
     file: 'rpc/handshake.js',
-    find: 'if (there === undefined || Buffer.compare(there.incarnation, incarnation) === 0)',
+    find: 'if (there === undefined || Buffer.compare(there.runId, runId) === 0)',
     replace: 'if (true)',
     checkers: ['guests'],
     seedsMax: 14,

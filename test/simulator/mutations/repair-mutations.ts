@@ -73,7 +73,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
     name: 'a full comparison goes on with a later life of the other owner',
     rule: 'C1',
     file: 'repair/partition-pull.js',
-    find: 'if (page === undefined || page.life !== first.life)',
+    find: 'if (page === undefined || page.runId !== first.runId)',
     replace: 'if (page === undefined)',
     checkers: ['contents', 'clocks', 'acknowledgements', 'acknowledged writes', 'strict quorum', 'convergence'],
     seedsMax: 1,

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runs } from '../../../../test/times.ts';
 import { actor, floor } from '../../causality/causality-builders.ts';
-import { actorGrant, type Dot } from '../../causality/dot.ts';
+import { actorIncarnation, type Dot } from '../../causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, equalDotSets, hasDot, union } from '../../causality/dot-set.ts';
 import type { OperationContext } from './apply-operation.ts';
 import { add, assign, increment, remove, type Sent, TypedCopy } from './datatypes-builders.ts';
@@ -49,7 +49,7 @@ const anyRemoval: fc.Arbitrary<Event> = fc.oneof(
 class Owners {
   readonly copies = Array.from({ length: OWNERS }, (_, i) => new TypedCopy(actor(i + 1, 1)));
   readonly messages: { readonly to: TypedCopy; readonly sent: Sent }[] = [];
-  private grant = 1;
+  private incarnation = 1;
 
   copy(i: number): TypedCopy {
     const copy = this.copies[i % OWNERS];
@@ -65,7 +65,7 @@ class Owners {
     if (event.kind === 'compare') this.copy(event.at).takeAllFrom(this.copy(event.pick));
     else if (!('pick' in event)) {
       if (event.kind === 'power cut') this.copy(event.at).forgetLast();
-      this.copy(event.at).actor = actor((event.at % OWNERS) + 1, ++this.grant);
+      this.copy(event.at).actor = actor((event.at % OWNERS) + 1, ++this.incarnation);
     } else {
       const [message] = this.messages.splice(event.pick % Math.max(1, this.messages.length), 1);
       if (event.kind === 'deliver' && message !== undefined) message.to.take(message.sent);
@@ -86,8 +86,8 @@ class Owners {
       true,
     );
     const floors = this.copies.flatMap((copy, i) => {
-      const grant = actorGrant(copy.actor) - 1;
-      return grant === 0 ? [] : [floor(i + 1, grant)];
+      const incarnation = actorIncarnation(copy.actor) - 1;
+      return incarnation === 0 ? [] : [floor(i + 1, incarnation)];
     });
     for (const copy of this.copies) copy.takeClock(floors.reduce(union, EMPTY_DOTS));
   }

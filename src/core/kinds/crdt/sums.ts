@@ -1,5 +1,5 @@
-import { actorGrant, actorMember, compareDots, type Dot, sameMember } from '../../causality/dot.ts';
-import { type DotSet, floorGrant, hasDot, unbrokenUpTo } from '../../causality/dot-set.ts';
+import { actorIncarnation, actorMember, compareDots, type Dot, sameMember } from '../../causality/dot.ts';
+import { type DotSet, floorIncarnation, hasDot, unbrokenUpTo } from '../../causality/dot-set.ts';
 import type { Sibling } from '../../causality/sibling-list.ts';
 import {
   type CrdtEntry,
@@ -28,7 +28,7 @@ const NONE: readonly never[] = [];
 export function mayContinue(causalClock: DotSet, { actor, counter }: Dot, earlier: Dot): boolean {
   if (earlier.actor === actor) return unbrokenUpTo(causalClock, earlier) >= counter - 1;
   if (!sameMember(earlier.actor, actor) || earlier.actor > actor) return false;
-  return floorGrant(causalClock, actorMember(actor)) >= actorGrant(actor) - 1;
+  return floorIncarnation(causalClock, actorMember(actor)) >= actorIncarnation(actor) - 1;
 }
 
 /**

@@ -1,10 +1,10 @@
 /** The member's side of retiring ended actors: which of their writes it still accepts, keeps and passes on. */
 import { ByteReader, ByteWriter, DecodeError, decoded } from '../core/bytes.ts';
-import { actorGrant, actorMember, type Dot, formatDot } from '../core/causality/dot.ts';
+import { actorIncarnation, actorMember, type Dot, formatDot } from '../core/causality/dot.ts';
 import {
   type DotSet,
   EMPTY_DOTS,
-  floorGrant,
+  floorIncarnation,
   hasDot,
   isSubset,
   restrictedTo,
@@ -12,7 +12,7 @@ import {
   union,
 } from '../core/causality/dot-set.ts';
 import {
-  foldable,
+  adoptableFloors,
   isStray,
   mayHaveStrays,
   type PartitionDots,
@@ -39,7 +39,7 @@ const VERSION = 1;
  *    remove what it had overwritten, and then the write itself.
  * 3. As in Paxos, a promise is durable before it is given.
  */
-export class EndedActors {
+export class PreviousIncarnations {
   private readonly promises = new Map<MemberNumber, Retirement>();
   /** Messages refused since the start. */
   refused = 0;
@@ -76,23 +76,25 @@ export class EndedActors {
   private checkDot(partition: Partition, dot: Dot, isDelivery: boolean): void {
     const member = actorMember(dot.actor);
     const retirement = this.retirements().get(member);
-    const isPast = retirement !== undefined && isStray(retirement, partition, dot);
-    if (!isPast && (isDelivery || !this.isForsworn(partition, dot, retirement))) return;
+    const isRetiredDot = retirement !== undefined && isStray(retirement, partition, dot);
+    if (!isRetiredDot && (isDelivery || !this.breaksPromise(partition, dot, retirement))) return;
     this.refused++;
     throw new StoreError('conflict', `the actor of ${formatDot(dot)} has ended`, { outcome: 'not_applied' });
   }
 
   /** A retirement supersedes the promises on which it is based, and late ones. */
-  private isForsworn(partition: Partition, dot: Dot, retirement: Retirement | undefined): boolean {
+  private breaksPromise(partition: Partition, dot: Dot, retirement: Retirement | undefined): boolean {
     const promise = this.promises.get(actorMember(dot.actor));
     if (promise === undefined || promise.floor <= (retirement?.floor ?? 0)) return false;
-    return isStray(promise, partition, dot) && !this.isHeld(partition, dot);
+    return isStray(promise, partition, dot) && !this.isInClock(partition, dot);
   }
 
   /** Whether the clock contains the dot itself. A floor that covers it proves nothing here. */
-  private isHeld(partition: Partition, dot: Dot): boolean {
+  private isInClock(partition: Partition, dot: Dot): boolean {
     const causalClock = this.store.causalClock(partition);
-    return hasDot(causalClock, dot) && floorGrant(causalClock, actorMember(dot.actor)) < actorGrant(dot.actor);
+    return (
+      hasDot(causalClock, dot) && floorIncarnation(causalClock, actorMember(dot.actor)) < actorIncarnation(dot.actor)
+    );
   }
 }
 
@@ -103,20 +105,20 @@ const CLOCKS_MAX = 1000;
  * Prunes the version vectors of the node's partitions: replaces retired actors by their floor, where a clock covers the agreed entries. Other clocks
  * wait for anti-entropy (rule C9), and those beyond the limit for the next call. Returns the number of entries removed.
  */
-export function foldRetired(store: Store, view: MembershipView, self: NodeId, limit = CLOCKS_MAX): number {
+export function pruneRetired(store: Store, view: MembershipView, self: NodeId, limit = CLOCKS_MAX): number {
   const retirements = [...view.state.retirements.values()];
   if (retirements.length === 0) return 0;
-  let folded = 0;
+  let pruned = 0;
   let clocks = 0;
   for (const partition of view.partitionsOf(self)) {
     const causalClock = store.causalClock(partition);
-    const floors = foldable(causalClock, partition, retirements);
+    const floors = adoptableFloors(causalClock, partition, retirements);
     if (floors.length === 0) continue;
     if (clocks++ === limit) break;
     store.applyClock(partition, floors);
-    folded += causalClock.length - subtract(causalClock, floors).length;
+    pruned += causalClock.length - subtract(causalClock, floors).length;
   }
-  return folded;
+  return pruned;
 }
 
 function encoded({ member, floor, entries }: Retirement): Uint8Array {
@@ -189,11 +191,11 @@ export class RetiredHints {
 }
 
 /** For each partition, the dots in this node's hints that belong to the member's actors up to this grant. Reads all hints. */
-export function hintedDots(hints: HintStore, member: MemberNumber, grant: LogIndex): PartitionDots {
+export function hintedDots(hints: HintStore, member: MemberNumber, incarnation: LogIndex): PartitionDots {
   const found = new Map<Partition, DotSet>();
   for (const { partition, dots } of allHints(hints)) {
-    const ended = restrictedTo(dots, member, grant);
-    if (ended.length > 0) found.set(partition, union(found.get(partition) ?? EMPTY_DOTS, ended));
+    const previous = restrictedTo(dots, member, incarnation);
+    if (previous.length > 0) found.set(partition, union(found.get(partition) ?? EMPTY_DOTS, previous));
   }
   return found;
 }
@@ -207,14 +209,14 @@ export function discardStray(hints: HintStore, retirements: readonly Retirement[
 }
 
 function* discard(hints: HintStore, isDue: (hint: KeptHint) => boolean): Generator<undefined, void> {
-  let looked = 0;
+  let scanned = 0;
   let bytes = 0;
   for (const hint of allHints(hints)) {
     if (isDue(hint)) hints.delivered(hint);
     bytes += hint.bytes;
-    if (++looked < STEP_HINTS && bytes < STEP_BYTES) continue;
+    if (++scanned < STEP_HINTS && bytes < STEP_BYTES) continue;
     yield;
-    looked = 0;
+    scanned = 0;
     bytes = 0;
   }
 }
@@ -223,7 +225,7 @@ function* discard(hints: HintStore, isDue: (hint: KeptHint) => boolean): Generat
 function isRetired({ partition, dots }: KeptHint, retirements: RetiredMembers): boolean {
   return dots.every((entry) => {
     const retirement = retirements.get(actorMember(entry.actor));
-    if (retirement === undefined || actorGrant(entry.actor) > retirement.floor) return false;
+    if (retirement === undefined || actorIncarnation(entry.actor) > retirement.floor) return false;
     return isSubset([entry], retirement.entries.get(partition) ?? EMPTY_DOTS);
   });
 }

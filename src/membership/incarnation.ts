@@ -7,7 +7,7 @@ import type { JoinNeeds } from './join-cluster.ts';
 import type { MetadataGroup } from './metadata-group.ts';
 import { endangeredAction, endangeredMember, endangeredProblem } from './skipped-release.ts';
 
-export interface Granted {
+export interface Incarnation {
   readonly actor: Actor;
   /** The nonce of this start: the session of its proposals. */
   readonly start: string;
@@ -23,10 +23,10 @@ const AGAIN_MS = 100;
  * Undefined if the group has stopped, or if the latest grant went to a later data folder than this one.
  * Errors: FatalError if the grant is refused for another reason.
  */
-export async function obtainGrant(
+export async function requestIncarnation(
   { self, protocol, config, folder, clock, logger, gone }: JoinNeeds,
   group: MetadataGroup,
-): Promise<Granted | undefined> {
+): Promise<Incarnation | undefined> {
   const own = config.nodes.find(({ id }) => id === self);
   if (own === undefined) throw new FatalError(`${self} is not in the configuration`, 2);
   const addresses = { host: own.host, http: own.http, rpc: own.rpc };
@@ -39,7 +39,7 @@ export async function obtainGrant(
         PROPOSE_MS,
       );
       if (result.kind === 'granted') {
-        await folder.granted(start, result.grant);
+        await folder.recordIncarnation(start, result.grant);
         await waitForUpgrades({ clock, logger }, group);
         // If the folder has lost its place in the group meanwhile, the grant is void.
         if (group.isStopped) return undefined;

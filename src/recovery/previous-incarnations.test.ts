@@ -8,7 +8,7 @@ import { epoch, logIndex, type MemberNumber, memberNumber, nodeId, objectKey, pa
 import { MembershipView } from '../membership/membership-view.ts';
 import { HintStore } from '../replica/hint-store.ts';
 import { openTestStore, type TestStore } from '../storage/storage-builders.ts';
-import { EndedActors, foldRetired, hintedDots, RetiredHints } from './ended-actors.ts';
+import { hintedDots, PreviousIncarnations, pruneRetired, RetiredHints } from './previous-incarnations.ts';
 
 const first = memberNumber(1);
 const p0 = partition(0);
@@ -22,14 +22,14 @@ const retirement = (to: number, set: DotSet): Retirement => ({
 
 let disk: TestStore;
 let retirements: Map<MemberNumber, Retirement>;
-let ended: EndedActors;
+let previous: PreviousIncarnations;
 /** As after a restart. */
-const open = (): EndedActors => new EndedActors(disk.store, () => retirements);
+const open = (): PreviousIncarnations => new PreviousIncarnations(disk.store, () => retirements);
 
 beforeEach(async () => {
   disk = await openTestStore();
   retirements = new Map();
-  ended = open();
+  previous = open();
 });
 
 /** A message with the write, and with other siblings of the key. */
@@ -37,11 +37,11 @@ const message = (text: string, ...siblings: string[]) => ({
   ...{ epoch: epoch(1), partition: p0, key, dots: [dot(text)] },
   container: containerOf([text, ...siblings].map(dot)),
 });
-const check = (text: string, ...siblings: string[]) => ended.check(message(text, ...siblings));
+const check = (text: string, ...siblings: string[]) => previous.check(message(text, ...siblings));
 
 describe('after a promise', () => {
   beforeEach(() => {
-    ended.promise(retirement(3, entries));
+    previous.promise(retirement(3, entries));
   });
 
   it('writes of ended actors are refused unless they are among the entries', () => {
@@ -51,7 +51,7 @@ describe('after a promise', () => {
     expect(() => check('1.3.3')).toThrow(refused);
     expect(() => check('1.1.1')).toThrow(refused);
     expect(() => check('2.9.1', '1.3.3')).toThrow(refused);
-    expect(ended.refused).toBe(3);
+    expect(previous.refused).toBe(3);
   });
 
   it('what the clock has is a repetition, and harmless', () => {
@@ -65,23 +65,23 @@ describe('after a promise', () => {
   });
 
   it('hints still come to their owners', () => {
-    ended.check({ ...message('1.3.3'), delivery: true });
+    previous.check({ ...message('1.3.3'), delivery: true });
   });
 
   it('it holds after a restart too', () => {
-    ended = open();
+    previous = open();
     expect(() => check('1.3.3')).toThrow(refused);
     check('1.3.2');
   });
 
   it('one about fewer actors takes nothing back', () => {
-    ended.promise(retirement(2, EMPTY_DOTS));
+    previous.promise(retirement(2, EMPTY_DOTS));
     expect(() => check('1.3.3')).toThrow(refused);
     check('1.3.2');
   });
 
   it('one about more actors takes its place', () => {
-    ended.promise(retirement(5, dots('1.3.1', '1.3.2', '1.5.1')));
+    previous.promise(retirement(5, dots('1.3.1', '1.3.2', '1.5.1')));
     check('1.5.1');
     expect(() => check('1.5.2')).toThrow(refused);
   });
@@ -96,13 +96,13 @@ describe('after a retirement', () => {
     check('1.3.2');
     check('1.4.1');
     expect(() => check('1.3.3')).toThrow(refused);
-    expect(() => ended.check({ ...message('1.3.3'), delivery: true })).toThrow(refused);
+    expect(() => previous.check({ ...message('1.3.3'), delivery: true })).toThrow(refused);
     disk.store.applyClock(p0, floor(1, 3));
     expect(() => check('1.3.3')).toThrow(refused);
   });
 
   it('a late promise with fewer entries changes nothing', () => {
-    ended.promise(retirement(3, dots('1.3.1')));
+    previous.promise(retirement(3, dots('1.3.1')));
     check('1.3.2');
   });
 });
@@ -116,22 +116,22 @@ describe('folding in the store', () => {
   it('takes the place of the entries that it stands for, durably, in every partition that covers them', () => {
     disk.store.apply(p0, key, undefined, [dot('1.3.1'), dot('1.3.2'), dot('2.1.1')]);
     retirements.set(first, retirement(3, entries));
-    expect(foldRetired(disk.store, view(), nodeId('n2'))).toBe(1);
+    expect(pruneRetired(disk.store, view(), nodeId('n2'))).toBe(1);
     expect(disk.store.causalClock(p0)).toEqual([...floor(1, 3), ...dots('2.1.1')]);
     expect(disk.store.causalClock(partition(3))).toEqual(floor(1, 3));
-    expect(foldRetired(disk.store, view(), nodeId('n2'))).toBe(0);
+    expect(pruneRetired(disk.store, view(), nodeId('n2'))).toBe(0);
   });
 
   it('goes on where it ended', () => {
     retirements.set(first, retirement(3, EMPTY_DOTS));
-    for (let i = 0; i < 2; i++) foldRetired(disk.store, view(), nodeId('n2'), 2);
+    for (let i = 0; i < 2; i++) pruneRetired(disk.store, view(), nodeId('n2'), 2);
     expect([0, 1, 2, 3].map((at) => disk.store.causalClock(partition(at)))).toEqual(Array(4).fill(floor(1, 3)));
   });
 
   it('waits for what is missing', () => {
     disk.store.apply(p0, key, undefined, [dot('1.3.1')]);
     retirements.set(first, retirement(3, entries));
-    expect(foldRetired(disk.store, view(), nodeId('n2'))).toBe(0);
+    expect(pruneRetired(disk.store, view(), nodeId('n2'))).toBe(0);
     expect(disk.store.causalClock(p0)).toEqual(dots('1.3.1'));
   });
 });
