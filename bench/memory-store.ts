@@ -7,7 +7,7 @@ import type { SyncView } from '../src/admin/sync-view.ts';
 import type * as api from '../src/coordinator/api.ts';
 import type { SlowRequest } from '../src/coordinator/slow-log.ts';
 import { actorOf, sameDot } from '../src/core/causality/dot.ts';
-import { endMs, stampAt } from '../src/core/causality/stamp.ts';
+import { endMs, timestampAt } from '../src/core/causality/timestamp.ts';
 import {
   type AccessChange,
   type AccessToken,
@@ -114,12 +114,12 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
     const [upTo = 0, ...single] = context === undefined ? [before.newest] : parseContext(context);
     const kept = before.siblings.filter(({ dot }) => dot.counter > upTo && !single.includes(dot.counter));
     const newest = ++this.counter;
-    const stampMs = Date.now();
+    const timestampMs = Date.now();
     const hasEnd = ttlMs !== undefined && ttlMs !== UNLIMITED;
-    const expires = hasEnd ? { expiresMs: endMs(stampAt(stampMs), stampMs, ttlMs) } : {};
+    const expires = hasEnd ? { expiresMs: endMs(timestampAt(timestampMs), timestampMs, ttlMs) } : {};
     const added =
       change.kind === 'put'
-        ? [{ ...contentOf(change), dot: { actor: ACTOR, counter: newest }, stampMs, ...expires }]
+        ? [{ ...contentOf(change), dot: { actor: ACTOR, counter: newest }, timestampMs, ...expires }]
         : [];
     const siblings = [...kept, ...added];
     this.entries.set(object, { siblings, newest });

@@ -22,7 +22,7 @@ import { RequestPlans } from './coordinator/request-plan.ts';
 import { SlowLog } from './coordinator/slow-log.ts';
 import { ByteReader, ByteWriter } from './core/bytes.ts';
 import { type DotSet, writeDotSet } from './core/causality/dot-set.ts';
-import { NO_STAMP, type Stamp, stampAt } from './core/causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampAt } from './core/causality/timestamp.ts';
 import { lastWinsUntil } from './core/cluster/bucket-properties.ts';
 import { type Epoch, epoch, type NodeId, type ObjectKey } from './core/ids.ts';
 import type { TokenMac } from './core/kinds/context-token.ts';
@@ -64,6 +64,7 @@ import { emptyBucketHandler } from './replica/empty-bucket.ts';
 import { Expiry } from './replica/expiry.ts';
 import { Fallback, hintHandler, readHintHandler } from './replica/fallback.ts';
 import { HintStore } from './replica/hint-store.ts';
+import { HybridClock } from './replica/hybrid-clock.ts';
 import { KeyHistories } from './replica/key-histories.ts';
 import { listHandler } from './replica/key-listing.ts';
 import { NewVersions } from './replica/new-versions.ts';
@@ -71,7 +72,6 @@ import { PromiseStore } from './replica/promise-store.ts';
 import { readHandler } from './replica/read-handler.ts';
 import { Replicas } from './replica/replicas.ts';
 import { replicateHandler, writeIngester } from './replica/replicate.ts';
-import { Stamps } from './replica/stamps.ts';
 import { Calls } from './rpc/calls.ts';
 import { gatheredCalls } from './rpc/gathered-calls.ts';
 import { afterLaterView, type RequestHandler } from './rpc/incoming.ts';
@@ -170,14 +170,14 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
   });
   const { permissions, detector, catchUp, peerClocks } = membership;
   const nowMs = () => peerClocks.nowMs();
-  const stamps = new Stamps(store, nowMs);
+  const hlc = new HybridClock(store, nowMs);
   const currentView = () => membership.view;
   const whyNoView = () => membership.whyNoView;
-  const lastWins = (key: ObjectKey): Stamp => {
+  const lastWins = (key: ObjectKey): Timestamp => {
     const view = currentView();
-    return view === undefined ? NO_STAMP : lastWinsUntil(view.state, key);
+    return view === undefined ? NO_TIMESTAMP : lastWinsUntil(view.state, key);
   };
-  const promises = new PromiseStore(store, stamps);
+  const promises = new PromiseStore(store, hlc);
   const followed = new ChangeSignal();
   // Only changes on this node, because those reported by other nodes must not be forwarded.
   const changedHere = new ChangeSignal();
@@ -185,7 +185,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     calls.notify(node, METHOD.changed, new ByteWriter().string(name).view()),
   );
   const versions = new NewVersions({
-    stamps,
+    hlc,
     nowMs,
     checksum32: ports.checksum32,
     hash64: ports.hash64,
@@ -202,11 +202,11 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     versions,
     nowMs,
     lastWinsUntil: lastWins,
-    settingsKnownUntil: () => stampAt(membership.settingsKnownMs),
+    settingsKnownUntil: () => timestampAt(membership.settingsKnownMs),
     ownActor: () => permissions.actor,
     onOwnWriteLost: (partition) => membership.forgot(partition),
     dotLogMax: ports.dotLogMax,
-    beforeTombstoneDrop: (partition, stamp) => promises.raiseFloor(partition, stamp),
+    beforeTombstoneDrop: (partition, timestamp) => promises.raiseFloor(partition, timestamp),
     onKeyChanged: (key) => {
       followed.changed(key);
       changedHere.changed(key);
@@ -248,7 +248,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     currentView,
   });
   const histories = new KeyHistories();
-  const acceptors = new Acceptors({ replicas, store, promises, histories, stamps, permissions, admit, currentView });
+  const acceptors = new Acceptors({ replicas, store, promises, histories, hlc, permissions, admit, currentView });
   const takeIn = writeIngester({ replicas, store, admit, permissions });
   const laterViews = {
     currentEpoch: () => membership.view?.epoch ?? NO_EPOCH,
@@ -262,7 +262,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     clock,
     random,
     logger,
-    stamps,
+    hlc,
     requests: new Map([
       ...membership.requests,
       [METHOD.report, reportHandler({ store, incoming })],
@@ -350,7 +350,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     store,
     replicas,
     hints,
-    stamps,
+    hlc,
     admit,
   };
   const eventual: EventualNeeds = { ...own, fallback, readRepairs, versions, counts: { missed: 0 } };
@@ -409,7 +409,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     steps,
     stability,
     waitsFor: (view, partition) => membership.waitsFor(view, partition),
-    caughtUp: (partition) => promises.onDataLoss(partition, floorAfterLoss(stamps.last, nowMs())),
+    caughtUp: (partition) => promises.onDataLoss(partition, floorAfterLoss(hlc.last, nowMs())),
     contents,
     limits,
     inSync,

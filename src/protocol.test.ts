@@ -6,7 +6,7 @@ import { actorOf, compareDots, type Dot, sameDot } from './core/causality/dot.ts
 import { dotSetOf, union } from './core/causality/dot-set.ts';
 import { hintedWrites } from './core/causality/hinted-writes.ts';
 import { omittedDot, omitVersions } from './core/causality/partial-container.ts';
-import { stampAt } from './core/causality/stamp.ts';
+import { timestampAt } from './core/causality/timestamp.ts';
 import { epoch, logIndex, memberNumber, objectKey, partition } from './core/ids.ts';
 import { DELETE } from './core/key-change.ts';
 import type { Operation, Step } from './core/kinds/crdt/operation.ts';
@@ -65,7 +65,7 @@ const replicate: fc.Arbitrary<ReplicateRequest> = fc
 const hint: fc.Arbitrary<HintRequest> = fc
   .record({ replicate, target: fc.integer({ min: 1, max: 9 }) })
   .map(({ replicate, target }) => ({ ...replicate, target: memberNumber(target) }));
-const anyStamp = fc.nat().map((ms) => stampAt(ms));
+const anyTimestamp = fc.nat().map((ms) => timestampAt(ms));
 const sumState: fc.Arbitrary<SumState> = fc
   .record({ field: fc.nat(), dot, more: fc.nat(), total: fc.maxSafeInteger() })
   .map(({ field, dot: { actor, counter }, more, total }) => ({
@@ -98,7 +98,7 @@ const forwarded: fc.Arbitrary<ForwardedWrite> = fc
     shown: fc.option(
       fc
         .record({
-          receipts: fc.array(fc.record({ idempotencyKey: text, digest: fc.nat(), dot, stamp: anyStamp }), {
+          receipts: fc.array(fc.record({ idempotencyKey: text, digest: fc.nat(), dot, timestamp: anyTimestamp }), {
             maxLength: 2,
           }),
           sums: fc.array(sumState, { maxLength: 3 }),

@@ -12,7 +12,7 @@ import { type DotSet, EMPTY_DOTS, readDotSet, writeDotSet } from './core/causali
 import { type HintedWrites, readHinted, writeHinted } from './core/causality/hinted-writes.ts';
 import { NO_VERSION } from './core/causality/partial-container.ts';
 import type { Sibling } from './core/causality/sibling-list.ts';
-import type { Stamp } from './core/causality/stamp.ts';
+import type { Timestamp } from './core/causality/timestamp.ts';
 import {
   decodedObjectKey,
   type Epoch,
@@ -245,7 +245,7 @@ export function writeReplicateRequest(out: ByteWriter, request: ReplicateRequest
       (blind?.sparesLater === true ? SPARES_LATER : 0) |
       (request.changeAt === undefined ? 0 : CHANGE),
   );
-  if (blind !== undefined) out.varint(blind.stamp);
+  if (blind !== undefined) out.varint(blind.timestamp);
   if (request.changeAt !== undefined) writeDotSet(out, request.changeAt);
   out.varint(request.dots.length);
   for (const dot of request.dots) writeDot(out, dot);
@@ -257,7 +257,7 @@ export function readReplicateRequest(source: ByteReader): ReplicateRequest {
   const flags = source.u8();
   if (flags > (DELIVERY | WRITE_BACK | BLIND | SPARES_LATER | CHANGE)) throw new DecodeError('an unknown flag');
   const sparesLater = (flags & SPARES_LATER) !== 0;
-  const blind = (flags & BLIND) === 0 ? undefined : { stamp: source.varint() as Stamp, sparesLater };
+  const blind = (flags & BLIND) === 0 ? undefined : { timestamp: source.varint() as Timestamp, sparesLater };
   const changeAt = (flags & CHANGE) === 0 ? undefined : readDotSet(source);
   const count = source.varint();
   if (count > source.remaining) throw new DecodeError('more dots than bytes');

@@ -9,7 +9,7 @@ export const requestMethod = (message: Uint8Array): number | undefined => reques
 
 /** Undefined for everything that is no request. */
 export function requestOf(message: Uint8Array): { readonly method: number; readonly body: ByteReader } | undefined {
-  const reader = new ByteReader(withoutStamp(message));
+  const reader = new ByteReader(withoutTimestamp(message));
   if (reader.u8() !== ENVELOPE.request) return undefined;
   reader.u32();
   reader.varint();
@@ -19,7 +19,7 @@ export function requestOf(message: Uint8Array): { readonly method: number; reado
 }
 
 /** Every message begins with its sender's hybrid clock, and some go on with their deadline. */
-function withoutStamp(message: Uint8Array): Uint8Array {
+function withoutTimestamp(message: Uint8Array): Uint8Array {
   const reader = new ByteReader(message);
   reader.varint();
   const rest = reader.rest();
@@ -30,20 +30,21 @@ function withoutStamp(message: Uint8Array): Uint8Array {
   return due.rest();
 }
 
-export const isReply = (message: Uint8Array): boolean => withoutStamp(message)[0] === ENVELOPE.reply;
-export const isNotice = (message: Uint8Array): boolean => withoutStamp(message)[0] === ENVELOPE.notice;
+export const isReply = (message: Uint8Array): boolean => withoutTimestamp(message)[0] === ENVELOPE.reply;
+export const isNotice = (message: Uint8Array): boolean => withoutTimestamp(message)[0] === ENVELOPE.notice;
 
-export const noticeBody = (message: Uint8Array): Uint8Array => withoutStamp(message).subarray(2);
+export const noticeBody = (message: Uint8Array): Uint8Array => withoutTimestamp(message).subarray(2);
 
 export const isHeartbeat = (message: Uint8Array): boolean =>
-  isNotice(message) && withoutStamp(message)[1] === METHOD.heartbeat;
+  isNotice(message) && withoutTimestamp(message)[1] === METHOD.heartbeat;
 
 /** Tells that a bucket or key has changed. */
 export const isChanged = (message: Uint8Array): boolean =>
-  isNotice(message) && withoutStamp(message)[1] === METHOD.changed;
+  isNotice(message) && withoutTimestamp(message)[1] === METHOD.changed;
 
 /** A notice of the metadata group. */
-export const isRaft = (message: Uint8Array): boolean => isNotice(message) && withoutStamp(message)[1] === METHOD.raft;
+export const isRaft = (message: Uint8Array): boolean =>
+  isNotice(message) && withoutTimestamp(message)[1] === METHOD.raft;
 
 /** What a node asks the leader of the metadata group to put into the log. */
 export const isProposal = (message: Uint8Array): boolean => {

@@ -2,7 +2,7 @@ import { ByteWriter } from '../../src/core/bytes.ts';
 import { encodeContainer } from '../../src/core/causality/container.ts';
 import { actorOf, writeDot } from '../../src/core/causality/dot.ts';
 import { EMPTY_DOTS } from '../../src/core/causality/dot-set.ts';
-import { stampAt } from '../../src/core/causality/stamp.ts';
+import { timestampAt } from '../../src/core/causality/timestamp.ts';
 import { logIndex, memberNumber, objectKey } from '../../src/core/ids.ts';
 import { encodeVersion } from '../../src/core/kinds/version.ts';
 import { each, type RepairCluster } from './cluster.ts';
@@ -55,7 +55,7 @@ export function storedBytes(bucket: string, i: number, value?: Uint8Array): numb
   }
   const version = encodeVersion({
     ...{ value, contentType: '', meta: [], receipts: [], expiresMs: undefined, isDeletion: false },
-    stamp: stampAt(Date.now()),
+    timestamp: timestampAt(Date.now()),
   });
   return keyBytes + encodeContainer({ siblings: [{ dot, version }], context: EMPTY_DOTS }).length;
 }

@@ -142,11 +142,11 @@ export function siblingOf(sibling: unknown, answer: Answer, path: string): Sibli
   const fields = fieldsOf(sibling);
   const { dot, lastModified, expires, operation } = fields;
   if (typeof dot !== 'string') throw badAnswer(answer, 'a sibling without dot');
-  const stamp = typeof lastModified === 'string' ? lastModified : '';
+  const timestamp = typeof lastModified === 'string' ? lastModified : '';
   const end = typeof expires === 'string' ? { expires } : {};
   const type = CRDT_TYPES.find((known) => known === fields.type);
   const merged = type === undefined ? {} : { type, operation: fieldsOf(operation) };
-  return withContent({ dot, ...contentOf(fields, answer), lastModified: stamp, ...end, ...merged }, path);
+  return withContent({ dot, ...contentOf(fields, answer), lastModified: timestamp, ...end, ...merged }, path);
 }
 
 /** Parses a version in a JSON or MessagePack document. */

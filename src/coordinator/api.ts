@@ -97,7 +97,7 @@ export interface SiblingView {
   /** User metadata: lower-case name (without the `Quorate-Meta-` prefix) and value. */
   readonly meta: readonly (readonly [name: string, value: string])[];
   /** When the coordinator accepted the write, in ms since 1970. */
-  readonly stampMs: number;
+  readonly timestampMs: number;
   /** When the value expires, in ms since 1970. */
   readonly expiresMs?: number | undefined;
   /** Only in linearizable buckets: a fencing token, which grows with each write to the key. */

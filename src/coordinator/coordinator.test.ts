@@ -26,7 +26,11 @@ describe('a coordinator', () => {
         expect(written).toMatchObject({ durable: 'flush', quorum: { required: 2, fallbacks: 0, epoch: 1 } });
         const found = await read(other, get(key));
         expect(valuesOf(found)).toEqual([`${node} ${other}`]);
-        expect(found.siblings[0]).toMatchObject({ contentType: 'text/plain', meta: [], stampMs: expect.any(Number) });
+        expect(found.siblings[0]).toMatchObject({
+          contentType: 'text/plain',
+          meta: [],
+          timestampMs: expect.any(Number),
+        });
       }
     }
   });

@@ -16,7 +16,7 @@ describe('a value that expires', () => {
     await write(put('session', 'v', { ttlMs: 3000, w: 'all' }));
     await cluster.pass(2900);
     const [shown] = (await read(get('session'))).siblings;
-    expect(shown).toMatchObject({ value: Buffer.from('v'), expiresMs: (shown?.stampMs ?? 0) + 3000 });
+    expect(shown).toMatchObject({ value: Buffer.from('v'), expiresMs: (shown?.timestampMs ?? 0) + 3000 });
     await cluster.pass(200);
     for (const node of cluster.ids) expect((await read(get('session', { r: 1 }), node)).siblings).toEqual([]);
     await cluster.pass(1500);

@@ -4,7 +4,7 @@ import { type ByteReader, type ByteWriter, DecodeError } from '../core/bytes.ts'
 import { EMPTY_CONTAINER, readContainer, writeContainer } from '../core/causality/container.ts';
 import { type Dot, readDot, writeDot } from '../core/causality/dot.ts';
 import { readDotSet, writeDotSet } from '../core/causality/dot-set.ts';
-import type { Stamp } from '../core/causality/stamp.ts';
+import type { Timestamp } from '../core/causality/timestamp.ts';
 import { type Epoch, epoch, memberNumber, type NodeId } from '../core/ids.ts';
 import { DELETE, type Put, type ReadUpdate, type Update } from '../core/key-change.ts';
 import { NO_STATES, readSumStates, writeSumStates } from '../core/kinds/crdt/sum-states.ts';
@@ -97,7 +97,7 @@ export function readForwardedTask(source: ByteReader, readUpdate: ReadUpdate): F
   const level = parseLevel(source.string(), 1);
   if (level === undefined) throw new DecodeError(`no quorum level, one of ${LEVEL_WORDS.join(', ')}`);
   if ((flags & HAS_TIME) === 0) throw new DecodeError('a request without its time');
-  const sent = source.varint() as Stamp;
+  const sent = source.varint() as Timestamp;
   const write = (flags & IS_WRITE) === 0 ? undefined : readWrite(source, flags, (input) => readUpdate(input, key));
   source.end();
   const [mayHaveBegun, withValue] = [(flags & MAY_HAVE_BEGUN) !== 0, (flags & WITH_VALUE) !== 0];

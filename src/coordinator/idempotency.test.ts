@@ -42,7 +42,7 @@ describe('a write with an Idempotency-Key', () => {
     await write({ ...once, ttlMs: 60_000 });
     await write({ ...once, ttlMs: 90_000 });
     const { siblings } = await read(get('lasting', { r: 'all' }));
-    expect(siblings.map(({ stampMs, expiresMs = 0 }) => expiresMs - stampMs)).toEqual([60_000]);
+    expect(siblings.map(({ timestampMs, expiresMs = 0 }) => expiresMs - timestampMs)).toEqual([60_000]);
   });
 
   it('is remembered for eight writes at least', async () => {

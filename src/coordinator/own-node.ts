@@ -10,8 +10,8 @@ import type { Permissions } from '../membership/permissions.ts';
 import type { Clock, Random, Store } from '../ports.ts';
 import type { Admit } from '../replica/admission.ts';
 import type { HintStore } from '../replica/hint-store.ts';
+import type { HybridClock } from '../replica/hybrid-clock.ts';
 import type { Replicas } from '../replica/replicas.ts';
-import type { Stamps } from '../replica/stamps.ts';
 import type { Calls } from '../rpc/calls.ts';
 import type { gatheredCalls } from '../rpc/gathered-calls.ts';
 import type { WriteRequest } from './api.ts';
@@ -51,7 +51,7 @@ export interface OwnData {
   readonly store: Store;
   readonly replicas: Replicas;
   readonly hints: HintStore;
-  readonly stamps: Stamps;
+  readonly hlc: HybridClock;
   readonly admit: Admit;
 }
 

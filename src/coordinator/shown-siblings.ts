@@ -1,7 +1,7 @@
 /** The siblings of a key as clients see them. */
 import type { Container } from '../core/causality/container.ts';
 import type { Sibling } from '../core/causality/sibling-list.ts';
-import { stampMs } from '../core/causality/stamp.ts';
+import { timestampMs } from '../core/causality/timestamp.ts';
 import type { ObjectKey } from '../core/ids.ts';
 import { receiptsShown, sealContext } from '../core/kinds/context-token.ts';
 import { type MergedValue, mergedValues } from '../core/kinds/crdt/merged-value.ts';
@@ -14,7 +14,7 @@ import type { OwnData, OwnNode } from './own-node.ts';
 
 /** Creates the `Causal-Context` of a read that returned these values. */
 export function contextOfRead(
-  { stamps, tokenMac }: Pick<OwnNode, 'stamps' | 'tokenMac'>,
+  { hlc, tokenMac }: Pick<OwnNode, 'hlc' | 'tokenMac'>,
   view: MembershipView,
   key: ObjectKey,
   { siblings, context }: Container,
@@ -22,7 +22,7 @@ export function contextOfRead(
 ): string {
   const sums = shown.some(isMerged) ? shown.flatMap(({ merged }) => merged?.sums ?? []) : NO_STATES;
   const facts = { receipts: receiptsShown(siblings), sums };
-  return sealContext(key, context, stamps.last, siblings, tokenMac(view), facts);
+  return sealContext(key, context, hlc.last, siblings, tokenMac(view), facts);
 }
 
 /** Returns the siblings that are visible now. */
@@ -39,13 +39,13 @@ export function shownSiblings(
 const isMerged = ({ merged }: SiblingView): boolean => merged !== undefined;
 
 function mergedView({ type, json, operation, latest, dots, sums }: MergedValue): SiblingView {
-  const { sibling, stamp, expiresMs } = latest;
+  const { sibling, timestamp, expiresMs } = latest;
   return {
     dot: sibling.dot,
     value: Buffer.from(json),
     contentType: 'application/json',
     meta: [],
-    stampMs: stampMs(stamp),
+    timestampMs: timestampMs(timestamp),
     expiresMs,
     merged: { type, operation, dots, sums },
   };
@@ -53,8 +53,9 @@ function mergedView({ type, json, operation, latest, dots, sums }: MergedValue):
 
 export function siblingView(sibling: Sibling): SiblingView {
   const version = decodeVersion(sibling.version, 1);
-  const { value, contentType, meta, stamp, written, expiresMs } = version;
-  if (written === undefined) return { dot: sibling.dot, value, contentType, meta, stampMs: stampMs(stamp), expiresMs };
+  const { value, contentType, meta, timestamp, written, expiresMs } = version;
+  if (written === undefined)
+    return { dot: sibling.dot, value, contentType, meta, timestampMs: timestampMs(timestamp), expiresMs };
   const dot = dotOfWrite(sibling.dot, version);
-  return { dot, value, contentType, meta, stampMs: stampMs(written), expiresMs, fencingToken: written };
+  return { dot, value, contentType, meta, timestampMs: timestampMs(written), expiresMs, fencingToken: written };
 }

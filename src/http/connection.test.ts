@@ -42,7 +42,7 @@ class SizedStore extends MemoryStore {
 
   private siblings(key: string): SiblingView[] {
     const value = this.bytes.subarray(0, Number(key));
-    return [{ value, contentType: '', meta: [], stampMs: 0, dot: DOT }];
+    return [{ value, contentType: '', meta: [], timestampMs: 0, dot: DOT }];
   }
 
   /** Reads wait until the returned function is called. */

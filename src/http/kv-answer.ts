@@ -111,7 +111,7 @@ function addValidators(
   form: Representation,
 ): string {
   const nowMs = edge.options.clock.wallMs();
-  const modifiedMs = siblings.reduce((latest, { stampMs }) => Math.max(latest, stampMs), 0);
+  const modifiedMs = siblings.reduce((latest, { timestampMs }) => Math.max(latest, timestampMs), 0);
   const etag = etagOf(edge.creation, siblings, form);
   headers.push('ETag', etag, 'Last-Modified', httpDate(Math.min(modifiedMs, nowMs)));
   if (modifiedMs > nowMs - NEW_MS) headers.push('Date', httpDate(nowMs));

@@ -48,7 +48,7 @@ describe('a value', () => {
     class AheadStore extends MemoryStore {
       override async get(request: GetRequest): Promise<GetResult> {
         const result = await super.get(request);
-        return { ...result, siblings: result.siblings.map((one) => ({ ...one, stampMs: Date.now() + 60_000 })) };
+        return { ...result, siblings: result.siblings.map((one) => ({ ...one, timestampMs: Date.now() + 60_000 })) };
       }
     }
     const { server, ask } = await startEdge(new AheadStore());

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { type Dot, parseDot } from '../core/causality/dot.ts';
-import { isEnd } from '../core/causality/stamp.ts';
+import { isEnd } from '../core/causality/timestamp.ts';
 import { parseTtl, TTL_FORMS, UNLIMITED } from '../core/cluster/bucket-properties.ts';
 import { KEY_BYTES_MAX } from '../core/ids.ts';
 import { type CountLevel, LEVEL_NAMES, parseLevel, type QuorumLevel } from '../core/quorum/quorum-spec.ts';

@@ -12,7 +12,7 @@ import { decodeKey, kvAddress, kvPath } from './request-target.ts';
 
 function sibling(counter: number, value: string | Uint8Array): SiblingView {
   const dot = { actor: actorOf(memberNumber(1), logIndex(1)), counter };
-  return { dot, value: Buffer.from(value), contentType: '', meta: [], stampMs: 0 };
+  return { dot, value: Buffer.from(value), contentType: '', meta: [], timestampMs: 0 };
 }
 
 const bytes = fc.uint8Array({ maxLength: 50 });

@@ -28,13 +28,13 @@ export function siblingJson(sibling: SiblingView): object {
 
 /** A version as the fields of a document. `valueFields`: its value in the document's format. */
 export function versionFields(
-  { contentType, value, stampMs, expiresMs, meta, merged }: SiblingView,
+  { contentType, value, timestampMs, expiresMs, meta, merged }: SiblingView,
   valueFields: (value: Uint8Array) => object,
 ): object {
   return {
     contentType: contentType === '' ? DEFAULT_CONTENT_TYPE : headerText(contentType),
     ...valueFields(value),
-    lastModified: isoDate(stampMs),
+    lastModified: isoDate(timestampMs),
     ...(expiresMs === undefined ? {} : { expires: isoDate(expiresMs) }),
     meta: Object.fromEntries(meta.map(([name, text]) => [name, headerText(text)])),
     ...(merged === undefined ? {} : { type: merged.type, operation: JSON.parse(merged.operation) }),
@@ -59,11 +59,11 @@ export function siblingsMultipart(siblings: readonly SiblingView[]): {
   return { contentType: `multipart/mixed; boundary=${boundary}`, body };
 }
 
-function partHeaders({ dot, contentType, value, stampMs, expiresMs, meta }: SiblingView): string {
+function partHeaders({ dot, contentType, value, timestampMs, expiresMs, meta }: SiblingView): string {
   return [
     `Content-Type: ${contentType === '' ? DEFAULT_CONTENT_TYPE : contentType}`,
     `Content-Length: ${value.length}`,
-    `Last-Modified: ${httpDate(stampMs)}`,
+    `Last-Modified: ${httpDate(timestampMs)}`,
     ...(expiresMs === undefined ? [] : [`Expires: ${httpDate(expiresMs)}`]),
     `Quorate-Dot: ${formatDot(dot)}`,
     ...meta.map(([name, text]) => `Quorate-Meta-${name}: ${text}`),

@@ -93,7 +93,7 @@ export const LARGE_BYTES = 16 * 1024 * 1024;
 /** Every read returns one large value, and listings and feeds never end. */
 export class LargeStore extends MemoryStore {
   private readonly sibling = {
-    ...{ value: Buffer.alloc(LARGE_BYTES, 'v'), contentType: '', meta: [], stampMs: 0 },
+    ...{ value: Buffer.alloc(LARGE_BYTES, 'v'), contentType: '', meta: [], timestampMs: 0 },
     dot: { actor: actorOf(memberNumber(1), logIndex(1)), counter: 1 },
   };
   private readonly entry = { key: 'k', found: { context: '', siblings: [this.sibling] } };

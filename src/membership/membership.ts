@@ -1,4 +1,4 @@
-import { stampAt } from '../core/causality/stamp.ts';
+import { timestampAt } from '../core/causality/timestamp.ts';
 import type { AccessChange } from '../core/cluster/access.ts';
 import type { BucketProperties, ConversionStage } from '../core/cluster/bucket-properties.ts';
 import type { ClusterSettings, ClusterState, Member, Origin, StagedChange } from '../core/cluster/cluster-state.ts';
@@ -285,8 +285,8 @@ export class Membership {
   /** `stage`: set if the bucket is to become linearizable. */
   putBucket(bucket: string, properties: BucketProperties, timeoutMs: number, stage?: ConversionStage): Promise<void> {
     // Later than any write by which a node may have dropped siblings before it learns of this: see `settingsKnownMs`.
-    const stamp = stampAt(this.peerClocks.nowMs() + 2 * SKEW_MS_MAX);
-    const change = { bucket, properties, stamp, ...(stage && { stage }) };
+    const timestamp = timestampAt(this.peerClocks.nowMs() + 2 * SKEW_MS_MAX);
+    const change = { bucket, properties, stamp: timestamp, ...(stage && { stage }) };
     return this.propose((origin) => ({ kind: 'bucket', origin, ...change }), timeoutMs);
   }
 

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { actor } from '../core/causality/causality-builders.ts';
 import { dotSetOf, EMPTY_DOTS } from '../core/causality/dot-set.ts';
-import { stampAt } from '../core/causality/stamp.ts';
+import { timestampAt } from '../core/causality/timestamp.ts';
 import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { nodeId, partition } from '../core/ids.ts';
 import { FailureDetector, HEARTBEAT_MS } from '../membership/failure-detector.ts';
@@ -51,31 +51,31 @@ const syncWith = (peers: typeof others, causalClock = EMPTY_DOTS): void => {
 describe('no older write can arrive any more', () => {
   it('once this node has asked every other owner, some time after the stamp', () => {
     pass(600);
-    const stamp = stampAt(clock.wallMs());
+    const timestamp = timestampAt(clock.wallMs());
     syncWith(others);
     pass(3000);
-    expect(stability.isStable(place, stamp)).toBe(false);
+    expect(stability.isStable(place, timestamp)).toBe(false);
     syncWith(others.slice(1));
-    expect(stability.isStable(place, stamp)).toBe(false);
+    expect(stability.isStable(place, timestamp)).toBe(false);
     syncWith(others);
-    expect(stability.isStable(place, stamp)).toBe(true);
+    expect(stability.isStable(place, timestamp)).toBe(true);
   });
 
   it('unless a member had a hint after that, be it that nobody has looked meanwhile', () => {
     pass(600);
-    expect(stability.isStable(place, stampAt(clock.wallMs()))).toBe(false);
-    const stamp = stampAt(clock.wallMs());
+    expect(stability.isStable(place, timestampAt(clock.wallMs()))).toBe(false);
+    const timestamp = timestampAt(clock.wallMs());
     pass(3000, true);
     syncWith(others);
     pass(3000);
-    expect(stability.isStable(place, stamp)).toBe(false);
+    expect(stability.isStable(place, timestamp)).toBe(false);
     syncWith(others);
-    expect(stability.isStable(place, stamp)).toBe(true);
+    expect(stability.isStable(place, timestamp)).toBe(true);
   });
 
   it('unless this node stood still, and a member that has fallen silent may have taken a hint meanwhile', () => {
     pass(600);
-    const stamp = stampAt(clock.wallMs());
+    const timestamp = timestampAt(clock.wallMs());
     pass(3000);
     const beganMs = clock.monotonicMs();
     clock.advance(60_000);
@@ -87,21 +87,21 @@ describe('no older write can arrive any more', () => {
       clock.advance(100);
       for (const peer of present) detector.heard(peer, clock.monotonicMs(), { mayCoordinate: true });
       syncWith(others);
-      expect(stability.isStable(place, stamp)).toBe(false);
+      expect(stability.isStable(place, timestamp)).toBe(false);
     }
     pass(3000);
     syncWith(others);
-    expect(stability.isStable(place, stamp)).toBe(true);
+    expect(stability.isStable(place, timestamp)).toBe(true);
   });
 });
 
 it('nothing can arrive of an owner that does not know of a write, once each has had it in the clock of which this node has all', () => {
   pass(600);
-  const [stamp, known] = [stampAt(clock.wallMs()), { actor: actor(1), counter: 1 }];
+  const [timestamp, known] = [timestampAt(clock.wallMs()), { actor: actor(1), counter: 1 }];
   pass(3000);
   syncWith(others.slice(1), dotSetOf([known]));
   syncWith(others.slice(0, 1));
-  expect([stability.isStable(place, stamp), stability.isStable(place, stamp, known)]).toEqual([true, false]);
+  expect([stability.isStable(place, timestamp), stability.isStable(place, timestamp, known)]).toEqual([true, false]);
   syncWith(others, dotSetOf([known]));
-  expect(stability.isStable(place, stamp, known)).toBe(true);
+  expect(stability.isStable(place, timestamp, known)).toBe(true);
 });

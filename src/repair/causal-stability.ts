@@ -1,5 +1,5 @@
 import { hasDot } from '../core/causality/dot-set.ts';
-import { stampMs } from '../core/causality/stamp.ts';
+import { timestampMs } from '../core/causality/timestamp.ts';
 import type { NodeId, Partition } from '../core/ids.ts';
 import type { IsStable } from '../core/kinds/kind.ts';
 import type { FailureDetector } from '../membership/failure-detector.ts';
@@ -45,14 +45,14 @@ export class CausalStability {
     return this.needs.clock.monotonicMs() - this.awaitedMs < AWAITED_MS;
   }
 
-  isStable(partition: Partition, ...[stamp, known]: Parameters<IsStable>): boolean {
+  isStable(partition: Partition, ...[timestamp, known]: Parameters<IsStable>): boolean {
     const { self, clock, nowMs, currentView, replicas } = this.needs;
     const view = currentView();
     const presentMs = clock.monotonicMs();
     this.awaitedMs = presentMs;
     const quietSinceMs = view && this.quietSinceMs(view);
     if (view === undefined || quietSinceMs === undefined) return false;
-    const pastMs = presentMs - (nowMs() - stampMs(stamp)) + PAST_MS;
+    const pastMs = presentMs - (nowMs() - timestampMs(timestamp)) + PAST_MS;
     const sinceMs = Math.max(pastMs, quietSinceMs);
     const replica = replicas.of(partition);
     const isComplete = ({ completedSync: sync }: PeerReplica): boolean =>

@@ -3,7 +3,7 @@ import type { Container } from '../core/causality/container.ts';
 import type { Dot } from '../core/causality/dot.ts';
 import { type DotSet, dotSetOf, writeDotSet } from '../core/causality/dot-set.ts';
 import type { Sibling } from '../core/causality/sibling-list.ts';
-import { NO_STAMP } from '../core/causality/stamp.ts';
+import { NO_TIMESTAMP } from '../core/causality/timestamp.ts';
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { bucketOf, type ObjectKey } from '../core/ids.ts';
 import { type AcceptorState, acceptNack, type PromiseReply, prepareNack, sameVersion } from '../core/paxos/acceptor.ts';
@@ -16,6 +16,7 @@ import type { Sequence, Store } from '../ports.ts';
 import type { KeyAddress } from '../protocol.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import { type Admit, checkPace } from './admission.ts';
+import type { HybridClock } from './hybrid-clock.ts';
 import type { KeyHistories } from './key-histories.ts';
 import type { PartitionReplica } from './partition-replica.ts';
 import {
@@ -28,14 +29,13 @@ import {
 } from './paxos-messages.ts';
 import type { PromiseStore } from './promise-store.ts';
 import type { Replicas } from './replicas.ts';
-import type { Stamps } from './stamps.ts';
 
 export interface AcceptorsNeeds {
   readonly replicas: Replicas;
   readonly store: Store;
   readonly promises: PromiseStore;
   readonly histories: KeyHistories;
-  readonly stamps: Stamps;
+  readonly hlc: HybridClock;
   readonly permissions: Permissions;
   readonly admit: Admit;
   readonly currentView: () => MembershipView | undefined;
@@ -160,10 +160,10 @@ export class Acceptors {
     accepted: Sibling | undefined,
     sequence: Sequence,
   ): Sequence {
-    const { promises, histories, stamps } = this.needs;
+    const { promises, histories, hlc } = this.needs;
     promises.onAccepted(partition, key, ballot);
     histories.onAccepted(key, accepted);
-    return stamps.reserve(sequence);
+    return hlc.reserve(sequence);
   }
 
   private acceptorState(
@@ -177,7 +177,7 @@ export class Acceptors {
 
   /** Only an owner that has all of its data votes, and only on the view of its stage: a quorum of one stage need not meet that of a later one. */
   private check(address: KeyAddress): void {
-    const { replicas, permissions, currentView, promises, stamps } = this.needs;
+    const { replicas, permissions, currentView, promises, hlc } = this.needs;
     const { partition } = address;
     replicas.ownership.check(address);
     const view = currentView();
@@ -187,13 +187,13 @@ export class Acceptors {
       throw new StoreError('not-ready', permissions.whyNot(partition), { retryable: true });
     const floor = promises.floorOf(partition);
     // The clock also advances by itself, without writes.
-    if (floor > stamps.last && floor > stamps.next(NO_STAMP))
+    if (floor > hlc.last && floor > hlc.next(NO_TIMESTAMP))
       throw new StoreError('not-ready', 'this node has just started, or fetched its data again', { retryable: true });
   }
 
   /** This node adopts the clocks of all others, unless they are far ahead. A ballot from such a clock would make all later ones wait until then. */
-  private checkClockSkew({ stamp }: Ballot): void {
-    if (stamp > this.needs.stamps.last)
+  private checkClockSkew({ timestamp }: Ballot): void {
+    if (timestamp > this.needs.hlc.last)
       throw new StoreError('clock-skew', 'the ballot is ahead of the clocks of most nodes');
   }
 }

@@ -1,7 +1,7 @@
 import type { Container, CoordinatedWrite } from '../core/causality/container.ts';
 import type { Dot } from '../core/causality/dot.ts';
 import type { DotSet } from '../core/causality/dot-set.ts';
-import type { Stamp } from '../core/causality/stamp.ts';
+import type { Timestamp } from '../core/causality/timestamp.ts';
 import type { SumState } from '../core/kinds/crdt/sum-states.ts';
 import type { BlindWrite } from '../core/kinds/missed-writes.ts';
 import type { ForwardedWrite } from '../protocol.ts';
@@ -9,13 +9,13 @@ import type { ForwardedWrite } from '../protocol.ts';
 /** A write as its coordinator stores it. */
 export interface LocalRequest extends ForwardedWrite {
   /** Default: the next one. The second write of a blind one (rule C13) has the stamp that `secondStamp` gives it. */
-  readonly stamp?: Stamp | undefined;
+  readonly timestamp?: Timestamp | undefined;
 }
 
 /** The parts of a client's write that versions are made of. */
 export type ClientWrite = Pick<
   LocalRequest,
-  'key' | 'context' | 'change' | 'ttlMs' | 'idempotencyKey' | 'receipts' | 'sums' | 'stamp'
+  'key' | 'context' | 'change' | 'ttlMs' | 'idempotencyKey' | 'receipts' | 'sums' | 'timestamp'
 >;
 
 /** Whether the writer of `next` may continue the sum that an earlier write has left. */

@@ -3,7 +3,7 @@ import { actor, floor } from '../core/causality/causality-builders.ts';
 import { type Container, EMPTY_CONTAINER } from '../core/causality/container.ts';
 import type { Actor } from '../core/causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS } from '../core/causality/dot-set.ts';
-import { NO_STAMP } from '../core/causality/stamp.ts';
+import { NO_TIMESTAMP } from '../core/causality/timestamp.ts';
 import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, objectKey, partition } from '../core/ids.ts';
 import { add, increment, remove } from '../core/kinds/crdt/datatypes-builders.ts';
@@ -30,7 +30,7 @@ it('a member that a removal had seen stays away although the key is deleted befo
   const added = apply(change('set', [add('a')]), there, 1);
   const removed = apply(change('set', [remove('a')], dotSetOf(added.dots)), here, 1);
   const deleted = apply(deletion(), here, 2, removed.stored);
-  expect(reduce([...deleted.stored.siblings, ...added.stored.siblings], NO_STAMP)).toEqual(deleted.stored.siblings);
+  expect(reduce([...deleted.stored.siblings, ...added.stored.siblings], NO_TIMESTAMP)).toEqual(deleted.stored.siblings);
 });
 
 it('a value stays alone where a removal from a set still waits', () => {
@@ -97,7 +97,7 @@ it('plain values have their own limits where a deleted counter has left receipts
 
 it('operations of some seconds are forgotten together, so that a busy key is looked at once for all of them', () => {
   let nowMs = 1;
-  const busy = plainVersions(NO_STAMP, () => nowMs++).versions;
+  const busy = plainVersions(NO_TIMESTAMP, () => nowMs++).versions;
   let container = EMPTY_CONTAINER;
   const ends = new Set<number | undefined>();
   for (let counter = 1; counter < 100; counter += 2) {
@@ -110,7 +110,7 @@ it('operations of some seconds are forgotten together, so that a busy key is loo
 
 it('operations are remembered as long by a node whose clock has been put back', () => {
   let nowMs = 3_600_000;
-  const moved = plainVersions(NO_STAMP, () => nowMs);
+  const moved = plainVersions(NO_TIMESTAMP, () => nowMs);
   const counted = (container: Container, by: Actor) =>
     moved.versions.make(
       { ...change('counter', [increment(1)]), idempotencyKey: `${by}` },
@@ -131,5 +131,5 @@ it('a delete takes sums of ended actors, and leaves their receipts', () => {
   const counted = apply({ ...change('counter', [increment(1)]), idempotencyKey: 'a' }, there, 1);
   const deleted = apply(deletion(floor(2, 1)), here, 1, counted.stored);
   expect(deleted.stored.siblings.map(({ version }) => headOf(version).crdtTag)).toEqual(['counter', 'receipts']);
-  expect(visible(deleted.stored.siblings, NO_STAMP, 0)).toEqual([]);
+  expect(visible(deleted.stored.siblings, NO_TIMESTAMP, 0)).toEqual([]);
 });

@@ -2,7 +2,7 @@ import { type Container, dotsOf, replaceCovered } from '../core/causality/contai
 import type { Dot } from '../core/causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, hasDot } from '../core/causality/dot-set.ts';
 import { type Sibling, siblingsIn } from '../core/causality/sibling-list.ts';
-import { endMs, type Stamp } from '../core/causality/stamp.ts';
+import { endMs, type Timestamp } from '../core/causality/timestamp.ts';
 import type { ObjectKey } from '../core/ids.ts';
 import { applyOperation, type OperationDelta, OperationRefusal } from '../core/kinds/crdt/apply-operation.ts';
 import {
@@ -22,19 +22,19 @@ import { NO_STATES } from '../core/kinds/crdt/sum-states.ts';
 import { removedSums, statesRemoved } from '../core/kinds/crdt/sums.ts';
 import { hasCrdtEntries } from '../core/kinds/encoded-version.ts';
 import { figuresOf } from '../core/kinds/figures.ts';
-import { lastStamp, visible } from '../core/kinds/reduction.ts';
+import { lastTimestamp, visible } from '../core/kinds/reduction.ts';
 import type { CrdtType } from '../core/kinds/version.ts';
 import { StoreError } from '../errors.ts';
 import type { ClientWrite, MayContinue, NewWrite } from './client-write.ts';
-import type { Stamps } from './stamps.ts';
+import type { HybridClock } from './hybrid-clock.ts';
 
 export interface CrdtOperationsDeps {
-  readonly stamps: Pick<Stamps, 'next'>;
+  readonly hlc: Pick<HybridClock, 'next'>;
   readonly nowMs: () => number;
   /** 0..2^64-1. */
   readonly hash64: (text: string) => bigint;
   /** The stamp up to which the last write wins in the key's bucket. */
-  readonly lastWinsUntil: (key: ObjectKey) => Stamp;
+  readonly lastWinsUntil: (key: ObjectKey) => Timestamp;
   /** How long an operation is recognised by its `Idempotency-Key`. */
   readonly receiptMs: number;
 }
@@ -67,19 +67,19 @@ export class CrdtOperations {
   ): NewWrite {
     const { key, ttlMs, context, idempotencyKey, sums: seen = NO_STATES } = write;
     const { type } = operation;
-    const { stamps, receiptMs } = this.needs;
+    const { hlc, receiptMs } = this.needs;
     const nowMs = Math.floor(this.needs.nowMs());
     const affected = affectedBy(container.siblings, operation, nowMs, ttlMs !== undefined);
     if (affected === undefined) this.checkType(key, container, type);
-    const stamp = stamps.next(affected?.lastStamp ?? lastStamp(container.siblings));
+    const timestamp = hlc.next(affected?.lastTimestamp ?? lastTimestamp(container.siblings));
     const { covered, added, sums, unseen } = applyOrReject(affected?.siblings ?? container.siblings, operation, {
       dot,
       causalClock,
       context,
       nowMs,
-      stamp,
+      timestamp,
       sums: seen,
-      expiresMs: ttlMs === undefined ? undefined : endMs(stamp, nowMs, ttlMs),
+      expiresMs: ttlMs === undefined ? undefined : endMs(timestamp, nowMs, ttlMs),
       continues: (earlier) => mayContinue(causalClock, dot, earlier),
       receipt:
         idempotencyKey === undefined
@@ -87,7 +87,8 @@ export class CrdtOperations {
           : {
               fingerprint: this.fingerprint(idempotencyKey),
               digest: this.digest(write),
-              expiresMs: Math.ceil(endMs(stamp, nowMs, receiptMs) / RECEIPT_EXPIRY_STEP_MS) * RECEIPT_EXPIRY_STEP_MS,
+              expiresMs:
+                Math.ceil(endMs(timestamp, nowMs, receiptMs) / RECEIPT_EXPIRY_STEP_MS) * RECEIPT_EXPIRY_STEP_MS,
             },
     });
     const dots = added.length === 0 ? [dot] : added.map((sibling) => sibling.dot);
@@ -106,7 +107,7 @@ export class CrdtOperations {
   /** Adds to a delete what it has to remember of sums: they may have grown at owners that do not know of the delete yet. */
   withRemovedSums(deleted: NewWrite, { context, sums = NO_STATES }: ClientWrite, before: KeyBefore): NewWrite {
     if (sums.length === 0 && !hasCrdtEntries(before.container.siblings)) return deleted;
-    const { stamps } = this.needs;
+    const { hlc } = this.needs;
     const [dot] = deleted.dots;
     const { container, causalClock, mayContinue } = before;
     if (dot === undefined) return deleted;
@@ -115,7 +116,11 @@ export class CrdtOperations {
     const states = statesRemoved(entries, { causalClock, context, sums, continues }, () => true);
     if (states.length === 0) return deleted;
     const { entry, replaced } = removedSums(entries, states);
-    const head = { stamp: stamps.next(lastStamp(deleted.stored.siblings)), expiresMs: undefined, sinceMs: undefined };
+    const head = {
+      timestamp: hlc.next(lastTimestamp(deleted.stored.siblings)),
+      expiresMs: undefined,
+      sinceMs: undefined,
+    };
     const added = { dot: { ...dot, counter: dot.counter + 1 }, version: encodeEntry('counter', entry, head) };
     const stored = replaceCovered(deleted.stored, causalClock, dotSetOf(replaced), [added]);
     return { ...deleted, stored, dots: [dot, added.dot] };

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { dot, versionOf } from '../core/causality/causality-builders.ts';
 import { type Container, EMPTY_CONTAINER } from '../core/causality/container.ts';
 import { EMPTY_DOTS } from '../core/causality/dot-set.ts';
-import { NO_STAMP } from '../core/causality/stamp.ts';
+import { NO_TIMESTAMP } from '../core/causality/timestamp.ts';
 import { key, openTestStore, p1 } from '../storage/storage-builders.ts';
 import { DueKeys } from './due-keys.ts';
 import { Expiry } from './expiry.ts';
@@ -21,7 +21,7 @@ it('looks ever more rarely at what has to stay, as deletes do while an owner is 
         },
       }),
     },
-    ...{ clock, nowMs: () => clock.monotonicMs(), isStable: () => false, lastWinsUntil: () => NO_STAMP },
+    ...{ clock, nowMs: () => clock.monotonicMs(), isStable: () => false, lastWinsUntil: () => NO_TIMESTAMP },
     hints: { hintsOf: () => [], reduce: () => {} },
   });
   due.add(p1, key('k'), 0);
@@ -46,7 +46,7 @@ it('looks once at a key that is due many times, as a set is whose members were a
         },
       }),
     },
-    ...{ clock, nowMs: () => clock.monotonicMs(), isStable: () => true, lastWinsUntil: () => NO_STAMP },
+    ...{ clock, nowMs: () => clock.monotonicMs(), isStable: () => true, lastWinsUntil: () => NO_TIMESTAMP },
     hints: { hintsOf: () => [], reduce: () => {} },
   });
   for (let ms = 0; ms < 20; ms++) due.add(p1, key('set'), ms);
@@ -74,7 +74,7 @@ async function looksAtBacklog(waitsSinceMs: number | undefined): Promise<number>
       }),
     },
     clock: { after: (ms, run) => clock.after(ms, run), monotonicMs: () => clock.monotonicMs() + 0.2 * looks },
-    ...{ nowMs: () => 0, isStable: () => true, lastWinsUntil: () => NO_STAMP },
+    ...{ nowMs: () => 0, isStable: () => true, lastWinsUntil: () => NO_TIMESTAMP },
     hints: { hintsOf: () => [], reduce: () => {} },
   });
   for (let i = 0; i < 10_000; i++) due.add(p1, key(`k${i}`), 0);

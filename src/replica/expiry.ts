@@ -1,4 +1,4 @@
-import type { Stamp } from '../core/causality/stamp.ts';
+import type { Timestamp } from '../core/causality/timestamp.ts';
 import type { ObjectKey, Partition } from '../core/ids.ts';
 import type { IsStable } from '../core/kinds/kind.ts';
 import { withoutEnded } from '../core/kinds/reduction.ts';
@@ -12,7 +12,7 @@ export interface ExpiryNeeds {
   readonly replicas: { readonly due: DueKeys; of(partition: Partition): Pick<PartitionReplica, 'dropEnded'> };
   readonly hints: Pick<HintStore, 'hintsOf' | 'reduce'>;
   /** The stamp up to which the last write wins in the key's bucket. */
-  readonly lastWinsUntil: (key: ObjectKey) => Stamp;
+  readonly lastWinsUntil: (key: ObjectKey) => Timestamp;
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
   /** The wall clock that most nodes agree on. Undefined while this node's own disagrees with them: then nothing expires here. */
   readonly nowMs: () => number | undefined;

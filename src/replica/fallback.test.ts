@@ -3,7 +3,7 @@ import { actor, containerOf, dot, dots, textsOf } from '../core/causality/causal
 import { dotsOf } from '../core/causality/container.ts';
 import { type DotSet, dotSetOf, dotsIn, EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { type HintedWrites, hintedWrites, mergeHinted } from '../core/causality/hinted-writes.ts';
-import { NO_STAMP } from '../core/causality/stamp.ts';
+import { NO_TIMESTAMP } from '../core/causality/timestamp.ts';
 import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, memberNumber, nodeId, objectKey, partition } from '../core/ids.ts';
 import { increment } from '../core/kinds/crdt/datatypes-builders.ts';
@@ -166,7 +166,7 @@ describe('a fallback that counts', () => {
     if (hint === undefined) throw new Error('a hint');
     owner = mergeHinted(owner, hint);
     hints.delivered(hint);
-    const [value] = mergedValues(visible(owner.container.siblings, NO_STAMP, 0));
+    const [value] = mergedValues(visible(owner.container.siblings, NO_TIMESTAMP, 0));
     return JSON.parse(value?.json ?? '{}');
   };
 

@@ -78,7 +78,7 @@ export class Fallback {
     const hint = blind === undefined ? undefined : hints.mergedHint(key);
     if (blind === undefined || dot === undefined || hint === undefined) return undefined;
     const replaced = subtract(subtract(hint.dots, container.context), dotsOf(hint.container));
-    return findMissedWrites({ dot, blind, container }, hint.container, replaced, versions.latestStamp);
+    return findMissedWrites({ dot, blind, container }, hint.container, replaced, versions.latestTimestamp);
   }
 
   /**
@@ -116,7 +116,7 @@ export class Fallback {
     if (write.change.kind !== 'delete') replicas.room.checkWrite(key, before, filled);
     const last = dots.at(-1) ?? dot;
     const counter = { key: counterKey(partition), value: encodeCounter(last) };
-    const sequence = versions.reserveStamps(this.addHint(target, write, filled, dots, [counter]));
+    const sequence = versions.reserveTimestamps(this.addHint(target, write, filled, dots, [counter]));
     replicas.of(partition).ownDots.lastAsFallback = last;
     if (write.change.kind === 'operate') this.remember(key, { last, firstCounter });
     return { dot, dots: newWrite.shownDots, sums: newWrite.sums, filled, change: undefined, blind, covered, sequence };

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { ByteWriter } from '../core/bytes.ts';
 import { actor } from '../core/causality/causality-builders.ts';
 import type { Sibling } from '../core/causality/sibling-list.ts';
-import { stampAt } from '../core/causality/stamp.ts';
+import { timestampAt } from '../core/causality/timestamp.ts';
 import { objectKey } from '../core/ids.ts';
 import { asBefore050 } from '../core/kinds/earlier-receipts-builders.ts';
 import { receiptCountIn } from '../core/kinds/encoded-version.ts';
@@ -15,7 +15,7 @@ it('remembers the writes of a limited number, the latest of all keys', () => {
   const histories = new KeyHistories(100);
   let present: Sibling | undefined;
   const write = (key: typeof first, i: number) => {
-    present = versionBy(put(`w${i}`), ballot(stampAt(1000 + i)), present);
+    present = versionBy(put(`w${i}`), ballot(timestampAt(1000 + i)), present);
     histories.onAccepted(key, present);
     return histories.historyOf(key, present);
   };
@@ -34,7 +34,8 @@ it('remembers the writes of a limited number, the latest of all keys', () => {
 /** `count` writes of a key, one after the other. */
 function versionsOf(count: number): readonly Sibling[] {
   const versions: Sibling[] = [];
-  for (let i = 0; i < count; i++) versions.push(versionBy(put(`w${i}`), ballot(stampAt(1000 + i)), versions.at(-1)));
+  for (let i = 0; i < count; i++)
+    versions.push(versionBy(put(`w${i}`), ballot(timestampAt(1000 + i)), versions.at(-1)));
   return versions;
 }
 

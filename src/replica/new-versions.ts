@@ -3,7 +3,7 @@ import { type Container, coordinateWrite, dotsOf, versionOf } from '../core/caus
 import type { Dot } from '../core/causality/dot.ts';
 import { type DotSet, hasDot } from '../core/causality/dot-set.ts';
 import type { Sibling } from '../core/causality/sibling-list.ts';
-import { endMs, NO_STAMP, type Stamp } from '../core/causality/stamp.ts';
+import { endMs, NO_TIMESTAMP, type Timestamp } from '../core/causality/timestamp.ts';
 import { encodeOperation } from '../core/kinds/crdt/operation.ts';
 import { NO_STATES } from '../core/kinds/crdt/sum-states.ts';
 import { hasCrdtEntries } from '../core/kinds/encoded-version.ts';
@@ -11,16 +11,16 @@ import { LAST_WRITE_WINS } from '../core/kinds/kind.ts';
 import type { BlindWrite } from '../core/kinds/missed-writes.ts';
 import type { Receipt } from '../core/kinds/receipt.ts';
 import { RECEIPTS_MS, receiptsOf, receiptWith } from '../core/kinds/receipts.ts';
-import { lastStamp } from '../core/kinds/reduction.ts';
+import { lastTimestamp } from '../core/kinds/reduction.ts';
 import { encodeVersion, headOf, NO_CONTENT } from '../core/kinds/version.ts';
 import { StoreError } from '../errors.ts';
 import type { Sequence } from '../ports.ts';
 import type { ClientWrite, MayContinue, NewWrite } from './client-write.ts';
 import { CrdtOperations, type CrdtOperationsDeps } from './crdt-operations.ts';
-import type { Stamps } from './stamps.ts';
+import type { HybridClock } from './hybrid-clock.ts';
 
 export interface NewVersionsNeeds extends CrdtOperationsDeps {
-  readonly stamps: Pick<Stamps, 'next' | 'reserve' | 'last'>;
+  readonly hlc: Pick<HybridClock, 'next' | 'reserve' | 'last'>;
   readonly checksum32: (bytes: Uint8Array) => number;
 }
 
@@ -42,8 +42,8 @@ export class NewVersions {
       ? this.operations.coveredByValue(write, container)
       : write.context;
     // The stamp is also later than those of siblings that the write does not replace: where the last write wins, it must not lose to an earlier one.
-    const stamp = write.stamp ?? this.needs.stamps.next(lastStamp(container.siblings));
-    const version = this.encode(write, dot, container, context ?? dotsOf(container), stamp);
+    const timestamp = write.timestamp ?? this.needs.hlc.next(lastTimestamp(container.siblings));
+    const version = this.encode(write, dot, container, context ?? dotsOf(container), timestamp);
     const { stored, covered } = coordinateWrite(container, causalClock, dot, version, context);
     const written = {
       stored,
@@ -51,7 +51,7 @@ export class NewVersions {
       dots: [dot],
       shownDots: [dot],
       sums: NO_STATES,
-      blind: this.blind(write, stamp, false),
+      blind: this.blind(write, timestamp, false),
     };
     if (change.kind === 'put') return written;
     return this.operations.withRemovedSums(written, write, { container, causalClock, mayContinue });
@@ -61,19 +61,20 @@ export class NewVersions {
    * The age of a blind write, for the other nodes. Undefined if the write replaces what its client had seen, or goes by its stamp alone. With an
    * `Idempotency-Key`, it may also be a duplicate, which only the others know.
    */
-  private blind(write: ClientWrite, stamp: Stamp, isRepeated: boolean): BlindWrite | undefined {
+  private blind(write: ClientWrite, timestamp: Timestamp, isRepeated: boolean): BlindWrite | undefined {
     const { key, context, change, idempotencyKey } = write;
     const isLast = this.needs.lastWinsUntil(key) === LAST_WRITE_WINS;
-    if (context !== undefined && idempotencyKey !== undefined && !isLast) return { stamp: NO_STAMP, sparesLater: true };
+    if (context !== undefined && idempotencyKey !== undefined && !isLast)
+      return { timestamp: NO_TIMESTAMP, sparesLater: true };
     // A delete also removes counters, sets and maps. They do not go by stamps, even where the last write wins.
     if (context !== undefined || (isLast && change.kind !== 'delete')) return undefined;
-    return { stamp, sparesLater: isRepeated || isLast };
+    return { timestamp, sparesLater: isRepeated || isLast };
   }
 
   /** The age of a write that was applied before, as `dot`. Undefined if it has been replaced since. */
   blindOfRetry(write: ClientWrite, dot: Dot, container: Container): BlindWrite | undefined {
     const version = write.change.kind === 'operate' ? undefined : versionOf(container, dot);
-    return version === undefined ? undefined : this.blind(write, headOf(version).stamp, true);
+    return version === undefined ? undefined : this.blind(write, headOf(version).timestamp, true);
   }
 
   /** The version for a write that replaces those siblings of `before` whose dots `covered` has. Undefined for a delete that leaves nothing. */
@@ -82,20 +83,20 @@ export class NewVersions {
     dot: Dot,
     before: Container,
     covered: DotSet,
-    stamp: Stamp,
+    timestamp: Timestamp,
   ): Uint8Array | undefined {
     const { nowMs, lastWinsUntil } = this.needs;
     const { key, change, ttlMs } = write;
     const isLast = lastWinsUntil(key) === LAST_WRITE_WINS;
     const replaced = before.siblings.filter((sibling) => isLast || hasDot(covered, sibling.dot));
-    const receipts = this.receipts(write, dot, replaced, covered, stamp);
+    const receipts = this.receipts(write, dot, replaced, covered, timestamp);
     const isDeletion = change.kind === 'delete';
-    if (isDeletion && receipts.length === 0 && stamp > lastWinsUntil(key)) return undefined;
+    if (isDeletion && receipts.length === 0 && timestamp > lastWinsUntil(key)) return undefined;
     const lifeMs = isDeletion && receipts.length > 0 ? RECEIPTS_MS : ttlMs;
     const { value, contentType, meta } = change.kind === 'put' ? change : NO_CONTENT;
     return encodeVersion({
-      stamp,
-      expiresMs: lifeMs === undefined ? undefined : endMs(stamp, nowMs(), lifeMs),
+      timestamp,
+      expiresMs: lifeMs === undefined ? undefined : endMs(timestamp, nowMs(), lifeMs),
       isDeletion,
       receipts,
       value,
@@ -105,13 +106,13 @@ export class NewVersions {
   }
 
   /** The latest stamp that this node has given or received. */
-  get latestStamp(): Stamp {
-    return this.needs.stamps.last;
+  get latestTimestamp(): Timestamp {
+    return this.needs.hlc.last;
   }
 
-  /** See {@link Stamps.reserve}. */
-  reserveStamps(sequence: Sequence): Sequence {
-    return this.needs.stamps.reserve(sequence);
+  /** See {@link HybridClock.reserve}. */
+  reserveTimestamps(sequence: Sequence): Sequence {
+    return this.needs.hlc.reserve(sequence);
   }
 
   /** The dots under which the write was applied before, by its `Idempotency-Key`. Errors: idempotency-mismatch if that was another write. */
@@ -133,17 +134,17 @@ export class NewVersions {
     dot: Dot,
     replaced: readonly Sibling[],
     covered: DotSet,
-    stamp: Stamp,
+    timestamp: Timestamp,
   ): readonly Receipt[] {
     const { idempotencyKey } = write;
     // Contexts of earlier releases have the latest receipts without their stamps.
     const seen = write.receipts
       ?.filter((one) => hasDot(covered, one.dot))
-      .map((one) => ({ ...one, stamp: one.stamp || stamp }));
+      .map((one) => ({ ...one, timestamp: one.timestamp || timestamp }));
     const earlier = receiptsOf(replaced, seen);
     return idempotencyKey === undefined
       ? earlier
-      : [{ idempotencyKey, digest: this.digest(write), dot, stamp }, ...earlier];
+      : [{ idempotencyKey, digest: this.digest(write), dot, timestamp }, ...earlier];
   }
 
   /**

@@ -15,7 +15,7 @@ import {
   subtract,
 } from '../core/causality/dot-set.ts';
 import { MissingVersions } from '../core/causality/partial-container.ts';
-import { NO_STAMP, type Stamp, stampAfter } from '../core/causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../core/causality/timestamp.ts';
 import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, nodeId, objectKey, partition } from '../core/ids.ts';
 import { openContext, sealContext, TOKEN_MAC_BYTES } from '../core/kinds/context-token.ts';
@@ -41,7 +41,7 @@ const view = new MembershipView(new History(createCommand()).present);
 const limits = { siblings: 3, objectBytes: 1e7, valueBytes: 1e6 };
 
 let nowMs: number;
-let stamp: Stamp;
+let timestamp: Timestamp;
 
 const members = (count: number): readonly Step[] => Array.from({ length: count }, (_, i) => add(`member ${i}`));
 
@@ -52,15 +52,15 @@ class Owner {
     readonly replicas: Replicas,
   ) {}
 
-  static async open(number: number, until = NO_STAMP): Promise<Owner> {
+  static async open(number: number, until = NO_TIMESTAMP): Promise<Owner> {
     const next = () => {
-      stamp = stampAfter(stamp, nowMs);
-      return stamp;
+      timestamp = timestampAfter(timestamp, nowMs);
+      return timestamp;
     };
-    const stamps = { next, reserve: (sequence: number) => sequence, last: NO_STAMP };
+    const hlc = { next, reserve: (sequence: number) => sequence, last: NO_TIMESTAMP };
     const needs = {
       ...{
-        stamps,
+        stamps: hlc,
         nowMs: () => nowMs,
         lastWinsUntil: () => until,
         receiptMs: 600_000,
@@ -146,7 +146,7 @@ class Owner {
 }
 
 async function owners(): Promise<readonly [Owner, Owner]> {
-  [nowMs, stamp] = [0, NO_STAMP];
+  [nowMs, timestamp] = [0, NO_TIMESTAMP];
   return [await Owner.open(1), await Owner.open(2)];
 }
 
@@ -219,7 +219,7 @@ it('any two of three owners show what two have acknowledged, whatever was missed
     add(`${i}`, 'log'),
   ];
   const run = async (operations: readonly Operated[]) => {
-    [nowMs, stamp] = [0, NO_STAMP];
+    [nowMs, timestamp] = [0, NO_TIMESTAMP];
     const all = await Promise.all([1, 2, 3].map((number) => Owner.open(number)));
     const at = (i: number): Owner => all[i % 3] as Owner;
     const late: (() => void)[] = [];
@@ -287,18 +287,18 @@ const partUnheard: Happening[] = [
 ];
 
 describe.each([
-  ['values', NO_STAMP],
+  ['values', NO_TIMESTAMP],
   ['values of which the last one wins', LAST_WRITE_WINS],
-  ['counter', NO_STAMP],
-  ['set', NO_STAMP],
+  ['counter', NO_TIMESTAMP],
+  ['set', NO_TIMESTAMP],
 ] as const)('owners of %s', (type, until) => {
   it('that know of the same writes have the same contents, whatever was missed, late or has expired', async () => {
     const run = async (happenings: readonly Happening[]) => {
-      [nowMs, stamp] = [0, NO_STAMP];
+      [nowMs, timestamp] = [0, NO_TIMESTAMP];
       const all = await Promise.all([1, 2, 3].map((number) => Owner.open(number, until)));
       const at = (i: number): Owner => all[i % 3] as Owner;
       const late: (() => void)[] = [];
-      const written: (LocalWrite & { readonly stamp: Stamp })[] = [];
+      const written: (LocalWrite & { readonly timestamp: Timestamp })[] = [];
       const check = () => {
         const known = all.map(
           (owner) => [owner.causalClock, owner.replicas.of(address.partition).contentHash()] as const,
@@ -309,7 +309,7 @@ describe.each([
       };
       const dropEnded = (owner: Owner) => {
         const unheard = written.filter(({ dots }) => !isSubset(dotSetOf(dots), owner.causalClock));
-        const isStable = (upTo: Stamp) => late.length === 0 && unheard.every((one) => one.stamp > upTo);
+        const isStable = (upTo: Timestamp) => late.length === 0 && unheard.every((one) => one.timestamp > upTo);
         owner.replicas.of(address.partition).dropEnded(address.key, nowMs, isStable);
       };
       for (const [i, { what, at: by, arrives, ttlMs, pick }] of happenings.entries()) {
@@ -319,7 +319,7 @@ describe.each([
         else if (what === 'wait') nowMs += pick % 4 === 0 ? 1000 : 70_000;
         else {
           const next = write(at(by), what === 'remove', i, pick, ttlMs);
-          written.push({ ...next, stamp });
+          written.push({ ...next, timestamp });
           for (const [other, how] of arrives.entries()) {
             const take = () => at(by + 1 + other).take(next);
             if (how === 'now') take();
@@ -519,7 +519,7 @@ it('a removal that waits is not taken away by a delete at an owner that has yet 
   const [one, two] = await owners();
   const added = two.operate('set', [add('a')]);
   const removed = one.operate('set', [remove('a')], { context: dotSetOf(added.dots) });
-  const token = sealContext(address.key, removed.filled.context, NO_STAMP, removed.filled.siblings, mac);
+  const token = sealContext(address.key, removed.filled.context, NO_TIMESTAMP, removed.filled.siblings, mac);
   const context = openContext(address.key, token, mac)?.context;
   const three = await Owner.open(3);
   const deleted = three.replicas.coordinate(clientWrite(address, undefined, context), actor(3));

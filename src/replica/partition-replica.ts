@@ -13,7 +13,7 @@ import {
 import type { Actor, Dot } from '../core/causality/dot.ts';
 import { type DotSet, hasDot, isSubset, lastCounter, subtract, union } from '../core/causality/dot-set.ts';
 import { areSame, difference } from '../core/causality/sibling-list.ts';
-import { NO_STAMP, type Stamp } from '../core/causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../core/causality/timestamp.ts';
 import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
 import { moveIndex } from '../core/kinds/crdt/entry-index.ts';
 import { withoutSupersededSums } from '../core/kinds/crdt/sums.ts';
@@ -41,13 +41,13 @@ export interface PartitionReplicaDeps {
   readonly damaged: DamageTotals;
   readonly hashOf: SiblingHash;
   /** The stamp up to which the last write wins in the key's bucket. */
-  readonly lastWinsUntil: (key: ObjectKey) => Stamp;
+  readonly lastWinsUntil: (key: ObjectKey) => Timestamp;
   /** Keep versions after this stamp even if they lose: the bucket may keep siblings again, and this node may not know it yet. */
-  readonly settingsKnownUntil: () => Stamp;
+  readonly settingsKnownUntil: () => Timestamp;
   /** The actor as which this process writes now. */
   readonly ownActor: () => Actor | undefined;
   /** Must be called before a delete that was agreed on is forgotten for good. Default: there is none. */
-  readonly beforeTombstoneDrop?: ((partition: Partition, stamp: Stamp) => void) | undefined;
+  readonly beforeTombstoneDrop?: ((partition: Partition, timestamp: Timestamp) => void) | undefined;
   /** Called after each change of a key. */
   readonly onKeyChanged?: ((key: ObjectKey) => void) | undefined;
   /** Must be called when this process turns out to have lost a write of its own. */
@@ -176,7 +176,7 @@ export class PartitionReplica {
   reduced(key: ObjectKey, container: Container): Container {
     if (container.siblings.length < 2) return container;
     const { lastWinsUntil, settingsKnownUntil } = this.needs;
-    const siblings = reduce(container.siblings, Math.min(lastWinsUntil(key), settingsKnownUntil()) as Stamp);
+    const siblings = reduce(container.siblings, Math.min(lastWinsUntil(key), settingsKnownUntil()) as Timestamp);
     return siblings === container.siblings ? container : { ...container, siblings };
   }
 
@@ -200,8 +200,8 @@ export class PartitionReplica {
   private replace(key: ObjectKey, before: Container, after: Container, added: readonly Dot[]): Sequence {
     const { containers, due } = this.needs;
     const [gone] = before.siblings;
-    const floor = gone !== undefined && after.siblings.length === 0 ? floorAfterDrop(gone) : NO_STAMP;
-    if (floor !== NO_STAMP) this.needs.beforeTombstoneDrop?.(this.partition, floor);
+    const floor = gone !== undefined && after.siblings.length === 0 ? floorAfterDrop(gone) : NO_TIMESTAMP;
+    if (floor !== NO_TIMESTAMP) this.needs.beforeTombstoneDrop?.(this.partition, floor);
     const sequence = containers.replace(this.partition, key, before, after, added);
     const changed = difference(before.siblings, after.siblings);
     moveIndex(before.siblings, after.siblings, changed);
@@ -451,8 +451,8 @@ export class PartitionReplica {
   }
 
   private noteUndecided(key: ObjectKey, { siblings }: Container): void {
-    const until = siblings.length < 2 ? NO_STAMP : this.needs.lastWinsUntil(key);
-    if (until === NO_STAMP || reduce(siblings, until) === siblings) this.undecided?.delete(key);
+    const until = siblings.length < 2 ? NO_TIMESTAMP : this.needs.lastWinsUntil(key);
+    if (until === NO_TIMESTAMP || reduce(siblings, until) === siblings) this.undecided?.delete(key);
     else {
       this.undecided ??= new Set();
       this.undecided.add(key);

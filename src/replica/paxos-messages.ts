@@ -9,7 +9,7 @@
 import { type ByteReader, type ByteWriter, DecodeError } from '../core/bytes.ts';
 import { readDot, writeDot } from '../core/causality/dot.ts';
 import type { Sibling } from '../core/causality/sibling-list.ts';
-import type { Stamp } from '../core/causality/stamp.ts';
+import type { Timestamp } from '../core/causality/timestamp.ts';
 import { epoch, partition } from '../core/ids.ts';
 import type { PromiseReply } from '../core/paxos/acceptor.ts';
 import { compareToBaseline, expandReply } from '../core/paxos/acceptor.ts';
@@ -91,7 +91,7 @@ export function readAcceptReply(source: ByteReader): Ballot | undefined {
 }
 
 export interface FloorRequest extends Omit<KeyAddress, 'key'> {
-  readonly floor: Stamp;
+  readonly floor: Timestamp;
 }
 
 export function writeFloorRequest(out: ByteWriter, { epoch, partition, floor }: FloorRequest): void {
@@ -102,7 +102,7 @@ export function readFloorRequest(source: ByteReader): FloorRequest {
   const request = {
     epoch: epoch(source.varint()),
     partition: partition(source.varint()),
-    floor: source.varint() as Stamp,
+    floor: source.varint() as Timestamp,
   };
   source.end();
   return request;

@@ -1,28 +1,28 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { NO_STAMP } from '../core/causality/stamp.ts';
+import { NO_TIMESTAMP } from '../core/causality/timestamp.ts';
 import { objectKey, partition } from '../core/ids.ts';
 import { type Ballot, NO_BALLOT } from '../core/paxos/ballot.ts';
 import { ballot } from '../core/paxos/paxos-builders.ts';
 import { openTestStore, type TestStore } from '../storage/storage-builders.ts';
+import { HybridClock } from './hybrid-clock.ts';
 import { PromiseStore } from './promise-store.ts';
-import { Stamps } from './stamps.ts';
 
 const [owned, other] = [partition(1), partition(2)];
 const [a, b] = [objectKey('names', 'a'), objectKey('names', 'b')];
 
 let disk: TestStore;
 let wallMs: number;
-let stamps: Stamps;
+let hlc: HybridClock;
 
 /** Opens the promises, as a node does at its start. */
 function open(): PromiseStore {
-  stamps = new Stamps(disk.store, () => wallMs);
-  return new PromiseStore(disk.store, stamps);
+  hlc = new HybridClock(disk.store, () => wallMs);
+  return new PromiseStore(disk.store, hlc);
 }
 
 function nextBallot(passedMs = 0): Ballot {
   wallMs += passedMs;
-  return ballot(stamps.next(NO_STAMP));
+  return ballot(hlc.next(NO_TIMESTAMP));
 }
 
 beforeEach(async () => {
@@ -48,12 +48,12 @@ describe('promises', () => {
     const given = nextBallot();
     before.add(owned, a, given);
     const promises = open();
-    for (const key of [a, b]) expect(promises.of(owned, key).stamp).toBeGreaterThan(given.stamp);
-    expect(promises.floorOf(owned)).toBeGreaterThan(given.stamp);
+    for (const key of [a, b]) expect(promises.of(owned, key).timestamp).toBeGreaterThan(given.timestamp);
+    expect(promises.floorOf(owned)).toBeGreaterThan(given.timestamp);
     promises.onRestart([owned]);
     expect(promises.of(other, a)).toEqual(NO_BALLOT);
-    const [[found, doubt] = [other, NO_STAMP]] = promises.partitionsInDoubt();
-    expect([found, doubt > given.stamp]).toEqual([owned, true]);
+    const [[found, doubt] = [other, NO_TIMESTAMP]] = promises.partitionsInDoubt();
+    expect([found, doubt > given.timestamp]).toEqual([owned, true]);
     promises.resolveDoubt(owned, doubt);
     expect(promises.of(owned, a)).toEqual(NO_BALLOT);
     expect(promises.floorOf(owned)).toBe(doubt);
@@ -64,18 +64,18 @@ describe('promises', () => {
     before.add(owned, a, nextBallot());
     wallMs -= 3_600_000;
     const promises = open();
-    expect(promises.floorOf(owned)).toBeLessThan(nextBallot().stamp);
+    expect(promises.floorOf(owned)).toBeLessThan(nextBallot().timestamp);
   });
 
   it('are in doubt if a record of them is damaged', () => {
     open();
     const last = nextBallot();
-    stamps.reserve(0);
+    hlc.reserve(0);
     const store = Object.create(disk.store, {
       visitMeta: { value: (prefix: string, visit: (key: string) => void) => prefix === 'promise/' && visit(prefix) },
     });
-    stamps = new Stamps(store, () => wallMs);
-    expect(new PromiseStore(store, stamps).floorOf(owned)).toBeGreaterThan(last.stamp);
+    hlc = new HybridClock(store, () => wallMs);
+    expect(new PromiseStore(store, hlc).floorOf(owned)).toBeGreaterThan(last.timestamp);
   });
 
   it('are all known after a stop, and end with the version that follows', () => {
@@ -100,6 +100,6 @@ describe('promises', () => {
     // A later promise replaces it, and is not on disk.
     const later = nextBallot(1000);
     promises.add(owned, a, later);
-    expect(open().of(owned, a).stamp).toBeGreaterThan(later.stamp);
+    expect(open().of(owned, a).timestamp).toBeGreaterThan(later.timestamp);
   });
 });

@@ -1,5 +1,5 @@
 import { ByteReader, ByteWriter } from '../core/bytes.ts';
-import { NO_STAMP, type Stamp, stampMs } from '../core/causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../core/causality/timestamp.ts';
 import { decodedObjectKey, type ObjectKey, type Partition, partition as partitionOf } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import {
@@ -12,7 +12,7 @@ import {
   writeBallot,
 } from '../core/paxos/ballot.ts';
 import type { MetaChange, Sequence, Store } from '../ports.ts';
-import type { Stamps } from './stamps.ts';
+import type { HybridClock } from './hybrid-clock.ts';
 
 /** `promise/PARTITION/OBJECT-KEY`: the ballot that this node has promised, until it accepts a version of it or of a later one. */
 const PROMISE = 'promise/';
@@ -24,12 +24,12 @@ const DIRTY_MARKER = 'promised';
 /** Stands for promises and versions that this node has forgotten. */
 interface BallotFloor {
   /** No ballot up to this stamp gets a promise or a vote. */
-  readonly floor: Stamp;
+  readonly floor: Timestamp;
   /** Promises up to this stamp may have been lost with the data. */
-  readonly inDoubtUntil: Stamp;
+  readonly inDoubtUntil: Timestamp;
 }
 
-const NO_FLOOR: BallotFloor = { floor: NO_STAMP, inDoubtUntil: NO_STAMP };
+const NO_FLOOR: BallotFloor = { floor: NO_TIMESTAMP, inDoubtUntil: NO_TIMESTAMP };
 
 interface OpenPromise {
   readonly ballot: Ballot;
@@ -47,27 +47,27 @@ export class PromiseStore {
   private readonly open = new Map<string, OpenPromise>();
   private readonly floors = new Map<Partition, BallotFloor>();
   /** Up to here promises may have been forgotten, in a crash or with a damaged record, until {@link PromiseStore.onRestart} knows of which partitions. */
-  private lostUntil = NO_STAMP;
+  private lostUntil = NO_TIMESTAMP;
   /** Of the record {@link DIRTY_MARKER}, until that is on disk. Undefined if this process has not needed it. */
   private dirtyMarker: Sequence | undefined;
 
-  /** `stamps` must be as it was opened. */
+  /** `hlc` must be as it was opened. */
   constructor(
     private readonly store: Pick<Store, 'visitMeta' | 'applyMeta' | 'meta' | 'durable'>,
-    private readonly stamps: Stamps,
+    private readonly hlc: HybridClock,
   ) {
-    if (store.meta(DIRTY_MARKER) !== undefined) this.lostUntil = stamps.last;
+    if (store.meta(DIRTY_MARKER) !== undefined) this.lostUntil = hlc.last;
     store.visitMeta(PROMISE, (record, value) => {
-      if (value === undefined) this.lostUntil = stamps.last;
+      if (value === undefined) this.lostUntil = hlc.last;
       else this.open.set(record, { ballot: readBallot(new ByteReader(value)), isPersisted: true });
     });
     store.visitMeta(FLOORS, (record, value) => {
       if (value === undefined) {
-        this.lostUntil = stamps.last;
+        this.lostUntil = hlc.last;
         return;
       }
       const source = new ByteReader(value);
-      const floors = { floor: source.varint() as Stamp, inDoubtUntil: source.varint() as Stamp };
+      const floors = { floor: source.varint() as Timestamp, inDoubtUntil: source.varint() as Timestamp };
       this.floors.set(partitionOf(Number(record.slice(FLOORS.length))), floors);
     });
   }
@@ -78,23 +78,23 @@ export class PromiseStore {
   }
 
   of(partition: Partition, key: ObjectKey): Ballot {
-    const inDoubtUntil = Math.max(this.floorRecordOf(partition).inDoubtUntil, this.lostUntil) as Stamp;
+    const inDoubtUntil = Math.max(this.floorRecordOf(partition).inDoubtUntil, this.lostUntil) as Timestamp;
     // Nearly always there is none: a promise ends with the version that follows.
     const promised = (this.open.size === 0 ? undefined : this.open.get(recordOf(partition, key)))?.ballot ?? NO_BALLOT;
-    return inDoubtUntil === NO_STAMP ? promised : maxBallot(promised, ballotAt(inDoubtUntil));
+    return inDoubtUntil === NO_TIMESTAMP ? promised : maxBallot(promised, ballotAt(inDoubtUntil));
   }
 
-  floorOf(partition: Partition): Stamp {
-    return Math.max(this.floorRecordOf(partition).floor, this.lostUntil) as Stamp;
+  floorOf(partition: Partition): Timestamp {
+    return Math.max(this.floorRecordOf(partition).floor, this.lostUntil) as Timestamp;
   }
 
   /** The returned sequence must be durable before the promise is answered. */
   add(partition: Partition, key: ObjectKey, ballot: Ballot): Sequence {
-    invariant(ballot.stamp <= this.stamps.last, 'a promise is no later than the clock of its node');
+    invariant(ballot.timestamp <= this.hlc.last, 'a promise is no later than the clock of its node');
     const record = recordOf(partition, key);
     // A record of an earlier promise is left, and removed with this one.
     this.open.set(record, { ballot, isPersisted: this.open.get(record)?.isPersisted === true });
-    return this.stamps.reserve(this.markDirty());
+    return this.hlc.reserve(this.markDirty());
   }
 
   private markDirty(): Sequence {
@@ -112,18 +112,18 @@ export class PromiseStore {
 
   /** Call it with the partitions that this node owns, as soon as it knows them. For others, it has promised nothing that still counts. */
   onRestart(owned: readonly Partition[]): void {
-    if (this.lostUntil === NO_STAMP) return;
+    if (this.lostUntil === NO_TIMESTAMP) return;
     for (const partition of owned) {
       const { floor, inDoubtUntil } = this.floorRecordOf(partition);
-      const atLeast = (stamp: Stamp): Stamp => Math.max(stamp, this.lostUntil) as Stamp;
+      const atLeast = (timestamp: Timestamp): Timestamp => Math.max(timestamp, this.lostUntil) as Timestamp;
       this.persist(partition, { floor: atLeast(floor), inDoubtUntil: atLeast(inDoubtUntil) });
     }
-    this.lostUntil = NO_STAMP;
+    this.lostUntil = NO_TIMESTAMP;
   }
 
   /** Stores all promises before the node stops, so that none is in doubt after the start. No promise may follow. */
   persistAll(): void {
-    if (this.lostUntil !== NO_STAMP || this.store.meta(DIRTY_MARKER) === undefined) return;
+    if (this.lostUntil !== NO_TIMESTAMP || this.store.meta(DIRTY_MARKER) === undefined) return;
     const changes = Array.from(this.open, ([record, { ballot }]) => recordFor(record, ballot));
     this.store.applyMeta([...changes, { key: DIRTY_MARKER, value: undefined }]);
   }
@@ -141,7 +141,7 @@ export class PromiseStore {
     const found: (readonly [record: string, given: OpenPromise])[] = [];
     for (const [record, open] of this.open) {
       if (found.length === limit) break;
-      if (stampMs(open.ballot.stamp) < wallMs) found.push([record, open]);
+      if (timestampMs(open.ballot.timestamp) < wallMs) found.push([record, open]);
     }
     for (const [record, open] of found) {
       this.open.delete(record);
@@ -162,27 +162,27 @@ export class PromiseStore {
   }
 
   /** Call it before a version is dropped without a successor: late messages may bring earlier ones. */
-  raiseFloor(partition: Partition, stamp: Stamp): void {
+  raiseFloor(partition: Partition, timestamp: Timestamp): void {
     const { floor, inDoubtUntil } = this.floorRecordOf(partition);
-    if (stamp > floor) this.persist(partition, { floor: stamp, inDoubtUntil });
+    if (timestamp > floor) this.persist(partition, { floor: timestamp, inDoubtUntil });
   }
 
   /** Call it when the partition has lost its data and fetched it again, before it is served. */
-  onDataLoss(partition: Partition, floor: Stamp): void {
+  onDataLoss(partition: Partition, floor: Timestamp): void {
     this.persist(partition, { floor, inDoubtUntil: floor });
   }
 
   /** The partitions that were lost and fetched again, with the stamp up to which promises may have been forgotten. */
-  partitionsInDoubt(): readonly (readonly [partition: Partition, doubt: Stamp])[] {
+  partitionsInDoubt(): readonly (readonly [partition: Partition, doubt: Timestamp])[] {
     return [...this.floors].flatMap(([partition, { inDoubtUntil }]) =>
-      inDoubtUntil === NO_STAMP ? [] : [[partition, inDoubtUntil]],
+      inDoubtUntil === NO_TIMESTAMP ? [] : [[partition, inDoubtUntil]],
     );
   }
 
   /** Call it once no ballot up to this doubt can have an effect. */
-  resolveDoubt(partition: Partition, inDoubtUntil: Stamp): void {
+  resolveDoubt(partition: Partition, inDoubtUntil: Timestamp): void {
     const floors = this.floorRecordOf(partition);
-    if (floors.inDoubtUntil === inDoubtUntil) this.persist(partition, { ...floors, inDoubtUntil: NO_STAMP });
+    if (floors.inDoubtUntil === inDoubtUntil) this.persist(partition, { ...floors, inDoubtUntil: NO_TIMESTAMP });
   }
 
   private floorRecordOf(partition: Partition): BallotFloor {

@@ -5,7 +5,7 @@ import { actor } from '../core/causality/causality-builders.ts';
 import { fill } from '../core/causality/container.ts';
 import { sameDot } from '../core/causality/dot.ts';
 import { type DotSet, hasDot } from '../core/causality/dot-set.ts';
-import { NO_STAMP, type Stamp, stampAfter } from '../core/causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../core/causality/timestamp.ts';
 import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, nodeId, objectKey, partition } from '../core/ids.ts';
 import { LAST_WRITE_WINS } from '../core/kinds/kind.ts';
@@ -21,9 +21,9 @@ const address = { epoch: epoch(1), partition: partition(0), key: objectKey('b', 
 const view = new MembershipView(new History(createCommand()).present);
 const REMEMBERED = 8;
 
-let stamp: Stamp;
+let timestamp: Timestamp;
 /** The stamp up to which the last write wins. */
-let until: Stamp;
+let until: Timestamp;
 
 class Owner {
   private constructor(
@@ -34,11 +34,11 @@ class Owner {
 
   static async open(number: number): Promise<Owner> {
     const next = () => {
-      stamp = stampAfter(stamp, 0);
-      return stamp;
+      timestamp = timestampAfter(timestamp, 0);
+      return timestamp;
     };
     const versions = new NewVersions({
-      ...{ stamps: { next, reserve: (sequence: number) => sequence, last: NO_STAMP }, nowMs: () => 0 },
+      ...{ hlc: { next, reserve: (sequence: number) => sequence, last: NO_TIMESTAMP }, nowMs: () => 0 },
       ...{ lastWinsUntil: () => until, receiptMs: 600_000 },
       ...{ checksum32: () => 0, hash64: () => 0n },
     });
@@ -47,7 +47,7 @@ class Owner {
     const replicas = new Replicas({
       ...{ self: nodeId(`n${number}`), store, limits, clock, currentView: () => view },
       ...{ ...plainVersions(), versions, hashOf: () => 0, ownActor: () => undefined, onOwnWriteLost: () => {} },
-      ...{ lastWinsUntil: () => until, settingsKnownUntil: () => stamp },
+      ...{ lastWinsUntil: () => until, settingsKnownUntil: () => timestamp },
     });
     return new Owner(number, versions, replicas);
   }
@@ -74,8 +74,10 @@ class Owner {
   cover({ dot, blind }: LocalWrite, missed: MissedWrites | undefined): LocalWrite[] {
     if (blind === undefined || missed === undefined || missed.dots.length === 0) return [];
     this.replicas.mergeBeforeDelete(address, missed.container);
-    const stamp = secondStamp(blind, hasDot(missed.dots, dot));
-    return [this.replicas.coordinate({ ...clientWrite(address, undefined, missed.dots), stamp }, actor(this.number))];
+    const timestamp = secondStamp(blind, hasDot(missed.dots, dot));
+    return [
+      this.replicas.coordinate({ ...clientWrite(address, undefined, missed.dots), timestamp }, actor(this.number)),
+    ];
   }
 
   get shown(): string[] {
@@ -123,17 +125,17 @@ const anyStep: fc.Arbitrary<Step> = fc.record({
 });
 
 describe.each([
-  ['where siblings are kept', NO_STAMP],
+  ['where siblings are kept', NO_TIMESTAMP],
   ['where the last write wins', LAST_WRITE_WINS],
 ])('%s', (_, first) => {
   it('each owner knows the writes whose value is there and the last 8 others again, in whatever order they were joined', async () => {
     const run = async (steps: readonly Step[]) => {
-      [stamp, until] = [NO_STAMP, first];
+      [timestamp, until] = [NO_TIMESTAMP, first];
       const all = await Promise.all([1, 2, 3].map((number) => Owner.open(number)));
       const named: Named[] = [];
       const reads = all.map((): DotSet[] => []);
       for (const [i, { at, isNamed, isDelete, context, arrives, isOtherwise }] of steps.entries()) {
-        if (isOtherwise) until = until === LAST_WRITE_WINS ? stamp : LAST_WRITE_WINS;
+        if (isOtherwise) until = until === LAST_WRITE_WINS ? timestamp : LAST_WRITE_WINS;
         const owner = all[at] as Owner;
         const seen = context === undefined ? undefined : reads[at]?.at(-1 - context);
         const write = owner.write(isNamed ? `${i}` : undefined, isDelete ? undefined : 'v', seen);
@@ -155,8 +157,8 @@ describe.each([
 });
 
 it('of two writes at once neither is forgotten for the sake of what both have replaced', async () => {
-  for (const each of [NO_STAMP, LAST_WRITE_WINS]) {
-    [stamp, until] = [NO_STAMP, each];
+  for (const each of [NO_TIMESTAMP, LAST_WRITE_WINS]) {
+    [timestamp, until] = [NO_TIMESTAMP, each];
     const [one, two] = await Promise.all([1, 2].map((number) => Owner.open(number)));
     if (one === undefined || two === undefined) throw new Error('two owners');
     for (let i = 0; i < REMEMBERED; i++) two.take(one.write(`earlier ${i}`, 'v'));
@@ -170,7 +172,7 @@ it('of two writes at once neither is forgotten for the sake of what both have re
 });
 
 async function threeOwners(): Promise<readonly [Owner, Owner, Owner]> {
-  [stamp, until] = [NO_STAMP, NO_STAMP];
+  [timestamp, until] = [NO_TIMESTAMP, NO_TIMESTAMP];
   return Promise.all([Owner.open(1), Owner.open(2), Owner.open(3)]);
 }
 

@@ -1,5 +1,5 @@
 import type { DotSet } from '../core/causality/dot-set.ts';
-import { NO_STAMP, type Stamp, stampAfter } from '../core/causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../core/causality/timestamp.ts';
 import { nodeId } from '../core/ids.ts';
 import { DELETE, type KeyChange } from '../core/key-change.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
@@ -10,24 +10,24 @@ import { Replicas, type ReplicasDeps } from './replicas.ts';
 
 /** For tests: what a replica needs to know of versions. By default, siblings are kept, and nothing expires. */
 export function plainVersions(
-  until: Stamp = NO_STAMP,
+  until: Timestamp = NO_TIMESTAMP,
   nowMs = () => 0,
 ): Pick<ReplicasDeps, 'versions' | 'lastWinsUntil' | 'settingsKnownUntil' | 'nowMs'> {
   const lastWinsUntil = () => until;
-  let last = NO_STAMP;
-  const stamps = {
+  let last = NO_TIMESTAMP;
+  const hlc = {
     get last() {
       return last;
     },
     next: () => {
-      last = stampAfter(last, nowMs());
+      last = timestampAfter(last, nowMs());
       return last;
     },
     reserve: (sequence: number) => sequence,
   };
   return {
     versions: new NewVersions({
-      ...{ stamps, nowMs, lastWinsUntil, receiptMs: 600_000 },
+      ...{ hlc, nowMs, lastWinsUntil, receiptMs: 600_000 },
       ...{ checksum32: () => 0, hash64: () => 0n },
     }),
     lastWinsUntil,

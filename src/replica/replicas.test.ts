@@ -4,7 +4,7 @@ import { versionOf } from '../core/causality/causality-builders.ts';
 import { decodeContainer, EMPTY_CONTAINER, encodeContainer, fill } from '../core/causality/container.ts';
 import { type Actor, actorOf } from '../core/causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS } from '../core/causality/dot-set.ts';
-import { NO_STAMP, stampAt } from '../core/causality/stamp.ts';
+import { NO_TIMESTAMP, timestampAt } from '../core/causality/timestamp.ts';
 import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, logIndex, memberNumber, nodeId, type ObjectKey, objectKey, partition } from '../core/ids.ts';
 import { LAST_WRITE_WINS } from '../core/kinds/kind.ts';
@@ -283,7 +283,7 @@ describe('where the last write wins', () => {
     const brief = { actor: theirs, counter: 2 };
     const before = [
       { dot: older, version: versionOf('older') },
-      { dot: brief, version: versionOf('brief', { stamp: stampAt(2), expiresMs: 100 }) },
+      { dot: brief, version: versionOf('brief', { timestamp: timestampAt(2), expiresMs: 100 }) },
     ];
     disk.store.apply(address.partition, address.key, encodeContainer({ siblings: before, context: EMPTY_DOTS }), [
       older,
@@ -294,7 +294,7 @@ describe('where the last write wins', () => {
   });
 
   it('siblings stay, and the copy is not compared, while this node may not know the latest settings', () => {
-    let known = NO_STAMP;
+    let known = NO_TIMESTAMP;
     replicas = new Replicas({
       clock: { monotonicMs: () => 0 },
       ...{ self, limits, hashOf, store: disk.store, currentView: () => view, ...plainVersions(LAST_WRITE_WINS) },
@@ -312,12 +312,12 @@ describe('where the last write wins', () => {
   });
 
   it('siblings that lose do not stay where this node comes to know the settings in the middle of a write', () => {
-    const until = stampAt(5);
+    const until = timestampAt(5);
     let looks = 0;
     replicas = new Replicas({
       clock: { monotonicMs: () => 0 },
       ...{ self, limits, hashOf, store: disk.store, currentView: () => view, ...plainVersions(until) },
-      settingsKnownUntil: () => (looks++ === 0 ? NO_STAMP : until),
+      settingsKnownUntil: () => (looks++ === 0 ? NO_TIMESTAMP : until),
       ownActor: () => undefined,
       onOwnWriteLost: () => {},
     });

@@ -12,7 +12,7 @@ import {
   withoutFloors,
 } from '../core/causality/dot-set.ts';
 import { checkReplaced, restoreVersions } from '../core/causality/partial-container.ts';
-import { NO_STAMP, type Stamp } from '../core/causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../core/causality/timestamp.ts';
 import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
 import { NO_STATES, type SumState } from '../core/kinds/crdt/sum-states.ts';
 import { mayContinue } from '../core/kinds/crdt/sums.ts';
@@ -141,7 +141,7 @@ export class Replicas {
     const { covered, dots, blind, change } = newWrite;
     const stored = replica.reduced(key, newWrite.stored);
     if (write.change.kind !== 'delete') this.room.checkWrite(key, before, stored);
-    const sequence = versions.reserveStamps(replica.apply(key, before, stored, dots));
+    const sequence = versions.reserveTimestamps(replica.apply(key, before, stored, dots));
     if (write.change.kind === 'operate') replica.ownDots.lastOperationAsOwner = dot.counter;
     const filled = fill(stored, replica.causalClock);
     return { dot, dots: newWrite.shownDots, sums: newWrite.sums, filled, change, blind, covered, sequence };
@@ -171,7 +171,7 @@ export class Replicas {
     if (request.changeAt !== undefined) checkReplaced(request.container, dots, replica.causalClock);
     const mine = replica.container(key);
     const theirs = restoreVersions(request.container, mine, replica.causalClock);
-    const missed = blind && missedWrites(request, mine, replica, this.needs.versions.latestStamp);
+    const missed = blind && missedWrites(request, mine, replica, this.needs.versions.latestTimestamp);
     const sequence = replica.merge(key, mine, theirs, dots, writeBack ? 'awaited' : 'growing');
     if (missed !== undefined) tell?.(missed);
     return sequence;
@@ -267,23 +267,23 @@ const nextDot = (replica: PartitionReplica, actor: Actor): Dot => ({
 
 /**
  * Returns the older writes to the key that this owner knows and a blind write has yet to replace. Must be called before the write is merged.
- * `stored` is the key's container here, `latestStamp` the latest stamp that this node knows.
+ * `stored` is the key's container here, `latestTimestamp` the latest stamp that this node knows.
  */
 function missedWrites(
   { key, dots: [dot], blind, container }: ReplicateRequest,
   stored: Container,
   { causalClock, dotLog }: PartitionReplica,
-  latestStamp: Stamp,
+  latestTimestamp: Timestamp,
 ): MissedWrites | undefined {
   if (blind === undefined || dot === undefined) return undefined;
   const { context } = container;
   const replaced =
-    blind.stamp === NO_STAMP || isSubset(causalClock, context)
+    blind.timestamp === NO_TIMESTAMP || isSubset(causalClock, context)
       ? EMPTY_DOTS
       : replacedWrites(key, stored, context, causalClock, dotLog);
   // Fast path for most writes: the clocks differ only by writes in flight to other keys.
   if (replaced.length === 0 && stored.siblings.every((sibling) => hasDot(context, sibling.dot))) return undefined;
-  return findMissedWrites({ dot, blind, container }, fill(stored, causalClock), replaced, latestStamp);
+  return findMissedWrites({ dot, blind, container }, fill(stored, causalClock), replaced, latestTimestamp);
 }
 
 /**

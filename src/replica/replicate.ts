@@ -1,7 +1,7 @@
 import { ByteWriter, DecodeError } from '../core/bytes.ts';
 import { type DotSet, subtract } from '../core/causality/dot-set.ts';
 import { MissingVersions } from '../core/causality/partial-container.ts';
-import { NO_STAMP } from '../core/causality/stamp.ts';
+import { NO_TIMESTAMP } from '../core/causality/timestamp.ts';
 import type { NodeId } from '../core/ids.ts';
 import { MAYBE_MISSED, type MissedWrites } from '../core/kinds/missed-writes.ts';
 import { messageOf, StoreError } from '../errors.ts';
@@ -39,7 +39,7 @@ export type IngestWrite = (write: ReplicateRequest, tell?: (missed: MissedWrites
 export function writeIngester({ replicas, store, admit, permissions }: IngestDeps): IngestWrite {
   return (write, tell) => {
     admit('replicate', write);
-    const replacesMore = tell !== undefined && write.blind?.stamp !== NO_STAMP;
+    const replacesMore = tell !== undefined && write.blind?.timestamp !== NO_TIMESTAMP;
     const hasAllData = !replacesMore || !permissions.isCatchingUp(write.partition);
     if (!hasAllData) tell?.(MAYBE_MISSED);
     const sequence = replicas.merge(write, hasAllData ? tell : (missed) => tell?.({ ...missed, isAll: false }));

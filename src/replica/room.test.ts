@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { type Container, EMPTY_CONTAINER } from '../core/causality/container.ts';
 import type { Actor } from '../core/causality/dot.ts';
-import { NO_STAMP } from '../core/causality/stamp.ts';
+import { NO_TIMESTAMP } from '../core/causality/timestamp.ts';
 import { objectKey } from '../core/ids.ts';
 import { encodeVersion, NO_CONTENT } from '../core/kinds/version.ts';
 import { Room } from './room.ts';
 
-const HEAD = { stamp: NO_STAMP, expiresMs: undefined, isDeletion: false, receipts: [] };
+const HEAD = { timestamp: NO_TIMESTAMP, expiresMs: undefined, isDeletion: false, receipts: [] };
 
 function withValues(sizes: readonly number[]): Container {
   const siblings = sizes.map((size, index) => ({

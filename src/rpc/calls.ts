@@ -1,5 +1,5 @@
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
-import { NO_STAMP, type Stamp } from '../core/causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../core/causality/timestamp.ts';
 import type { NodeId } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import type { ErrorCode } from '../errors.ts';
@@ -36,7 +36,7 @@ export interface CallsOptions {
   readonly random: Random;
   readonly logger: Logger;
   /** This node's hybrid logical clock, which every message carries (rule C11). Default: none. */
-  readonly stamps?: MessageStamps;
+  readonly hlc?: MessageClock;
   /** By method, 0..255. They also serve batched requests: see `METHODS_OF_SEVERAL`. */
   readonly requests: ReadonlyMap<number, RequestHandler>;
   readonly notices: ReadonlyMap<number, NoticeHandler>;
@@ -52,9 +52,9 @@ export interface CallsOptions {
   readonly pendingMax?: number;
 }
 
-export interface MessageStamps {
-  readonly last: Stamp;
-  heard(stamp: Stamp): void;
+export interface MessageClock {
+  readonly last: Timestamp;
+  heard(timestamp: Timestamp): void;
 }
 
 export interface CallsStats {
@@ -69,7 +69,7 @@ export interface CallsStats {
   readonly malformed: number;
 }
 
-const NO_STAMPS: MessageStamps = { last: NO_STAMP, heard() {} };
+const NO_HLC: MessageClock = { last: NO_TIMESTAMP, heard() {} };
 const METHODS = 256;
 const SEVERAL = Object.entries(METHODS_OF_SEVERAL).map(([one, all]) => [Number(one), all] as const);
 const PENDING_MAX = 16_384;
@@ -100,7 +100,7 @@ export class Calls implements ReplySender {
   private readonly dueMethods: readonly number[];
   /** Drawn at random for this run of the process. */
   private readonly nonce: number;
-  private readonly stamps: MessageStamps;
+  private readonly hlc: MessageClock;
   private readonly pending: PendingCalls<CallOutcome>;
   private readonly writer = new ByteWriter();
   private nextId = 1;
@@ -109,7 +109,7 @@ export class Calls implements ReplySender {
   private malformed = 0;
 
   constructor(private readonly options: CallsOptions) {
-    this.stamps = options.stamps ?? NO_STAMPS;
+    this.hlc = options.hlc ?? NO_HLC;
     const { requests, dueMethods = [], logger } = options;
     const several = SEVERAL.filter(([one]) => requests.has(one));
     const together = several.map(
@@ -183,7 +183,7 @@ export class Calls implements ReplySender {
   /** @internal */
   sendFailure(request: IncomingRequest, code: ErrorCode, text: string): void {
     if (this.isTooLate(request)) return;
-    const message = writeFailure(this.stamped(this.writer), request.nonce, request.id, code, text);
+    const message = writeFailure(this.withTimestamp(this.writer), request.nonce, request.id, code, text);
     this.transmit(request.from, request.method, message);
   }
 
@@ -223,7 +223,7 @@ export class Calls implements ReplySender {
   private received(from: NodeId, message: Uint8Array): void {
     try {
       const reader = new ByteReader(message);
-      this.stamps.heard(reader.varint() as Stamp);
+      this.hlc.heard(reader.varint() as Timestamp);
       this.dispatch(from, reader);
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
@@ -308,11 +308,11 @@ export class Calls implements ReplySender {
   }
 
   private writerFor(body: Uint8Array): ByteWriter {
-    return this.stamped(body.length > SHARED_WRITER_BYTES ? new ByteWriter() : this.writer);
+    return this.withTimestamp(body.length > SHARED_WRITER_BYTES ? new ByteWriter() : this.writer);
   }
 
-  private stamped(writer: ByteWriter): ByteWriter {
-    return writer.reset().varint(this.stamps.last);
+  private withTimestamp(writer: ByteWriter): ByteWriter {
+    return writer.reset().varint(this.hlc.last);
   }
 }
 

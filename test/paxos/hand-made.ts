@@ -1,6 +1,6 @@
 import { actorOf, type Dot } from '../../src/core/causality/dot.ts';
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
-import { NO_STAMP, type Stamp, stampAt } from '../../src/core/causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../src/core/causality/timestamp.ts';
 import { logIndex, memberNumber } from '../../src/core/ids.ts';
 import { rememberingHeadOf } from '../../src/core/kinds/version.ts';
 import {
@@ -23,10 +23,10 @@ import { swapFor } from './paxos-request.ts';
 const OWNERS = ['a', 'b', 'c'] as const;
 const MINUTE_MS = 60_000;
 
-const ballot = (stamp: number, member = 1): Ballot => {
-  return { stamp: stamp as Stamp, actor: actorOf(memberNumber(member), logIndex(1)) };
+const ballot = (timestamp: number, member = 1): Ballot => {
+  return { timestamp: timestamp as Timestamp, actor: actorOf(memberNumber(member), logIndex(1)) };
 };
-const dotOf = ({ stamp, actor }: Ballot): Dot => ({ actor, counter: stamp });
+const dotOf = ({ timestamp, actor }: Ballot): Dot => ({ actor, counter: timestamp });
 const electorate = new Electorate([OWNERS], { total: 'quorum', owners: 0 }, () => 'zone', 'zone');
 
 function create(name: string, ttlMs?: number): PlainWrite {
@@ -39,11 +39,11 @@ function versionBy(write: PlainWrite, by: Ballot, present?: Sibling): Sibling {
 }
 
 const request = (write: PlainWrite | undefined): ProposedRequest => ({
-  ...{ write, sent: stampAt(MINUTE_MS), mayHaveBegun: false },
+  ...{ write, sent: timestampAt(MINUTE_MS), mayHaveBegun: false },
 });
 const isUnknown = (step: Step): boolean => step.kind === 'answer' && step.results[0]?.verdict === 'unknown';
 const told = (held?: Sibling, promised = NO_BALLOT): PromiseReply => ({ accepted: held, promised });
-const acceptor = (floor: Stamp): AcceptorState => ({ ...told(), floor });
+const acceptor = (floor: Timestamp): AcceptorState => ({ ...told(), floor });
 
 /** What `a` does as the coordinator once these owners have told of the key. */
 function decided(
@@ -127,7 +127,7 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
       let present = versionBy(create('0'), ballot(101, 2));
       for (let i = 1; i < 10; i++)
         present = versionBy({ ...create(`${i}`), condition: undefined }, ballot(101 + i, 2), present);
-      const late = { ...request({ ...create('x'), condition: undefined }), sent: stampAt(1) };
+      const late = { ...request({ ...create('x'), condition: undefined }), sent: timestampAt(1) };
       return new Proposer<string>('a', [late]).evaluate(present, 0)[0]?.verdict !== 'unknown';
     },
   ],
@@ -146,22 +146,22 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
     'an owner that has accepted a version has promised an earlier ballot than the next one',
     () => {
       const x = versionBy(create('x'), ballot(5));
-      return prepareNack({ ...told(x), floor: NO_STAMP }, ballot(5, 2)) === undefined;
+      return prepareNack({ ...told(x), floor: NO_TIMESTAMP }, ballot(5, 2)) === undefined;
     },
   ],
   [
     // A message that was under way since before the delete that the owner has forgotten.
     'an owner has voted for a write from before what it has forgotten',
-    () => acceptNack(acceptor(9 as Stamp), ballot(8)) === undefined,
+    () => acceptNack(acceptor(9 as Timestamp), ballot(8)) === undefined,
   ],
   [
     'an owner has promised a ballot from before what it has forgotten',
-    () => prepareNack(acceptor(9 as Stamp), ballot(8)) === undefined,
+    () => prepareNack(acceptor(9 as Timestamp), ballot(8)) === undefined,
   ],
   [
     // Before the loss it may have promised any ballot that the other owners know of. Their clocks may be a second ahead.
     'an owner that has lost its data votes for ballots from before the loss',
-    () => acceptNack(acceptor(floorAfterLoss(NO_STAMP, 5000)), ballot(stampAt(6000))) === undefined,
+    () => acceptNack(acceptor(floorAfterLoss(NO_TIMESTAMP, 5000)), ballot(timestampAt(6000))) === undefined,
   ],
   [
     // a has proposed a version, and not flushed it yet. The others have the one before.
@@ -185,8 +185,8 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
       const x = versionBy(create('x'), ballot(5));
       const write = { ...create('y'), change: swapFor('y'), condition: undefined };
       const proposer = new Proposer<string>('a', [{ ...request(undefined), write }]);
-      const begin = (stamp: number, present: Sibling): Step => {
-        proposer.prepare(ballot(stamp), electorate);
+      const begin = (timestamp: number, present: Sibling): Step => {
+        proposer.prepare(ballot(timestamp), electorate);
         proposer.onPromise('a', told(present), 0);
         return proposer.onPromise('b', told(present), 0);
       };

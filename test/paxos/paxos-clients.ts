@@ -1,6 +1,6 @@
 import { type Dot, sameDot } from '../../src/core/causality/dot.ts';
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
-import { type Stamp, stampAt } from '../../src/core/causality/stamp.ts';
+import { type Timestamp, timestampAt } from '../../src/core/causality/timestamp.ts';
 import type { ObjectKey } from '../../src/core/ids.ts';
 import { DELETE, type Delete, type Put } from '../../src/core/key-change.ts';
 import { decodeVersion, headOf } from '../../src/core/kinds/version.ts';
@@ -30,7 +30,7 @@ export interface Client {
   /** How often it is under way. */
   open: number;
   /** When it sent its request for the first time, by the clock of the node that got it. */
-  readonly sent: Stamp;
+  readonly sent: Timestamp;
   /** No request of it is under way after that. A write with a name may come again for some minutes. */
   readonly endMs: number;
   /** Other writes name it although nobody was told of it. Sent again, it could get another name. */
@@ -155,7 +155,7 @@ export class Clients {
       record,
       mayHaveBegun: false,
       open: 0,
-      sent: stampAt(this.sentMs()),
+      sent: timestampAt(this.sentMs()),
       endMs,
       isFollowed,
     };

@@ -2,13 +2,13 @@ import { OwnVersions } from '../../src/coordinator/linearizable/paxos-round.ts';
 import { type Container, EMPTY_CONTAINER, isVoid } from '../../src/core/causality/container.ts';
 import { type Actor, actorOf, type Dot } from '../../src/core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, lastCounter } from '../../src/core/causality/dot-set.ts';
-import type { Stamp } from '../../src/core/causality/stamp.ts';
+import type { Timestamp } from '../../src/core/causality/timestamp.ts';
 import { logIndex, memberNumber, type ObjectKey, objectKey, partition } from '../../src/core/ids.ts';
 import { type AcceptorState, floorAfterDrop } from '../../src/core/paxos/acceptor.ts';
 import type { MetaChange, Sequence, Store } from '../../src/ports.ts';
+import { HybridClock } from '../../src/replica/hybrid-clock.ts';
 import { KeyHistories } from '../../src/replica/key-histories.ts';
 import { PromiseStore } from '../../src/replica/promise-store.ts';
-import { Stamps } from '../../src/replica/stamps.ts';
 
 /** Both keys are in it. */
 export const PARTITION = partition(0);
@@ -75,7 +75,7 @@ export class OwnerStore implements Pick<Store, 'meta' | 'visitMeta' | 'applyMeta
 /** An owner of the keys, with what the product remembers of them. */
 export class Owner {
   store = new OwnerStore();
-  stamps: Stamps;
+  timestamps: HybridClock;
   promises: PromiseStore;
   /** Run by the next flush. */
   waiting: (() => void)[] = [];
@@ -90,7 +90,7 @@ export class Owner {
   ownVersions = new OwnVersions();
   histories = new KeyHistories();
   /** The clocks of the others since they refuse the ballots that are in doubt. */
-  doubtful: { readonly stamp: Stamp; readonly stage: number; readonly clocks: Map<number, DotSet> } | undefined;
+  doubtful: { readonly timestamp: Timestamp; readonly stage: number; readonly clocks: Map<number, DotSet> } | undefined;
 
   /** `life` grows with each start. `wallMs`: this owner's clock. */
   constructor(
@@ -98,8 +98,8 @@ export class Owner {
     public life: number,
     readonly wallMs: () => number,
   ) {
-    this.stamps = new Stamps(this.store, wallMs);
-    this.promises = new PromiseStore(this.store, this.stamps);
+    this.timestamps = new HybridClock(this.store, wallMs);
+    this.promises = new PromiseStore(this.store, this.timestamps);
   }
 
   get actor(): Actor {
@@ -136,8 +136,8 @@ export class Owner {
   restart(life: number): void {
     this.store.memory = this.store.disk;
     this.life = life;
-    this.stamps = new Stamps(this.store, this.wallMs);
-    this.promises = new PromiseStore(this.store, this.stamps);
+    this.timestamps = new HybridClock(this.store, this.wallMs);
+    this.promises = new PromiseStore(this.store, this.timestamps);
     this.waiting = [];
     this.covered = new Map();
     this.ownVersions = new OwnVersions();

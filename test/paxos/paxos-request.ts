@@ -64,7 +64,7 @@ export class Request {
     const { world, at, proposer } = this;
     world.reached.followed++;
     const ballot = nextBallot(held);
-    at.stamps.heard(ballot.stamp);
+    at.timestamps.observe(ballot.timestamp);
     proposer.skipPrepare(ballot, world.electorateAt(at.stage), held, at.wallMs());
     this.propose(at.stage, ballot);
   }
@@ -109,7 +109,7 @@ export class Request {
     const { stage } = at;
     const electorate = world.electorateAt(stage);
     if (!electorate.owners.includes(at.id)) return this.abandon();
-    const ballot = { stamp: at.stamps.next(after.stamp), actor: at.actor };
+    const ballot = { timestamp: at.timestamps.next(after.timestamp), actor: at.actor };
     proposer.prepare(ballot, electorate);
     const phase = ++this.phase;
     world.ask(

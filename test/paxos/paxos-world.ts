@@ -10,7 +10,7 @@ import {
   union,
 } from '../../src/core/causality/dot-set.ts';
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
-import { NO_STAMP } from '../../src/core/causality/stamp.ts';
+import { NO_TIMESTAMP } from '../../src/core/causality/timestamp.ts';
 import type { ObjectKey } from '../../src/core/ids.ts';
 import { reduce, withoutEnded } from '../../src/core/kinds/reduction.ts';
 import {
@@ -168,9 +168,9 @@ export class PaxosWorld {
   private send(from: Owner, to: Owner, received: () => void): void {
     const { dice, alone } = this;
     if (dice.chance(0.08) || this.cut.get(from.id) === to.id || alone?.owner === from || alone?.owner === to) return;
-    const { last } = from.stamps;
+    const { last } = from.timestamps;
     const arrive = (): void => {
-      to.stamps.heard(last);
+      to.timestamps.observe(last);
       received();
     };
     this.messages.push({ to: arrive, isLate: this.waiting.includes(to) || dice.chance(0.12) });
@@ -301,13 +301,13 @@ export class PaxosWorld {
       const stored = to.store.container(key);
       const filled = fill(to.store.container(key, theirs), theirs.causalClock);
       const { siblings } = mergeRemote(stored, causalClock, filled, [])?.stored ?? stored;
-      to.put(key, { siblings: reduce(siblings, NO_STAMP), context: EMPTY_DOTS }, known);
+      to.put(key, { siblings: reduce(siblings, NO_TIMESTAMP), context: EMPTY_DOTS }, known);
     }
     to.covered.set(from.id, theirs.causalClock);
     if (to.fetched === undefined) return this.endDoubt(to);
     to.fetched.add(from.id);
     if (!this.othersOf(to).every(({ id }) => to.fetched?.has(id))) return;
-    to.promises.onDataLoss(PARTITION, floorAfterLoss(to.stamps.last, to.wallMs()));
+    to.promises.onDataLoss(PARTITION, floorAfterLoss(to.timestamps.last, to.wallMs()));
     to.fetched = undefined;
   }
 
@@ -323,7 +323,7 @@ export class PaxosWorld {
       this.othersOf(owner).every(({ id }) => hasDot(owner.covered.get(id) ?? EMPTY_DOTS, known));
     for (const key of KEYS) {
       const stored = owner.store.container(key);
-      const { siblings } = withoutEnded(stored.siblings, NO_STAMP, owner.wallMs(), (_, known) => hasAll(known));
+      const { siblings } = withoutEnded(stored.siblings, NO_TIMESTAMP, owner.wallMs(), (_, known) => hasAll(known));
       if (stored.siblings.length === 0 || siblings.length > 0) continue;
       this.reached.forgotten++;
       if ([...this.underWay].some((request) => request.key === key)) this.reached.forgottenInRounds++;
@@ -343,24 +343,34 @@ export class PaxosWorld {
   private endDoubt(owner: Owner): void {
     const { life, promises, stage } = owner;
     promises.onRestart([PARTITION]);
-    const [, stamp = NO_STAMP] = promises.partitionsInDoubt()[0] ?? [];
+    const [, timestamp = NO_TIMESTAMP] = promises.partitionsInDoubt()[0] ?? [];
     const [side = [], ...otherSide] = SIDES[stage] ?? [];
-    if (stamp === NO_STAMP || stamp >= owner.stamps.last || otherSide.length > 0 || !side.includes(owner.id)) return;
+    if (
+      timestamp === NO_TIMESTAMP ||
+      timestamp >= owner.timestamps.last ||
+      otherSide.length > 0 ||
+      !side.includes(owner.id)
+    )
+      return;
     const others = this.owners.filter((one) => one !== owner && side.includes(one.id));
     const { doubtful } = owner;
-    if (doubtful?.stamp === stamp && doubtful.stage === stage && others.every(({ id }) => doubtful.clocks.has(id))) {
+    if (
+      doubtful?.timestamp === timestamp &&
+      doubtful.stage === stage &&
+      others.every(({ id }) => doubtful.clocks.has(id))
+    ) {
       if (![...doubtful.clocks.values()].every((clock) => isSubset(clock, owner.store.memory.causalClock))) return;
       this.reached.partitionsInDoubt++;
       owner.doubtful = undefined;
-      return promises.resolveDoubt(PARTITION, stamp);
+      return promises.resolveDoubt(PARTITION, timestamp);
     }
     const clocks = new Map<number, DotSet>();
-    owner.doubtful = { stamp, stage, clocks };
+    owner.doubtful = { timestamp, stage, clocks };
     for (const other of others)
       this.send(owner, other, () => {
         if (other.fetched !== undefined || stage < other.fence) return;
         const { causalClock } = other.store.memory;
-        other.promises.raiseFloor(PARTITION, stamp);
+        other.promises.raiseFloor(PARTITION, timestamp);
         this.durable(other, other.store.memory.sequence, () =>
           this.send(other, owner, () => {
             if (owner.life === life) clocks.set(other.id, causalClock);
@@ -496,16 +506,16 @@ export class PaxosWorld {
   }
 
   /** An owner that would refuse even ballots of its own has no vote yet. */
-  private isInTime({ promises, stamps }: Owner): boolean {
+  private isInTime({ promises, timestamps }: Owner): boolean {
     const floor = promises.floorOf(PARTITION);
-    return floor <= stamps.last || floor <= stamps.next(NO_STAMP);
+    return floor <= timestamps.last || floor <= timestamps.next(NO_TIMESTAMP);
   }
 
   // As `src/replica/acceptors.ts` does.
 
   promise(owner: Owner, key: ObjectKey, ballot: Ballot): AnswerAfterFlush<PromiseReply | Ballot> | undefined {
-    const { promises, stamps, store } = owner;
-    if (ballot.stamp > stamps.last) return undefined;
+    const { promises, timestamps, store } = owner;
+    if (ballot.timestamp > timestamps.last) return undefined;
     const answer = owner.acceptorOf(key);
     const sequence = store.unflushed(key);
     const obstacle = prepareNack(answer, ballot);
@@ -514,21 +524,21 @@ export class PaxosWorld {
   }
 
   accept(owner: Owner, key: ObjectKey, version: Sibling): AnswerAfterFlush<'accepted' | Ballot> | undefined {
-    const { promises, histories, stamps, store } = owner;
+    const { promises, histories, timestamps, store } = owner;
     const ballot = ballotOf(version);
-    if (ballot.stamp > stamps.last) return undefined;
+    if (ballot.timestamp > timestamps.last) return undefined;
     const obstacle = acceptNack(owner.acceptorOf(key), ballot);
     if (obstacle !== undefined) return { answer: obstacle, sequence: store.unflushed(key) };
     const { causalClock } = store.memory;
     const stored = store.container(key);
     const dots = [version.dot];
     const merged = mergeRemote(stored, causalClock, { siblings: [version], context: dotSetOf(dots) }, dots);
-    const siblings = reduce((merged?.stored ?? stored).siblings, NO_STAMP);
+    const siblings = reduce((merged?.stored ?? stored).siblings, NO_TIMESTAMP);
     const sequence = owner.put(key, { siblings, context: EMPTY_DOTS }, addDots(causalClock, merged?.added ?? []));
     const [held] = siblings;
     promises.onAccepted(PARTITION, key, ballot);
     histories.onAccepted(key, held);
-    return { answer: sameVersion(held, version) ? 'accepted' : ballotOf(held), sequence: stamps.reserve(sequence) };
+    return { answer: sameVersion(held, version) ? 'accepted' : ballotOf(held), sequence: timestamps.reserve(sequence) };
   }
 }
 

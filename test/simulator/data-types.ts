@@ -1,7 +1,7 @@
 import type { GetResult, WriteRequest } from '../../src/coordinator/api.ts';
 import { type Dot, formatDot, sameDot } from '../../src/core/causality/dot.ts';
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
-import { NO_STAMP } from '../../src/core/causality/stamp.ts';
+import { NO_TIMESTAMP } from '../../src/core/causality/timestamp.ts';
 import { bucketOf, keyOf, type ObjectKey, objectKey } from '../../src/core/ids.ts';
 import { DELETE } from '../../src/core/key-change.ts';
 import { type DecodedEntry, decodeEntries } from '../../src/core/kinds/crdt/entries.ts';
@@ -287,7 +287,7 @@ export function fieldsOf(type: CrdtType, json: string): Fields {
 }
 
 function shownOf(siblings: readonly Sibling[]): Fields {
-  const [value] = mergedValues(visible(siblings, NO_STAMP, 0));
+  const [value] = mergedValues(visible(siblings, NO_TIMESTAMP, 0));
   return value === undefined ? new Map() : fieldsOf(value.type, value.json);
 }
 

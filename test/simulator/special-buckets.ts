@@ -2,7 +2,7 @@ import type { GetResult, WriteRequest } from '../../src/coordinator/api.ts';
 import { type Container, decodeContainer, EMPTY_CONTAINER } from '../../src/core/causality/container.ts';
 import { sameDot } from '../../src/core/causality/dot.ts';
 import { type DotSet, hasDot, withoutFloors } from '../../src/core/causality/dot-set.ts';
-import { NO_STAMP, type Stamp } from '../../src/core/causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../../src/core/causality/timestamp.ts';
 import { bucketOf, type ObjectKey, objectKey, partition as partitionOf } from '../../src/core/ids.ts';
 import { LAST_WRITE_WINS } from '../../src/core/kinds/kind.ts';
 import type { Receipt } from '../../src/core/kinds/receipt.ts';
@@ -80,7 +80,7 @@ export function drawBucketOperations(
 
 interface Event extends Minted {
   readonly value: string;
-  readonly stamp: Stamp;
+  readonly timestamp: Timestamp;
   readonly isDeletion: boolean;
   readonly receipts: readonly Receipt[];
 }
@@ -126,8 +126,8 @@ export class SpecialBuckets {
 
   minted(event: Minted): void {
     if (event.version === undefined) return;
-    const { value, stamp, isDeletion, receipts } = decodeVersion(event.version);
-    const minted = { ...event, value: Buffer.from(value).toString(), stamp, isDeletion, receipts };
+    const { value, timestamp, isDeletion, receipts } = decodeVersion(event.version);
+    const minted = { ...event, value: Buffer.from(value).toString(), timestamp, isDeletion, receipts };
     const own = ownReceipt(minted, event.dot)?.idempotencyKey;
     const hasSeen = this.events.some(
       ({ key, dot, receipts: known }) =>
@@ -249,7 +249,7 @@ export class SpecialBuckets {
   private checkOnce(key: ObjectKey, copies: readonly Container[]): void {
     for (const { siblings } of copies) {
       // The second write of a blind one has no name of its own. A copy that has lost may leave its receipts, without a value.
-      const names = visible(siblings, NO_STAMP, 0).flatMap(
+      const names = visible(siblings, NO_TIMESTAMP, 0).flatMap(
         ({ dot, version }) => ownReceipt(decodeVersion(version), dot)?.idempotencyKey ?? [],
       );
       if (new Set(names).size < names.length) this.report('repeated writes', key, `has [${names.join(', ')}]`);
@@ -279,7 +279,7 @@ export class SpecialBuckets {
 const remembersDelete = ({ siblings }: Container): boolean =>
   siblings.some(({ version }) => decodeVersion(version).isDeletion);
 
-const latest = (events: readonly Event[]): Stamp =>
-  events.reduce((last, { stamp }) => Math.max(last, stamp) as Stamp, NO_STAMP);
+const latest = (events: readonly Event[]): Timestamp =>
+  events.reduce((last, { timestamp }) => Math.max(last, timestamp) as Timestamp, NO_TIMESTAMP);
 
 export const isSpecial = (key: ObjectKey): boolean => BUCKETS.some((bucket) => key.startsWith(objectKey(bucket, '')));

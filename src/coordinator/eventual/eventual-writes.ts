@@ -151,10 +151,10 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
   private resultOf(outcome: AppliedWrite): WriteResult {
     const { view, planned: write, request } = this;
     const { context, durable, quorum, container, sums } = outcome;
-    const { stamps, tokenMac } = this.needs;
+    const { hlc, tokenMac } = this.needs;
     const shown = { receipts: this.receiptsAfter(outcome), sums };
     const result: WriteResult = {
-      context: sealContext(write.key, context, stamps.last, [outcome], tokenMac(view), shown),
+      context: sealContext(write.key, context, hlc.last, [outcome], tokenMac(view), shown),
       durable,
       quorum,
     };
@@ -170,13 +170,13 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
     if (idempotencyKey === undefined || change.kind === 'operate') return receipts;
     const digest = this.needs.versions.digest(this.planned);
     const others = receipts.filter((one) => one.idempotencyKey !== idempotencyKey);
-    return [{ idempotencyKey, digest, dot, stamp: this.needs.stamps.last }, ...others];
+    return [{ idempotencyKey, digest, dot, timestamp: this.needs.hlc.last }, ...others];
   }
 
   private openToken(key: ObjectKey, token: string): OpenedContext {
     const opened = openContext(key, token, this.needs.tokenMac(this.view));
     if (opened !== undefined) {
-      this.needs.stamps.heard(opened.stamp);
+      this.needs.hlc.observe(opened.timestamp);
       return opened;
     }
     const detail = 'Causal-Context: expected an unchanged token that this cluster issued for this key';

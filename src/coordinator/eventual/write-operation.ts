@@ -340,7 +340,7 @@ export class WriteOperation {
     };
     // Where the last write wins already, a duplicate has erased what is older, and must go on doing so on all owners.
     const takesBack = hasDot(dots, first.dot) && lastWinsUntil(task.view.state, address.key) !== LAST_WRITE_WINS;
-    const write = { ...task.write, ...nothing, context: dots, stamp: secondStamp(blind, takesBack) };
+    const write = { ...task.write, ...nothing, context: dots, timestamp: secondStamp(blind, takesBack) };
     try {
       const timeoutMs = task.timeoutMs - sinceMs;
       // After a process pause, responses may be handled before the timer (H33).

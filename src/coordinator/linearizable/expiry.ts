@@ -1,5 +1,5 @@
 import type { Sibling } from '../../core/causality/sibling-list.ts';
-import { NO_STAMP } from '../../core/causality/stamp.ts';
+import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
 import { bucketOf, type ObjectKey, type Partition } from '../../core/ids.ts';
 import { DELETE } from '../../core/key-change.ts';
@@ -77,7 +77,7 @@ export class LinearizableExpiry {
 
   /** A read of an expired value writes its deletion. What fails is found overdue later. */
   private startRound(partition: Partition, key: ObjectKey): void {
-    const read = { write: undefined, level: 'quorum', sent: NO_STAMP, mayHaveBegun: false } as const;
+    const read = { write: undefined, level: 'quorum', sent: NO_TIMESTAMP, mayHaveBegun: false } as const;
     enqueueRequest(this.needs, { partition, key, ...read, timeoutMs: ROUND_MS }, this.listener);
   }
 

@@ -106,10 +106,10 @@ export class PaxosRound extends PaxosOperation {
   }
 
   private proposeWithoutPrepare(accepted: Sibling): void {
-    const { store, stamps } = this.needs;
+    const { store, hlc } = this.needs;
     checkPace(store);
     const ballot = nextBallot(accepted);
-    stamps.heard(ballot.stamp);
+    hlc.observe(ballot.timestamp);
     this.proposer.skipPrepare(ballot, this.electorate, accepted, this.nowMs);
     this.propose(ballot);
   }
@@ -148,7 +148,7 @@ export class PaxosRound extends PaxosOperation {
     this.refreshView();
     const { address, proposer } = this;
     this.prepareCount++;
-    const ballot: Ballot = { stamp: this.needs.stamps.next(after.stamp), actor: this.actor };
+    const ballot: Ballot = { timestamp: this.needs.hlc.next(after.timestamp), actor: this.actor };
     const own = acceptors.prepare(address, ballot);
     if (isNack(own.answer)) return this.prepare(own.answer);
     // `held` may not be flushed yet. This is harmless: nothing is decided without this node's own promise, which waits for the flush.

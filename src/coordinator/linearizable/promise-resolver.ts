@@ -1,6 +1,6 @@
 import { ByteWriter, decoded } from '../../core/bytes.ts';
 import { type DotSet, isSubset, readDotSet } from '../../core/causality/dot-set.ts';
-import type { Stamp } from '../../core/causality/stamp.ts';
+import type { Timestamp } from '../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
 import { bucketOf, type Epoch, keyOf, type NodeId, type ObjectKey, type Partition } from '../../core/ids.ts';
 import { ballotOf, compareBallots } from '../../core/paxos/ballot.ts';
@@ -78,7 +78,7 @@ export class PromiseResolver {
 /** The causal clocks of the other owners, since they refuse the ballots in doubt. */
 interface FloorRound {
   readonly since: Epoch;
-  readonly inDoubtUntil: Stamp;
+  readonly inDoubtUntil: Timestamp;
   readonly clocks: Map<NodeId, DotSet>;
 }
 
@@ -100,11 +100,11 @@ class AcceptorRecovery {
   /** Call this periodically. */
   look(view: MembershipView): void {
     if (![...view.state.buckets.values()].some(({ conflict }) => conflict === 'refuse')) return;
-    const { self, stamps, permissions } = this.needs;
+    const { self, hlc, permissions } = this.needs;
     for (const [partition, inDoubtUntil] of this.promises.partitionsInDoubt()) {
       const isStable = view.owns(self, partition) && view.otherSideOf(partition).length === 0;
       // The others would refuse all ballots until their clocks have passed it.
-      if (!isStable || permissions.actorOf(partition) === undefined || inDoubtUntil >= stamps.last) continue;
+      if (!isStable || permissions.actorOf(partition) === undefined || inDoubtUntil >= hlc.last) continue;
       const others = view.readersOf(partition).filter(({ id }) => id !== self);
       const round = this.roundFor(partition, view.since(partition), inDoubtUntil);
       const unconfirmed = others.filter(({ id }) => !round.clocks.has(id));
@@ -113,7 +113,7 @@ class AcceptorRecovery {
     }
   }
 
-  private roundFor(partition: Partition, since: Epoch, inDoubtUntil: Stamp): FloorRound {
+  private roundFor(partition: Partition, since: Epoch, inDoubtUntil: Timestamp): FloorRound {
     const known = this.rounds.get(partition);
     if (known?.since === since && known.inDoubtUntil === inDoubtUntil) return known;
     const round = { since, inDoubtUntil, clocks: new Map<NodeId, DotSet>() };

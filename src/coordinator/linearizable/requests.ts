@@ -2,7 +2,7 @@
 import type { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import { sameDot } from '../../core/causality/dot.ts';
 import type { Sibling } from '../../core/causality/sibling-list.ts';
-import { endMs, stampAt, stampMs } from '../../core/causality/stamp.ts';
+import { endMs, timestampAt, timestampMs } from '../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
 import { objectKey } from '../../core/ids.ts';
 import { DELETE, type Delete, type Put, type ReadUpdate } from '../../core/key-change.ts';
@@ -155,13 +155,13 @@ function valueWrittenBy(write: LinearizableWrite, present: Sibling | undefined):
   const receipt = receiptOf(present, write);
   const { change, ttlMs } = write;
   if (receipt === undefined || change.kind !== 'put') return undefined;
-  const { dot, stamp: fencingToken } = receipt;
+  const { dot, timestamp: fencingToken } = receipt;
   const [found] = valueIn(present);
   if (found !== undefined && sameDot(found.dot, dot)) return found;
   const { value, contentType, meta } = change;
-  const writtenMs = stampMs(fencingToken);
+  const writtenMs = timestampMs(fencingToken);
   const expiresMs = ttlMs === undefined ? undefined : endMs(fencingToken, writtenMs, ttlMs);
-  return { dot, value, contentType, meta, stampMs: writtenMs, expiresMs, fencingToken };
+  return { dot, value, contentType, meta, timestampMs: writtenMs, expiresMs, fencingToken };
 }
 
 function valueIn(present: Sibling | undefined): readonly SiblingView[] {
@@ -198,7 +198,7 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
     this.withValue = withValue;
     const key = objectKey(request.bucket, request.key);
     const partition = needs.partitionOf(key);
-    const sent = stampAt(needs.peerClocks.nowMs() - this.ageMs);
+    const sent = timestampAt(needs.peerClocks.nowMs() - this.ageMs);
     this.task = { partition, key, write: written, level, sent };
     // Like a write without a context, it goes to the key's first owner, whichever node receives it.
     this.planned = { partition, key, change: plannedChange(written), context: undefined, sloppy: false };

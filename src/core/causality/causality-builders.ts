@@ -14,7 +14,7 @@ import {
 import { type Actor, actorOf, compareDots, type Dot, formatDot, parseDot } from './dot.ts';
 import { addDot, addDots, type DotSet, dotSetOf, EMPTY_DOTS, floorOf, union } from './dot-set.ts';
 import type { Sibling } from './sibling-list.ts';
-import { stampAt } from './stamp.ts';
+import { timestampAt } from './timestamp.ts';
 
 /** Builders of dots, versions and containers for tests. */
 export const actor = (member: number, incarnation = 1): Actor => actorOf(memberNumber(member), logIndex(incarnation));
@@ -40,7 +40,7 @@ export const versionOf = (text: string, more: Partial<Version> = {}): Uint8Array
 export const siblingOf = (at: Dot): Sibling => ({ dot: at, version: versionOf(formatDot(at)) });
 
 const PLAIN_VERSION = {
-  ...{ stamp: stampAt(1), expiresMs: undefined, isDeletion: false, receipts: [], contentType: '', meta: [] },
+  ...{ timestamp: timestampAt(1), expiresMs: undefined, isDeletion: false, receipts: [], contentType: '', meta: [] },
 };
 
 /** A container with these siblings, its context all of `context` and the siblings' dots. */

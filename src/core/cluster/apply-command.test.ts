@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { NO_STAMP } from '../causality/stamp.ts';
+import { NO_TIMESTAMP } from '../causality/timestamp.ts';
 import { logIndex, memberNumber, nodeId } from '../ids.ts';
 import { applyCommand, BUCKETS_MAX } from './apply-command.ts';
 import {
@@ -229,7 +229,7 @@ const command: fc.Arbitrary<Command> = fc.oneof(
     .map((fields): Command => ({ kind: 'settings', ...fields })),
   fc
     .record({ origin, bucket: fc.constantFrom('b', 'c'), properties: fc.record({ r: level }, { requiredKeys: [] }) })
-    .map((fields): Command => ({ kind: 'bucket', stamp: NO_STAMP, ...fields })),
+    .map((fields): Command => ({ kind: 'bucket', stamp: NO_TIMESTAMP, ...fields })),
 );
 
 describe('any sequence of commands', () => {

@@ -186,10 +186,10 @@ function changeSettings(state: ClusterState, command: SettingsCommand): Applied 
   return done({ ...state, settings, epoch: after(state) });
 }
 
-function changeBucket(state: ClusterState, { bucket, properties, stamp, stage }: BucketCommand): Applied {
+function changeBucket(state: ClusterState, { bucket, properties, stamp: timestamp, stage }: BucketCommand): Applied {
   const problem = levelProblem(properties, leastN(state));
   if (problem !== undefined) return refused(state, 'invalid', problem);
-  const buckets = withEntry(state.buckets, bucket, nextRecord(state.buckets.get(bucket), properties, stamp, stage));
+  const buckets = withEntry(state.buckets, bucket, nextRecord(state.buckets.get(bucket), properties, timestamp, stage));
   if (buckets.size > BUCKETS_MAX) return refused(state, 'invalid', `at most ${BUCKETS_MAX} buckets have properties`);
   return done({ ...state, buckets, epoch: after(state) });
 }

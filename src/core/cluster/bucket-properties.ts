@@ -1,4 +1,4 @@
-import { NO_STAMP, type Stamp } from '../causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import { bucketOf, type ObjectKey } from '../ids.ts';
 import { LAST_WRITE_WINS } from '../kinds/kind.ts';
 import type { QuorumLevel } from '../quorum/quorum-spec.ts';
@@ -23,7 +23,7 @@ export interface BucketRecord extends BucketProperties {
    * When the bucket began to keep siblings again. Among versions up to then the last write still wins. Otherwise replicas that have dropped the
    * others would differ from those that have not.
    */
-  readonly lastWonUntil?: Stamp;
+  readonly lastWonUntil?: Timestamp;
   /** The bucket is becoming linearizable, and accepts no requests until every member is known to hold nothing of it. */
   readonly isClosed?: true;
 }
@@ -47,9 +47,9 @@ export function consistencyOf(
 export function lastWinsUntil(
   { buckets }: { readonly buckets: ReadonlyMap<string, BucketRecord> },
   key: ObjectKey,
-): Stamp {
+): Timestamp {
   const record = buckets.size === 0 ? undefined : buckets.get(bucketOf(key));
-  return record?.conflict === 'lww' ? LAST_WRITE_WINS : (record?.lastWonUntil ?? NO_STAMP);
+  return record?.conflict === 'lww' ? LAST_WRITE_WINS : (record?.lastWonUntil ?? NO_TIMESTAMP);
 }
 
 /** The maximum size of a value in the key's bucket. Infinite if the bucket has no limit of its own. */
@@ -70,13 +70,13 @@ export type ConversionStage = 'closed' | 'opened';
 export function nextRecord(
   before: BucketRecord | undefined,
   properties: BucketProperties,
-  stamp: Stamp,
+  timestamp: Timestamp,
   stage?: ConversionStage,
 ): BucketRecord | undefined {
   if (before?.conflict === 'refuse' && before.isClosed === undefined) return { ...properties, conflict: 'refuse' };
   if (stage === 'opened') return { ...properties, conflict: 'refuse' };
   const hasEnded = before?.conflict === 'lww' && (stage === 'closed' || properties.conflict !== 'lww');
-  const lastWonUntil = hasEnded ? stamp : before?.lastWonUntil;
+  const lastWonUntil = hasEnded ? timestamp : before?.lastWonUntil;
   const next: BucketRecord = stage === 'closed' ? { ...properties, conflict: 'refuse', isClosed: true } : properties;
   const record = lastWonUntil === undefined ? next : { ...next, lastWonUntil };
   return Object.keys(record).length === 0 ? undefined : record;

@@ -1,7 +1,7 @@
 /** Commands and states for tests. */
 
 import type { DotSet } from '../causality/dot-set.ts';
-import { stampAt } from '../causality/stamp.ts';
+import { timestampAt } from '../causality/timestamp.ts';
 import { epoch, logIndex, memberNumber, nodeId, partition } from '../ids.ts';
 import { invariant } from '../invariant.ts';
 import { applyCommand } from './apply-command.ts';
@@ -61,7 +61,7 @@ export function bucketCommand(
   properties: BucketCommand['properties'],
   start = 'a',
 ): BucketCommand {
-  return { kind: 'bucket', origin: { member: n1, start, sequence }, bucket, properties, stamp: stampAt(sequence) };
+  return { kind: 'bucket', origin: { member: n1, start, sequence }, bucket, properties, stamp: timestampAt(sequence) };
 }
 
 /** Retires the first member's actors up to the grant `floor`. `entries` are those of partition 0. */

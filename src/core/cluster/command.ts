@@ -1,5 +1,5 @@
 import type { Retirement } from '../causality/retirement.ts';
-import type { Stamp } from '../causality/stamp.ts';
+import type { Timestamp } from '../causality/timestamp.ts';
 import type { Epoch, LogIndex, MemberNumber, NodeId, Partition } from '../ids.ts';
 import type { OwnershipTable } from '../ring/planner.ts';
 import type { AccessChange } from './access.ts';
@@ -114,7 +114,7 @@ export interface BucketCommand {
   readonly bucket: string;
   readonly properties: BucketProperties;
   /** The time of the change. No write under the earlier properties has a later stamp. */
-  readonly stamp: Stamp;
+  readonly stamp: Timestamp;
   /** Set if the bucket is to refuse conflicts. */
   readonly stage?: ConversionStage;
 }

@@ -13,12 +13,12 @@ export const NO_FACTS: ContextFacts = { receipts: [], sums: NO_STATES };
 
 /** The encoding of the receipts, which follow the sums. 1: without stamps. */
 const NO_RECEIPTS = 0;
-const STAMPED_RECEIPTS = 2;
+const TIMESTAMPED_RECEIPTS = 2;
 
 export function writeFacts(out: ByteWriter, { receipts, sums }: ContextFacts): void {
   writeSumStates(out.varint(0), sums);
   if (receipts.length === 0) out.u8(NO_RECEIPTS);
-  else writeReceipts(out.u8(STAMPED_RECEIPTS), receipts);
+  else writeReceipts(out.u8(TIMESTAMPED_RECEIPTS), receipts);
 }
 
 /** Errors: DecodeError. */
@@ -28,6 +28,6 @@ export function readFacts(source: ByteReader): ContextFacts {
   source.varint();
   const sums = readSumStates(source);
   const kind = source.u8();
-  if (kind > STAMPED_RECEIPTS) throw new DecodeError('receipts of an unknown form');
-  return { receipts: kind === NO_RECEIPTS ? [] : readReceipts(source, kind === STAMPED_RECEIPTS), sums };
+  if (kind > TIMESTAMPED_RECEIPTS) throw new DecodeError('receipts of an unknown form');
+  return { receipts: kind === NO_RECEIPTS ? [] : readReceipts(source, kind === TIMESTAMPED_RECEIPTS), sums };
 }

@@ -4,7 +4,7 @@ import { ByteWriter } from '../bytes.ts';
 import { actor, anyDotSet, dot, dots, versionOf } from '../causality/causality-builders.ts';
 import type { Dot } from '../causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS, hasDot, isSubset, writeDotSet } from '../causality/dot-set.ts';
-import { stampAt } from '../causality/stamp.ts';
+import { timestampAt } from '../causality/timestamp.ts';
 import { objectKey } from '../ids.ts';
 import {
   openContext,
@@ -35,7 +35,7 @@ const seal = (context: DotSet, dots: readonly Dot[] = []) =>
   sealContext(
     key,
     context,
-    stampAt(1),
+    timestampAt(1),
     dots.map((each) => ({ dot: each })),
     mac,
   );
@@ -71,25 +71,25 @@ describe('context token', () => {
       idempotencyKey: name.repeat(64),
       digest: 7,
       dot: dot('1.1.1'),
-      stamp: stampAt(1),
+      timestamp: timestampAt(1),
     }));
     const sibling = { dot: dot('1.1.1'), version: versionOf('v', { receipts }) };
     const opened = (context: DotSet) =>
       openContext(
         key,
-        sealContext(key, context, stampAt(1), [sibling], mac, { receipts: receiptsShown([sibling]), sums: [] }),
+        sealContext(key, context, timestampAt(1), [sibling], mac, { receipts: receiptsShown([sibling]), sums: [] }),
         mac,
       );
     expect(opened(dots('1.1.1'))).toEqual({
       context: dots('1.1.1'),
-      stamp: stampAt(1),
+      timestamp: timestampAt(1),
       receipts: receipts.slice(0, 2),
       sums: [],
     });
     const fits = Array.from({ length: 400 }, (_, i) => crowd(i)).findLast((some) =>
       isSubset(some, open(seal(some)) ?? []),
     );
-    expect(opened(fits ?? [])).toEqual({ context: fits, stamp: stampAt(1), receipts: [], sums: [] });
+    expect(opened(fits ?? [])).toEqual({ context: fits, timestamp: timestampAt(1), receipts: [], sums: [] });
   });
 
   it('has the states of as many sums as there is room for, the latest ones', () => {
@@ -97,8 +97,8 @@ describe('context token', () => {
       ...{ field: i, actor: actor(1 + (i % 3)), since: 1 + i, upTo: 10 + i, total: i % 2 === 0 ? i : -i },
     }));
     const opened = (some: typeof sums) =>
-      openContext(key, sealContext(key, dots('1.1.1'), stampAt(1), [], mac, { receipts: [], sums: some }), mac)?.sums ??
-      [];
+      openContext(key, sealContext(key, dots('1.1.1'), timestampAt(1), [], mac, { receipts: [], sums: some }), mac)
+        ?.sums ?? [];
     expect(opened(sums.slice(0, 200))).toEqual(sums.slice(0, 200));
     const kept = opened(sums);
     expect(kept.length).toBeGreaterThan(250);

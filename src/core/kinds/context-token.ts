@@ -13,7 +13,7 @@ import { type Actor, actorIncarnation } from '../causality/dot.ts';
 import { type DotSet, dotSetOf, hasDot, readDotSet, union, writeDotSet } from '../causality/dot-set.ts';
 import { isAll } from '../causality/runs.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
-import { NO_STAMP, type Stamp } from '../causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import type { ObjectKey } from '../ids.ts';
 import { type ContextFacts, NO_FACTS, readFacts, writeFacts } from './context-facts.ts';
 import { coverable } from './crdt/entries.ts';
@@ -37,7 +37,7 @@ const BODY_BYTES_MAX = (TOKEN_CHARACTERS_MAX / 4) * 3 - TOKEN_MAC_BYTES;
 /** Each receipt takes some 70 characters of every answer, and an owner rarely lacks more of the key's latest writes. If it does, it reads them first. */
 const RECEIPTS_MAX = 2;
 /** The stamp with the longest encoding. */
-const STAMP_MAX = Number.MAX_SAFE_INTEGER as Stamp;
+const TIMESTAMP_MAX = Number.MAX_SAFE_INTEGER as Timestamp;
 
 type MaybeVersion = Pick<Sibling, 'dot'> & Partial<Sibling>;
 
@@ -49,16 +49,16 @@ const scratch = new ByteWriter();
 export function sealContext(
   key: ObjectKey,
   context: DotSet,
-  stamp: Stamp,
+  timestamp: Timestamp,
   siblings: readonly MaybeVersion[],
   macOf: TokenMac,
   facts = NO_FACTS,
 ): string {
   const covered = coverable(context, siblings);
   const { receipts, sums } = facts;
-  encodeBody(covered, stamp, { receipts: receipts.slice(0, RECEIPTS_MAX), sums });
-  if (scratch.length > BODY_BYTES_MAX) encodeBody(covered, stamp, { ...NO_FACTS, sums: fewerSums(covered, sums) });
-  if (scratch.length > BODY_BYTES_MAX) encodeBody(narrow(covered, siblings), stamp);
+  encodeBody(covered, timestamp, { receipts: receipts.slice(0, RECEIPTS_MAX), sums });
+  if (scratch.length > BODY_BYTES_MAX) encodeBody(covered, timestamp, { ...NO_FACTS, sums: fewerSums(covered, sums) });
+  if (scratch.length > BODY_BYTES_MAX) encodeBody(narrow(covered, siblings), timestamp);
   const mac = macOf(key, scratch.view());
   for (let at = 0; at < TOKEN_MAC_BYTES; at++) scratch.u8(mac.charCodeAt(at));
   return scratch.base64url();
@@ -74,7 +74,7 @@ export function receiptsShown(siblings: readonly MaybeVersion[]): readonly Recei
 
 export interface OpenedContext extends ContextFacts {
   readonly context: DotSet;
-  readonly stamp: Stamp;
+  readonly timestamp: Timestamp;
 }
 
 /** Verifies and decodes a token. Undefined if this cluster did not create it for this key. */
@@ -92,8 +92,8 @@ export function openContext(key: ObjectKey, token: string, macOf: TokenMac): Ope
   }
 }
 
-function encodeBody(context: DotSet, stamp: Stamp, facts = NO_FACTS): void {
-  writeDotSet(scratch.reset().u8(FORMAT).varint(stamp), context);
+function encodeBody(context: DotSet, timestamp: Timestamp, facts = NO_FACTS): void {
+  writeDotSet(scratch.reset().u8(FORMAT).varint(timestamp), context);
   if (facts.receipts.length + facts.sums.length > 0) writeFacts(scratch, facts);
 }
 
@@ -101,18 +101,20 @@ function decodeBody(body: Uint8Array): OpenedContext {
   const source = new ByteReader(body);
   const format = source.u8();
   if (format !== FORMAT && format !== FORMAT_1) throw new DecodeError('a token of another format');
-  const stamp = format === FORMAT_1 ? NO_STAMP : (source.varint() as Stamp);
+  const timestamp = format === FORMAT_1 ? NO_TIMESTAMP : (source.varint() as Timestamp);
   const context = readDotSet(source);
   const facts = format === FORMAT_1 || source.remaining === 0 ? NO_FACTS : readFacts(source);
   source.end();
-  return { context, stamp, ...facts };
+  return { context, timestamp, ...facts };
 }
 
 /** The latest sums that fit. */
 function fewerSums(context: DotSet, sums: readonly SumState[]): readonly SumState[] {
   const latest = sums.toSorted((a, b) => b.upTo - a.upTo);
   const some = (count: number) => latest.slice(0, count).sort((a, b) => a.actor - b.actor);
-  return some(mostThatFit(sums.length, (count) => encodeBody(context, STAMP_MAX, { receipts: [], sums: some(count) })));
+  return some(
+    mostThatFit(sums.length, (count) => encodeBody(context, TIMESTAMP_MAX, { receipts: [], sums: some(count) })),
+  );
 }
 
 function narrow(context: DotSet, siblings: readonly Pick<Sibling, 'dot'>[]): DotSet {
@@ -135,7 +137,7 @@ function narrow(context: DotSet, siblings: readonly Pick<Sibling, 'dot'>[]): Dot
 
 /** The set with the largest count that fits. */
 function longestThatFits(most: number, setOf: (count: number) => DotSet): DotSet {
-  return setOf(mostThatFit(most, (count) => encodeBody(setOf(count), STAMP_MAX)));
+  return setOf(mostThatFit(most, (count) => encodeBody(setOf(count), TIMESTAMP_MAX)));
 }
 
 /** Binary search for the largest count that fits: a context of thousands of actors must not stall the node. */

@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter } from '../bytes.ts';
 import { writeDot } from '../causality/dot.ts';
-import { RADIX, STAMPS } from './earlier-receipts.ts';
-import { HAS_STAMPS, roundOffset } from './encoded-version.ts';
+import { RADIX, TIMESTAMPS } from './earlier-receipts.ts';
+import { HAS_TIMESTAMPS, roundOffset } from './encoded-version.ts';
 import { readReceipts } from './receipt.ts';
 
 /** Encodes an agreed version as release 0.4.0 has stored it, for tests that read such versions. */
@@ -11,13 +11,13 @@ export function asBefore050(version: Uint8Array): Uint8Array {
   const source = new ByteReader(version.subarray(place));
   const round = source.varint();
   const receipts = readReceipts(source, true);
-  const distances = receipts.map(({ stamp }, index) => stamp - (receipts[index - 1]?.stamp ?? 0));
-  const idempotencyKey = STAMPS + distances.map((distance) => distance.toString(RADIX)).join(' ');
-  const stamps = receipts.slice(-1).map((last) => ({ ...last, idempotencyKey, digest: round }));
+  const distances = receipts.map(({ timestamp }, index) => timestamp - (receipts[index - 1]?.timestamp ?? 0));
+  const idempotencyKey = TIMESTAMPS + distances.map((distance) => distance.toString(RADIX)).join(' ');
+  const timestamps = receipts.slice(-1).map((last) => ({ ...last, idempotencyKey, digest: round }));
   const out = new ByteWriter().raw(version.subarray(0, place)).varint(receipts.length + 1);
-  for (const { idempotencyKey, digest, dot } of [...receipts, ...stamps])
+  for (const { idempotencyKey, digest, dot } of [...receipts, ...timestamps])
     writeDot(out.string(idempotencyKey).u32(digest), dot);
   const earlier = out.raw(source.rest()).copy();
-  earlier[1] = (earlier[1] ?? 0) & ~HAS_STAMPS;
+  earlier[1] = (earlier[1] ?? 0) & ~HAS_TIMESTAMPS;
   return earlier;
 }

@@ -1,6 +1,6 @@
 /** Reads single fields of encoded versions. A busy node needs them of every version, and decoding a whole head takes 0.4 us. */
 import { type Dot, dotOf } from '../causality/dot.ts';
-import { NO_STAMP, type Stamp } from '../causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 
 /** The first byte of an encoded version. */
 export const FORMAT = 2;
@@ -13,12 +13,12 @@ export const HAS_RECEIPTS = 4;
 export const IS_CRDT_ENTRY = 8;
 export const IS_LINEARIZABLE = 16;
 /** The receipts have stamps. Those of earlier releases have none: before 0.4.0, and in versions that were agreed on before 0.5.0. */
-export const HAS_STAMPS = 32;
+export const HAS_TIMESTAMPS = 32;
 /** The offset of the stamp. In a version that was agreed on, the stamp of its write comes next; if it expires, the time of that follows. */
-const STAMP_AT = 2;
+const TIMESTAMP_AT = 2;
 /** Varint continuation bit. */
 const CONTINUED = 0x80;
-export const FLAGS_ALL = EXPIRES | IS_DELETION | HAS_RECEIPTS | IS_CRDT_ENTRY | IS_LINEARIZABLE | HAS_STAMPS;
+export const FLAGS_ALL = EXPIRES | IS_DELETION | HAS_RECEIPTS | IS_CRDT_ENTRY | IS_LINEARIZABLE | HAS_TIMESTAMPS;
 
 /** The type number of `receipts` among the parts. */
 export const RECEIPTS = 0;
@@ -71,21 +71,21 @@ export function isRemoval(version: Uint8Array): boolean {
 /** Whether the version is a page of receipts. */
 export function isReceiptPage(version: Uint8Array): boolean {
   if (!isCrdtEntry(version) || !mayExpire(version)) return false;
-  return version[afterVarint(version, afterVarint(version, STAMP_AT))] === RECEIPTS;
+  return version[afterVarint(version, afterVarint(version, TIMESTAMP_AT))] === RECEIPTS;
 }
 
 /** The expiry time. Only for versions of which {@link mayExpire} is true. */
 export function expiryIn(version: Uint8Array): number {
-  const next = afterVarint(version, STAMP_AT);
+  const next = afterVarint(version, TIMESTAMP_AT);
   return varintAt(version, isLinearizable(version) ? afterVarint(version, next) : next);
 }
 
 /** The stamp of a version that was agreed on: that of its ballot. */
-export const ballotTimestampOf = (version: Uint8Array): Stamp => varintAt(version, STAMP_AT) as Stamp;
+export const ballotTimestampOf = (version: Uint8Array): Timestamp => varintAt(version, TIMESTAMP_AT) as Timestamp;
 
-/** When the coordinator accepted the client's write, in a version that was agreed on. In all others it is {@link NO_STAMP}. */
-export const writtenStampOf = (version: Uint8Array): Stamp =>
-  isLinearizable(version) ? (varintAt(version, afterVarint(version, STAMP_AT)) as Stamp) : NO_STAMP;
+/** When the coordinator accepted the client's write, in a version that was agreed on. In all others it is {@link NO_TIMESTAMP}. */
+export const writtenTimestampOf = (version: Uint8Array): Timestamp =>
+  isLinearizable(version) ? (varintAt(version, afterVarint(version, TIMESTAMP_AT)) as Timestamp) : NO_TIMESTAMP;
 
 function varintAt(version: Uint8Array, first: number): number {
   let number = 0;
@@ -106,12 +106,12 @@ function afterVarint(version: Uint8Array, start: number): number {
  * has none, or if a release before 0.5.0 has written them (./earlier-receipts.ts).
  */
 export const roundOffset = (version: Uint8Array): number =>
-  ((version[1] ?? 0) & HAS_STAMPS) === 0 ? 0 : afterTimes(version);
+  ((version[1] ?? 0) & HAS_TIMESTAMPS) === 0 ? 0 : afterTimes(version);
 
 /** 0 if the version was not agreed on, or has no receipts. */
 function afterTimes(version: Uint8Array): number {
   if (version[0] !== FORMAT || ((version[1] ?? 0) & LINEARIZABLE_RECEIPTS) !== LINEARIZABLE_RECEIPTS) return 0;
-  const next = afterVarint(version, afterVarint(version, STAMP_AT));
+  const next = afterVarint(version, afterVarint(version, TIMESTAMP_AT));
   return mayExpire(version) ? afterVarint(version, next) : next;
 }
 const LINEARIZABLE_RECEIPTS = IS_LINEARIZABLE | HAS_RECEIPTS;
@@ -143,10 +143,10 @@ export function dotInReceipt(version: Uint8Array, receipt: number): Dot {
 }
 
 /** The stamp of the receipt that ends at this offset. */
-export function stampBefore(version: Uint8Array, end: number): Stamp {
+export function timestampBefore(version: Uint8Array, end: number): Timestamp {
   let start = end - 1;
   while ((version[start - 1] ?? 0) >= CONTINUED) start--;
-  return varintAt(version, start) as Stamp;
+  return varintAt(version, start) as Timestamp;
 }
 
 /** The offset after `count` receipts that begin at `first`. */

@@ -1,9 +1,9 @@
 import type { Dot } from '../causality/dot.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
-import type { Stamp } from '../causality/stamp.ts';
+import type { Timestamp } from '../causality/timestamp.ts';
 
 /** The `until` of a bucket in which the last write wins at present. */
-export const LAST_WRITE_WINS = Number.POSITIVE_INFINITY as Stamp;
+export const LAST_WRITE_WINS = Number.POSITIVE_INFINITY as Timestamp;
 
 /**
  * The rules for one kind of siblings: values, the parts of counters, sets and maps, or versions that were agreed on.
@@ -13,15 +13,15 @@ export const LAST_WRITE_WINS = Number.POSITIVE_INFINITY as Stamp;
  */
 export interface Kind {
   /** Drops siblings that lose to another one. */
-  reduce(siblings: Siblings, until: Stamp): Siblings;
+  reduce(siblings: Siblings, until: Timestamp): Siblings;
   /** The siblings that a read shows at `nowMs`. */
-  visible(siblings: Siblings, until: Stamp, nowMs: number): Siblings;
+  visible(siblings: Siblings, until: Timestamp, nowMs: number): Siblings;
   /** The siblings that owners with equal clocks must both have. One owner may have dropped the others already. */
   lasting(siblings: Siblings): Siblings;
   /** Drops siblings that have ended, unless they are still needed. */
-  withoutEnded(siblings: Siblings, until: Stamp, nowMs: number, isStable: IsStable): Remaining;
+  withoutEnded(siblings: Siblings, until: Timestamp, nowMs: number, isStable: IsStable): Remaining;
   /** Whether the sibling, which may end without a write that covers it, keeps older ones from being shown until then. */
-  isGuard(sibling: Sibling, until: Stamp): boolean;
+  isGuard(sibling: Sibling, until: Timestamp): boolean;
 }
 
 export interface Remaining {
@@ -34,4 +34,4 @@ export interface Remaining {
  * Causal stability: whether every write up to the stamp has reached all owners and, if `known` is given, every write by an owner that did not know of
  * that dot.
  */
-export type IsStable = (stamp: Stamp, known?: Dot) => boolean;
+export type IsStable = (timestamp: Timestamp, known?: Dot) => boolean;

@@ -15,7 +15,7 @@ export const linearizableKind: Kind = {
     const sibling = latestOf(siblings);
     const head = headOf(sibling.version);
     if (!isExpired(head, nowMs)) return { siblings: [sibling], waitsSinceMs: undefined };
-    if (head.isDeletion && isStable(head.stamp, sibling.dot)) return { siblings: [], waitsSinceMs: undefined };
+    if (head.isDeletion && isStable(head.timestamp, sibling.dot)) return { siblings: [], waitsSinceMs: undefined };
     return { siblings: [sibling], waitsSinceMs: head.expiresMs };
   },
   isGuard: isAbsent,

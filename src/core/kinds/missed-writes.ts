@@ -30,7 +30,7 @@ import { type Container, EMPTY_CONTAINER, hasSibling, merge, versionOf } from '.
 import { compareDots, type Dot, sameDot } from '../causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, EMPTY_DOTS, hasDot, subtract, union } from '../causality/dot-set.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
-import { NO_STAMP, type Stamp } from '../causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import { outlivesValue } from './crdt/entries.ts';
 import { isCrdtEntry } from './encoded-version.ts';
 import { valuesIn } from './figures.ts';
@@ -40,8 +40,8 @@ import { headOf, ownReceipt, rememberingHeadOf } from './version.ts';
 
 /** The age of a blind write. */
 export interface BlindWrite {
-  /** {@link NO_STAMP}: the write has a context, and replaces nothing else. Its coordinator only asks whether it is a duplicate. */
-  readonly stamp: Stamp;
+  /** {@link NO_TIMESTAMP}: the write has a context, and replaces nothing else. Its coordinator only asks whether it is a duplicate. */
+  readonly timestamp: Timestamp;
   /** Siblings with a later stamp must stay: the write is a retry of one that was applied, or the last write wins in its bucket. */
   readonly sparesLater: boolean;
 }
@@ -68,13 +68,13 @@ export interface ArrivingWrite {
 
 /**
  * Returns the writes that the node names, undefined if there are none. `present` is its own filled container before it merges the write, `replaced`
- * are writes as in 1, and `latestStamp` is the latest stamp that it knows.
+ * are writes as in 1, and `latestTimestamp` is the latest stamp that it knows.
  */
 export function findMissedWrites(
   arriving: ArrivingWrite,
   present: Container,
   replaced: DotSet,
-  latestStamp: Stamp,
+  latestTimestamp: Timestamp,
 ): MissedWrites | undefined {
   const version = versionOf(arriving.container, arriving.dot);
   const own = version && ownReceipt(rememberingHeadOf(version), arriving.dot);
@@ -84,11 +84,11 @@ export function findMissedWrites(
     if (replacesValue(arriving, present)) return undefined;
     return { dots: dotSetOf([arriving.dot]), container: present, isAll: true };
   }
-  if (arriving.blind.stamp === NO_STAMP) return undefined;
-  const blind = first === undefined ? arriving.blind : { stamp: headOf(first).stamp, sparesLater: true };
+  if (arriving.blind.timestamp === NO_TIMESTAMP) return undefined;
+  const blind = first === undefined ? arriving.blind : { timestamp: headOf(first).timestamp, sparesLater: true };
   const write = { ...arriving, blind };
   const beside = present.siblings.filter(({ dot }) => !hasDot(write.container.context, dot));
-  const named = beside.filter((one) => isNamed(one, write, present, latestStamp) && !remembers(one.version, own));
+  const named = beside.filter((one) => isNamed(one, write, present, latestTimestamp) && !remembers(one.version, own));
   const dots = addDots(
     replaced,
     named.map(({ dot }) => dot),
@@ -118,18 +118,20 @@ function remembers(version: Uint8Array, own: Receipt | undefined): boolean {
   return own !== undefined && !isCrdtEntry(version) && hasReceipt(rememberingHeadOf(version), own);
 }
 
-function isNamed(sibling: Sibling, write: ArrivingWrite, present: Container, latestStamp: Stamp): boolean {
+function isNamed(sibling: Sibling, write: ArrivingWrite, present: Container, latestTimestamp: Timestamp): boolean {
   const { dot, blind, container } = write;
   // Receipts and removals outlive a deleted value.
   if (outlivesValue(sibling)) return false;
   const version = versionOf(container, dot);
   const isKnown = hasDot(present.context, dot);
-  const { stamp, isOrdered } = headOf(sibling.version);
+  const { timestamp, isOrdered } = headOf(sibling.version);
   if (version === undefined || headOf(version).isDeletion)
-    return (!isKnown && !blind.sparesLater) || (stamp < blind.stamp && blind.stamp <= latestStamp);
+    return (!isKnown && !blind.sparesLater) || (timestamp < blind.timestamp && blind.timestamp <= latestTimestamp);
   // A put over a counter, set or map is refused where that is known.
   if (isCrdtEntry(sibling.version)) return false;
-  return !isOrdered || stamp < blind.stamp || (stamp === blind.stamp && compareDots(sibling.dot, dot) < 0);
+  return (
+    !isOrdered || timestamp < blind.timestamp || (timestamp === blind.timestamp && compareDots(sibling.dot, dot) < 0)
+  );
 }
 
 /**
@@ -148,6 +150,6 @@ export function addMissed(all: MissedWrites | undefined, told: MissedWrites, by:
  * The stamp of the second write. The receipts that it leaves of covered values must not pass for a later delete once the last write wins. So it is
  * earlier than the blind write, even if it covers later ones. If it takes a duplicate back, it is earlier than what replaced the first copy, too.
  */
-export function secondStamp(blind: BlindWrite, takesBack: boolean): Stamp {
-  return takesBack ? NO_STAMP : (Math.max(NO_STAMP, blind.stamp - 1) as Stamp);
+export function secondStamp(blind: BlindWrite, takesBack: boolean): Timestamp {
+  return takesBack ? NO_TIMESTAMP : (Math.max(NO_TIMESTAMP, blind.timestamp - 1) as Timestamp);
 }

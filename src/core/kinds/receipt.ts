@@ -1,6 +1,6 @@
 import { type ByteReader, type ByteWriter, DecodeError } from '../bytes.ts';
 import { type Dot, readDot, writeDot } from '../causality/dot.ts';
-import { NO_STAMP, type Stamp } from '../causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 
 /** Idempotency record: the write with this `Idempotency-Key` was applied. */
 export interface Receipt {
@@ -8,8 +8,8 @@ export interface Receipt {
   /** Hash of the request. */
   readonly digest: number;
   readonly dot: Dot;
-  /** When the coordinator accepted the write. {@link NO_STAMP} if no node knows that any more. */
-  readonly stamp: Stamp;
+  /** When the coordinator accepted the write. {@link NO_TIMESTAMP} if no node knows that any more. */
+  readonly timestamp: Timestamp;
 }
 
 /** Encoded receipts, concatenated. */
@@ -18,9 +18,9 @@ export interface ReceiptBytes {
   readonly bytes: Uint8Array;
 }
 
-export function writeReceipt(out: ByteWriter, { idempotencyKey, digest, dot, stamp }: Receipt): ByteWriter {
+export function writeReceipt(out: ByteWriter, { idempotencyKey, digest, dot, timestamp }: Receipt): ByteWriter {
   writeDot(out.string(idempotencyKey).u32(digest), dot);
-  return out.varint(stamp);
+  return out.varint(timestamp);
 }
 
 export function writeReceipts(out: ByteWriter, receipts: readonly Receipt[] | ReceiptBytes): void {
@@ -30,29 +30,29 @@ export function writeReceipts(out: ByteWriter, receipts: readonly Receipt[] | Re
 }
 
 /** Releases before 0.4.0 have written receipts without stamps. */
-export function readReceipt(source: ByteReader, isStamped = true): Receipt {
+export function readReceipt(source: ByteReader, isTimestamped = true): Receipt {
   return {
     idempotencyKey: source.string(),
     digest: source.u32(),
     dot: readDot(source),
-    stamp: isStamped ? (source.varint() as Stamp) : NO_STAMP,
+    timestamp: isTimestamped ? (source.varint() as Timestamp) : NO_TIMESTAMP,
   };
 }
 
 /** Reads the first `most` receipts, and skips the others. Errors: DecodeError, also if there are none. */
 export function readReceipts(
   source: ByteReader,
-  areStamped = true,
+  areTimestamped = true,
   most = Number.POSITIVE_INFINITY,
 ): readonly Receipt[] {
   const count = source.varint();
   if (count === 0 || count > source.remaining) throw new DecodeError(`${count} receipts`);
   const receipts: Receipt[] = [];
-  while (receipts.length < count && receipts.length < most) receipts.push(readReceipt(source, areStamped));
+  while (receipts.length < count && receipts.length < most) receipts.push(readReceipt(source, areTimestamped));
   for (let left = count - receipts.length; left > 0; left--) {
     source.skipBytes();
     source.u32();
-    source.skipVarints(areStamped ? 4 : 3);
+    source.skipVarints(areTimestamped ? 4 : 3);
   }
   return receipts;
 }

@@ -10,11 +10,11 @@
  *
  * Which receipt is later? Neither dots nor positions in a list can tell: two siblings may both have begun with the same 7 writes, and the one that is
  * joined last would push the other out. So receipts have the stamps of their writes. Those of versions that a release before 0.4.0 has written have
- * none ({@link NO_STAMP}). They count as earlier than all others, in the order in which their siblings list them.
+ * none ({@link NO_TIMESTAMP}). They count as earlier than all others, in the order in which their siblings list them.
  */
 import { compareDots, sameDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
-import { NO_STAMP } from '../causality/stamp.ts';
+import { NO_TIMESTAMP } from '../causality/timestamp.ts';
 import { isPlain } from './encoded-version.ts';
 import type { Receipt } from './receipt.ts';
 import { type RememberingHead, rememberingHeadOf } from './version.ts';
@@ -36,8 +36,8 @@ export function receiptsOf(siblings: readonly Sibling[], seen: readonly Receipt[
   const heads = siblings.map((sibling) => ({ sibling, ...rememberingHeadOf(sibling.version) }));
   const unheld = seen.filter((one) => !heads.some((head) => hasReceipt(head, one)));
   const [first, ...others] = heads;
-  if (first !== undefined && others.length + unheld.length === 0) return stamped(first).slice(0, RECEIPTS_KEPT);
-  return latest([...heads.map(stamped), unheld]);
+  if (first !== undefined && others.length + unheld.length === 0) return timestamped(first).slice(0, RECEIPTS_KEPT);
+  return latest([...heads.map(timestamped), unheld]);
 }
 
 function latest(lists: readonly (readonly Receipt[])[]): readonly Receipt[] {
@@ -53,7 +53,7 @@ function latest(lists: readonly (readonly Receipt[])[]): readonly Receipt[] {
 
 /** Whether later siblings have the receipts of one that goes, as in law 2. Otherwise its receipts must stay without it. */
 export function areRemembered(gone: Remembering, later: readonly Remembering[]): boolean {
-  return stamped(gone).every((receipt) => later.some((one) => hasReceipt(one, receipt) || isPast(receipt, one)));
+  return timestamped(gone).every((receipt) => later.some((one) => hasReceipt(one, receipt) || isPast(receipt, one)));
 }
 
 export const hasReceipt = (
@@ -70,16 +70,16 @@ export function receiptWith(siblings: readonly Sibling[], idempotencyKey: string
 
 /** Whether the sibling has replaced 8 writes that are later. */
 function isPast(receipt: Receipt, one: Remembering): boolean {
-  const others = stamped(one).filter(({ dot }) => !sameDot(dot, one.sibling.dot));
+  const others = timestamped(one).filter(({ dot }) => !sameDot(dot, one.sibling.dot));
   const last = others[RECEIPTS_KEPT - 1];
   return last !== undefined && compareReceipts(last, receipt) >= 0;
 }
 
 /** Fills in the stamp of the version's own receipt. */
-function stamped({ sibling, stamp, receipts }: Remembering): readonly Receipt[] {
-  const isOwn = (one: Receipt): boolean => one.stamp === NO_STAMP && sameDot(one.dot, sibling.dot);
-  return receipts.some(isOwn) ? receipts.map((one) => (isOwn(one) ? { ...one, stamp } : one)) : receipts;
+function timestamped({ sibling, timestamp, receipts }: Remembering): readonly Receipt[] {
+  const isOwn = (one: Receipt): boolean => one.timestamp === NO_TIMESTAMP && sameDot(one.dot, sibling.dot);
+  return receipts.some(isOwn) ? receipts.map((one) => (isOwn(one) ? { ...one, timestamp } : one)) : receipts;
 }
 
 const compareReceipts = (a: Receipt, b: Receipt): number =>
-  a.stamp - b.stamp || (a.stamp === NO_STAMP ? 0 : compareDots(a.dot, b.dot));
+  a.timestamp - b.timestamp || (a.timestamp === NO_TIMESTAMP ? 0 : compareDots(a.dot, b.dot));

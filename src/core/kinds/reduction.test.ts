@@ -3,14 +3,14 @@ import { describe, expect, it } from 'vitest';
 import { anyDot, bytesOf, dot, versionOf } from '../causality/causality-builders.ts';
 import { formatDot } from '../causality/dot.ts';
 import { inOrder, type Sibling } from '../causality/sibling-list.ts';
-import { NO_STAMP, type Stamp, stampAt } from '../causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../causality/timestamp.ts';
 import { encodeEntry } from './crdt/entries.ts';
 import { LAST_WRITE_WINS } from './kind.ts';
 import { receiptWith } from './receipts.ts';
 import { lasting, reduce, visible, withoutEnded } from './reduction.ts';
 import type { Version } from './version.ts';
 
-const stamp = (at: number): Stamp => at as Stamp;
+const timestamp = (at: number): Timestamp => at as Timestamp;
 const sibling = (at: string, more: Partial<Version> = {}): Sibling => ({ dot: dot(at), version: versionOf(at, more) });
 /** Of release 0.1.0: format, stamp in ms, no content type, no metadata. */
 const unordered = (at: string, ms: number): Sibling => ({
@@ -18,7 +18,12 @@ const unordered = (at: string, ms: number): Sibling => ({
   version: Uint8Array.from([1, ms, 0, 0, ...bytesOf(at)]),
 });
 const names = (siblings: readonly Sibling[]): string[] => siblings.map((one) => formatDot(one.dot));
-const receipt = (idempotencyKey: string, at: string) => ({ idempotencyKey, digest: 1, dot: dot(at), stamp: NO_STAMP });
+const receipt = (idempotencyKey: string, at: string) => ({
+  idempotencyKey,
+  digest: 1,
+  dot: dot(at),
+  timestamp: NO_TIMESTAMP,
+});
 
 const anySiblings = fc
   .uniqueArray(fc.record({ dot: anyDot, at: fc.integer({ min: 1, max: 6 }) }), {
@@ -26,7 +31,9 @@ const anySiblings = fc
     minLength: 1,
     maxLength: 6,
   })
-  .map((all) => inOrder(all.map((one) => ({ dot: one.dot, version: versionOf('v', { stamp: stamp(one.at) }) }))));
+  .map((all) =>
+    inOrder(all.map((one) => ({ dot: one.dot, version: versionOf('v', { timestamp: timestamp(one.at) }) }))),
+  );
 
 describe('where the last write wins', () => {
   it('one sibling stays, the same in whatever order they come', () => {
@@ -43,8 +50,8 @@ describe('where the last write wins', () => {
   });
 
   it('a write that has lost is known again for ten minutes, unless a later one knows of it', () => {
-    const lost = sibling('1.1.1', { stamp: stampAt(1), receipts: [receipt('k', '1.1.1')] });
-    const last = sibling('2.1.1', { stamp: stampAt(2) });
+    const lost = sibling('1.1.1', { timestamp: timestampAt(1), receipts: [receipt('k', '1.1.1')] });
+    const last = sibling('2.1.1', { timestamp: timestampAt(2) });
     const both = reduce([lost, last], LAST_WRITE_WINS);
     expect(reduce(both, LAST_WRITE_WINS)).toBe(both);
     expect([receiptWith(both, 'k')?.dot, visible(both, LAST_WRITE_WINS, 3), lasting(both)]).toEqual([
@@ -53,62 +60,62 @@ describe('where the last write wins', () => {
       [last],
     ]);
     expect(withoutEnded(both, LAST_WRITE_WINS, 600_001, () => true).siblings).toEqual([last]);
-    const aware = sibling('3.1.1', { stamp: stampAt(3), receipts: [receipt('k', '1.1.1')] });
+    const aware = sibling('3.1.1', { timestamp: timestampAt(3), receipts: [receipt('k', '1.1.1')] });
     expect(reduce([...both, aware], LAST_WRITE_WINS)).toEqual([aware]);
   });
 
   it('versions whose stamps may contradict causality stay, and the reader still gets one value', () => {
-    const siblings = [unordered('1.1.1', 9), sibling('2.1.1', { stamp: stamp(20_000) }), unordered('3.1.1', 3)];
+    const siblings = [unordered('1.1.1', 9), sibling('2.1.1', { timestamp: timestamp(20_000) }), unordered('3.1.1', 3)];
     expect(names(reduce(siblings, LAST_WRITE_WINS))).toEqual(['1.1.1', '2.1.1', '3.1.1']);
     expect(names(visible(siblings, LAST_WRITE_WINS, 0))).toEqual(['2.1.1']);
   });
 
   it('a later delete hides what is older, and nothing comes back when a later value expires', () => {
-    const [old, gone] = [sibling('1.1.1'), sibling('2.1.1', { stamp: stamp(9999), isDeletion: true })];
+    const [old, gone] = [sibling('1.1.1'), sibling('2.1.1', { timestamp: timestamp(9999), isDeletion: true })];
     expect(visible([old, gone], LAST_WRITE_WINS, 0)).toEqual([]);
-    const brief = sibling('2.1.1', { stamp: stamp(9999), expiresMs: 50 });
+    const brief = sibling('2.1.1', { timestamp: timestamp(9999), expiresMs: 50 });
     expect(names(visible([old, brief], LAST_WRITE_WINS, 49))).toEqual(['2.1.1']);
     expect(visible([old, brief], LAST_WRITE_WINS, 50)).toEqual([]);
   });
 
   it('the versions of that time go on losing after the bucket has changed back, later ones do not', () => {
-    const siblings = [5, 8, 20, 21].map((at) => sibling(`1.1.${at}`, { stamp: stamp(at) }));
-    expect(names(reduce(siblings, stamp(10)))).toEqual(['1.1.8', '1.1.20', '1.1.21']);
-    expect(reduce(siblings, NO_STAMP)).toBe(siblings);
+    const siblings = [5, 8, 20, 21].map((at) => sibling(`1.1.${at}`, { timestamp: timestamp(at) }));
+    expect(names(reduce(siblings, timestamp(10)))).toEqual(['1.1.8', '1.1.20', '1.1.21']);
+    expect(reduce(siblings, NO_TIMESTAMP)).toBe(siblings);
   });
 });
 
 describe('a write that a client has sent twice', () => {
-  const first = sibling('1.1.1', { stamp: stamp(1), receipts: [receipt('k', '1.1.1')] });
-  const again = sibling('2.1.1', { stamp: stamp(5), receipts: [receipt('k', '2.1.1')] });
+  const first = sibling('1.1.1', { timestamp: timestamp(1), receipts: [receipt('k', '1.1.1')] });
+  const again = sibling('2.1.1', { timestamp: timestamp(5), receipts: [receipt('k', '2.1.1')] });
 
   it('is one value in the end, be it that two owners have carried it out', () => {
-    expect(names(reduce([first, again], NO_STAMP))).toEqual(['2.1.1']);
+    expect(names(reduce([first, again], NO_TIMESTAMP))).toEqual(['2.1.1']);
   });
 
   it('does not come back after its delete, from an owner that was away for longer than receipts live', () => {
     const deleted = sibling('3.1.1', {
-      ...{ stamp: stamp(7), isDeletion: true, expiresMs: 600_000, receipts: [receipt('k', '2.1.1')] },
+      ...{ timestamp: timestamp(7), isDeletion: true, expiresMs: 600_000, receipts: [receipt('k', '2.1.1')] },
     });
-    const left = withoutEnded([deleted], NO_STAMP, 9_000_000, () => false).siblings;
-    expect(visible(reduce([first, ...left], NO_STAMP), NO_STAMP, 9_000_000)).toEqual([]);
-    expect(withoutEnded(left, NO_STAMP, 9_000_000, () => true).siblings).toEqual([]);
+    const left = withoutEnded([deleted], NO_TIMESTAMP, 9_000_000, () => false).siblings;
+    expect(visible(reduce([first, ...left], NO_TIMESTAMP), NO_TIMESTAMP, 9_000_000)).toEqual([]);
+    expect(withoutEnded(left, NO_TIMESTAMP, 9_000_000, () => true).siblings).toEqual([]);
   });
 
   it('does not come back beside a later write that has replaced it', () => {
-    const later = sibling('3.1.1', { stamp: stamp(7), receipts: [receipt('k', '1.1.1')] });
-    expect(names(reduce([again, later], NO_STAMP))).toEqual(['3.1.1']);
-    const other = sibling('3.1.2', { stamp: stamp(7), receipts: [receipt('other', '1.1.1')] });
-    expect(names(reduce([again, other], NO_STAMP))).toEqual(['2.1.1', '3.1.2']);
+    const later = sibling('3.1.1', { timestamp: timestamp(7), receipts: [receipt('k', '1.1.1')] });
+    expect(names(reduce([again, later], NO_TIMESTAMP))).toEqual(['3.1.1']);
+    const other = sibling('3.1.2', { timestamp: timestamp(7), receipts: [receipt('other', '1.1.1')] });
+    expect(names(reduce([again, other], NO_TIMESTAMP))).toEqual(['2.1.1', '3.1.2']);
   });
 });
 
 describe('siblings of several kinds', () => {
-  const value = sibling('1.1.1', { stamp: stamp(1), expiresMs: 100 });
+  const value = sibling('1.1.1', { timestamp: timestamp(1), expiresMs: 100 });
   const member = encodeEntry(
     'set',
     { kind: 'member', field: '', member: 'm' },
-    { stamp: stamp(9), expiresMs: undefined, sinceMs: undefined },
+    { timestamp: timestamp(9), expiresMs: undefined, sinceMs: undefined },
   );
   const part: Sibling = { dot: dot('2.1.1'), version: member };
 
@@ -120,17 +127,19 @@ describe('siblings of several kinds', () => {
       ['2.1.1'],
     ]);
     expect(lasting(both)).toEqual([part]);
-    expect(withoutEnded(both, NO_STAMP, 100, () => true)).toEqual({ siblings: [part], waitsSinceMs: undefined });
+    expect(withoutEnded(both, NO_TIMESTAMP, 100, () => true)).toEqual({ siblings: [part], waitsSinceMs: undefined });
   });
 
   it('lose to what was agreed on, but for parts', () => {
-    const [linearizable, earlier] = [7, 6].map((at) => sibling(`3.1.${at}`, { stamp: stamp(at), written: stamp(at) }));
-    const later = sibling('4.1.1', { stamp: stamp(8) });
+    const [linearizable, earlier] = [7, 6].map((at) =>
+      sibling(`3.1.${at}`, { timestamp: timestamp(at), written: timestamp(at) }),
+    );
+    const later = sibling('4.1.1', { timestamp: timestamp(8) });
     expect(
       names(
         reduce(
           [value, part, earlier, linearizable, later].flatMap((one) => one ?? []),
-          NO_STAMP,
+          NO_TIMESTAMP,
         ),
       ),
     ).toEqual(['2.1.1', '3.1.7']);
@@ -139,15 +148,15 @@ describe('siblings of several kinds', () => {
 
 describe('what is over', () => {
   const never = () => false;
-  const brief = sibling('1.1.1', { stamp: stamp(5), expiresMs: 100 });
-  const lastingOne = sibling('1.1.2', { stamp: stamp(4) });
+  const brief = sibling('1.1.1', { timestamp: timestamp(5), expiresMs: 100 });
+  const lastingOne = sibling('1.1.2', { timestamp: timestamp(4) });
 
   it('is dropped at its time, and not before', () => {
-    expect(withoutEnded([brief, lastingOne], NO_STAMP, 99, never)).toEqual({
+    expect(withoutEnded([brief, lastingOne], NO_TIMESTAMP, 99, never)).toEqual({
       siblings: [brief, lastingOne],
       waitsSinceMs: undefined,
     });
-    expect(withoutEnded([brief, lastingOne], NO_STAMP, 100, never)).toEqual({
+    expect(withoutEnded([brief, lastingOne], NO_TIMESTAMP, 100, never)).toEqual({
       siblings: [lastingOne],
       waitsSinceMs: undefined,
     });
@@ -163,14 +172,14 @@ describe('what is over', () => {
   });
 
   it('is dropped at once if it has no stamp, like the delete that takes a duplicate back', () => {
-    const removed = sibling('1.1.3', { stamp: NO_STAMP, isDeletion: true });
-    for (const until of [NO_STAMP, LAST_WRITE_WINS])
+    const removed = sibling('1.1.3', { timestamp: NO_TIMESTAMP, isDeletion: true });
+    for (const until of [NO_TIMESTAMP, LAST_WRITE_WINS])
       expect(withoutEnded([removed, lastingOne], until, 130, never)).toEqual({ siblings: [lastingOne] });
   });
 
   it('stays as long as it hides an older value that only a later write may remove', () => {
     const old = unordered('1.1.1', 1);
-    const removed = sibling('2.1.1', { stamp: stamp(9999), isDeletion: true });
+    const removed = sibling('2.1.1', { timestamp: timestamp(9999), isDeletion: true });
     const { siblings, waitsSinceMs } = withoutEnded([old, removed], LAST_WRITE_WINS, 0, () => true);
     expect([visible(siblings, LAST_WRITE_WINS, 0), waitsSinceMs]).toEqual([[], undefined]);
     const expired = withoutEnded([old, { ...brief, ...removed }], LAST_WRITE_WINS, 100, () => true);
@@ -178,7 +187,7 @@ describe('what is over', () => {
   });
 
   it('does not count when owners compare their contents', () => {
-    const removed = sibling('1.1.3', { stamp: stamp(9), isDeletion: true });
+    const removed = sibling('1.1.3', { timestamp: timestamp(9), isDeletion: true });
     expect(lasting([brief, lastingOne, removed])).toEqual([lastingOne]);
     expect(lasting([brief])).toEqual([]);
   });

@@ -20,7 +20,7 @@ import {
   type Sibling,
   type Siblings,
 } from '../causality/sibling-list.ts';
-import { NO_STAMP, type Stamp, stampMs } from '../causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../causality/timestamp.ts';
 import { crdtKind, onlyReceiptsExpire } from './crdt/crdt-kind.ts';
 import { expiryIn, isDelete, isLasting, isLinearizable, mayEnd, mayExpire } from './encoded-version.ts';
 import { crdtEntriesIn, valuesIn } from './figures.ts';
@@ -30,14 +30,14 @@ import { valueKind } from './value.ts';
 import { headOf } from './version.ts';
 
 /** Drops siblings that lose to another one. */
-export function reduce(siblings: Siblings, until: Stamp): Siblings {
+export function reduce(siblings: Siblings, until: Timestamp): Siblings {
   if (siblings.length < 2) return siblings;
   const kept = joined(byKind(siblings).map(([kind, own]) => kind.reduce(own, until)));
   return areSame(siblings, kept) ? siblings : kept;
 }
 
 /** The siblings that a read shows at `nowMs`. */
-export function visible(siblings: Siblings, until: Stamp, nowMs: number): Siblings {
+export function visible(siblings: Siblings, until: Timestamp, nowMs: number): Siblings {
   if (areLasting(siblings)) return siblings;
   return joined(byKind(siblings).map(([kind, own]) => kind.visible(own, until, nowMs)));
 }
@@ -49,7 +49,7 @@ export function lasting(siblings: Siblings): Siblings {
 }
 
 /** Drops siblings that have ended, unless they are still needed. */
-export function withoutEnded(siblings: Siblings, until: Stamp, nowMs: number, isStable: IsStable): Remaining {
+export function withoutEnded(siblings: Siblings, until: Timestamp, nowMs: number, isStable: IsStable): Remaining {
   const all = byKind(siblings).map(([kind, own]) => kind.withoutEnded(own, until, nowMs, isStable));
   const sinceMs = Math.min(...all.map(({ waitsSinceMs = Number.POSITIVE_INFINITY }) => waitsSinceMs));
   const waitsSinceMs = Number.isFinite(sinceMs) ? sinceMs : undefined;
@@ -57,14 +57,14 @@ export function withoutEnded(siblings: Siblings, until: Stamp, nowMs: number, is
 }
 
 /** Whether the sibling keeps older ones from being shown, and will end without a write that covers it. */
-export function isGuard(sibling: Sibling, until: Stamp): boolean {
+export function isGuard(sibling: Sibling, until: Timestamp): boolean {
   return mayEnd(sibling.version) && byKind([sibling]).some(([kind]) => kind.isGuard(sibling, until));
 }
 
 /** The earliest time at which a sibling may be dropped that can end without a write that covers it. A set may have thousands that expire. */
 export function dueMsOf({ version }: Sibling): number | undefined {
   if (mayExpire(version)) return expiryIn(version);
-  return isDelete(version) ? stampMs(headOf(version).stamp) + SETTLED_MS : undefined;
+  return isDelete(version) ? timestampMs(headOf(version).timestamp) + SETTLED_MS : undefined;
 }
 
 /** Older writes are rarely in flight for longer than this. */
@@ -105,6 +105,6 @@ export function lastingDifference(before: Siblings, after: Siblings, changed: Di
 const areIndependent = (siblings: Siblings): boolean => areLasting(siblings) || onlyReceiptsExpire(siblings);
 
 /** The greatest stamp among the siblings. */
-export function lastStamp(siblings: readonly Sibling[]): Stamp {
-  return siblings.reduce((last, { version }) => Math.max(last, headOf(version).stamp) as Stamp, NO_STAMP);
+export function lastTimestamp(siblings: readonly Sibling[]): Timestamp {
+  return siblings.reduce((last, { version }) => Math.max(last, headOf(version).timestamp) as Timestamp, NO_TIMESTAMP);
 }

@@ -1,6 +1,6 @@
 import { compareDots } from '../causality/dot.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
-import { NO_STAMP, type Stamp, stampAt, stampMs } from '../causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampAt, timestampMs } from '../causality/timestamp.ts';
 import { type IsStable, type Kind, LAST_WRITE_WINS, type Remaining } from './kind.ts';
 import { areRemembered, hasReceipt, RECEIPTS_MS } from './receipts.ts';
 import {
@@ -27,7 +27,7 @@ type RememberingCandidate = Candidate & RememberingHead;
  * Drops siblings that lose to a later one: because the last write wins, or because the later one has seen another copy of the same write, which a
  * client had retried (H31).
  */
-function reduce(siblings: Siblings, until: Stamp): Siblings {
+function reduce(siblings: Siblings, until: Timestamp): Siblings {
   if (siblings.length < 2) return siblings;
   const all = siblings.map((sibling) => ({ sibling, ...rememberingHeadOf(sibling.version) }));
   return all.flatMap((one) => {
@@ -38,15 +38,17 @@ function reduce(siblings: Siblings, until: Stamp): Siblings {
 
 /** Keeps the receipts of a write that has lost, unless later versions have them. Otherwise a retry would win as a new write. */
 function lostTrace(lost: RememberingCandidate, later: readonly RememberingCandidate[]): Siblings {
-  const { sibling, stamp, isDeletion } = lost;
+  const { sibling, timestamp, isDeletion } = lost;
   if (areRemembered(lost, later)) return [];
-  return [isDeletion ? sibling : { ...sibling, version: traceOf(sibling.version, stampMs(stamp) + RECEIPTS_MS) }];
+  return [
+    isDeletion ? sibling : { ...sibling, version: traceOf(sibling.version, timestampMs(timestamp) + RECEIPTS_MS) },
+  ];
 }
 
 /** At most one sibling if the last write wins. */
-function visible(siblings: Siblings, until: Stamp, nowMs: number): Siblings {
+function visible(siblings: Siblings, until: Timestamp, nowMs: number): Siblings {
   const kept = reduce(siblings, until).map(candidate);
-  const last = until === LAST_WRITE_WINS ? kept.toSorted(compareStamps).slice(-1) : kept;
+  const last = until === LAST_WRITE_WINS ? kept.toSorted(compareTimestamps).slice(-1) : kept;
   return last.filter((one) => !one.isDeletion && !isExpired(one, nowMs)).map(({ sibling }) => sibling);
 }
 
@@ -55,27 +57,27 @@ function lasting(siblings: Siblings): Siblings {
   const all = siblings.map(candidate).filter((one) => one.expiresMs === undefined && !one.isDeletion);
   const last = all
     .filter(({ isOrdered }) => isOrdered)
-    .toSorted(compareStamps)
+    .toSorted(compareTimestamps)
     .at(-1);
   return all.filter((one) => one === last || !one.isOrdered).map(({ sibling }) => sibling);
 }
 
-function isGuard({ version }: Sibling, until: Stamp): boolean {
-  return until !== NO_STAMP && headOf(version).stamp <= until;
+function isGuard({ version }: Sibling, until: Timestamp): boolean {
+  return until !== NO_TIMESTAMP && headOf(version).timestamp <= until;
 }
 
 function candidate(sibling: Sibling): Candidate {
   return { sibling, ...headOf(sibling.version) };
 }
 
-function isReplaced(one: RememberingCandidate, other: RememberingCandidate, until: Stamp): boolean {
-  if (!one.isOrdered || !other.isOrdered || compareStamps(one, other) >= 0) return false;
+function isReplaced(one: RememberingCandidate, other: RememberingCandidate, until: Timestamp): boolean {
+  if (!one.isOrdered || !other.isOrdered || compareTimestamps(one, other) >= 0) return false;
   const own = ownReceipt(one, one.sibling.dot);
-  return other.stamp <= until || (own !== undefined && hasReceipt(other, own));
+  return other.timestamp <= until || (own !== undefined && hasReceipt(other, own));
 }
 
-function compareStamps(a: Candidate, b: Candidate): number {
-  return a.stamp - b.stamp || compareDots(a.sibling.dot, b.sibling.dot);
+function compareTimestamps(a: Candidate, b: Candidate): number {
+  return a.timestamp - b.timestamp || compareDots(a.sibling.dot, b.sibling.dot);
 }
 
 /**
@@ -84,9 +86,10 @@ function compareStamps(a: Candidate, b: Candidate): number {
  * - If the last write wins, a trace of the value or delete stays until no older write can arrive (`isStable`), which would pass for the last one.
  * - A trace that hides an older version stays as long as that. If the older version has no order, only a write that covers both ends this.
  */
-function withoutEnded(siblings: Siblings, until: Stamp, nowMs: number, isStable: IsStable): Remaining {
+function withoutEnded(siblings: Siblings, until: Timestamp, nowMs: number, isStable: IsStable): Remaining {
   let waitsSinceMs: number | undefined;
-  const all = until === LAST_WRITE_WINS && siblings.length > 1 ? siblings.map(candidate).toSorted(compareStamps) : [];
+  const all =
+    until === LAST_WRITE_WINS && siblings.length > 1 ? siblings.map(candidate).toSorted(compareTimestamps) : [];
   const hiding = all.at(-1)?.sibling;
   const willBeAlone = all.slice(0, -1).every(({ isOrdered }) => isOrdered);
   const kept = siblings.flatMap((sibling) => {
@@ -97,7 +100,7 @@ function withoutEnded(siblings: Siblings, until: Stamp, nowMs: number, isStable:
       return [{ ...sibling, version: traceOf(sibling.version, head.expiresMs + RECEIPTS_MS) }];
     if (sibling !== hiding && isNeedless(head, until, isStable)) return [];
     if (sibling !== hiding || willBeAlone) {
-      waitsSinceMs = Math.min(waitsSinceMs ?? nowMs, head.expiresMs ?? stampMs(head.stamp));
+      waitsSinceMs = Math.min(waitsSinceMs ?? nowMs, head.expiresMs ?? timestampMs(head.timestamp));
     }
     return [head.isDeletion ? sibling : { ...sibling, version: traceOf(sibling.version) }];
   });
@@ -105,11 +108,15 @@ function withoutEnded(siblings: Siblings, until: Stamp, nowMs: number, isStable:
 }
 
 /** Whether no write can arrive any more that an ended version would suppress. */
-function isNeedless({ stamp, expiresMs, receipts }: RememberingHead, until: Stamp, isStable: IsStable): boolean {
-  if (expiresMs !== undefined && receipts.length > 0) return isStable(stampAt(expiresMs));
+function isNeedless(
+  { timestamp, expiresMs, receipts }: RememberingHead,
+  until: Timestamp,
+  isStable: IsStable,
+): boolean {
+  if (expiresMs !== undefined && receipts.length > 0) return isStable(timestampAt(expiresMs));
   // The delete that takes a duplicate back: no write is older.
-  if (stamp === NO_STAMP) return true;
-  return stamp > until || isStable(stamp);
+  if (timestamp === NO_TIMESTAMP) return true;
+  return timestamp > until || isStable(timestamp);
 }
 
 function traceOf(version: Uint8Array, expiresMs = headOf(version).expiresMs): Uint8Array {

@@ -2,14 +2,14 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { DecodeError } from '../bytes.ts';
 import { anyDot, damaged, versionOf } from '../causality/causality-builders.ts';
-import type { Stamp } from '../causality/stamp.ts';
+import type { Timestamp } from '../causality/timestamp.ts';
 import { expiryIn, isReceiptPage, mayExpire } from './encoded-version.ts';
 import type { Receipt } from './receipt.ts';
 import { CRDT_TYPES, decodeVersion, encodeVersion, type Version } from './version.ts';
 
-const anyStamp = fc.maxSafeNat().map((stamp) => stamp as Stamp);
+const anyTimestamp = fc.maxSafeNat().map((timestamp) => timestamp as Timestamp);
 const anyReceipt: fc.Arbitrary<Receipt> = fc.record({
-  ...{ idempotencyKey: fc.string(), digest: fc.nat(), dot: anyDot, stamp: anyStamp },
+  ...{ idempotencyKey: fc.string(), digest: fc.nat(), dot: anyDot, timestamp: anyTimestamp },
 });
 
 const anyVersion: fc.Arbitrary<Version> = fc
@@ -17,8 +17,8 @@ const anyVersion: fc.Arbitrary<Version> = fc
     value: fc.uint8Array({ maxLength: 300, size: 'max' }),
     contentType: fc.string(),
     meta: fc.array(fc.tuple(fc.string(), fc.string({ unit: 'grapheme' })), { maxLength: 4 }),
-    stamp: anyStamp,
-    written: fc.option(anyStamp, { nil: undefined }),
+    timestamp: anyTimestamp,
+    written: fc.option(anyTimestamp, { nil: undefined }),
     isOrdered: fc.constant(true),
     expiresMs: fc.option(fc.maxSafeNat(), { nil: undefined }),
     isDeletion: fc.boolean(),

@@ -1,14 +1,14 @@
 import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
-import { NO_STAMP, type Stamp, stampAt } from '../causality/stamp.ts';
-import { withStamps } from './earlier-receipts.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../causality/timestamp.ts';
+import { withTimestamps } from './earlier-receipts.ts';
 import {
   EXPIRES,
   FLAGS_ALL,
   FORMAT,
   FORMAT_1,
   HAS_RECEIPTS,
-  HAS_STAMPS,
+  HAS_TIMESTAMPS,
   IS_CRDT_ENTRY,
   IS_DELETION,
   IS_LINEARIZABLE,
@@ -29,9 +29,9 @@ const CRDT_TAGS: readonly CrdtTag[] = ['receipts', ...CRDT_TYPES];
 /** The fields by which replicas drop versions on their own. Everything else in a version matters to clients only. */
 export interface VersionHead {
   /** When the coordinator accepted the write. In linearizable buckets: the ballot under which the version was agreed on. */
-  readonly stamp: Stamp;
+  readonly timestamp: Timestamp;
   /** When the coordinator accepted the client's write, in linearizable buckets. Undefined in all others. */
-  readonly written?: Stamp | undefined;
+  readonly written?: Timestamp | undefined;
   /** False in versions of release 0.1.0: their stamps are wall time, which may contradict causality. */
   readonly isOrdered: boolean;
   /** From this time on, in ms since 1970, the version is not shown and may be dropped. Undefined: never. */
@@ -81,16 +81,27 @@ export type NewVersion = Omit<Version, 'isOrdered' | 'crdtTag' | 'receipts' | 'r
 
 /** Encodes in the newest format. An encoded version is never empty. */
 export function encodeVersion(version: NewVersion): Uint8Array {
-  const { stamp, written, expiresMs, isDeletion, crdtTag, receipts, roundSize = 1, contentType, meta, value } = version;
+  const {
+    timestamp,
+    written,
+    expiresMs,
+    isDeletion,
+    crdtTag,
+    receipts,
+    roundSize = 1,
+    contentType,
+    meta,
+    value,
+  } = version;
   const out = scratch.reset().u8(FORMAT);
   out.u8(
     (expiresMs === undefined ? 0 : EXPIRES) |
       (isDeletion ? IS_DELETION : 0) |
-      (receipts.length === 0 ? 0 : HAS_RECEIPTS | HAS_STAMPS) |
+      (receipts.length === 0 ? 0 : HAS_RECEIPTS | HAS_TIMESTAMPS) |
       (crdtTag === undefined ? 0 : IS_CRDT_ENTRY) |
       (written === undefined ? 0 : IS_LINEARIZABLE),
   );
-  out.varint(stamp);
+  out.varint(timestamp);
   if (written !== undefined) out.varint(written);
   if (expiresMs !== undefined) out.varint(expiresMs);
   if (receipts.length > 0) writeReceipts(written === undefined ? out : out.varint(roundSize), receipts);
@@ -108,9 +119,9 @@ export function decodeVersion(bytes: Uint8Array, receiptsMost = Number.POSITIVE_
   const count = source.varint();
   if (count > source.remaining) throw new DecodeError('more metadata than bytes');
   const meta = count === 0 ? NO_META : Array.from({ length: count }, () => [source.string(), source.string()] as const);
-  const { stamp, written, isOrdered, expiresMs, isDeletion, crdtTag, receipts, roundSize } = head;
+  const { timestamp, written, isOrdered, expiresMs, isDeletion, crdtTag, receipts, roundSize } = head;
   return {
-    stamp,
+    timestamp,
     written,
     isOrdered,
     expiresMs,
@@ -171,25 +182,27 @@ export function ownReceipt({ receipts }: Pick<RememberingHead, 'receipts'>, dot:
 function readHead(source: ByteReader, receiptsMost = Number.POSITIVE_INFINITY): RememberingHead {
   const format = source.u8();
   if (format === FORMAT_1) {
-    const stamp = stampAt(source.varint());
-    return { ...UNKNOWN_HEAD, stamp };
+    const timestamp = timestampAt(source.varint());
+    return { ...UNKNOWN_HEAD, timestamp };
   }
   if (format !== FORMAT) throw new DecodeError(`version format ${format}`);
   const flags = source.u8();
-  if (flags > FLAGS_ALL || (flags & (HAS_RECEIPTS | HAS_STAMPS)) === HAS_STAMPS)
+  if (flags > FLAGS_ALL || (flags & (HAS_RECEIPTS | HAS_TIMESTAMPS)) === HAS_TIMESTAMPS)
     throw new DecodeError(`a version with the flags ${flags}`);
-  const stamp = source.varint() as Stamp;
-  const written = (flags & IS_LINEARIZABLE) === 0 ? undefined : (source.varint() as Stamp);
+  const timestamp = source.varint() as Timestamp;
+  const written = (flags & IS_LINEARIZABLE) === 0 ? undefined : (source.varint() as Timestamp);
   const expiresMs = (flags & EXPIRES) === 0 ? undefined : source.varint();
   const hasReceipts = (flags & HAS_RECEIPTS) !== 0;
-  const areStamped = (flags & HAS_STAMPS) !== 0;
-  const isOfBefore050 = written !== undefined && hasReceipts && !areStamped && receiptsMost > 0;
-  let roundSize = written !== undefined && areStamped ? source.varint() : 1;
-  let receipts = hasReceipts ? readReceipts(source, areStamped, isOfBefore050 ? undefined : receiptsMost) : NO_RECEIPTS;
-  if (isOfBefore050) ({ receipts, roundSize } = withStamps(receipts, written, receiptsMost));
+  const areTimestamped = (flags & HAS_TIMESTAMPS) !== 0;
+  const isOfBefore050 = written !== undefined && hasReceipts && !areTimestamped && receiptsMost > 0;
+  let roundSize = written !== undefined && areTimestamped ? source.varint() : 1;
+  let receipts = hasReceipts
+    ? readReceipts(source, areTimestamped, isOfBefore050 ? undefined : receiptsMost)
+    : NO_RECEIPTS;
+  if (isOfBefore050) ({ receipts, roundSize } = withTimestamps(receipts, written, receiptsMost));
   const crdtTag = (flags & IS_CRDT_ENTRY) === 0 ? undefined : readCrdtTag(source);
   const isDeletion = (flags & IS_DELETION) !== 0;
-  return { stamp, written, isOrdered: true, expiresMs, isDeletion, crdtTag, receipts, roundSize };
+  return { timestamp, written, isOrdered: true, expiresMs, isDeletion, crdtTag, receipts, roundSize };
 }
 
 function readCrdtTag(source: ByteReader): CrdtTag {
@@ -202,7 +215,7 @@ function readCrdtTag(source: ByteReader): CrdtTag {
 const NO_META: Version['meta'] = [];
 const NO_RECEIPTS: readonly Receipt[] = [];
 const UNKNOWN_HEAD: RememberingHead = {
-  stamp: NO_STAMP,
+  timestamp: NO_TIMESTAMP,
   written: undefined,
   isOrdered: false,
   expiresMs: undefined,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { NO_STAMP, type Stamp, stampAt } from '../causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../causality/timestamp.ts';
 import {
   acceptNack,
   floorAfterDrop,
@@ -12,7 +12,7 @@ import { NO_BALLOT, nextBallot } from './ballot.ts';
 import { ballot, put, remove, versionBy } from './paxos-builders.ts';
 
 const accepted = versionBy(put('v'), ballot(5));
-const acceptor = { promised: ballot(8), accepted, floor: NO_STAMP };
+const acceptor = { promised: ballot(8), accepted, floor: NO_TIMESTAMP };
 
 describe('an owner', () => {
   it('promises only later ballots than it has promised or accepted', () => {
@@ -42,13 +42,13 @@ describe('an owner', () => {
 
   it('keeps the promise and the fence of a version that goes', () => {
     expect(floorAfterDrop(accepted)).toBe(6);
-    expect(floorAfterDrop(versionBy(put('v'), ballot(5), undefined, 1))).toBe(stampAt(1));
+    expect(floorAfterDrop(versionBy(put('v'), ballot(5), undefined, 1))).toBe(timestampAt(1));
   });
 
   it('gives neither up to its floor: there may be late messages from before what it has forgotten', () => {
-    const forgetful = { promised: NO_BALLOT, accepted: undefined, floor: 9 as Stamp };
-    expect(prepareNack(forgetful, ballot(9))?.stamp).toBe(9);
-    expect(acceptNack(forgetful, ballot(9))?.stamp).toBe(9);
+    const forgetful = { promised: NO_BALLOT, accepted: undefined, floor: 9 as Timestamp };
+    expect(prepareNack(forgetful, ballot(9))?.timestamp).toBe(9);
+    expect(acceptNack(forgetful, ballot(9))?.timestamp).toBe(9);
     expect(acceptNack(forgetful, ballot(10))).toBeUndefined();
   });
 
@@ -58,8 +58,8 @@ describe('an owner', () => {
   });
 
   it('has a floor behind all clocks once it has lost its data', () => {
-    expect(floorAfterLoss(stampAt(5000), 1000)).toBe(stampAt(7000));
-    expect(floorAfterLoss(stampAt(1000), 5000)).toBe(stampAt(7000));
+    expect(floorAfterLoss(timestampAt(5000), 1000)).toBe(timestampAt(7000));
+    expect(floorAfterLoss(timestampAt(1000), 5000)).toBe(timestampAt(7000));
   });
 });
 

@@ -1,7 +1,7 @@
 import { sameDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
-import { NO_STAMP, type Stamp, stampAt, stampMs } from '../causality/stamp.ts';
-import { isLinearizable, writtenStampOf } from '../kinds/encoded-version.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampAt, timestampMs } from '../causality/timestamp.ts';
+import { isLinearizable, writtenTimestampOf } from '../kinds/encoded-version.ts';
 import { isAbsent } from '../kinds/linearizable.ts';
 import { type Ballot, ballotAt, ballotOf, compareBallots, maxBallot, NO_BALLOT, nextBallot } from './ballot.ts';
 
@@ -16,13 +16,13 @@ export interface PromiseReply {
 /** The state of a Paxos acceptor: it decides whether an owner promises a ballot, and accepts a version. */
 export interface AcceptorState extends PromiseReply {
   /** Ballots up to this stamp are refused. It stands for all that the owner has forgotten. */
-  readonly floor: Stamp;
+  readonly floor: Timestamp;
 }
 
 /** Phase 1: the ballot that forbids a promise, undefined if there is none. After the promise, the owner accepts no version of an earlier ballot. */
 export function prepareNack(acceptor: AcceptorState, ballot: Ballot): Ballot | undefined {
   const highest = highestBallot(acceptor);
-  return compareBallots(ballot, highest) > 0 && ballot.stamp > acceptor.floor ? undefined : highest;
+  return compareBallots(ballot, highest) > 0 && ballot.timestamp > acceptor.floor ? undefined : highest;
 }
 
 /**
@@ -34,17 +34,17 @@ export function acceptNack(acceptor: AcceptorState, ballot: Ballot): Ballot | un
   const isAccepted = accepted !== undefined && compareBallots(ballot, ballotOf(accepted)) === 0;
   const isAllowed =
     compareBallots(ballot, promised) >= 0 && (isAccepted || compareBallots(ballot, nextBallot(accepted)) >= 0);
-  return isAllowed && ballot.stamp > floor ? undefined : highestBallot(acceptor);
+  return isAllowed && ballot.timestamp > floor ? undefined : highestBallot(acceptor);
 }
 
 /**
- * The owner's floor after it has dropped this version without a successor. No later write has a lower stamp or fencing token. {@link NO_STAMP} if the
+ * The owner's floor after it has dropped this version without a successor. No later write has a lower stamp or fencing token. {@link NO_TIMESTAMP} if the
  * version was not agreed on.
  */
-export function floorAfterDrop({ dot, version }: Sibling): Stamp {
-  if (!isLinearizable(version)) return NO_STAMP;
-  const { stamp } = nextBallot({ dot, version });
-  return Math.max(stamp, writtenStampOf(version)) as Stamp;
+export function floorAfterDrop({ dot, version }: Sibling): Timestamp {
+  if (!isLinearizable(version)) return NO_TIMESTAMP;
+  const { timestamp } = nextBallot({ dot, version });
+  return Math.max(timestamp, writtenTimestampOf(version)) as Timestamp;
 }
 
 /** The promise that must be remembered beside the accepted version. */
@@ -56,8 +56,8 @@ export function remainingPromise(promised: Ballot, accepted: Sibling): Ballot {
  * The floor of an owner that has lost its data and fetched it again. All that it may have promised is earlier than the hybrid logical clocks of the
  * other owners, and these differ by less than this margin from its own.
  */
-export const floorAfterLoss = (last: Stamp, nowMs: number): Stamp =>
-  stampAt(Math.max(stampMs(last), nowMs) + CLOCK_SKEW_MS_MAX);
+export const floorAfterLoss = (last: Timestamp, nowMs: number): Timestamp =>
+  timestampAt(Math.max(timestampMs(last), nowMs) + CLOCK_SKEW_MS_MAX);
 
 /** The maximum clock skew between two nodes. */
 export const CLOCK_SKEW_MS_MAX = 2000;

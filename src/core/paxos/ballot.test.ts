@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
 import { ByteReader, ByteWriter } from '../bytes.ts';
-import type { Stamp } from '../causality/stamp.ts';
+import type { Timestamp } from '../causality/timestamp.ts';
 import { ballotAt, compareBallots, NO_BALLOT, readBallot, writeBallot } from './ballot.ts';
 import { ballot } from './paxos-builders.ts';
 
 it('travels between nodes, also where it stands for all ballots up to a stamp', () => {
-  for (const one of [NO_BALLOT, ballotAt(7 as Stamp), ballot(7, 3)]) {
+  for (const one of [NO_BALLOT, ballotAt(7 as Timestamp), ballot(7, 3)]) {
     const out = new ByteWriter();
     writeBallot(out, one);
     expect(readBallot(new ByteReader(out.view()))).toEqual(one);
@@ -13,6 +13,6 @@ it('travels between nodes, also where it stands for all ballots up to a stamp', 
 });
 
 it('is ordered by stamp, then by actor', () => {
-  const inOrder = [NO_BALLOT, ballotAt(7 as Stamp), ballot(7, 1), ballot(7, 2), ballot(8, 1)];
+  const inOrder = [NO_BALLOT, ballotAt(7 as Timestamp), ballot(7, 1), ballot(7, 2), ballot(8, 1)];
   expect(inOrder.toReversed().toSorted(compareBallots)).toEqual(inOrder);
 });

@@ -1,7 +1,7 @@
 import type { ByteReader, ByteWriter } from '../bytes.ts';
 import { type Actor, readActor, writeActor } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
-import { NO_STAMP, type Stamp } from '../causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import { ballotTimestampOf } from '../kinds/encoded-version.ts';
 
 /**
@@ -12,14 +12,14 @@ import { ballotTimestampOf } from '../kinds/encoded-version.ts';
  * last write wins, and repairs copy versions without knowing of ballots.
  */
 export interface Ballot {
-  readonly stamp: Stamp;
+  readonly timestamp: Timestamp;
   readonly actor: Actor;
 }
 
 /** Earlier than all others. */
-export const NO_BALLOT: Ballot = { stamp: NO_STAMP, actor: 0 as Actor };
+export const NO_BALLOT: Ballot = { timestamp: NO_TIMESTAMP, actor: 0 as Actor };
 
-export const compareBallots = (a: Ballot, b: Ballot): number => a.stamp - b.stamp || a.actor - b.actor;
+export const compareBallots = (a: Ballot, b: Ballot): number => a.timestamp - b.timestamp || a.actor - b.actor;
 
 export const maxBallot = (a: Ballot, b: Ballot): Ballot => (compareBallots(a, b) < 0 ? b : a);
 
@@ -28,7 +28,9 @@ export const isNack = (answer: object): answer is Ballot => 'stamp' in answer;
 
 /** The ballot under which the version was proposed. */
 export function ballotOf(version: Sibling | undefined): Ballot {
-  return version === undefined ? NO_BALLOT : { stamp: ballotTimestampOf(version.version), actor: version.dot.actor };
+  return version === undefined
+    ? NO_BALLOT
+    : { timestamp: ballotTimestampOf(version.version), actor: version.dot.actor };
 }
 
 /**
@@ -36,16 +38,16 @@ export function ballotOf(version: Sibling | undefined): Ballot {
  * one immediately.
  */
 export function nextBallot(version: Sibling | undefined): Ballot {
-  const { stamp, actor } = ballotOf(version);
-  return version === undefined ? NO_BALLOT : { stamp: (stamp + 1) as Stamp, actor };
+  const { timestamp, actor } = ballotOf(version);
+  return version === undefined ? NO_BALLOT : { timestamp: (timestamp + 1) as Timestamp, actor };
 }
 
 /** The ballot that stands for all up to a stamp. */
-export const ballotAt = (stamp: Stamp): Ballot => ({ ...NO_BALLOT, stamp });
+export const ballotAt = (timestamp: Timestamp): Ballot => ({ ...NO_BALLOT, timestamp });
 
-export function writeBallot(out: ByteWriter, { stamp, actor }: Ballot): void {
-  out.varint(stamp);
-  if (stamp === NO_STAMP) return;
+export function writeBallot(out: ByteWriter, { timestamp, actor }: Ballot): void {
+  out.varint(timestamp);
+  if (timestamp === NO_TIMESTAMP) return;
   const hasActor = actor !== NO_BALLOT.actor;
   out.u8(hasActor ? 1 : 0);
   if (hasActor) writeActor(out, actor);
@@ -53,7 +55,7 @@ export function writeBallot(out: ByteWriter, { stamp, actor }: Ballot): void {
 
 /** Errors: DecodeError. */
 export function readBallot(source: ByteReader): Ballot {
-  const stamp = source.varint() as Stamp;
-  if (stamp === NO_STAMP) return NO_BALLOT;
-  return source.u8() === 0 ? ballotAt(stamp) : { stamp, actor: readActor(source) };
+  const timestamp = source.varint() as Timestamp;
+  if (timestamp === NO_TIMESTAMP) return NO_BALLOT;
+  return source.u8() === 0 ? ballotAt(timestamp) : { timestamp, actor: readActor(source) };
 }

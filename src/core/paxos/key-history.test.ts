@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Sibling } from '../causality/sibling-list.ts';
-import { NO_STAMP, stampAt } from '../causality/stamp.ts';
+import { NO_TIMESTAMP, timestampAt } from '../causality/timestamp.ts';
 import { decodeVersion, encodeVersion } from '../kinds/version.ts';
 import { KeyHistory } from './key-history.ts';
 import { ballot, put, versionBy } from './paxos-builders.ts';
@@ -11,7 +11,7 @@ const SECOND_MS = 1000;
 function writes(count: number, name = 'w', before?: Sibling, firstMs = SECOND_MS): readonly Sibling[] {
   const versions: Sibling[] = [];
   for (let i = 0; i < count; i++) {
-    const by = ballot(stampAt(firstMs + i * SECOND_MS));
+    const by = ballot(timestampAt(firstMs + i * SECOND_MS));
     versions.push(versionBy(put(`${name}${i}`), by, versions.at(-1) ?? before));
   }
   return versions;
@@ -23,16 +23,16 @@ function historyOf(versions: readonly Sibling[]): KeyHistory {
   return history;
 }
 
-const at = (second: number) => stampAt(second * SECOND_MS);
+const at = (second: number) => timestampAt(second * SECOND_MS);
 /** Whether the history has all writes since each of these seconds. */
 const reaches = (history: KeyHistory, ...seconds: readonly number[]) =>
   seconds.map((second) => history.isCompleteSinceTime(at(second), 1_100_000));
 
 /** Except for the latest, which is that of the version. */
-function withoutStamps(version: Sibling | undefined): Sibling {
+function withoutTimestamps(version: Sibling | undefined): Sibling {
   if (version === undefined) throw new Error('no version');
   const decoded = decodeVersion(version.version);
-  const receipts = decoded.receipts.map((one, i) => (i === 0 ? one : { ...one, stamp: NO_STAMP }));
+  const receipts = decoded.receipts.map((one, i) => (i === 0 ? one : { ...one, timestamp: NO_TIMESTAMP }));
   return { ...version, version: encodeVersion({ ...decoded, receipts }) };
 }
 
@@ -40,9 +40,9 @@ describe('the history of a key', () => {
   it('has more writes than the version if this node has seen them', () => {
     const versions = writes(30);
     const last = versions.slice(-1);
-    expect(historyOf(versions).receiptOf('w0')).toMatchObject({ stamp: at(1) });
+    expect(historyOf(versions).receiptOf('w0')).toMatchObject({ timestamp: at(1) });
     expect(historyOf(last).receiptOf('w0')).toBeUndefined();
-    expect(historyOf(last).receiptOf('w21')).toMatchObject({ stamp: at(22) });
+    expect(historyOf(last).receiptOf('w21')).toMatchObject({ timestamp: at(22) });
   });
 
   it('goes on if this node has missed no more writes than a version has receipts', () => {
@@ -93,9 +93,9 @@ describe('the history of a key', () => {
   });
 
   it('knows the writes of nodes of release 0.3.0, which have no stamps', () => {
-    const old = withoutStamps(writes(9).at(-1));
+    const old = withoutTimestamps(writes(9).at(-1));
     const history = historyOf([old]);
-    expect(history.receiptOf('w0')).toMatchObject({ stamp: 0 });
+    expect(history.receiptOf('w0')).toMatchObject({ timestamp: 0 });
     // It may lack writes from before second 9, the only one that it knows.
     expect(reaches(history.advanceTo(writes(1, 'x', old, 1_000_000)[0]), 11, 12)).toEqual([false, true]);
     expect(history.receiptOf('w1')).toBeDefined();

@@ -1,14 +1,14 @@
 import { ByteReader, bufferOf } from '../bytes.ts';
 import { type Actor, type Dot, sameDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
-import { NO_STAMP, type Stamp, stampMs } from '../causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../causality/timestamp.ts';
 import {
   afterReceipts,
   dotInReceipt,
   firstReceiptIn,
   receiptCountIn,
   roundOffset,
-  stampBefore,
+  timestampBefore,
 } from '../kinds/encoded-version.ts';
 import { type Receipt, readReceipt, readReceipts } from '../kinds/receipt.ts';
 import { RECEIPTS_MS } from '../kinds/receipts.ts';
@@ -32,9 +32,9 @@ export class KeyHistory {
   private writes = NO_WRITES;
   /** The latest write. */
   private dot: Dot | undefined;
-  private stamp = NO_STAMP;
+  private timestamp = NO_TIMESTAMP;
   /** All writes with a later stamp are known. */
-  private completeAfter = NO_STAMP;
+  private completeAfter = NO_TIMESTAMP;
   /** The receipts of the version with which the history begins, from {@link roundOffset}. */
   private initial = '';
   private initialCount = 0;
@@ -56,7 +56,7 @@ export class KeyHistory {
     if (shared === undefined) this.restart(receipts, roundSize);
     else if (this.dot !== undefined && !sameDot(shared.dot, this.dot)) this.forgetAfter(shared);
     this.dot = shared?.dot;
-    this.stamp = shared?.stamp ?? NO_STAMP;
+    this.timestamp = shared?.timestamp ?? NO_TIMESTAMP;
     for (const receipt of receipts.slice(0, shared === undefined ? receipts.length : known).reverse())
       this.add(receipt);
     this.forgetOld();
@@ -74,20 +74,21 @@ export class KeyHistory {
     if (dot.actor !== this.dot.actor && this.undecoded.length > 0) this.decode();
     this.undecoded.push(textOf(version, own, end));
     this.dot = dot;
-    this.stamp = stampBefore(version, end);
+    this.timestamp = timestampBefore(version, end);
     const [oldest = ''] = this.undecoded;
     const isLong = this.undecoded.length % UNDECODED_BATCH === 0;
-    if (isLong && stampMs(readReceipt(sourceOf(oldest)).stamp) < stampMs(this.stamp) - RECEIPTS_MS) this.decode();
+    if (isLong && timestampMs(readReceipt(sourceOf(oldest)).timestamp) < timestampMs(this.timestamp) - RECEIPTS_MS)
+      this.decode();
     return true;
   }
 
   /** Whether this is the first version of the history, which has been empty. */
   private tryInitialize(version: Uint8Array): boolean {
-    if (this.dot !== undefined || this.completeAfter !== NO_STAMP || roundOffset(version) === 0) return false;
+    if (this.dot !== undefined || this.completeAfter !== NO_TIMESTAMP || roundOffset(version) === 0) return false;
     const count = receiptCountIn(version);
     const own = firstReceiptIn(version);
     this.dot = dotInReceipt(version, own);
-    this.stamp = stampBefore(version, afterReceipts(version, own, 1));
+    this.timestamp = timestampBefore(version, afterReceipts(version, own, 1));
     this.initial = textOf(version, roundOffset(version), afterReceipts(version, own, count));
     this.initialCount = count;
     return true;
@@ -129,17 +130,19 @@ export class KeyHistory {
   isCompleteSince(version: Sibling | undefined): boolean {
     this.decode();
     const [last] = receiptsIn(version);
-    return last === undefined ? this.completeAfter === NO_STAMP : this.has(last);
+    return last === undefined ? this.completeAfter === NO_TIMESTAMP : this.has(last);
   }
 
   /** Whether all writes are known that were proposed after this moment, whatever the difference between the nodes' clocks. */
-  isCompleteSinceTime(moment: Stamp, nowMs: number): boolean {
+  isCompleteSinceTime(moment: Timestamp, nowMs: number): boolean {
     this.decode();
-    const completeAfterMs = stampMs(this.completeAfter);
+    const completeAfterMs = timestampMs(this.completeAfter);
     // If the clocks of the nodes were set back, stamps say nothing about time until the clocks have caught up. Waiting for that would be worse than a
     // write that is applied twice.
     const isClockSane = completeAfterMs <= nowMs + CLOCK_SKEW_MS_MAX;
-    return this.completeAfter === NO_STAMP || !isClockSane || completeAfterMs < stampMs(moment) - CLOCK_SKEW_MS_MAX;
+    return (
+      this.completeAfter === NO_TIMESTAMP || !isClockSane || completeAfterMs < timestampMs(moment) - CLOCK_SKEW_MS_MAX
+    );
   }
 
   forgetOldest(count: number): void {
@@ -157,7 +160,7 @@ export class KeyHistory {
     this.writes.delete(receipt.idempotencyKey);
     this.writes.set(receipt.idempotencyKey, receipt);
     this.dot = receipt.dot;
-    this.stamp = receipt.stamp;
+    this.timestamp = receipt.timestamp;
   }
 
   private has({ idempotencyKey, dot }: Receipt): boolean {
@@ -167,29 +170,32 @@ export class KeyHistory {
 
   private restart(receipts: readonly Receipt[], roundSize: number): void {
     this.writes.clear();
-    const earliest = receipts.findLast(({ stamp }) => stamp !== NO_STAMP);
+    const earliest = receipts.findLast(({ timestamp }) => timestamp !== NO_TIMESTAMP);
     // With fewer earlier ones than a version keeps, it has all.
     const isComplete = receipts.length - roundSize < RECEIPTS_KEPT;
-    this.completeAfter = isComplete || earliest === undefined ? NO_STAMP : earliest.stamp;
+    this.completeAfter = isComplete || earliest === undefined ? NO_TIMESTAMP : earliest.timestamp;
   }
 
   /** Versions have receipts of their latest writes, however old these are. */
   private forgetOld(): void {
-    const ms = stampMs(this.stamp) - RECEIPTS_MS;
+    const ms = timestampMs(this.timestamp) - RECEIPTS_MS;
     for (const receipt of this.writes.values()) {
-      if (this.writes.size <= RECEIPTS_KEPT + 1 || stampMs(receipt.stamp) >= ms) return;
+      if (this.writes.size <= RECEIPTS_KEPT + 1 || timestampMs(receipt.timestamp) >= ms) return;
       this.forget(receipt);
     }
   }
 
-  private forget({ idempotencyKey, stamp }: Receipt): void {
+  private forget({ idempotencyKey, timestamp }: Receipt): void {
     this.writes.delete(idempotencyKey);
-    this.completeAfter = Math.max(this.completeAfter, stamp === NO_STAMP ? this.earliestTimestamp : stamp) as Stamp;
+    this.completeAfter = Math.max(
+      this.completeAfter,
+      timestamp === NO_TIMESTAMP ? this.earliestTimestamp : timestamp,
+    ) as Timestamp;
   }
 
-  private get earliestTimestamp(): Stamp {
-    for (const { stamp } of this.writes.values()) if (stamp !== NO_STAMP) return stamp;
-    return NO_STAMP;
+  private get earliestTimestamp(): Timestamp {
+    for (const { timestamp } of this.writes.values()) if (timestamp !== NO_TIMESTAMP) return timestamp;
+    return NO_TIMESTAMP;
   }
 
   /** Drops the writes after this one: their version has lost to another. */

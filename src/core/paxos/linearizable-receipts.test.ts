@@ -1,28 +1,28 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Sibling } from '../causality/sibling-list.ts';
-import { stampAt } from '../causality/stamp.ts';
+import { timestampAt } from '../causality/timestamp.ts';
 import { asBefore050 } from '../kinds/earlier-receipts-builders.ts';
 import { inheritedReceipts, receiptLogOf, receiptsIn } from './linearizable-receipts.ts';
 import { reproposedVersion } from './linearizable-write.ts';
 import { ballot, put, remove, versionBy } from './paxos-builders.ts';
 import { VersionChain } from './version-chain.ts';
 
-const at = (ms: number) => ballot(stampAt(ms));
+const at = (ms: number) => ballot(timestampAt(ms));
 const first = versionBy(put('a'), at(5));
 const second = versionBy(put('b'), at(7000), first);
 const third = versionBy(remove('c'), at(7001), second);
-const stampsOf = (version: Sibling) => receiptsIn(version).map(({ stamp }) => stamp);
+const timestampsOf = (version: Sibling) => receiptsIn(version).map(({ timestamp }) => timestamp);
 
 it('tell when each write was taken', () => {
-  expect(stampsOf(third)).toEqual([stampAt(7001), stampAt(7000), stampAt(5)]);
+  expect(timestampsOf(third)).toEqual([timestampAt(7001), timestampAt(7000), timestampAt(5)]);
   expect(receiptsIn(third).map(({ idempotencyKey }) => idempotencyKey)).toEqual(['c', 'b', 'a']);
 });
 
 it('stay as they are when an expired value ends', () => {
   const short = versionBy(put('s', { ttlMs: 10 }), at(5));
   const ended = { dot: short.dot, version: reproposedVersion(short, at(9000), 9000) };
-  expect(stampsOf(ended)).toEqual([stampAt(5)]);
+  expect(timestampsOf(ended)).toEqual([timestampAt(5)]);
 });
 
 it('are passed on from version to version, whatever has made the version before', () => {
@@ -36,13 +36,13 @@ it('are passed on from version to version, whatever has made the version before'
   fc.assert(
     fc.property(fc.array(step, { minLength: 1, maxLength: 25 }), (steps) => {
       let present: Sibling | undefined;
-      let [stamp, nowMs] = [1, 10_000];
+      let [timestamp, nowMs] = [1, 10_000];
       for (const { ms, name, writes, again, isBefore050 } of steps) {
         nowMs += Math.abs(ms);
-        const by = ballot(Math.max(stampAt(nowMs + Math.min(0, ms)), stamp));
-        stamp = by.stamp + 100;
+        const by = ballot(Math.max(timestampAt(nowMs + Math.min(0, ms)), timestamp));
+        timestamp = by.timestamp + 100;
         const earlier = inheritedReceipts(receiptLogOf(present));
-        const chain = new VersionChain(present, by, { actor: by.actor, counter: by.stamp }, nowMs);
+        const chain = new VersionChain(present, by, { actor: by.actor, counter: by.timestamp }, nowMs);
         const names = Array.from({ length: writes }, (_, i) => `${name}-${i}`);
         for (const one of names) chain.write(put(one));
         const next = chain.toProposal();

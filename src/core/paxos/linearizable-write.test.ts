@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Sibling } from '../causality/sibling-list.ts';
-import { stampAt } from '../causality/stamp.ts';
+import { timestampAt } from '../causality/timestamp.ts';
 import { RECEIPTS_MS } from '../kinds/receipts.ts';
 import { decodeVersion, headOf } from '../kinds/version.ts';
 import { receiptsIn } from './linearizable-receipts.ts';
@@ -59,8 +59,8 @@ describe('the verdict', () => {
 it('gives each write a greater fence than the one before, also while ballots fall behind the clock', () => {
   const early = versionBy(put('a'), ballot(1), undefined, 7);
   const next = versionBy(put('b'), ballot(2), early, 7);
-  expect(headOf(early.version).written).toBe(stampAt(7));
-  expect(headOf(next.version).written).toBe(stampAt(7) + 1);
+  expect(headOf(early.version).written).toBe(timestampAt(7));
+  expect(headOf(next.version).written).toBe(timestampAt(7) + 1);
 });
 
 describe('a delete is remembered', () => {
@@ -70,13 +70,13 @@ describe('a delete is remembered', () => {
     let present: Sibling | undefined;
     for (let i = 1; i <= count; i++) {
       const idempotencyKey = i <= named ? `a${i}` : `${GENERATED_PREFIX}${i}`;
-      present = versionBy(put('', { idempotencyKey }), ballot(stampAt(1000 * i)), present, 1000 * i);
+      present = versionBy(put('', { idempotencyKey }), ballot(timestampAt(1000 * i)), present, 1000 * i);
     }
     return present;
   };
   const lifeMs = (before: Sibling | undefined, nowMs: number, idempotencyKey = `${GENERATED_PREFIX}d`): number => {
     const one = { ...remove(''), idempotencyKey };
-    return (headOf(versionBy(one, ballot(stampAt(nowMs)), before, nowMs).version).expiresMs ?? 0) - nowMs;
+    return (headOf(versionBy(one, ballot(timestampAt(nowMs)), before, nowMs).version).expiresMs ?? 0) - nowMs;
   };
 
   it('for longer than any request, if no client can repeat what led to it', () => {
@@ -103,7 +103,7 @@ describe('a delete is remembered', () => {
 describe('a version that is agreed on again', () => {
   it('has another ballot, and the same name and content', () => {
     const copy = again(second);
-    expect(headOf(copy.version)).toMatchObject({ stamp: 9, written: 2 });
+    expect(headOf(copy.version)).toMatchObject({ timestamp: 9, written: 2 });
     expect(writeDotOf(copy)).toEqual(writeDotOf(second));
     expect(Buffer.from(decodeVersion(copy.version).value).toString()).toBe('b');
   });

@@ -7,9 +7,9 @@
 
 import { type Dot, sameDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
-import { endMs, NO_STAMP, type Stamp, stampAfter, stampMs } from '../causality/stamp.ts';
+import { endMs, NO_TIMESTAMP, type Timestamp, timestampAfter, timestampMs } from '../causality/timestamp.ts';
 import type { Delete, Put, Update } from '../key-change.ts';
-import { mayExpire, writtenStampOf } from '../kinds/encoded-version.ts';
+import { mayExpire, writtenTimestampOf } from '../kinds/encoded-version.ts';
 import { isAbsent } from '../kinds/linearizable.ts';
 import type { Receipt } from '../kinds/receipt.ts';
 import { RECEIPTS_MS } from '../kinds/receipts.ts';
@@ -131,32 +131,32 @@ export const lastWriteOf = (present: Sibling | undefined): Dot | undefined => re
 export function versionAfterWrite(
   { change, ttlMs, idempotencyKey, digest }: PlainWrite,
   present: Sibling | undefined,
-  { stamp }: Ballot,
+  { timestamp }: Ballot,
   dot: Dot,
   nowMs: number,
 ): Uint8Array {
   const isDeletion = change.kind === 'delete';
   const { value, contentType, meta } = isDeletion ? NO_CONTENT : change;
   const lifeMs = isDeletion ? tombstoneTtlMs(present, nowMs, idempotencyKey) : ttlMs;
-  const before = present === undefined ? NO_STAMP : writtenStampOf(present.version);
+  const before = present === undefined ? NO_TIMESTAMP : writtenTimestampOf(present.version);
   // Ballots that follow each other without a new promise fall behind the clock.
-  const written = Math.max(stamp, stampAfter(before, nowMs)) as Stamp;
-  const own: Receipt = { idempotencyKey, digest, dot, stamp: written };
-  const expiresMs = lifeMs === undefined ? undefined : endMs(stamp, nowMs, lifeMs);
+  const written = Math.max(timestamp, timestampAfter(before, nowMs)) as Timestamp;
+  const own: Receipt = { idempotencyKey, digest, dot, timestamp: written };
+  const expiresMs = lifeMs === undefined ? undefined : endMs(timestamp, nowMs, lifeMs);
   const receipts = nextReceipts(own, present);
-  return encodeVersion({ stamp, written, isDeletion, expiresMs, receipts, value, contentType, meta });
+  return encodeVersion({ timestamp, written, isDeletion, expiresMs, receipts, value, contentType, meta });
 }
 
 /**
  * The present version, proposed again under another ballot. An expired value becomes a delete: whoever finds it expired writes that first, since
  * other nodes' clocks may still show it. So does a key without a version, to void what an earlier ballot may have left somewhere.
  */
-export function reproposedVersion(present: Sibling | undefined, { stamp }: Ballot, nowMs: number): Uint8Array {
+export function reproposedVersion(present: Sibling | undefined, { timestamp }: Ballot, nowMs: number): Uint8Array {
   if (present !== undefined && !hasExpired(present, nowMs))
-    return encodeVersion({ ...decodeVersion(present.version), stamp });
-  const expiresMs = endMs(stamp, nowMs, tombstoneTtlMs(present, nowMs));
+    return encodeVersion({ ...decodeVersion(present.version), timestamp });
+  const expiresMs = endMs(timestamp, nowMs, tombstoneTtlMs(present, nowMs));
   const receiptLog = receiptLogOf(present);
-  return encodeVersion({ ...receiptLog, ...NO_CONTENT, stamp, written: stamp, isDeletion: true, expiresMs });
+  return encodeVersion({ ...receiptLog, ...NO_CONTENT, timestamp, written: timestamp, isDeletion: true, expiresMs });
 }
 
 /**
@@ -172,7 +172,10 @@ function tombstoneTtlMs(before: Sibling | undefined, nowMs: number, idempotencyK
   const earliest = receipts.length - roundSize < RECEIPTS_KEPT ? undefined : receipts.at(-1);
   if (earliest === undefined) return TOMBSTONE_MS_MIN;
   // Those before it are not known, and may have had a name.
-  const leftMs = earliest.stamp === NO_STAMP ? RECEIPTS_MS : stampMs(earliest.stamp) + RECEIPTS_MS - Math.floor(nowMs);
+  const leftMs =
+    earliest.timestamp === NO_TIMESTAMP
+      ? RECEIPTS_MS
+      : timestampMs(earliest.timestamp) + RECEIPTS_MS - Math.floor(nowMs);
   return Math.min(RECEIPTS_MS, Math.max(TOMBSTONE_MS_MIN, leftMs));
 }
 

@@ -1,6 +1,6 @@
 import { actor } from '../causality/causality-builders.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
-import { type Stamp, stampAt } from '../causality/stamp.ts';
+import { type Timestamp, timestampAt } from '../causality/timestamp.ts';
 import type { Ballot } from './ballot.ts';
 import { Electorate } from './electorate.ts';
 import type { LinearizableWrite, PlainWrite } from './linearizable-write.ts';
@@ -8,7 +8,10 @@ import { versionAfterWrite } from './linearizable-write.ts';
 import type { ProposedRequest } from './proposer.ts';
 
 /** Values for tests, written short. */
-export const ballot = (stamp: number, member = 1): Ballot => ({ stamp: stamp as Stamp, actor: actor(member) });
+export const ballot = (timestamp: number, member = 1): Ballot => ({
+  timestamp: timestamp as Timestamp,
+  actor: actor(member),
+});
 
 export function put(text: string, more: Partial<PlainWrite> = {}): PlainWrite {
   const change = { kind: 'put', value: Uint8Array.from(Buffer.from(text)), contentType: '', meta: [] } as const;
@@ -19,12 +22,12 @@ export const remove = (name: string): PlainWrite => put(name, { change: { kind: 
 
 /** The request of a client that has sent its write just now, and only once. */
 export const request = (write: LinearizableWrite | undefined): ProposedRequest => ({
-  ...{ write, sent: stampAt(3_600_000), mayHaveBegun: false },
+  ...{ write, sent: timestampAt(3_600_000), mayHaveBegun: false },
 });
 
 /** The version that the write leaves if it is agreed on under this ballot. Its dot has the same number. */
 export function versionBy(write: PlainWrite, by: Ballot, present?: Sibling, nowMs = 0): Sibling {
-  const dot = { actor: by.actor, counter: by.stamp };
+  const dot = { actor: by.actor, counter: by.timestamp };
   return { dot, version: versionAfterWrite(write, present, by, dot, nowMs) };
 }
 

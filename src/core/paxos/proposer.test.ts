@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { swapFor } from '../../../test/paxos/paxos-request.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
-import { stampAt } from '../causality/stamp.ts';
+import { timestampAt } from '../causality/timestamp.ts';
 import { decodeVersion, headOf } from '../kinds/version.ts';
 import { NO_BALLOT, nextBallot } from './ballot.ts';
 import { KeyHistory } from './key-history.ts';
@@ -28,7 +28,7 @@ describe('a round', () => {
     expect(proposer.onPromise('a', told(), 0).kind).toBe('wait');
     expect(proposer.onPromise('b', told(), 0).kind).toBe('propose');
     const version = proposer.propose(dot(1));
-    expect(headOf(version.version).stamp).toBe(10);
+    expect(headOf(version.version).timestamp).toBe(10);
     expect(proposer.onAccepted('c').kind).toBe('wait');
     expect(proposer.onAccepted('a')).toEqual(answer('change', version));
   });
@@ -38,7 +38,7 @@ describe('a round', () => {
     const proposer = new Proposer('a', [request(put('mine'))]);
     proposer.skipPrepare(nextBallot(accepted), owners, accepted, 0);
     const version = proposer.propose(dot(1));
-    expect(headOf(version.version).stamp).toBe(6);
+    expect(headOf(version.version).timestamp).toBe(6);
     expect(receiptsIn(version)).toHaveLength(2);
     proposer.onAccepted('a');
     expect(proposer.onAccepted('b')).toEqual(answer('change', version));
@@ -183,7 +183,7 @@ describe('a round of several requests', () => {
 
   it('leaves all writes known, so that the next ones need not wait until nobody can have sent them before', () => {
     const { version } = carriedOut(Array.from({ length: 40 }, (_, i) => write(`w${i}`)));
-    const next = new Proposer('a', [{ ...write('next'), sent: stampAt(1) }]);
+    const next = new Proposer('a', [{ ...write('next'), sent: timestampAt(1) }]);
     expect(next.evaluate(version, 1)).toMatchObject([{ verdict: 'change' }]);
     const { version: later } = carriedOut([write('x'), write('y')], version);
     expect(next.evaluate(later, 1)).toMatchObject([{ verdict: 'unknown' }]);

@@ -24,7 +24,7 @@
 
 import type { Dot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
-import { NO_STAMP, type Stamp } from '../causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import { invariant } from '../invariant.ts';
 import type { Receipt } from '../kinds/receipt.ts';
 import type { PromiseReply } from './acceptor.ts';
@@ -77,7 +77,7 @@ export interface ProposedRequest {
   /** Undefined for a read. */
   readonly write: LinearizableWrite | undefined;
   /** When the client first sent it, as far as that is known. */
-  readonly sent: Stamp;
+  readonly sent: Timestamp;
   /** Another node may have proposed the write. */
   readonly mayHaveBegun: boolean;
 }
@@ -166,7 +166,8 @@ export class Proposer<N> {
     // All that came before was known when the write was proposed.
     if (base !== undefined) return this.knownWrites.isCompleteSince(base.present);
     return (
-      this.isFirstAttempt(index) || this.knownWrites.isCompleteSinceTime(this.requests[index]?.sent ?? NO_STAMP, nowMs)
+      this.isFirstAttempt(index) ||
+      this.knownWrites.isCompleteSinceTime(this.requests[index]?.sent ?? NO_TIMESTAMP, nowMs)
     );
   }
 

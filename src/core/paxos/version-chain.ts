@@ -1,7 +1,7 @@
 import type { Dot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { invariant } from '../invariant.ts';
-import { writtenStampOf } from '../kinds/encoded-version.ts';
+import { writtenTimestampOf } from '../kinds/encoded-version.ts';
 import type { Receipt } from '../kinds/receipt.ts';
 import { decodeVersion, encodeVersion } from '../kinds/version.ts';
 import type { Ballot } from './ballot.ts';
@@ -53,7 +53,7 @@ export class VersionChain {
     const { present, ballot, nowMs, next: dot } = this;
     const { idempotencyKey, digest } = write;
     const version = versionAfterWrite(write, present, ballot, dot, nowMs);
-    this.receipts = [{ idempotencyKey, digest, dot, stamp: writtenStampOf(version) }, ...this.receipts];
+    this.receipts = [{ idempotencyKey, digest, dot, timestamp: writtenTimestampOf(version) }, ...this.receipts];
     this.present = { dot, version };
     return this.present;
   }

@@ -109,7 +109,7 @@ function isAlive(version: Uint8Array, nowMs: number): boolean {
 }
 
 const latest = (events: readonly WriteEvent[]): number =>
-  events.reduce((last, { version }) => Math.max(last, version === undefined ? 0 : headOf(version).stamp), 0);
+  events.reduce((last, { version }) => Math.max(last, version === undefined ? 0 : headOf(version).timestamp), 0);
 
 const valueIn = (version: Uint8Array): string => Buffer.from(decodeVersion(version).value).toString();
 

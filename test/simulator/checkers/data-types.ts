@@ -2,7 +2,7 @@ import { decodeContainer, EMPTY_CONTAINER } from '../../../src/core/causality/co
 import { type Dot, formatDot, sameDot } from '../../../src/core/causality/dot.ts';
 import { type DotSet, hasDot } from '../../../src/core/causality/dot-set.ts';
 import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
-import { NO_STAMP } from '../../../src/core/causality/stamp.ts';
+import { NO_TIMESTAMP } from '../../../src/core/causality/timestamp.ts';
 import type { ObjectKey } from '../../../src/core/ids.ts';
 import { type DecodedEntry, decodeEntries, removalsFrom } from '../../../src/core/kinds/crdt/entries.ts';
 import { mergedValues } from '../../../src/core/kinds/crdt/merged-value.ts';
@@ -76,7 +76,7 @@ function checkKey(simulation: Simulation, key: ObjectKey): void {
   const expected = new Expected(simulation, key, events);
   for (const { id, siblings } of copies) {
     if (duplicateIncrements(decodeEntries(siblings)).length > 0) simulation.tally.note('an increment was in two sums');
-    const [value] = mergedValues(visible(siblings, NO_STAMP, 0));
+    const [value] = mergedValues(visible(siblings, NO_TIMESTAMP, 0));
     const difference = expected.differenceTo(value === undefined ? new Map() : fieldsOf(value.type, value.json));
     if (difference !== undefined) report(`${id} has ${difference}`);
   }
@@ -117,9 +117,11 @@ class Expected {
     const [first] = parts;
     if (typeof content === 'number' || this.counters.has(field)) return this.differenceOfSums(field, content);
     const isRegister = first?.entry.kind === 'register';
-    const last = parts.reduce((latest, { stamp }) => Math.max(latest, stamp), 0);
+    const last = parts.reduce((latest, { timestamp }) => Math.max(latest, timestamp), 0);
     const due = isRegister
-      ? parts.flatMap(({ entry: part, stamp }) => (part.kind === 'register' && stamp === last ? [part.json] : []))
+      ? parts.flatMap(({ entry: part, timestamp }) =>
+          part.kind === 'register' && timestamp === last ? [part.json] : [],
+        )
       : [
           JSON.stringify(
             [...new Set(parts.flatMap(({ entry: part }) => ('member' in part ? [part.member] : [])))].sort(),

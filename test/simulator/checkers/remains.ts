@@ -1,7 +1,7 @@
 import { type Container, decodeContainer } from '../../../src/core/causality/container.ts';
 import { type DotSet, EMPTY_DOTS, subtract, union } from '../../../src/core/causality/dot-set.ts';
 import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
-import { NO_STAMP } from '../../../src/core/causality/stamp.ts';
+import { NO_TIMESTAMP } from '../../../src/core/causality/timestamp.ts';
 import {
   bucketOf,
   keyOf,
@@ -131,7 +131,7 @@ export function livingKeys(simulation: Simulation, nowMs: number): ReadonlyMap<s
   for (const partition of partitionsOf(simulation)) {
     const [owner] = storesOf(simulation, partition).owners;
     for (const { key, object } of owner?.store.scan(partition, undefined, ALL) ?? []) {
-      if (object === undefined || visible(decodeContainer(object).siblings, NO_STAMP, nowMs).length === 0) continue;
+      if (object === undefined || visible(decodeContainer(object).siblings, NO_TIMESTAMP, nowMs).length === 0) continue;
       const ofBucket = keys.get(bucketOf(key)) ?? new Set();
       keys.set(bucketOf(key), ofBucket.add(keyOf(key)));
     }

@@ -1,7 +1,7 @@
 import { decodeContainer, EMPTY_CONTAINER } from '../../../src/core/causality/container.ts';
 import { formatDot } from '../../../src/core/causality/dot.ts';
 import { dotSetOf, hasDot, isSubset, subtract, union } from '../../../src/core/causality/dot-set.ts';
-import { NO_STAMP, type Stamp } from '../../../src/core/causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../../../src/core/causality/timestamp.ts';
 import type { ObjectKey } from '../../../src/core/ids.ts';
 import { headOf } from '../../../src/core/kinds/version.ts';
 import type { Answer, Request, WriteEvent } from '../history.ts';
@@ -140,7 +140,7 @@ interface Acknowledged {
   readonly request: Request;
   readonly answer: Written;
   /** Of a put. */
-  readonly stamp: Stamp | undefined;
+  readonly timestamp: Timestamp | undefined;
 }
 
 /**
@@ -178,7 +178,7 @@ function checkRead(
 
 function replaces(blind: Acknowledged, shown: Acknowledged): boolean {
   if (!isBefore(shown.request, blind.request) || !meets(shown, blind.answer)) return false;
-  return blind.stamp === undefined || (shown.stamp ?? NO_STAMP) < blind.stamp;
+  return blind.timestamp === undefined || (shown.timestamp ?? NO_TIMESTAMP) < blind.timestamp;
 }
 
 const isBefore = (one: Request, other: Request): boolean =>
@@ -197,8 +197,8 @@ function acknowledged({ history }: Simulation, key: ObjectKey): readonly Acknowl
     if (answer?.kind !== 'written') return [];
     const [event] = history.eventsOfOperation(operation.id);
     if (event !== undefined && (history.wasOwnerless(event) || history.isLost(event))) return [];
-    const stamp = event?.version === undefined ? undefined : headOf(event.version).stamp;
-    return [{ request, answer, stamp }];
+    const timestamp = event?.version === undefined ? undefined : headOf(event.version).timestamp;
+    return [{ request, answer, timestamp }];
   });
 }
 

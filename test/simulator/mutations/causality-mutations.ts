@@ -46,7 +46,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
     name: 'contexts are version vectors',
     rule: 'C5',
     file: 'core/kinds/context-token.js',
-    find: 'writeDotSet(scratch.reset().u8(FORMAT).varint(stamp), context);',
+    find: 'writeDotSet(scratch.reset().u8(FORMAT).varint(timestamp), context);',
     replace:
       'writeDotSet(scratch.reset().u8(FORMAT), context.map(({ actor, runs }) => ({ actor, runs: [1, runs.at(-1)] })));',
     checkers: ['contexts', 'acknowledged writes', 'acknowledgements', 'clocks', 'convergence'],

@@ -113,7 +113,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
     name: 'a counter, set or map that has expired stays on the disk',
     rule: 'H28',
     file: 'core/kinds/crdt/crdt-kind.js',
-    find: 'const canDrop = isStable(stampAt(expiresMs));',
+    find: 'const canDrop = isStable(timestampAt(expiresMs));',
     replace: 'const canDrop = false;',
     checkers: ['data types'],
     seedsMax: 1,

@@ -188,9 +188,9 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     rule: 'H10',
     file: 'replica/replicas.js',
     find: `            this.room.checkWrite(key, before, stored);
-        const sequence = versions.reserveStamps(copy.apply(key, before, stored, dots));`,
+        const sequence = versions.reserveTimestamps(copy.apply(key, before, stored, dots));`,
     replace: `{}
-        const sequence = versions.reserveStamps(copy.apply(key, before, stored, dots));
+        const sequence = versions.reserveTimestamps(copy.apply(key, before, stored, dots));
         if (write.change.kind !== "delete") this.room.checkWrite(key, before, stored);`,
     checkers: ['crash', 'refusals', 'convergence'],
     seedsMax: 5,
@@ -246,7 +246,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     rule: 'H4',
     file: 'coordinator/eventual/eventual-writes.js',
     find: 'const opened = openContext(key, token, this.needs.tokenMac(this.view));',
-    replace: 'const opened = openContext(key, token, this.needs.tokenMac(this.view)) ?? { context: [], stamp: 0 };',
+    replace: 'const opened = openContext(key, token, this.needs.tokenMac(this.view)) ?? { context: [], timestamp: 0 };',
     checkers: ['refusals', 'convergence'],
     seedsMax: 20,
   },

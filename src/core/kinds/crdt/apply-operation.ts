@@ -1,7 +1,7 @@
 import type { Dot } from '../../causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS, hasDot, subtract } from '../../causality/dot-set.ts';
 import type { Sibling } from '../../causality/sibling-list.ts';
-import type { Stamp } from '../../causality/stamp.ts';
+import type { Timestamp } from '../../causality/timestamp.ts';
 import type { CrdtType } from '../version.ts';
 import {
   type CrdtEntry,
@@ -25,7 +25,7 @@ import { incrementedSum, type RemovalContext, removedSums, statesRemoved, sumOf 
 export interface OperationContext extends RemovalContext {
   /** The dot of the first new part; those of the others follow it. */
   readonly dot: Dot;
-  readonly stamp: Stamp;
+  readonly timestamp: Timestamp;
   readonly nowMs: number;
   /** The expiry time of the value. */
   readonly expiresMs: number | undefined;
@@ -147,23 +147,23 @@ class DeltaBuilder {
     if (!isChanged && this.ctx.expiresMs === undefined) return;
     for (const { sibling } of this.expiries) this.covered.push(sibling.dot);
     if (!isRemoval) return;
-    const { stamp, expiresMs = this.expiresMs } = this.ctx;
+    const { timestamp, expiresMs = this.expiresMs } = this.ctx;
     const left = valuesOf([...this.fields.values()].flatMap((field) => field.left));
     const isWaiting = this.added.length > 0;
     if (left.length === 0 ? isWaiting && expiresMs !== undefined : left.some((value) => expiryOf(value) !== expiresMs))
       this.addVersion(
-        encodeEntry(this.type, { kind: 'expiry', field: '' }, { stamp, expiresMs, sinceMs: this.sinceMs }),
+        encodeEntry(this.type, { kind: 'expiry', field: '' }, { timestamp, expiresMs, sinceMs: this.sinceMs }),
       );
   }
 
   /** Call it after all parts of the value are added. Receipts are stored in pages: an operation rewrites one page, and each page expires as a whole. */
   noteReceipts(): void {
-    const { dot, stamp, receipt } = this.ctx;
+    const { dot, timestamp, receipt } = this.ctx;
     if (receipt === undefined) return;
     const open = this.before.receipts.find(({ sibling, list }) => sibling.dot.actor === dot.actor && !list.isFull);
     if (open !== undefined) this.covered.push(open.sibling.dot);
     const list = (open?.list ?? NO_RECEIPTS).plus(this.newReceipts(receipt));
-    this.addVersion(receiptsVersion(list, stamp, Math.max(receipt.expiresMs, open?.expiresMs ?? 0)));
+    this.addVersion(receiptsVersion(list, timestamp, Math.max(receipt.expiresMs, open?.expiresMs ?? 0)));
   }
 
   private newReceipts({ fingerprint, digest }: NewReceipt): readonly OperationReceipt[] {
@@ -244,8 +244,8 @@ class DeltaBuilder {
   }
 
   private add(entry: CrdtEntry): Sibling {
-    const { stamp, expiresMs } = this.ctx;
-    return this.addVersion(encodeEntry(this.type, entry, { stamp, expiresMs, sinceMs: this.sinceMs }));
+    const { timestamp, expiresMs } = this.ctx;
+    return this.addVersion(encodeEntry(this.type, entry, { timestamp, expiresMs, sinceMs: this.sinceMs }));
   }
 
   private addVersion(version: Uint8Array): Sibling {

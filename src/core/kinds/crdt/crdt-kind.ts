@@ -2,7 +2,7 @@
 
 import { type DotSet, EMPTY_DOTS, hasDot, union } from '../../causality/dot-set.ts';
 import type { Sibling, Siblings } from '../../causality/sibling-list.ts';
-import { stampAt, stampMs } from '../../causality/stamp.ts';
+import { timestampAt, timestampMs } from '../../causality/timestamp.ts';
 import { isReceiptPage, isRemoval } from '../encoded-version.ts';
 import { figuresOf } from '../figures.ts';
 import type { IsStable, Kind, Remaining } from '../kind.ts';
@@ -102,18 +102,22 @@ export function withoutEndedParts(siblings: Siblings, nowMs: number, isStable: I
   const needed = removalsFrom(decoded.entries, decoded.entries);
   for (const one of decoded.entries)
     if (!isValueEntry(one))
-      dropOrWait(one.sibling, stampMs(one.stamp), !needed.includes(one) && isStable(one.stamp, one.sibling.dot));
+      dropOrWait(
+        one.sibling,
+        timestampMs(one.timestamp),
+        !needed.includes(one) && isStable(one.timestamp, one.sibling.dot),
+      );
   for (const value of valuesOf(decoded.entries)) {
     const expiresMs = expiryOf(value);
     if (expiresMs === undefined || expiresMs > nowMs) continue;
-    const canDrop = isStable(stampAt(expiresMs));
+    const canDrop = isStable(timestampAt(expiresMs));
     for (const { sibling } of value) dropOrWait(sibling, expiresMs, canDrop);
   }
   const expiredReceipts = endedPages(decoded, nowMs);
-  const unstable = new Set(expiredReceipts.filter(({ endedMs }) => !isStable(stampAt(endedMs))));
+  const unstable = new Set(expiredReceipts.filter(({ endedMs }) => !isStable(timestampAt(endedMs))));
   const untilMs = awaitedUntilMs([...unstable]);
   for (const one of expiredReceipts)
-    dropOrWait(one.sibling, one.endedMs, !unstable.has(one) || stampMs(one.stamp) > untilMs);
+    dropOrWait(one.sibling, one.endedMs, !unstable.has(one) || timestampMs(one.timestamp) > untilMs);
   return { siblings: siblings.filter((one) => !ended.has(one)), waitsSinceMs };
 }
 
@@ -137,5 +141,5 @@ function endedPages(decoded: DecodedEntries, nowMs: number): readonly EndedPage[
  */
 function awaitedUntilMs(unstable: readonly EndedPage[]): number {
   const [first] = unstable.toSorted((a, b) => a.endedMs - b.endedMs);
-  return first === undefined ? 0 : first.endedMs + (first.endedMs - stampMs(first.stamp));
+  return first === undefined ? 0 : first.endedMs + (first.endedMs - timestampMs(first.timestamp));
 }

@@ -3,9 +3,9 @@ import { type Container, mergeRemote, replaceCovered, strip } from '../../causal
 import { type Actor, type Dot, sameDot } from '../../causality/dot.ts';
 import { addDots, type DotSet, union } from '../../causality/dot-set.ts';
 import { checkReplaced, MissingVersions } from '../../causality/partial-container.ts';
-import { NO_STAMP, type Stamp, stampAfter } from '../../causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../../causality/timestamp.ts';
 import type { IsStable } from '../kind.ts';
-import { lastStamp, reduce, visible } from '../reduction.ts';
+import { lastTimestamp, reduce, visible } from '../reduction.ts';
 import { applyOperation, type OperationContext } from './apply-operation.ts';
 import { withoutEndedParts } from './crdt-kind.ts';
 import { decodeEntries } from './entries.ts';
@@ -31,7 +31,7 @@ export class TypedCopy {
   readonly copy = new ReplicaCopy();
   nowMs = 0;
   private before: { readonly stored: Container; readonly causalClock: DotSet } | undefined;
-  private lastStamp = NO_STAMP;
+  private lastTimestamp = NO_TIMESTAMP;
 
   constructor(public actor: Actor) {}
 
@@ -41,7 +41,7 @@ export class TypedCopy {
 
   /** The value, parsed from JSON. Undefined if there is none. */
   get value(): unknown {
-    const [value] = mergedValues(visible(this.siblings, NO_STAMP, this.nowMs));
+    const [value] = mergedValues(visible(this.siblings, NO_TIMESTAMP, this.nowMs));
     return value === undefined ? undefined : JSON.parse(value.json);
   }
 
@@ -61,11 +61,14 @@ export class TypedCopy {
     const dot = this.nextDot();
     const stored = copy.stored();
     this.before = { stored, causalClock: copy.causalClock };
-    this.lastStamp = stampAfter(Math.max(this.lastStamp, lastStamp(stored.siblings)) as Stamp, nowMs);
+    this.lastTimestamp = timestampAfter(
+      Math.max(this.lastTimestamp, lastTimestamp(stored.siblings)) as Timestamp,
+      nowMs,
+    );
     const { covered, added } = applyOperation(stored.siblings, operation, {
       ...{ dot, nowMs, causalClock: copy.causalClock, context: undefined, expiresMs: undefined, receipt: undefined },
       sums: [],
-      stamp: this.lastStamp,
+      timestamp: this.lastTimestamp,
       continues: (earlier) => mayContinue(copy.causalClock, { actor, counter: dot.counter }, earlier),
       ...more,
     });
@@ -129,6 +132,6 @@ export class TypedCopy {
   }
 
   private keep({ siblings, context }: Container, dots: readonly Dot[]): void {
-    this.copy.keep({ siblings: reduce(siblings, NO_STAMP), context }, addDots(this.copy.causalClock, dots));
+    this.copy.keep({ siblings: reduce(siblings, NO_TIMESTAMP), context }, addDots(this.copy.causalClock, dots));
   }
 }

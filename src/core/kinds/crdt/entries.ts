@@ -16,7 +16,7 @@ import { type ByteReader, ByteWriter, DecodeError } from '../../bytes.ts';
 import type { Dot } from '../../causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, hasDot, readDotSet, without, writeDotSet } from '../../causality/dot-set.ts';
 import type { Sibling } from '../../causality/sibling-list.ts';
-import { type Stamp, stampMs } from '../../causality/stamp.ts';
+import { type Timestamp, timestampMs } from '../../causality/timestamp.ts';
 import { isCrdtEntry, isReceiptPage, isRemoval, mayEnd } from '../encoded-version.ts';
 import { CRDT_TYPES, type CrdtTag, type CrdtType, encodeVersion, headOf, openCrdtEntry } from '../version.ts';
 import { fieldHash, ReceiptList } from './receipt-list.ts';
@@ -57,7 +57,7 @@ export interface Removal {
 export interface DecodedEntry {
   readonly sibling: Sibling;
   readonly type: CrdtType;
-  readonly stamp: Stamp;
+  readonly timestamp: Timestamp;
   readonly expiresMs: number | undefined;
   /** When the value began, as far as the writer of the part knew: with this part, or earlier. */
   readonly sinceMs: number;
@@ -72,7 +72,7 @@ export interface DecodedEntry {
 export interface ReceiptPage {
   readonly sibling: Sibling;
   /** When the latest of them was given. */
-  readonly stamp: Stamp;
+  readonly timestamp: Timestamp;
   readonly expiresMs: number | undefined;
   readonly list: ReceiptList;
 }
@@ -90,18 +90,18 @@ export function decodeEntries(siblings: readonly Sibling[]): DecodedEntries {
   for (const sibling of siblings) {
     if (!isCrdtEntry(sibling.version)) continue;
     const { head, value } = openCrdtEntry(sibling.version);
-    const { crdtTag, stamp, expiresMs } = head;
-    if (crdtTag === 'receipts') receipts.push({ sibling, stamp, expiresMs, list: new ReceiptList(value.rest()) });
+    const { crdtTag, timestamp, expiresMs } = head;
+    if (crdtTag === 'receipts') receipts.push({ sibling, timestamp, expiresMs, list: new ReceiptList(value.rest()) });
     else if (crdtTag !== undefined) {
-      const sinceMs = value.varint() || stampMs(stamp);
+      const sinceMs = value.varint() || timestampMs(timestamp);
       const entry = readEntry(value);
       // Spreads with further fields behind them would double the time.
-      if (entry.kind !== 'sum') entries.push({ sibling, type: crdtTag, stamp, expiresMs, sinceMs, entry });
+      if (entry.kind !== 'sum') entries.push({ sibling, type: crdtTag, timestamp, expiresMs, sinceMs, entry });
       else {
         const own = ownState(sibling.dot, entry);
-        entries.push({ sibling, type: crdtTag, stamp, expiresMs, sinceMs, entry, state: own });
+        entries.push({ sibling, type: crdtTag, timestamp, expiresMs, sinceMs, entry, state: own });
         for (const state of entry.others)
-          entries.push({ sibling, type: crdtTag, stamp, expiresMs, sinceMs, entry, state });
+          entries.push({ sibling, type: crdtTag, timestamp, expiresMs, sinceMs, entry, state });
       }
       if (entry.kind === 'removed sums') removed.push(...entry.states);
     }
@@ -180,7 +180,7 @@ export function latestOf(entries: readonly DecodedEntry[]): DecodedEntry | undef
 }
 
 const later = (latest: DecodedEntry | undefined, one: DecodedEntry): DecodedEntry =>
-  latest === undefined || one.stamp >= latest.stamp ? one : latest;
+  latest === undefined || one.timestamp >= latest.timestamp ? one : latest;
 
 export function receiptPagesIn(siblings: readonly Sibling[]): readonly ReceiptPage[] {
   return decodeEntries(siblings.filter(({ version }) => isReceiptPage(version))).receipts;
@@ -255,7 +255,11 @@ function kindOf(entry: CrdtEntry): (typeof KINDS)[number] {
 export function encodeEntry(
   type: CrdtType,
   entry: CrdtEntry,
-  { stamp, expiresMs, sinceMs }: Pick<DecodedEntry, 'stamp' | 'expiresMs'> & { readonly sinceMs: number | undefined },
+  {
+    timestamp,
+    expiresMs,
+    sinceMs,
+  }: Pick<DecodedEntry, 'timestamp' | 'expiresMs'> & { readonly sinceMs: number | undefined },
 ): Uint8Array {
   const isDeletion = entry.kind === 'removal' || entry.kind === 'removed sums';
   const out = scratch
@@ -264,7 +268,7 @@ export function encodeEntry(
     .u8(KINDS.indexOf(kindOf(entry)))
     .string(entry.field);
   writeRest(out, entry);
-  return entryVersion(type, out.view(), stamp, isDeletion ? undefined : expiresMs, isDeletion);
+  return entryVersion(type, out.view(), timestamp, isDeletion ? undefined : expiresMs, isDeletion);
 }
 
 function writeRest(out: ByteWriter, entry: CrdtEntry): void {
@@ -288,18 +292,18 @@ function writeRest(out: ByteWriter, entry: CrdtEntry): void {
   }
 }
 
-export function receiptsVersion(list: Uint8Array, stamp: Stamp, expiresMs: number): Uint8Array {
-  return entryVersion('receipts', list, stamp, expiresMs, false);
+export function receiptsVersion(list: Uint8Array, timestamp: Timestamp, expiresMs: number): Uint8Array {
+  return entryVersion('receipts', list, timestamp, expiresMs, false);
 }
 
 function entryVersion(
   crdtTag: CrdtTag,
   value: Uint8Array,
-  stamp: Stamp,
+  timestamp: Timestamp,
   expiresMs: number | undefined,
   isDeletion: boolean,
 ): Uint8Array {
-  return encodeVersion({ stamp, expiresMs, isDeletion, crdtTag, receipts: [], contentType: '', meta: [], value });
+  return encodeVersion({ timestamp, expiresMs, isDeletion, crdtTag, receipts: [], contentType: '', meta: [], value });
 }
 
 function readEntry(source: ByteReader): CrdtEntry {

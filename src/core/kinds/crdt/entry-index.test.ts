@@ -6,7 +6,7 @@ import { type Container, EMPTY_CONTAINER, replaceCovered } from '../../causality
 import type { Actor } from '../../causality/dot.ts';
 import { EMPTY_DOTS } from '../../causality/dot-set.ts';
 import { difference, LONG } from '../../causality/sibling-list.ts';
-import type { Stamp } from '../../causality/stamp.ts';
+import type { Timestamp } from '../../causality/timestamp.ts';
 import { applyOperation, type OperationContext, type OperationDelta } from './apply-operation.ts';
 import { add, assign, increment, remove } from './datatypes-builders.ts';
 import { affectedBy, moveIndex } from './entry-index.ts';
@@ -58,7 +58,7 @@ it('finds all that decides what an operation changes', () => {
         const operation: Operation = { type: 'map', steps };
         const operator: OperationContext = {
           dot: { actor: by, counter: count },
-          ...{ stamp: (++nowMs * 1024) as Stamp, nowMs, causalClock: EMPTY_DOTS, context: undefined, sums: [] },
+          ...{ timestamp: (++nowMs * 1024) as Timestamp, nowMs, causalClock: EMPTY_DOTS, context: undefined, sums: [] },
           expiresMs: ttlMs === undefined ? undefined : nowMs + ttlMs,
           continues: (earlier) => earlier.actor === by,
           receipt: repeats ? { fingerprint: count, digest: 0, expiresMs: 1e6 } : undefined,

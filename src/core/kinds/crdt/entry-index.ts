@@ -5,7 +5,7 @@
  */
 import { compareDots } from '../../causality/dot.ts';
 import { type Difference, inOrder, LONG, type Sibling, type Siblings } from '../../causality/sibling-list.ts';
-import { NO_STAMP, type Stamp } from '../../causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../../causality/timestamp.ts';
 import { type CrdtType, headOf } from '../version.ts';
 import {
   type DecodedEntry,
@@ -21,7 +21,7 @@ import type { Operation } from './operation.ts';
 export interface AffectedEntries {
   readonly siblings: Siblings;
   /** No part of the value has a later one. */
-  readonly lastStamp: Stamp;
+  readonly lastTimestamp: Timestamp;
 }
 
 /** The indexes of long lists on which operations were made. Each lives as long as its list. */
@@ -72,8 +72,8 @@ class EntryIndex {
   private sinceMs: number | undefined;
   private otherStartCount = 0;
   /** No sibling, and no part of a field, has a later stamp. */
-  private lastStamp = NO_STAMP;
-  private lastFieldStamp = NO_STAMP;
+  private lastTimestamp = NO_TIMESTAMP;
+  private lastFieldTimestamp = NO_TIMESTAMP;
   /** The part of a field that was written last. Undefined if it has gone. */
   private latest: DecodedEntry | undefined;
 
@@ -107,7 +107,7 @@ class EntryIndex {
       found.add(latest.sibling);
       if (isValueExpired(decodeEntries([...found]).entries.filter(isValueEntry), nowMs)) return undefined;
     } else if (isRemoval && setsExpiry) return undefined;
-    return { siblings: inOrder([...found]), lastStamp: this.lastStamp };
+    return { siblings: inOrder([...found]), lastTimestamp: this.lastTimestamp };
   }
 
   private latestOf(siblings: Siblings): DecodedEntry | undefined {
@@ -117,7 +117,10 @@ class EntryIndex {
 
   private count(sibling: Sibling, by: 1 | -1): void {
     const [decoded] = decodeEntries([sibling]).entries;
-    this.lastStamp = Math.max(this.lastStamp, decoded?.stamp ?? headOf(sibling.version).stamp) as Stamp;
+    this.lastTimestamp = Math.max(
+      this.lastTimestamp,
+      decoded?.timestamp ?? headOf(sibling.version).timestamp,
+    ) as Timestamp;
     if (decoded !== undefined && isValueEntry(decoded)) this.type ??= decoded.type;
     if (decoded !== undefined && isValueEntry(decoded) && decoded.type === this.type) {
       this.sinceMs ??= decoded.sinceMs;
@@ -130,7 +133,7 @@ class EntryIndex {
   }
 
   private countField(decoded: DecodedEntry, by: 1 | -1): void {
-    const { entry, sibling, stamp } = decoded;
+    const { entry, sibling, timestamp } = decoded;
     const member = entry.kind === 'member' ? entry.member : undefined;
     const name = entryName(entry.field, member);
     const others = (this.byName.get(name) ?? NO_SIBLINGS).filter((one) => one !== sibling);
@@ -144,9 +147,9 @@ class EntryIndex {
     }
     if (by === -1) {
       if (sibling === this.latest?.sibling) this.latest = undefined;
-    } else if (stamp > this.lastFieldStamp || (this.latest !== undefined && isLater(decoded, this.latest))) {
+    } else if (timestamp > this.lastFieldTimestamp || (this.latest !== undefined && isLater(decoded, this.latest))) {
       this.latest = decoded;
-      this.lastFieldStamp = stamp;
+      this.lastFieldTimestamp = timestamp;
     }
   }
 }
@@ -157,4 +160,5 @@ const isFieldEntry = (decoded: DecodedEntry): boolean => isValueEntry(decoded) &
 
 /** Orders parts like {@link latestOf}, but for any order in which they come. */
 const isLater = (one: DecodedEntry, other: DecodedEntry): boolean =>
-  one.stamp > other.stamp || (one.stamp === other.stamp && compareDots(one.sibling.dot, other.sibling.dot) > 0);
+  one.timestamp > other.timestamp ||
+  (one.timestamp === other.timestamp && compareDots(one.sibling.dot, other.sibling.dot) > 0);

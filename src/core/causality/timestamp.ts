@@ -4,20 +4,21 @@
  * A write gets a greater stamp than every write that it covers, whatever the wall clocks say. So the order of stamps never contradicts
  * causality, and "the last write wins" has one answer everywhere (rule C11).
  */
-export type Stamp = number & { readonly __stamp: unique symbol };
+export type Timestamp = number & { readonly __timestamp: unique symbol };
 
 /** Events within one millisecond. More than these borrow from the next one. 2^53 is reached in the year 2248. */
 const EVENTS = 1024;
 
 /** Earlier than all others. */
-export const NO_STAMP = 0 as Stamp;
+export const NO_TIMESTAMP = 0 as Timestamp;
 
-export const stampAt = (wallMs: number): Stamp => (Math.max(0, Math.floor(wallMs)) * EVENTS) as Stamp;
+export const timestampAt = (wallMs: number): Timestamp => (Math.max(0, Math.floor(wallMs)) * EVENTS) as Timestamp;
 
-export const stampMs = (stamp: Stamp): number => Math.floor(stamp / EVENTS);
+export const timestampMs = (timestamp: Timestamp): number => Math.floor(timestamp / EVENTS);
 
 /** The least stamp for an event at this time that comes after `last`. */
-export const stampAfter = (last: Stamp, wallMs: number): Stamp => Math.max(last + 1, stampAt(wallMs)) as Stamp;
+export const timestampAfter = (last: Timestamp, wallMs: number): Timestamp =>
+  Math.max(last + 1, timestampAt(wallMs)) as Timestamp;
 
 /**
  * Separates TTLs in ms, which are shorter, from expiry times in ms since 1970, which are later: it is 2001. So one number holds either, also in
@@ -33,7 +34,7 @@ export const isEnd = (lifeMs: number): boolean => lifeMs >= FIRST_END_MS;
  * clock. A node may have started beside one whose clock is ahead, and have taken that for the time: its values would expire too early by the right
  * clock.
  */
-export const endMs = (stamp: Stamp, nowMs: number, lifeMs: number): number => {
-  const fromMs = Math.max(Math.floor(nowMs), stampMs(stamp));
+export const endMs = (timestamp: Timestamp, nowMs: number, lifeMs: number): number => {
+  const fromMs = Math.max(Math.floor(nowMs), timestampMs(timestamp));
   return isEnd(lifeMs) ? Math.max(fromMs, lifeMs) : fromMs + lifeMs;
 };

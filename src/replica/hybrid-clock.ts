@@ -1,5 +1,5 @@
 import { ByteReader, ByteWriter } from '../core/bytes.ts';
-import { NO_STAMP, type Stamp, stampAfter, stampAt, stampMs } from '../core/causality/stamp.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampAfter, timestampAt, timestampMs } from '../core/causality/timestamp.ts';
 import type { Sequence, Store } from '../ports.ts';
 
 /** Stamps are reserved on disk this far ahead: a record for each would double the log. */
@@ -12,10 +12,10 @@ const RECORD = 'last-stamp';
  * This node's hybrid logical clock (HLC). It receives the stamps of all messages and context tokens, and so exceeds that of every write that this
  * node can cover, including deleted ones (rule C11).
  */
-export class Stamps {
+export class HybridClock {
   /** The latest stamp that was given or received. */
-  last: Stamp;
-  private reserved: Stamp;
+  last: Timestamp;
+  private reserved: Timestamp;
   /** The sequence of the record that reserves them, until that is on disk. */
   private reservation: Sequence = 0;
 
@@ -24,15 +24,15 @@ export class Stamps {
     private readonly nowMs: () => number,
   ) {
     const record = store.meta(RECORD);
-    this.last = record === undefined ? NO_STAMP : (new ByteReader(record).varint() as Stamp);
+    this.last = record === undefined ? NO_TIMESTAMP : (new ByteReader(record).varint() as Timestamp);
     this.reserved = this.last;
   }
 
   /** Returns the stamp of a new write to a key. `latest` is the latest stamp of its versions. */
-  next(latest: Stamp): Stamp {
-    this.heard(latest);
-    this.last = stampAfter(this.last, this.nowMs());
-    return Math.max(this.last, latest + 1) as Stamp;
+  next(latest: Timestamp): Timestamp {
+    this.observe(latest);
+    this.last = timestampAfter(this.last, this.nowMs());
+    return Math.max(this.last, latest + 1) as Timestamp;
   }
 
   /**
@@ -45,7 +45,7 @@ export class Stamps {
   }
 
   private reserveMore(): void {
-    this.reserved = stampAt(stampMs(this.last) + RESERVED_MS);
+    this.reserved = timestampAt(timestampMs(this.last) + RESERVED_MS);
     const value = new ByteWriter().varint(this.reserved).copy();
     const sequence = this.store.applyMeta([{ key: RECORD, value }]);
     this.reservation = sequence;
@@ -57,9 +57,9 @@ export class Stamps {
   }
 
   /** If all clocks were ahead and have been corrected, nodes continue from their last stamps, and must still accept each other's. */
-  heard(stamp: Stamp): void {
-    if (stamp <= this.last) return;
-    const presentMs = Math.max(this.nowMs(), stampMs(this.last));
-    if (stamp <= stampAt(presentMs + AHEAD_MS_MAX)) this.last = stamp;
+  observe(timestamp: Timestamp): void {
+    if (timestamp <= this.last) return;
+    const presentMs = Math.max(this.nowMs(), timestampMs(this.last));
+    if (timestamp <= timestampAt(presentMs + AHEAD_MS_MAX)) this.last = timestamp;
   }
 }
