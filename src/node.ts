@@ -23,7 +23,7 @@ import { SlowLog } from './coordinator/slow-log.ts';
 import { ByteReader, ByteWriter } from './core/bytes.ts';
 import { type DotSet, writeDotSet } from './core/causality/dot-set.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from './core/causality/timestamp.ts';
-import { lastWinsUntil } from './core/cluster/bucket-properties.ts';
+import { lwwUntil } from './core/cluster/bucket-properties.ts';
 import { type Epoch, epoch, type NodeId, type ObjectKey } from './core/ids.ts';
 import type { TokenMac } from './core/kinds/context-token.ts';
 import { floorAfterLoss } from './core/paxos/acceptor.ts';
@@ -173,9 +173,9 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
   const hlc = new HybridClock(store, nowMs);
   const currentView = () => membership.view;
   const whyNoView = () => membership.whyNoView;
-  const lastWins = (key: ObjectKey): Timestamp => {
+  const lwwUntilOf = (key: ObjectKey): Timestamp => {
     const view = currentView();
-    return view === undefined ? NO_TIMESTAMP : lastWinsUntil(view.state, key);
+    return view === undefined ? NO_TIMESTAMP : lwwUntil(view.state, key);
   };
   const promises = new PromiseStore(store, hlc);
   const followed = new ChangeSignal();
@@ -189,7 +189,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     nowMs,
     checksum32: ports.checksum32,
     hash64: ports.hash64,
-    lastWinsUntil: lastWins,
+    lwwUntil: lwwUntilOf,
     receiptMs: config.timeouts.idempotencyMs,
   });
   const replicas = new Replicas({
@@ -201,7 +201,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     hashOf: siblingHash(ports.checksum32),
     versions,
     nowMs,
-    lastWinsUntil: lastWins,
+    lwwUntil: lwwUntilOf,
     settingsKnownUntil: () => timestampAt(membership.settingsKnownMs),
     ownActor: () => permissions.actor,
     onOwnWriteLost: (partition) => membership.forgot(partition),
@@ -374,7 +374,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     replicas,
     clock,
     hints,
-    lastWinsUntil: lastWins,
+    lwwUntil: lwwUntilOf,
     nowMs: () => (peerClocks.agrees && permissions.actor !== undefined ? nowMs() : undefined),
     isStable: (...write) => stability.isStable(...write),
     waits: (partition, key) => linearizableExpiry.onExpired(partition, key),

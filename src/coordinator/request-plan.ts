@@ -1,7 +1,7 @@
-import { lastWinsUntil } from '../core/cluster/bucket-properties.ts';
+import { lwwUntil } from '../core/cluster/bucket-properties.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
 import type { MemberNumber, NodeId, Partition } from '../core/ids.ts';
-import { LAST_WRITE_WINS } from '../core/kinds/kind.ts';
+import { LWW_FOREVER } from '../core/kinds/kind.ts';
 import { type Demand, demandsOn, type Quorum, type QuorumLevel, quorumProblem } from '../core/quorum/quorum-spec.ts';
 import type { ReplyTally } from '../core/quorum/reply-tally.ts';
 import { othersFirst } from '../core/ring/preference-list.ts';
@@ -298,7 +298,7 @@ function isHereFirst({ store }: Surroundings, { state }: MembershipView, write: 
   if (write === undefined) return true;
   const { change } = write;
   const isCounted = change.kind === 'operate' && change.operation.type === 'counter';
-  const isAnyOrder = isCounted || lastWinsUntil(state, write.key) === LAST_WRITE_WINS;
+  const isAnyOrder = isCounted || lwwUntil(state, write.key) === LWW_FOREVER;
   return !store.stalled && (write.context !== undefined || isAnyOrder);
 }
 

@@ -34,7 +34,7 @@ export interface CrdtOperationsDeps {
   /** 0..2^64-1. */
   readonly hash64: (text: string) => bigint;
   /** The stamp up to which the last write wins in the key's bucket. */
-  readonly lastWinsUntil: (key: ObjectKey) => Timestamp;
+  readonly lwwUntil: (key: ObjectKey) => Timestamp;
   /** How long an operation is recognised by its `Idempotency-Key`. */
   readonly receiptMs: number;
 }
@@ -161,8 +161,8 @@ export class CrdtOperations {
   }
 
   private typesIn(key: ObjectKey, { siblings }: Container): readonly ValueType[] {
-    const { nowMs, lastWinsUntil } = this.needs;
-    return typesIn(visible(siblings, lastWinsUntil(key), nowMs()));
+    const { nowMs, lwwUntil } = this.needs;
+    return typesIn(visible(siblings, lwwUntil(key), nowMs()));
   }
 
   private fingerprint(idempotencyKey: string): number {

@@ -21,7 +21,7 @@ it('looks ever more rarely at what has to stay, as deletes do while an owner is 
         },
       }),
     },
-    ...{ clock, nowMs: () => clock.monotonicMs(), isStable: () => false, lastWinsUntil: () => NO_TIMESTAMP },
+    ...{ clock, nowMs: () => clock.monotonicMs(), isStable: () => false, lwwUntil: () => NO_TIMESTAMP },
     hints: { hintsOf: () => [], reduce: () => {} },
   });
   due.add(p1, key('k'), 0);
@@ -46,7 +46,7 @@ it('looks once at a key that is due many times, as a set is whose members were a
         },
       }),
     },
-    ...{ clock, nowMs: () => clock.monotonicMs(), isStable: () => true, lastWinsUntil: () => NO_TIMESTAMP },
+    ...{ clock, nowMs: () => clock.monotonicMs(), isStable: () => true, lwwUntil: () => NO_TIMESTAMP },
     hints: { hintsOf: () => [], reduce: () => {} },
   });
   for (let ms = 0; ms < 20; ms++) due.add(p1, key('set'), ms);
@@ -74,7 +74,7 @@ async function looksAtBacklog(waitsSinceMs: number | undefined): Promise<number>
       }),
     },
     clock: { after: (ms, run) => clock.after(ms, run), monotonicMs: () => clock.monotonicMs() + 0.2 * looks },
-    ...{ nowMs: () => 0, isStable: () => true, lastWinsUntil: () => NO_TIMESTAMP },
+    ...{ nowMs: () => 0, isStable: () => true, lwwUntil: () => NO_TIMESTAMP },
     hints: { hintsOf: () => [], reduce: () => {} },
   });
   for (let i = 0; i < 10_000; i++) due.add(p1, key(`k${i}`), 0);

@@ -12,7 +12,7 @@ export interface ExpiryNeeds {
   readonly replicas: { readonly due: DueKeys; of(partition: Partition): Pick<PartitionReplica, 'dropEnded'> };
   readonly hints: Pick<HintStore, 'hintsOf' | 'reduce'>;
   /** The stamp up to which the last write wins in the key's bucket. */
-  readonly lastWinsUntil: (key: ObjectKey) => Timestamp;
+  readonly lwwUntil: (key: ObjectKey) => Timestamp;
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
   /** The wall clock that most nodes agree on. Undefined while this node's own disagrees with them: then nothing expires here. */
   readonly nowMs: () => number | undefined;
@@ -134,10 +134,10 @@ export class Expiry {
 
   /** Drops expired values from hints too: a hint may wait long for an unreachable owner. */
   private reduceHints(key: ObjectKey, nowMs: number): void {
-    const { hints, lastWinsUntil } = this.needs;
+    const { hints, lwwUntil } = this.needs;
     for (const hint of hints.hintsOf(key)) {
       const before = hint.container.siblings;
-      const { siblings } = withoutEnded(before, lastWinsUntil(key), nowMs, () => false);
+      const { siblings } = withoutEnded(before, lwwUntil(key), nowMs, () => false);
       if (siblings.length < before.length || siblings.some((one, i) => one !== before[i])) hints.reduce(hint, siblings);
     }
   }

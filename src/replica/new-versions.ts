@@ -7,7 +7,7 @@ import { endMs, NO_TIMESTAMP, type Timestamp } from '../core/causality/timestamp
 import { encodeOperation } from '../core/kinds/crdt/operation.ts';
 import { NO_STATES } from '../core/kinds/crdt/sum-states.ts';
 import { hasCrdtEntries } from '../core/kinds/encoded-version.ts';
-import { LAST_WRITE_WINS } from '../core/kinds/kind.ts';
+import { LWW_FOREVER } from '../core/kinds/kind.ts';
 import type { BlindWrite } from '../core/kinds/missed-writes.ts';
 import type { Receipt } from '../core/kinds/receipt.ts';
 import { RECEIPTS_MS, receiptsOf, receiptWith } from '../core/kinds/receipts.ts';
@@ -63,12 +63,12 @@ export class NewVersions {
    */
   private blind(write: ClientWrite, timestamp: Timestamp, isRepeated: boolean): BlindWrite | undefined {
     const { key, context, change, idempotencyKey } = write;
-    const isLast = this.needs.lastWinsUntil(key) === LAST_WRITE_WINS;
-    if (context !== undefined && idempotencyKey !== undefined && !isLast)
+    const isLww = this.needs.lwwUntil(key) === LWW_FOREVER;
+    if (context !== undefined && idempotencyKey !== undefined && !isLww)
       return { timestamp: NO_TIMESTAMP, sparesLater: true };
     // A delete also removes counters, sets and maps. They do not go by stamps, even where the last write wins.
-    if (context !== undefined || (isLast && change.kind !== 'delete')) return undefined;
-    return { timestamp, sparesLater: isRepeated || isLast };
+    if (context !== undefined || (isLww && change.kind !== 'delete')) return undefined;
+    return { timestamp, sparesLater: isRepeated || isLww };
   }
 
   /** The age of a write that was applied before, as `dot`. Undefined if it has been replaced since. */
@@ -85,13 +85,13 @@ export class NewVersions {
     covered: DotSet,
     timestamp: Timestamp,
   ): Uint8Array | undefined {
-    const { nowMs, lastWinsUntil } = this.needs;
+    const { nowMs, lwwUntil } = this.needs;
     const { key, change, ttlMs } = write;
-    const isLast = lastWinsUntil(key) === LAST_WRITE_WINS;
-    const replaced = before.siblings.filter((sibling) => isLast || hasDot(covered, sibling.dot));
+    const isLww = lwwUntil(key) === LWW_FOREVER;
+    const replaced = before.siblings.filter((sibling) => isLww || hasDot(covered, sibling.dot));
     const receipts = this.receipts(write, dot, replaced, covered, timestamp);
     const isDeletion = change.kind === 'delete';
-    if (isDeletion && receipts.length === 0 && timestamp > lastWinsUntil(key)) return undefined;
+    if (isDeletion && receipts.length === 0 && timestamp > lwwUntil(key)) return undefined;
     const lifeMs = isDeletion && receipts.length > 0 ? RECEIPTS_MS : ttlMs;
     const { value, contentType, meta } = change.kind === 'put' ? change : NO_CONTENT;
     return encodeVersion({

@@ -25,7 +25,7 @@ import { mergedValues } from '../core/kinds/crdt/merged-value.ts';
 import type { Step } from '../core/kinds/crdt/operation.ts';
 import type { SumState } from '../core/kinds/crdt/sum-states.ts';
 import { isCrdtEntry } from '../core/kinds/encoded-version.ts';
-import { LAST_WRITE_WINS } from '../core/kinds/kind.ts';
+import { LWW_FOREVER } from '../core/kinds/kind.ts';
 import { type CrdtType, decodeVersion } from '../core/kinds/version.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import { openTestStore } from '../storage/storage-builders.ts';
@@ -62,7 +62,7 @@ class Owner {
       ...{
         stamps: hlc,
         nowMs: () => nowMs,
-        lastWinsUntil: () => until,
+        lwwUntil: () => until,
         receiptMs: 600_000,
       },
       ...hashes,
@@ -288,7 +288,7 @@ const partUnheard: Happening[] = [
 
 describe.each([
   ['values', NO_TIMESTAMP],
-  ['values of which the last one wins', LAST_WRITE_WINS],
+  ['values of which the last one wins', LWW_FOREVER],
   ['counter', NO_TIMESTAMP],
   ['set', NO_TIMESTAMP],
 ] as const)('owners of %s', (type, until) => {

@@ -41,7 +41,7 @@ export interface PartitionReplicaDeps {
   readonly damaged: DamageTotals;
   readonly hashOf: SiblingHash;
   /** The stamp up to which the last write wins in the key's bucket. */
-  readonly lastWinsUntil: (key: ObjectKey) => Timestamp;
+  readonly lwwUntil: (key: ObjectKey) => Timestamp;
   /** Keep versions after this stamp even if they lose: the bucket may keep siblings again, and this node may not know it yet. */
   readonly settingsKnownUntil: () => Timestamp;
   /** The actor as which this process writes now. */
@@ -175,8 +175,8 @@ export class PartitionReplica {
   /** Drops siblings that lose to a later one. Their dots must be in the clock, or be added to it in the same change. */
   reduced(key: ObjectKey, container: Container): Container {
     if (container.siblings.length < 2) return container;
-    const { lastWinsUntil, settingsKnownUntil } = this.needs;
-    const siblings = reduce(container.siblings, Math.min(lastWinsUntil(key), settingsKnownUntil()) as Timestamp);
+    const { lwwUntil, settingsKnownUntil } = this.needs;
+    const siblings = reduce(container.siblings, Math.min(lwwUntil(key), settingsKnownUntil()) as Timestamp);
     return siblings === container.siblings ? container : { ...container, siblings };
   }
 
@@ -252,7 +252,7 @@ export class PartitionReplica {
     this.content.noteClock(theirClock);
     const { causalClock } = this;
     const isNew = dots.length === 0 && theirs.siblings.some(({ dot }) => !hasDot(causalClock, dot));
-    const until = this.needs.lastWinsUntil(key);
+    const until = this.needs.lwwUntil(key);
     const isMaskGone =
       dots.length === 0 && mine.siblings.some((one) => isGuard(one, until) && !hasSibling(theirs, one.dot));
     const remote = isNew || isMaskGone ? fill(theirs, theirClock) : fillForKey(theirs, theirClock, mine, dots);
@@ -337,7 +337,7 @@ export class PartitionReplica {
     // Without its dot in the clock, a sibling that is missing here would come back.
     if (!isSubset(dotsOf(mine), this.causalClock)) return { isChanged: false, waitsSinceMs: nowMs };
     const reduced = this.reduced(key, mine).siblings;
-    const { siblings, waitsSinceMs } = withoutEnded(reduced, this.needs.lastWinsUntil(key), nowMs, isStable);
+    const { siblings, waitsSinceMs } = withoutEnded(reduced, this.needs.lwwUntil(key), nowMs, isStable);
     const isChanged = !areSame(siblings, mine.siblings);
     if (isChanged) this.apply(key, mine, { ...mine, siblings }, []);
     return { isChanged, waitsSinceMs };
@@ -451,7 +451,7 @@ export class PartitionReplica {
   }
 
   private noteUndecided(key: ObjectKey, { siblings }: Container): void {
-    const until = siblings.length < 2 ? NO_TIMESTAMP : this.needs.lastWinsUntil(key);
+    const until = siblings.length < 2 ? NO_TIMESTAMP : this.needs.lwwUntil(key);
     if (until === NO_TIMESTAMP || reduce(siblings, until) === siblings) this.undecided?.delete(key);
     else {
       this.undecided ??= new Set();

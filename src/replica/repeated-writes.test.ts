@@ -8,7 +8,7 @@ import { type DotSet, hasDot } from '../core/causality/dot-set.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../core/causality/timestamp.ts';
 import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, nodeId, objectKey, partition } from '../core/ids.ts';
-import { LAST_WRITE_WINS } from '../core/kinds/kind.ts';
+import { LWW_FOREVER } from '../core/kinds/kind.ts';
 import { addMissed, type MissedWrites, secondStamp } from '../core/kinds/missed-writes.ts';
 import { decodeVersion } from '../core/kinds/version.ts';
 import { MembershipView } from '../membership/membership-view.ts';
@@ -39,7 +39,7 @@ class Owner {
     };
     const versions = new NewVersions({
       ...{ hlc: { next, reserve: (sequence: number) => sequence, last: NO_TIMESTAMP }, nowMs: () => 0 },
-      ...{ lastWinsUntil: () => until, receiptMs: 600_000 },
+      ...{ lwwUntil: () => until, receiptMs: 600_000 },
       ...{ checksum32: () => 0, hash64: () => 0n },
     });
     const { store, clock } = await openTestStore();
@@ -47,7 +47,7 @@ class Owner {
     const replicas = new Replicas({
       ...{ self: nodeId(`n${number}`), store, limits, clock, currentView: () => view },
       ...{ ...plainVersions(), versions, hashOf: () => 0, ownActor: () => undefined, onOwnWriteLost: () => {} },
-      ...{ lastWinsUntil: () => until, settingsKnownUntil: () => timestamp },
+      ...{ lwwUntil: () => until, settingsKnownUntil: () => timestamp },
     });
     return new Owner(number, versions, replicas);
   }
@@ -126,7 +126,7 @@ const anyStep: fc.Arbitrary<Step> = fc.record({
 
 describe.each([
   ['where siblings are kept', NO_TIMESTAMP],
-  ['where the last write wins', LAST_WRITE_WINS],
+  ['where the last write wins', LWW_FOREVER],
 ])('%s', (_, first) => {
   it('each owner knows the writes whose value is there and the last 8 others again, in whatever order they were joined', async () => {
     const run = async (steps: readonly Step[]) => {
@@ -135,7 +135,7 @@ describe.each([
       const named: Named[] = [];
       const reads = all.map((): DotSet[] => []);
       for (const [i, { at, isNamed, isDelete, context, arrives, isOtherwise }] of steps.entries()) {
-        if (isOtherwise) until = until === LAST_WRITE_WINS ? timestamp : LAST_WRITE_WINS;
+        if (isOtherwise) until = until === LWW_FOREVER ? timestamp : LWW_FOREVER;
         const owner = all[at] as Owner;
         const seen = context === undefined ? undefined : reads[at]?.at(-1 - context);
         const write = owner.write(isNamed ? `${i}` : undefined, isDelete ? undefined : 'v', seen);
@@ -157,7 +157,7 @@ describe.each([
 });
 
 it('of two writes at once neither is forgotten for the sake of what both have replaced', async () => {
-  for (const each of [NO_TIMESTAMP, LAST_WRITE_WINS]) {
+  for (const each of [NO_TIMESTAMP, LWW_FOREVER]) {
     [timestamp, until] = [NO_TIMESTAMP, each];
     const [one, two] = await Promise.all([1, 2].map((number) => Owner.open(number)));
     if (one === undefined || two === undefined) throw new Error('two owners');

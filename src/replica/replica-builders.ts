@@ -12,8 +12,8 @@ import { Replicas, type ReplicasDeps } from './replicas.ts';
 export function plainVersions(
   until: Timestamp = NO_TIMESTAMP,
   nowMs = () => 0,
-): Pick<ReplicasDeps, 'versions' | 'lastWinsUntil' | 'settingsKnownUntil' | 'nowMs'> {
-  const lastWinsUntil = () => until;
+): Pick<ReplicasDeps, 'versions' | 'lwwUntil' | 'settingsKnownUntil' | 'nowMs'> {
+  const lwwUntil = () => until;
   let last = NO_TIMESTAMP;
   const hlc = {
     get last() {
@@ -27,10 +27,10 @@ export function plainVersions(
   };
   return {
     versions: new NewVersions({
-      ...{ hlc, nowMs, lastWinsUntil, receiptMs: 600_000 },
+      ...{ hlc, nowMs, lwwUntil, receiptMs: 600_000 },
       ...{ checksum32: () => 0, hash64: () => 0n },
     }),
-    lastWinsUntil,
+    lwwUntil,
     settingsKnownUntil: () => until,
     nowMs,
   };

@@ -7,7 +7,7 @@ import { type DotSet, dotSetOf, EMPTY_DOTS } from '../core/causality/dot-set.ts'
 import { NO_TIMESTAMP, timestampAt } from '../core/causality/timestamp.ts';
 import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, logIndex, memberNumber, nodeId, type ObjectKey, objectKey, partition } from '../core/ids.ts';
-import { LAST_WRITE_WINS } from '../core/kinds/kind.ts';
+import { LWW_FOREVER } from '../core/kinds/kind.ts';
 import { decodeVersion } from '../core/kinds/version.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import type { KeyAddress } from '../protocol.ts';
@@ -263,7 +263,7 @@ describe('where the last write wins', () => {
   beforeEach(() => {
     replicas = new Replicas({
       clock: { monotonicMs: () => 0 },
-      ...{ self, limits, hashOf, store: disk.store, currentView: () => view, ...plainVersions(LAST_WRITE_WINS) },
+      ...{ self, limits, hashOf, store: disk.store, currentView: () => view, ...plainVersions(LWW_FOREVER) },
       ownActor: () => undefined,
       onOwnWriteLost: () => {},
     });
@@ -297,7 +297,7 @@ describe('where the last write wins', () => {
     let known = NO_TIMESTAMP;
     replicas = new Replicas({
       clock: { monotonicMs: () => 0 },
-      ...{ self, limits, hashOf, store: disk.store, currentView: () => view, ...plainVersions(LAST_WRITE_WINS) },
+      ...{ self, limits, hashOf, store: disk.store, currentView: () => view, ...plainVersions(LWW_FOREVER) },
       settingsKnownUntil: () => known,
       ownActor: () => undefined,
       onOwnWriteLost: () => {},
@@ -306,7 +306,7 @@ describe('where the last write wins', () => {
     replicas.of(address.partition).content.endScan();
     for (const text of ['one', 'two']) coordinate(address, mine, text, EMPTY_DOTS);
     expect([siblings(), replicas.of(address.partition).contentHash()]).toEqual([['one', 'two'], undefined]);
-    known = LAST_WRITE_WINS;
+    known = LWW_FOREVER;
     expect(replicas.of(address.partition).contentHash()).toBeDefined();
     expect(siblings()).toEqual(['two']);
   });

@@ -198,7 +198,7 @@ export class Replicas {
 
   /** The siblings that readers are shown. */
   visible(key: ObjectKey, siblings: Container['siblings']): Container['siblings'] {
-    return visible(siblings, this.needs.lastWinsUntil(key), this.needs.nowMs());
+    return visible(siblings, this.needs.lwwUntil(key), this.needs.nowMs());
   }
 
   /**

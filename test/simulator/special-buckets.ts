@@ -4,7 +4,7 @@ import { sameDot } from '../../src/core/causality/dot.ts';
 import { type DotSet, hasDot, withoutFloors } from '../../src/core/causality/dot-set.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../../src/core/causality/timestamp.ts';
 import { bucketOf, type ObjectKey, objectKey, partition as partitionOf } from '../../src/core/ids.ts';
-import { LAST_WRITE_WINS } from '../../src/core/kinds/kind.ts';
+import { LWW_FOREVER } from '../../src/core/kinds/kind.ts';
 import type { Receipt } from '../../src/core/kinds/receipt.ts';
 import { visible } from '../../src/core/kinds/reduction.ts';
 import { decodeVersion, ownReceipt } from '../../src/core/kinds/version.ts';
@@ -226,7 +226,7 @@ export class SpecialBuckets {
   /** At every owner the same value; and no write is later of which an owner's clock says that it has taken effect. */
   private checkLast(key: ObjectKey, events: readonly Event[], copies: readonly Copy[]): void {
     const shown = copies.map(({ siblings }) =>
-      visible(siblings, LAST_WRITE_WINS, 0).map(({ version }) => Buffer.from(decodeVersion(version).value).toString()),
+      visible(siblings, LWW_FOREVER, 0).map(({ version }) => Buffer.from(decodeVersion(version).value).toString()),
     );
     const [value] = shown[0] ?? [];
     if (new Set(shown.map(String)).size > 1) this.report('last write', key, `owners show [${shown.join('], [')}]`);

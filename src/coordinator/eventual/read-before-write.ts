@@ -10,12 +10,12 @@
 import { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import { type Container, EMPTY_CONTAINER } from '../../core/causality/container.ts';
 import { hasDot, isSubset } from '../../core/causality/dot-set.ts';
-import { lastWinsUntil } from '../../core/cluster/bucket-properties.ts';
+import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import { bucketOf, keyOf, type Partition } from '../../core/ids.ts';
 import { NO_FACTS } from '../../core/kinds/context-facts.ts';
 import { valuesIn } from '../../core/kinds/figures.ts';
-import { LAST_WRITE_WINS } from '../../core/kinds/kind.ts';
+import { LWW_FOREVER } from '../../core/kinds/kind.ts';
 import { receiptWith } from '../../core/kinds/receipts.ts';
 import { type QuorumLevel, requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { messageOf, StoreError } from '../../errors.ts';
@@ -71,7 +71,7 @@ function mustLookUp(needs: Needs, task: WriteTask): boolean {
   const { view, write } = task;
   const { idempotencyKey, context, change, key, partition } = write;
   if (idempotencyKey === undefined || change.kind === 'operate' || !view.owns(needs.self, partition)) return false;
-  if (context !== undefined && lastWinsUntil(view.state, key) !== LAST_WRITE_WINS) return false;
+  if (context !== undefined && lwwUntil(view.state, key) !== LWW_FOREVER) return false;
   const r = majorityAwaitedBy(task);
   if (r === undefined || !isAvailable(needs, task, r)) return false;
   const held = orRefuse(() => needs.replicas.of(partition).container(key));
@@ -128,7 +128,7 @@ const remembers = ({ siblings }: Container, { idempotencyKey }: ForwardedWrite):
 function mustCatchUp(needs: Needs, { view, write }: WriteTask): boolean {
   if (lacksReceipts(needs, write)) return true;
   const { idempotencyKey, key, partition } = write;
-  if (idempotencyKey === undefined || lastWinsUntil(view.state, key) !== LAST_WRITE_WINS) return false;
+  if (idempotencyKey === undefined || lwwUntil(view.state, key) !== LWW_FOREVER) return false;
   return view.owns(needs.self, partition) && isBehind(needs, view, partition);
 }
 

@@ -4,12 +4,12 @@ import { type Container, EMPTY_CONTAINER } from '../../core/causality/container.
 import type { Actor, Dot } from '../../core/causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, hasDot, union } from '../../core/causality/dot-set.ts';
 import { hintedWrites } from '../../core/causality/hinted-writes.ts';
-import { lastWinsUntil } from '../../core/cluster/bucket-properties.ts';
+import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import { invariant } from '../../core/invariant.ts';
 import { DELETE } from '../../core/key-change.ts';
 import type { SumState } from '../../core/kinds/crdt/sum-states.ts';
-import { LAST_WRITE_WINS } from '../../core/kinds/kind.ts';
+import { LWW_FOREVER } from '../../core/kinds/kind.ts';
 import { addMissed, type MissedWrites, secondStamp } from '../../core/kinds/missed-writes.ts';
 import { requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { ReplyTally } from '../../core/quorum/reply-tally.ts';
@@ -136,7 +136,7 @@ export class WriteOperation {
     const { here } = plan;
     const actor = here !== undefined && isOwner(here) ? permissions.actorOf(write.partition) : permissions.actor;
     if (actor === undefined) throw new Refusal('not-ready', permissions.whyNot(write.partition));
-    if (peerClocks.isAhead && lastWinsUntil(view.state, write.key) === LAST_WRITE_WINS) {
+    if (peerClocks.isAhead && lwwUntil(view.state, write.key) === LWW_FOREVER) {
       const detail = `the clock of this node is ${Math.round(peerClocks.leadMs)} ms ahead of most others`;
       throw new Refusal('clock-skew', detail);
     }
@@ -339,7 +339,7 @@ export class WriteOperation {
       sums: undefined,
     };
     // Where the last write wins already, a duplicate has erased what is older, and must go on doing so on all owners.
-    const takesBack = hasDot(dots, first.dot) && lastWinsUntil(task.view.state, address.key) !== LAST_WRITE_WINS;
+    const takesBack = hasDot(dots, first.dot) && lwwUntil(task.view.state, address.key) !== LWW_FOREVER;
     const write = { ...task.write, ...nothing, context: dots, timestamp: secondStamp(blind, takesBack) };
     try {
       const timeoutMs = task.timeoutMs - sinceMs;

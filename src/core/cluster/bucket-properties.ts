@@ -1,6 +1,6 @@
 import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import { bucketOf, type ObjectKey } from '../ids.ts';
-import { LAST_WRITE_WINS } from '../kinds/kind.ts';
+import { LWW_FOREVER } from '../kinds/kind.ts';
 import type { QuorumLevel } from '../quorum/quorum-spec.ts';
 
 /** A bucket's own settings. Those of the cluster apply to the rest. */
@@ -44,12 +44,12 @@ export function consistencyOf(
 }
 
 /** The stamp up to which the last write wins in the key's bucket. */
-export function lastWinsUntil(
+export function lwwUntil(
   { buckets }: { readonly buckets: ReadonlyMap<string, BucketRecord> },
   key: ObjectKey,
 ): Timestamp {
   const record = buckets.size === 0 ? undefined : buckets.get(bucketOf(key));
-  return record?.conflict === 'lww' ? LAST_WRITE_WINS : (record?.lastWonUntil ?? NO_TIMESTAMP);
+  return record?.conflict === 'lww' ? LWW_FOREVER : (record?.lastWonUntil ?? NO_TIMESTAMP);
 }
 
 /** The maximum size of a value in the key's bucket. Infinite if the bucket has no limit of its own. */

@@ -3,7 +3,7 @@ import type { Sibling, Siblings } from '../causality/sibling-list.ts';
 import type { Timestamp } from '../causality/timestamp.ts';
 
 /** The `until` of a bucket in which the last write wins at present. */
-export const LAST_WRITE_WINS = Number.POSITIVE_INFINITY as Timestamp;
+export const LWW_FOREVER = Number.POSITIVE_INFINITY as Timestamp;
 
 /**
  * The rules for one kind of siblings: values, the parts of counters, sets and maps, or versions that were agreed on.
@@ -13,15 +13,15 @@ export const LAST_WRITE_WINS = Number.POSITIVE_INFINITY as Timestamp;
  */
 export interface Kind {
   /** Drops siblings that lose to another one. */
-  reduce(siblings: Siblings, until: Timestamp): Siblings;
+  reduce(siblings: Siblings, lwwUntil: Timestamp): Siblings;
   /** The siblings that a read shows at `nowMs`. */
-  visible(siblings: Siblings, until: Timestamp, nowMs: number): Siblings;
+  visible(siblings: Siblings, lwwUntil: Timestamp, nowMs: number): Siblings;
   /** The siblings that owners with equal clocks must both have. One owner may have dropped the others already. */
   lasting(siblings: Siblings): Siblings;
   /** Drops siblings that have ended, unless they are still needed. */
-  withoutEnded(siblings: Siblings, until: Timestamp, nowMs: number, isStable: IsStable): Remaining;
+  withoutEnded(siblings: Siblings, lwwUntil: Timestamp, nowMs: number, isStable: IsStable): Remaining;
   /** Whether the sibling, which may end without a write that covers it, keeps older ones from being shown until then. */
-  isGuard(sibling: Sibling, until: Timestamp): boolean;
+  isGuard(sibling: Sibling, lwwUntil: Timestamp): boolean;
 }
 
 export interface Remaining {

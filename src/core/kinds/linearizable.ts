@@ -8,10 +8,10 @@ import { headOf, isExpired } from './version.ts';
 /** Versions that owners have agreed on by Paxos, in linearizable buckets. The one with the latest ballot wins. */
 export const linearizableKind: Kind = {
   reduce: (siblings) => [latestOf(siblings)],
-  visible: (siblings, until, nowMs) => valueKind.visible([latestOf(siblings)], until, nowMs),
+  visible: (siblings, lwwUntil, nowMs) => valueKind.visible([latestOf(siblings)], lwwUntil, nowMs),
   lasting: valueKind.lasting,
   /** An expired value stays: its end has to be agreed on as well. A delete goes once every owner has it. */
-  withoutEnded: (siblings, _until, nowMs, isStable) => {
+  withoutEnded: (siblings, _lwwUntil, nowMs, isStable) => {
     const sibling = latestOf(siblings);
     const head = headOf(sibling.version);
     if (!isExpired(head, nowMs)) return { siblings: [sibling], waitsSinceMs: undefined };

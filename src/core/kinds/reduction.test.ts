@@ -5,7 +5,7 @@ import { formatDot } from '../causality/dot.ts';
 import { inOrder, type Sibling } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../causality/timestamp.ts';
 import { encodeEntry } from './crdt/entries.ts';
-import { LAST_WRITE_WINS } from './kind.ts';
+import { LWW_FOREVER } from './kind.ts';
 import { receiptWith } from './receipts.ts';
 import { lasting, reduce, visible, withoutEnded } from './reduction.ts';
 import type { Version } from './version.ts';
@@ -39,12 +39,12 @@ describe('where the last write wins', () => {
   it('one sibling stays, the same in whatever order they come', () => {
     fc.assert(
       fc.property(anySiblings, fc.nat({ max: 5 }), (siblings, split) => {
-        const whole = reduce(siblings, LAST_WRITE_WINS);
+        const whole = reduce(siblings, LWW_FOREVER);
         const [some, others] = [siblings.slice(0, split), siblings.slice(split)].map((part) =>
-          reduce(part, LAST_WRITE_WINS),
+          reduce(part, LWW_FOREVER),
         );
         expect(whole).toHaveLength(1);
-        expect(reduce(inOrder([...(some ?? []), ...(others ?? [])]), LAST_WRITE_WINS)).toEqual(whole);
+        expect(reduce(inOrder([...(some ?? []), ...(others ?? [])]), LWW_FOREVER)).toEqual(whole);
       }),
     );
   });
@@ -52,30 +52,30 @@ describe('where the last write wins', () => {
   it('a write that has lost is known again for ten minutes, unless a later one knows of it', () => {
     const lost = sibling('1.1.1', { timestamp: timestampAt(1), receipts: [receipt('k', '1.1.1')] });
     const last = sibling('2.1.1', { timestamp: timestampAt(2) });
-    const both = reduce([lost, last], LAST_WRITE_WINS);
-    expect(reduce(both, LAST_WRITE_WINS)).toBe(both);
-    expect([receiptWith(both, 'k')?.dot, visible(both, LAST_WRITE_WINS, 3), lasting(both)]).toEqual([
+    const both = reduce([lost, last], LWW_FOREVER);
+    expect(reduce(both, LWW_FOREVER)).toBe(both);
+    expect([receiptWith(both, 'k')?.dot, visible(both, LWW_FOREVER, 3), lasting(both)]).toEqual([
       lost.dot,
       [last],
       [last],
     ]);
-    expect(withoutEnded(both, LAST_WRITE_WINS, 600_001, () => true).siblings).toEqual([last]);
+    expect(withoutEnded(both, LWW_FOREVER, 600_001, () => true).siblings).toEqual([last]);
     const aware = sibling('3.1.1', { timestamp: timestampAt(3), receipts: [receipt('k', '1.1.1')] });
-    expect(reduce([...both, aware], LAST_WRITE_WINS)).toEqual([aware]);
+    expect(reduce([...both, aware], LWW_FOREVER)).toEqual([aware]);
   });
 
   it('versions whose stamps may contradict causality stay, and the reader still gets one value', () => {
     const siblings = [unordered('1.1.1', 9), sibling('2.1.1', { timestamp: timestamp(20_000) }), unordered('3.1.1', 3)];
-    expect(names(reduce(siblings, LAST_WRITE_WINS))).toEqual(['1.1.1', '2.1.1', '3.1.1']);
-    expect(names(visible(siblings, LAST_WRITE_WINS, 0))).toEqual(['2.1.1']);
+    expect(names(reduce(siblings, LWW_FOREVER))).toEqual(['1.1.1', '2.1.1', '3.1.1']);
+    expect(names(visible(siblings, LWW_FOREVER, 0))).toEqual(['2.1.1']);
   });
 
   it('a later delete hides what is older, and nothing comes back when a later value expires', () => {
     const [old, gone] = [sibling('1.1.1'), sibling('2.1.1', { timestamp: timestamp(9999), isDeletion: true })];
-    expect(visible([old, gone], LAST_WRITE_WINS, 0)).toEqual([]);
+    expect(visible([old, gone], LWW_FOREVER, 0)).toEqual([]);
     const brief = sibling('2.1.1', { timestamp: timestamp(9999), expiresMs: 50 });
-    expect(names(visible([old, brief], LAST_WRITE_WINS, 49))).toEqual(['2.1.1']);
-    expect(visible([old, brief], LAST_WRITE_WINS, 50)).toEqual([]);
+    expect(names(visible([old, brief], LWW_FOREVER, 49))).toEqual(['2.1.1']);
+    expect(visible([old, brief], LWW_FOREVER, 50)).toEqual([]);
   });
 
   it('the versions of that time go on losing after the bucket has changed back, later ones do not', () => {
@@ -121,11 +121,8 @@ describe('siblings of several kinds', () => {
 
   it('do not lose to each other, and end by themselves', () => {
     const both = [value, part];
-    expect(reduce(both, LAST_WRITE_WINS)).toBe(both);
-    expect([99, 100].map((nowMs) => names(visible(both, LAST_WRITE_WINS, nowMs)))).toEqual([
-      ['1.1.1', '2.1.1'],
-      ['2.1.1'],
-    ]);
+    expect(reduce(both, LWW_FOREVER)).toBe(both);
+    expect([99, 100].map((nowMs) => names(visible(both, LWW_FOREVER, nowMs)))).toEqual([['1.1.1', '2.1.1'], ['2.1.1']]);
     expect(lasting(both)).toEqual([part]);
     expect(withoutEnded(both, NO_TIMESTAMP, 100, () => true)).toEqual({ siblings: [part], waitsSinceMs: undefined });
   });
@@ -163,27 +160,27 @@ describe('what is over', () => {
   });
 
   it('leaves a trace without its value where the last write wins, until no older write can come', () => {
-    const { siblings, waitsSinceMs } = withoutEnded([brief], LAST_WRITE_WINS, 130, never);
+    const { siblings, waitsSinceMs } = withoutEnded([brief], LWW_FOREVER, 130, never);
     expect(waitsSinceMs).toBe(100);
     expect(Buffer.from(siblings[0]?.version ?? []).toString()).not.toContain('1.1.1');
-    expect(visible(siblings, LAST_WRITE_WINS, 100)).toEqual([]);
-    expect(reduce([...siblings, lastingOne], LAST_WRITE_WINS)).toEqual(siblings);
-    expect(withoutEnded(siblings, LAST_WRITE_WINS, 100, () => true)).toEqual({ siblings: [], waitsSinceMs: undefined });
+    expect(visible(siblings, LWW_FOREVER, 100)).toEqual([]);
+    expect(reduce([...siblings, lastingOne], LWW_FOREVER)).toEqual(siblings);
+    expect(withoutEnded(siblings, LWW_FOREVER, 100, () => true)).toEqual({ siblings: [], waitsSinceMs: undefined });
   });
 
   it('is dropped at once if it has no stamp, like the delete that takes a duplicate back', () => {
     const removed = sibling('1.1.3', { timestamp: NO_TIMESTAMP, isDeletion: true });
-    for (const until of [NO_TIMESTAMP, LAST_WRITE_WINS])
-      expect(withoutEnded([removed, lastingOne], until, 130, never)).toEqual({ siblings: [lastingOne] });
+    for (const lwwUntil of [NO_TIMESTAMP, LWW_FOREVER])
+      expect(withoutEnded([removed, lastingOne], lwwUntil, 130, never)).toEqual({ siblings: [lastingOne] });
   });
 
   it('stays as long as it hides an older value that only a later write may remove', () => {
     const old = unordered('1.1.1', 1);
     const removed = sibling('2.1.1', { timestamp: timestamp(9999), isDeletion: true });
-    const { siblings, waitsSinceMs } = withoutEnded([old, removed], LAST_WRITE_WINS, 0, () => true);
-    expect([visible(siblings, LAST_WRITE_WINS, 0), waitsSinceMs]).toEqual([[], undefined]);
-    const expired = withoutEnded([old, { ...brief, ...removed }], LAST_WRITE_WINS, 100, () => true);
-    expect(visible(expired.siblings, LAST_WRITE_WINS, 100)).toEqual([]);
+    const { siblings, waitsSinceMs } = withoutEnded([old, removed], LWW_FOREVER, 0, () => true);
+    expect([visible(siblings, LWW_FOREVER, 0), waitsSinceMs]).toEqual([[], undefined]);
+    const expired = withoutEnded([old, { ...brief, ...removed }], LWW_FOREVER, 100, () => true);
+    expect(visible(expired.siblings, LWW_FOREVER, 100)).toEqual([]);
   });
 
   it('does not count when owners compare their contents', () => {

@@ -30,16 +30,16 @@ import { valueKind } from './value.ts';
 import { headOf } from './version.ts';
 
 /** Drops siblings that lose to another one. */
-export function reduce(siblings: Siblings, until: Timestamp): Siblings {
+export function reduce(siblings: Siblings, lwwUntil: Timestamp): Siblings {
   if (siblings.length < 2) return siblings;
-  const kept = joined(byKind(siblings).map(([kind, own]) => kind.reduce(own, until)));
+  const kept = joined(byKind(siblings).map(([kind, own]) => kind.reduce(own, lwwUntil)));
   return areSame(siblings, kept) ? siblings : kept;
 }
 
 /** The siblings that a read shows at `nowMs`. */
-export function visible(siblings: Siblings, until: Timestamp, nowMs: number): Siblings {
+export function visible(siblings: Siblings, lwwUntil: Timestamp, nowMs: number): Siblings {
   if (areLasting(siblings)) return siblings;
-  return joined(byKind(siblings).map(([kind, own]) => kind.visible(own, until, nowMs)));
+  return joined(byKind(siblings).map(([kind, own]) => kind.visible(own, lwwUntil, nowMs)));
 }
 
 /** The siblings that owners with equal clocks must both have. */
@@ -49,16 +49,16 @@ export function lasting(siblings: Siblings): Siblings {
 }
 
 /** Drops siblings that have ended, unless they are still needed. */
-export function withoutEnded(siblings: Siblings, until: Timestamp, nowMs: number, isStable: IsStable): Remaining {
-  const all = byKind(siblings).map(([kind, own]) => kind.withoutEnded(own, until, nowMs, isStable));
+export function withoutEnded(siblings: Siblings, lwwUntil: Timestamp, nowMs: number, isStable: IsStable): Remaining {
+  const all = byKind(siblings).map(([kind, own]) => kind.withoutEnded(own, lwwUntil, nowMs, isStable));
   const sinceMs = Math.min(...all.map(({ waitsSinceMs = Number.POSITIVE_INFINITY }) => waitsSinceMs));
   const waitsSinceMs = Number.isFinite(sinceMs) ? sinceMs : undefined;
   return { siblings: joined(all.map((one) => one.siblings)), waitsSinceMs };
 }
 
 /** Whether the sibling keeps older ones from being shown, and will end without a write that covers it. */
-export function isGuard(sibling: Sibling, until: Timestamp): boolean {
-  return mayEnd(sibling.version) && byKind([sibling]).some(([kind]) => kind.isGuard(sibling, until));
+export function isGuard(sibling: Sibling, lwwUntil: Timestamp): boolean {
+  return mayEnd(sibling.version) && byKind([sibling]).some(([kind]) => kind.isGuard(sibling, lwwUntil));
 }
 
 /** The earliest time at which a sibling may be dropped that can end without a write that covers it. A set may have thousands that expire. */

@@ -1,7 +1,7 @@
 import { compareDots } from '../causality/dot.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt, timestampMs } from '../causality/timestamp.ts';
-import { type IsStable, type Kind, LAST_WRITE_WINS, type Remaining } from './kind.ts';
+import { type IsStable, type Kind, LWW_FOREVER, type Remaining } from './kind.ts';
 import { areRemembered, hasReceipt, RECEIPTS_MS } from './receipts.ts';
 import {
   encodeVersion,
@@ -27,11 +27,11 @@ type RememberingCandidate = Candidate & RememberingHead;
  * Drops siblings that lose to a later one: because the last write wins, or because the later one has seen another copy of the same write, which a
  * client had retried (H31).
  */
-function reduce(siblings: Siblings, until: Timestamp): Siblings {
+function reduce(siblings: Siblings, lwwUntil: Timestamp): Siblings {
   if (siblings.length < 2) return siblings;
   const all = siblings.map((sibling) => ({ sibling, ...rememberingHeadOf(sibling.version) }));
   return all.flatMap((one) => {
-    const later = all.filter((other) => isReplaced(one, other, until));
+    const later = all.filter((other) => isReplaced(one, other, lwwUntil));
     return later.length === 0 ? [one.sibling] : lostTrace(one, later);
   });
 }
@@ -46,9 +46,9 @@ function lostTrace(lost: RememberingCandidate, later: readonly RememberingCandid
 }
 
 /** At most one sibling if the last write wins. */
-function visible(siblings: Siblings, until: Timestamp, nowMs: number): Siblings {
-  const kept = reduce(siblings, until).map(candidate);
-  const last = until === LAST_WRITE_WINS ? kept.toSorted(compareTimestamps).slice(-1) : kept;
+function visible(siblings: Siblings, lwwUntil: Timestamp, nowMs: number): Siblings {
+  const kept = reduce(siblings, lwwUntil).map(candidate);
+  const last = lwwUntil === LWW_FOREVER ? kept.toSorted(compareTimestamps).slice(-1) : kept;
   return last.filter((one) => !one.isDeletion && !isExpired(one, nowMs)).map(({ sibling }) => sibling);
 }
 
@@ -62,18 +62,18 @@ function lasting(siblings: Siblings): Siblings {
   return all.filter((one) => one === last || !one.isOrdered).map(({ sibling }) => sibling);
 }
 
-function isGuard({ version }: Sibling, until: Timestamp): boolean {
-  return until !== NO_TIMESTAMP && headOf(version).timestamp <= until;
+function isGuard({ version }: Sibling, lwwUntil: Timestamp): boolean {
+  return lwwUntil !== NO_TIMESTAMP && headOf(version).timestamp <= lwwUntil;
 }
 
 function candidate(sibling: Sibling): Candidate {
   return { sibling, ...headOf(sibling.version) };
 }
 
-function isReplaced(one: RememberingCandidate, other: RememberingCandidate, until: Timestamp): boolean {
+function isReplaced(one: RememberingCandidate, other: RememberingCandidate, lwwUntil: Timestamp): boolean {
   if (!one.isOrdered || !other.isOrdered || compareTimestamps(one, other) >= 0) return false;
   const own = ownReceipt(one, one.sibling.dot);
-  return other.timestamp <= until || (own !== undefined && hasReceipt(other, own));
+  return other.timestamp <= lwwUntil || (own !== undefined && hasReceipt(other, own));
 }
 
 function compareTimestamps(a: Candidate, b: Candidate): number {
@@ -86,10 +86,10 @@ function compareTimestamps(a: Candidate, b: Candidate): number {
  * - If the last write wins, a trace of the value or delete stays until no older write can arrive (`isStable`), which would pass for the last one.
  * - A trace that hides an older version stays as long as that. If the older version has no order, only a write that covers both ends this.
  */
-function withoutEnded(siblings: Siblings, until: Timestamp, nowMs: number, isStable: IsStable): Remaining {
+function withoutEnded(siblings: Siblings, lwwUntil: Timestamp, nowMs: number, isStable: IsStable): Remaining {
   let waitsSinceMs: number | undefined;
   const all =
-    until === LAST_WRITE_WINS && siblings.length > 1 ? siblings.map(candidate).toSorted(compareTimestamps) : [];
+    lwwUntil === LWW_FOREVER && siblings.length > 1 ? siblings.map(candidate).toSorted(compareTimestamps) : [];
   const hiding = all.at(-1)?.sibling;
   const willBeAlone = all.slice(0, -1).every(({ isOrdered }) => isOrdered);
   const kept = siblings.flatMap((sibling) => {
@@ -98,7 +98,7 @@ function withoutEnded(siblings: Siblings, until: Timestamp, nowMs: number, isSta
     if (!isOver) return [sibling];
     if (head.expiresMs !== undefined && !head.isDeletion && head.receipts.length > 0)
       return [{ ...sibling, version: traceOf(sibling.version, head.expiresMs + RECEIPTS_MS) }];
-    if (sibling !== hiding && isNeedless(head, until, isStable)) return [];
+    if (sibling !== hiding && isNeedless(head, lwwUntil, isStable)) return [];
     if (sibling !== hiding || willBeAlone) {
       waitsSinceMs = Math.min(waitsSinceMs ?? nowMs, head.expiresMs ?? timestampMs(head.timestamp));
     }
@@ -110,13 +110,13 @@ function withoutEnded(siblings: Siblings, until: Timestamp, nowMs: number, isSta
 /** Whether no write can arrive any more that an ended version would suppress. */
 function isNeedless(
   { timestamp, expiresMs, receipts }: RememberingHead,
-  until: Timestamp,
+  lwwUntil: Timestamp,
   isStable: IsStable,
 ): boolean {
   if (expiresMs !== undefined && receipts.length > 0) return isStable(timestampAt(expiresMs));
   // The delete that takes a duplicate back: no write is older.
   if (timestamp === NO_TIMESTAMP) return true;
-  return timestamp > until || isStable(timestamp);
+  return timestamp > lwwUntil || isStable(timestamp);
 }
 
 function traceOf(version: Uint8Array, expiresMs = headOf(version).expiresMs): Uint8Array {

@@ -24,9 +24,9 @@ import { duplicateIncrements } from './sums.ts';
 /** The parts of counters, sets and maps. None of them is the whole value, so the last write does not win here. */
 export const crdtKind: Kind = {
   reduce: withoutRemoved,
-  visible: (siblings, _until, nowMs) => visibleEntries(siblings, nowMs),
+  visible: (siblings, _lwwUntil, nowMs) => visibleEntries(siblings, nowMs),
   lasting,
-  withoutEnded: (siblings, _until, nowMs, isStable) => withoutEndedParts(siblings, nowMs, isStable),
+  withoutEnded: (siblings, _lwwUntil, nowMs, isStable) => withoutEndedParts(siblings, nowMs, isStable),
   isGuard: () => true,
 };
 
