@@ -23,7 +23,7 @@ const ONLY_IN_ALL = [
   'src/cli/program.test.ts',
   'src/cli/start-command.test.ts',
   'src/client/batch.test.ts',
-  'src/client/http-exchange.test.ts',
+  'src/client/transport.test.ts',
   'src/client/http-node.test.ts',
   'src/coordinator/change-feed.test.ts',
   'src/coordinator/missed-attempts.test.ts',

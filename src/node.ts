@@ -314,7 +314,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
       inSync.disconnected(peer);
     },
     onRejected: (peer, rejection) => membership.rejected(peer, rejection),
-    onUnanswered: (peer, waitedMs) => membership.unanswered(peer, waitedMs),
+    onTimeout: (peer, waitedMs) => membership.unanswered(peer, waitedMs),
     pendingMax: config.limits.peerRequests,
   });
   const hedge = new HedgeDelay();

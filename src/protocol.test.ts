@@ -18,16 +18,16 @@ import {
   type KeyAddress,
   type ReplicateRequest,
   readForwardedWrite,
-  readHintAnswer,
+  readHintReply,
   readHintRequest,
-  readReadAnswer,
+  readReadReply,
   readReadRequest,
   readReplicateRequest,
   writeForwardedWrite,
-  writeHintAnswer,
+  writeHintReply,
   writeHintRequest,
-  writeReadAnswer,
   writeReadDigest,
+  writeReadReply,
   writeReadRequest,
   writeReplicateRequest,
 } from './protocol.ts';
@@ -181,8 +181,8 @@ isSound('an answer about hints', {
     fc.record({ container, dots: dots.map(dotSetOf) }).map((held) => hintedWrites(held.container, held.dots)),
     { nil: undefined },
   ),
-  write: writeHintAnswer,
-  read: readHintAnswer,
+  write: writeHintReply,
+  read: readHintReply,
 });
 isSound('a forwarded write', { value: forwarded, write: writeForwardedWrite, read: readForwardedWrite });
 isSound('a read answer', {
@@ -195,11 +195,11 @@ isSound('a read answer', {
       ...{ causalClock, deletions },
       stored: digest && stored !== undefined ? omitVersions(stored, () => true) : stored,
     })),
-  write: (out, { stored, ...facts }) => {
-    if (stored !== undefined && omittedDot(stored) !== undefined) writeReadDigest(out, facts, stored);
-    else writeReadAnswer(out, facts, stored && Uint8Array.from(encodeContainer(stored)));
+  write: (out, { stored, ...metadata }) => {
+    if (stored !== undefined && omittedDot(stored) !== undefined) writeReadDigest(out, metadata, stored);
+    else writeReadReply(out, metadata, stored && Uint8Array.from(encodeContainer(stored)));
   },
-  read: readReadAnswer,
+  read: readReadReply,
 });
 
 describe('what is not ours', () => {
@@ -230,8 +230,8 @@ describe('what is not ours', () => {
     const read = Buffer.from(form((out, address: KeyAddress) => writeReadRequest(out, address, true), base));
     read[read.length - 1] = 4;
     expect(() => readReadRequest(new ByteReader(read))).toThrow(DecodeError);
-    expect(() => readReadAnswer(new ByteReader(Uint8Array.of(2, 0)))).toThrow(DecodeError);
-    expect(() => readReadAnswer(new ByteReader(Uint8Array.of(4, 0, 0)))).toThrow(DecodeError);
+    expect(() => readReadReply(new ByteReader(Uint8Array.of(2, 0)))).toThrow(DecodeError);
+    expect(() => readReadReply(new ByteReader(Uint8Array.of(4, 0, 0)))).toThrow(DecodeError);
   });
 
   it('is refused when the key names no bucket', () => {

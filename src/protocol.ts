@@ -147,39 +147,39 @@ export function readReadRequest(source: ByteReader): ReadRequest {
 }
 
 /** What a replica returns in addition to a key's container. */
-export interface ReadFacts {
+export interface ReadMetadata {
   readonly causalClock: DotSet;
   /** The dots of late writes to the key that left no sibling; usually empty. */
   readonly deletions: DotSet;
 }
 
 /** The answer to a read: the replica's clock and the stored container, which together form the filled container. */
-export function writeReadAnswer(out: ByteWriter, facts: ReadFacts, stored: Uint8Array | undefined): void {
-  writeReadFacts(out, 0, facts);
+export function writeReadReply(out: ByteWriter, metadata: ReadMetadata, stored: Uint8Array | undefined): void {
+  writeReadMetadata(out, 0, metadata);
   if (stored !== undefined) out.raw(stored);
 }
 
 /** A digest: an answer without values, which has the stored context and the dots of the siblings. */
-export function writeReadDigest(out: ByteWriter, facts: ReadFacts, stored: Container): void {
-  writeReadFacts(out, DIGEST, facts);
+export function writeReadDigest(out: ByteWriter, metadata: ReadMetadata, stored: Container): void {
+  writeReadMetadata(out, DIGEST, metadata);
   writeDotSet(out, stored.context);
   out.varint(stored.siblings.length);
   for (const { dot } of stored.siblings) writeDot(out, dot);
 }
 
-function writeReadFacts(out: ByteWriter, flags: number, { causalClock, deletions }: ReadFacts): void {
+function writeReadMetadata(out: ByteWriter, flags: number, { causalClock, deletions }: ReadMetadata): void {
   const hasDeletions = deletions.length > 0;
   out.u8(hasDeletions ? flags | DELETIONS : flags);
   writeDotSet(out, causalClock);
   if (hasDeletions) writeDotSet(out, deletions);
 }
 
-export interface ReadAnswer extends ReadFacts {
+export interface ReadReply extends ReadMetadata {
   /** For a digest, a partial container without values. */
   readonly stored: Container | undefined;
 }
 
-export function readReadAnswer(source: ByteReader): ReadAnswer {
+export function readReadReply(source: ByteReader): ReadReply {
   const flags = source.u8();
   if ((flags & ~(DIGEST | DELETIONS)) !== 0) throw new DecodeError(`a read answer with the flags ${flags}`);
   const causalClock = readDotSet(source);
@@ -275,7 +275,7 @@ export function readReplicateRequest(source: ByteReader): ReplicateRequest {
 export const ACK: Uint8Array = new Uint8Array(0);
 
 /** The answer to a delta if the owner lacks these writes. */
-export function lackingWrites(dots: DotSet): Uint8Array {
+export function lackingWritesReply(dots: DotSet): Uint8Array {
   const out = new ByteWriter();
   writeDotSet(out, dots);
   return out.view();
@@ -288,7 +288,7 @@ export function readLackingWrites(source: ByteReader): DotSet {
 }
 
 /** The answer to a blind write that is durable, but still has to replace these siblings. Rare, so it has its own writer. */
-export function ackWith({ dots, container, isAll }: MissedWrites): Uint8Array {
+export function ackWithMissed({ dots, container, isAll }: MissedWrites): Uint8Array {
   const out = new ByteWriter().u8(isAll ? 1 : 0);
   writeDotSet(out, dots);
   writeContainer(out, container);
@@ -305,7 +305,7 @@ export function readMissedWrites(source: ByteReader): MissedWrites {
 
 /**
  * Sends a write to a fallback, which keeps it as a hint for an unreachable owner. Once it is durable, the answer is an {@link ACK}, or the siblings
- * that a blind write still has to replace ({@link ackWith}).
+ * that a blind write still has to replace ({@link ackWithMissed}).
  */
 export interface HintRequest extends ReplicateRequest {
   /** The unreachable owner. */
@@ -324,11 +324,11 @@ export function readHintRequest(source: ByteReader): HintRequest {
 }
 
 /** The writes to a key that a fallback keeps as hints. An empty message if there are none. */
-export function writeHintAnswer(out: ByteWriter, held: HintedWrites | undefined): void {
+export function writeHintReply(out: ByteWriter, held: HintedWrites | undefined): void {
   if (held !== undefined) writeHinted(out, held);
 }
 
-export function readHintAnswer(source: ByteReader): HintedWrites | undefined {
+export function readHintReply(source: ByteReader): HintedWrites | undefined {
   if (source.remaining === 0) return undefined;
   const held = readHinted(source);
   source.end();

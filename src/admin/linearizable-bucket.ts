@@ -3,7 +3,7 @@ import { ByteWriter, decoded } from '../core/bytes.ts';
 import { type BucketProperties, consistencyOf, propertiesIn } from '../core/cluster/bucket-properties.ts';
 import { decodedObjectKey, keyOf } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
-import { askMembers, type MemberAnswer } from '../membership/ask-members.ts';
+import { askMembers, type MemberReply } from '../membership/ask-members.ts';
 import type { Membership } from '../membership/membership.ts';
 import { METHOD } from '../protocol.ts';
 import { firstKeyOnDisk, readEmptyBucketReply, writeEmptyBucketRequest } from '../replica/empty-bucket.ts';
@@ -59,23 +59,23 @@ async function whyNotEmpty(
   const request = new ByteWriter();
   writeEmptyBucketRequest(request, bucket, epoch);
   const members = state.members.filter((member) => member.state !== 'down');
-  const answers = await askMembers(needs, members, {
+  const replies = await askMembers(needs, members, {
     method: METHOD.vacancy,
     body: request.view(),
     withinMs: leftMs() / 2,
     own: async () => ({ key: await firstKeyOnDisk(needs, bucket, epoch) }),
     read: (body) => decoded(() => ({ key: readEmptyBucketReply(body) })),
   });
-  return answers.map(describeReply).find((text) => text !== undefined);
+  return replies.map(describeReply).find((text) => text !== undefined);
 }
 
-function describeReply(result: MemberAnswer<{ readonly key: string | undefined }>): string | undefined {
+function describeReply(result: MemberReply<{ readonly key: string | undefined }>): string | undefined {
   const { node } = result;
   if ('failure' in result)
     return result.failure.kind === 'unreadable'
       ? `${node} has sent a malformed answer`
       : `${node} cannot be asked whether it has keys of the bucket`;
-  const { key } = result.answer;
+  const { key } = result.reply;
   if (key === undefined) return undefined;
   return `it must never have been used, but ${node} has the key ${keyOf(decodedObjectKey(key))}, or remembers that it was deleted`;
 }

@@ -5,7 +5,7 @@ import { z } from 'zod';
 import type { OwnNode } from '../coordinator/own-node.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
 import type { NodeId } from '../core/ids.ts';
-import { askMembers, type NoAnswer } from '../membership/ask-members.ts';
+import { askMembers, type CallFailure } from '../membership/ask-members.ts';
 import { unpackAs } from '../membership/command-codec.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { ProgramPort } from '../ports.ts';
@@ -102,21 +102,21 @@ export function ownState({ node, membership, requestsPerS, startedMs, program }:
 }
 
 export async function askForStates(sources: StateSources, members: readonly Member[]): Promise<NodesView> {
-  const answers = await askMembers(sources.node, members, {
+  const replies = await askMembers(sources.node, members, {
     method: METHOD.state,
     withinMs: 1000,
     own: () => ownState(sources),
     read: (body) => unpackAs(STATE, body),
   });
   return {
-    nodes: answers.map((one) => {
+    nodes: replies.map((one) => {
       const { node } = one;
-      return 'answer' in one ? { node, ...one.answer } : { node, failed: whyNot(one.failure) };
+      return 'reply' in one ? { node, ...one.reply } : { node, failed: whyNot(one.failure) };
     }),
   };
 }
 
-function whyNot(failure: NoAnswer): string {
+function whyNot(failure: CallFailure): string {
   if (failure.kind === 'unreadable') return 'its response cannot be read';
   if (failure.kind === 'refused') return failure.message;
   if (failure.reason === 'timeout') return 'no response within a second';

@@ -7,7 +7,7 @@ import type { LatencyKind } from '../coordinator/request-latencies.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
 import { QuorumSimulation } from '../core/quorum/quorum-simulation.ts';
 import { type NodeLatencies, SAMPLES_MIN, StoreModel } from '../core/quorum/store-model.ts';
-import { askMembers, type NoAnswer } from '../membership/ask-members.ts';
+import { askMembers, type CallFailure } from '../membership/ask-members.ts';
 import { unpackAs } from '../membership/command-codec.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { pause } from '../ports.ts';
@@ -184,16 +184,16 @@ export function latencyHandler(needs: () => KnownCluster & PeerCalls): RequestHa
 
 /** Returns each member's report, or a human-readable reason why there is none. */
 async function askForLatencies(needs: KnownCluster & PeerCalls): Promise<Reports> {
-  const answers = await askMembers(needs, requireView(needs).state.members, {
+  const replies = await askMembers(needs, requireView(needs).state.members, {
     method: METHOD.latencies,
     withinMs: 2000,
     own: () => ownReport(needs),
     read: (body) => unpackAs(REPORT, body),
   });
-  return new Map(answers.map((one) => [one.node, 'answer' in one ? one.answer : whyNot(one.failure)]));
+  return new Map(replies.map((one) => [one.node, 'reply' in one ? one.reply : whyNot(one.failure)]));
 }
 
-function whyNot(failure: NoAnswer): string {
+function whyNot(failure: CallFailure): string {
   if (failure.kind === 'unreadable') return 'sends a response that cannot be read';
   if (failure.kind === 'failed') return failure.reason === 'unreachable' ? 'is down' : 'does not answer';
   return `says: ${failure.message}`;

@@ -52,6 +52,6 @@ it('a node that returns with an empty folder is ready once it has its data, thou
     await cluster.until(() => voters().length === 3, `${id} to vote`);
   }
   await cluster.until(() => cluster.node('n3').api.notReady() === undefined, 'n3 to be ready');
-  const answers = keys.map((key) => cluster.node('n3').api.keys.get(get(key, { timeoutMs: 200 })));
-  expect((await cluster.settle(Promise.all(answers))).map(valuesOf)).toEqual(keys.map(() => ['v']));
+  const replies = keys.map((key) => cluster.node('n3').api.keys.get(get(key, { timeoutMs: 200 })));
+  expect((await cluster.settle(Promise.all(replies))).map(valuesOf)).toEqual(keys.map(() => ['v']));
 });

@@ -64,7 +64,7 @@ export class Readiness {
     const { members } = this.here;
     const { settings, ownership } = view.state;
     const { zone } = members;
-    const isAway = ({ id }: Member): boolean => !members.mayAnswer(id);
+    const isAway = ({ id }: Member): boolean => !members.mayRead(id);
     // Owners that have lost data accept writes, but do not answer reads yet.
     const lacksData = ({ id }: Member): boolean => this.here.node.detector.conditionOf(id).isCatchingUp === true;
     const isWithout = (_: unknown, index: number): boolean => {

@@ -79,7 +79,7 @@ export class SeenMembers implements Reach {
     return detector.seenAs(id, nowMs) === 'down' ? 'down' : 'suspect';
   }
 
-  mayAnswer(id: NodeId): boolean {
+  mayRead(id: NodeId): boolean {
     const { self, detector, clock, permissions } = this.needs;
     if (id === self) return permissions.mayRead;
     return detector.isUp(id, clock.monotonicMs()) && detector.conditionOf(id).awaitsIncarnation !== true;

@@ -130,11 +130,11 @@ export class ServedRequests {
 function abilityOf({ seen, isUp, condition, hasIncarnation }: SeenMember): Ability {
   const { mayCoordinate, isStalled, isFull, isCatchingUp, awaitsIncarnation } = condition;
   // Reads do not wait for a hanging disk. But a node that does not answer some calls may not answer any.
-  const answers = seen === 'up' || (seen === 'stalled' && isStalled === true);
+  const responds = seen === 'up' || (seen === 'stalled' && isStalled === true);
   const takesValues = seen === 'up' && isFull !== true;
   return {
     isThere: isUp,
-    reads: !answers || awaitsIncarnation === true ? 'no' : isCatchingUp === true ? 'maybe' : 'yes',
+    reads: !responds || awaitsIncarnation === true ? 'no' : isCatchingUp === true ? 'maybe' : 'yes',
     stores: takesValues && (hasIncarnation || isCatchingUp !== true),
     coordinates: takesValues && mayCoordinate,
   };

@@ -108,13 +108,13 @@ export async function askForReports(
   options: ReportOptions & Pick<OwnNode, 'self' | 'calls'>,
   members: readonly Member[],
 ): Promise<NodeReports> {
-  const answers = await askMembers(options, members, {
+  const replies = await askMembers(options, members, {
     method: METHOD.report,
     withinMs: 1000,
     own: () => ownReport(options),
     read: (body) => unpackAs(REPORT, body),
   });
-  return new Map(answers.flatMap((one) => ('answer' in one ? [[one.node, one.answer] as const] : [])));
+  return new Map(replies.flatMap((one) => ('reply' in one ? [[one.node, one.reply] as const] : [])));
 }
 
 function ownReport({ store, incoming }: ReportOptions): NodeReport {

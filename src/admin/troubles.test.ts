@@ -97,7 +97,7 @@ it('a disk that hangs, and a node that does not respond to requests, are told ap
   });
   cluster.disk('n2').release();
   await cluster.until(() => problems().length === 0, 'the disk to go on');
-  cluster.node('n1').membership.unanswered(nodeId('n3'), 1500);
+  cluster.node('n1').membership.timedOut(nodeId('n3'), 1500);
   expect(await judged('n3 does not respond to requests')).toMatchObject({
     effect: 'reads and writes continue, but the loss of one more node would stop some of them',
     action: 'Check the load and the disk of n3',

@@ -1,13 +1,13 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { quorate } from '../../test/command-line.ts';
-import { startEdge, type TestEdge } from '../http/test-edge.ts';
+import { startHttp, type TestServer } from '../http/test-edge.ts';
 
-let edge: TestEdge | undefined;
-afterEach(() => edge?.server.close());
+let http: TestServer | undefined;
+afterEach(() => http?.server.close());
 
 /** Runs `quorate bucket sessions` with each of these options on one node. Returns the output of the last one, and the bucket's own properties. */
 async function bucket(...commands: readonly string[]) {
-  edge = await startEdge();
+  http = await startHttp();
   let last = { code: -1, text: '', stderr: '' };
   for (const options of commands) {
     const args = [
@@ -15,12 +15,12 @@ async function bucket(...commands: readonly string[]) {
       'sessions',
       ...options.split(' ').filter((text) => text !== ''),
       '--url',
-      `127.0.0.1:${edge.port}`,
+      `127.0.0.1:${http.port}`,
     ];
     const { code, stdout, stderr } = await quorate(args);
     last = { code: code ?? -1, text: stdout.toString(), stderr };
   }
-  return { ...last, own: edge.store.buckets() };
+  return { ...last, own: http.store.buckets() };
 }
 
 describe('quorate bucket', () => {

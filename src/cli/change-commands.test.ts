@@ -26,27 +26,27 @@ const PLAN = {
 const WELL = { node: 'n1', epoch: 7, status: 'ok', summary: 'All is well.', problems: [] };
 const COPY = { partition: 3, from: 'n1', to: 'n4', bytes: 2048, doneBytes: 1024, bytesPerSecond: 512, waitsFor: null };
 
-type Answers = Readonly<Record<string, object | CannedAnswer | readonly object[]>>;
+type Responses = Readonly<Record<string, object | CannedAnswer | readonly object[]>>;
 
 let server: CannedServer | undefined;
 afterEach(() => server?.stop());
 
 /** Runs the command against a node with these responses, by method and path. Those of a list are sent one by one, and its last item repeatedly. */
-async function against(args: readonly string[], answers: Answers = {}) {
+async function against(args: readonly string[], responses: Responses = {}) {
   const turns = new Map<string, number>();
   const canned = await CannedServer.start(({ method, target }) => {
     const name = `${method} ${target.replace('/v1/cluster', '')}`.trim();
-    const defaults: Answers = {
+    const defaults: Responses = {
       GET: CLUSTER,
       'GET /plan': PLAN,
       'GET /transfers': { transfers: [] },
       'GET /health': WELL,
     };
-    const found = answers[name] ?? defaults[name] ?? { status: 204 };
+    const found = responses[name] ?? defaults[name] ?? { status: 204 };
     const turn = turns.get(name) ?? 0;
     turns.set(name, turn + 1);
-    const answer = Array.isArray(found) ? (found[turn] ?? found.at(-1)) : found;
-    return typeof answer.status === 'number' ? answer : { status: 200, body: JSON.stringify(answer) };
+    const response = Array.isArray(found) ? (found[turn] ?? found.at(-1)) : found;
+    return typeof response.status === 'number' ? response : { status: 200, body: JSON.stringify(response) };
   });
   server = canned;
   const { code, stdout, stderr } = await quorate([...args, '--url', canned.address]);
@@ -127,8 +127,8 @@ describe('a change', () => {
   });
 
   it('is not applied with --yes together with what somebody else has staged', async () => {
-    const answers = { GET: { ...CLUSTER, staged: [{ kind: 'leave', id: 'n1' }] } };
-    const { code, changes, stderr } = await against(['join', 'n4', '--yes'], answers);
+    const responses = { GET: { ...CLUSTER, staged: [{ kind: 'leave', id: 'n1' }] } };
+    const { code, changes, stderr } = await against(['join', 'n4', '--yes'], responses);
     expect([code, changes]).toEqual([1, []]);
     expect(stderr).toContain('other changes are staged: leave n1');
   });
@@ -136,15 +136,15 @@ describe('a change', () => {
   const replace = ['replace', '--dead', 'n1', '--with', 'n4'];
 
   it('is taken back when --yes cannot apply it', async () => {
-    const answers = { 'POST /apply': problem(409, 'conflict', 'Conflict', 'n1 can be reached') };
-    const { code, stderr, changes } = await against([...replace, '--yes'], answers);
+    const responses = { 'POST /apply': problem(409, 'conflict', 'Conflict', 'n1 can be reached') };
+    const { code, stderr, changes } = await against([...replace, '--yes'], responses);
     expect([code, changes.at(-1)]).toEqual([1, 'DELETE /v1/cluster/plan']);
     expect(stderr).toBe('quorate: nothing was changed\nquorate: Conflict: n1 can be reached (conflict)\n');
   });
 
   it('stays staged when nobody knows whether it was applied', async () => {
-    const answers = { 'POST /apply': problem(503, 'no-leader', 'No metadata leader', '') };
-    const { code, stderr, changes } = await against([...replace, '--yes'], answers);
+    const responses = { 'POST /apply': problem(503, 'no-leader', 'No metadata leader', '') };
+    const { code, stderr, changes } = await against([...replace, '--yes'], responses);
     expect([code, changes]).toEqual([1, [expect.stringContaining('POST'), expect.stringContaining('/apply')]]);
     expect(stderr).toMatch(/still staged: .*plan --discard --url .*\nquorate: No metadata leader .*\n$/);
   });
@@ -167,11 +167,11 @@ describe('a change', () => {
 
   it('that costs quorums is applied with --accept-quorum-loss', async () => {
     const warnings = [{ code: 'quorum-loss', detail: '9 of 64 partitions would have no quorum', prevents: false }];
-    const answers = { 'GET /plan': { ...PLAN, warnings } };
-    const { stderr } = await against(['leave', 'n1'], answers);
+    const responses = { 'GET /plan': { ...PLAN, warnings } };
+    const { stderr } = await against(['leave', 'n1'], responses);
     expect(stderr).toMatch(/9 of 64 partitions .*\n.*quorate apply --accept-quorum-loss --url \S+ begins\n$/);
     await server?.stop();
-    const { changes } = await against(['leave', 'n1', '--yes', '--accept-quorum-loss'], answers);
+    const { changes } = await against(['leave', 'n1', '--yes', '--accept-quorum-loss'], responses);
     expect(changes.at(-1)).toBe('POST /v1/cluster/apply {"epoch":7,"acceptQuorumLoss":true}');
   });
 
@@ -232,8 +232,8 @@ describe('quorate apply', () => {
   const moved = problem(409, 'conflict', 'Conflict', 'it is 8 now', { epoch: 8 });
 
   it('plans again if the cluster has changed otherwise', async () => {
-    const answers = { 'GET /plan': [PLAN, { ...PLAN, epoch: 8 }], 'POST /apply': [moved, { status: 204 }] as never };
-    const { code, changes } = await against(['apply'], answers);
+    const responses = { 'GET /plan': [PLAN, { ...PLAN, epoch: 8 }], 'POST /apply': [moved, { status: 204 }] as never };
+    const { code, changes } = await against(['apply'], responses);
     expect([code, changes]).toEqual([0, ['POST /v1/cluster/apply {"epoch":7}', 'POST /v1/cluster/apply {"epoch":8}']]);
   });
 
@@ -243,10 +243,10 @@ describe('quorate apply', () => {
   });
 
   it('does not if other changes are staged by then, or if an epoch was named', async () => {
-    const answers = { 'GET /plan': [PLAN, { ...PLAN, epoch: 8, changes: [] }], 'POST /apply': moved };
-    expect(await against(['apply'], answers)).toMatchObject({ code: 1, changes: [expect.anything()] });
+    const responses = { 'GET /plan': [PLAN, { ...PLAN, epoch: 8, changes: [] }], 'POST /apply': moved };
+    expect(await against(['apply'], responses)).toMatchObject({ code: 1, changes: [expect.anything()] });
     await server?.stop();
-    const named = await against(['apply', '--epoch', '6'], answers);
+    const named = await against(['apply', '--epoch', '6'], responses);
     expect(named).toMatchObject({ code: 1, changes: ['POST /v1/cluster/apply {"epoch":6}'] });
   });
 });
@@ -278,8 +278,8 @@ describe('quorate status', () => {
 
   it('--wait returns when nothing moves any more and nobody joins or leaves', async () => {
     const leaving = { ...CLUSTER, members: [{ ...CLUSTER.members[0], state: 'leaving' }] };
-    const answers = { GET: [leaving, CLUSTER], 'GET /transfers': [{ transfers: [COPY] }, { transfers: [] }] };
-    const { code, text, stderr } = await against(['status', '--wait'], answers);
+    const responses = { GET: [leaving, CLUSTER], 'GET /transfers': [{ transfers: [COPY] }, { transfers: [] }] };
+    const { code, text, stderr } = await against(['status', '--wait'], responses);
     expect(code).toBe(0);
     expect(stderr).toMatch(/^quorate: n4 fetches 1 partition: 50%/);
     expect(text).toMatch(/active +up\n$/);
@@ -288,8 +288,8 @@ describe('quorate status', () => {
   it('--wait ends with 1 after its limit, and shows what is in the way', async () => {
     const full = 'the disk of n4 is full: it accepts only deletes';
     const stuck = { ...COPY, bytesPerSecond: 0, waitsFor: 'room on the disk of n4' };
-    const answers = { GET: { ...CLUSTER, problems: [full] }, 'GET /transfers': { transfers: [stuck] } };
-    const { code, text, stderr } = await against(['status', '--wait', '1ms'], answers);
+    const responses = { GET: { ...CLUSTER, problems: [full] }, 'GET /transfers': { transfers: [stuck] } };
+    const { code, text, stderr } = await against(['status', '--wait', '1ms'], responses);
     expect(code).toBe(1);
     expect(stderr).toContain('quorate: --wait timed out');
     expect(text).toContain(`\nproblem: ${full}\n`);
@@ -299,8 +299,8 @@ describe('quorate status', () => {
 
   it('is shown by a node of a release that moves nothing', async () => {
     const { staged: _, ...cluster } = CLUSTER;
-    const answers = { GET: cluster, 'GET /transfers': problem(400, 'not-supported', 'Not supported yet', '') };
-    expect(await against(['status'], answers)).toMatchObject({ code: 0, text: expect.stringContaining('active') });
+    const responses = { GET: cluster, 'GET /transfers': problem(400, 'not-supported', 'Not supported yet', '') };
+    expect(await against(['status'], responses)).toMatchObject({ code: 0, text: expect.stringContaining('active') });
   });
 });
 
@@ -317,8 +317,8 @@ describe('quorate status --check', () => {
     [DOWN, 7],
     [{ ...DOWN, status: 'failing' }, 5],
   ])('says one sentence: %j', async (health, code) => {
-    const answer = await against(['status', '--check'], { 'GET /health': health });
-    expect(answer).toMatchObject({ code, text: `${health.summary}\n`, stderr: '' });
+    const response = await against(['status', '--check'], { 'GET /health': health });
+    expect(response).toMatchObject({ code, text: `${health.summary}\n`, stderr: '' });
   });
 
   it('tells of a node that does not answer with a code of its own', async () => {
@@ -348,8 +348,8 @@ describe('quorate drain', () => {
   const drain = (...waitsFor: readonly string[]) => ({ node: 'n1', draining: true, waitsFor });
 
   it('says what the node waits for, and ends when it can be stopped', async () => {
-    const answers = { 'POST /drain': [drain('n3, to accept 2 hints'), drain()] };
-    const { code, stderr } = await against(['drain'], answers);
+    const responses = { 'POST /drain': [drain('n3, to accept 2 hints'), drain()] };
+    const { code, stderr } = await against(['drain'], responses);
     expect(code).toBe(0);
     expect(stderr).toMatch(
       /^quorate: n1 waits for n3, to accept 2 hints\nquorate: n1 has handed over everything: stop it/,

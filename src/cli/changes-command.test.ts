@@ -28,11 +28,11 @@ const documents = (text: string): readonly unknown[] =>
 
 /** Runs `quorate changes carts` against a node that closes the feed after these lines, and refuses to resume it. */
 async function changes(lines: readonly object[], ...args: readonly string[]) {
-  const answers: CannedAnswer[] = [
+  const responses: CannedAnswer[] = [
     { status: 200, body: textOf(lines) },
     problem(403, 'forbidden', 'Forbidden', 'no more'),
   ];
-  const canned = await CannedServer.start(() => answers.shift() ?? 'cut');
+  const canned = await CannedServer.start(() => responses.shift() ?? 'cut');
   server = canned;
   const { code, stdout, stderr } = await quorate(['changes', 'carts', ...args, '--url', canned.address]);
   return {

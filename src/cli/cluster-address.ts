@@ -33,7 +33,7 @@ export interface AddressOptions {
   readonly node?: string | undefined;
 }
 
-const ANSWER_MS = 5000;
+const TIMEOUT_MS = 5000;
 const USUAL_PORT = 8081;
 const USUAL_URL = `127.0.0.1:${USUAL_PORT}`;
 
@@ -86,7 +86,7 @@ async function memberAt(
     import('../client/quorate-client.ts'),
     import('../config/cluster-config.ts'),
   ]);
-  const { members } = await new QuorateClient(urls, { deadlineMs: ANSWER_MS, ...access }).cluster();
+  const { members } = await new QuorateClient(urls, { deadlineMs: TIMEOUT_MS, ...access }).cluster();
   const member = members.find((known) => known.id === id);
   const names = members.map((known) => known.id).join(', ');
   if (member === undefined) throw new FatalError(`there is no node ${id}: the cluster has ${names}`, EXIT.usage);

@@ -67,9 +67,9 @@ async function drainNode(node: MeantNode): Promise<Pick<DrainView, 'waitsFor' | 
 }
 
 /** Undefined if the node is a process of a machine, and does not listen. */
-async function unlessDown({ id }: MeantNode, answer: Promise<DrainView>): Promise<DrainView | undefined> {
+async function unlessDown({ id }: MeantNode, response: Promise<DrainView>): Promise<DrainView | undefined> {
   try {
-    return await answer;
+    return await response;
   } catch (error) {
     if (id !== undefined && error instanceof ClientError && reasonOf(error.cause) === 'ECONNREFUSED') return undefined;
     throw error;

@@ -9,7 +9,7 @@ import { quorate } from '../../test/command-line.ts';
 import { QuorateClient } from '../client/quorate-client.ts';
 import type { WriteRequest, WriteResult } from '../coordinator/api.ts';
 import { StoreError } from '../errors.ts';
-import { startEdge, type TestEdge } from '../http/test-edge.ts';
+import { startHttp, type TestServer } from '../http/test-edge.ts';
 
 /** A store that temporarily refuses some keys: `busy-...` once, and `unsure-...` three times with an unknown outcome. */
 class BusyStore extends MemoryStore {
@@ -29,16 +29,16 @@ class BusyStore extends MemoryStore {
 const folder = mkdtempSync(join(tmpdir(), 'quorate-load-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-let edge: TestEdge;
+let http: TestServer;
 let client: QuorateClient;
 beforeEach(async () => {
-  edge = await startEdge(new BusyStore(), { valueBytes: 1000 });
-  client = new QuorateClient([`127.0.0.1:${edge.port}`]);
+  http = await startHttp(new BusyStore(), { valueBytes: 1000 });
+  client = new QuorateClient([`127.0.0.1:${http.port}`]);
 });
-afterEach(() => edge.server.close());
+afterEach(() => http.server.close());
 
 async function run(args: readonly string[], input?: string) {
-  const { code, stdout, stderr } = await quorate([...args, '--url', `127.0.0.1:${edge.port}`], input);
+  const { code, stdout, stderr } = await quorate([...args, '--url', `127.0.0.1:${http.port}`], input);
   return { code, text: stdout.toString(), stderr };
 }
 
@@ -107,7 +107,7 @@ describe('quorate load', () => {
   });
 
   it('replaces values that are together too large for one answer', async () => {
-    const large = await startEdge();
+    const large = await startHttp();
     const url = `127.0.0.1:${large.port}`;
     const keys = Array.from({ length: 17 }, (_, i) => `k${i}`);
     const values = new QuorateClient([url]);

@@ -13,8 +13,8 @@ let server: CannedServer | undefined;
 afterEach(() => server?.stop());
 
 /** Runs the command against a node that always sends this response. */
-async function against(answer: CannedAnswer, args: readonly string[], input?: string | Uint8Array) {
-  const canned = await CannedServer.start(() => answer);
+async function against(response: CannedAnswer, args: readonly string[], input?: string | Uint8Array) {
+  const canned = await CannedServer.start(() => response);
   server = canned;
   const { code, stdout, stderr } = await quorate([...args, '--url', canned.address], input);
   return {
@@ -93,12 +93,12 @@ describe('quorate get', () => {
       { dot: 'd1', contentType: 'text/plain', value: 'a', lastModified: '2026-11-20T00:00:00Z', meta: {} },
       { dot: 'd2', contentType: 'image/png', valueBase64: 'AP8=', lastModified: '2026-11-20T00:00:00Z', meta: {} },
     ];
-    const answer = {
+    const response = {
       status: 300,
       headers: { ...FACTS, 'content-type': 'application/json' },
       body: JSON.stringify({ siblings }),
     };
-    const result = await against(answer, ['get', 'b', 'k']);
+    const result = await against(response, ['get', 'b', 'k']);
     expect(result).toMatchObject({ code: 4, stderr: '' });
     expect(JSON.parse(result.text)).toMatchObject({ siblings, context: 'AbC_-1' });
   });

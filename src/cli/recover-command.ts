@@ -27,7 +27,7 @@ export interface RecoverOptions {
   readonly yes?: boolean;
 }
 
-const ANSWER_MS = 2000;
+const TIMEOUT_MS = 2000;
 
 /**
  * Bootstraps the metadata group again from a data folder after it has lost its majority for good. Explains the consequences and asks for confirmation
@@ -66,12 +66,12 @@ async function checkMajorityIsLost({ identity, state }: LeftFolder, keys: readon
   const voters = state.members.filter(({ raft }) => state.metadata.voters.includes(raft));
   const isThere = async ({ id, host, rpc }: Member): Promise<boolean> => {
     if (id === node) return true;
-    const there = await askWhoIsThere({ host, port: rpc }, id, asker, ANSWER_MS);
+    const there = await askWhoIsThere({ host, port: rpc }, id, asker, TIMEOUT_MS);
     if (there === undefined || there === 'silent') return false;
     return there.affiliation.clusterId === clusterId && there.affiliation.recoveries !== undefined;
   };
-  const answers = await Promise.all(voters.map(isThere));
-  const present = voters.filter((_, i) => answers[i]);
+  const replies = await Promise.all(voters.map(isThere));
+  const present = voters.filter((_, i) => replies[i]);
   const running = present.filter(({ id }) => id !== node);
   if (running.length === 0 || present.length <= voters.length / 2) return;
   const why = `${names(running)} still run: with ${node} they are a majority of the metadata group`;

@@ -23,7 +23,7 @@ interface StatusOptions extends UrlOptions {
 }
 
 /** The timeout of the node's answer. It takes up to two seconds to ask others that may be silent, and an operator must learn soon that a node hangs. */
-const ANSWER_MS = 5000;
+const TIMEOUT_MS = 5000;
 
 export function addStatus(program: Command, exitWith: ExitWith): void {
   remote(program, 'status', 'show whether all is well, and the members, settings and transfers as one node sees them')
@@ -44,7 +44,7 @@ export function addStatus(program: Command, exitWith: ExitWith): void {
 
 async function status(options: StatusOptions): Promise<number> {
   const { wait, check } = options;
-  const client = clientOf(wait === undefined ? options : await withSuccessors(options), { deadlineMs: ANSWER_MS });
+  const client = clientOf(wait === undefined ? options : await withSuccessors(options), { deadlineMs: TIMEOUT_MS });
   if (check) return checkHealth(client, options.json);
   const isDone = wait === undefined || (await awaitTransfers(client, wait === true ? Number.POSITIVE_INFINITY : wait));
   if (!isDone) say('--wait timed out: transfers or changes of members are still in progress');
@@ -75,7 +75,7 @@ async function status(options: StatusOptions): Promise<number> {
 /** A leaving node exits when its data has moved. Adds the members that stay, so that they can answer from then on. */
 async function withSuccessors(options: UrlOptions): Promise<UrlOptions> {
   const { url } = options;
-  const client = clientOf(options, { deadlineMs: ANSWER_MS });
+  const client = clientOf(options, { deadlineMs: TIMEOUT_MS });
   // The wait that follows reports a node that does not respond.
   const [health, view] = await Promise.all([client.health(), client.cluster()]).catch(() => []);
   if (!view?.members.some(({ id, state }) => id === health?.node && state === 'leaving')) return options;

@@ -3,7 +3,7 @@ import { MemoryStore } from '../../bench/memory-store.ts';
 import { CannedServer, closedAddress } from '../../test/canned-server.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult as Written } from '../coordinator/api.ts';
 import { StoreError } from '../errors.ts';
-import { startEdge, type TestEdge } from '../http/test-edge.ts';
+import { startHttp, type TestServer } from '../http/test-edge.ts';
 import { packDocument } from './message-pack.ts';
 import { QuorateClient } from './quorate-client.ts';
 
@@ -25,19 +25,19 @@ class FussyStore extends MemoryStore {
   }
 }
 
-const edges: TestEdge[] = [];
+const edges: TestServer[] = [];
 afterEach(async () => {
   await Promise.all(edges.splice(0).map(({ server }) => server.close()));
 });
 
-async function start(limits: Parameters<typeof startEdge>[1] = {}) {
+async function start(limits: Parameters<typeof startHttp>[1] = {}) {
   const store = new FussyStore();
-  const edge = await startEdge(store, limits);
-  edges.push(edge);
-  const url = `127.0.0.1:${edge.port}`;
+  const http = await startHttp(store, limits);
+  edges.push(http);
+  const url = `127.0.0.1:${http.port}`;
   const posts = async (): Promise<number> =>
     Number(
-      /requests_total\{method="POST",status="200"\} (\d+)/.exec((await edge.ask('GET', '/metrics')).text)?.[1] ?? 0,
+      /requests_total\{method="POST",status="200"\} (\d+)/.exec((await http.ask('GET', '/metrics')).text)?.[1] ?? 0,
     );
   return { store, url, posts, client: new QuorateClient([url]), gathering: new QuorateClient([url], { batch: true }) };
 }

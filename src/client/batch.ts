@@ -1,7 +1,6 @@
 /** Encodes the items of a batch, and parses the response into a result for each. */
 import { unpack } from 'msgpackr';
 import type { CrdtType } from '../core/kinds/version.ts';
-import { type Answer, badAnswer, type Fields, fieldsOf, outcomeOf } from './answer.ts';
 import {
   badOption,
   expiryIn,
@@ -14,6 +13,7 @@ import { ClientError } from './client-error.ts';
 import { given } from './given.ts';
 import { packDocument } from './message-pack.ts';
 import { checkBucketAndKey } from './object-path.ts';
+import { badResponse, type Fields, fieldsOf, type NodeResponse, outcomeOf } from './response.ts';
 import {
   contentOf,
   factsOf,
@@ -131,15 +131,19 @@ export function putItem(key: string, { body: value, contentType }: EncodedBytes,
 export const batchBody = (items: readonly SentItem[]): Uint8Array => packDocument({ items });
 
 /** Errors: {@link ClientError} `bad-answer`. */
-export function batchResults(answer: Answer, bucket: string, items: readonly SentItem[]): readonly BatchResult[] {
-  const answers = fieldsOf(unpackOr(answer)).items;
-  if (!Array.isArray(answers) || answers.length !== items.length)
-    throw badAnswer(answer, 'not an answer for each item');
-  const facts = factsOf(answer);
-  return items.map(({ key }, index) => resultOf(fieldsOf(answers[index]), facts, answer, `${bucket}/${key}`));
+export function batchResults(
+  response: NodeResponse,
+  bucket: string,
+  items: readonly SentItem[],
+): readonly BatchResult[] {
+  const results = fieldsOf(unpackOr(response)).items;
+  if (!Array.isArray(results) || results.length !== items.length)
+    throw badResponse(response, 'not an answer for each item');
+  const facts = factsOf(response);
+  return items.map(({ key }, index) => resultOf(fieldsOf(results[index]), facts, response, `${bucket}/${key}`));
 }
 
-function resultOf(fields: Fields, facts: WriteResult['facts'], answer: Answer, path: string): BatchResult {
+function resultOf(fields: Fields, facts: WriteResult['facts'], response: NodeResponse, path: string): BatchResult {
   const { status, siblings, lastModified, expires } = fields;
   const context = typeof fields.context === 'string' ? fields.context : '';
   const { etag, fence } = fields;
@@ -150,16 +154,17 @@ function resultOf(fields: Fields, facts: WriteResult['facts'], answer: Answer, p
   const common = { context, ...names, facts };
   if (status === 204) return { kind: 'written', ...common };
   if (status === 200) {
-    const content = contentOf(fields, answer);
+    const content = contentOf(fields, response);
     const dates = given({ lastModified: httpDateOf(lastModified), expires: httpDateOf(expires) });
     return withContent({ kind: 'value' as const, ...content, ...dates, ...common }, path);
   }
   if (status === 300 && Array.isArray(siblings)) {
-    const read = siblings.map((one) => siblingOf(one, answer, path));
+    const read = siblings.map((one) => siblingOf(one, response, path));
     return withoutContent({ kind: 'siblings', siblings: read, ...common }, path);
   }
   const { code, detail, outcome } = fieldsOf(fields.error);
-  if (typeof status !== 'number' || typeof code !== 'string') throw badAnswer(answer, 'an item without status or code');
+  if (typeof status !== 'number' || typeof code !== 'string')
+    throw badResponse(response, 'an item without status or code');
   if (code === 'not-found') return withoutContent({ kind: 'missing', ...common }, path);
   const title = `${code.charAt(0).toUpperCase()}${code.slice(1).replaceAll('-', ' ')}`;
   const became = given({ outcome: outcomeOf(outcome) });
@@ -171,10 +176,10 @@ function resultOf(fields: Fields, facts: WriteResult['facts'], answer: Answer, p
 const httpDateOf = (date: unknown): string | undefined =>
   typeof date === 'string' ? new Date(date).toUTCString() : undefined;
 
-function unpackOr(answer: Answer): unknown {
+function unpackOr(response: NodeResponse): unknown {
   try {
-    return unpack(answer.body);
+    return unpack(response.body);
   } catch {
-    throw badAnswer(answer, 'no MessagePack');
+    throw badResponse(response, 'no MessagePack');
   }
 }

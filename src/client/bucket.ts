@@ -1,9 +1,9 @@
 import type { EffectiveProperties, StoreApi } from '../admin/api.ts';
 import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
-import { documentOf } from './answer.ts';
 import { refuseUnknown, type SignalOption } from './call-options.ts';
 import type { ClientCalls } from './client-calls.ts';
 import { given } from './given.ts';
+import { documentOf } from './response.ts';
 
 /** Null resets a property to the cluster's. Missing properties stay as they are. */
 export type BucketChanges = { readonly [Name in keyof BucketProperties]?: BucketProperties[Name] | null | undefined };
@@ -22,15 +22,15 @@ export class Bucket {
 
   /** The effective properties: the bucket's own, otherwise the cluster's. */
   async properties(options: SignalOption = {}): Promise<EffectiveProperties> {
-    const answer = await this.calls.read(`/v1/buckets/${this.name}`, options);
-    return documentOf<EffectiveProperties>(answer, 'r', 'w', 'conflict', 'valueBytes');
+    const response = await this.calls.read(`/v1/buckets/${this.name}`, options);
+    return documentOf<EffectiveProperties>(response, 'r', 'w', 'conflict', 'valueBytes');
   }
 
   /** Changes properties: `{ ttl: '12h', r: null }`. Concurrent changes may undo each other. */
   async configure(changes: BucketChanges, options: SignalOption = {}): Promise<void> {
     refuseUnknown(changes, PROPERTIES, []);
-    const answer = await this.calls.read('/v1/buckets', options);
-    const { buckets } = documentOf<{ readonly buckets: ReturnType<StoreApi['buckets']> }>(answer, 'buckets');
+    const response = await this.calls.read('/v1/buckets', options);
+    const { buckets } = documentOf<{ readonly buckets: ReturnType<StoreApi['buckets']> }>(response, 'buckets');
     const own = buckets.find(({ bucket }) => bucket === this.name)?.properties;
     const named = Object.entries(changes).filter(([, value]) => value !== undefined);
     const properties = given({ ...own, ...Object.fromEntries(named) });

@@ -10,15 +10,17 @@ function failed(code: string, status: number, more: Partial<ProblemFields> = {})
   return new ClientError({ code, title: code, detail: '', status, ...more });
 }
 
-type Answer = (item: SentItem) => typeof WRITTEN | FailedResult;
+type NodeResponse = (item: SentItem) => typeof WRITTEN | FailedResult;
 
 /** Gathers the calls of one event-loop tick, and responds to their batches. `sizes`: of all batches, and 1 for each call that was made alone. */
-function gathering(answer: (items: readonly SentItem[], options: BatchOptions, sizes: readonly number[]) => Answer) {
+function gathering(
+  response: (items: readonly SentItem[], options: BatchOptions, sizes: readonly number[]) => NodeResponse,
+) {
   const sizes: number[] = [];
   const order: string[] = [];
   const gatherer = new CallGatherer(async (_bucket, items, options) => {
     sizes.push(items.length);
-    const results = items.map(answer(items, options, sizes));
+    const results = items.map(response(items, options, sizes));
     for (const [i, { key }] of items.entries()) if (results[i]?.kind !== 'failed') order.push(key);
     return results;
   }, 60_000);
@@ -40,7 +42,7 @@ function gathering(answer: (items: readonly SentItem[], options: BatchOptions, s
 const keys = (count: number): readonly string[] => Array.from({ length: count }, (_, i) => `k${i}`);
 const errorsOf = async (calls: readonly Promise<unknown>[]): Promise<readonly string[]> =>
   (await Promise.allSettled(calls)).flatMap((one) => (one.status === 'rejected' ? [one.reason.code] : []));
-const serve: Answer = () => WRITTEN;
+const serve: NodeResponse = () => WRITTEN;
 
 it('a batch that is refused is the answer to all of its calls', async () => {
   const { sizes, put } = gathering(() => {
@@ -65,7 +67,7 @@ it('calls that a node could not serve are sent again together, and end with its 
 });
 
 it('a wrong call has its own error, the others go on together and in order, and many wrong ones do not make many batches', async () => {
-  const refuseWrong = (items: readonly SentItem[]): Answer => {
+  const refuseWrong = (items: readonly SentItem[]): NodeResponse => {
     const at = items.findIndex(({ key }) => key.startsWith('bad'));
     if (at >= 0) throw failed('bad-body', 400, { detail: `items.${at}.value: the value is over 10 bytes` });
     return serve;

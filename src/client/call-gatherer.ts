@@ -3,8 +3,8 @@ import type { FailedResult, SentItem, WrittenResult } from './batch.ts';
 import type { BatchOptions } from './call-options.ts';
 import { whenAborted } from './call-time.ts';
 import { ClientError } from './client-error.ts';
-import { NODE_FAILED } from './http-exchange.ts';
 import type { ReadResult } from './results.ts';
+import { NODE_FAILED } from './transport.ts';
 
 type Success = ReadResult | WrittenResult;
 

@@ -16,8 +16,8 @@ afterEach(async () => {
 });
 
 /** A node that sends these responses one after another, and then repeats the last one. */
-async function aNode(...answers: readonly CannedAnswer[]): Promise<CannedServer> {
-  const left = [...answers];
+async function aNode(...responses: readonly CannedAnswer[]): Promise<CannedServer> {
+  const left = [...responses];
   const server = await CannedServer.start(({ target }) => {
     if (target === '/healthz' || target === '/readyz') return { status: 200 };
     return (left.length > 1 ? left.shift() : left[0]) ?? 'cut';

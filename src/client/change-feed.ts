@@ -1,12 +1,12 @@
 /** Follows the change feed of a bucket, with failover between nodes. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { type Answer, badAnswer, describedProblem, fieldsOf, jsonOf } from './answer.ts';
 import { whenAborted } from './call-time.ts';
 import { ClientError } from './client-error.ts';
 import { type Credentials, reasonOf } from './http-request.ts';
 import { type ListedEntry, NEWLINE } from './listing.ts';
 import type { NodeOrder } from './node-order.ts';
 import { openStream } from './open-stream.ts';
+import { badResponse, describedProblem, fieldsOf, jsonOf, type NodeResponse } from './response.ts';
 import { siblingsOf } from './results.ts';
 
 export interface Feed {
@@ -207,13 +207,13 @@ export class FeedReader {
 type Line = Exclude<FeedEvent, { kind: 'complete' }> | { readonly kind: 'complete'; readonly part: number };
 
 function lineOf(line: Uint8Array, bucket: string, url: string): Line | undefined {
-  const answer: Answer = { status: 200, headers: new Map(), body: line, url, isOfWrite: false };
-  const document = jsonOf(answer);
-  if (typeof document !== 'object') throw badAnswer(answer, 'no line of a feed');
+  const response: NodeResponse = { status: 200, headers: new Map(), body: line, url, isOfWrite: false };
+  const document = jsonOf(response);
+  if (typeof document !== 'object') throw badResponse(response, 'no line of a feed');
   const { key, part, context, siblings, deleted, reset, complete, cursor, error } = fieldsOf(document);
   if (typeof key === 'string') {
-    if (typeof part !== 'number') throw badAnswer(answer, 'a change without its part');
-    const found = siblings === undefined ? [] : siblingsOf(siblings, answer, `${bucket}/${key}`);
+    if (typeof part !== 'number') throw badResponse(response, 'a change without its part');
+    const found = siblings === undefined ? [] : siblingsOf(siblings, response, `${bucket}/${key}`);
     return {
       kind: 'change',
       key,
@@ -228,5 +228,5 @@ function lineOf(line: Uint8Array, bucket: string, url: string): Line | undefined
   if (typeof complete === 'number') return { kind: 'complete', part: complete };
   if (error === undefined) return undefined;
   const problem = fieldsOf(error);
-  throw describedProblem(problem, { ...answer, status: Number(problem.status) });
+  throw describedProblem(problem, { ...response, status: Number(problem.status) });
 }

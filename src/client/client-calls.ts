@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import { messageOf } from '../errors.ts';
-import { type Answer, badAnswer, problemOf } from './answer.ts';
 import { checkOptions, expiryIn, type PutOptions, type SignalOption } from './call-options.ts';
 import { ClientError } from './client-error.ts';
 import { givenEntries } from './given.ts';
 import { headerBytes } from './header-text.ts';
-import type { ExchangeRequest, HttpExchange } from './http-exchange.ts';
+import { badResponse, type NodeResponse, problemOf } from './response.ts';
 import { bytesOf, type EncodedValue } from './stored-value.ts';
+import type { Transport, TransportRequest } from './transport.ts';
 
 /** How much longer than the server's timeout the client waits for the response that reports it. */
 const GRACE_MS = 1000;
@@ -24,42 +24,42 @@ export interface KeyTarget {
 /** Converts the client's calls into requests. Errors: {@link ClientError}, for problem documents too. */
 export class ClientCalls {
   constructor(
-    private readonly exchange: HttpExchange,
+    private readonly transport: Transport,
     private readonly deadlineMs: number,
   ) {}
 
   /** For requests whose response has no document. */
   async change(
-    method: ExchangeRequest['method'],
+    method: TransportRequest['method'],
     path: string,
     options: SignalOption,
     document?: object,
   ): Promise<void> {
-    const answer = await this.ask(method, path, options, document);
-    if (answer.status !== 204) throw badAnswer(answer, `status ${answer.status} instead of 204`);
+    const response = await this.ask(method, path, options, document);
+    if (response.status !== 204) throw badResponse(response, `status ${response.status} instead of 204`);
   }
 
   async ask(
-    method: ExchangeRequest['method'],
+    method: TransportRequest['method'],
     path: string,
     options: SignalOption,
     document?: object,
-  ): Promise<Answer> {
+  ): Promise<NodeResponse> {
     checkOptions(options, 'signal');
     const content =
       document === undefined
         ? {}
         : { headers: { 'content-type': 'application/json' }, body: Buffer.from(JSON.stringify(document)) };
-    const answer = await this.send({ method, path, signal: options.signal, ...content });
-    if (answer.status >= 300) throw problemOf(answer);
-    return answer;
+    const response = await this.send({ method, path, signal: options.signal, ...content });
+    if (response.status >= 300) throw problemOf(response);
+    return response;
   }
 
-  async read(path: string, options: SignalOption, query: Query = {}): Promise<Answer> {
+  async read(path: string, options: SignalOption, query: Query = {}): Promise<NodeResponse> {
     checkOptions(options, 'signal');
-    const answer = await this.send({ method: 'GET', path, query, signal: options.signal });
-    if (answer.status !== 200) throw problemOf(answer);
-    return answer;
+    const response = await this.send({ method: 'GET', path, query, signal: options.signal });
+    if (response.status !== 200) throw problemOf(response);
+    return response;
   }
 
   /** `returnsValue`: the response is that of a read, with everything that the coordinator holds after the write. */
@@ -69,7 +69,7 @@ export class ClientCalls {
     options: SentOptions,
     value?: EncodedValue,
     returnsValue = false,
-  ): Promise<Answer> {
+  ): Promise<NodeResponse> {
     const { w, pw, sloppy, timeoutMs, signal, context, ifMatch, ifAbsent, idempotencyKey, firstSentMs, meta } = options;
     const bytes = value && (await bytesOf(value));
     // JavaScript callers pass null for missing options.
@@ -78,7 +78,7 @@ export class ClientCalls {
     const headers = writeHeaders({ context, ifMatch, ifAbsent, idempotencyKey, contentType, meta });
     const life = { ttl: options.ttl, expires: expiryIn(options) };
     const ofValue = method === 'DELETE' ? {} : { ...life, returnvalue: returnsValue || undefined };
-    const answer = await this.send({
+    const response = await this.send({
       method,
       path,
       query: { w, pw, sloppy, ...ofValue },
@@ -90,15 +90,15 @@ export class ClientCalls {
       isNamed: idempotencyKey !== undefined && idempotencyKey !== null,
       firstSentMs,
     });
-    if (answer.status > 300) throw problemOf(answer);
-    return answer;
+    if (response.status > 300) throw problemOf(response);
+    return response;
   }
 
-  send({ path, query = {}, headers = {}, use, ...call }: Call): Promise<Answer> {
+  send({ path, query = {}, headers = {}, use, ...call }: Call): Promise<NodeResponse> {
     const deadlineMs = call.timeoutMs === undefined ? this.deadlineMs : call.timeoutMs + GRACE_MS;
     const target = `${path}${queryString(query)}`;
     const isLocal = [query.r, query.pr, query.w, query.pw].includes('local_quorum');
-    return this.exchange.send({ ...call, target, headers, deadlineMs, use: use && { ...use, isLocal } });
+    return this.transport.send({ ...call, target, headers, deadlineMs, use: use && { ...use, isLocal } });
   }
 }
 
@@ -106,10 +106,10 @@ export type SentOptions = PutOptions & Partial<Pick<WriteName, 'firstSentMs'>>;
 
 type Query = Readonly<Record<string, string | number | boolean | undefined>>;
 
-interface Call extends Omit<ExchangeRequest, 'target' | 'headers' | 'deadlineMs'> {
+interface Call extends Omit<TransportRequest, 'target' | 'headers' | 'deadlineMs'> {
   readonly path: string;
   readonly query?: Query;
-  readonly headers?: ExchangeRequest['headers'];
+  readonly headers?: TransportRequest['headers'];
 }
 
 /** Errors: {@link ClientError} `bad-header` for values that no header can carry. */

@@ -9,9 +9,9 @@ let server: CannedServer | undefined;
 afterEach(() => server?.stop());
 
 /** Sends one response after another, and then repeats the last one. */
-async function answering(...answers: readonly CannedAnswer[]) {
+async function answering(...responses: readonly CannedAnswer[]) {
   let next = 0;
-  const canned = await CannedServer.start(() => answers[Math.min(next++, answers.length - 1)] ?? 'cut');
+  const canned = await CannedServer.start(() => responses[Math.min(next++, responses.length - 1)] ?? 'cut');
   server = canned;
   const { requests, address } = canned;
   return { requests, address, client: new QuorateClient([address]) };
@@ -141,8 +141,8 @@ describe('an object that is awaited', () => {
 });
 
 describe('a removal has the context of the latest get', () => {
-  const contexts = async (work: (client: QuorateClient) => Promise<void>, ...answers: readonly CannedAnswer[]) => {
-    const { client, requests } = await answering(...answers, DONE);
+  const contexts = async (work: (client: QuorateClient) => Promise<void>, ...responses: readonly CannedAnswer[]) => {
+    const { client, requests } = await answering(...responses, DONE);
     await work(client);
     return requests.filter(({ method }) => method === 'POST').map(({ headers }) => headers['causal-context']);
   };

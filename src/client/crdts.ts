@@ -1,7 +1,8 @@
 /** CRDTs: counters, sets and maps. Each call is one operation, and the cluster merges concurrent ones. */
-import { fieldsOf } from './answer.ts';
+
 import type { PutOptions, ReadOptions } from './call-options.ts';
 import { ClientError } from './client-error.ts';
+import { fieldsOf } from './response.ts';
 import type { ReadResult } from './results.ts';
 import { encodeValue } from './stored-value.ts';
 

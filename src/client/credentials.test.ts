@@ -16,8 +16,8 @@ afterEach(async () => {
   await Promise.all(servers.splice(0).map((server) => server.stop()));
 });
 
-async function aNode(answer: (request: RecordedRequest) => CannedAnswer): Promise<CannedServer> {
-  const server = await CannedServer.start(answer, certificate);
+async function aNode(response: (request: RecordedRequest) => CannedAnswer): Promise<CannedServer> {
+  const server = await CannedServer.start(response, certificate);
   servers.push(server);
   return server;
 }
@@ -44,11 +44,11 @@ describe('a client with a token and authorities', () => {
       '/v1/cluster': { cluster: 'c', epoch: 17, members },
       '/v1/cluster/ring': { epoch: 17, partitions: [{ partition: 0, owners: ['n2'], next: null }] },
     };
-    const answer = ({ target }: RecordedRequest): CannedAnswer => {
+    const response = ({ target }: RecordedRequest): CannedAnswer => {
       const document = documents[target];
       return document === undefined ? SERVED : { status: 200, body: JSON.stringify(document) };
     };
-    const [named, owner] = [await aNode(answer), await aNode(answer)];
+    const [named, owner] = [await aNode(response), await aNode(response)];
     for (const [i, { address }] of [named, owner].entries())
       members.push({ id: `n${i + 1}`, host: '127.0.0.1', http: Number(address.split(':')[1]) });
     const client = new QuorateClient([named.address], { ringAware: true, token: TOKEN, ca });

@@ -66,15 +66,15 @@ describe('a node that failed', () => {
   });
 
   it('is not believed to be back by a check from before its last failure', async () => {
-    const answers: ((isReady: boolean) => void)[] = [];
+    const responses: ((isReady: boolean) => void)[] = [];
     const clock = new ManualClock();
-    const nodes = new FailedNodes(() => new Promise((resolve) => answers.push(resolve)), clock);
+    const nodes = new FailedNodes(() => new Promise((resolve) => responses.push(resolve)), clock);
     nodes.add('a');
     clock.advance(5000);
     nodes.last(['a', 'b']);
     nodes.remove('a');
     nodes.add('a');
-    answers[0]?.(true);
+    responses[0]?.(true);
     await new Promise((resolve) => setImmediate(resolve));
     expect(nodes.last(['a', 'b'])).toEqual(['b', 'a']);
   });
@@ -91,8 +91,8 @@ describe('a node is ready', () => {
     ['behind a proxy that keeps the path to itself', { status: 404 }, true],
     ['not while it starts or stops', problem(503, 'not-ready', 'Not ready', 'starting'), false],
     ['not if it ends the connection', 'cut' as const, false],
-  ])('%s', async (_name, answer, isReady) => {
-    const server = await CannedServer.start(() => answer);
+  ])('%s', async (_name, response, isReady) => {
+    const server = await CannedServer.start(() => response);
     servers.push(server);
     expect(await readyCheck()(`http://${server.address}`)).toBe(isReady);
     expect(server.requests.map(({ target }) => target)).toEqual(['/readyz']);

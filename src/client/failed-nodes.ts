@@ -79,7 +79,7 @@ const PATIENCE_MS = 5000;
 /** Checks `/readyz`. Only a server error means no: a proxy may reserve this path. */
 export function readyCheck(credentials?: Credentials): ReadyCheck {
   return async (url) => {
-    const answer = await askAside(connectionsTo(url, credentials), '/readyz', PATIENCE_MS);
-    return answer !== undefined && answer.status < 500;
+    const response = await askAside(connectionsTo(url, credentials), '/readyz', PATIENCE_MS);
+    return response !== undefined && response.status < 500;
   };
 }

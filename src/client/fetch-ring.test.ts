@@ -87,8 +87,8 @@ it('has only members that answer at their address and are of this cluster, if th
 describe('what is no ring', () => {
   it.each([[{ status: 503 }], [{ status: 200, body: '{"cluster":"c","epoch":1,"members":[],"partitions":[]}' }]])(
     'is refused: %j',
-    async (answer) => {
-      const server = await CannedServer.start(() => answer);
+    async (response) => {
+      const server = await CannedServer.start(() => response);
       await expect(fetchRing([server.address])).rejects.toMatchObject({ code: 'bad-answer' });
       await server.stop();
     },

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { startEdge } from '../http/test-edge.ts';
+import { startHttp } from '../http/test-edge.ts';
 import { RecordingStore } from '../http/test-stores.ts';
 import { headerBytes, headerText } from './header-text.ts';
 import { QuorateClient } from './quorate-client.ts';
@@ -18,7 +18,7 @@ test('text comes back as it was sent', () => {
 
 test('a write has one name, be it sent alone or in a batch', async () => {
   const store = new RecordingStore();
-  const { server, port } = await startEdge(store);
+  const { server, port } = await startHttp(store);
   const names: unknown[] = [];
   for (const batch of [false, true]) {
     const client = new QuorateClient([`127.0.0.1:${port}`], { batch });
@@ -31,7 +31,7 @@ test('a write has one name, be it sent alone or in a batch', async () => {
 });
 
 test('the client and a node agree on it, for single values and for siblings', async () => {
-  const { server, port } = await startEdge();
+  const { server, port } = await startHttp();
   const client = new QuorateClient([`http://127.0.0.1:${port}`]);
   const described = { contentType: 'text/plain; name="Zo\u00eb"', meta: { price: '5 \u20ac' } };
   await client.put('b', 'k', 'one', described);

@@ -152,11 +152,11 @@ describe('a node that accepts connections and answers nothing', () => {
       // A second probe was sent: the node has been silent for long.
       if (incoming.url === '/healthz') {
         outgoing.end('{}');
-        if (++asked === 2) answer();
-      } else answer = () => served('a', log)(incoming, outgoing);
+        if (++asked === 2) response();
+      } else response = () => served('a', log)(incoming, outgoing);
     };
     let asked = 0;
-    let answer = (): void => {};
+    let response = (): void => {};
     const client = new QuorateClient([await awake(slow), await awake(served('b', log))]);
     await client.get('b', 'k');
     expect(log).toEqual(['a GET 0']);

@@ -1,9 +1,9 @@
 /** One node, as seen by one client. */
 import { messageOf } from '../errors.ts';
-import type { Answer } from './answer.ts';
 import type { CallTime } from './call-time.ts';
 import { ClientError, type ProblemFields } from './client-error.ts';
-import { answerOf, type Credentials, connectionsTo, HttpRequest, reasonOf } from './http-request.ts';
+import { type Credentials, connectionsTo, HttpRequest, readResponse, reasonOf } from './http-request.ts';
+import type { NodeResponse } from './response.ts';
 import { SignOfLife } from './sign-of-life.ts';
 
 export interface NodeRequest {
@@ -57,21 +57,21 @@ export class HttpNode {
    *
    * While there are other nodes, this one gets a write only after it has responded to a probe: afterwards no other node may get the write.
    */
-  async ask(request: NodeRequest, time: CallTime, others: Others): Promise<Answer | ClientError> {
+  async ask(request: NodeRequest, time: CallTime, others: Others): Promise<NodeResponse | ClientError> {
     const hasPermit = await this.permits.acquire(time, others.hasNext);
     if (!hasPermit) return this.failure(request, time, false, 'all connections are in use');
     try {
-      return await this.answer(request, time, others);
+      return await this.attempt(request, time, others);
     } finally {
       this.permits.release();
     }
   }
 
-  private async answer(
+  private async attempt(
     request: NodeRequest,
     time: CallTime,
     { hasNext, standsStill }: Others,
-  ): Promise<Answer | ClientError> {
+  ): Promise<NodeResponse | ClientError> {
     const { life } = this;
     const { body, isRepeatable, timeoutMs } = request;
     const withinMs = Math.min(SILENCE_MS, time.limitMs * SILENCE_PART);
@@ -89,7 +89,7 @@ export class HttpNode {
       else if (sent.isSent ? timeoutMs === undefined && silentMs > STANDSTILL_MS_MAX : hasNext) cancel();
     });
     try {
-      return { ...(await answerOf(await sent.head, life)), url: this.url, isOfWrite: !request.isRead };
+      return { ...(await readResponse(await sent.head, life)), url: this.url, isOfWrite: !request.isRead };
     } catch (error) {
       return this.failure(request, time, sent.isSent, reasonOf(error), error);
     } finally {

@@ -13,7 +13,7 @@ export interface HttpMessage {
   readonly body?: Uint8Array | undefined;
 }
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
   /** Names in lower case. */
   readonly headers: ReadonlyMap<string, string>;
@@ -53,7 +53,7 @@ export interface NodeListener {
   connected(tookMs: number): void;
 }
 
-/** One HTTP request. Must be followed by {@link answerOf} or by {@link HttpRequest.cancel}. */
+/** One HTTP request. Must be followed by {@link readResponse} or by {@link HttpRequest.cancel}. */
 export class HttpRequest {
   /** Whether the node may have the whole request, and apply it. */
   isSent = false;
@@ -104,7 +104,7 @@ function whenConnected(request: ClientRequest, socket: Socket, { connected }: No
 }
 
 /** Reads the response with its body. Rejects if the connection breaks before the end. */
-export function answerOf(incoming: IncomingMessage, listener: NodeListener): Promise<HttpAnswer> {
+export function readResponse(incoming: IncomingMessage, listener: NodeListener): Promise<HttpResponse> {
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
     incoming.on('data', (chunk: Buffer) => {
@@ -124,13 +124,13 @@ export async function askAside(
   target: string,
   withinMs: number,
   listener: NodeListener = NOBODY,
-): Promise<HttpAnswer | undefined> {
+): Promise<HttpResponse | undefined> {
   const request = new HttpRequest(connections, { method: 'GET', target, headers: {} }, listener);
   request.unref();
   const timer = setTimeout(() => request.cancel(new Error('no response in time')), withinMs);
   timer.unref();
   try {
-    return await answerOf(await request.head, listener);
+    return await readResponse(await request.head, listener);
   } catch {
     return undefined;
   } finally {
@@ -140,7 +140,7 @@ export async function askAside(
 
 const NOBODY: NodeListener = { heard: () => {}, connected: () => {} };
 
-export function headersOf({ headers }: IncomingMessage): HttpAnswer['headers'] {
+export function headersOf({ headers }: IncomingMessage): HttpResponse['headers'] {
   return new Map(Object.entries(headers).map(([name, text]) => [name, String(text)]));
 }
 

@@ -5,8 +5,8 @@ import { QuorateClient } from './quorate-client.ts';
 let server: CannedServer | undefined;
 afterEach(() => server?.stop());
 
-async function clientOf(answer: (request: RecordedRequest) => CannedAnswer) {
-  server = await CannedServer.start(answer);
+async function clientOf(response: (request: RecordedRequest) => CannedAnswer) {
+  server = await CannedServer.start(response);
   return { client: new QuorateClient([server.address]), requests: server.requests };
 }
 

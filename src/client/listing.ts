@@ -1,7 +1,8 @@
 /** Listings of keys, as the client returns them. */
-import { type Answer, badAnswer, fieldsOf, jsonOf } from './answer.ts';
+
 import type { ListOptions } from './call-options.ts';
 import { ClientError } from './client-error.ts';
+import { badResponse, fieldsOf, jsonOf, type NodeResponse } from './response.ts';
 import { type Sibling, siblingsOf } from './results.ts';
 
 /** Some keys of a bucket, in byte order of their UTF-8. */
@@ -34,12 +35,12 @@ export interface ListedLines {
 export const NEWLINE = 0x0a;
 
 /** Errors: {@link ClientError} `bad-answer`. */
-export function listedLines(answer: Answer): ListedLines {
-  const { body } = answer;
+export function listedLines(response: NodeResponse): ListedLines {
+  const { body } = response;
   // The last line has the end of the listing.
   const end = body.lastIndexOf(NEWLINE, -2) + 1;
   const { cursor, complete } = fieldsOf(jsonOf({ body: body.subarray(end) }));
-  if (typeof complete !== 'boolean') throw badAnswer(answer, 'no lines of a listing');
+  if (typeof complete !== 'boolean') throw badResponse(response, 'no lines of a listing');
   const lines = body.subarray(0, end);
   let count = 0;
   for (let at = lines.indexOf(NEWLINE); at >= 0; at = lines.indexOf(NEWLINE, at + 1)) count++;
@@ -47,10 +48,10 @@ export function listedLines(answer: Answer): ListedLines {
 }
 
 /** Errors: {@link ClientError} `bad-answer`. */
-export function listPage(answer: Answer, bucket: string): ListPage {
-  const { keys, items = [], cursor, complete } = fieldsOf(jsonOf(answer));
-  if (!Array.isArray(items) || typeof complete !== 'boolean') throw badAnswer(answer, 'no page of a listing');
-  const entries = items.map((item) => entryOf(item, answer, bucket));
+export function listPage(response: NodeResponse, bucket: string): ListPage {
+  const { keys, items = [], cursor, complete } = fieldsOf(jsonOf(response));
+  if (!Array.isArray(items) || typeof complete !== 'boolean') throw badResponse(response, 'no page of a listing');
+  const entries = items.map((item) => entryOf(item, response, bucket));
   return {
     keys: Array.isArray(keys) ? keys.map(String) : entries.map(({ key }) => key),
     entries,
@@ -59,10 +60,11 @@ export function listPage(answer: Answer, bucket: string): ListPage {
   };
 }
 
-function entryOf(item: unknown, answer: Answer, bucket: string): ListedEntry {
+function entryOf(item: unknown, response: NodeResponse, bucket: string): ListedEntry {
   const { key, context, siblings } = fieldsOf(item);
-  if (typeof key !== 'string' || typeof context !== 'string') throw badAnswer(answer, 'an item without key or context');
-  return { key, context, siblings: siblingsOf(siblings, answer, `${bucket}/${key}`) };
+  if (typeof key !== 'string' || typeof context !== 'string')
+    throw badResponse(response, 'an item without key or context');
+  return { key, context, siblings: siblingsOf(siblings, response, `${bucket}/${key}`) };
 }
 
 /** All pages, one after another. Errors: {@link ClientError} `incomplete` for one with missing keys, unless `partial` allows them. */

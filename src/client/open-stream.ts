@@ -1,7 +1,7 @@
-import { problemOf } from './answer.ts';
 import { CallTime } from './call-time.ts';
 import { ClientError } from './client-error.ts';
-import { answerOf, type Credentials, connectionsTo, HttpRequest, headersOf, reasonOf } from './http-request.ts';
+import { type Credentials, connectionsTo, HttpRequest, headersOf, readResponse, reasonOf } from './http-request.ts';
+import { problemOf } from './response.ts';
 import { SignOfLife } from './sign-of-life.ts';
 
 export interface OpenStream {
@@ -77,7 +77,8 @@ export async function openStream(
   };
   try {
     const incoming = await timed(sent.head);
-    if (incoming.statusCode !== 200) throw problemOf({ ...(await answerOf(incoming, life)), url, isOfWrite: false });
+    if (incoming.statusCode !== 200)
+      throw problemOf({ ...(await readResponse(incoming, life)), url, isOfWrite: false });
     return { headers: headersOf(incoming), body: bodyOf(incoming, timed, life, end) };
   } catch (error) {
     end();

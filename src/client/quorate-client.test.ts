@@ -15,14 +15,14 @@ afterEach(async () => {
   await Promise.all(servers.splice(0).map((server) => server.stop()));
 });
 
-async function answering(answer: CannedAnswer | ((request: RecordedRequest) => CannedAnswer)): Promise<CannedServer> {
-  const server = await CannedServer.start(typeof answer === 'function' ? answer : () => answer);
+async function answering(response: CannedAnswer | ((request: RecordedRequest) => CannedAnswer)): Promise<CannedServer> {
+  const server = await CannedServer.start(typeof response === 'function' ? response : () => response);
   servers.push(server);
   return server;
 }
 
-async function clientOf(answer: CannedAnswer) {
-  const server = await answering(answer);
+async function clientOf(response: CannedAnswer) {
+  const server = await answering(response);
   return { server, client: new QuorateClient([server.address]) };
 }
 

@@ -18,7 +18,6 @@ import type { StagedChange } from '../core/cluster/cluster-state.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { CrdtType } from '../core/kinds/version.ts';
 import { aimQuery } from './aim-query.ts';
-import { type Answer, badAnswer, documentOf, problemOf } from './answer.ts';
 import {
   type BatchItem,
   type BatchResult,
@@ -63,7 +62,6 @@ import { Counter, FieldMap, type MergedKey, TextSet } from './crdts.ts';
 import { credentialsOf } from './credentials.ts';
 import { readyCheck } from './failed-nodes.ts';
 import { given } from './given.ts';
-import { HttpExchange, NODE_FAILED } from './http-exchange.ts';
 import type { Credentials } from './http-request.ts';
 import { allPages, type ListedEntry, type ListedLines, type ListPage, listedLines, listPage } from './listing.ts';
 import { GivenOrder, type KeyUse, type NodeOrder, nodeUrls } from './node-order.ts';
@@ -76,6 +74,7 @@ import {
   objectPath,
   typePath,
 } from './object-path.ts';
+import { badResponse, documentOf, type NodeResponse, problemOf } from './response.ts';
 import {
   type Content,
   type PostResult,
@@ -88,6 +87,7 @@ import {
 import { fetchRing, RingRouter } from './ring-router.ts';
 import { linesInOrder, scan } from './scan.ts';
 import { encodeValue, hasBytes, type StoredValue } from './stored-value.ts';
+import { NODE_FAILED, Transport } from './transport.ts';
 import { type NextValue, updateKey } from './update-key.ts';
 
 const LINES_TYPE = 'application/x-ndjson';
@@ -107,7 +107,7 @@ export type AskedRights = { readonly [Name in keyof TokenRights]?: TokenRights[N
  * retry: its error then has the outcome `unknown`, and the program decides.
  */
 export class QuorateClient {
-  private readonly exchange: HttpExchange;
+  private readonly transport: Transport;
   private readonly calls: ClientCalls;
   private readonly gatherer: CallGatherer | undefined;
   private readonly router: RingRouter | undefined;
@@ -128,8 +128,8 @@ export class QuorateClient {
       this.router = new RingRouter(nodes, { fetchRing: fetch, isReady });
     }
     this.order = this.router ?? new GivenOrder(nodes, isReady);
-    this.exchange = new HttpExchange(this.order, credentials);
-    this.calls = new ClientCalls(this.exchange, deadlineMs);
+    this.transport = new Transport(this.order, credentials);
+    this.calls = new ClientCalls(this.transport, deadlineMs);
     if (batch)
       this.gatherer = new CallGatherer(
         (...together) => this.sendBatch(...together),
@@ -154,8 +154,8 @@ export class QuorateClient {
     const { r, pr, sloppy, dot, timeoutMs, signal } = options;
     const use = { bucket, key, isBlindWrite: false };
     const query = { r, pr, sloppy, dot };
-    const answer = await this.calls.send({ method: 'GET', path, query, timeoutMs, signal, use });
-    return readResult(answer, `${bucket}/${key}`);
+    const response = await this.calls.send({ method: 'GET', path, query, timeoutMs, signal, use });
+    return readResult(response, `${bucket}/${key}`);
   }
 
   /** Writes text, bytes, or `{ json: document }`. */
@@ -216,14 +216,14 @@ export class QuorateClient {
       read: () => this.get(bucket, key, { ...options, dot: undefined }),
       write: async (value, named) => {
         const [method, encoded] = value === undefined ? (['DELETE'] as const) : (['PUT', encodeValue(value)] as const);
-        const answer = await this.calls.write(
+        const response = await this.calls.write(
           method,
           { ...targetOf(bucket, key), isUpdate: true },
           { ...options, ...named },
           encoded,
           method === 'PUT',
         );
-        return readResult(answer, `${bucket}/${key}`);
+        return readResult(response, `${bucket}/${key}`);
       },
       signal: options.signal,
     });
@@ -330,7 +330,7 @@ export class QuorateClient {
     items: readonly SentItem[],
     { r, pr, w, pw, sloppy, timeoutMs, signal, ttl }: BatchOptions,
   ): Promise<readonly BatchResult[]> {
-    const answer = await this.calls.send({
+    const response = await this.calls.send({
       method: 'POST',
       path: batchPath(bucket),
       query: { r, pr, w, pw, sloppy, ttl },
@@ -342,12 +342,12 @@ export class QuorateClient {
       isRead: items.every(({ op }) => op === 'get'),
       isNamed: items.every(({ op, idempotencyKey }) => op === 'get' || idempotencyKey !== undefined),
     });
-    if (answer.status !== 200) throw problemOf(answer);
-    const results = batchResults(answer, bucket, items);
+    if (response.status !== 200) throw problemOf(response);
+    const results = batchResults(response, bucket, items);
     // Other nodes may be able to serve these items. But an overloaded owner would get its keys back from them.
     const isOfNode = ({ code }: ClientError): boolean =>
       NODE_FAILED.has(code) && (code !== 'overloaded' || this.router === undefined);
-    if (results.some((one) => one.kind === 'failed' && isOfNode(one.error))) this.exchange.avoid(answer);
+    if (results.some((one) => one.kind === 'failed' && isOfNode(one.error))) this.transport.avoid(response);
     return results;
   }
 
@@ -362,10 +362,10 @@ export class QuorateClient {
   /** Writes a value like `put`, under a key that the server generates. */
   async post(bucket: string, value: StoredValue, options: PutOptions = {}): Promise<PostResult> {
     checkOptions(options);
-    const answer = await this.calls.write('POST', { path: bucketPath(bucket), bucket }, options, encodeValue(value));
-    const key = keyOfPath(bucket, answer.headers.get('location') ?? '');
-    if (key === undefined) throw badAnswer(answer, 'a new key without its Location');
-    return { ...writeResult(answer), key };
+    const response = await this.calls.write('POST', { path: bucketPath(bucket), bucket }, options, encodeValue(value));
+    const key = keyOfPath(bucket, response.headers.get('location') ?? '');
+    if (key === undefined) throw badResponse(response, 'a new key without its Location');
+    return { ...writeResult(response), key };
   }
 
   /** One page of the keys of a bucket. {@link keys} and {@link entries} iterate over all of them. */
@@ -374,13 +374,13 @@ export class QuorateClient {
     return listPage(await this.listAs(bucket, options), bucket);
   }
 
-  private async listAs(bucket: string, options: ListOptions, accept = 'application/json'): Promise<Answer> {
+  private async listAs(bucket: string, options: ListOptions, accept = 'application/json'): Promise<NodeResponse> {
     const { timeoutMs, signal, ...query } = options;
     const use = { bucket, partition: options.partition, isBlindWrite: false };
     const path = bucketPath(bucket);
-    const answer = await this.calls.send({ method: 'GET', path, query, timeoutMs, signal, headers: { accept }, use });
-    if (answer.status !== 200) throw problemOf(answer);
-    return answer;
+    const response = await this.calls.send({ method: 'GET', path, query, timeoutMs, signal, headers: { accept }, use });
+    if (response.status !== 200) throw problemOf(response);
+    return response;
   }
 
   /** All pages of a bucket, unordered, which is faster: several partitions are read in parallel. */
@@ -444,8 +444,8 @@ export class QuorateClient {
 
   /** The health of the cluster, as the responding node sees it, with advice for each problem. */
   async health(options: SignalOption = {}): Promise<HealthView> {
-    const answer = await this.calls.read('/v1/cluster/health', options);
-    return documentOf<HealthView>(answer, 'status', 'summary', 'problems');
+    const response = await this.calls.read('/v1/cluster/health', options);
+    return documentOf<HealthView>(response, 'status', 'summary', 'problems');
   }
 
   /** The status of each member: load, memory, disk, and pending repairs. */
@@ -458,8 +458,8 @@ export class QuorateClient {
    * own.
    */
   async requests(options: SignalOption = {}): Promise<RequestsView> {
-    const answer = await this.calls.read('/v1/cluster/requests', options);
-    return documentOf<RequestsView>(answer, 'node', 'reads', 'writes', 'slow');
+    const response = await this.calls.read('/v1/cluster/requests', options);
+    return documentOf<RequestsView>(response, 'node', 'reads', 'writes', 'slow');
   }
 
   /** The owners of each partition. */
@@ -469,26 +469,26 @@ export class QuorateClient {
 
   /** The owners of one key. */
   async placement(bucket: string, key: string, options: SignalOption = {}): Promise<KeyPlacement> {
-    const answer = await this.calls.read('/v1/cluster/ring', options, { bucket, key });
-    return documentOf<KeyPlacement>(answer, 'partition', 'owners', 'preferenceList');
+    const response = await this.calls.read('/v1/cluster/ring', options, { bucket, key });
+    return documentOf<KeyPlacement>(response, 'partition', 'owners', 'preferenceList');
   }
 
   /** Predicts latency and staleness for each r and w in this cluster. With an aim it also names the cheapest setting that meets it. */
   async quorums(aim: QuorumAim = {}, options: SignalOption = {}): Promise<QuorumsView> {
-    const answer = await this.calls.read('/v1/cluster/quorums', options, aimQuery(aim));
-    return documentOf<QuorumsView>(answer, 'node', 'rows', 'waitsFor');
+    const response = await this.calls.read('/v1/cluster/quorums', options, aimQuery(aim));
+    return documentOf<QuorumsView>(response, 'node', 'rows', 'waitsFor');
   }
 
   /** The partitions that the responding node must resync before it serves them again. Give the client one URL: each node has its own. */
   async catchUp(options: SignalOption = {}): Promise<CatchUpView> {
-    const answer = await this.calls.read('/v1/cluster/catch-up', options);
-    return documentOf<CatchUpView>(answer, 'node', 'partitions', 'excepted');
+    const response = await this.calls.read('/v1/cluster/catch-up', options);
+    return documentOf<CatchUpView>(response, 'node', 'partitions', 'excepted');
   }
 
   /** Tells that node not to wait for an owner that is lost for good. */
   async except(owner: string, options: SignalOption = {}): Promise<CatchUpView> {
-    const answer = await this.calls.ask('POST', '/v1/cluster/catch-up', options, { except: owner });
-    return documentOf<CatchUpView>(answer, 'node', 'partitions', 'excepted');
+    const response = await this.calls.ask('POST', '/v1/cluster/catch-up', options, { except: owner });
+    return documentOf<CatchUpView>(response, 'node', 'partitions', 'excepted');
   }
 
   /**
@@ -496,14 +496,14 @@ export class QuorateClient {
    * balancers that it is not ready. Call it until nothing is left.
    */
   async drain(options: SignalOption = {}): Promise<DrainView> {
-    const answer = await this.calls.ask('POST', '/v1/cluster/drain', options);
-    return documentOf<DrainView>(answer, 'node', 'draining', 'waitsFor');
+    const response = await this.calls.ask('POST', '/v1/cluster/drain', options);
+    return documentOf<DrainView>(response, 'node', 'draining', 'waitsFor');
   }
 
   /** Cancels {@link drain}. */
   async endDrain(options: SignalOption = {}): Promise<DrainView> {
-    const answer = await this.calls.ask('DELETE', '/v1/cluster/drain', options);
-    return documentOf<DrainView>(answer, 'node', 'draining', 'waitsFor');
+    const response = await this.calls.ask('DELETE', '/v1/cluster/drain', options);
+    return documentOf<DrainView>(response, 'node', 'draining', 'waitsFor');
   }
 
   /** Stages a change of membership or ownership, in addition to earlier ones. Nothing moves before {@link apply}. */
@@ -519,8 +519,8 @@ export class QuorateClient {
 
   /** Previews the effects of the staged changes. */
   async plan(options: SignalOption = {}): Promise<PlanView> {
-    const answer = await this.calls.read('/v1/cluster/plan', options);
-    return documentOf<PlanView>(answer, 'epoch', 'changes', 'moves', 'balance', 'zones', 'warnings');
+    const response = await this.calls.read('/v1/cluster/plan', options);
+    return documentOf<PlanView>(response, 'epoch', 'changes', 'moves', 'balance', 'zones', 'warnings');
   }
 
   /**
@@ -542,8 +542,8 @@ export class QuorateClient {
    * if the name exists.
    */
   async addToken(name: string, rights: AskedRights, options: SignalOption = {}): Promise<NewToken> {
-    const answer = await this.calls.ask('POST', '/v1/tokens', options, { name, ...given(rights) });
-    return documentOf<NewToken>(answer, 'name', 'token');
+    const response = await this.calls.ask('POST', '/v1/tokens', options, { name, ...given(rights) });
+    return documentOf<NewToken>(response, 'name', 'token');
   }
 
   /** Revokes a token. Errors: `conflict` if the name does not exist. */

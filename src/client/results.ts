@@ -1,10 +1,10 @@
 /** The results of calls about keys, parsed from headers and bodies of responses. */
 import { CRDT_TYPES, type CrdtType } from '../core/kinds/version.ts';
 import { messageOf } from '../errors.ts';
-import { type Answer, badAnswer, type Fields, fieldsOf, jsonOf, problemOf } from './answer.ts';
 import { ClientError } from './client-error.ts';
 import { given } from './given.ts';
 import { headerText } from './header-text.ts';
+import { badResponse, type Fields, fieldsOf, jsonOf, type NodeResponse, problemOf } from './response.ts';
 
 /** Facts about a response, from its headers. */
 export interface AnswerFacts {
@@ -80,16 +80,16 @@ export type ReadResult = ValueResult | SiblingsResult | MissingResult;
 const META_PREFIX = 'quorate-meta-';
 
 /** Parses what all responses to reads and writes have. Errors: {@link ClientError} `bad-answer` for a page of some other server. */
-export function writeResult(answer: Answer): WriteResult {
-  const { headers } = answer;
+export function writeResult(response: NodeResponse): WriteResult {
+  const { headers } = response;
   const context = headers.get('causal-context');
   const fence = headers.get('quorate-fence');
-  if (context === undefined && !headers.has('quorate-quorum')) throw badAnswer(answer, 'no Causal-Context');
+  if (context === undefined && !headers.has('quorate-quorum')) throw badResponse(response, 'no Causal-Context');
   const names = fence === undefined ? {} : { ...given({ etag: headers.get('etag') }), fence: Number(fence) };
-  return { context: context ?? '', ...names, facts: factsOf(answer) };
+  return { context: context ?? '', ...names, facts: factsOf(response) };
 }
 
-export function factsOf({ headers }: Answer): AnswerFacts {
+export function factsOf({ headers }: NodeResponse): AnswerFacts {
   const epoch = headers.get('quorate-epoch');
   return given({
     quorum: headers.get('quorate-quorum'),
@@ -102,18 +102,18 @@ export function factsOf({ headers }: Answer): AnswerFacts {
  * Parses the response to a read, or to a write that requested the value. `path`: as of {@link withContent}. Errors: {@link ClientError}, the one in
  * the response.
  */
-export function readResult(answer: Answer, path: string): ReadResult {
-  if (answer.status === 200) return valueResult(answer, path);
-  if (answer.status === 300) return siblingsResult(answer, path);
-  if (answer.status === 204) return withoutContent({ kind: 'missing', ...writeResult(answer) }, path);
-  const problem = problemOf(answer);
+export function readResult(response: NodeResponse, path: string): ReadResult {
+  if (response.status === 200) return valueResult(response, path);
+  if (response.status === 300) return siblingsResult(response, path);
+  if (response.status === 204) return withoutContent({ kind: 'missing', ...writeResult(response) }, path);
+  const problem = problemOf(response);
   if (problem.code !== 'not-found') throw problem;
-  const context = answer.headers.get('causal-context') ?? '';
-  return withoutContent({ kind: 'missing', context, facts: factsOf(answer) }, path);
+  const context = response.headers.get('causal-context') ?? '';
+  return withoutContent({ kind: 'missing', context, facts: factsOf(response) }, path);
 }
 
-function valueResult(answer: Answer, path: string): ValueResult {
-  const { headers, body } = answer;
+function valueResult(response: NodeResponse, path: string): ValueResult {
+  const { headers, body } = response;
   const meta = [...headers].filter(([name]) => name.startsWith(META_PREFIX));
   const fields = {
     kind: 'value',
@@ -121,39 +121,43 @@ function valueResult(answer: Answer, path: string): ValueResult {
     contentType: headerText(headers.get('content-type') ?? 'application/octet-stream'),
     meta: Object.fromEntries(meta.map(([name, value]) => [name.slice(META_PREFIX.length), headerText(value)])),
     ...given({ lastModified: headers.get('last-modified'), expires: headers.get('expires') }),
-    ...writeResult(answer),
+    ...writeResult(response),
   } as const;
   return withContent(fields, path);
 }
 
-function siblingsResult(answer: Answer, path: string): SiblingsResult {
-  const { siblings } = fieldsOf(jsonOf(answer));
-  const result = { kind: 'siblings', siblings: siblingsOf(siblings, answer, path), ...writeResult(answer) } as const;
+function siblingsResult(response: NodeResponse, path: string): SiblingsResult {
+  const { siblings } = fieldsOf(jsonOf(response));
+  const result = {
+    kind: 'siblings',
+    siblings: siblingsOf(siblings, response, path),
+    ...writeResult(response),
+  } as const;
   return withoutContent(result, path);
 }
 
 /** Parses siblings in a document. `path`: as of {@link withContent}. */
-export function siblingsOf(siblings: unknown, answer: Answer, path: string): readonly Sibling[] {
-  if (!Array.isArray(siblings)) throw badAnswer(answer, 'siblings without a list');
-  return siblings.map((sibling) => siblingOf(sibling, answer, path));
+export function siblingsOf(siblings: unknown, response: NodeResponse, path: string): readonly Sibling[] {
+  if (!Array.isArray(siblings)) throw badResponse(response, 'siblings without a list');
+  return siblings.map((sibling) => siblingOf(sibling, response, path));
 }
 
-export function siblingOf(sibling: unknown, answer: Answer, path: string): Sibling {
+export function siblingOf(sibling: unknown, response: NodeResponse, path: string): Sibling {
   const fields = fieldsOf(sibling);
   const { dot, lastModified, expires, operation } = fields;
-  if (typeof dot !== 'string') throw badAnswer(answer, 'a sibling without dot');
+  if (typeof dot !== 'string') throw badResponse(response, 'a sibling without dot');
   const timestamp = typeof lastModified === 'string' ? lastModified : '';
   const end = typeof expires === 'string' ? { expires } : {};
   const type = CRDT_TYPES.find((known) => known === fields.type);
   const merged = type === undefined ? {} : { type, operation: fieldsOf(operation) };
-  return withContent({ dot, ...contentOf(fields, answer), lastModified: timestamp, ...end, ...merged }, path);
+  return withContent({ dot, ...contentOf(fields, response), lastModified: timestamp, ...end, ...merged }, path);
 }
 
 /** Parses a version in a JSON or MessagePack document. */
-export function contentOf(fields: Fields, answer: Answer): Pick<Sibling, 'value' | 'contentType' | 'meta'> {
+export function contentOf(fields: Fields, response: NodeResponse): Pick<Sibling, 'value' | 'contentType' | 'meta'> {
   const { contentType, meta } = fields;
   return {
-    value: bytesOf(fields, answer),
+    value: bytesOf(fields, response),
     contentType: typeof contentType === 'string' ? contentType : 'application/octet-stream',
     meta: Object.fromEntries(
       Object.entries(fieldsOf(meta)).flatMap(([name, entry]) => (typeof entry === 'string' ? [[name, entry]] : [])),
@@ -161,11 +165,11 @@ export function contentOf(fields: Fields, answer: Answer): Pick<Sibling, 'value'
   };
 }
 
-function bytesOf({ value, valueBase64 }: Fields, answer: Answer): Uint8Array {
+function bytesOf({ value, valueBase64 }: Fields, response: NodeResponse): Uint8Array {
   if (value instanceof Uint8Array) return value;
   if (typeof value === 'string') return Buffer.from(value, 'utf8');
   if (typeof valueBase64 === 'string') return Buffer.from(valueBase64, 'base64');
-  throw badAnswer(answer, 'a version without value');
+  throw badResponse(response, 'a version without value');
 }
 
 const TEXT = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });

@@ -24,11 +24,11 @@ async function aCluster(owners: readonly string[], serve: Serve = () => SERVED, 
     '/v1/cluster': () => ({ cluster: 'c', epoch: 17, settings, members }),
     '/v1/cluster/ring': () => ({ epoch: 17, partitions: [{ partition: 0, owners, next: null }] }),
   };
-  const answer: Serve = (request) => {
+  const response: Serve = (request) => {
     const document = documents[request.target];
     return document === undefined ? serve(request) : { status: 200, body: JSON.stringify(document()) };
   };
-  const nodes = await Promise.all([1, 2, 3].map(() => CannedServer.start(answer)));
+  const nodes = await Promise.all([1, 2, 3].map(() => CannedServer.start(response)));
   servers.push(...nodes);
   const addresses = [...nodes.map(({ address }) => address), ...(absent === undefined ? [] : [await closedAddress()])];
   for (const [i, address] of addresses.entries()) {

@@ -4,11 +4,11 @@ import { isPartitionCount, partitioner } from '../core/ring/partitioner.ts';
 import type { Clock } from '../ports.ts';
 import { loadHashes } from '../system/hash.ts';
 import { systemClock } from '../system/system-clock.ts';
-import { type Answer, badAnswer, documentOf, problemOf } from './answer.ts';
 import { FailedNodes, type ReadyCheck, readyCheck } from './failed-nodes.ts';
-import { HttpExchange } from './http-exchange.ts';
 import type { Credentials } from './http-request.ts';
 import { GivenOrder, type KeyUse, memberUrl, type NodeFacts, type NodeOrder, nodeUrls } from './node-order.ts';
+import { badResponse, documentOf, type NodeResponse, problemOf } from './response.ts';
+import { Transport } from './transport.ts';
 
 export interface RingRouterOptions {
   readonly clock?: Clock;
@@ -165,13 +165,13 @@ export async function fetchRing(
   isChecked = false,
 ): Promise<RingMap> {
   const { hash64 } = await loadHashes();
-  const exchange = new HttpExchange(new GivenOrder(nodes, readyCheck(credentials)), credentials);
+  const transport = new Transport(new GivenOrder(nodes, readyCheck(credentials)), credentials);
   const scheme = nodes.some((url) => url.startsWith('https:')) ? 'https' : 'http';
-  const cluster = documentOf<ClusterView>(await ask(exchange, '/v1/cluster'), 'epoch', 'members');
+  const cluster = documentOf<ClusterView>(await ask(transport, '/v1/cluster'), 'epoch', 'members');
   // The same node responds, unless it has failed meanwhile.
-  const answer = await ask(exchange, '/v1/cluster/ring');
-  const { epoch, partitions } = documentOf<RingView>(answer, 'epoch', 'partitions');
-  if (!isPartitionCount(partitions.length)) throw badAnswer(answer, `${partitions.length} partitions`);
+  const response = await ask(transport, '/v1/cluster/ring');
+  const { epoch, partitions } = documentOf<RingView>(response, 'epoch', 'partitions');
+  if (!isPartitionCount(partitions.length)) throw badResponse(response, `${partitions.length} partitions`);
   const isServing = ({ state, host }: (typeof cluster.members)[number]): boolean =>
     state !== 'waiting' && state !== 'down' && host !== '';
   const serving = cluster.members.filter(isServing);
@@ -201,19 +201,19 @@ export async function fetchRing(
 async function isOfCluster(url: string, { creation }: ClusterView, credentials?: Credentials): Promise<boolean> {
   if (creation === undefined) return false;
   try {
-    const answer = await ask(
-      new HttpExchange(new GivenOrder([url], readyCheck(credentials)), credentials),
+    const response = await ask(
+      new Transport(new GivenOrder([url], readyCheck(credentials)), credentials),
       '/v1/cluster',
       CHECK_MS,
     );
-    return documentOf<ClusterView>(answer, 'epoch').creation === creation;
+    return documentOf<ClusterView>(response, 'epoch').creation === creation;
   } catch {
     return false;
   }
 }
 
-async function ask(exchange: HttpExchange, target: string, deadlineMs = DEADLINE_MS): Promise<Answer> {
-  const answer = await exchange.send({ method: 'GET', target, headers: {}, deadlineMs });
-  if (answer.status !== 200) throw problemOf(answer);
-  return answer;
+async function ask(transport: Transport, target: string, deadlineMs = DEADLINE_MS): Promise<NodeResponse> {
+  const response = await transport.send({ method: 'GET', target, headers: {}, deadlineMs });
+  if (response.status !== 200) throw problemOf(response);
+  return response;
 }

@@ -3,14 +3,14 @@ import { MemoryStore } from '../../bench/memory-store.ts';
 import type { WriteRequest, WriteResult } from '../coordinator/api.ts';
 import { UNLIMITED } from '../core/cluster/bucket-properties.ts';
 import { StoreError } from '../errors.ts';
-import { startEdge, type TestEdge } from '../http/test-edge.ts';
+import { startHttp, type TestServer } from '../http/test-edge.ts';
 import { QuorateClient } from './quorate-client.ts';
 import { type Content, type ReadResult, withContent } from './results.ts';
 import { updateKey } from './update-key.ts';
 
 /** Recognises writes by their keys, as the cluster does, and can lose its responses. */
 class ForgetfulStore extends MemoryStore {
-  lostAnswers = 0;
+  lostResponses = 0;
   readonly done = new Map<string, WriteRequest>();
   readonly asked: WriteRequest[] = [];
 
@@ -20,7 +20,7 @@ class ForgetfulStore extends MemoryStore {
     const isRepeated = this.done.has(name);
     if (name !== '') this.done.set(name, request);
     const result = isRepeated ? await this.shown(request) : await super.write(request);
-    if (this.lostAnswers-- > 0) throw new StoreError('quorum-not-met', 'too few', { outcome: 'unknown' });
+    if (this.lostResponses-- > 0) throw new StoreError('quorum-not-met', 'too few', { outcome: 'unknown' });
     return result;
   }
 
@@ -30,16 +30,16 @@ class ForgetfulStore extends MemoryStore {
   }
 }
 
-const edges: TestEdge[] = [];
+const edges: TestServer[] = [];
 afterEach(async () => {
   await Promise.all(edges.splice(0).map(({ server }) => server.close()));
 });
 
 async function start() {
   const store = new ForgetfulStore();
-  const edge = await startEdge(store);
-  edges.push(edge);
-  return { store, client: new QuorateClient([`127.0.0.1:${edge.port}`]) };
+  const http = await startHttp(store);
+  edges.push(http);
+  return { store, client: new QuorateClient([`127.0.0.1:${http.port}`]) };
 }
 
 const adding = (item: string) => (carts: readonly Content[]) => ({
@@ -121,7 +121,7 @@ describe('update', () => {
 
   it('sends a write of unknown outcome again under its name, and does not call the function for it', async () => {
     const { client, store } = await start();
-    store.lostAnswers = 2;
+    store.lostResponses = 2;
     let calls = 0;
     const written = await client.update('b', 'k', (values) => {
       calls++;
@@ -134,7 +134,7 @@ describe('update', () => {
 
   it('says so if the outcome stays unknown, or others write each time', async () => {
     const { client, store } = await start();
-    store.lostAnswers = 3;
+    store.lostResponses = 3;
     const unknown = { code: 'quorum-not-met', outcome: 'unknown' };
     await expect(client.update('b', 'k', () => 'v')).rejects.toMatchObject(unknown);
     const busy = client.update('b', 'busy', async () => {

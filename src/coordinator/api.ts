@@ -150,7 +150,7 @@ export interface WriteResult {
   /** Only in linearizable buckets: the value that was written. Its bytes may be missing. */
   readonly written?: SiblingView;
   /** The result of an update. The answer is undefined if the write was applied before, and no node has its answer any more. */
-  readonly updated?: Pick<Updated, 'summary'> & { readonly answer: Uint8Array | undefined };
+  readonly updated?: Pick<Updated, 'summary'> & { readonly reply: Uint8Array | undefined };
   /** With `returnValue`: what the coordinating replica holds after the write. */
   readonly siblings?: readonly SiblingView[];
   /** Set with `explain`. Errors have it in their details. */

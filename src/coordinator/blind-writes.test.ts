@@ -59,12 +59,12 @@ describe('a write without a context (C13)', () => {
       if (to === second) kept.push(Uint8Array.from(message));
       return true;
     };
-    const answer = api(first).keys.write({ ...request, w: 2, timeoutMs });
+    const reply = api(first).keys.write({ ...request, w: 2, timeoutMs });
     await cluster.pass(10);
     cluster.loses = losesBefore;
     return () => {
       for (const message of kept) cluster.send(first, second, message);
-      return cluster.settle(answer);
+      return cluster.settle(reply);
     };
   };
   /** Makes the second owner coordinate blind writes too, as it no longer hears from the first. */
@@ -307,10 +307,10 @@ describe('a write without a context (C13)', () => {
     await writeBehindFirst('x');
     const arrive = await begin(remove('k'), 1000);
     cluster.pause(first);
-    const answer = arrive();
+    const reply = arrive();
     await cluster.pass(2000);
     cluster.resume(first);
-    await expect(answer).rejects.toMatchObject({ code: 'quorum-not-met', details: { outcome: 'unknown' } });
+    await expect(reply).rejects.toMatchObject({ code: 'quorum-not-met', details: { outcome: 'unknown' } });
     await cluster.pass(100);
     expect(await shownByAny()).toEqual([['x'], ['x'], ['x']]);
   });

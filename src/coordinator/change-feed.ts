@@ -188,10 +188,10 @@ export class ChangeFeeds {
     const snapshots = new Map<Partition, InSnapshot>();
     for (const [index, position] of positions.entries()) {
       const partition = partitionAt(index);
-      const answer = told.get(partition);
+      const reply = told.get(partition);
       if (position.kind === 'anew') snapshots.set(partition, position);
-      if (answer === undefined) continue;
-      const { changes } = answer;
+      if (reply === undefined) continue;
+      const { changes } = reply;
       const shown = changes && (await this.changeEvents(request.bucket, view, partition, changes.entries));
       if (changes !== undefined && shown !== undefined) {
         next[index] = { kind: 'at', clock: changes.clock };
@@ -199,8 +199,8 @@ export class ChangeFeeds {
         isMore ||= shown.length > 0;
         continue;
       }
-      const waiting = changes === undefined && position.kind === 'at' ? this.waiting(position, answer) : position;
-      if (waiting === undefined) snapshots.set(partition, { kind: 'anew', from: answer.forgotten });
+      const waiting = changes === undefined && position.kind === 'at' ? this.waiting(position, reply) : position;
+      if (waiting === undefined) snapshots.set(partition, { kind: 'anew', from: reply.forgotten });
       else {
         next[index] = waiting;
         isBehind = true;

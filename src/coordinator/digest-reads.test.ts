@@ -67,22 +67,22 @@ describe('a read of large values', () => {
     keepWritesFrom(owner(0));
     await write(owner(1), put(key, NEW, { context }));
     let kept: { readonly from: string; readonly message: Uint8Array }[] = [];
-    const keepAnswers = (from: string, to: string, message: Uint8Array): boolean => {
+    const keepReplies = (from: string, to: string, message: Uint8Array): boolean => {
       if (to !== owner(0) || from === stranger || !isReply(message)) return false;
       kept.push({ from, message: Uint8Array.from(message) });
       return true;
     };
-    cluster.loses = keepAnswers;
+    cluster.loses = keepReplies;
     const open = read(owner(0));
     // By now the third owner was asked as well, since the second is slow.
     await cluster.pass(60);
     // The second owner's dots, the third one's value, and the value that the second was asked for.
     for (const from of [owner(1), owner(2), owner(1)]) {
-      const answers = kept.filter((each) => each.from === from);
+      const replies = kept.filter((each) => each.from === from);
       kept = kept.filter((each) => each.from !== from);
       mend();
-      for (const { message } of answers) cluster.send(from, owner(0), message);
-      cluster.loses = keepAnswers;
+      for (const { message } of replies) cluster.send(from, owner(0), message);
+      cluster.loses = keepReplies;
       await cluster.pass(5);
     }
     expect((await open).explanation).toMatchObject({ writtenBack: [], repaired: [owner(0)] });

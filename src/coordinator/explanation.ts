@@ -118,9 +118,9 @@ export class ReadTimeline {
     this.replicas.push(standsInFor === undefined ? asked : { ...asked, standsInFor });
   }
 
-  answered(node: NodeId, container: Container, ms = this.ms()): void {
-    const answered = { answeredMs: toMicroseconds(ms), siblings: dotsOf(container) };
-    this.note(node, omittedDot(container) === undefined ? answered : { ...answered, digest: true });
+  replied(node: NodeId, container: Container, ms = this.ms()): void {
+    const replied = { answeredMs: toMicroseconds(ms), siblings: dotsOf(container) };
+    this.note(node, omittedDot(container) === undefined ? replied : { ...replied, digest: true });
   }
 
   /** The node may have a newer value by now than its digest said. */

@@ -6,7 +6,7 @@ import { type ErrorCode, StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { GatheredCalls } from '../rpc/gathered-calls.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
-import { mayHaveBegun, Refusal, type Unanswered } from '../rpc/refusal.ts';
+import { mayHaveBegun, type NoReply, Refusal } from '../rpc/refusal.ts';
 import type { GetRequest, OutcomeListener, WriteRequest } from './api.ts';
 import type { WriteExplanation, WriteFacts } from './explanation.ts';
 import { writeForwardedError } from './forwarded-messages.ts';
@@ -78,9 +78,9 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
   /** Encodes the request for another node. */
   protected abstract writeRequest(out: ByteWriter): void;
   /** Errors: the StoreError that the coordinator has sent; DecodeError. */
-  protected abstract readOutcome(answer: ByteReader): Outcome;
+  protected abstract readOutcome(reply: ByteReader): Outcome;
   /** Called when the node that was asked last may have begun the request, with an unknown outcome. It starts nothing after `untilMs`. */
-  protected abstract lost(answer: Unanswered, untilMs: number): void;
+  protected abstract lost(reply: NoReply, untilMs: number): void;
   protected abstract noCoordinator(plan: RequestPlan): StoreError;
   /** Called when the request has failed, and no other candidate may be asked. */
   protected abstract ended(error: unknown): void;
@@ -120,22 +120,22 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
     this.writeRequest(message.reset());
     const untilMs = nowMs + timeoutMs;
     const call = this.isGathered ? 'call' : 'callAlone';
-    this.calls[call](to.id, message.view(), timeoutMs, (answer) => {
-      if (answer.kind !== 'reply') return this.unanswered(answer, untilMs);
+    this.calls[call](to.id, message.view(), timeoutMs, (reply) => {
+      if (reply.kind !== 'reply') return this.onNoReply(reply, untilMs);
       let outcome: Outcome;
       try {
-        outcome = this.readOutcome(answer.body);
+        outcome = this.readOutcome(reply.body);
       } catch (error) {
-        return error instanceof DecodeError ? this.unanswered(LOST, untilMs) : this.failed(error);
+        return error instanceof DecodeError ? this.onNoReply(LOST, untilMs) : this.failed(error);
       }
       this.done(outcome);
     });
   }
 
-  private unanswered(answer: Unanswered, untilMs: number): void {
-    if (mayHaveBegun(answer)) this.lost(answer, untilMs);
-    else if (answer.kind === 'refused') this.declined(answer.message, answer.code);
-    else this.declined(answer.reason);
+  private onNoReply(reply: NoReply, untilMs: number): void {
+    if (mayHaveBegun(reply)) this.lost(reply, untilMs);
+    else if (reply.kind === 'refused') this.declined(reply.message, reply.code);
+    else this.declined(reply.reason);
   }
 
   /** A loop instead of `find`: every write runs this, and the callback would take 100 bytes. */

@@ -24,7 +24,7 @@ const FAILED = 1;
 /** With states of sums. */
 const DONE_WITH_SUMS = 2;
 /** With the answer of an update. */
-const ANSWERED = 3;
+const DONE_WITH_REPLY = 3;
 
 export function writeForwardedOutcome(
   out: ByteWriter,
@@ -171,17 +171,17 @@ function countIn(source: ByteReader): number {
 export function writeLinearizableOutcome(
   out: ByteWriter,
   view: MembershipView,
-  { verdict, present, durable, quorum, answer }: LinearizableOutcome,
+  { verdict, present, durable, quorum, reply }: LinearizableOutcome,
   withValue: boolean,
 ): void {
   out
-    .u8(answer === undefined ? DONE : ANSWERED)
+    .u8(reply === undefined ? DONE : DONE_WITH_REPLY)
     .u8(VERDICTS.indexOf(verdict))
     .u8(durable === 'flush' ? 1 : 0);
   writeTimings(out.varint(quorum.required).varint(quorum.owners), view, quorum);
   // The answer says everything.
-  if (answer !== undefined) out.raw(answer);
-  if (present === undefined || answer !== undefined) return;
+  if (reply !== undefined) out.raw(reply);
+  if (present === undefined || reply !== undefined) return;
   writeDot(out, present.dot);
   // The latest receipt is that of the version's own write. A retry may need one of the others.
   const shown = decodeVersion(present.version, verdict === 'repeated' ? undefined : 1);
@@ -193,12 +193,12 @@ export function readLinearizableOutcome(source: ByteReader, view: MembershipView
   const kind = source.u8();
   if (kind === FAILED) throw readForwardedError(source.rest());
   const verdict = VERDICTS[source.u8()];
-  if ((kind !== DONE && kind !== ANSWERED) || verdict === undefined) throw new DecodeError('an unknown outcome');
+  if ((kind !== DONE && kind !== DONE_WITH_REPLY) || verdict === undefined) throw new DecodeError('an unknown outcome');
   const durable = source.u8() === 1 ? 'flush' : 'os';
   const [required, owners] = [source.varint(), source.varint()];
   const quorum = { required, owners, fallbacks: 0, hedged: 0, ...readTimings(source, view) };
-  if (kind === ANSWERED)
-    return { verdict, present: undefined, durable, quorum, answer: Uint8Array.from(source.rest()) };
+  if (kind === DONE_WITH_REPLY)
+    return { verdict, present: undefined, durable, quorum, reply: Uint8Array.from(source.rest()) };
   const present = source.remaining === 0 ? undefined : { dot: readDot(source), version: Buffer.from(source.rest()) };
   return { verdict, present, durable, quorum };
 }

@@ -143,7 +143,7 @@ interface Open extends PartitionQuestion {
 class KeySearch {
   private readonly startMs: number;
   /** The entries that owners have sent for each key. Only kept if several owners must respond. */
-  private readonly said = new Map<ObjectKey, ListedKey[]>();
+  private readonly reported = new Map<ObjectKey, ListedKey[]>();
   /** Keys with values that this node has listed alone, and another owner does not have yet. */
   private readonly recent = new Set<ObjectKey>();
 
@@ -167,7 +167,7 @@ class KeySearch {
     let found = await this.findPage(range, limit);
     // A client that lists all partitions must get the others.
     if (found === undefined && this.partitions.length === 1) return { entries: [], next: undefined, isComplete: false };
-    if (found === undefined) throw this.nobodyAnswers();
+    if (found === undefined) throw this.noReplyError();
     while (found.next !== undefined && found.entries.length < this.enough(limit) && this.leftMs > this.timeoutMs / 2) {
       const rest = await this.findPage({ ...range, from: found.next }, limit - found.entries.length);
       if (rest === undefined) break;
@@ -183,10 +183,10 @@ class KeySearch {
 
   /** Whether the owners that were asked differ on the key. */
   isDoubtful({ key, container }: ListedKey): boolean {
-    const said = this.said.get(key);
-    if (said === undefined) return this.recent.has(key);
-    if (said.length < this.required) return true;
-    return container !== undefined && said.some((one) => one.container && !sameSiblings(one.container, container));
+    const reported = this.reported.get(key);
+    if (reported === undefined) return this.recent.has(key);
+    if (reported.length < this.required) return true;
+    return container !== undefined && reported.some((one) => one.container && !sameSiblings(one.container, container));
   }
 
   /** Undefined if no owner responds. */
@@ -199,13 +199,13 @@ class KeySearch {
     const clocks = this.required === 1 || !this.mayListAlone ? NO_CLOCKS : await this.knownHere(view, open);
     const pages: OwnedPage[] = [];
     const here = open.filter(({ partition }) => clocks.has(partition));
-    const [own, said] = await Promise.all([
+    const [own, reported] = await Promise.all([
       here.length === 0
         ? undefined
         : askForKeys(this.needs, this.needs.self, this.requestFor(view, here, range, limit), this.leftMs),
       this.askOwners(view, without(open, here), range, limit),
     ]);
-    pages.push(...said);
+    pages.push(...reported);
     if (own !== undefined) {
       pages.push(own);
       for (const one of here) if (own.partitions.includes(one.partition)) one.missing = 0;
@@ -292,9 +292,9 @@ class KeySearch {
   private note(entries: readonly ListedKey[], next: ObjectKey | undefined): void {
     for (const entry of entries) {
       if (next !== undefined && compareKeys(entry.key, next) >= 0) return;
-      const said = this.said.get(entry.key);
-      if (said === undefined) this.said.set(entry.key, [entry]);
-      else said.push(entry);
+      const reported = this.reported.get(entry.key);
+      if (reported === undefined) this.reported.set(entry.key, [entry]);
+      else reported.push(entry);
     }
   }
 
@@ -302,7 +302,7 @@ class KeySearch {
     return this.startMs + this.timeoutMs - this.needs.clock.monotonicMs();
   }
 
-  private nobodyAnswers(): StoreError {
+  private noReplyError(): StoreError {
     const code = this.leftMs > 0 ? 'quorum-impossible' : 'deadline-exceeded';
     return new StoreError(code, 'no owner of any partition has responded', { retryable: true });
   }

@@ -37,19 +37,19 @@ export async function askOwners<Question extends PartitionQuestion>(
 }
 
 /** Undefined if the owner does not respond in time, or refuses. */
-export function askOwner<Answer>(
+export function askOwner<Reply>(
   calls: Calls,
   owner: NodeId,
   method: number,
   request: Uint8Array,
   withinMs: number,
-  read: (body: ByteReader) => Answer,
-): Promise<Answer | undefined> {
+  read: (body: ByteReader) => Reply,
+): Promise<Reply | undefined> {
   return new Promise((resolve) =>
     calls.call(owner, method, request, withinMs, (outcome) => {
       // The message's buffer is reused after this call.
-      const answer = outcome.kind === 'reply' ? Uint8Array.from(outcome.body.rest()) : undefined;
-      resolve(answer && decoded(() => read(new ByteReader(answer))));
+      const reply = outcome.kind === 'reply' ? Uint8Array.from(outcome.body.rest()) : undefined;
+      resolve(reply && decoded(() => read(new ByteReader(reply))));
     }),
   );
 }

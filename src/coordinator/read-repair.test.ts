@@ -131,7 +131,7 @@ describe('a read that finds replicas differing', () => {
     keepWritesFrom('n2');
     await write('n1', put(key, 'v', { w: 2 }));
     mend();
-    await lateAnswerOf('n2');
+    await lateReplyOf('n2');
     expect(stored('n2')).toEqual(stored('n1'));
     expect(stats('n1')).toEqual({ ...idle, sent: 1 });
   });
@@ -141,7 +141,7 @@ describe('a read that finds replicas differing', () => {
     keepWritesFrom('n1', 'n3');
     await write('n2', put(key, 'new', { context, w: 1 }));
     mend();
-    await lateAnswerOf('n2');
+    await lateReplyOf('n2');
     expect([stored('n1'), stored('n3')]).toEqual([stored('n2'), stored('n2')]);
     expect(stats('n1')).toEqual({ ...idle, sent: 2 });
   });
@@ -149,7 +149,7 @@ describe('a read that finds replicas differing', () => {
   it('counts a repair that fails, and repairs when it is read again', async () => {
     keepWritesFrom('n2');
     await write('n1', put(key, 'v', { w: 2 }));
-    await lateAnswerOf('n2');
+    await lateReplyOf('n2');
     await cluster.pass(2100);
     expect(stats('n1')).toEqual({ ...idle, sent: 1, failed: 1 });
     mend();
@@ -198,7 +198,7 @@ describe('a read that finds replicas differing', () => {
   });
 
   /** Reads at n1 with the two other nodes, before this one responds. */
-  async function lateAnswerOf(node: string): Promise<void> {
+  async function lateReplyOf(node: string): Promise<void> {
     cluster.pause(node);
     await read('n1', { timeoutMs: 1000 });
     const others = stats('n1');

@@ -6,7 +6,7 @@ import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
 import type { Step } from '../core/kinds/crdt/operation.ts';
 import { COMMANDS_ON_KEYS } from '../redis/commands/table.ts';
 import { encodeReply } from '../redis/reply.ts';
-import { readAnswers, updateOf } from '../redis/update.ts';
+import { decodeReplies, updateOf } from '../redis/update.ts';
 import type { WriteRequest } from './api.ts';
 
 /** Free space of a test disk, whose reserve is 54 MB. */
@@ -37,7 +37,7 @@ async function start(properties: BucketProperties = {}, older: readonly string[]
     if (command === undefined) throw new Error(name);
     const change = updateOf([{ name, command, args }], { version: 2, chance: 0 }, 1 << 20);
     const { updated } = await write(put('k', '', { change }), node);
-    return encodeReply(readAnswers(updated?.answer ?? new Uint8Array())[0] ?? null, 2).trim();
+    return encodeReply(decodeReplies(updated?.reply ?? new Uint8Array())[0] ?? null, 2).trim();
   };
   return { cluster, first, second, third, configure, write, read, leave, redis };
 }

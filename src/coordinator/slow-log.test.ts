@@ -28,8 +28,8 @@ describe('the log of slow requests', () => {
   };
   /** Sends a request twice concurrently, asks only one of them for its explanation, and expects the same from the log of both. */
   const expectExplained = async (ask: (explain: boolean) => Promise<{ explanation?: object }>): Promise<object> => {
-    const asked = [ask(true), ask(false)].map((answer) =>
-      answer.then(
+    const asked = [ask(true), ask(false)].map((reply) =>
+      reply.then(
         ({ explanation }) => explanation,
         (error) => error.details.explain,
       ),

@@ -71,14 +71,14 @@ export class ChangeQuestions {
     parts: readonly PartKnown[],
   ): Promise<ReadonlyMap<Partition, Told>> {
     const questions = parts.map((part) => this.questionOf(view, part));
-    const answers: Promise<void>[] = [];
+    const replies: Promise<void>[] = [];
     await askOwners(questions, (owner, those) => {
       const request = { epoch: view.epoch, range, parts: those.map(({ part }) => part) };
-      const answer = this.askOwner(bucket, owner, request).then((told) => take(owner, those, told));
-      answers.push(answer);
-      return endsWithin(this.needs.clock, PATIENCE_MS, answer);
+      const reply = this.askOwner(bucket, owner, request).then((told) => take(owner, those, told));
+      replies.push(reply);
+      return endsWithin(this.needs.clock, PATIENCE_MS, reply);
     });
-    if (questions.some(({ missing }) => missing > 0)) await Promise.all(answers);
+    if (questions.some(({ missing }) => missing > 0)) await Promise.all(replies);
     return new Map(
       questions.map(({ part, ownerCount, told }) => [
         part.partition,
@@ -144,9 +144,9 @@ export function askForChanges(
 }
 
 /** Applies an owner's answer. Partitions that it omits cannot be read there, or the reader has seen writes that the owner lacks. */
-function take(owner: NodeId, questions: readonly Question[], answer: readonly PartChanges[] | undefined): void {
-  if (answer === undefined) return;
-  const byPartition = new Map(answer.map((one) => [one.partition, one]));
+function take(owner: NodeId, questions: readonly Question[], reply: readonly PartChanges[] | undefined): void {
+  if (reply === undefined) return;
+  const byPartition = new Map(reply.map((one) => [one.partition, one]));
   for (const question of questions) {
     const { told } = question;
     const { clock, entries } = byPartition.get(question.part.partition) ?? {};

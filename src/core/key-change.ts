@@ -43,7 +43,7 @@ export interface Updated {
   readonly change: Put | Delete | undefined;
   /** The TTL or expiry time, as in a write request; undefined: the bucket's default. */
   readonly lifeMs: number | undefined;
-  readonly answer: Uint8Array;
+  readonly reply: Uint8Array;
   /** 32 bits of the answer, stored with the write. They are all that a retry can be answered from. */
   readonly summary: number;
 }

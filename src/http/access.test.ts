@@ -6,8 +6,8 @@ import type { AccessToken, ClusterAccess } from '../core/cluster/access.ts';
 import { newToken } from '../serving/guard.ts';
 import { systemRandom } from '../system/system-random.ts';
 import { createAdminRoutes } from './admin-routes.ts';
-import { Edge } from './edge.ts';
-import { type Answer, connectTo, edgeOptions, readUntil, startEdge, type TestEdge } from './test-edge.ts';
+import { HttpContext } from './http-context.ts';
+import { connectTo, httpOptions, readUntil, startHttp, type TestResponse, type TestServer } from './test-edge.ts';
 
 /** The right that each method needs, in the notation of `quorate token add`. `any`: a token without a single right is enough. */
 const NEEDS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
@@ -48,13 +48,13 @@ const OF_KEYS = ['/v1/kv/', '/v1/types/'];
 const OPERATOR = 'qt_operator_0123456789012345678901234567890123456789012';
 const random = systemRandom();
 let access: ClusterAccess = { isClosed: true, tokens: [] };
-let edge: TestEdge;
+let http: TestServer;
 
 beforeAll(async () => {
   const options = { operatorTokens: [OPERATOR], state: () => access };
-  edge = await startEdge(undefined, {}, { access: options });
+  http = await startHttp(undefined, {}, { access: options });
 });
-afterAll(() => edge.server.close());
+afterAll(() => http.server.close());
 
 const bearer = (token: string): readonly string[] => [`Authorization: Bearer ${token}`];
 
@@ -74,16 +74,16 @@ function tokenFor(...rights: readonly string[]): string {
   return token;
 }
 
-const codeOf = (answer: Answer): unknown => (answer.json() as { code?: string }).code;
-const detailOf = (answer: Answer): unknown => (answer.json() as { detail?: string }).detail;
-const isServed = ({ status }: Answer): boolean => status !== 401 && status !== 403;
+const codeOf = (response: TestResponse): unknown => (response.json() as { code?: string }).code;
+const detailOf = (response: TestResponse): unknown => (response.json() as { detail?: string }).detail;
+const isServed = ({ status }: TestResponse): boolean => status !== 401 && status !== 403;
 
 test('every method of every path is in the table', async () => {
-  const routes = createAdminRoutes(new Edge(edgeOptions(new MemoryStore()))).routes.map(({ path }) => path);
+  const routes = createAdminRoutes(new HttpContext(httpOptions(new MemoryStore()))).routes.map(({ path }) => path);
   const own = Object.keys(NEEDS).filter((path) => !OF_KEYS.some((prefix) => path.startsWith(prefix)));
   expect([...new Set(routes)].sort()).toEqual(own.sort());
   for (const [path, methods] of Object.entries(NEEDS)) {
-    const { status, headers } = await edge.ask('OPTIONS', path.replace(':bucket', 'carts'), bearer(OPERATOR));
+    const { status, headers } = await http.ask('OPTIONS', path.replace(':bucket', 'carts'), bearer(OPERATOR));
     const allowed = (headers.allow ?? '').split(', ').filter((method) => method !== 'HEAD');
     expect([path, status, allowed.sort()]).toEqual([path, 405, Object.keys(methods).sort()]);
   }
@@ -98,20 +98,20 @@ const rows = Object.entries(NEEDS).flatMap(([path, methods]) =>
 );
 
 describe.each(rows)('%s %s', (method, path, need) => {
-  const ask = (headers: readonly string[] = []): Promise<Answer> => edge.ask(method, path, headers);
+  const ask = (headers: readonly string[] = []): Promise<TestResponse> => http.ask(method, path, headers);
 
   test('without a token, or with an unknown one', async () => {
     const known = tokenFor(need);
     const wrong = [...known].map((character, index) => (index === 30 ? (character === 'a' ? 'b' : 'a') : character));
     for (const headers of [[], bearer(wrong.join('')), bearer('qt_0_0'), bearer('hunter2'), ['Authorization: x']]) {
-      const answer = await ask(headers);
-      expect(isServed(answer)).toBe(need === 'none');
+      const response = await ask(headers);
+      expect(isServed(response)).toBe(need === 'none');
       if (need === 'none') continue;
-      expect([answer.status, answer.headers['www-authenticate']]).toEqual([
+      expect([response.status, response.headers['www-authenticate']]).toEqual([
         401,
         expect.stringMatching(/^Basic realm=/),
       ]);
-      if (method !== 'HEAD') expect(codeOf(answer)).toBe('unauthorized');
+      if (method !== 'HEAD') expect(codeOf(response)).toBe('unauthorized');
     }
   });
 
@@ -122,12 +122,12 @@ describe.each(rows)('%s %s', (method, path, need) => {
       'write carts/us/',
       need === 'admin' ? 'metrics' : 'admin',
     );
-    const answer = await ask(bearer(other));
+    const response = await ask(bearer(other));
     const isAny = need === 'none' || need === 'any';
-    expect(isServed(answer)).toBe(isAny);
+    expect(isServed(response)).toBe(isAny);
     if (isAny || method === 'HEAD') return;
-    expect([answer.status, codeOf(answer)]).toEqual([403, 'forbidden']);
-    expect(detailOf(answer)).toBe(`the token lacks the right: ${need}`);
+    expect([response.status, codeOf(response)]).toEqual([403, 'forbidden']);
+    expect(detailOf(response)).toBe(`the token lacks the right: ${need}`);
   });
 
   test('with the right token, and with the one of the operator', async () => {
@@ -140,10 +140,10 @@ describe.each(rows)('%s %s', (method, path, need) => {
 });
 
 describe('a closed cluster', () => {
-  beforeAll(() => edge.ask('PUT', '/v1/kv/carts/eu/7', bearer(OPERATOR), 'milk'));
+  beforeAll(() => http.ask('PUT', '/v1/kv/carts/eu/7', bearer(OPERATOR), 'milk'));
 
   test('answers preflights, which never carry a token, and lets pages send one', async () => {
-    const app = await startEdge(
+    const app = await startHttp(
       undefined,
       {},
       {
@@ -152,26 +152,26 @@ describe('a closed cluster', () => {
       },
     );
     const asks = ['Access-Control-Request-Method: GET', 'Access-Control-Request-Headers: authorization'];
-    const answer = await app.ask('OPTIONS', '/v1/kv/carts/eu/7', ['Origin: https://app.example', ...asks]);
+    const response = await app.ask('OPTIONS', '/v1/kv/carts/eu/7', ['Origin: https://app.example', ...asks]);
     await app.server.close();
-    expect([answer.status, answer.headers['access-control-allow-headers']]).toEqual([204, 'authorization']);
+    expect([response.status, response.headers['access-control-allow-headers']]).toEqual([204, 'authorization']);
   });
 
   test('refuses before it reads the body', async () => {
     const token = tokenFor('read carts');
     for (const headers of [[], bearer(token)]) {
       const lines = ['PUT /v1/kv/carts/eu/7 HTTP/1.1', 'Host: n1', ...headers, 'Expect: 100-continue'];
-      const answers = await edge.raw(`${lines.join('\r\n')}\r\nContent-Length: 5\r\nConnection: close\r\n\r\n`);
-      expect(answers.map(({ status }) => status)).toEqual([headers.length === 0 ? 401 : 403]);
-      expect(answers[0]?.json()).toMatchObject({ outcome: 'not_applied' });
+      const responses = await http.raw(`${lines.join('\r\n')}\r\nContent-Length: 5\r\nConnection: close\r\n\r\n`);
+      expect(responses.map(({ status }) => status)).toEqual([headers.length === 0 ? 401 : 403]);
+      expect(responses[0]?.json()).toMatchObject({ outcome: 'not_applied' });
     }
   });
 
   test('does not tell whether a key exists', async () => {
     const headers = bearer(tokenFor('write carts/us/'));
     const [one, none] = [
-      await edge.ask('GET', '/v1/kv/carts/eu/7', headers),
-      await edge.ask('GET', '/v1/kv/carts/eu/8', headers),
+      await http.ask('GET', '/v1/kv/carts/eu/7', headers),
+      await http.ask('GET', '/v1/kv/carts/eu/8', headers),
     ];
     expect(one.text.replaceAll('eu/7', 'KEY')).toBe(none.text.replaceAll('eu/8', 'KEY'));
     expect(Object.keys(one.headers)).toEqual(Object.keys(none.headers));
@@ -180,16 +180,16 @@ describe('a closed cluster', () => {
   test.each(['/v1/kv/carts/us%2F..%2Feu%2F7', '/v1/kv/carts/us/../eu/7', '/v1/kv/carts/%75s/../eu/7'])(
     'lets nobody out of a prefix by %s',
     async (path) => {
-      const answer = await edge.ask('GET', path, bearer(tokenFor('write carts/us/')));
-      expect([answer.status, codeOf(answer)]).toEqual([400, 'bad-key']);
+      const response = await http.ask('GET', path, bearer(tokenFor('write carts/us/')));
+      expect([response.status, codeOf(response)]).toEqual([400, 'bad-key']);
     },
   );
 
   test('lists a prefix that the token covers, and no more', async () => {
     const headers = bearer(tokenFor('read carts/eu/'));
     const list = async (query: string): Promise<unknown> => {
-      const answer = await edge.ask('GET', `/v1/kv/carts${query}`, headers);
-      return answer.status === 200 ? (answer.json() as { keys: unknown }).keys : detailOf(answer);
+      const response = await http.ask('GET', `/v1/kv/carts${query}`, headers);
+      return response.status === 200 ? (response.json() as { keys: unknown }).keys : detailOf(response);
     };
     expect(await list('?prefix=eu/')).toEqual(['eu/7']);
     expect(await list('?prefix=eu%2F7')).toEqual(['eu/7']);
@@ -207,33 +207,33 @@ describe('a closed cluster', () => {
       { op: 'put', key: 'us/7', value: 'x' },
       { op: 'get', key: 'asia/7' },
     ];
-    const answer = await edge.ask('POST', '/v1/batch/carts', headers, JSON.stringify({ items }));
-    const answered = (answer.json() as { items: { status: number; error?: object }[] }).items;
-    expect(answered.map(({ status }) => status)).toEqual([200, 403, 403, 403, 204, 403]);
-    expect(answered[1]?.error).toEqual({
+    const response = await http.ask('POST', '/v1/batch/carts', headers, JSON.stringify({ items }));
+    const responded = (response.json() as { items: { status: number; error?: object }[] }).items;
+    expect(responded.map(({ status }) => status)).toEqual([200, 403, 403, 403, 204, 403]);
+    expect(responded[1]?.error).toEqual({
       code: 'forbidden',
       detail: 'the token lacks the right: write carts/eu/7',
       outcome: 'not_applied',
     });
     const other = [...bearer(tokenFor('write products')), 'Content-Type: application/json'];
-    const refused = await edge.ask('POST', '/v1/batch/carts', other, JSON.stringify({ items: items.slice(0, 2) }));
+    const refused = await http.ask('POST', '/v1/batch/carts', other, JSON.stringify({ items: items.slice(0, 2) }));
     expect((refused.json() as { items: { status: number }[] }).items.map(({ status }) => status)).toEqual([403, 403]);
   });
 
   test('serves stored pages so that they can do nothing in the name of their reader', async () => {
     const page = '<script>fetch("/v1/kv/carts/eu/7").then(r => r.text()).then(alert)</script>';
-    await edge.ask('PUT', '/v1/kv/pages/one', [...bearer(OPERATOR), 'Content-Type: text/html'], page);
-    const read = await edge.ask('GET', '/v1/kv/pages/one', bearer(OPERATOR));
+    await http.ask('PUT', '/v1/kv/pages/one', [...bearer(OPERATOR), 'Content-Type: text/html'], page);
+    const read = await http.ask('GET', '/v1/kv/pages/one', bearer(OPERATOR));
     expect([read.text, read.headers['content-security-policy']]).toEqual([page, 'sandbox']);
     // The browser gives such a page no origin, and sends `null`.
     const basic = `Authorization: Basic ${Buffer.from(`:${OPERATOR}`).toString('base64')}`;
-    expect(codeOf(await edge.ask('GET', '/v1/kv/carts/eu/7', [basic, 'Origin: null']))).toBe('forbidden-origin');
+    expect(codeOf(await http.ask('GET', '/v1/kv/carts/eu/7', [basic, 'Origin: null']))).toBe('forbidden-origin');
   });
 
   test('does not ask a browser for its Host: no page at another name has a token', async () => {
     const browser = 'User-Agent: Mozilla/5.0';
-    expect((await edge.ask('GET', '/v1/kv/carts/eu/7', [browser])).status).toBe(401);
-    expect((await edge.ask('GET', '/v1/kv/carts/eu/7', [browser, ...bearer(OPERATOR)])).status).toBe(200);
+    expect((await http.ask('GET', '/v1/kv/carts/eu/7', [browser])).status).toBe(401);
+    expect((await http.ask('GET', '/v1/kv/carts/eu/7', [browser, ...bearer(OPERATOR)])).status).toBe(200);
   });
 });
 
@@ -242,38 +242,38 @@ test('a token ends with its removal, also for a request that goes on', async () 
   const line = `${JSON.stringify({ op: 'get', key: 'eu/7' })}\n`;
   const head = [...bearer(token), 'Content-Type: application/x-ndjson', 'Transfer-Encoding: chunked'].join('\r\n');
   const chunk = `${line.length.toString(16)}\r\n${line}\r\n`;
-  const socket = connectTo(edge.port);
+  const socket = connectTo(http.port);
   socket.write(`POST /v1/batch/carts HTTP/1.1\r\nHost: n1\r\n${head}\r\n\r\n${chunk}`);
   expect(await readUntil(socket, (text) => text.includes('"status"'))).toContain('"status":200');
   access = { ...access, tokens: access.tokens.filter(({ id }) => !token.includes(id)) };
   socket.write(chunk);
   expect(await readUntil(socket, (text) => text.includes('"status"'))).toContain('"status":401');
   socket.destroy();
-  expect((await edge.ask('GET', '/v1/kv/carts/eu/7', bearer(token))).status).toBe(401);
+  expect((await http.ask('GET', '/v1/kv/carts/eu/7', bearer(token))).status).toBe(401);
 });
 
 test('a node that does not know yet who may ask says so, and serves the operator', async () => {
   const options = { operatorTokens: [OPERATOR], state: () => undefined };
-  const { ask, server } = await startEdge(undefined, {}, { access: options });
-  const answers = [await ask('GET', '/v1/cluster'), await ask('GET', '/v1/cluster', bearer(tokenFor('admin')))];
-  expect(answers.map(codeOf)).toEqual(['not-ready', 'not-ready']);
+  const { ask, server } = await startHttp(undefined, {}, { access: options });
+  const responses = [await ask('GET', '/v1/cluster'), await ask('GET', '/v1/cluster', bearer(tokenFor('admin')))];
+  expect(responses.map(codeOf)).toEqual(['not-ready', 'not-ready']);
   expect((await ask('GET', '/v1/cluster', bearer(OPERATOR))).status).toBe(200);
   await server.close();
 });
 
 describe('an open cluster that has a secret', () => {
-  let open: TestEdge;
+  let open: TestServer;
   beforeAll(async () => {
     const state = (): ClusterAccess => ({ ...access, isClosed: false });
-    open = await startEdge(undefined, {}, { access: { operatorTokens: [OPERATOR], state } });
+    open = await startHttp(undefined, {}, { access: { operatorTokens: [OPERATOR], state } });
   });
   afterAll(() => open.server.close());
 
   test('serves requests without a token as one without a secret does, also those that a proxy has marked', async () => {
     for (const headers of [[], ['Authorization: Basic YW5uOmh1bnRlcjI='], ['Authorization: Digest username="ann"']]) {
-      const { status, headers: answered } = await open.ask('GET', '/v1/kv/carts', headers);
+      const { status, headers: responded } = await open.ask('GET', '/v1/kv/carts', headers);
       expect(status).toBe(200);
-      expect(answered).not.toHaveProperty('content-security-policy');
+      expect(responded).not.toHaveProperty('content-security-policy');
     }
     const { text } = await open.ask('GET', '/metrics', bearer(OPERATOR));
     expect(text).toContain('\nquorate_http_requests_without_token_total 3\n');

@@ -11,7 +11,7 @@ import { epoch, KEY_BYTES_MAX, nodeId } from '../core/ids.ts';
 import { LEVEL_NAMES, LEVEL_WORDS, type QuorumLevel, resolveLevel } from '../core/quorum/quorum-spec.ts';
 import type { AuthState } from '../serving/guard.ts';
 import { isBucket } from '../serving/names.ts';
-import type { Edge } from './edge.ts';
+import type { HttpContext } from './http-context.ts';
 import { badParameter, readQuery } from './query-parameters.ts';
 import { fieldsOnly } from './request-body.ts';
 
@@ -131,7 +131,7 @@ function shownRights({ read, write, metrics, admin }: AccessRules): TokenRights 
 }
 
 /** The requests of the last hour, and the slowest ones. */
-export function shownRequests({ api, options }: Edge): RequestsView {
+export function shownRequests({ api, options }: HttpContext): RequestsView {
   const { fromMs, ...steps } = api.requests.lastHour();
   const slow = api.slowest().map(({ atMs, kind, bucket, key, tookMs, code, explain }) => ({
     at: new Date(atMs).toISOString(),

@@ -17,24 +17,24 @@ import {
   shownToken,
   TOKEN,
 } from './admin-documents.ts';
-import { sendBytes, sendEmpty, sendHead, sendJson } from './answer.ts';
 import { batchRoute } from './batch-route.ts';
 import { changesRoutes } from './changes-route.ts';
-import type { Edge } from './edge.ts';
-import type { Exchange } from './exchange.ts';
+import type { HttpContext } from './http-context.ts';
 import { refuseConditionalRead } from './kv-routes.ts';
-import { AnswerPart, sendLong } from './long-answer.ts';
 import { pageRoute } from './own-page.ts';
 import { badParameter, changeTimeoutMs, readQuery } from './query-parameters.ts';
 import { JSON_TYPE } from './representations.ts';
+import type { RequestContext } from './request/request-context.ts';
 import { fieldsOnly, readJson } from './request-body.ts';
 import { type Handler, methodNotAllowed, type Route, type Router, refuseBody, run } from './request-runner.ts';
 import { decodeBucket, decodeKey } from './request-target.ts';
+import { sendBytes, sendEmpty, sendHead, sendJson } from './response/response.ts';
+import { ResponseChunk, sendStream } from './response/response-stream.ts';
 import { refuseConditionalWrite } from './write-condition.ts';
 
 /** The exchange is the environment of Hono's context. Hono only finds the handler, which responds through Node's own response. */
 interface Environment {
-  Bindings: Exchange;
+  Bindings: RequestContext;
 }
 export type AdminRoutes = Hono<Environment>;
 
@@ -42,18 +42,18 @@ export type AdminRoutes = Hono<Environment>;
 type Methods = Readonly<Partial<Record<'GET' | 'PUT' | 'POST' | 'DELETE', Route>>>;
 
 /** All routes but those of `/v1/kv` and `/v1/types`. They match the path as sent: decoding or normalising it would change keys and buckets. */
-export function createAdminRoutes(edge: Edge): AdminRoutes {
+export function createAdminRoutes(http: HttpContext): AdminRoutes {
   const app: AdminRoutes = new Hono({ getPath: (_request, options) => options?.env?.path ?? '/' });
   const serve = (context: Context<Environment>, router: Router): Response => {
-    run(edge, context.env, router);
+    run(http, context.env, router);
     return RESPONSE_ALREADY_SENT;
   };
-  for (const [path, methods] of Object.entries(routes(edge))) {
+  for (const [path, methods] of Object.entries(routes(http))) {
     const router = byMethod(methods);
     app.all(path, (context) => serve(context, router));
   }
-  const { page = new Map() } = edge.options;
-  app.notFound((context) => serve(context, (exchange) => pageRoute(page, exchange) ?? unknownRoute(exchange)));
+  const { page = new Map() } = http.options;
+  app.notFound((context) => serve(context, (ctx) => pageRoute(page, ctx) ?? unknownRoute(ctx)));
   return app;
 }
 
@@ -61,59 +61,59 @@ type Needs = Route['needs'];
 const admin: Needs = () => ({ kind: 'admin' });
 const access: Needs = () => ({ kind: 'access' });
 
-function routes(edge: Edge): Readonly<Record<string, Methods>> {
-  const { api } = edge;
-  const { limits, metrics, version } = edge.options;
+function routes(http: HttpContext): Readonly<Record<string, Methods>> {
+  const { api } = http;
+  const { limits, metrics, version } = http.options;
 
   /** Responds with a JSON document. */
-  const document = (needs: Needs, read: (exchange: Exchange) => unknown): Route => ({
+  const document = (needs: Needs, read: (ctx: RequestContext) => unknown): Route => ({
     needs,
-    serve: async (exchange) => {
-      readQuery(exchange.query, []);
-      const found = await read(exchange);
-      edge.requireRight(exchange);
-      sendJson(exchange, edge.newHeaders(), found);
+    serve: async (ctx) => {
+      readQuery(ctx.query, []);
+      const found = await read(ctx);
+      http.requireRight(ctx);
+      sendJson(ctx, http.newHeaders(), found);
     },
   });
   /** Responds with a document, and refuses a body. */
-  const view = (needs: Needs, read: (exchange: Exchange) => unknown): Route =>
-    document(needs, (exchange) => {
-      refuseBody(exchange);
-      return read(exchange);
+  const view = (needs: Needs, read: (ctx: RequestContext) => unknown): Route =>
+    document(needs, (ctx) => {
+      refuseBody(ctx);
+      return read(ctx);
     });
   /** The query says what the quorums are to achieve. */
   const quorums: Route = {
     needs: admin,
-    serve: async (exchange) => {
-      const aim = aimOf(exchange.query);
-      refuseBody(exchange);
+    serve: async (ctx) => {
+      const aim = aimOf(ctx.query);
+      refuseBody(ctx);
       const found = await api.quorums(aim);
-      edge.requireRight(exchange);
-      sendJson(exchange, edge.newHeaders(), found);
+      http.requireRight(ctx);
+      sendJson(ctx, http.newHeaders(), found);
     },
   };
   /** Changes the cluster state. Call `leftMs` once the whole request has been read. */
-  const change = (needs: Needs, apply: (exchange: Exchange, leftMs: () => number) => Promise<void>): Route => ({
+  const change = (needs: Needs, apply: (ctx: RequestContext, leftMs: () => number) => Promise<void>): Route => ({
     needs,
-    serve: async (exchange) => {
-      const timeoutMs = changeTimeoutMs(exchange.query) ?? limits.requestTimeoutMs;
-      await apply(exchange, () => edge.timeLeft(exchange, timeoutMs));
-      sendEmpty(exchange, 204, edge.newHeaders());
+    serve: async (ctx) => {
+      const timeoutMs = changeTimeoutMs(ctx.query) ?? limits.requestTimeoutMs;
+      await apply(ctx, () => http.timeLeft(ctx, timeoutMs));
+      sendEmpty(ctx, 204, http.newHeaders());
     },
   });
   /** Changes this node only. */
   const order = (carryOut: () => unknown): Route =>
-    view(admin, (exchange) => {
-      requireOneNode(edge, exchange);
-      edge.timeLeft(exchange, limits.requestTimeoutMs);
+    view(admin, (ctx) => {
+      requireOneNode(http, ctx);
+      http.timeLeft(ctx, limits.requestTimeoutMs);
       return carryOut();
     });
 
   return {
     '/healthz': { GET: document('nothing', () => ({ status: 'ok' })) },
     '/readyz': {
-      GET: document('nothing', (exchange) => {
-        const missing = edge.machineAskedBy(exchange)?.isReady ? undefined : edge.whyNotReady();
+      GET: document('nothing', (ctx) => {
+        const missing = http.machineAskedBy(ctx)?.isReady ? undefined : http.whyNotReady();
         if (missing !== undefined) throw new StoreError('not-ready', missing);
         return { status: 'ready' };
       }),
@@ -121,66 +121,66 @@ function routes(edge: Edge): Readonly<Record<string, Methods>> {
     '/metrics': {
       GET: {
         needs: () => ({ kind: 'metrics' }),
-        serve: async (exchange) => {
-          readQuery(exchange.query, []);
-          const text = await (edge.machineAskedBy(exchange)?.allMetrics() ?? metrics.metrics());
-          edge.requireRight(exchange);
-          sendBytes(exchange, 200, [...edge.newHeaders(), 'Content-Type', metrics.contentType], Buffer.from(text));
+        serve: async (ctx) => {
+          readQuery(ctx.query, []);
+          const text = await (http.machineAskedBy(ctx)?.allMetrics() ?? metrics.metrics());
+          http.requireRight(ctx);
+          sendBytes(ctx, 200, [...http.newHeaders(), 'Content-Type', metrics.contentType], Buffer.from(text));
         },
       },
     },
     '/v1/version': { GET: document('token', () => ({ version })) },
     '/v1/buckets': { GET: view(admin, () => allBuckets(api, limits.requestTimeoutMs)) },
     '/v1/buckets/:bucket': {
-      GET: view(admin, (exchange) => api.bucket(bucketOf(exchange))),
-      PUT: change(admin, async (exchange, leftMs) => {
-        const bucket = bucketOf(exchange);
+      GET: view(admin, (ctx) => api.bucket(bucketOf(ctx))),
+      PUT: change(admin, async (ctx, leftMs) => {
+        const bucket = bucketOf(ctx);
         const schema = propertiesSchema(api.cluster().n, limits.valueBytes);
-        const properties = await readJson(edge, exchange, schema);
+        const properties = await readJson(http, ctx, schema);
         await api.putBucket(bucket, properties, leftMs());
       }),
     },
-    '/v1/changes/:bucket': changesRoutes(edge),
+    '/v1/changes/:bucket': changesRoutes(http),
     // Ring-aware clients need this and the owners of the partitions.
     '/v1/cluster': {
-      GET: view('token', (exchange) => {
+      GET: view('token', (ctx) => {
         const cluster = api.cluster();
-        const machine = edge.machineAskedBy(exchange);
+        const machine = http.machineAskedBy(ctx);
         const processes = machine && { processes: machine.processes(cluster.members) };
-        return { ...cluster, creation: edge.creation, ...processes, ...rightsOf(exchange.auth) };
+        return { ...cluster, creation: http.creation, ...processes, ...rightsOf(ctx.auth) };
       }),
     },
     '/v1/cluster/health': { GET: view('token', () => api.health()) },
     '/v1/cluster/nodes': { GET: view(admin, () => api.nodes()) },
-    '/v1/cluster/requests': { GET: view(admin, () => shownRequests(edge)) },
+    '/v1/cluster/requests': { GET: view(admin, () => shownRequests(http)) },
     '/v1/cluster/settings': {
-      PUT: change(admin, async (exchange, leftMs) => {
+      PUT: change(admin, async (ctx, leftMs) => {
         const schema = settingsSchema(api.cluster().n);
-        const settings = await readJson(edge, exchange, schema);
+        const settings = await readJson(http, ctx, schema);
         await api.putSettings(settings, leftMs());
       }),
     },
     '/v1/cluster/ring': {
       GET: {
         needs: 'token',
-        serve: async (exchange) => {
-          const given = readQuery(exchange.query, ['bucket', 'key'], 'raw');
-          refuseBody(exchange);
+        serve: async (ctx) => {
+          const given = readQuery(ctx.query, ['bucket', 'key'], 'raw');
+          refuseBody(ctx);
           const [bucket, key] = [given.get('bucket'), given.get('key')];
-          if (bucket === undefined && key === undefined) return sendJson(exchange, edge.newHeaders(), api.ring());
+          if (bucket === undefined && key === undefined) return sendJson(ctx, http.newHeaders(), api.ring());
           if (bucket === undefined) throw badParameter('bucket', 'goes with key');
           if (key === undefined) throw badParameter('key', 'goes with bucket');
-          sendJson(exchange, edge.newHeaders(), api.ringOf(decodeBucket(bucket), decodeKey(key)));
+          sendJson(ctx, http.newHeaders(), api.ringOf(decodeBucket(bucket), decodeKey(key)));
         },
       },
     },
     '/v1/cluster/sync': { GET: view(admin, () => api.sync()) },
     '/v1/cluster/catch-up': {
       GET: view(admin, () => api.catchUp()),
-      POST: document(admin, async (exchange) => {
-        requireOneNode(edge, exchange);
-        const { except } = await readJson(edge, exchange, fieldsOnly({ except: z.string() }));
-        edge.timeLeft(exchange, limits.requestTimeoutMs);
+      POST: document(admin, async (ctx) => {
+        requireOneNode(http, ctx);
+        const { except } = await readJson(http, ctx, fieldsOnly({ except: z.string() }));
+        http.timeLeft(ctx, limits.requestTimeoutMs);
         return api.exceptOwner(except);
       }),
     },
@@ -191,48 +191,48 @@ function routes(edge: Edge): Readonly<Record<string, Methods>> {
     },
     '/v1/cluster/hints': { GET: view(admin, () => api.hints()) },
     '/v1/cluster/quorums': { GET: quorums },
-    '/v1/backup': { GET: { needs: admin, serve: backupHandler(edge) } },
+    '/v1/backup': { GET: { needs: admin, serve: backupHandler(http) } },
     '/v1/cluster/plan': {
       GET: view(admin, () => api.changes.plan()),
-      POST: change(admin, async (exchange, leftMs) => {
-        const staged = await readJson(edge, exchange, STAGED_CHANGE);
+      POST: change(admin, async (ctx, leftMs) => {
+        const staged = await readJson(http, ctx, STAGED_CHANGE);
         await api.changes.stage(staged, leftMs());
       }),
-      DELETE: change(admin, (exchange, leftMs) => {
-        refuseBody(exchange);
+      DELETE: change(admin, (ctx, leftMs) => {
+        refuseBody(ctx);
         return api.changes.discard(leftMs());
       }),
     },
     '/v1/cluster/apply': {
-      POST: change(admin, async (exchange, leftMs) => {
-        const { epoch, acceptQuorumLoss } = await readJson(edge, exchange, PLANNED);
+      POST: change(admin, async (ctx, leftMs) => {
+        const { epoch, acceptQuorumLoss } = await readJson(http, ctx, PLANNED);
         await api.changes.apply(epoch, leftMs(), acceptQuorumLoss);
       }),
     },
     '/v1/cluster/discard': {
-      POST: change(admin, async (exchange, leftMs) => {
-        const staged = await readJson(edge, exchange, STAGED_CHANGE);
+      POST: change(admin, async (ctx, leftMs) => {
+        const staged = await readJson(http, ctx, STAGED_CHANGE);
         await api.changes.discard(leftMs(), staged);
       }),
     },
     '/v1/cluster/close': {
-      POST: change(access, (exchange, leftMs) => {
-        refuseBody(exchange);
+      POST: change(access, (ctx, leftMs) => {
+        refuseBody(ctx);
         return api.secureCluster(leftMs());
       }),
     },
     '/v1/cluster/transfers': { GET: view(admin, () => api.changes.transfers()) },
     '/v1/tokens': {
       GET: view(access, () => ({ tokens: api.tokens().map(shownToken) })),
-      POST: { needs: access, serve: addToken(edge) },
+      POST: { needs: access, serve: addToken(http) },
     },
     '/v1/tokens/:name': {
-      DELETE: change(access, (exchange, leftMs) => {
-        refuseBody(exchange);
-        return api.removeToken(exchange.path.slice('/v1/tokens/'.length), leftMs());
+      DELETE: change(access, (ctx, leftMs) => {
+        refuseBody(ctx);
+        return api.removeToken(ctx.path.slice('/v1/tokens/'.length), leftMs());
       }),
     },
-    '/v1/batch/:bucket': { POST: batchRoute(edge) },
+    '/v1/batch/:bucket': { POST: batchRoute(http) },
   };
 }
 
@@ -257,9 +257,9 @@ function byMethod(methods: Methods): Router {
   const routes = new Map(
     Object.entries(methods).map(([method, { needs, serve }]) => {
       const refuse = method === 'GET' ? refuseConditionalRead : refuseConditionalWrite;
-      const checked: Handler = async (exchange) => {
-        refuse(exchange.headers);
-        return serve(exchange);
+      const checked: Handler = async (ctx) => {
+        refuse(ctx.headers);
+        return serve(ctx);
       };
       return [method, { needs, serve: checked }];
     }),
@@ -267,64 +267,64 @@ function byMethod(methods: Methods): Router {
   const get = routes.get('GET');
   if (get !== undefined) routes.set('HEAD', get);
   const allow = [...routes.keys()].join(', ');
-  return (exchange) => {
-    const route = routes.get(exchange.method);
-    if (route === undefined) throw methodNotAllowed(exchange, allow);
+  return (ctx) => {
+    const route = routes.get(ctx.method);
+    if (route === undefined) throw methodNotAllowed(ctx, allow);
     return route;
   };
 }
 
 /** Refuses requests about one node at an address that several nodes share. Errors: conflict. */
-function requireOneNode(edge: Edge, exchange: Exchange): void {
-  if (edge.machineAskedBy(exchange) === undefined) return;
+function requireOneNode(http: HttpContext, ctx: RequestContext): void {
+  if (http.machineAskedBy(ctx) === undefined) return;
   const detail = 'this request is for one node, but several processes share this address: use the port of one';
   throw new StoreError('conflict', detail, { retryable: false });
 }
 
-function bucketOf({ path }: Exchange): string {
+function bucketOf({ path }: RequestContext): string {
   return decodeBucket(path.slice('/v1/buckets/'.length));
 }
 
 /** Creates a token, and returns it. It cannot be read again: the cluster keeps only its digest. */
-function addToken(edge: Edge): Handler {
-  const { api, limits, random } = edge.options;
-  return async (exchange) => {
-    const timeoutMs = changeTimeoutMs(exchange.query) ?? limits.requestTimeoutMs;
-    const { name, ...rules } = await readJson(edge, exchange, TOKEN);
-    if (edge.guard === undefined)
+function addToken(http: HttpContext): Handler {
+  const { api, limits, random } = http.options;
+  return async (ctx) => {
+    const timeoutMs = changeTimeoutMs(ctx.query) ?? limits.requestTimeoutMs;
+    const { name, ...rules } = await readJson(http, ctx, TOKEN);
+    if (http.guard === undefined)
       throw new StoreError('conflict', 'this node has no secret, so it does not use tokens', { retryable: false });
     const { token, ...kept } = newToken((length) => random.bytes(length));
     const added: AccessToken = { ...kept, name, rules };
-    await api.addToken(added, edge.timeLeft(exchange, timeoutMs));
+    await api.addToken(added, http.timeLeft(ctx, timeoutMs));
     // Otherwise a token that was revoked meanwhile could leave another one.
-    edge.requireRight(exchange);
+    http.requireRight(ctx);
     const document: NewToken = { ...shownToken(added), token };
-    const headers = [...edge.newHeaders(), 'Content-Type', JSON_TYPE];
-    sendBytes(exchange, 201, headers, Buffer.from(JSON.stringify(document)));
+    const headers = [...http.newHeaders(), 'Content-Type', JSON_TYPE];
+    sendBytes(ctx, 201, headers, Buffer.from(JSON.stringify(document)));
   };
 }
 
 /** Streams a backup of the node's store. The client chooses where to write it: a node never gets a path on its own disk. */
-function backupHandler(edge: Edge): Handler {
-  const { backup } = edge.options;
-  return async (exchange) => {
-    readQuery(exchange.query, []);
-    refuseBody(exchange);
-    requireOneNode(edge, exchange);
+function backupHandler(http: HttpContext): Handler {
+  const { backup } = http.options;
+  return async (ctx) => {
+    readQuery(ctx.query, []);
+    refuseBody(ctx);
+    requireOneNode(http, ctx);
     if (backup === undefined) throw new StoreError('not-supported', 'this node has no store to copy');
-    const headers = [...edge.newHeaders(), 'Content-Type', 'application/octet-stream'];
-    if (exchange.method === 'HEAD') return sendEmpty(exchange, 200, headers);
+    const headers = [...http.newHeaders(), 'Content-Type', 'application/octet-stream'];
+    if (ctx.method === 'HEAD') return sendEmpty(ctx, 200, headers);
     const { objects, frames } = backup();
-    sendHead(exchange, 200, [...headers, 'Quorate-Objects', String(objects)]);
+    sendHead(ctx, 200, [...headers, 'Quorate-Objects', String(objects)]);
     const left = frames[Symbol.asyncIterator]();
-    const next = async (): Promise<AnswerPart | undefined> => {
+    const next = async (): Promise<ResponseChunk | undefined> => {
       const { value, done } = await left.next();
-      return done === true ? undefined : new AnswerPart(value);
+      return done === true ? undefined : new ResponseChunk(value);
     };
     // A backup without its last frame is recognised as truncated.
     const end = (reason: StoreError | undefined): string | undefined => (reason === undefined ? '' : undefined);
     try {
-      await sendLong(edge, exchange, { next, end });
+      await sendStream(http, ctx, { next, end });
     } finally {
       void left.return?.();
     }

@@ -10,12 +10,12 @@ import { CRDT_TYPES } from '../core/kinds/version.ts';
 import { type ErrorDetails, messageOf, StoreError } from '../errors.ts';
 import { checkKey } from '../serving/names.ts';
 import { valueBytesMax, valueBytesMaxOfKey } from '../serving/value-limit.ts';
-import { PROBLEMS } from './answer.ts';
-import type { Edge } from './edge.ts';
+import type { HttpContext } from './http-context.ts';
 import { operationBytesMax } from './http-limits.ts';
 import { checkWriteHeaders, putOf } from './kv-routes.ts';
 import { lifeFrom } from './query-parameters.ts';
 import { addMeta, META_PREFIX, noHeaders, type RequestHeaders } from './request-headers.ts';
+import { PROBLEMS } from './response/response.ts';
 
 /** One read or write. It also has what a single request has in its headers: the same functions validate both. */
 export interface BatchItem {
@@ -35,8 +35,8 @@ export interface ItemLimits {
   readonly operation: number;
 }
 
-export function itemLimits(edge: Edge, bucket: string): ItemLimits {
-  return { value: valueBytesMax(edge, bucket), operation: operationBytesMax(edge.options.limits) };
+export function itemLimits(http: HttpContext, bucket: string): ItemLimits {
+  return { value: valueBytesMax(http, bucket), operation: operationBytesMax(http.options.limits) };
 }
 
 /** The unchecked fields of an item. */
@@ -79,21 +79,25 @@ export function readItem(sent: unknown, limits: ItemLimits): BatchItem {
 }
 
 /** Returns the item as a valid one if the key's present value is no smaller. Errors: `value-too-large`. */
-export async function checkOversized(edge: Edge, bucket: string, item: BatchItem): Promise<BatchItem> {
+export async function checkOversized(http: HttpContext, bucket: string, item: BatchItem): Promise<BatchItem> {
   const { oversized: field = 'value', ...valid } = item;
-  const bytesMax = await valueBytesMaxOfKey(edge, bucket, item.key);
+  const bytesMax = await valueBytesMaxOfKey(http, bucket, item.key);
   if (item.change?.kind !== 'put' || item.change.value.length <= bytesMax) return valid;
   throw new StoreError('value-too-large', `the value is over ${bytesMax} bytes`, { field });
 }
 
 /** Parses and checks all items, or names an invalid one: `items.3.key`. Errors: 400. */
-export async function readItems(edge: Edge, bucket: string, sent: readonly unknown[]): Promise<readonly BatchItem[]> {
-  const limits = itemLimits(edge, bucket);
+export async function readItems(
+  http: HttpContext,
+  bucket: string,
+  sent: readonly unknown[],
+): Promise<readonly BatchItem[]> {
+  const limits = itemLimits(http, bucket);
   const items: BatchItem[] = [];
   try {
     for (const one of sent) {
       const item = readItem(one, limits);
-      items.push(item.oversized === undefined ? item : await checkOversized(edge, bucket, item));
+      items.push(item.oversized === undefined ? item : await checkOversized(http, bucket, item));
     }
     return items;
   } catch (error) {

@@ -1,6 +1,5 @@
 import { quorumProblem } from '../core/quorum/quorum-spec.ts';
 import { StoreError } from '../errors.ts';
-import { sendBytes } from './answer.ts';
 import { type BatchItem, readItems } from './batch-items.ts';
 import {
   BatchRunner,
@@ -12,7 +11,7 @@ import {
   withoutValues,
 } from './batch-runner.ts';
 import { streamLines } from './batch-stream.ts';
-import type { Edge } from './edge.ts';
+import type { HttpContext } from './http-context.ts';
 import { BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from './http-limits.ts';
 import { defaultTimeoutMs } from './kv-routes.ts';
 import { readMessagePack } from './message-pack.ts';
@@ -22,6 +21,7 @@ import { collectBody, parseJson } from './request-body.ts';
 import type { RequestHeaders } from './request-headers.ts';
 import type { Handler, Route } from './request-runner.ts';
 import { BATCH_PREFIX, decodeBucket } from './request-target.ts';
+import { sendBytes } from './response/response.ts';
 import { refuseConditionalWrite } from './write-condition.ts';
 
 interface Format {
@@ -38,22 +38,22 @@ const JSON_FORMAT: Format = {
 const MESSAGE_PACK: Format = { type: 'application/msgpack', read: readMessagePack, write: batchMessagePack };
 
 /** Serves many operations in one request, in the format in which they were sent. The token must allow each of them. */
-export function batchRoute(edge: Edge): Route {
-  const serve: Handler = async (exchange) => {
-    const bucket = decodeBucket(exchange.path.slice(BATCH_PREFIX.length));
-    const parameters = batchParameters(exchange.query);
-    checkQuorums(edge, bucket, parameters);
-    refuseItemHeaders(exchange.headers);
-    refuseConditionalWrite(exchange.headers);
-    const { contentType = '', contentEncoding } = exchange.headers;
+export function batchRoute(http: HttpContext): Route {
+  const serve: Handler = async (ctx) => {
+    const bucket = decodeBucket(ctx.path.slice(BATCH_PREFIX.length));
+    const parameters = batchParameters(ctx.query);
+    checkQuorums(http, bucket, parameters);
+    refuseItemHeaders(ctx.headers);
+    refuseConditionalWrite(ctx.headers);
+    const { contentType = '', contentEncoding } = ctx.headers;
     if (contentEncoding !== undefined) {
       throw new StoreError('unsupported-encoding', 'encoded bodies are not supported', { field: 'Content-Encoding' });
     }
     const type = contentType.replace(/\s*;.*/s, '').toLowerCase();
-    const runner = new BatchRunner(edge, exchange, bucket, parameters);
+    const runner = new BatchRunner(http, ctx, bucket, parameters);
     if (type === LINES_TYPE) return streamLines(runner);
     const format = [JSON_FORMAT, MESSAGE_PACK].find((known) => known.type === type);
-    if (format !== undefined) return answerBatch(runner, format);
+    if (format !== undefined) return serveBatch(runner, format);
     const types = `${JSON_FORMAT.type}, ${MESSAGE_PACK.type} or ${LINES_TYPE}`;
     throw new StoreError('unsupported-media-type', `a batch must be ${types}`, { field: 'Content-Type' });
   };
@@ -71,10 +71,10 @@ function refuseItemHeaders({ causalContext, idempotencyKey, meta }: RequestHeade
 }
 
 /** Checks the quorums of the whole request, since a mistyped one must not pass unnoticed if no item uses it. */
-function checkQuorums(edge: Edge, bucket: string, { r, pr, w, pw }: ReturnType<typeof batchParameters>): void {
+function checkQuorums(http: HttpContext, bucket: string, { r, pr, w, pw }: ReturnType<typeof batchParameters>): void {
   if (r === undefined && pr === undefined && w === undefined && pw === undefined) return;
-  const { n } = edge.api.cluster();
-  const defaults = edge.api.bucket(bucket);
+  const { n } = http.api.cluster();
+  const defaults = http.api.bucket(bucket);
   const check = (name: 'r' | 'w', total = defaults[name], owners: typeof total = 0): void => {
     const problem = quorumProblem({ total, owners }, n);
     if (problem === undefined) return;
@@ -85,20 +85,20 @@ function checkQuorums(edge: Edge, bucket: string, { r, pr, w, pw }: ReturnType<t
   check('w', w, pw);
 }
 
-async function answerBatch(runner: BatchRunner, format: Format): Promise<void> {
-  const { edge, exchange, bucket } = runner;
-  const { limits } = edge.options;
+async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
+  const { http, ctx, bucket } = runner;
+  const { limits } = http.options;
   const bytesMax = batchBytesMax(limits);
-  const body = await collectBody(edge, exchange, bytesMax);
-  const items = await readItems(edge, bucket, itemsOf(format.read(body, batchValuesMax(limits))));
-  if (items.some(({ change }) => change !== undefined)) await edge.writePace.take(body.length);
-  const done = await runAll(runner, items, defaultTimeoutMs(edge, body.length), bytesMax);
-  const refusal = edge.guard?.refusal(exchange);
+  const body = await collectBody(http, ctx, bytesMax);
+  const items = await readItems(http, bucket, itemsOf(format.read(body, batchValuesMax(limits))));
+  if (items.some(({ change }) => change !== undefined)) await http.writePace.take(body.length);
+  const done = await runAll(runner, items, defaultTimeoutMs(http, body.length), bytesMax);
+  const refusal = http.guard?.refusal(ctx);
   const outcomes = refusal === undefined ? done : done.map((outcome) => withheld(outcome, refusal));
-  const headers = [...edge.newHeaders(), 'Content-Type', format.type];
+  const headers = [...http.newHeaders(), 'Content-Type', format.type];
   const epoch = epochOf(outcomes);
   if (epoch > 0) headers.push('Quorate-Epoch', String(epoch));
-  sendBytes(exchange, 200, headers, format.write(outcomes, exchange.headers));
+  sendBytes(ctx, 200, headers, format.write(outcomes, ctx.headers));
 }
 
 /** The latest epoch in which an item was served; 0 if none was. */
@@ -136,7 +136,7 @@ function runAll(
       if (valueBytes > 0 && valueBytes + bytes > valueBytesMax) {
         throw new StoreError('overloaded', `the values of one response exceed ${valueBytesMax} bytes: request fewer`);
       }
-      runner.edge.budget.take(runner.exchange, bytes);
+      runner.http.budget.take(runner.ctx, bytes);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       return withoutValues(outcome, error);

@@ -7,15 +7,15 @@ import { formatDot } from '../core/causality/dot.ts';
 import type { Condition } from '../core/paxos/linearizable-write.ts';
 import { StoreError } from '../errors.ts';
 import type { Work } from '../serving/load-limits.ts';
-import { PROBLEMS } from './answer.ts';
 import { type BatchItem, checkOversized, lineError } from './batch-items.ts';
-import type { Edge } from './edge.ts';
-import type { Exchange } from './exchange.ts';
+import type { HttpContext } from './http-context.ts';
 import { ageOf, needOf } from './kv-routes.ts';
 import { type batchParameters, TIMEOUT_MS_MAX } from './query-parameters.ts';
 import { etagOf, versionFields } from './representations.ts';
+import type { RequestContext } from './request/request-context.ts';
 import { type RequestHeaders, traceparentOf } from './request-headers.ts';
 import { asStoreError, fateOf } from './request-runner.ts';
+import { PROBLEMS } from './response/response.ts';
 import { writeCondition } from './write-condition.ts';
 
 export type ItemOutcome = (
@@ -39,13 +39,13 @@ export class BatchRunner {
   private begun: { readonly item: RunningItem; readonly request: WriteRequest }[] = [];
 
   constructor(
-    readonly edge: Edge,
-    readonly exchange: Exchange,
+    readonly http: HttpContext,
+    readonly ctx: RequestContext,
     readonly bucket: string,
     readonly parameters: ReturnType<typeof batchParameters>,
   ) {
-    this.traceparent = traceparentOf(exchange.headers);
-    this.ageMs = ageOf(exchange.headers);
+    this.traceparent = traceparentOf(ctx.headers);
+    this.ageMs = ageOf(ctx.headers);
   }
 
   /**
@@ -67,14 +67,14 @@ export class BatchRunner {
   private writeAll(): void {
     const { begun } = this;
     this.begun = [];
-    const results = this.edge.api.keys.writeAll(begun.map(({ request }) => request));
+    const results = this.http.api.keys.writeAll(begun.map(({ request }) => request));
     for (const [index, result] of results.entries()) begun[index]?.item.writes(result);
   }
 
   ended(item: RunningItem): void {
     const { key } = item.item;
     if (this.latest.get(key) === item) this.latest.delete(key);
-    this.edge.batchPermits.release();
+    this.http.batchPermits.release();
     item.next?.queue();
   }
 }
@@ -93,46 +93,46 @@ class RunningItem implements Work {
     defaultMs: number,
     private readonly done: ItemDone,
   ) {
-    const { edge, exchange } = runner;
+    const { http, ctx } = runner;
     const { timeoutMs } = runner.parameters;
-    const waitedMs = item.change === undefined ? 0 : edge.waitedMs(exchange);
+    const waitedMs = item.change === undefined ? 0 : http.waitedMs(ctx);
     this.timeoutMs = (timeoutMs ?? defaultMs) - waitedMs;
-    this.deadlineMs = edge.options.clock.monotonicMs() + (timeoutMs ?? TIMEOUT_MS_MAX) - waitedMs;
+    this.deadlineMs = http.options.clock.monotonicMs() + (timeoutMs ?? TIMEOUT_MS_MAX) - waitedMs;
   }
 
   /** Queues the item. No earlier one of the key is left. */
   queue(): void {
-    const { edge } = this.runner;
-    this.queuedMs = edge.options.clock.monotonicMs();
+    const { http } = this.runner;
+    this.queuedMs = http.options.clock.monotonicMs();
     this.deadlineMs = Math.min(this.deadlineMs, this.queuedMs + this.timeoutMs);
-    edge.batchPermits.acquire(this);
+    http.batchPermits.acquire(this);
   }
 
   start(): void {
-    const { edge, bucket } = this.runner;
+    const { http, bucket } = this.runner;
     if (this.item.oversized === undefined) return this.send();
-    checkOversized(edge, bucket, this.item).then(
+    checkOversized(http, bucket, this.item).then(
       () => this.send(),
       (error: unknown) => this.failed(error instanceof StoreError ? lineError(error) : error),
     );
   }
 
   private send(): void {
-    const { edge, exchange, bucket, parameters, traceparent, ageMs } = this.runner;
+    const { http, ctx, bucket, parameters, traceparent, ageMs } = this.runner;
     const { key, headers, change, ttlMs = this.runner.parameters.ttlMs } = this.item;
-    const timeoutMs = this.deadlineMs - edge.options.clock.monotonicMs();
+    const timeoutMs = this.deadlineMs - http.options.clock.monotonicMs();
     const { r, pr, w, pw, sloppy, explain } = parameters;
     let condition: Condition | undefined;
     try {
-      edge.guard?.check(exchange, () => needOf(change === undefined ? 'read' : 'write', { bucket, key }));
-      condition = writeCondition(edge, bucket, headers);
+      http.guard?.check(ctx, () => needOf(change === undefined ? 'read' : 'write', { bucket, key }));
+      condition = writeCondition(http, bucket, headers);
     } catch (error) {
       return queueMicrotask(() => this.failed(error));
     }
     if (timeoutMs < 1) {
       queueMicrotask(() => this.failed(lateError(change === undefined)));
     } else if (change === undefined) {
-      edge.api.keys
+      http.api.keys
         .get({ bucket, key, timeoutMs, r, pr, sloppy, dot: undefined, explain, traceparent })
         .then((result) => this.end({ kind: 'read', result }), this.failed);
     } else {
@@ -148,21 +148,21 @@ class RunningItem implements Work {
   }
 
   private readonly failed = (thrown: unknown): void => {
-    const { edge, exchange } = this.runner;
-    const error = asStoreError(edge, exchange, thrown, this.item.change === undefined);
-    edge.metrics.refused(error.code);
+    const { http, ctx } = this.runner;
+    const error = asStoreError(http, ctx, thrown, this.item.change === undefined);
+    http.metrics.refused(error.code);
     this.end({ kind: 'failed', error });
   };
 
   private end(outcome: ItemOutcome): void {
-    const { api, options } = this.runner.edge;
+    const { api, options } = this.runner.http;
     const nowMs = options.clock.monotonicMs();
     const fate = outcome.kind === 'failed' ? fateOf(PROBLEMS[outcome.error.code].status) : 'served';
     api.requests.count(this.item.change === undefined ? 'reads' : 'writes', fate, nowMs - this.queuedMs, nowMs);
     this.runner.ended(this);
     const value = linearizableValue(outcome);
     if (value?.fencingToken === undefined) return this.done(outcome);
-    const etag = etagOf(this.runner.edge.creation, [value], 'value');
+    const etag = etagOf(this.runner.http.creation, [value], 'value');
     this.done({ ...outcome, fencing: { etag, fence: value.fencingToken } });
   }
 }
@@ -184,7 +184,7 @@ const binaryValue = (value: Uint8Array): object => ({ value: bufferOf(value) });
 const NOT_FOUND = { code: 'not-found', detail: 'the key does not exist' };
 
 export function batchJson(outcomes: readonly ItemOutcome[]): Buffer {
-  return Buffer.from(JSON.stringify({ items: outcomes.map((outcome) => itemAnswer(outcome, jsonValue)) }));
+  return Buffer.from(JSON.stringify({ items: outcomes.map((outcome) => itemResponse(outcome, jsonValue)) }));
 }
 
 /**
@@ -192,7 +192,7 @@ export function batchJson(outcomes: readonly ItemOutcome[]): Buffer {
  * no `User-Agent`, reads floats alone.
  */
 export function batchMessagePack(outcomes: readonly ItemOutcome[], { userAgent }: RequestHeaders): Buffer {
-  const items = outcomes.map((outcome) => itemAnswer(outcome, binaryValue));
+  const items = outcomes.map((outcome) => itemResponse(outcome, binaryValue));
   if (userAgent === undefined) return packDocument({ items });
   return packDocument({
     items: items.map((item) => ('fence' in item ? { ...item, fence: BigInt(Number(item.fence)) } : item)),
@@ -200,7 +200,7 @@ export function batchMessagePack(outcomes: readonly ItemOutcome[], { userAgent }
 }
 
 export function lineOf(outcome: ItemOutcome): string {
-  return `${JSON.stringify(itemAnswer(outcome, jsonValue))}\n`;
+  return `${JSON.stringify(itemResponse(outcome, jsonValue))}\n`;
 }
 
 /** The size of the values in the response. */
@@ -222,7 +222,7 @@ export function withheld(outcome: ItemOutcome, refusal: StoreError): ItemOutcome
 }
 
 /** An item's response, with the status of an equivalent single request. */
-function itemAnswer(outcome: ItemOutcome, valueFields: (value: Uint8Array) => object): object {
+function itemResponse(outcome: ItemOutcome, valueFields: (value: Uint8Array) => object): object {
   if (outcome.kind === 'failed') {
     const { code, message: detail, details } = outcome.error;
     const { outcome: became, explain } = details;

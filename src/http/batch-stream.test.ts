@@ -3,26 +3,26 @@ import { createInterface } from 'node:readline';
 import { afterEach, describe, expect, test } from 'vitest';
 import { MemoryStore } from '../../bench/memory-store.ts';
 import { ManualClock } from '../system/manual-clock.ts';
-import { startEdge, type TestEdge } from './test-edge.ts';
+import { startHttp, type TestServer } from './test-edge.ts';
 import { WaitingStore } from './test-stores.ts';
 
-const edges: TestEdge[] = [];
+const edges: TestServer[] = [];
 afterEach(async () => {
   await Promise.all(edges.splice(0).map(({ server }) => server.close()));
 });
 
 /** A streamed batch whose response has begun, although nothing was sent yet. */
-async function open(...options: Parameters<typeof startEdge>) {
-  const edge = await startEdge(...options);
-  edges.push(edge);
+async function open(...options: Parameters<typeof startHttp>) {
+  const http = await startHttp(...options);
+  edges.push(http);
   const headers = { 'Content-Type': 'application/x-ndjson' };
-  const outgoing: ClientRequest = request({ port: edge.port, path: '/v1/batch/b', method: 'POST', headers });
+  const outgoing: ClientRequest = request({ port: http.port, path: '/v1/batch/b', method: 'POST', headers });
   outgoing.on('error', () => {});
-  const answered = new Promise<IncomingMessage>((resolve) => outgoing.once('response', resolve));
+  const responded = new Promise<IncomingMessage>((resolve) => outgoing.once('response', resolve));
   outgoing.flushHeaders();
-  const answer = await answered;
-  expect(answer).toMatchObject({ statusCode: 200, headers: { 'content-type': 'application/x-ndjson' } });
-  const lines = createInterface({ input: answer })[Symbol.asyncIterator]();
+  const response = await responded;
+  expect(response).toMatchObject({ statusCode: 200, headers: { 'content-type': 'application/x-ndjson' } });
+  const lines = createInterface({ input: response })[Symbol.asyncIterator]();
   const next = async (): Promise<unknown> => {
     const { value, done } = await lines.next();
     return done ? undefined : JSON.parse(value);
@@ -30,7 +30,7 @@ async function open(...options: Parameters<typeof startEdge>) {
   const send = (...items: readonly unknown[]): void => {
     for (const item of items) outgoing.write(`${typeof item === 'string' ? item : JSON.stringify(item)}\n`);
   };
-  return { edge, outgoing, answer, next, send };
+  return { http, outgoing, answer: response, next, send };
 }
 
 describe('a streamed batch', () => {
@@ -57,15 +57,15 @@ describe('a streamed batch', () => {
       expect(await next()).toMatchObject({ status: 204 });
     }
     send({ op: 'get', key: 'k' });
-    const answer = next();
-    let isAnswered = false;
-    void answer.then(() => {
-      isAnswered = true;
+    const response = next();
+    let isResponded = false;
+    void response.then(() => {
+      isResponded = true;
     });
     for (let i = 0; i < 50; i++) await new Promise((resolve) => setImmediate(resolve));
-    expect(isAnswered).toBe(false);
+    expect(isResponded).toBe(false);
     clock.advance(100);
-    expect(await answer).toMatchObject({ status: 200 });
+    expect(await response).toMatchObject({ status: 200 });
   });
 
   test('says in the answer to a line what is wrong with it, and goes on', async () => {
@@ -102,35 +102,35 @@ describe('a streamed batch', () => {
   });
 
   test('that stops arriving ends with a line that says so, and half a line is not done', async () => {
-    const { edge, outgoing, next } = await open(new MemoryStore(), { progressMs: 200 });
+    const { http, outgoing, next } = await open(new MemoryStore(), { progressMs: 200 });
     outgoing.write('{"op":"put","key":"a","value":"v"}\n{"op":"delete","key":"a"}');
     expect(await next()).toMatchObject({ status: 204 });
     expect(await next()).toMatchObject({ status: 408, error: { code: 'request-timeout' } });
     expect(await next()).toBeUndefined();
-    expect((await edge.ask('GET', '/v1/kv/b/a')).text).toBe('v');
+    expect((await http.ask('GET', '/v1/kv/b/a')).text).toBe('v');
   });
 
   test('of a node that stops is answered as far as it was begun', async () => {
-    const { edge, answer, next, send } = await open();
+    const { http, answer: response, next, send } = await open();
     send({ op: 'get', key: 'k' });
     await next();
-    const drained = edge.server.drain(20_000);
+    const drained = http.server.drain(20_000);
     send({ op: 'put', key: 'late', value: 'v' });
     expect(await next()).toBeUndefined();
-    expect(answer.complete).toBe(true);
+    expect(response.complete).toBe(true);
     await drained;
     edges.length = 0;
   });
 
   test('whose client leaves is forgotten', async () => {
-    const { edge, outgoing, next, send } = await open();
+    const { http, outgoing, next, send } = await open();
     send({ op: 'get', key: 'k' });
     await next();
     outgoing.destroy();
     const inFlight = async (): Promise<string | undefined> =>
-      /^quorate_http_requests_in_flight (\d+)$/m.exec((await edge.ask('GET', '/metrics')).text)?.[1];
+      /^quorate_http_requests_in_flight (\d+)$/m.exec((await http.ask('GET', '/metrics')).text)?.[1];
     // The request for metrics is one itself.
     while ((await inFlight()) !== '1');
-    expect(edge.errors).toEqual([]);
+    expect(http.errors).toEqual([]);
   });
 });

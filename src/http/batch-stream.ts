@@ -1,13 +1,13 @@
 import { LineSplitter } from '../core/line-splitter.ts';
 import { StoreError } from '../errors.ts';
-import { sendHead } from './answer.ts';
 import { type BatchItem, type ItemLimits, itemLimits, lineError, readItem } from './batch-items.ts';
 import { type BatchRunner, type ItemOutcome, lineOf, valueBytesOf, withheld, withoutValues } from './batch-runner.ts';
 import { BATCH_BYTES_MAX, BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from './http-limits.ts';
 import { defaultTimeoutMs } from './kv-routes.ts';
-import { drained } from './long-answer.ts';
 import { LINES_TYPE } from './representations.ts';
 import { ClientGone, parseJson } from './request-body.ts';
+import { sendHead } from './response/response.ts';
+import { drained } from './response/response-stream.ts';
 
 /**
  * A streamed batch of any length, as newline-delimited JSON. Each line is answered by a line, in order, while more arrive.
@@ -55,25 +55,25 @@ class LineStream {
     private readonly resolve: () => void,
     private readonly reject: (error: unknown) => void,
   ) {
-    const { edge, bucket } = runner;
-    const { limits } = edge.options;
-    this.itemLimits = itemLimits(edge, bucket);
+    const { http, bucket } = runner;
+    const { limits } = http.options;
+    this.itemLimits = itemLimits(http, bucket);
     this.valuesMax = batchValuesMax(limits);
     this.splitter = new LineSplitter(batchBytesMax(limits), (line) => this.begin(line));
   }
 
   start(): void {
-    const { edge, exchange } = this.runner;
-    const { incoming, outgoing } = exchange;
-    if (exchange.awaitsContinue) outgoing.writeContinue();
+    const { http, ctx } = this.runner;
+    const { incoming, outgoing } = ctx;
+    if (ctx.awaitsContinue) outgoing.writeContinue();
     // A node that stops can end the stream only by closing its connection.
     outgoing.shouldKeepAlive = false;
     // The last header makes nginx forward each answer immediately.
     const headers = ['Content-Type', LINES_TYPE, 'X-Accel-Buffering', 'no'];
-    sendHead(exchange, 200, [...edge.newHeaders(), ...headers]);
+    sendHead(ctx, 200, [...http.newHeaders(), ...headers]);
     outgoing.flushHeaders();
-    exchange.failBody = this.broken;
-    exchange.breakOff = (reason) => (reason.code === 'not-ready' ? this.endReading() : this.broken(reason));
+    ctx.failBody = this.broken;
+    ctx.abortStream = (reason) => (reason.code === 'not-ready' ? this.endReading() : this.broken(reason));
     incoming.on('data', this.read);
     incoming.on('end', () => {
       if (this.isEnded) return;
@@ -85,13 +85,13 @@ class LineStream {
   }
 
   private readonly read = (chunk: Buffer): void => {
-    const { edge, exchange } = this.runner;
+    const { http, ctx } = this.runner;
     if (this.isEnded) return;
-    if (edge.draining) return this.endReading();
-    exchange.arrived();
+    if (http.draining) return this.endReading();
+    ctx.noteArrival();
     try {
-      edge.requireRight(exchange);
-      edge.budget.take(exchange, chunk.length);
+      http.requireRight(ctx);
+      http.budget.take(ctx, chunk.length);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       return this.broken(error);
@@ -103,7 +103,7 @@ class LineStream {
 
   private followDisk(): void {
     if (this.writtenBytes === 0) return;
-    const delay = this.runner.edge.writePace.take(this.writtenBytes, Number.POSITIVE_INFINITY);
+    const delay = this.runner.http.writePace.take(this.writtenBytes, Number.POSITIVE_INFINITY);
     this.writtenBytes = 0;
     this.isHeld = delay !== undefined;
     void delay?.then(() => {
@@ -126,11 +126,11 @@ class LineStream {
   };
 
   private endReading(): void {
-    const { exchange } = this.runner;
+    const { ctx } = this.runner;
     if (this.isEnded) return;
     this.isEnded = true;
-    exchange.failBody = undefined;
-    exchange.incoming.off('data', this.read);
+    ctx.failBody = undefined;
+    ctx.incoming.off('data', this.read);
     this.flushSoon();
   }
 
@@ -150,7 +150,7 @@ class LineStream {
       return done({ kind: 'failed', error: lineError(error) });
     }
     if (item.change !== undefined) this.writtenBytes += bytes;
-    this.runner.run(item, defaultTimeoutMs(this.runner.edge, bytes), done);
+    this.runner.run(item, defaultTimeoutMs(this.runner.http, bytes), done);
   }
 
   private add(bytes: number): Slot {
@@ -162,11 +162,11 @@ class LineStream {
 
   /** Counts the values that were read against the memory limit until they are sent. */
   private held(slot: Slot, outcome: ItemOutcome): ItemOutcome {
-    const { edge, exchange } = this.runner;
+    const { http, ctx } = this.runner;
     const bytes = valueBytesOf(outcome);
     if (bytes === 0 || this.isOver) return outcome;
     try {
-      edge.budget.take(exchange, bytes);
+      http.budget.take(ctx, bytes);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       return withoutValues(outcome, error);
@@ -187,25 +187,25 @@ class LineStream {
   }
 
   private flush(): void {
-    const { edge, exchange } = this.runner;
-    const { outgoing } = exchange;
+    const { http, ctx } = this.runner;
+    const { outgoing } = ctx;
     if (this.isOver) return;
     if (outgoing.destroyed) return this.end(new ClientGone());
-    const refusal = edge.guard?.refusal(exchange);
+    const refusal = http.guard?.refusal(ctx);
     let text = '';
-    let answered = 0;
+    let responded = 0;
     for (const { outcome, bytes } of this.slots) {
       if (outcome === undefined || text.length > FLUSH_CHARS) break;
       text += lineOf(refusal === undefined ? outcome : withheld(outcome, refusal));
       this.slotBytes -= bytes;
-      answered++;
+      responded++;
     }
-    this.slots = this.slots.slice(answered);
+    this.slots = this.slots.slice(responded);
     const isTaken = text === '' || outgoing.write(text);
-    edge.budget.hold(exchange, this.slotBytes + this.splitter.heldBytes + (isTaken ? 0 : text.length));
+    http.budget.hold(ctx, this.slotBytes + this.splitter.heldBytes + (isTaken ? 0 : text.length));
     if (!isTaken) {
       this.isDraining = true;
-      void drained(outgoing, edge.options.clock).then(() => {
+      void drained(outgoing, http.options.clock).then(() => {
         this.isDraining = false;
         this.flush();
       });
@@ -221,22 +221,22 @@ class LineStream {
   /** Pauses or resumes reading. A client that must wait is not expected to send anything, so its connection may be idle. */
   private pace(): void {
     if (this.isEnded) return;
-    const { exchange } = this.runner;
+    const { ctx } = this.runner;
     const isFull = this.slots.length >= BATCH_ITEMS_MAX || this.slotBytes > BATCH_BYTES_MAX;
     const mustWait = this.isDraining || this.isHeld || isFull;
     if (mustWait === this.isPaused) return;
     this.isPaused = mustWait;
-    exchange.failBody = mustWait ? undefined : this.broken;
-    if (mustWait) exchange.incoming.pause();
-    else exchange.incoming.resume();
+    ctx.failBody = mustWait ? undefined : this.broken;
+    if (mustWait) ctx.incoming.pause();
+    else ctx.incoming.resume();
   }
 
   private end(error?: ClientGone): void {
     if (this.isOver) return;
     this.isOver = true;
     this.isEnded = true;
-    this.runner.exchange.failBody = undefined;
-    this.runner.exchange.breakOff = undefined;
+    this.runner.ctx.failBody = undefined;
+    this.runner.ctx.abortStream = undefined;
     if (error === undefined) this.resolve();
     else this.reject(error);
   }

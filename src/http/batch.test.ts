@@ -5,32 +5,32 @@ import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../coordi
 import { StoreError } from '../errors.ts';
 import { ManualClock } from '../system/manual-clock.ts';
 import { createHttpServer } from './server.ts';
-import { edgeOptions, startEdge, type TestEdge } from './test-edge.ts';
+import { httpOptions, startHttp, type TestServer } from './test-edge.ts';
 
-const edges: TestEdge[] = [];
+const edges: TestServer[] = [];
 afterEach(async () => {
   await Promise.all(edges.splice(0).map(({ server }) => server.close()));
 });
 
-async function start(...options: Parameters<typeof startEdge>): Promise<TestEdge> {
-  const edge = await startEdge(...options);
-  edges.push(edge);
-  return edge;
+async function start(...options: Parameters<typeof startHttp>): Promise<TestServer> {
+  const http = await startHttp(...options);
+  edges.push(http);
+  return http;
 }
 
 const JSON_TYPE = 'Content-Type: application/json';
 const MESSAGE_PACK = 'Content-Type: application/msgpack';
 
-async function batch(edge: TestEdge, items: readonly unknown[], query = ''): Promise<unknown[]> {
-  const answer = await edge.ask('POST', `/v1/batch/b${query}`, [JSON_TYPE], JSON.stringify({ items }));
-  expect(answer).toMatchObject({ status: 200, headers: { 'content-type': 'application/json' } });
-  return (answer.json() as { items: unknown[] }).items;
+async function batch(http: TestServer, items: readonly unknown[], query = ''): Promise<unknown[]> {
+  const response = await http.ask('POST', `/v1/batch/b${query}`, [JSON_TYPE], JSON.stringify({ items }));
+  expect(response).toMatchObject({ status: 200, headers: { 'content-type': 'application/json' } });
+  return (response.json() as { items: unknown[] }).items;
 }
 
 describe('a batch', () => {
   test('is answered item by item, as single requests would be', async () => {
-    const edge = await start();
-    const written = await batch(edge, [
+    const http = await start();
+    const written = await batch(http, [
       { op: 'put', key: 'a/ü', value: 'é', contentType: 'text/plain', meta: { By: 'änn' } },
       { op: 'put', key: 'bytes', valueBase64: 'AP8=' },
       { op: 'delete', key: 'gone' },
@@ -38,7 +38,7 @@ describe('a batch', () => {
     expect(written).toEqual([1, 2, 3].map(() => ({ status: 204, context: expect.any(String) })));
     expect(
       await batch(
-        edge,
+        http,
         ['a/ü', 'bytes', 'gone'].map((key) => ({ op: 'get', key })),
       ),
     ).toEqual([
@@ -57,30 +57,30 @@ describe('a batch', () => {
         error: { code: 'not-found', detail: 'the key does not exist' },
       },
     ]);
-    const single = await edge.ask('GET', '/v1/kv/b/a%2F%C3%BC');
+    const single = await http.ask('GET', '/v1/kv/b/a%2F%C3%BC');
     expect(single).toMatchObject({ text: 'é', headers: { 'content-type': 'text/plain' } });
     expect(Buffer.from(single.headers['quorate-meta-by'] ?? '', 'latin1').toString()).toBe('änn');
   });
 
   test('shows siblings, and replaces what its context covers', async () => {
-    const edge = await start();
+    const http = await start();
     await batch(
-      edge,
+      http,
       ['one', 'two'].map((value) => ({ op: 'put', key: 'k', value, context: '0' })),
     );
-    const [read] = (await batch(edge, [{ op: 'get', key: 'k' }])) as { context: string }[];
+    const [read] = (await batch(http, [{ op: 'get', key: 'k' }])) as { context: string }[];
     const siblings = ['one', 'two'].map((value) => expect.objectContaining({ dot: expect.any(String), value }));
     expect(read).toEqual({ status: 300, context: expect.any(String), siblings });
-    await batch(edge, [{ op: 'put', key: 'k', value: 'both', context: read?.context }]);
-    expect(await batch(edge, [{ op: 'get', key: 'k' }])).toMatchObject([{ status: 200, value: 'both' }]);
+    await batch(http, [{ op: 'put', key: 'k', value: 'both', context: read?.context }]);
+    expect(await batch(http, [{ op: 'get', key: 'k' }])).toMatchObject([{ status: 200, value: 'both' }]);
   });
 
   test('in MessagePack has bytes as bytes', async () => {
-    const edge = await start();
+    const http = await start();
     const ask = async (items: readonly object[]): Promise<unknown> => {
-      const answer = await edge.ask('POST', '/v1/batch/b', [MESSAGE_PACK], pack({ items }));
-      expect(answer).toMatchObject({ status: 200, headers: { 'content-type': 'application/msgpack' } });
-      return unpack(answer.body);
+      const response = await http.ask('POST', '/v1/batch/b', [MESSAGE_PACK], pack({ items }));
+      expect(response).toMatchObject({ status: 200, headers: { 'content-type': 'application/msgpack' } });
+      return unpack(response.body);
     };
     const value = Buffer.from([0, 255]);
     await ask([
@@ -101,32 +101,38 @@ describe('a batch', () => {
   });
 
   test('with returnvalue answers writes like reads, as far as the values fit', async () => {
-    const edge = await start(new MemoryStore(), { bodyBytes: 7000 });
+    const http = await start(new MemoryStore(), { bodyBytes: 7000 });
     const value = 'v'.repeat(2000);
     const put = (key: string) => ({ op: 'put', key, value });
-    const answers = await batch(edge, [put('a'), { op: 'delete', key: 'a' }, put('b')], '?returnvalue=true');
-    expect(answers).toMatchObject([{ status: 200, value }, { status: 204 }, { status: 204 }]);
-    expect((await edge.ask('GET', '/v1/kv/b/b')).text).toBe(value);
+    const responses = await batch(http, [put('a'), { op: 'delete', key: 'a' }, put('b')], '?returnvalue=true');
+    expect(responses).toMatchObject([{ status: 200, value }, { status: 204 }, { status: 204 }]);
+    expect((await http.ask('GET', '/v1/kv/b/b')).text).toBe(value);
   });
 
   test('runs the items of one key in order, and others at once', async () => {
     const store = new LateStore();
-    const edge = await start(store);
-    const answers = await batch(edge, [
+    const http = await start(store);
+    const responses = await batch(http, [
       { op: 'put', key: 'k', value: '1' },
       { op: 'get', key: 'k' },
       { op: 'get', key: 'other' },
       { op: 'delete', key: 'k' },
       { op: 'get', key: 'k' },
     ]);
-    expect(answers).toMatchObject([{ status: 204 }, { value: '1' }, { status: 404 }, { status: 204 }, { status: 404 }]);
+    expect(responses).toMatchObject([
+      { status: 204 },
+      { value: '1' },
+      { status: 404 },
+      { status: 204 },
+      { status: 404 },
+    ]);
     expect(store.log.filter((line) => line.endsWith(' k'))).toEqual(['write k', 'get k', 'write k', 'get k']);
     expect(store.log.indexOf('get other')).toBeLessThan(store.log.indexOf('get k'));
   });
 
   test('gives each item its time from when its key is free, unless it has a timeout', async () => {
     const clock = new ManualClock();
-    const server = createHttpServer({ ...edgeOptions(new SlowStore(clock)), clock });
+    const server = createHttpServer({ ...httpOptions(new SlowStore(clock)), clock });
     const { port } = await server.listen('127.0.0.1', 0);
     const items = Array.from({ length: 4 }, (_, i) => ({ op: 'put', key: 'k', value: `${i}` }));
     const statuses = async (query: string): Promise<unknown> => {
@@ -135,8 +141,8 @@ describe('a batch', () => {
         headers: { 'Content-Type': 'application/json' },
         body: JSON.stringify({ items }),
       };
-      const answer = await fetch(`http://127.0.0.1:${port}/v1/batch/b${query}`, request);
-      return ((await answer.json()) as { items: { status: number }[] }).items.map(({ status }) => status);
+      const response = await fetch(`http://127.0.0.1:${port}/v1/batch/b${query}`, request);
+      return ((await response.json()) as { items: { status: number }[] }).items.map(({ status }) => status);
     };
     expect(await statuses('')).toEqual([204, 204, 204, 204]);
     expect(await statuses('?timeout=2s')).toEqual([204, 204, 503, 503]);
@@ -144,9 +150,9 @@ describe('a batch', () => {
   });
 
   test('tells what became of each item that failed', async () => {
-    const edge = await start(new FailingStore());
+    const http = await start(new FailingStore());
     expect(
-      await batch(edge, [
+      await batch(http, [
         { op: 'put', key: 'fails', value: '' },
         { op: 'get', key: 'fails' },
         { op: 'put', key: 'k', value: '' },
@@ -160,20 +166,20 @@ describe('a batch', () => {
 
   test('never has more items under way than there may be requests', async () => {
     const store = new LateStore();
-    const edge = await start(store, { requests: 3 });
+    const http = await start(store, { requests: 3 });
     const items = Array.from({ length: 50 }, (_, i) => ({ op: 'get', key: `${i}` }));
-    expect(await batch(edge, items)).toHaveLength(50);
+    expect(await batch(http, items)).toHaveLength(50);
     expect(store.most).toBe(3);
   });
 
   test('answers values as far as they fit', async () => {
-    const edge = await start(new MemoryStore(), { bodyBytes: 5000 });
-    await batch(edge, [{ op: 'put', key: 'k', value: 'v'.repeat(2000) }]);
-    const answers = await batch(
-      edge,
+    const http = await start(new MemoryStore(), { bodyBytes: 5000 });
+    await batch(http, [{ op: 'put', key: 'k', value: 'v'.repeat(2000) }]);
+    const responses = await batch(
+      http,
       Array.from({ length: 4 }, () => ({ op: 'get', key: 'k' })),
     );
-    expect(answers).toMatchObject([{ status: 200 }, { status: 200 }, { status: 429 }, { status: 429 }]);
+    expect(responses).toMatchObject([{ status: 200 }, { status: 200 }, { status: 429 }, { status: 429 }]);
   });
 });
 
@@ -210,11 +216,11 @@ describe('a batch that makes no sense is refused before anything is done:', () =
     ['items.1.expires', { ...GOOD, expires: 'never', ttl: '1s' }],
     ['items.1.ttl', { op: 'delete', key: 'k', ttl: '1s' }],
   ])('%s of %j', async (field, item, code = 'bad-body') => {
-    const edge = await start(new MemoryStore(), { valueBytes: 100 });
+    const http = await start(new MemoryStore(), { valueBytes: 100 });
     const body = JSON.stringify({ items: [GOOD, item] });
-    const answer = await edge.ask('POST', '/v1/batch/b', [JSON_TYPE], body);
-    expect(answer.json()).toMatchObject({ status: 400, code, field, detail: expect.stringContaining(field) });
-    expect((await edge.ask('GET', '/v1/kv/b/k')).status).toBe(404);
+    const response = await http.ask('POST', '/v1/batch/b', [JSON_TYPE], body);
+    expect(response.json()).toMatchObject({ status: 400, code, field, detail: expect.stringContaining(field) });
+    expect((await http.ask('GET', '/v1/kv/b/k')).status).toBe(404);
   });
 
   test.each([
@@ -223,10 +229,10 @@ describe('a batch that makes no sense is refused before anything is done:', () =
     ['Quorate-Meta-By: ann', 400, 'bad-header'],
     ['If-Match: "1"', 409, 'conditional-unsupported'],
   ])('%s would be passed over', async (header, status, code) => {
-    const edge = await start();
-    const answer = await edge.ask('POST', '/v1/batch/b', [JSON_TYPE, header], JSON.stringify({ items: [GOOD] }));
-    expect(answer.json()).toMatchObject({ status, code });
-    expect((await edge.ask('GET', '/v1/kv/b/k')).status).toBe(404);
+    const http = await start();
+    const response = await http.ask('POST', '/v1/batch/b', [JSON_TYPE, header], JSON.stringify({ items: [GOOD] }));
+    expect(response.json()).toMatchObject({ status, code });
+    expect((await http.ask('GET', '/v1/kv/b/k')).status).toBe(404);
   });
 
   test.each<[number, string, string, string | Buffer, string?]>([
@@ -244,8 +250,8 @@ describe('a batch that makes no sense is refused before anything is done:', () =
     [400, 'bad-parameter', JSON_TYPE, '{"items":[]}', '?dot=1.1.1'],
     [400, 'bad-parameter', JSON_TYPE, '{"items":[]}', '?ttl=soon'],
   ])('%i %s for %s %.20s', async (status, code, type, body, query = '') => {
-    const edge = await start();
-    expect((await edge.ask('POST', `/v1/batch/b${query}`, [type], body)).json()).toMatchObject({ status, code });
+    const http = await start();
+    expect((await http.ask('POST', `/v1/batch/b${query}`, [type], body)).json()).toMatchObject({ status, code });
   });
 });
 

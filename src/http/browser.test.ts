@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { startEdge, type TestEdge } from './test-edge.ts';
+import { startHttp, type TestServer } from './test-edge.ts';
 
 const isThere = spawnSync('chromium', ['--version']).status === 0;
 const OPERATOR = 'qt_operator_0123456789012345678901234567890123456789012';
@@ -22,14 +22,14 @@ const WRITER = `<p>a page that writes</p><script>
   fetch('/v1/kv/b/written', { method: 'PUT', body: location.host }).then(async (answer) => { document.body.append(answer.status + await answer.text()) })
 </script>`;
 
-let open: TestEdge;
-let closed: TestEdge;
+let open: TestServer;
+let closed: TestServer;
 let profile: string;
 beforeAll(async () => {
   profile = await mkdtemp(join(tmpdir(), 'quorate-browser-'));
-  open = await startEdge();
+  open = await startHttp();
   const state = () => ({ isClosed: true, tokens: [] });
-  closed = await startEdge(undefined, {}, { access: { operatorTokens: [OPERATOR], state } });
+  closed = await startHttp(undefined, {}, { access: { operatorTokens: [OPERATOR], state } });
   const operator = `Authorization: Bearer ${OPERATOR}`;
   for (const { ask } of [open, closed]) {
     await ask('PUT', '/v1/kv/b/other', [operator], 'the value of another key');
@@ -88,9 +88,9 @@ describe.skipIf(!isThere)('behind a proxy that puts the name of the node in plac
     proxy = createServer((incoming, outgoing) => {
       const { method, url, headers } = incoming;
       const options = { port: open.port, method, path: url, headers: { ...headers, host: `127.0.0.1:${open.port}` } };
-      const passed = request(options, (answer) => {
-        outgoing.writeHead(answer.statusCode ?? 502, answer.headers);
-        answer.pipe(outgoing);
+      const passed = request(options, (response) => {
+        outgoing.writeHead(response.statusCode ?? 502, response.headers);
+        response.pipe(outgoing);
       });
       incoming.pipe(passed);
     });

@@ -4,23 +4,23 @@ import { MemoryStore } from '../../bench/memory-store.ts';
 import type { FeedRequest, FeedStep } from '../coordinator/change-feed.ts';
 import { StoreError } from '../errors.ts';
 import { ManualClock } from '../system/manual-clock.ts';
-import { connectTo, readUntil, requestBytes, startEdge, type TestEdge } from './test-edge.ts';
+import { connectTo, readUntil, requestBytes, startHttp, type TestServer } from './test-edge.ts';
 
-const edges: TestEdge[] = [];
+const edges: TestServer[] = [];
 afterEach(async () => {
-  await Promise.all(edges.splice(0).map((edge) => edge.server.close()));
+  await Promise.all(edges.splice(0).map((http) => http.server.close()));
 });
 
 const STEP: FeedStep = { events: [], positions: [], cursor: 'c1' };
 
 /** A node whose feeds begin with `begin`. */
-async function start(begin: (request: FeedRequest) => FeedStep): Promise<TestEdge> {
+async function start(begin: (request: FeedRequest) => FeedStep): Promise<TestServer> {
   const feeds = { begin, next: () => new Promise<never>(() => {}) };
-  const edge = await startEdge(Object.assign(new MemoryStore(), { feeds }));
-  edges.push(edge);
-  return edge;
+  const http = await startHttp(Object.assign(new MemoryStore(), { feeds }));
+  edges.push(http);
+  return http;
 }
-const refusing = (error: StoreError): Promise<TestEdge> =>
+const refusing = (error: StoreError): Promise<TestServer> =>
   start(() => {
     throw error;
   });
@@ -40,9 +40,9 @@ describe('an EventSource', () => {
   });
 
   it('is told to come back by a node that stops', async () => {
-    const edge = await start(() => STEP);
-    void edge.server.drain(60_000, 60_000);
-    const sent = await edge.ask('GET', '/v1/changes/b?since=beginning', asBrowser);
+    const http = await start(() => STEP);
+    void http.server.drain(60_000, 60_000);
+    const sent = await http.ask('GET', '/v1/changes/b?since=beginning', asBrowser);
     expect(sent.text).toMatch(/^retry: 1000\nevent: error\n/);
   });
 
@@ -54,16 +54,16 @@ describe('an EventSource', () => {
 
 it('one feed more than a node serves is refused, also while others wait for their first answer', async () => {
   let begun = 0;
-  const edge = await start(() => {
+  const http = await start(() => {
     begun++;
     return STEP;
   });
   const ask = (): void => {
-    connectTo(edge.port).write(requestBytes('GET', '/v1/changes/b?since=now'));
+    connectTo(http.port).write(requestBytes('GET', '/v1/changes/b?since=now'));
   };
   for (let i = 0; i < 1000; i++) ask();
   await expect.poll(() => begun, { timeout: 20_000 }).toBe(1000);
-  const refused = await edge.ask('GET', '/v1/changes/b?since=beginning');
+  const refused = await http.ask('GET', '/v1/changes/b?since=beginning');
   expect([refused.status, refused.headers['retry-after']]).toEqual([429, '1']);
 });
 
@@ -78,15 +78,15 @@ it('a plus in the query is a blank', async () => {
 });
 
 it('a feed is over as soon as its reader has left, although there is nothing to send', async () => {
-  const edge = await start(() => STEP);
-  const socket = connectTo(edge.port);
+  const http = await start(() => STEP);
+  const socket = connectTo(http.port);
   const begun = readUntil(socket, (text) => text.includes('c1'));
   socket.write(requestBytes('GET', '/v1/changes/b?since=beginning'));
   await begun;
   // A client that only closes its sending side may continue to read.
   socket.resetAndDestroy();
   const left = 'quorate_http_requests_total{method="GET",status="0"} 1';
-  await expect.poll(async () => (await edge.ask('GET', '/metrics')).text).toContain(left);
+  await expect.poll(async () => (await http.ask('GET', '/metrics')).text).toContain(left);
 });
 
 it('a reader that has left before its turn to get all keys takes no time of others', async () => {
@@ -97,10 +97,10 @@ it('a reader that has left before its turn to get all keys takes no time of othe
     copies++;
     return new Promise(() => {});
   };
-  const edge = await startEdge(Object.assign(new MemoryStore(), { feeds: { begin, next } }), {}, { clock });
-  edges.push(edge);
+  const http = await startHttp(Object.assign(new MemoryStore(), { feeds: { begin, next } }), {}, { clock });
+  edges.push(http);
   const read = async (): Promise<Socket> => {
-    const socket = connectTo(edge.port);
+    const socket = connectTo(http.port);
     const begun = readUntil(socket, (text) => text.includes('c1'));
     socket.write(requestBytes('GET', '/v1/changes/b?since=beginning'));
     await begun;
@@ -110,7 +110,7 @@ it('a reader that has left before its turn to get all keys takes no time of othe
   await expect.poll(() => copies).toBe(2);
   for (const socket of [await read(), await read()]) socket.resetAndDestroy();
   const left = 'quorate_http_requests_total{method="GET",status="0"} 2';
-  await expect.poll(async () => (await edge.ask('GET', '/metrics')).text).toContain(left);
+  await expect.poll(async () => (await http.ask('GET', '/metrics')).text).toContain(left);
   // The turns of the first two are over.
   clock.advance(500);
   await read();

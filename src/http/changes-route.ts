@@ -5,15 +5,15 @@ import { KEY_BYTES_MAX } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import { pause } from '../ports.ts';
 import { acquirePermit } from '../serving/load-limits.ts';
-import { errorEvent, problemText, sendEmpty, sendHead } from './answer.ts';
-import type { Edge } from './edge.ts';
-import type { Exchange } from './exchange.ts';
-import { AnswerPart, type LongAnswer, sendLong } from './long-answer.ts';
+import type { HttpContext } from './http-context.ts';
 import { badParameter, readQuery, truth } from './query-parameters.ts';
 import { EVENTS_TYPE, feedType, LINES_TYPE, siblingJson } from './representations.ts';
+import type { RequestContext } from './request/request-context.ts';
 import { ClientGone, readJson } from './request-body.ts';
 import { type Route, refuseBody } from './request-runner.ts';
 import { decodeBucket, FEED_PREFIX } from './request-target.ts';
+import { errorEvent, problemText, sendEmpty, sendHead } from './response/response.ts';
+import { ResponseChunk, type ResponseStream, sendStream } from './response/response-stream.ts';
 
 /** The maximum number of concurrent feeds of a node. */
 const FEEDS_MAX = 1000;
@@ -29,31 +29,31 @@ interface Asked extends FeedRequest {
   readonly values: boolean;
 }
 
-export function changesRoutes(edge: Edge): { readonly GET: Route; readonly POST: Route } {
+export function changesRoutes(http: HttpContext): { readonly GET: Route; readonly POST: Route } {
   const needs: Route['needs'] = ({ path, query }) => ({
     kind: 'read',
     bucket: decodeBucket(path.slice(FEED_PREFIX.length)),
     prefix: parametersOf(query).prefix ?? '',
   });
-  const follow = (exchange: Exchange, since: string | undefined): Promise<void> => {
-    const { prefix, values, since: given = 'now' } = parametersOf(exchange.query);
-    const bucket = decodeBucket(exchange.path.slice(FEED_PREFIX.length));
-    const last = exchange.headers.lastEventId;
-    return serveFeed(edge, exchange, { bucket, prefix, values, since: since ?? last ?? given });
+  const follow = (ctx: RequestContext, since: string | undefined): Promise<void> => {
+    const { prefix, values, since: given = 'now' } = parametersOf(ctx.query);
+    const bucket = decodeBucket(ctx.path.slice(FEED_PREFIX.length));
+    const last = ctx.headers.lastEventId;
+    return serveFeed(http, ctx, { bucket, prefix, values, since: since ?? last ?? given });
   };
   return {
     GET: {
       needs,
-      serve: async (exchange) => {
-        refuseBody(exchange);
-        await follow(exchange, undefined);
+      serve: async (ctx) => {
+        refuseBody(ctx);
+        await follow(ctx, undefined);
       },
     },
     POST: {
       needs,
-      serve: async (exchange) => {
-        const { since } = await readJson(edge, exchange, z.strictObject({ since: z.string() }), CURSOR_BYTES_MAX);
-        await follow(exchange, since);
+      serve: async (ctx) => {
+        const { since } = await readJson(http, ctx, z.strictObject({ since: z.string() }), CURSOR_BYTES_MAX);
+        await follow(ctx, since);
       },
     },
   };
@@ -66,47 +66,47 @@ function parametersOf(query: string | undefined): Omit<Asked, 'bucket' | 'since'
   return { since: given.get('since'), prefix, values: truth('values', given.get('values') ?? 'true') };
 }
 
-async function serveFeed(edge: Edge, exchange: Exchange, asked: Asked): Promise<void> {
-  const type = feedType(exchange.headers.accept);
+async function serveFeed(http: HttpContext, ctx: RequestContext, asked: Asked): Promise<void> {
+  const type = feedType(ctx.headers.accept);
   if (type === undefined)
     throw new StoreError('not-acceptable', `expected ${LINES_TYPE} or ${EVENTS_TYPE}`, { field: 'Accept' });
-  if (edge.feeds.size >= FEEDS_MAX)
+  if (http.feeds.size >= FEEDS_MAX)
     throw new StoreError('overloaded', `this node serves ${FEEDS_MAX} feeds already`, { retryAfterS: 1 });
   // The feed counts before it waits for owners: otherwise all that arrive meanwhile would be admitted.
-  edge.feeds.add(exchange);
+  http.feeds.add(ctx);
   try {
-    await beginFeed(edge, exchange, asked, type);
+    await beginFeed(http, ctx, asked, type);
   } finally {
-    edge.feeds.delete(exchange);
+    http.feeds.delete(ctx);
   }
 }
 
-async function beginFeed(edge: Edge, exchange: Exchange, asked: Asked, type: string): Promise<void> {
-  const { api, options } = edge;
+async function beginFeed(http: HttpContext, ctx: RequestContext, asked: Asked, type: string): Promise<void> {
+  const { api, options } = http;
   const begun = api.feeds.begin(asked);
   // The first cursor is sent immediately. For `now`, that is the owners' present position.
   const first = asked.since === 'now' ? await api.feeds.next(asked, begun) : begun;
-  const feed = new Feed(edge, exchange, asked, type, first);
+  const feed = new Feed(http, ctx, asked, type, first);
   // The feed would never be ended.
-  if (edge.draining) throw new StoreError('not-ready', 'the node is draining', { retryable: true });
-  edge.requireRight(exchange);
+  if (http.draining) throw new StoreError('not-ready', 'the node is draining', { retryable: true });
+  http.requireRight(ctx);
   // The last header makes nginx forward changes immediately. It would buffer up to 4 KiB.
-  const headers = [...edge.newHeaders(), 'Content-Type', type, 'Vary', 'Accept', 'X-Accel-Buffering', 'no'];
-  if (exchange.method === 'HEAD') return sendEmpty(exchange, 200, headers);
-  sendHead(exchange, 200, headers);
+  const headers = [...http.newHeaders(), 'Content-Type', type, 'Vary', 'Accept', 'X-Accel-Buffering', 'no'];
+  if (ctx.method === 'HEAD') return sendEmpty(ctx, 200, headers);
+  sendHead(ctx, 200, headers);
   // A feed does not count as a request in flight: it waits for the work of others.
-  edge.inFlight--;
+  http.inFlight--;
   try {
-    await sendLong(edge, exchange, feed);
+    await sendStream(http, ctx, feed);
   } finally {
-    edge.inFlight++;
+    http.inFlight++;
     // The duration of a feed says nothing about latency.
-    exchange.startedMs = options.clock.monotonicMs();
+    ctx.startedMs = options.clock.monotonicMs();
   }
 }
 
 /** The endless response to one reader. */
-class Feed implements LongAnswer {
+class Feed implements ResponseStream {
   /** The reader's position. Without events: those that were sent must not stay in memory. */
   private position: FeedStep;
   private first: FeedStep | undefined;
@@ -115,8 +115,8 @@ class Feed implements LongAnswer {
   private releasePermit = (): void => {};
 
   constructor(
-    private readonly edge: Edge,
-    private readonly exchange: Exchange,
+    private readonly http: HttpContext,
+    private readonly ctx: RequestContext,
     private readonly asked: Asked,
     private readonly type: string,
     first: FeedStep,
@@ -129,12 +129,12 @@ class Feed implements LongAnswer {
    * Sends the next step. Snapshots of all keys are made for a few readers at a time: the network buffers take megabytes for each reader, even if it
    * never reads, and filling them for hundreds of readers together would delay all requests, above all with TLS. Readers that wait get heartbeats.
    */
-  async next(): Promise<AnswerPart> {
+  async next(): Promise<ResponseChunk> {
     this.releasePermit();
     const isSnapshot = this.first === undefined && this.position.positions.some(({ kind }) => kind === 'anew');
     if (!isSnapshot) return this.made();
     this.permit ??= this.acquire();
-    const end = await Promise.race([this.permit, pause(this.edge.options.clock, SIGN_MS)]);
+    const end = await Promise.race([this.permit, pause(this.http.options.clock, SIGN_MS)]);
     if (this.isLeft) throw new ClientGone();
     if (typeof end !== 'function') return this.encode(this.position);
     this.permit = undefined;
@@ -144,40 +144,40 @@ class Feed implements LongAnswer {
 
   /** Waits for the semaphore. A waiting reader cannot be removed from its queue. If it has left by its turn, the next one starts immediately. */
   private async acquire(): Promise<() => void> {
-    const { snapshotPermits, options } = this.edge;
+    const { snapshotPermits, options } = this.http;
     const end = await acquirePermit(snapshotPermits, options.clock);
     if (this.isLeft) end();
     return end;
   }
 
   private get isLeft(): boolean {
-    const { destroyed, writableEnded } = this.exchange.outgoing;
+    const { destroyed, writableEnded } = this.ctx.outgoing;
     return destroyed || writableEnded;
   }
 
-  private async made(): Promise<AnswerPart> {
+  private async made(): Promise<ResponseChunk> {
     const step = this.first ?? (await this.following(this.position));
     this.first = undefined;
     this.position = { ...step, events: [] };
     return this.encode(step);
   }
 
-  private encode(step: FeedStep): AnswerPart {
+  private encode(step: FeedStep): ResponseChunk {
     return this.type === EVENTS_TYPE ? asEvents(step, this.asked.values) : asLines(step, this.asked.values);
   }
 
   end(reason: StoreError | undefined): string {
     // The reader continues at another node.
-    if (reason === undefined || this.edge.draining) return '';
-    const problem = problemText(reason, this.exchange.path);
+    if (reason === undefined || this.http.draining) return '';
+    const problem = problemText(reason, this.ctx.path);
     return this.type === EVENTS_TYPE ? errorEvent(problem) : `{"error":${problem}}\n`;
   }
 
   /** While the owners are unreadable, the reader gets heartbeats. Errors: StoreError, once that has lasted. */
   private async following(position: FeedStep): Promise<FeedStep> {
-    const { clock } = this.edge.options;
+    const { clock } = this.http.options;
     try {
-      const step = await this.edge.api.feeds.next(this.asked, position);
+      const step = await this.http.api.feeds.next(this.asked, position);
       this.failingMs = undefined;
       return step;
     } catch (error) {
@@ -190,18 +190,18 @@ class Feed implements LongAnswer {
   }
 }
 
-type Encoded = { readonly [values in 'true' | 'false']?: AnswerPart };
+type Encoded = { readonly [values in 'true' | 'false']?: ResponseChunk };
 /** Readers that share a step share its encoded bytes. */
-const parts = { lines: new WeakMap<FeedStep, Encoded>(), events: new WeakMap<FeedStep, Encoded>() };
+const chunks = { lines: new WeakMap<FeedStep, Encoded>(), events: new WeakMap<FeedStep, Encoded>() };
 
-function encoded(kind: keyof typeof parts, step: FeedStep, values: boolean, encode: () => string): AnswerPart {
-  const known = parts[kind].get(step);
-  const part = known?.[`${values}`] ?? new AnswerPart(encode());
-  if (known?.[`${values}`] === undefined) parts[kind].set(step, { ...known, [`${values}`]: part });
-  return part;
+function encoded(kind: keyof typeof chunks, step: FeedStep, values: boolean, encode: () => string): ResponseChunk {
+  const known = chunks[kind].get(step);
+  const chunk = known?.[`${values}`] ?? new ResponseChunk(encode());
+  if (known?.[`${values}`] === undefined) chunks[kind].set(step, { ...known, [`${values}`]: chunk });
+  return chunk;
 }
 
-const asLines = (step: FeedStep, values: boolean): AnswerPart =>
+const asLines = (step: FeedStep, values: boolean): ResponseChunk =>
   encoded('lines', step, values, () => {
     const lines = step.events.map((event) =>
       JSON.stringify(event.kind === 'change' ? changeJson(event, values) : { [event.kind]: event.partition }),
@@ -210,7 +210,7 @@ const asLines = (step: FeedStep, values: boolean): AnswerPart =>
   });
 
 /** A message without data only sets the event ID with which a browser reconnects. */
-const asEvents = (step: FeedStep, values: boolean): AnswerPart =>
+const asEvents = (step: FeedStep, values: boolean): ResponseChunk =>
   encoded('events', step, values, () => {
     const messages = step.events.map((event) => {
       const data = event.kind === 'change' ? changeJson(event, values) : { part: event.partition };

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { startEdge, type TestEdge } from './test-edge.ts';
+import { startHttp, type TestServer } from './test-edge.ts';
 
-let edge: TestEdge;
+let http: TestServer;
 beforeAll(async () => {
-  edge = await startEdge();
+  http = await startHttp();
 });
-afterAll(() => edge.server.close());
+afterAll(() => http.server.close());
 
 const JSON_TYPE = 'Content-Type: application/json';
 
@@ -15,24 +15,24 @@ async function codeOf(
   headers: readonly string[] = [],
   body?: string,
 ): Promise<unknown> {
-  const answer = await edge.ask(method, target, headers, body);
-  return { status: answer.status, allow: answer.headers.allow, ...(answer.json() as object) };
+  const response = await http.ask(method, target, headers, body);
+  return { status: response.status, allow: response.headers.allow, ...(response.json() as object) };
 }
 
 test('the cluster is shown as it is', async () => {
   const creation = expect.stringMatching(/^[\w-]{8}$/);
-  expect((await edge.ask('GET', '/v1/cluster')).json()).toEqual({ ...edge.store.cluster(), creation });
+  expect((await http.ask('GET', '/v1/cluster')).json()).toEqual({ ...http.store.cluster(), creation });
 });
 
 test('whether all is well is said', async () => {
-  expect((await edge.ask('GET', '/v1/cluster/health')).json()).toEqual(edge.store.health());
+  expect((await http.ask('GET', '/v1/cluster/health')).json()).toEqual(http.store.health());
   expect(await codeOf('POST', '/v1/cluster/health')).toMatchObject({ status: 405, allow: 'GET, HEAD' });
 });
 
 describe('settings', () => {
   test('named in the body are changed, the others kept', async () => {
-    expect((await edge.ask('PUT', '/v1/cluster/settings', [JSON_TYPE], '{"r":1,"durability":"os"}')).status).toBe(204);
-    expect(edge.store.cluster().settings).toEqual({ r: 1, w: 'quorum', durability: 'os' });
+    expect((await http.ask('PUT', '/v1/cluster/settings', [JSON_TYPE], '{"r":1,"durability":"os"}')).status).toBe(204);
+    expect(http.store.cluster().settings).toEqual({ r: 1, w: 'quorum', durability: 'os' });
   });
 
   const bad: readonly (readonly [body: string, code: string, field: string | undefined])[] = [
@@ -43,10 +43,10 @@ describe('settings', () => {
     ['{"durability":"none"}', 'bad-body', 'durability'],
   ];
   test.each(bad)('%s is refused, naming the field', async (body, code, field) => {
-    const before = edge.store.cluster();
-    const answer = await codeOf('PUT', '/v1/cluster/settings', [JSON_TYPE], body);
-    expect(answer).toMatchObject({ status: 400, code, ...(field !== undefined && { field }) });
-    expect(edge.store.cluster()).toEqual(before);
+    const before = http.store.cluster();
+    const response = await codeOf('PUT', '/v1/cluster/settings', [JSON_TYPE], body);
+    expect(response).toMatchObject({ status: 400, code, ...(field !== undefined && { field }) });
+    expect(http.store.cluster()).toEqual(before);
   });
 
   test('are JSON', async () => {
@@ -56,7 +56,7 @@ describe('settings', () => {
 
 describe('what a node has to catch up with', () => {
   test('is shown', async () => {
-    expect((await edge.ask('GET', '/v1/cluster/catch-up')).json()).toEqual(edge.store.catchUp());
+    expect((await http.ask('GET', '/v1/cluster/catch-up')).json()).toEqual(http.store.catchUp());
   });
 
   test('is not excepted from where there is nothing, or without a name', async () => {
@@ -69,10 +69,10 @@ describe('what a node has to catch up with', () => {
 });
 
 test('a node that drains still serves, but is not ready, until it is told to stay', async () => {
-  const drain = async (method: string) => (await edge.ask(method, '/v1/cluster/drain')).json();
-  const ready = async () => (await edge.ask('GET', '/readyz')).status;
+  const drain = async (method: string) => (await http.ask(method, '/v1/cluster/drain')).json();
+  const ready = async () => (await http.ask('GET', '/readyz')).status;
   expect([await drain('POST'), await ready()]).toEqual([{ node: 'n1', draining: true, waitsFor: [] }, 503]);
-  expect((await edge.ask('GET', '/v1/cluster')).status).toBe(200);
+  expect((await http.ask('GET', '/v1/cluster')).status).toBe(200);
   expect([await drain('DELETE'), await ready()]).toEqual([{ node: 'n1', draining: false, waitsFor: [] }, 200]);
   expect(await drain('GET')).toEqual({ node: 'n1', draining: false, waitsFor: [] });
   expect(await codeOf('POST', '/v1/cluster/drain', [JSON_TYPE], '{}')).toMatchObject({ status: 400 });
@@ -80,11 +80,11 @@ test('a node that drains still serves, but is not ready, until it is told to sta
 
 describe('the ring', () => {
   test('is shown as a whole, or for one key', async () => {
-    expect((await edge.ask('GET', '/v1/cluster/ring')).json()).toEqual(edge.store.ring());
-    const one = await edge.ask('GET', '/v1/cluster/ring?bucket=b&key=a%2Fb');
-    expect(one.json()).toEqual(edge.store.ringOf('b', 'a/b'));
-    const blank = await edge.ask('GET', '/v1/cluster/ring?bucket=b&key=a+b%2B');
-    expect(blank.json()).toEqual(edge.store.ringOf('b', 'a b+'));
+    expect((await http.ask('GET', '/v1/cluster/ring')).json()).toEqual(http.store.ring());
+    const one = await http.ask('GET', '/v1/cluster/ring?bucket=b&key=a%2Fb');
+    expect(one.json()).toEqual(http.store.ringOf('b', 'a/b'));
+    const blank = await http.ask('GET', '/v1/cluster/ring?bucket=b&key=a+b%2B');
+    expect(blank.json()).toEqual(http.store.ringOf('b', 'a b+'));
   });
 
   test('wants both halves of the name, each by its own rules', async () => {
@@ -101,8 +101,8 @@ describe('the ring', () => {
 
 describe('hints', () => {
   test('are told per node that is away', async () => {
-    const answer = await edge.ask('GET', '/v1/cluster/hints');
-    expect([answer.status, answer.json()]).toEqual([
+    const response = await http.ask('GET', '/v1/cluster/hints');
+    expect([response.status, response.json()]).toEqual([
       200,
       {
         bytes: 900,
@@ -134,8 +134,8 @@ describe('a change of members and owners', () => {
     ['discard', '{"kind":"leave"}', 'id'],
   ];
   test.each(bad)('%s %s is refused, naming the field', async (path, body, field) => {
-    const answer = await codeOf('POST', `/v1/cluster/${path}`, [JSON_TYPE], body);
-    expect(answer).toMatchObject({ status: 400, code: 'bad-body', ...(field !== undefined && { field }) });
+    const response = await codeOf('POST', `/v1/cluster/${path}`, [JSON_TYPE], body);
+    expect(response).toMatchObject({ status: 400, code: 'bad-body', ...(field !== undefined && { field }) });
   });
 
   test('that the cluster does not take is a conflict', async () => {
@@ -145,7 +145,7 @@ describe('a change of members and owners', () => {
   });
 
   test('has routes of its own', async () => {
-    expect((await edge.ask('GET', '/v1/cluster/transfers')).json()).toEqual({ transfers: [] });
+    expect((await http.ask('GET', '/v1/cluster/transfers')).json()).toEqual({ transfers: [] });
     expect(await codeOf('PUT', '/v1/cluster/plan')).toMatchObject({ status: 405, allow: 'GET, POST, DELETE, HEAD' });
     expect(await codeOf('GET', '/v1/cluster/apply')).toMatchObject({ status: 405, allow: 'POST' });
     expect(await codeOf('DELETE', '/v1/cluster/plan', [], '{}')).toMatchObject({ status: 400, code: 'bad-body' });
@@ -163,30 +163,30 @@ describe('routes', () => {
 
 describe('the operator', () => {
   test('is told health, readiness and version', async () => {
-    expect((await edge.ask('GET', '/healthz')).json()).toEqual({ status: 'ok' });
-    expect((await edge.ask('GET', '/readyz')).json()).toEqual({ status: 'ready' });
-    expect((await edge.ask('GET', '/v1/version')).json()).toEqual({ version: '1.2.3' });
+    expect((await http.ask('GET', '/healthz')).json()).toEqual({ status: 'ok' });
+    expect((await http.ask('GET', '/readyz')).json()).toEqual({ status: 'ready' });
+    expect((await http.ask('GET', '/v1/version')).json()).toEqual({ version: '1.2.3' });
     expect(await codeOf('GET', '/healthz?x=1')).toMatchObject({ status: 400, code: 'bad-parameter', field: 'x' });
     expect(await codeOf('POST', '/metrics')).toMatchObject({ status: 405, allow: 'GET, HEAD' });
   });
 
   test('sees requests counted by method and status', async () => {
     const count = async (): Promise<number> => {
-      const { text } = await edge.ask('GET', '/metrics');
+      const { text } = await http.ask('GET', '/metrics');
       return Number(/quorate_http_requests_total\{method="DELETE",status="204"\} (\d+)/.exec(text)?.[1] ?? 0);
     };
     const before = await count();
-    await edge.ask('DELETE', '/v1/kv/b/k');
-    await edge.ask('DELETE', '/v1/kv/b/k');
+    await http.ask('DELETE', '/v1/kv/b/k');
+    await http.ask('DELETE', '/v1/kv/b/k');
     expect(await count()).toBe(before + 2);
-    const { text, headers } = await edge.ask('GET', '/metrics');
+    const { text, headers } = await http.ask('GET', '/metrics');
     expect(headers['content-type']).toMatch(/^text\/plain; version=0\.0\.4/);
     expect(text).toMatch(/quorate_http_request_seconds_bucket\{method="DELETE",le="\+Inf"\} \d+\n/);
   });
 
   test('sees the time of requests as a histogram', async () => {
-    await edge.ask('PUT', '/v1/kv/b/k', [], 'x');
-    const { text } = await edge.ask('GET', '/metrics');
+    await http.ask('PUT', '/v1/kv/b/k', [], 'x');
+    const { text } = await http.ask('GET', '/metrics');
     const values = (part: string): number[] =>
       [...text.matchAll(new RegExp(`^quorate_http_request_seconds_${part}\\{method="PUT".*\\} (\\S+)$`, 'gm'))].map(
         ([, value]) => Number(value),
@@ -201,11 +201,11 @@ describe('the operator', () => {
 
   test('sees errors counted by their code', async () => {
     const count = async (): Promise<number> => {
-      const { text } = await edge.ask('GET', '/metrics');
+      const { text } = await http.ask('GET', '/metrics');
       return Number(/quorate_http_errors_total\{code="bad-parameter"\} (\d+)/.exec(text)?.[1] ?? 0);
     };
     const before = await count();
-    await edge.ask('GET', '/v1/kv/b/k?r=x');
+    await http.ask('GET', '/v1/kv/b/k?r=x');
     expect(await count()).toBe(before + 1);
   });
 });

@@ -3,10 +3,10 @@ import { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { invariant } from '../core/invariant.ts';
 import { StoreError } from '../errors.ts';
-import { bareProblem } from './answer.ts';
 import { type Awaited, ClientPace } from './client-pace.ts';
-import type { Edge } from './edge.ts';
-import type { Exchange } from './exchange.ts';
+import type { HttpContext } from './http-context.ts';
+import type { RequestContext } from './request/request-context.ts';
+import { rawProblemResponse } from './response/response.ts';
 
 /** Maximum of unsent response bytes with which the next request begins. */
 const UNSENT_BYTES_MAX = 16 * 1024;
@@ -31,18 +31,18 @@ export const STOPS = new StoreError('not-ready', 'the node is about to stop', { 
  */
 export class Connection {
   private readonly pace: ClientPace;
-  private readonly waiting: Exchange[] = [];
+  private readonly waiting: RequestContext[] = [];
   /** The size of the waiting requests' bodies, without the last, which may still be arriving. */
   private waitingBytes = 0;
   /** The last count: see {@link Connection.countBeside}. */
   private besideBytes = 0;
   /** The exchange that is being served, or whose response is still being sent. */
-  private current: Exchange | undefined;
+  private current: RequestContext | undefined;
   private isSending = false;
   /** Unsent bytes of the current response and those before it. */
   private unsentBytes = 0;
   /** The newest exchange that was begun. */
-  private last: Exchange | undefined;
+  private last: RequestContext | undefined;
   private failure: StoreError | undefined;
   /** Whether the last response is complete. */
   private isOver = false;
@@ -57,21 +57,21 @@ export class Connection {
    * head had come by then, the connection passes for idle.
    */
   private restBytes = 0;
-  private lastAtRest: Exchange | undefined;
+  private lastAtRest: RequestContext | undefined;
 
   constructor(
     private readonly socket: Socket,
-    private readonly edge: Edge,
-    private readonly begin: (exchange: Exchange) => void,
+    private readonly http: HttpContext,
+    private readonly begin: (ctx: RequestContext) => void,
   ) {
-    this.pace = new ClientPace(socket, edge.options.limits);
+    this.pace = new ClientPace(socket, http.options.limits);
     // Node calls this once a response with `Connection: close` has left.
     socket.destroySoon = () => this.end();
     // Node resumes reading at the end of each request, and when a body is read.
     socket.on('resume', () => {
       if (this.isStopped) socket.pause();
     });
-    edge.backlog.opened(this);
+    http.backlog.opened(this);
   }
 
   get bytesRead(): number {
@@ -93,14 +93,14 @@ export class Connection {
   }
 
   /** The earliest time at which the client may have sent what has just been read. */
-  sentMs(nowMs = this.edge.options.clock.monotonicMs()): number {
-    return this.edge.backlog.sentMs(this, nowMs);
+  sentMs(nowMs = this.http.options.clock.monotonicMs()): number {
+    return this.http.backlog.sentMs(this, nowMs);
   }
 
-  add(exchange: Exchange): void {
+  add(ctx: RequestContext): void {
     if (this.isOver) return;
-    if (this.current === undefined) this.start(exchange);
-    else this.wait(exchange, this.current);
+    if (this.current === undefined) this.start(ctx);
+    else this.wait(ctx, this.current);
   }
 
   /** Call it when the current exchange has its response, which counts against the node's memory limit until nearly all of it has left. */
@@ -114,8 +114,8 @@ export class Connection {
       return;
     }
     // TLS makes an encrypted copy of the whole response immediately.
-    this.edge.budget.hold(current, this.isEncrypted ? 2 * this.unsentBytes : this.unsentBytes);
-    this.edge.budget.keepLimit();
+    this.http.budget.hold(current, this.isEncrypted ? 2 * this.unsentBytes : this.unsentBytes);
+    this.http.budget.keepLimit();
     this.isSending = true;
     if (this.isOver) this.stopReading();
     current.outgoing.once('finish', () => this.sent());
@@ -156,9 +156,9 @@ export class Connection {
   /** Counts the memory that is held for the client beside its exchanges: ends of earlier responses, and bodies of waiting requests. */
   countBeside(): void {
     const { socket } = this;
-    const isCounted = this.isSending || this.current?.breakOff !== undefined;
+    const isCounted = this.isSending || this.current?.abortStream !== undefined;
     const bytes = socket.destroyed ? 0 : (isCounted ? 0 : socket.writableLength) + this.waitingBytes;
-    this.edge.budget.besideBytes += bytes - this.besideBytes;
+    this.http.budget.besideBytes += bytes - this.besideBytes;
     this.besideBytes = bytes;
   }
 
@@ -174,17 +174,17 @@ export class Connection {
     this.socket.destroy();
     this.countBeside();
     this.forget();
-    if (this.current !== undefined) this.edge.budget.release(this.current);
+    if (this.current !== undefined) this.http.budget.release(this.current);
   }
 
   /** Call it when access rights have changed: ends responses without a right. One that has not begun yet checks that itself. */
   checkRight(): void {
     const { current } = this;
-    const refusal = current && this.edge.guard?.refusal(current);
+    const refusal = current && this.http.guard?.refusal(current);
     if (current === undefined || refusal === undefined) return;
     if (current.failBody !== undefined) current.failBody(refusal);
     else if (current.outgoing.headersSent && current.outgoing.writableLength > 0) this.socket.destroy();
-    else current.breakOff?.(refusal);
+    else current.abortStream?.(refusal);
   }
 
   /** Prepares for the node's stop: the response to the newest request that was read closes the connection. */
@@ -203,12 +203,12 @@ export class Connection {
     this.isClosing = true;
     const { current } = this;
     const newest = this.waiting.at(-1) ?? this.last;
-    const mayStallMs = current?.breakOff === undefined ? LEFT_PART * this.edge.options.limits.progressMs : 0;
+    const mayStallMs = current?.abortStream === undefined ? LEFT_PART * this.http.options.limits.progressMs : 0;
     if (this.stalledMs > mayStallMs) return this.cut();
     if (this.isAbandoned) return this.fail(STOPS);
     if (current !== undefined) {
       if (newest?.incoming.complete) this.stopReading();
-      current.breakOff?.(STOPS);
+      current.abortStream?.(STOPS);
       return;
     }
     if (newest?.outgoing.writableFinished === false) return;
@@ -223,7 +223,7 @@ export class Connection {
     const isBegun =
       current === undefined
         ? this.awaited() === 'head'
-        : this.awaited() === 'body' && !current.incoming.complete && current.breakOff === undefined;
+        : this.awaited() === 'body' && !current.incoming.complete && current.abortStream === undefined;
     return isBegun && pace.silentMs > 0;
   }
 
@@ -239,21 +239,21 @@ export class Connection {
     this.lastAtRest = this.last;
   }
 
-  private wait(exchange: Exchange, current: Exchange): void {
+  private wait(ctx: RequestContext, current: RequestContext): void {
     this.isPipelined = true;
     // Another response comes after it: see `drain`.
-    if (this.edge.draining) keepOpen(current, true);
+    if (this.http.draining) keepOpen(current, true);
     // The body of the previous request has not been consumed, but is complete, since the next request is here.
     this.waitingBytes += this.waiting.at(-1)?.incoming.readableLength ?? 0;
     try {
-      this.edge.budget.take(exchange, WAITING_HEAD_BYTES, WAITING_SHARE);
+      this.http.budget.take(ctx, WAITING_HEAD_BYTES, WAITING_SHARE);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
-      return this.edge.cutOff(this);
+      return this.http.cutOff(this);
     }
     // The memory may have been freed by disconnecting this very client.
-    if (this.socket.destroyed) return this.edge.budget.release(exchange);
-    this.waiting.push(exchange);
+    if (this.socket.destroyed) return this.http.budget.release(ctx);
+    this.waiting.push(ctx);
     if (!this.isStopped && this.waitsTooMuch()) this.stopReading();
   }
 
@@ -272,15 +272,15 @@ export class Connection {
     this.unsentBytes = outgoing.writableFinished ? 0 : before + outgoing.writableLength;
   }
 
-  private advance(ended: Exchange): void {
-    this.edge.budget.release(ended);
+  private advance(ended: RequestContext): void {
+    this.http.budget.release(ended);
     this.current = undefined;
     if (this.socket.destroyed || this.isOver) return this.forget();
-    const exchange = this.waiting.shift();
-    if (exchange !== undefined) {
-      this.waitingBytes = this.waiting.length === 0 ? 0 : this.waitingBytes - exchange.incoming.readableLength;
-      this.edge.budget.release(exchange);
-      this.start(exchange);
+    const ctx = this.waiting.shift();
+    if (ctx !== undefined) {
+      this.waitingBytes = this.waiting.length === 0 ? 0 : this.waitingBytes - ctx.incoming.readableLength;
+      this.http.budget.release(ctx);
+      this.start(ctx);
     } else if (this.failure !== undefined) {
       this.endAfterLast(this.failure);
     }
@@ -292,16 +292,16 @@ export class Connection {
 
   /** Drops all waiting requests. */
   private forget(): void {
-    for (const exchange of this.waiting) this.edge.budget.release(exchange);
+    for (const ctx of this.waiting) this.http.budget.release(ctx);
     this.waiting.length = 0;
   }
 
-  private start(exchange: Exchange): void {
-    this.current = exchange;
-    this.last = exchange;
-    if (this.edge.draining && this.waiting.length === 0) keepOpen(exchange, false);
-    this.begin(exchange);
-    if (this.failure !== undefined && this.current === exchange) failIncomplete(exchange, this.failure);
+  private start(ctx: RequestContext): void {
+    this.current = ctx;
+    this.last = ctx;
+    if (this.http.draining && this.waiting.length === 0) keepOpen(ctx, false);
+    this.begin(ctx);
+    if (this.failure !== undefined && this.current === ctx) failIncomplete(ctx, this.failure);
   }
 
   private endAfterLast(problem: StoreError): void {
@@ -312,7 +312,7 @@ export class Connection {
     }
     this.isOver = true;
     // If the last response came before its whole request did, the client expects no other.
-    if (socket.writable && (last === undefined || last.incoming.complete)) socket.write(bareProblem(problem));
+    if (socket.writable && (last === undefined || last.incoming.complete)) socket.write(rawProblemResponse(problem));
     this.end();
   }
 
@@ -338,15 +338,15 @@ export class Connection {
 }
 
 /** Sets whether the connection stays open after this response. Once its head is sent, that is final: the client may send its next request. */
-function keepOpen({ outgoing }: Exchange, isKept: boolean): void {
+function keepOpen({ outgoing }: RequestContext, isKept: boolean): void {
   if (!outgoing.headersSent) outgoing.shouldKeepAlive = isKept;
 }
 
 /** Responds with the error to an exchange whose request is incomplete, and closes the connection after it. */
-function failIncomplete(exchange: Exchange, problem: StoreError): void {
-  if (exchange.incoming.complete) return;
-  exchange.outgoing.shouldKeepAlive = false;
-  exchange.failBody?.(problem);
+function failIncomplete(ctx: RequestContext, problem: StoreError): void {
+  if (ctx.incoming.complete) return;
+  ctx.outgoing.shouldKeepAlive = false;
+  ctx.failBody?.(problem);
 }
 
 function ignore(): void {}

@@ -1,16 +1,16 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type Answer, startEdge, type TestEdge } from './test-edge.ts';
+import { startHttp, type TestResponse, type TestServer } from './test-edge.ts';
 import { WaitingStore } from './test-stores.ts';
 
 const APP = 'https://app.example';
-let edge: TestEdge;
+let http: TestServer;
 beforeAll(async () => {
-  edge = await startEdge(undefined, { valueBytes: 100 }, { origins: [APP, 'http://localhost:5173'] });
+  http = await startHttp(undefined, { valueBytes: 100 }, { origins: [APP, 'http://localhost:5173'] });
 });
-afterAll(() => edge.server.close());
+afterAll(() => http.server.close());
 
-const preflight = (headers: readonly string[], target = '/v1/kv/b/k'): Promise<Answer> =>
-  edge.ask('OPTIONS', target, [`Origin: ${APP}`, 'Access-Control-Request-Method: PUT', ...headers]);
+const preflight = (headers: readonly string[], target = '/v1/kv/b/k'): Promise<TestResponse> =>
+  http.ask('OPTIONS', target, [`Origin: ${APP}`, 'Access-Control-Request-Method: PUT', ...headers]);
 
 describe('a preflight', () => {
   test('is told the methods, and of the headers it asks for those that mean something', async () => {
@@ -41,12 +41,12 @@ describe('a preflight', () => {
     for (const path of ['/v1/cluster', '/v1/buckets/b', '/healthz', '/v1/kv/b']) {
       expect((await preflight([], path)).status).toBe(204);
     }
-    expect((await edge.ask('GET', '/v1/kv/b/k')).status).toBe(404);
+    expect((await http.ask('GET', '/v1/kv/b/k')).status).toBe(404);
   });
 
   test('has an Origin and names a method: any other OPTIONS is 405', async () => {
     for (const headers of [[], [`Origin: ${APP}`], ['Access-Control-Request-Method: PUT']]) {
-      expect((await edge.ask('OPTIONS', '/v1/kv/b/k', headers)).status).toBe(405);
+      expect((await http.ask('OPTIONS', '/v1/kv/b/k', headers)).status).toBe(405);
     }
   });
 });
@@ -54,20 +54,20 @@ describe('a preflight', () => {
 describe('a page of an origin that is listed', () => {
   test('sees every header of an answer', async () => {
     const origin = `Origin: ${APP}`;
-    await edge.ask('PUT', '/v1/kv/b/seen', [origin, 'Quorate-Meta-Author: ann'], 'x');
-    const { status, headers } = await edge.ask('GET', '/v1/kv/b/seen', [origin]);
+    await http.ask('PUT', '/v1/kv/b/seen', [origin, 'Quorate-Meta-Author: ann'], 'x');
+    const { status, headers } = await http.ask('GET', '/v1/kv/b/seen', [origin]);
     expect([status, headers['access-control-allow-origin'], headers.vary]).toEqual([200, APP, 'Origin']);
     const exposed = headers['access-control-expose-headers']?.toLowerCase().split(', ');
     const own = ['causal-context', 'etag', 'last-modified', 'quorate-quorum', 'quorate-node', 'quorate-epoch'];
     expect(exposed).toEqual(expect.arrayContaining([...own, 'quorate-meta-author']));
-    const created = await edge.ask('POST', '/v1/kv/b', [origin], 'x');
+    const created = await http.ask('POST', '/v1/kv/b', [origin], 'x');
     expect(created.headers['access-control-expose-headers']).toContain('Location');
   });
 
   test('can read what is sent while the request still arrives', async () => {
     const headers = [`Origin: ${APP}`, 'Content-Type: application/x-ndjson'];
-    const answer = await edge.ask('POST', '/v1/batch/b', headers, '{"op":"get","key":"none"}\n');
-    expect([answer.status, answer.headers['access-control-allow-origin']]).toEqual([200, APP]);
+    const response = await http.ask('POST', '/v1/batch/b', headers, '{"op":"get","key":"none"}\n');
+    expect([response.status, response.headers['access-control-allow-origin']]).toEqual([200, APP]);
   });
 
   test.each([
@@ -81,58 +81,61 @@ describe('a page of an origin that is listed', () => {
       [`Origin: ${APP}`, ...sent],
       [...sent, `Origin: ${APP}`],
     ]) {
-      const { status, headers: answered } = await edge.ask('PUT', '/v1/kv/b/k', headers, 'x');
-      expect([status, answered['access-control-allow-origin'], answered.vary]).toEqual([expected, APP, 'Origin']);
+      const { status, headers: responded } = await http.ask('PUT', '/v1/kv/b/k', headers, 'x');
+      expect([status, responded['access-control-allow-origin'], responded.vary]).toEqual([expected, APP, 'Origin']);
     }
   });
 
   test('is told of an overload by the request itself, which its browser sends only after a successful preflight', async () => {
     const store = new WaitingStore();
-    const busy = await startEdge(store, { requests: 1 }, { origins: [APP] });
+    const busy = await startHttp(store, { requests: 1 }, { origins: [APP] });
     const reading = store.reads(1);
     const first = busy.ask('GET', '/v1/kv/b/k');
     await reading;
     const asks = ['Access-Control-Request-Method: PUT'];
-    const answers = [
+    const responses = [
       await busy.ask('OPTIONS', '/v1/kv/b/k', [`Origin: ${APP}`, ...asks]),
       await busy.ask('PUT', '/v1/kv/b/k', [`Origin: ${APP}`], 'x'),
     ];
     store.letGo();
     await first;
     await busy.server.close();
-    expect(answers).toMatchObject([
+    expect(responses).toMatchObject([
       { status: 204, headers: { 'access-control-allow-origin': APP } },
       { status: 429, headers: { 'access-control-allow-origin': APP, 'retry-after': '1' } },
     ]);
-    expect(answers[1]?.headers['access-control-expose-headers']).toContain('Retry-After');
+    expect(responses[1]?.headers['access-control-expose-headers']).toContain('Retry-After');
   });
 
   test('can read errors', async () => {
-    const { status, headers } = await edge.ask('PUT', '/v1/kv/b/k', [`Origin: ${APP}`], 'x'.repeat(101));
+    const { status, headers } = await http.ask('PUT', '/v1/kv/b/k', [`Origin: ${APP}`], 'x'.repeat(101));
     expect([status, headers['access-control-allow-origin']]).toEqual([413, APP]);
   });
 });
 
 test('no other page can read what is wrong with its headers', async () => {
   const headers = ['Origin: https://other.example', 'If-Match: "a"', 'If-Match: "b"'];
-  const answer = await edge.ask('PUT', '/v1/kv/b/k', headers, 'x');
-  expect(answer.status).toBe(400);
-  expect(answer.headers).not.toHaveProperty('access-control-allow-origin');
+  const response = await http.ask('PUT', '/v1/kv/b/k', headers, 'x');
+  expect(response.status).toBe(400);
+  expect(response.headers).not.toHaveProperty('access-control-allow-origin');
 });
 
 test('any other origin is forbidden, and no browser shows its pages the answer', async () => {
   const others = ['https://app.example:8443', 'http://app.example', 'https://app.example.evil.example', 'null', '*'];
   for (const origin of others) {
     for (const method of ['GET', 'OPTIONS']) {
-      const answer = await edge.ask(method, '/v1/cluster', [`Origin: ${origin}`, 'Access-Control-Request-Method: PUT']);
-      expect([answer.status, answer.json()]).toMatchObject([403, { code: 'forbidden-origin' }]);
-      expect(answer.headers).not.toHaveProperty('access-control-allow-origin');
+      const response = await http.ask(method, '/v1/cluster', [
+        `Origin: ${origin}`,
+        'Access-Control-Request-Method: PUT',
+      ]);
+      expect([response.status, response.json()]).toMatchObject([403, { code: 'forbidden-origin' }]);
+      expect(response.headers).not.toHaveProperty('access-control-allow-origin');
     }
   }
 });
 
 test('caches are told that answers differ by origin, also where the request has none', async () => {
-  const { headers } = await edge.ask('GET', '/healthz');
+  const { headers } = await http.ask('GET', '/healthz');
   expect(headers.vary).toBe('Origin');
   expect(headers).not.toHaveProperty('access-control-allow-origin');
 });

@@ -4,7 +4,7 @@ import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../coordi
 import type { ReadExplanation, WriteExplanation } from '../coordinator/explanation.ts';
 import { epoch, nodeId } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
-import { startEdge, type TestEdge } from './test-edge.ts';
+import { startHttp, type TestServer } from './test-edge.ts';
 
 const READ: ReadExplanation = {
   ...{ kind: 'read', coordinator: nodeId('n1'), epoch: epoch(1), required: 1 },
@@ -26,32 +26,36 @@ class ExplainingStore extends MemoryStore {
   }
 }
 
-let edge: TestEdge;
+let http: TestServer;
 beforeAll(async () => {
-  edge = await startEdge(new ExplainingStore());
+  http = await startHttp(new ExplainingStore());
 });
-afterAll(() => edge.server.close());
+afterAll(() => http.server.close());
 
 describe('explain=true', () => {
   test('of a read is 200 with JSON instead of the value, or of the siblings', async () => {
-    await edge.ask('PUT', '/v1/kv/b/k', ['Causal-Context: 0'], 'x');
+    await http.ask('PUT', '/v1/kv/b/k', ['Causal-Context: 0'], 'x');
     for (const body of ['y', 'z']) {
-      const answer = await edge.ask('GET', '/v1/kv/b/k?explain=true');
-      expect([answer.status, answer.headers['content-type'], answer.json()]).toEqual([200, 'application/json', READ]);
-      expect(answer.headers).toMatchObject({
+      const response = await http.ask('GET', '/v1/kv/b/k?explain=true');
+      expect([response.status, response.headers['content-type'], response.json()]).toEqual([
+        200,
+        'application/json',
+        READ,
+      ]);
+      expect(response.headers).toMatchObject({
         'causal-context': expect.any(String),
         'quorate-quorum': expect.any(String),
       });
-      expect(answer.headers.etag).toBeUndefined();
-      await edge.ask('PUT', '/v1/kv/b/k', ['Causal-Context: 0'], body);
+      expect(response.headers.etag).toBeUndefined();
+      await http.ask('PUT', '/v1/kv/b/k', ['Causal-Context: 0'], body);
     }
-    expect((await edge.ask('GET', '/v1/kv/b/k')).status).toBe(300);
+    expect((await http.ask('GET', '/v1/kv/b/k')).status).toBe(300);
   });
 
   test('of HEAD has the same head', async () => {
-    const answer = await edge.ask('HEAD', '/v1/kv/b/k?explain=true');
-    expect([answer.status, answer.headers['content-type']]).toEqual([200, 'application/json']);
-    expect(answer.headers['content-length']).toBe(String(JSON.stringify(READ).length));
+    const response = await http.ask('HEAD', '/v1/kv/b/k?explain=true');
+    expect([response.status, response.headers['content-type']]).toEqual([200, 'application/json']);
+    expect(response.headers['content-length']).toBe(String(JSON.stringify(READ).length));
   });
 
   test('of writes is 200 with JSON, also for a key made by the server', async () => {
@@ -60,36 +64,36 @@ describe('explain=true', () => {
       ['DELETE', '/v1/kv/b/w?explain=true', undefined],
       ['POST', '/v1/kv/b?explain=true', 'x'],
     ] as const) {
-      const answer = await edge.ask(method, target, [], body);
-      expect([answer.status, answer.json()]).toEqual([200, WRITE]);
-      expect(answer.headers.location !== undefined).toBe(method === 'POST');
+      const response = await http.ask(method, target, [], body);
+      expect([response.status, response.json()]).toEqual([200, WRITE]);
+      expect(response.headers.location !== undefined).toBe(method === 'POST');
     }
   });
 
   test('of what fails, or finds nothing, goes with the problem', async () => {
-    const absent = await edge.ask('GET', '/v1/kv/b/absent?explain=true');
+    const absent = await http.ask('GET', '/v1/kv/b/absent?explain=true');
     expect([absent.status, absent.headers['content-type']]).toEqual([404, 'application/problem+json']);
     expect(absent.json()).toMatchObject({ code: 'not-found', explain: READ });
-    const failing = await edge.ask('GET', '/v1/kv/b/failing?explain=true');
+    const failing = await http.ask('GET', '/v1/kv/b/failing?explain=true');
     expect([failing.status, failing.json()]).toMatchObject([504, { code: 'deadline-exceeded', explain: READ }]);
   });
 
   test('of a batch goes with each item', async () => {
-    await edge.ask('PUT', '/v1/kv/b/item', [], 'x');
+    await http.ask('PUT', '/v1/kv/b/item', [], 'x');
     const items = [
       { op: 'get', key: 'item' },
       { op: 'put', key: 'item', value: 'y' },
       { op: 'get', key: 'absent' },
       { op: 'get', key: 'failing' },
     ];
-    const answer = await edge.ask(
+    const response = await http.ask(
       'POST',
       '/v1/batch/b?explain=true',
       ['Content-Type: application/json'],
       JSON.stringify({ items }),
     );
     const context = expect.any(String);
-    expect(answer.json()).toEqual({
+    expect(response.json()).toEqual({
       items: [
         { status: 200, context, explain: READ },
         { status: 200, context, explain: WRITE },
@@ -100,6 +104,6 @@ describe('explain=true', () => {
   });
 
   test('left out, nothing is told', async () => {
-    expect((await edge.ask('GET', '/v1/kv/b/absent')).json()).not.toHaveProperty('explain');
+    expect((await http.ask('GET', '/v1/kv/b/absent')).json()).not.toHaveProperty('explain');
   });
 });

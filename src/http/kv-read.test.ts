@@ -1,33 +1,34 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { MemoryStore } from '../../bench/memory-store.ts';
 import type { GetRequest, GetResult } from '../coordinator/api.ts';
-import { type Answer, startEdge, type TestEdge } from './test-edge.ts';
+import { startHttp, type TestResponse, type TestServer } from './test-edge.ts';
 
-let edge: TestEdge;
+let http: TestServer;
 beforeAll(async () => {
-  edge = await startEdge();
+  http = await startHttp();
 });
-afterAll(() => edge.server.close());
+afterAll(() => http.server.close());
 
 /** Creates two siblings under the key, by concurrent writers. */
 async function twoSiblings(key: string, first: string | Buffer, second: string | Buffer): Promise<void> {
-  await edge.ask('PUT', `/v1/kv/b/${key}`, ['Causal-Context: 0', 'Content-Type: text/plain'], first);
-  await edge.ask('PUT', `/v1/kv/b/${key}`, ['Causal-Context: 0', 'Quorate-Meta-By: bob'], second);
+  await http.ask('PUT', `/v1/kv/b/${key}`, ['Causal-Context: 0', 'Content-Type: text/plain'], first);
+  await http.ask('PUT', `/v1/kv/b/${key}`, ['Causal-Context: 0', 'Quorate-Meta-By: bob'], second);
 }
 
 interface SiblingsJson {
   readonly siblings: readonly Record<string, unknown>[];
 }
 
-const siblingsOf = (answer: Answer): readonly Record<string, unknown>[] => (answer.json() as SiblingsJson).siblings;
+const siblingsOf = (response: TestResponse): readonly Record<string, unknown>[] =>
+  (response.json() as SiblingsJson).siblings;
 
 describe('a value', () => {
   test('is answered with its bytes, its type, its metadata and what the read proved', async () => {
-    await edge.ask('PUT', '/v1/kv/b/v', ['Content-Type: text/x', 'QUORATE-META-Color: Red; x'], 'hello');
-    const answer = await edge.ask('GET', '/v1/kv/b/v');
-    expect(answer.status).toBe(200);
-    expect(answer.text).toBe('hello');
-    expect(answer.headers).toMatchObject({
+    await http.ask('PUT', '/v1/kv/b/v', ['Content-Type: text/x', 'QUORATE-META-Color: Red; x'], 'hello');
+    const response = await http.ask('GET', '/v1/kv/b/v');
+    expect(response.status).toBe(200);
+    expect(response.text).toBe('hello');
+    expect(response.headers).toMatchObject({
       'content-type': 'text/x',
       'content-length': '5',
       'quorate-meta-color': 'Red; x',
@@ -38,10 +39,10 @@ describe('a value', () => {
       'cache-control': 'no-cache',
       'x-content-type-options': 'nosniff',
     });
-    expect(answer.headers['causal-context']).toMatch(/^[A-Za-z0-9_-]+$/);
-    expect(answer.headers.etag).toMatch(/^"[^"]+"$/);
-    expect(Date.parse(answer.headers['last-modified'] ?? '')).toBeGreaterThan(0);
-    expect(answer.headers.vary).toBeUndefined();
+    expect(response.headers['causal-context']).toMatch(/^[A-Za-z0-9_-]+$/);
+    expect(response.headers.etag).toMatch(/^"[^"]+"$/);
+    expect(Date.parse(response.headers['last-modified'] ?? '')).toBeGreaterThan(0);
+    expect(response.headers.vary).toBeUndefined();
   });
 
   test('is never said to be younger than its answer, though the node that took it has a clock that is ahead', async () => {
@@ -51,7 +52,7 @@ describe('a value', () => {
         return { ...result, siblings: result.siblings.map((one) => ({ ...one, timestampMs: Date.now() + 60_000 })) };
       }
     }
-    const { server, ask } = await startEdge(new AheadStore());
+    const { server, ask } = await startHttp(new AheadStore());
     await ask('PUT', '/v1/kv/b/k', [], 'x');
     const { headers } = await ask('GET', '/v1/kv/b/k');
     expect(headers['last-modified']).toBe(headers.date);
@@ -61,9 +62,9 @@ describe('a value', () => {
   });
 
   test('of no bytes is 200 with length 0', async () => {
-    await edge.ask('PUT', '/v1/kv/b/empty', [], '');
-    const answer = await edge.ask('GET', '/v1/kv/b/empty');
-    expect([answer.status, answer.headers['content-length'], answer.body.length]).toEqual([200, '0', 0]);
+    await http.ask('PUT', '/v1/kv/b/empty', [], '');
+    const response = await http.ask('GET', '/v1/kv/b/empty');
+    expect([response.status, response.headers['content-length'], response.body.length]).toEqual([200, '0', 0]);
   });
 
   test('comes back byte for byte, small and large', async () => {
@@ -72,25 +73,25 @@ describe('a value', () => {
         length,
         Uint8Array.from({ length: 256 }, (_, i) => i),
       );
-      expect((await edge.ask('PUT', '/v1/kv/b/bytes', [], value)).status).toBe(204);
-      expect((await edge.ask('GET', '/v1/kv/b/bytes')).body.equals(value)).toBe(true);
+      expect((await http.ask('PUT', '/v1/kv/b/bytes', [], value)).status).toBe(204);
+      expect((await http.ask('GET', '/v1/kv/b/bytes')).body.equals(value)).toBe(true);
     }
   });
 
   test('is never refused because of Accept', async () => {
-    await edge.ask('PUT', '/v1/kv/b/v', ['Content-Type: text/plain'], 'hello');
-    const answer = await edge.ask('GET', '/v1/kv/b/v', ['Accept: image/png;q=1, */*;q=0']);
-    expect([answer.status, answer.text]).toEqual([200, 'hello']);
+    await http.ask('PUT', '/v1/kv/b/v', ['Content-Type: text/plain'], 'hello');
+    const response = await http.ask('GET', '/v1/kv/b/v', ['Accept: image/png;q=1, */*;q=0']);
+    expect([response.status, response.text]).toEqual([200, 'hello']);
   });
 
   test('without a type has the default one', async () => {
-    await edge.ask('PUT', '/v1/kv/b/v', [], 'x');
-    expect((await edge.ask('GET', '/v1/kv/b/v')).headers['content-type']).toBe('application/octet-stream');
+    await http.ask('PUT', '/v1/kv/b/v', [], 'x');
+    expect((await http.ask('GET', '/v1/kv/b/v')).headers['content-type']).toBe('application/octet-stream');
   });
 
   test('answers HEAD with the head of a GET', async () => {
-    await edge.ask('PUT', '/v1/kv/b/head', ['Content-Type: text/plain'], 'hello');
-    const [head, get] = [await edge.ask('HEAD', '/v1/kv/b/head'), await edge.ask('GET', '/v1/kv/b/head')];
+    await http.ask('PUT', '/v1/kv/b/head', ['Content-Type: text/plain'], 'hello');
+    const [head, get] = [await http.ask('HEAD', '/v1/kv/b/head'), await http.ask('GET', '/v1/kv/b/head')];
     expect({ ...head.headers, date: '' }).toEqual({ ...get.headers, date: '' });
     expect([head.status, head.headers['content-length'], head.body.length]).toEqual([200, '5', 0]);
   });
@@ -98,14 +99,14 @@ describe('a value', () => {
 
 describe('nothing', () => {
   test('is a 404 problem with the context of what was seen', async () => {
-    const answer = await edge.ask('GET', '/v1/kv/b/nothing');
-    expect(answer.status).toBe(404);
-    expect(answer.headers).toMatchObject({
+    const response = await http.ask('GET', '/v1/kv/b/nothing');
+    expect(response.status).toBe(404);
+    expect(response.headers).toMatchObject({
       'content-type': 'application/problem+json',
       'quorate-quorum': 'r=1/1; owners=1; fallbacks=0; hedged=0',
     });
-    expect(answer.headers['causal-context']).toBeDefined();
-    expect(answer.json()).toEqual({
+    expect(response.headers['causal-context']).toBeDefined();
+    expect(response.json()).toEqual({
       type: 'about:blank',
       title: 'Not found',
       status: 404,
@@ -118,7 +119,7 @@ describe('nothing', () => {
   });
 
   test('answers HEAD with the length of the problem and no body', async () => {
-    const [head, get] = [await edge.ask('HEAD', '/v1/kv/b/nothing'), await edge.ask('GET', '/v1/kv/b/nothing')];
+    const [head, get] = [await http.ask('HEAD', '/v1/kv/b/nothing'), await http.ask('GET', '/v1/kv/b/nothing')];
     expect([head.status, head.headers['content-length'], head.body.length]).toEqual([404, String(get.body.length), 0]);
   });
 });
@@ -126,11 +127,11 @@ describe('nothing', () => {
 describe('siblings', () => {
   test('are a 300 in JSON: text as value, other bytes as valueBase64', async () => {
     await twoSiblings('two', 'grün', Buffer.from([0xff, 0xfe, 0]));
-    const answer = await edge.ask('GET', '/v1/kv/b/two');
-    expect(answer.status).toBe(300);
-    expect(answer.headers).toMatchObject({ 'content-type': 'application/json', vary: 'Accept' });
-    expect(answer.headers.location).toBeUndefined();
-    const [first, second] = siblingsOf(answer);
+    const response = await http.ask('GET', '/v1/kv/b/two');
+    expect(response.status).toBe(300);
+    expect(response.headers).toMatchObject({ 'content-type': 'application/json', vary: 'Accept' });
+    expect(response.headers.location).toBeUndefined();
+    const [first, second] = siblingsOf(response);
     expect(first).toMatchObject({ contentType: 'text/plain', value: 'grün', meta: {} });
     expect(second).toMatchObject({
       contentType: 'application/octet-stream',
@@ -143,24 +144,24 @@ describe('siblings', () => {
 
   test('are one value each when a dot is named, and 404 when it is gone', async () => {
     await twoSiblings('dots', 'a', 'b');
-    const [first] = siblingsOf(await edge.ask('GET', '/v1/kv/b/dots'));
-    const answer = await edge.ask('GET', `/v1/kv/b/dots?dot=${first?.dot}`);
-    expect([answer.status, answer.text]).toEqual([200, 'a']);
-    expect((await edge.ask('GET', '/v1/kv/b/dots?dot=7.7.7')).status).toBe(404);
+    const [first] = siblingsOf(await http.ask('GET', '/v1/kv/b/dots'));
+    const response = await http.ask('GET', `/v1/kv/b/dots?dot=${first?.dot}`);
+    expect([response.status, response.text]).toEqual([200, 'a']);
+    expect((await http.ask('GET', '/v1/kv/b/dots?dot=7.7.7')).status).toBe(404);
   });
 
   test('are merged by a write that sends their context', async () => {
     await twoSiblings('merged', 'a', 'b');
-    const { headers } = await edge.ask('GET', '/v1/kv/b/merged');
-    await edge.ask('PUT', '/v1/kv/b/merged', [`Causal-Context: ${headers['causal-context']}`], 'ab');
-    expect((await edge.ask('GET', '/v1/kv/b/merged')).text).toBe('ab');
+    const { headers } = await http.ask('GET', '/v1/kv/b/merged');
+    await http.ask('PUT', '/v1/kv/b/merged', [`Causal-Context: ${headers['causal-context']}`], 'ab');
+    expect((await http.ask('GET', '/v1/kv/b/merged')).text).toBe('ab');
   });
 
   test('are multipart on Accept, under a boundary that no value contains', async () => {
     await twoSiblings('parts', 'a', 'b');
-    const before = await edge.ask('GET', '/v1/kv/b/parts', ['Accept: multipart/mixed']);
+    const before = await http.ask('GET', '/v1/kv/b/parts', ['Accept: multipart/mixed']);
     const [, guess = ''] = /boundary=(.+)$/.exec(before.headers['content-type'] ?? '') ?? [];
-    const [first] = siblingsOf(await edge.ask('GET', '/v1/kv/b/parts'));
+    const [first] = siblingsOf(await http.ask('GET', '/v1/kv/b/parts'));
     expect(guess).not.toBe('');
     expect(before.text.split(`--${guess}`)).toHaveLength(4);
     expect(before.text).toContain(`\r\nQuorate-Dot: ${first?.dot}\r\n`);
@@ -172,7 +173,7 @@ describe('siblings', () => {
   test('prefer what Accept weighs higher, and JSON when it does not care', async () => {
     await twoSiblings('weights', 'a', 'b');
     const typeFor = async (accept: string): Promise<string | undefined> =>
-      (await edge.ask('GET', '/v1/kv/b/weights', [`Accept: ${accept}`])).headers['content-type']?.split(';')[0];
+      (await http.ask('GET', '/v1/kv/b/weights', [`Accept: ${accept}`])).headers['content-type']?.split(';')[0];
     expect(await typeFor('*/*')).toBe('application/json');
     expect(await typeFor('application/json;q=0.5, multipart/*;q=0.9')).toBe('multipart/mixed');
     expect(await typeFor('multipart/mixed;q=0.1, application/json;q=0.2')).toBe('application/json');
@@ -181,15 +182,15 @@ describe('siblings', () => {
 
   test('are 406 when neither form is accepted', async () => {
     await twoSiblings('refused', 'a', 'b');
-    const answer = await edge.ask('GET', '/v1/kv/b/refused', ['Accept: image/png']);
-    expect([answer.status, answer.json()]).toMatchObject([406, { code: 'not-acceptable', field: 'Accept' }]);
+    const response = await http.ask('GET', '/v1/kv/b/refused', ['Accept: image/png']);
+    expect([response.status, response.json()]).toMatchObject([406, { code: 'not-acceptable', field: 'Accept' }]);
   });
 
   test('answer HEAD with the head of the form that a GET would have', async () => {
     await twoSiblings('head2', 'a', 'b');
     for (const accept of ['application/json', 'multipart/mixed']) {
-      const head = await edge.ask('HEAD', '/v1/kv/b/head2', [`Accept: ${accept}`]);
-      const get = await edge.ask('GET', '/v1/kv/b/head2', [`Accept: ${accept}`]);
+      const head = await http.ask('HEAD', '/v1/kv/b/head2', [`Accept: ${accept}`]);
+      const get = await http.ask('GET', '/v1/kv/b/head2', [`Accept: ${accept}`]);
       expect({ ...head.headers, date: '' }).toEqual({ ...get.headers, date: '' });
       expect([head.status, head.body.length]).toEqual([300, 0]);
     }
@@ -198,36 +199,36 @@ describe('siblings', () => {
 
 describe('If-None-Match', () => {
   test('that lists the tag is 304 with the context and without a body', async () => {
-    await edge.ask('PUT', '/v1/kv/b/tag', [], 'x');
-    const { headers } = await edge.ask('GET', '/v1/kv/b/tag');
+    await http.ask('PUT', '/v1/kv/b/tag', [], 'x');
+    const { headers } = await http.ask('GET', '/v1/kv/b/tag');
     const ofApache = headers.etag?.replace(/"$/, '-gzip"');
     for (const tags of [headers.etag, `"other", W/${headers.etag}`, ofApache, '*']) {
       for (const method of ['GET', 'HEAD']) {
-        const answer = await edge.ask(method, '/v1/kv/b/tag', [`If-None-Match: ${tags}`]);
-        expect([answer.status, answer.body.length]).toEqual([304, 0]);
-        expect(answer.headers).toMatchObject({ etag: headers.etag, 'causal-context': headers['causal-context'] });
+        const response = await http.ask(method, '/v1/kv/b/tag', [`If-None-Match: ${tags}`]);
+        expect([response.status, response.body.length]).toEqual([304, 0]);
+        expect(response.headers).toMatchObject({ etag: headers.etag, 'causal-context': headers['causal-context'] });
       }
     }
   });
 
   test('that lists another tag, or meets nothing, has no effect', async () => {
-    await edge.ask('PUT', '/v1/kv/b/tag', [], 'x');
-    expect((await edge.ask('GET', '/v1/kv/b/tag', ['If-None-Match: "1.1.999999"'])).status).toBe(200);
-    expect((await edge.ask('GET', '/v1/kv/b/no-tag', ['If-None-Match: *'])).status).toBe(404);
+    await http.ask('PUT', '/v1/kv/b/tag', [], 'x');
+    expect((await http.ask('GET', '/v1/kv/b/tag', ['If-None-Match: "1.1.999999"'])).status).toBe(200);
+    expect((await http.ask('GET', '/v1/kv/b/no-tag', ['If-None-Match: *'])).status).toBe(404);
   });
 
   test('tells the forms of siblings apart', async () => {
     await twoSiblings('tags', 'a', 'b');
-    const { headers } = await edge.ask('GET', '/v1/kv/b/tags');
-    const same = await edge.ask('GET', '/v1/kv/b/tags', [`If-None-Match: ${headers.etag}`]);
-    const other = await edge.ask('GET', '/v1/kv/b/tags', [`If-None-Match: ${headers.etag}`, 'Accept: multipart/mixed']);
+    const { headers } = await http.ask('GET', '/v1/kv/b/tags');
+    const same = await http.ask('GET', '/v1/kv/b/tags', [`If-None-Match: ${headers.etag}`]);
+    const other = await http.ask('GET', '/v1/kv/b/tags', [`If-None-Match: ${headers.etag}`, 'Accept: multipart/mixed']);
     expect([same.status, same.headers.vary, other.status]).toEqual([304, 'Accept', 300]);
   });
 });
 
 test('conditions that a read does not know are refused, not passed over', async () => {
   for (const name of ['If-Match', 'If-Unmodified-Since']) {
-    const answer = await edge.ask('GET', '/v1/kv/b/v', [`${name}: "x"`]);
-    expect([answer.status, answer.json()]).toMatchObject([400, { code: 'not-supported', field: name }]);
+    const response = await http.ask('GET', '/v1/kv/b/v', [`${name}: "x"`]);
+    expect([response.status, response.json()]).toMatchObject([400, { code: 'not-supported', field: name }]);
   }
 });

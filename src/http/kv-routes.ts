@@ -6,13 +6,13 @@ import type { Condition } from '../core/paxos/linearizable-write.ts';
 import { StoreError } from '../errors.ts';
 import type { Clock, Random } from '../ports.ts';
 import { valueBytesMax, valueBytesMaxOfKey } from '../serving/value-limit.ts';
-import type { Edge } from './edge.ts';
-import type { Exchange } from './exchange.ts';
+import { respondToRead, respondToWrite } from './data/kv-response.ts';
+import type { HttpContext } from './http-context.ts';
 import { CONTENT_TYPE_BYTES_MAX, CONTEXT_CHARS_MAX, IDEMPOTENCY_KEY_BYTES_MAX } from './http-limits.ts';
-import { answerRead, answerWrite } from './kv-answer.ts';
-import { answerList, needOfList } from './list-route.ts';
+import { needOfList, serveList } from './list-route.ts';
 import { readParameters, TIMEOUT_MS_MAX, writeParameters } from './query-parameters.ts';
 import { DEFAULT_CONTENT_TYPE } from './representations.ts';
+import type { RequestContext } from './request/request-context.ts';
 import { ClientGone, collectBody } from './request-body.ts';
 import { type RequestHeaders, traceparentOf } from './request-headers.ts';
 import { methodNotAllowed, type Route, type Router, refuseBody } from './request-runner.ts';
@@ -23,29 +23,29 @@ const MIB = 1024 * 1024;
 const NO_META: NonNullable<RequestHeaders['meta']> = [];
 
 /** Every path below `/v1/kv/`. This is the hot path: the code avoids closures and copies. */
-export function kvRoutes(edge: Edge): Router {
+export function kvRoutes(http: HttpContext): Router {
   const get: Route = {
     needs: ({ path }) => needOf('read', kvAddress(path)),
-    serve: (exchange) => read(edge, exchange),
+    serve: (ctx) => read(http, ctx),
   };
   const put: Route = {
     needs: ({ path }) => needOf('write', kvAddress(path)),
-    serve: (exchange) => change(edge, exchange, 'PUT'),
+    serve: (ctx) => change(http, ctx, 'PUT'),
   };
-  const remove: Route = { needs: put.needs, serve: (exchange) => change(edge, exchange, 'DELETE') };
-  const keys: Route = { needs: needOfList, serve: (exchange) => list(edge, exchange) };
+  const remove: Route = { needs: put.needs, serve: (ctx) => change(http, ctx, 'DELETE') };
+  const keys: Route = { needs: needOfList, serve: (ctx) => list(http, ctx) };
   const post: Route = {
     needs: ({ path }) => ({ kind: 'write', bucket: bucketIn(path), prefix: '' }),
-    serve: (exchange) => create(edge, exchange),
+    serve: (ctx) => create(http, ctx),
   };
-  return (exchange) => {
-    const { method, path } = exchange;
+  return (ctx) => {
+    const { method, path } = ctx;
     const isOfKey = namesKey(path);
     if (method === 'GET' || method === 'HEAD') return isOfKey ? get : keys;
     if (isOfKey && method === 'PUT') return put;
     if (isOfKey && method === 'DELETE') return remove;
     if (!isOfKey && method === 'POST') return post;
-    throw methodNotAllowed(exchange, isOfKey ? 'GET, HEAD, PUT, DELETE' : 'GET, HEAD, POST');
+    throw methodNotAllowed(ctx, isOfKey ? 'GET, HEAD, PUT, DELETE' : 'GET, HEAD, POST');
   };
 }
 
@@ -56,49 +56,47 @@ export function needOf(kind: 'read' | 'write', { bucket, key }: ObjectAddress): 
   return { kind, bucket, prefix: key };
 }
 
-async function read(edge: Edge, exchange: Exchange): Promise<void> {
-  answerRead(edge, exchange, await edge.api.keys.get(readRequest(edge, exchange, kvAddress(exchange.path))));
+async function read(http: HttpContext, ctx: RequestContext): Promise<void> {
+  respondToRead(http, ctx, await http.api.keys.get(readRequest(http, ctx, kvAddress(ctx.path))));
 }
 
-export function readRequest(edge: Edge, exchange: Exchange, { bucket, key }: ObjectAddress): GetRequest {
-  const parameters = readParameters(exchange.query);
-  const { r, pr, sloppy, dot, explain, timeoutMs = edge.options.limits.requestTimeoutMs } = parameters;
-  refuseConditionalRead(exchange.headers);
-  refuseBody(exchange);
-  const traceparent = traceparentOf(exchange.headers);
+export function readRequest(http: HttpContext, ctx: RequestContext, { bucket, key }: ObjectAddress): GetRequest {
+  const parameters = readParameters(ctx.query);
+  const { r, pr, sloppy, dot, explain, timeoutMs = http.options.limits.requestTimeoutMs } = parameters;
+  refuseConditionalRead(ctx.headers);
+  refuseBody(ctx);
+  const traceparent = traceparentOf(ctx.headers);
   return { bucket, key, timeoutMs, r, pr, sloppy, dot, explain, traceparent };
 }
 
-function list(edge: Edge, exchange: Exchange): Promise<void> {
-  refuseConditionalRead(exchange.headers);
-  return answerList(edge, exchange);
+function list(http: HttpContext, ctx: RequestContext): Promise<void> {
+  refuseConditionalRead(ctx.headers);
+  return serveList(http, ctx);
 }
 
-async function change(edge: Edge, exchange: Exchange, method: 'PUT' | 'DELETE'): Promise<void> {
-  const address = kvAddress(exchange.path);
-  const parameters = writeParameters(exchange.query, method);
-  checkWriteHeaders(exchange.headers);
-  const condition = writeCondition(edge, address.bucket, exchange.headers);
-  if (method === 'DELETE') refuseBody(exchange);
+async function change(http: HttpContext, ctx: RequestContext, method: 'PUT' | 'DELETE'): Promise<void> {
+  const address = kvAddress(ctx.path);
+  const parameters = writeParameters(ctx.query, method);
+  checkWriteHeaders(ctx.headers);
+  const condition = writeCondition(http, address.bucket, ctx.headers);
+  if (method === 'DELETE') refuseBody(ctx);
   const change =
-    method === 'PUT'
-      ? putOf(exchange.headers, await collectValue(edge, exchange, address.bucket, address.key))
-      : DELETE;
-  const request = writeRequest(edge, exchange, address, parameters, change, condition);
-  answerWrite(edge, exchange, await edge.api.keys.write(request), undefined);
+    method === 'PUT' ? putOf(ctx.headers, await collectValue(http, ctx, address.bucket, address.key)) : DELETE;
+  const request = writeRequest(http, ctx, address, parameters, change, condition);
+  respondToWrite(http, ctx, await http.api.keys.write(request), undefined);
 }
 
-async function create(edge: Edge, exchange: Exchange): Promise<void> {
-  const bucket = bucketIn(exchange.path);
-  const parameters = writeParameters(exchange.query, 'POST');
-  checkWriteHeaders(exchange.headers);
-  const condition = writeCondition(edge, bucket, exchange.headers);
-  const change = putOf(exchange.headers, await collectValue(edge, exchange, bucket));
-  const { idempotencyKey } = exchange.headers;
-  const { clock, random } = edge.options;
+async function create(http: HttpContext, ctx: RequestContext): Promise<void> {
+  const bucket = bucketIn(ctx.path);
+  const parameters = writeParameters(ctx.query, 'POST');
+  checkWriteHeaders(ctx.headers);
+  const condition = writeCondition(http, bucket, ctx.headers);
+  const change = putOf(ctx.headers, await collectValue(http, ctx, bucket));
+  const { idempotencyKey } = ctx.headers;
+  const { clock, random } = http.options;
   const address = { bucket, key: idempotencyKey === undefined ? serverKey(clock, random) : keyNamed(idempotencyKey) };
-  const request = writeRequest(edge, exchange, address, parameters, change, condition);
-  answerWrite(edge, exchange, await edge.api.keys.write(request), kvPath(address));
+  const request = writeRequest(http, ctx, address, parameters, change, condition);
+  respondToWrite(http, ctx, await http.api.keys.write(request), kvPath(address));
 }
 
 /** Crockford's base 32, in ascending order of bytes: keys sort like their numbers. */
@@ -124,28 +122,27 @@ function keyOfBits(bits: bigint): string {
 }
 
 /** `key` is undefined for a new one. Without a `Content-Length`, the bucket's limit holds for any key. */
-function collectValue(edge: Edge, exchange: Exchange, bucket: string, key?: string): Promise<Buffer> {
-  const limit = valueBytesMax(edge, bucket);
-  if (key === undefined || Number(exchange.headers.contentLength ?? 0) <= limit)
-    return collectBody(edge, exchange, limit);
-  return valueBytesMaxOfKey(edge, bucket, key).then((bytesMax) => {
-    if (exchange.incoming.socket.destroyed) throw new ClientGone();
-    return collectBody(edge, exchange, bytesMax);
+function collectValue(http: HttpContext, ctx: RequestContext, bucket: string, key?: string): Promise<Buffer> {
+  const limit = valueBytesMax(http, bucket);
+  if (key === undefined || Number(ctx.headers.contentLength ?? 0) <= limit) return collectBody(http, ctx, limit);
+  return valueBytesMaxOfKey(http, bucket, key).then((bytesMax) => {
+    if (ctx.incoming.socket.destroyed) throw new ClientGone();
+    return collectBody(http, ctx, bytesMax);
   });
 }
 
 /** Call it once the whole body has arrived. */
 export function writeRequest(
-  edge: Edge,
-  exchange: Exchange,
+  http: HttpContext,
+  ctx: RequestContext,
   { bucket, key }: ObjectAddress,
   parameters: ReturnType<typeof writeParameters>,
   change: KeyChange,
   condition: Condition | undefined,
 ): WriteRequest {
   const { w, pw, sloppy, returnValue, explain, ttlMs } = parameters;
-  const { headers } = exchange;
-  const timeoutMs = edge.timeLeft(exchange, parameters.timeoutMs ?? defaultTimeoutMs(edge, exchange.heldBytes));
+  const { headers } = ctx;
+  const timeoutMs = http.timeLeft(ctx, parameters.timeoutMs ?? defaultTimeoutMs(http, ctx.heldBytes));
   const { causalContext: context, idempotencyKey } = headers;
   const traceparent = traceparentOf(headers);
   // One literal: two that are spread into one object take 2.7 us more.
@@ -173,9 +170,9 @@ export function putOf({ contentType = '', meta = NO_META }: RequestHeaders, valu
 }
 
 /** Large values take longer to replicate and to write: 1 s more for each MiB. */
-export function defaultTimeoutMs(edge: Edge, valueBytes: number): number {
+export function defaultTimeoutMs(http: HttpContext, valueBytes: number): number {
   const valueMs = (valueBytes / MIB) * 1000;
-  return Math.min(TIMEOUT_MS_MAX, edge.options.limits.requestTimeoutMs + Math.floor(valueMs));
+  return Math.min(TIMEOUT_MS_MAX, http.options.limits.requestTimeoutMs + Math.floor(valueMs));
 }
 
 /**

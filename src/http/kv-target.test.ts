@@ -1,20 +1,20 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { startEdge, type TestEdge } from './test-edge.ts';
+import { startHttp, type TestServer } from './test-edge.ts';
 import { RecordingStore } from './test-stores.ts';
 
 const store = new RecordingStore();
-let edge: TestEdge;
+let http: TestServer;
 beforeAll(async () => {
-  edge = await startEdge(store);
+  http = await startHttp(store);
 });
-afterAll(() => edge.server.close());
+afterAll(() => http.server.close());
 
 /** The key that a target names, or the code of the error. */
 async function keyOf(target: string): Promise<string> {
   store.forget();
-  const answer = await edge.ask('GET', target);
-  const { code } = answer.json() as { readonly code: string };
-  return store.asked?.key ?? `${answer.status} ${code}`;
+  const response = await http.ask('GET', target);
+  const { code } = response.json() as { readonly code: string };
+  return store.asked?.key ?? `${response.status} ${code}`;
 }
 
 describe('a key', () => {
@@ -82,10 +82,10 @@ test('paths outside the contract are 404, whatever the method', async () => {
     '/v1/types/counterx',
   ]) {
     expect(await keyOf(path)).toBe('404 not-found');
-    expect((await edge.ask('PUT', path, [], 'x')).status).toBe(404);
+    expect((await http.ask('PUT', path, [], 'x')).status).toBe(404);
   }
 });
 
 test('the instance of a problem is the path as it was sent', async () => {
-  expect((await edge.ask('GET', '/v1/kv/b/a%2Fb?r=1')).json()).toMatchObject({ instance: '/v1/kv/b/a%2Fb' });
+  expect((await http.ask('GET', '/v1/kv/b/a%2Fb?r=1')).json()).toMatchObject({ instance: '/v1/kv/b/a%2Fb' });
 });

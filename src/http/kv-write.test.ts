@@ -1,17 +1,17 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { startEdge, type TestEdge } from './test-edge.ts';
+import { startHttp, type TestServer } from './test-edge.ts';
 
-let edge: TestEdge;
+let http: TestServer;
 beforeAll(async () => {
-  edge = await startEdge();
+  http = await startHttp();
 });
-afterAll(() => edge.server.close());
+afterAll(() => http.server.close());
 
 describe('a write', () => {
   test('is 204 and says what it proved', async () => {
-    const answer = await edge.ask('PUT', '/v1/kv/b/k', [], 'x');
-    expect([answer.status, answer.body.length]).toEqual([204, 0]);
-    expect(answer.headers).toMatchObject({
+    const response = await http.ask('PUT', '/v1/kv/b/k', [], 'x');
+    expect([response.status, response.body.length]).toEqual([204, 0]);
+    expect(response.headers).toMatchObject({
       'quorate-quorum': 'w=1/1; owners=1; fallbacks=0; durable=os',
       'quorate-epoch': '1',
       'quorate-node': 'n1',
@@ -19,62 +19,62 @@ describe('a write', () => {
       'cache-control': 'no-cache',
       'x-content-type-options': 'nosniff',
     });
-    expect(answer.headers['causal-context']).toBeDefined();
-    expect(answer.headers['content-length']).toBeUndefined();
+    expect(response.headers['causal-context']).toBeDefined();
+    expect(response.headers['content-length']).toBeUndefined();
   });
 
   test('without a context replaces what is there', async () => {
-    await edge.ask('PUT', '/v1/kv/b/blind', [], '1');
-    await edge.ask('PUT', '/v1/kv/b/blind', [], '2');
-    expect((await edge.ask('GET', '/v1/kv/b/blind')).text).toBe('2');
+    await http.ask('PUT', '/v1/kv/b/blind', [], '1');
+    await http.ask('PUT', '/v1/kv/b/blind', [], '2');
+    expect((await http.ask('GET', '/v1/kv/b/blind')).text).toBe('2');
   });
 
   test('hands the context on as it was sent', async () => {
-    const first = await edge.ask('PUT', '/v1/kv/b/ctx', [], '1');
-    const second = await edge.ask('PUT', '/v1/kv/b/ctx', [`Causal-Context: ${first.headers['causal-context']}`], '2');
+    const first = await http.ask('PUT', '/v1/kv/b/ctx', [], '1');
+    const second = await http.ask('PUT', '/v1/kv/b/ctx', [`Causal-Context: ${first.headers['causal-context']}`], '2');
     expect(second.status).toBe(204);
-    expect((await edge.ask('GET', '/v1/kv/b/ctx')).text).toBe('2');
+    expect((await http.ask('GET', '/v1/kv/b/ctx')).text).toBe('2');
   });
 
   test('with returnvalue answers like a read', async () => {
-    const one = await edge.ask('PUT', '/v1/kv/b/rv?returnvalue=true', ['Content-Type: text/x'], 'v');
+    const one = await http.ask('PUT', '/v1/kv/b/rv?returnvalue=true', ['Content-Type: text/x'], 'v');
     expect([one.status, one.text, one.headers['content-type']]).toEqual([200, 'v', 'text/x']);
     expect(one.headers['quorate-quorum']).toMatch(/^w=1\/1;/);
-    const two = await edge.ask('PUT', '/v1/kv/b/rv?returnvalue=true', ['Causal-Context: 0', 'Accept: image/png'], 'w');
+    const two = await http.ask('PUT', '/v1/kv/b/rv?returnvalue=true', ['Causal-Context: 0', 'Accept: image/png'], 'w');
     expect([two.status, two.headers['content-type']]).toEqual([300, 'application/json']);
   });
 
   test('that deletes is 204, also for a key that was not there', async () => {
-    await edge.ask('PUT', '/v1/kv/b/del', [], 'x');
-    expect((await edge.ask('DELETE', '/v1/kv/b/del')).status).toBe(204);
-    expect((await edge.ask('GET', '/v1/kv/b/del')).status).toBe(404);
-    expect((await edge.ask('DELETE', '/v1/kv/b/never')).status).toBe(204);
+    await http.ask('PUT', '/v1/kv/b/del', [], 'x');
+    expect((await http.ask('DELETE', '/v1/kv/b/del')).status).toBe(204);
+    expect((await http.ask('GET', '/v1/kv/b/del')).status).toBe(404);
+    expect((await http.ask('DELETE', '/v1/kv/b/never')).status).toBe(204);
   });
 });
 
 test('an operation on a counter has no metadata to be stored', async () => {
   const headers = ['Content-Type: application/json', 'Quorate-Meta-Unit: km'];
-  const answer = await edge.ask('POST', '/v1/types/counter/b/k', headers, '{"increment":1}');
-  expect([answer.status, answer.json()]).toMatchObject([400, { code: 'bad-header', field: 'Quorate-Meta-unit' }]);
+  const response = await http.ask('POST', '/v1/types/counter/b/k', headers, '{"increment":1}');
+  expect([response.status, response.json()]).toMatchObject([400, { code: 'bad-header', field: 'Quorate-Meta-unit' }]);
 });
 
 describe('a key made by the server', () => {
   test('is 201 with a Location that can be read', async () => {
-    const answer = await edge.ask('POST', '/v1/kv/b', ['Content-Type: text/x'], 'made');
-    expect([answer.status, answer.headers['content-length']]).toEqual([201, '0']);
-    expect(answer.headers.location).toMatch(/^\/v1\/kv\/b\/[0-9a-z]{26}$/);
-    expect((await edge.ask('GET', answer.headers.location ?? '')).text).toBe('made');
+    const response = await http.ask('POST', '/v1/kv/b', ['Content-Type: text/x'], 'made');
+    expect([response.status, response.headers['content-length']]).toEqual([201, '0']);
+    expect(response.headers.location).toMatch(/^\/v1\/kv\/b\/[0-9a-z]{26}$/);
+    expect((await http.ask('GET', response.headers.location ?? '')).text).toBe('made');
   });
 
   test('is another one each time', async () => {
-    const first = await edge.ask('POST', '/v1/kv/b', [], 'x');
-    const second = await edge.ask('POST', '/v1/kv/b', [], 'x');
+    const first = await http.ask('POST', '/v1/kv/b', [], 'x');
+    const second = await http.ask('POST', '/v1/kv/b', [], 'x');
     expect(first.headers.location).not.toBe(second.headers.location);
   });
 
   test('is the same for a request that comes again with its Idempotency-Key', async () => {
     const post = async (name: string) =>
-      (await edge.ask('POST', '/v1/kv/b', [`Idempotency-Key: ${name}`], 'x')).headers.location;
+      (await http.ask('POST', '/v1/kv/b', [`Idempotency-Key: ${name}`], 'x')).headers.location;
     const first = await post('order 7');
     expect(first).toMatch(/^\/v1\/kv\/b\/[0-9a-z]{26}$/);
     expect(await post('order 7')).toBe(first);
@@ -82,9 +82,9 @@ describe('a key made by the server', () => {
   });
 
   test('with returnvalue answers like a read, with the Location', async () => {
-    const answer = await edge.ask('POST', '/v1/kv/b?returnvalue=true', [], 'made');
-    expect([answer.status, answer.text]).toEqual([200, 'made']);
-    expect(answer.headers.location).toMatch(/^\/v1\/kv\/b\//);
+    const response = await http.ask('POST', '/v1/kv/b?returnvalue=true', [], 'made');
+    expect([response.status, response.text]).toEqual([200, 'made']);
+    expect(response.headers.location).toMatch(/^\/v1\/kv\/b\//);
   });
 });
 
@@ -108,47 +108,47 @@ describe('headers of a write', () => {
   ];
   test.each(refused)('%.40s is refused with %i', async (header, status, code) => {
     for (const method of ['PUT', 'DELETE']) {
-      const answer = await edge.ask(method, '/v1/kv/b/refused', [header], method === 'PUT' ? 'x' : undefined);
-      expect([answer.status, answer.json()]).toMatchObject([status, { code }]);
-      expect(answer.headers['content-type']).toBe('application/problem+json');
+      const response = await http.ask(method, '/v1/kv/b/refused', [header], method === 'PUT' ? 'x' : undefined);
+      expect([response.status, response.json()]).toMatchObject([status, { code }]);
+      expect(response.headers['content-type']).toBe('application/problem+json');
     }
-    expect((await edge.ask('GET', '/v1/kv/b/refused')).status).toBe(404);
-    expect(await edge.stillServes()).toBe(true);
+    expect((await http.ask('GET', '/v1/kv/b/refused')).status).toBe(404);
+    expect(await http.stillServes()).toBe(true);
   });
 
   test('If-Modified-Since says nothing of a write', async () => {
     const header = 'If-Modified-Since: Fri, 20 Nov 2026 18:46:58 GMT';
-    expect((await edge.ask('PUT', '/v1/kv/b/since', [header], 'x')).status).toBe(204);
-    expect((await edge.ask('DELETE', '/v1/kv/b/since', [header])).status).toBe(204);
+    expect((await http.ask('PUT', '/v1/kv/b/since', [header], 'x')).status).toBe(204);
+    expect((await http.ask('DELETE', '/v1/kv/b/since', [header])).status).toBe(204);
   });
 
   test('text is stored and returned byte for byte, whatever its encoding', async () => {
     const headers = ['Content-Type: text/caf\u00c3\u00a9', 'Quorate-Meta-Latin: \u00e9'];
-    await edge.ask('PUT', '/v1/kv/b/text', headers, 'x');
-    const answer = await edge.ask('GET', '/v1/kv/b/text');
-    expect(answer.headers).toMatchObject({ 'content-type': 'text/caf\u00c3\u00a9', 'quorate-meta-latin': '\u00e9' });
+    await http.ask('PUT', '/v1/kv/b/text', headers, 'x');
+    const response = await http.ask('GET', '/v1/kv/b/text');
+    expect(response.headers).toMatchObject({ 'content-type': 'text/caf\u00c3\u00a9', 'quorate-meta-latin': '\u00e9' });
   });
 
   test('metadata of 2 KiB together is taken', async () => {
     const headers = [`Quorate-Meta-A: ${'x'.repeat(1000)}`, `Quorate-Meta-B: ${'y'.repeat(1046)}`];
-    expect((await edge.ask('PUT', '/v1/kv/b/meta', headers, 'x')).status).toBe(204);
-    const answer = await edge.ask('GET', '/v1/kv/b/meta');
-    expect(answer.headers).toMatchObject({ 'quorate-meta-a': 'x'.repeat(1000), 'quorate-meta-b': 'y'.repeat(1046) });
+    expect((await http.ask('PUT', '/v1/kv/b/meta', headers, 'x')).status).toBe(204);
+    const response = await http.ask('GET', '/v1/kv/b/meta');
+    expect(response.headers).toMatchObject({ 'quorate-meta-a': 'x'.repeat(1000), 'quorate-meta-b': 'y'.repeat(1046) });
   });
 });
 
 test('methods that take no body refuse one', async () => {
   for (const method of ['GET', 'HEAD', 'DELETE']) {
-    const answer = await edge.ask(method, '/v1/kv/b/k', [], 'x');
-    expect(answer.status).toBe(400);
-    if (method !== 'HEAD') expect(answer.json()).toMatchObject({ code: 'bad-body' });
+    const response = await http.ask(method, '/v1/kv/b/k', [], 'x');
+    expect(response.status).toBe(400);
+    if (method !== 'HEAD') expect(response.json()).toMatchObject({ code: 'bad-body' });
   }
 });
 
 test('methods that a path does not have are 405 with Allow', async () => {
   const allow = async (method: string, path: string): Promise<unknown[]> => {
-    const answer = await edge.ask(method, path);
-    return [answer.status, answer.headers.allow];
+    const response = await http.ask(method, path);
+    return [response.status, response.headers.allow];
   };
   expect(await allow('POST', '/v1/kv/b/k')).toEqual([405, 'GET, HEAD, PUT, DELETE']);
   expect(await allow('PATCH', '/v1/kv/b/k')).toEqual([405, 'GET, HEAD, PUT, DELETE']);

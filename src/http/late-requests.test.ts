@@ -5,7 +5,7 @@ import { Standstill } from '../membership/heartbeats.ts';
 import { ManualClock } from '../system/manual-clock.ts';
 import { DEFAULT_HTTP_LIMITS } from './http-limits.ts';
 import { createHttpServer, type HttpServer } from './server.ts';
-import { type Answer, connectTo, edgeOptions, parseAnswers, readUntil, requestBytes } from './test-edge.ts';
+import { connectTo, httpOptions, parseResponses, readUntil, requestBytes, type TestResponse } from './test-edge.ts';
 import { WaitingStore } from './test-stores.ts';
 
 const TIMEOUT_MS = DEFAULT_HTTP_LIMITS.requestTimeoutMs;
@@ -22,7 +22,7 @@ let socket: Socket;
 beforeEach(async () => {
   clock = new ManualClock();
   store = new WaitingStore();
-  server = createHttpServer({ ...edgeOptions(store), clock, standstill: new Standstill(clock) });
+  server = createHttpServer({ ...httpOptions(store), clock, standstill: new Standstill(clock) });
   ({ port } = await server.listen('127.0.0.1', 0));
   socket = connectTo(port);
   await once(socket, 'connect');
@@ -34,10 +34,15 @@ afterEach(async () => {
   await server.close();
 });
 
-async function ask(method: string, target: string, body?: string, headers: readonly string[] = []): Promise<Answer> {
-  const answer = readUntil(socket, (text) => isWhole(text));
+async function ask(
+  method: string,
+  target: string,
+  body?: string,
+  headers: readonly string[] = [],
+): Promise<TestResponse> {
+  const response = readUntil(socket, (text) => isWhole(text));
   socket.write(requestBytes(method, target, [KEPT_ALIVE, ...headers], body));
-  return only(parseAnswers(Buffer.from(await answer, 'latin1')));
+  return only(parseResponses(Buffer.from(await response, 'latin1')));
 }
 
 function isWhole(text: string): boolean {
@@ -46,10 +51,10 @@ function isWhole(text: string): boolean {
   return end >= 0 && text.length >= end + 4 + Number(length);
 }
 
-function only(answers: readonly Answer[]): Answer {
-  const [answer] = answers;
-  if (answer === undefined) throw new Error('no answer');
-  return answer;
+function only(responses: readonly TestResponse[]): TestResponse {
+  const [response] = responses;
+  if (response === undefined) throw new Error('no answer');
+  return response;
 }
 
 const NOTHING_DONE = { code: 'not-ready', outcome: 'not_applied', retryable: true };
@@ -72,8 +77,8 @@ describe('after a standstill that was longer than its time-out', () => {
     ['DELETE', '/v1/cluster/plan', undefined, []],
     ['POST', '/v1/cluster/apply', '{"epoch":1}', [JSON_TYPE]],
   ])('%s %s is not begun', async (method, target, body, headers) => {
-    const answer = await ask(method, target, body, headers);
-    expect([answer.status, answer.json()]).toEqual([503, expect.objectContaining(NOTHING_DONE)]);
+    const response = await ask(method, target, body, headers);
+    expect([response.status, response.json()]).toEqual([503, expect.objectContaining(NOTHING_DONE)]);
     expect(store.order).toEqual(['put before']);
     expect(store.isDraining).toBe(false);
   });
@@ -84,10 +89,10 @@ describe('after a standstill that was longer than its time-out', () => {
       { op: 'get', key: 'other' },
     ];
     const reading = store.reads(1);
-    const answer = ask('POST', '/v1/batch/b', JSON.stringify({ items }), [JSON_TYPE]);
+    const response = ask('POST', '/v1/batch/b', JSON.stringify({ items }), [JSON_TYPE]);
     await reading;
     store.letGo();
-    expect((await answer).json()).toEqual({
+    expect((await response).json()).toEqual({
       items: [
         { status: 503, error: expect.objectContaining({ outcome: 'not_applied' }) },
         expect.objectContaining({ status: 404 }),
@@ -116,33 +121,33 @@ it('a line of a stream that waited in its socket meanwhile is not begun, and lat
     'Content-Type: application/x-ndjson',
     'Transfer-Encoding: chunked',
   ]);
-  const answers = (count: number) => readUntil(socket, (text) => (text.match(/"status"/g) ?? []).length === count);
+  const responses = (count: number) => readUntil(socket, (text) => (text.match(/"status"/g) ?? []).length === count);
   const send = (key: string): void => {
     const line = `${JSON.stringify({ op: 'delete', key })}\n`;
     socket.write(`${line.length.toString(16)}\r\n${line}\r\n`);
   };
   socket.write(head);
   send('first');
-  expect(await answers(1)).toContain('"status":204');
+  expect(await responses(1)).toContain('"status":204');
   clock.advance(TIMEOUT_MS + 1);
   send('old');
-  expect(await answers(1)).toContain('"outcome":"not_applied"');
+  expect(await responses(1)).toContain('"outcome":"not_applied"');
   await expect
     .poll(() => {
       send('new');
-      return answers(1);
+      return responses(1);
     })
     .toContain('"status":204');
 });
 
 it('a pipelined change is not begun once its time is over behind others', async () => {
   const reading = store.reads(1);
-  const answered = readUntil(socket, (text) => (text.match(/HTTP\/1.1/g) ?? []).length === 2);
+  const responded = readUntil(socket, (text) => (text.match(/HTTP\/1.1/g) ?? []).length === 2);
   const slow = requestBytes('GET', '/v1/kv/b/slow', [KEPT_ALIVE]);
   socket.write(Buffer.concat([slow, requestBytes('PUT', '/v1/kv/b/k?timeout=2s', [KEPT_ALIVE], 'v')]));
   await reading;
   clock.advance(2100);
   store.letGo();
-  expect((await answered).match(/HTTP\/1.1 \d+/g)).toEqual(['HTTP/1.1 404', 'HTTP/1.1 503']);
+  expect((await responded).match(/HTTP\/1.1 \d+/g)).toEqual(['HTTP/1.1 404', 'HTTP/1.1 503']);
   expect(store.order).toEqual(['put before', 'get slow']);
 });

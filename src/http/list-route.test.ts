@@ -2,7 +2,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { MemoryStore } from '../../bench/memory-store.ts';
 import type { ListKeysRequest, ListKeysResult } from '../coordinator/api.ts';
 import { StoreError } from '../errors.ts';
-import { startEdge, type TestEdge } from './test-edge.ts';
+import { startHttp, type TestServer } from './test-edge.ts';
 
 /** Records the requests, and serves no more than `pages` listings. */
 class ListedStore extends MemoryStore {
@@ -18,10 +18,10 @@ class ListedStore extends MemoryStore {
 
 const store = new ListedStore();
 const KEYS = Array.from({ length: 2500 }, (_, i) => `k${String(i).padStart(4, '0')}`);
-let edge: TestEdge;
+let http: TestServer;
 
 beforeAll(async () => {
-  edge = await startEdge(store, { requestTimeoutMs: 1234 });
+  http = await startHttp(store, { requestTimeoutMs: 1234 });
   const change = { kind: 'put', value: Buffer.from('ü'), contentType: 'text/plain', meta: [] } as const;
   for (const key of KEYS)
     await store.write({ bucket: 'b', key, timeoutMs: 1, change, context: undefined, returnValue: false });
@@ -30,13 +30,13 @@ beforeEach(() => {
   store.asked = [];
   store.pages = Number.POSITIVE_INFINITY;
 });
-afterAll(() => edge.server.close());
+afterAll(() => http.server.close());
 
 async function lines(query = ''): Promise<readonly unknown[]> {
-  const url = `http://127.0.0.1:${edge.port}/v1/kv/b${query}`;
-  const answer = await fetch(url, { headers: { accept: 'application/x-ndjson' } });
-  expect([answer.status, answer.headers.get('content-type')]).toEqual([200, 'application/x-ndjson']);
-  const text = await answer.text();
+  const url = `http://127.0.0.1:${http.port}/v1/kv/b${query}`;
+  const response = await fetch(url, { headers: { accept: 'application/x-ndjson' } });
+  expect([response.status, response.headers.get('content-type')]).toEqual([200, 'application/x-ndjson']);
+  const text = await response.text();
   expect(text.endsWith('\n')).toBe(true);
   return text
     .trimEnd()
@@ -46,16 +46,16 @@ async function lines(query = ''): Promise<readonly unknown[]> {
 
 describe('a listing as JSON', () => {
   test('has 1,000 keys and says where to go on', async () => {
-    const answer = await edge.ask('GET', '/v1/kv/b');
-    expect(answer.json()).toEqual({ keys: KEYS.slice(0, 1000), cursor: 'k0999', complete: true });
-    expect(answer.headers).toMatchObject({ 'content-type': 'application/json', vary: 'Accept' });
-    const { body, headers } = await edge.ask('HEAD', '/v1/kv/b');
-    expect([body.length, headers['content-length']]).toEqual([0, String(answer.body.length)]);
+    const response = await http.ask('GET', '/v1/kv/b');
+    expect(response.json()).toEqual({ keys: KEYS.slice(0, 1000), cursor: 'k0999', complete: true });
+    expect(response.headers).toMatchObject({ 'content-type': 'application/json', vary: 'Accept' });
+    const { body, headers } = await http.ask('HEAD', '/v1/kv/b');
+    expect([body.length, headers['content-length']]).toEqual([0, String(response.body.length)]);
   });
 
   test('passes on what was asked for', async () => {
     const query = '?prefix=a%2Fb&start=a+%2B&end=%C3%A9&limit=7&cursor=xyz&values=true&partition=3&timeout=1s';
-    expect((await edge.ask('GET', `/v1/kv/b${query}`)).json()).toEqual({ items: [], cursor: null, complete: true });
+    expect((await http.ask('GET', `/v1/kv/b${query}`)).json()).toEqual({ items: [], cursor: null, complete: true });
     const bounds = { prefix: 'a/b', start: 'a +', end: 'é' };
     expect(store.asked).toEqual([
       { bucket: 'b', ...bounds, limit: 7, cursor: 'xyz', values: true, partition: 3, timeoutMs: 1000 },
@@ -63,7 +63,7 @@ describe('a listing as JSON', () => {
   });
 
   test('has siblings in the form of a 300 answer', async () => {
-    expect((await edge.ask('GET', '/v1/kv/b?values=true&limit=1')).json()).toMatchObject({
+    expect((await http.ask('GET', '/v1/kv/b?values=true&limit=1')).json()).toMatchObject({
       items: [{ key: 'k0000', context: '1', siblings: [{ contentType: 'text/plain', value: 'ü', meta: {} }] }],
       cursor: 'k0000',
     });
@@ -87,17 +87,17 @@ describe('a listing as lines', () => {
 
   test('is a problem document if nobody answers at all', async () => {
     store.pages = 0;
-    const answer = await edge.ask('GET', '/v1/kv/b', ['Accept: application/x-ndjson']);
-    expect([answer.status, answer.json()]).toMatchObject([503, { code: 'quorum-impossible' }]);
+    const response = await http.ask('GET', '/v1/kv/b', ['Accept: application/x-ndjson']);
+    expect([response.status, response.json()]).toMatchObject([503, { code: 'quorum-impossible' }]);
   });
 
   test('stops when its client goes away', async () => {
     const gone = new AbortController();
-    const url = `http://127.0.0.1:${edge.port}/v1/kv/b?values=true`;
-    const answer = await fetch(url, { headers: { accept: 'application/x-ndjson' }, signal: gone.signal });
-    expect(answer.status).toBe(200);
+    const url = `http://127.0.0.1:${http.port}/v1/kv/b?values=true`;
+    const response = await fetch(url, { headers: { accept: 'application/x-ndjson' }, signal: gone.signal });
+    expect(response.status).toBe(200);
     gone.abort();
-    expect(await edge.stillServes()).toBe(true);
+    expect(await http.stillServes()).toBe(true);
   });
 });
 
@@ -114,13 +114,13 @@ test.each([
   ['r=0', 'r'],
   ['explain=true', 'explain'],
 ])('?%s is refused', async (query, field) => {
-  const answer = await edge.ask('GET', `/v1/kv/b?${query}`);
-  expect([answer.status, answer.json()]).toMatchObject([400, { code: 'bad-parameter', field }]);
+  const response = await http.ask('GET', `/v1/kv/b?${query}`);
+  expect([response.status, response.json()]).toMatchObject([400, { code: 'bad-parameter', field }]);
 });
 
 test('a listing in another form, with a body or of a bad bucket is refused', async () => {
   const ask = async (path: string, headers: readonly string[], body?: string) =>
-    (await edge.ask('GET', path, headers, body)).json();
+    (await http.ask('GET', path, headers, body)).json();
   expect(await ask('/v1/kv/b', ['Accept: text/html'])).toMatchObject({ code: 'not-acceptable', field: 'Accept' });
   expect(await ask('/v1/kv/b', [], 'x')).toMatchObject({ code: 'bad-body' });
   expect(await ask('/v1/kv/b', ['If-Match: "x"'])).toMatchObject({ code: 'not-supported', field: 'If-Match' });

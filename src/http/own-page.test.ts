@@ -4,30 +4,30 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readPageFiles } from './own-page.ts';
-import { startEdge, type TestEdge } from './test-edge.ts';
+import { startHttp, type TestServer } from './test-edge.ts';
 
 const HTML = ['Accept: text/html,application/xhtml+xml;q=0.9'];
 const folder = mkdtempSync(join(tmpdir(), 'quorate-page-'));
 const state = () => ({ isClosed: true, tokens: [] });
 
-let edge: TestEdge;
-let closed: TestEdge;
+let http: TestServer;
+let closed: TestServer;
 beforeAll(async () => {
   writeFileSync(join(folder, 'index.html'), '<title>the page</title>');
   writeFileSync(join(folder, 'page.js'), 'run()');
   writeFileSync(join(folder, 'secret.txt'), 'secret');
   const page = readPageFiles(pathToFileURL(`${folder}/`));
-  edge = await startEdge(undefined, {}, { page });
-  closed = await startEdge(undefined, {}, { page, access: { operatorTokens: [], state } });
+  http = await startHttp(undefined, {}, { page });
+  closed = await startHttp(undefined, {}, { page, access: { operatorTokens: [], state } });
 });
 afterAll(async () => {
-  await Promise.all([edge.server.close(), closed.server.close()]);
+  await Promise.all([http.server.close(), closed.server.close()]);
   rmSync(folder, { recursive: true });
 });
 
 describe('the own page of a node', () => {
   it('needs no token, though all data does', async () => {
-    for (const { ask } of [edge, closed]) {
+    for (const { ask } of [http, closed]) {
       expect(await ask('GET', '/ui/', HTML)).toMatchObject({ status: 200, text: '<title>the page</title>' });
       expect(await ask('GET', '/ui/page.js')).toMatchObject({ status: 200, text: 'run()' });
     }
@@ -48,40 +48,40 @@ describe('the own page of a node', () => {
   });
 
   it('is sent again only if it has changed', async () => {
-    const { headers } = await edge.ask('GET', '/ui/page.js');
-    const again = await edge.ask('GET', '/ui/page.js', [`If-None-Match: ${headers.etag}`]);
+    const { headers } = await http.ask('GET', '/ui/page.js');
+    const again = await http.ask('GET', '/ui/page.js', [`If-None-Match: ${headers.etag}`]);
     expect(again).toMatchObject({ status: 304, text: '' });
-    expect((await edge.ask('GET', '/ui/', [`If-None-Match: ${headers.etag}`])).status).toBe(200);
+    expect((await http.ask('GET', '/ui/', [`If-None-Match: ${headers.etag}`])).status).toBe(200);
   });
 
   it.each([
     ...['/ui/secret.txt', '/ui/../secret.txt', '/ui/%2e%2e/secret.txt', '/ui/..%2fsecret.txt', '/ui//page.js'],
     ...['/ui/./page.js', '/ui/page.js/', '/ui/page.css', '/ui/index.html', '/UI/', '/ui/__proto__'],
   ])('has no file at %s', async (path) => {
-    expect(await edge.ask('GET', path)).toMatchObject({
+    expect(await http.ask('GET', path)).toMatchObject({
       status: 404,
       headers: { 'content-type': expect.stringContaining('problem') },
     });
   });
 
   it('is linked from / for browsers, and other clients get what they always got', async () => {
-    expect(await edge.ask('GET', '/', HTML)).toMatchObject({
+    expect(await http.ask('GET', '/', HTML)).toMatchObject({
       status: 200,
       text: expect.stringContaining('<a href="ui/">'),
     });
     for (const headers of [[], ['Accept: */*'], ['Accept: application/json']])
-      expect((await edge.ask('GET', '/', headers)).json()).toMatchObject({ status: 404, code: 'not-found' });
-    expect((await edge.ask('POST', '/', HTML)).status).toBe(404);
+      expect((await http.ask('GET', '/', headers)).json()).toMatchObject({ status: 404, code: 'not-found' });
+    expect((await http.ask('POST', '/', HTML)).status).toBe(404);
   });
 
   it('is found without its last slash', async () => {
-    expect(await edge.ask('GET', '/ui')).toMatchObject({ status: 308, headers: { location: 'ui/' } });
+    expect(await http.ask('GET', '/ui')).toMatchObject({ status: 308, headers: { location: 'ui/' } });
   });
 });
 
 it('is missing where it was not built', async () => {
   expect(readPageFiles(pathToFileURL(`${folder}/nowhere/`)).size).toBe(0);
-  const { server, ask } = await startEdge();
+  const { server, ask } = await startHttp();
   expect((await ask('GET', '/ui/', HTML)).status).toBe(404);
   expect((await ask('GET', '/', HTML)).status).toBe(404);
   await server.close();

@@ -2,9 +2,9 @@
 
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
-import { type FlatHeaders, sendBytes, sendEmpty } from './answer.ts';
-import type { Exchange } from './exchange.ts';
 import { listsEtag } from './representations.ts';
+import type { RequestContext } from './request/request-context.ts';
+import { type FlatHeaders, sendBytes, sendEmpty } from './response/response.ts';
 
 const HTML = 'text/html; charset=utf-8';
 const TYPES = {
@@ -88,26 +88,26 @@ const HEADERS = [
 /** Like the other routes. Everyone who can reach the node may load the web UI. */
 interface PageRoute {
   readonly needs: 'nothing';
-  readonly serve: (exchange: Exchange) => Promise<void>;
+  readonly serve: (ctx: RequestContext) => Promise<void>;
 }
 
 /** The route to a file of the web UI, or, for browsers alone, to the link at `/`. Undefined for all other requests. */
-export function pageRoute(files: PageFiles, { method, path, headers }: Exchange): PageRoute | undefined {
+export function pageRoute(files: PageFiles, { method, path, headers }: RequestContext): PageRoute | undefined {
   if (files.size === 0 || (method !== 'GET' && method !== 'HEAD')) return undefined;
   if (`${path}/` === PAGE_PATH) return { needs: 'nothing', serve: redirect };
   const isWelcome = path === '/' && headers.accept?.includes('text/html') === true;
   const file = isWelcome ? WELCOME : files.get(path);
-  return file && { needs: 'nothing', serve: async (exchange) => send(exchange, file) };
+  return file && { needs: 'nothing', serve: async (ctx) => send(ctx, file) };
 }
 
-function send(exchange: Exchange, { contentType, bytes, etag }: PageFile): void {
+function send(ctx: RequestContext, { contentType, bytes, etag }: PageFile): void {
   const headers: FlatHeaders = [...HEADERS, 'ETag', etag];
-  const { ifNoneMatch } = exchange.headers;
-  if (ifNoneMatch !== undefined && listsEtag(ifNoneMatch, etag)) return sendEmpty(exchange, 304, headers);
-  sendBytes(exchange, 200, [...headers, 'Content-Type', contentType], bytes);
+  const { ifNoneMatch } = ctx.headers;
+  if (ifNoneMatch !== undefined && listsEtag(ifNoneMatch, etag)) return sendEmpty(ctx, 304, headers);
+  sendBytes(ctx, 200, [...headers, 'Content-Type', contentType], bytes);
 }
 
 /** The web UI finds its files, and `/v1`, by relative paths: so it also works behind a proxy that adds a prefix. */
-async function redirect(exchange: Exchange): Promise<void> {
-  sendBytes(exchange, 308, [...HEADERS, 'Location', 'ui/'], new Uint8Array());
+async function redirect(ctx: RequestContext): Promise<void> {
+  sendBytes(ctx, 308, [...HEADERS, 'Location', 'ui/'], new Uint8Array());
 }

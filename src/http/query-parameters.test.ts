@@ -2,19 +2,19 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parseDot } from '../core/causality/dot.ts';
 import { DELETE } from '../core/key-change.ts';
 import { readQuery } from './query-parameters.ts';
-import { startEdge, type TestEdge } from './test-edge.ts';
+import { startHttp, type TestServer } from './test-edge.ts';
 import { RecordingStore } from './test-stores.ts';
 
 const store = new RecordingStore();
-let edge: TestEdge;
+let http: TestServer;
 beforeAll(async () => {
-  edge = await startEdge(store, { requestTimeoutMs: 1234 });
+  http = await startHttp(store, { requestTimeoutMs: 1234 });
 });
-afterAll(() => edge.server.close());
+afterAll(() => http.server.close());
 
 async function asked(method: string, query: string): Promise<unknown> {
   store.forget();
-  await edge.ask(method, `/v1/kv/b/${method === 'POST' ? '' : 'k'}${query}`.replace('b/?', 'b?'), [], bodyOf(method));
+  await http.ask(method, `/v1/kv/b/${method === 'POST' ? '' : 'k'}${query}`.replace('b/?', 'b?'), [], bodyOf(method));
   return store.asked;
 }
 
@@ -27,7 +27,7 @@ describe('parameters', () => {
       ['', 1734],
       ['?timeout=10ms', 10],
     ] as const) {
-      await edge.ask('PUT', `/v1/kv/b/k${query}`, [], value);
+      await http.ask('PUT', `/v1/kv/b/k${query}`, [], value);
       expect(store.asked?.timeoutMs).toBe(timeoutMs);
     }
   });
@@ -133,9 +133,9 @@ const BAD: readonly (readonly [method: string, query: string, field: string])[] 
 
 describe('a bad parameter', () => {
   test.each(BAD)('%s %s is refused, naming it', async (method, query, field) => {
-    const answer = await edge.ask(method, `/v1/kv/b/k${query}`, [], bodyOf(method));
-    expect(answer.status).toBe(400);
-    if (method !== 'HEAD') expect(answer.json()).toMatchObject({ code: 'bad-parameter', field });
+    const response = await http.ask(method, `/v1/kv/b/k${query}`, [], bodyOf(method));
+    expect(response.status).toBe(400);
+    if (method !== 'HEAD') expect(response.json()).toMatchObject({ code: 'bad-parameter', field });
   });
 });
 

@@ -1,13 +1,13 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { startEdge, type TestEdge } from './test-edge.ts';
+import { startHttp, type TestServer } from './test-edge.ts';
 
-let edge: TestEdge;
+let http: TestServer;
 beforeAll(async () => {
-  edge = await startEdge();
+  http = await startHttp();
 });
-afterAll(() => edge.server.close());
+afterAll(() => http.server.close());
 
-const ask = async (query: string) => (await edge.ask('GET', `/v1/cluster/quorums${query}`)).json();
+const ask = async (query: string) => (await http.ask('GET', `/v1/cluster/quorums${query}`)).json();
 
 it.each([
   ['', {}],

@@ -5,10 +5,10 @@ import { actorOf } from '../core/causality/dot.ts';
 import { logIndex, memberNumber } from '../core/ids.ts';
 import { ERROR_CODES, StoreError } from '../errors.ts';
 import { ManualClock } from '../system/manual-clock.ts';
-import { PROBLEMS, problemText } from './answer.ts';
 import { serverKey } from './kv-routes.ts';
 import { creationTag, etagOf, isoDate, preferredType, siblingsJson, siblingsMultipart } from './representations.ts';
 import { decodeKey, kvAddress, kvPath } from './request-target.ts';
+import { PROBLEMS, problemText } from './response/response.ts';
 
 function sibling(counter: number, value: string | Uint8Array): SiblingView {
   const dot = { actor: actorOf(memberNumber(1), logIndex(1)), counter };

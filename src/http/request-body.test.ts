@@ -5,12 +5,12 @@ import type { WriteRequest, WriteResult } from '../coordinator/api.ts';
 import { parseJson } from './request-body.ts';
 import {
   connectTo,
-  parseAnswers,
-  readAnswers,
+  parseResponses,
+  readResponses,
   readUntil,
   requestBytes,
-  startEdge,
-  type TestEdge,
+  startHttp,
+  type TestServer,
 } from './test-edge.ts';
 
 class CountingStore extends MemoryStore {
@@ -23,12 +23,12 @@ class CountingStore extends MemoryStore {
 }
 
 const store = new CountingStore();
-let edge: TestEdge;
+let http: TestServer;
 beforeAll(async () => {
-  edge = await startEdge(store, { valueBytes: 1000, bodyBytes: 5000, progressMs: 100 });
+  http = await startHttp(store, { valueBytes: 1000, bodyBytes: 5000, progressMs: 100 });
   await store.putBucket('small', { valueBytes: 10 });
 });
-afterAll(() => edge.server.close());
+afterAll(() => http.server.close());
 
 const put = (headers: readonly string[], rest = ''): string =>
   `${requestBytes('PUT', '/v1/kv/b/k', headers).toString('latin1')}${rest}`;
@@ -36,29 +36,29 @@ const put = (headers: readonly string[], rest = ''): string =>
 /** The only problem in the response to these bytes. Nothing is written, and the node continues to serve. */
 async function problemOf(bytes: string | Buffer): Promise<unknown> {
   const before = store.writes;
-  const answers = (await edge.raw(bytes)).map((answer) => ({
-    connection: answer.headers.connection,
-    ...problem(answer),
+  const responses = (await http.raw(bytes)).map((response) => ({
+    connection: response.headers.connection,
+    ...problem(response),
   }));
-  expect(answers).toHaveLength(1);
+  expect(responses).toHaveLength(1);
   expect(store.writes).toBe(before);
-  expect(await edge.stillServes()).toBe(true);
-  return answers[0];
+  expect(await http.stillServes()).toBe(true);
+  return responses[0];
 }
 
-const problem = (answer: { json(): unknown }): object => answer.json() as object;
+const problem = (response: { json(): unknown }): object => response.json() as object;
 
 describe('a value over the limit', () => {
   test('is 413, and the connection ends', async () => {
-    expect((await edge.ask('PUT', '/v1/kv/b/k', [], 'x'.repeat(1000))).status).toBe(204);
+    expect((await http.ask('PUT', '/v1/kv/b/k', [], 'x'.repeat(1000))).status).toBe(204);
     const request = requestBytes('PUT', '/v1/kv/b/k', ['Connection: keep-alive'], 'x'.repeat(1001));
     expect(await problemOf(request)).toMatchObject({ status: 413, code: 'value-too-large', connection: 'close' });
   });
 
   test('is measured by the bucket when that allows less', async () => {
-    expect((await edge.ask('PUT', '/v1/kv/small/k', [], 'x'.repeat(10))).status).toBe(204);
-    expect((await edge.ask('PUT', '/v1/kv/small/k', [], 'x'.repeat(11))).status).toBe(413);
-    expect((await edge.ask('POST', '/v1/kv/small', [], 'x'.repeat(11))).status).toBe(413);
+    expect((await http.ask('PUT', '/v1/kv/small/k', [], 'x'.repeat(10))).status).toBe(204);
+    expect((await http.ask('PUT', '/v1/kv/small/k', [], 'x'.repeat(11))).status).toBe(413);
+    expect((await http.ask('POST', '/v1/kv/small', [], 'x'.repeat(11))).status).toBe(413);
   });
 
   test('is refused before 100 Continue', async () => {
@@ -80,12 +80,12 @@ describe('a value over the limit', () => {
 
 describe('100 Continue', () => {
   test('invites the body when it will be taken', async () => {
-    const socket = connectTo(edge.port);
+    const socket = connectTo(http.port);
     const continued = readUntil(socket, (text) => text.endsWith('\r\n\r\n'));
     socket.write(put(['Expect: 100-continue', 'Content-Length: 4']));
     expect(await continued).toBe('HTTP/1.1 100 Continue\r\n\r\n');
-    expect((await readAnswers(socket, 'body')).map(({ status }) => status)).toEqual([204]);
-    expect((await edge.ask('GET', '/v1/kv/b/k')).text).toBe('body');
+    expect((await readResponses(socket, 'body')).map(({ status }) => status)).toEqual([204]);
+    expect((await http.ask('GET', '/v1/kv/b/k')).text).toBe('body');
   });
 
   test('is not sent when the request is refused for another reason', async () => {
@@ -97,8 +97,8 @@ describe('100 Continue', () => {
 describe('a body in chunks', () => {
   test('is put together', async () => {
     const chunked = put(['Transfer-Encoding: chunked'], '3\r\nabc\r\n2;ext=1\r\nde\r\n0\r\nTrailer: x\r\n\r\n');
-    expect((await edge.raw(chunked)).map(({ status }) => status)).toEqual([204]);
-    expect((await edge.ask('GET', '/v1/kv/b/k')).text).toBe('abcde');
+    expect((await http.raw(chunked)).map(({ status }) => status)).toEqual([204]);
+    expect((await http.ask('GET', '/v1/kv/b/k')).text).toBe('abcde');
   });
 
   test('that is not valid HTTP is a problem, and nothing is written', async () => {
@@ -107,40 +107,40 @@ describe('a body in chunks', () => {
   });
 
   test('arriving byte by byte is the same', async () => {
-    const socket = connectTo(edge.port);
-    const answers = readAnswers(socket, '');
+    const socket = connectTo(http.port);
+    const responses = readResponses(socket, '');
     for (const byte of put(['Content-Length: 6'], 'slowly')) {
       await new Promise<void>((resolve) => socket.write(byte, () => resolve()));
     }
-    expect((await answers).map(({ status }) => status)).toEqual([204]);
-    expect((await edge.ask('GET', '/v1/kv/b/k')).text).toBe('slowly');
+    expect((await responses).map(({ status }) => status)).toEqual([204]);
+    expect((await http.ask('GET', '/v1/kv/b/k')).text).toBe('slowly');
   });
 });
 
 describe('half a body', () => {
   test('writes nothing when the client goes away', async () => {
     const before = store.writes;
-    const socket = connectTo(edge.port);
+    const socket = connectTo(http.port);
     await new Promise<void>((resolve) => socket.write(put(['Content-Length: 10'], 'half'), () => resolve()));
     await new Promise<void>((resolve) => socket.once('close', resolve).destroy());
-    expect(await edge.stillServes()).toBe(true);
+    expect(await http.stillServes()).toBe(true);
     expect(store.writes).toBe(before);
   });
 
   test('writes nothing when the client ends its side, and says so', async () => {
     const before = store.writes;
-    const socket = connectTo(edge.port);
-    const answers = readAnswers(socket, put(['Content-Length: 10'], 'half'));
+    const socket = connectTo(http.port);
+    const responses = readResponses(socket, put(['Content-Length: 10'], 'half'));
     socket.end();
-    expect((await answers).map((answer) => [answer.status, problem(answer)])).toMatchObject([
+    expect((await responses).map((response) => [response.status, problem(response)])).toMatchObject([
       [400, { code: 'bad-body' }],
     ]);
     expect(store.writes).toBe(before);
   });
 
   test('writes nothing when the rest does not come in time, and says so', async () => {
-    const answer = await problemOf(put(['Content-Length: 10', 'Connection: keep-alive'], 'half'));
-    expect(answer).toMatchObject({ status: 408, code: 'request-timeout', connection: 'close' });
+    const response = await problemOf(put(['Content-Length: 10', 'Connection: keep-alive'], 'half'));
+    expect(response).toMatchObject({ status: 408, code: 'request-timeout', connection: 'close' });
   });
 });
 
@@ -149,27 +149,27 @@ test('half a head is answered when the rest does not come in time', async () => 
 });
 
 test('bodies over what the node holds at once are 429, and taken again afterwards', async () => {
-  const sockets = Array.from({ length: 5 }, () => connectTo(edge.port));
+  const sockets = Array.from({ length: 5 }, () => connectTo(http.port));
   const held = sockets.map((socket) => {
     const invited = readUntil(socket, (text) => text.includes('100 Continue'));
     socket.write(put(['Expect: 100-continue', 'Content-Length: 1000']));
     return invited;
   });
   await Promise.all(held);
-  const refused = await edge.ask('PUT', '/v1/kv/b/k', [], 'x');
+  const refused = await http.ask('PUT', '/v1/kv/b/k', [], 'x');
   expect([refused.status, refused.headers['retry-after'], problem(refused)]).toMatchObject([
     429,
     '1',
     { code: 'overloaded' },
   ]);
-  const answers = await Promise.all(sockets.map((socket) => readAnswers(socket, 'x'.repeat(1000))));
-  expect(answers.flat().map(({ status }) => status)).toEqual([204, 204, 204, 204, 204]);
-  expect((await edge.ask('PUT', '/v1/kv/b/k', [], 'x')).status).toBe(204);
-  expect((await edge.ask('GET', '/metrics')).text).toContain('quorate_http_body_bytes 0');
+  const responses = await Promise.all(sockets.map((socket) => readResponses(socket, 'x'.repeat(1000))));
+  expect(responses.flat().map(({ status }) => status)).toEqual([204, 204, 204, 204, 204]);
+  expect((await http.ask('PUT', '/v1/kv/b/k', [], 'x')).status).toBe(204);
+  expect((await http.ask('GET', '/metrics')).text).toContain('quorate_http_body_bytes 0');
 });
 
 test('answers are parsed to the byte', () => {
-  expect(() => parseAnswers(Buffer.from('HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhalf'))).toThrow('half a body');
+  expect(() => parseResponses(Buffer.from('HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhalf'))).toThrow('half a body');
 });
 
 test('a document may have as many values as are allowed, however they are written, and not one more', () => {

@@ -2,9 +2,9 @@ import { isUtf8 } from 'node:buffer';
 import { z } from 'zod';
 import { StoreError } from '../errors.ts';
 import type { BodyBudget } from '../serving/load-limits.ts';
-import type { Edge } from './edge.ts';
-import type { Exchange } from './exchange.ts';
+import type { HttpContext } from './http-context.ts';
 import { JSON_BYTES_MAX } from './http-limits.ts';
+import type { RequestContext } from './request/request-context.ts';
 
 /** The client disconnected before its request was complete: nobody is left to respond to. */
 export class ClientGone extends Error {
@@ -20,29 +20,29 @@ const EMPTY = Buffer.alloc(0);
  * Errors: `value-too-large`, `overloaded`, `bad-body` (invalid HTTP), `request-timeout`, {@link ClientGone}; `unauthorized` and `forbidden`, if the
  * sender has lost its right since the request began.
  */
-export function collectBody(edge: Edge, exchange: Exchange, bytesMax: number): Promise<Buffer> {
-  const { budget } = edge;
-  const { contentLength, transferEncoding } = exchange.headers;
+export function collectBody(http: HttpContext, ctx: RequestContext, bytesMax: number): Promise<Buffer> {
+  const { budget } = http;
+  const { contentLength, transferEncoding } = ctx.headers;
   const declared = transferEncoding === undefined ? Number(contentLength ?? 0) : undefined;
   if (declared !== undefined && declared > bytesMax) throw tooLarge(bytesMax);
-  if (declared !== undefined) budget.take(exchange, declared);
-  if (exchange.awaitsContinue) exchange.outgoing.writeContinue();
+  if (declared !== undefined) budget.take(ctx, declared);
+  if (ctx.awaitsContinue) ctx.outgoing.writeContinue();
   if (declared === 0) return Promise.resolve(EMPTY);
-  const parts = new BodyParts(exchange, declared, bytesMax, budget);
-  return new Promise((resolve, reject) => receive(edge, exchange, parts, resolve, reject));
+  const parts = new BodyParts(ctx, declared, bytesMax, budget);
+  return new Promise((resolve, reject) => receive(http, ctx, parts, resolve, reject));
 }
 
 function receive(
-  edge: Edge,
-  exchange: Exchange,
+  http: HttpContext,
+  ctx: RequestContext,
   parts: BodyParts,
   resolve: (body: Buffer) => void,
   reject: (error: unknown) => void,
 ): void {
-  const { incoming } = exchange;
+  const { incoming } = ctx;
   const wasComplete = incoming.complete;
   const fail = (error: unknown): void => {
-    exchange.failBody = undefined;
+    ctx.failBody = undefined;
     incoming.off('data', take);
     reject(error);
   };
@@ -55,15 +55,15 @@ function receive(
   };
   // `close` follows every `end` too: creating an error for each of those took 9 % of the time of a PUT.
   const gone = (): void => {
-    if (exchange.failBody !== undefined) fail(new ClientGone());
+    if (ctx.failBody !== undefined) fail(new ClientGone());
   };
-  exchange.failBody = fail;
+  ctx.failBody = fail;
   incoming.on('data', take);
   incoming.on('end', () => {
-    exchange.failBody = undefined;
+    ctx.failBody = undefined;
     // A body that was complete before was sent earlier.
-    if (!wasComplete) exchange.arrived();
-    const refusal = edge.guard?.refusal(exchange);
+    if (!wasComplete) ctx.noteArrival();
+    const refusal = http.guard?.refusal(ctx);
     if (refusal === undefined) resolve(parts.whole());
     else reject(refusal);
   });
@@ -81,7 +81,7 @@ class BodyParts {
   private target: Buffer | undefined;
 
   constructor(
-    private readonly exchange: Exchange,
+    private readonly ctx: RequestContext,
     private readonly declared: number | undefined,
     private readonly bytesMax: number,
     private readonly budget: BodyBudget,
@@ -90,7 +90,7 @@ class BodyParts {
   add(chunk: Buffer): void {
     if (this.declared === undefined) {
       if (this.length + chunk.length > this.bytesMax) throw tooLarge(this.bytesMax);
-      this.budget.take(this.exchange, chunk.length);
+      this.budget.take(this.ctx, chunk.length);
       this.chunks.push(chunk);
     } else if (chunk.length === this.declared) {
       this.target = chunk;
@@ -116,19 +116,19 @@ function tooLarge(bytesMax: number): StoreError {
  * Errors: `unsupported-media-type`, `unsupported-encoding`, `value-too-large`, `bad-body` naming the field's path.
  */
 export async function readJson<T>(
-  edge: Edge,
-  exchange: Exchange,
+  http: HttpContext,
+  ctx: RequestContext,
   schema: z.ZodType<T>,
   bytesMax = JSON_BYTES_MAX,
 ): Promise<T> {
-  const { contentType = '', contentEncoding } = exchange.headers;
+  const { contentType = '', contentEncoding } = ctx.headers;
   if (!/^application\/json\s*(?:;|$)/i.test(contentType)) {
     throw new StoreError('unsupported-media-type', 'the body must be application/json', { field: 'Content-Type' });
   }
   if (contentEncoding !== undefined) {
     throw new StoreError('unsupported-encoding', 'encoded bodies are not supported', { field: 'Content-Encoding' });
   }
-  const result = schema.safeParse(parseJson(await collectBody(edge, exchange, bytesMax)));
+  const result = schema.safeParse(parseJson(await collectBody(http, ctx, bytesMax)));
   if (result.success) return result.data;
   const [issue] = result.error.issues;
   const path =

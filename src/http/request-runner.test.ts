@@ -4,12 +4,12 @@ import type { GetRequest, GetResult } from '../coordinator/api.ts';
 import { ManualClock } from '../system/manual-clock.ts';
 import { fateOf } from './request-runner.ts';
 import { createHttpServer, type HttpServer } from './server.ts';
-import { connectTo, edgeOptions, readAnswers, requestBytes, startEdge, type TestEdge } from './test-edge.ts';
+import { connectTo, httpOptions, readResponses, requestBytes, startHttp, type TestServer } from './test-edge.ts';
 import { WaitingStore } from './test-stores.ts';
 
-const edges: TestEdge[] = [];
+const edges: TestServer[] = [];
 afterEach(async () => {
-  await Promise.all(edges.splice(0).map((edge) => edge.server.close()));
+  await Promise.all(edges.splice(0).map((http) => http.server.close()));
 });
 
 class SlowStore extends MemoryStore {
@@ -32,12 +32,12 @@ test('an answer tells what became of the request', () => {
 describe('requests that are refused at once', () => {
   test('however many of them wait behind one that is being served, do not end the process', async () => {
     const store = new SlowStore();
-    const edge = await startEdge(store);
-    edges.push(edge);
+    const http = await startHttp(store);
+    edges.push(http);
     // So short that thousands of them are parsed before reading stops.
     const refused = Buffer.from('GET /v1/kv/ HTTP/1.1\r\n\r\n');
-    const socket = connectTo(edge.port);
-    const answers = readAnswers(
+    const socket = connectTo(http.port);
+    const responses = readResponses(
       socket,
       Buffer.concat([
         requestBytes('GET', '/v1/kv/b/k', ['Connection: keep-alive']),
@@ -46,12 +46,12 @@ describe('requests that are refused at once', () => {
       ]),
     );
     // Waits until the requests have arrived.
-    for (let i = 0; i < 20; i++) await edge.stillServes();
+    for (let i = 0; i < 20; i++) await http.stillServes();
     store.letGo();
-    const statuses = (await answers).map(({ status }) => status);
+    const statuses = (await responses).map(({ status }) => status);
     expect(statuses.filter((status) => status === 400)).toHaveLength(3000);
     expect([statuses[0], statuses.at(-1)]).toEqual([404, 200]);
-    expect(edge.errors).toEqual([]);
+    expect(http.errors).toEqual([]);
   });
 });
 
@@ -63,17 +63,17 @@ describe('requests that wait for their turn', () => {
 
   /** A server whose clock does not advance, so that no further request may begin before one has ended. */
   async function startFull(store: WaitingStore): Promise<number> {
-    server = createHttpServer({ ...edgeOptions(store), clock: new ManualClock() });
+    server = createHttpServer({ ...httpOptions(store), clock: new ManualClock() });
     const { port } = await server.listen('127.0.0.1', 0);
     const come = store.reads(READS);
-    for (let i = 0; i < READS; i++) void readAnswers(connectTo(port), requestBytes('GET', `/v1/kv/b/${i}`));
+    for (let i = 0; i < READS; i++) void readResponses(connectTo(port), requestBytes('GET', `/v1/kv/b/${i}`));
     await come;
     return port;
   }
 
   async function metricsOf(port: number): Promise<string> {
-    const [answer] = await readAnswers(connectTo(port), requestBytes('GET', '/metrics'));
-    return answer?.text ?? '';
+    const [respondWithError] = await readResponses(connectTo(port), requestBytes('GET', '/metrics'));
+    return respondWithError?.text ?? '';
   }
 
   async function inFlight(port: number, count: number): Promise<void> {
@@ -84,19 +84,19 @@ describe('requests that wait for their turn', () => {
     const store = new WaitingStore();
     const port = await startFull(store);
     const body = 'x'.repeat(100_000);
-    const answers = readAnswers(connectTo(port), requestBytes('PUT', '/v1/kv/b/late', [], body));
+    const responses = readResponses(connectTo(port), requestBytes('PUT', '/v1/kv/b/late', [], body));
     await inFlight(port, READS + 2);
     expect(store.order).not.toContain('put late');
     store.letGo();
-    expect((await answers).map(({ status }) => status)).toEqual([204]);
+    expect((await responses).map(({ status }) => status)).toEqual([204]);
   });
 
   test('are answered at once if their body is not valid HTTP, and forgotten if their client goes', async () => {
     const store = new WaitingStore();
     const port = await startFull(store);
     const chunked = 'PUT /v1/kv/b/k HTTP/1.1\r\nHost: node\r\nTransfer-Encoding: chunked\r\n\r\n';
-    const [answer] = await readAnswers(connectTo(port), `${chunked}no length\r\n`);
-    expect(answer?.json()).toMatchObject({ code: 'bad-body' });
+    const [respondWithError] = await readResponses(connectTo(port), `${chunked}no length\r\n`);
+    expect(respondWithError?.json()).toMatchObject({ code: 'bad-body' });
     const gone = connectTo(port);
     gone.write(requestBytes('PUT', '/v1/kv/b/gone', [], 'value'));
     await inFlight(port, READS + 2);

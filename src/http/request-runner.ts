@@ -4,106 +4,104 @@ import { PreconditionFailed } from '../coordinator/linearizable/requests.ts';
 import type { Need } from '../core/access/access-rules.ts';
 import { InvariantViolation } from '../core/invariant.ts';
 import { StoreError } from '../errors.ts';
-import { type FlatHeaders, sendEmpty, sendErrorEvent, sendProblem } from './answer.ts';
-import type { Edge } from './edge.ts';
-import type { Exchange } from './exchange.ts';
-import { fencingHeaders } from './kv-answer.ts';
+import { fencingHeaders } from './data/kv-response.ts';
+import type { HttpContext } from './http-context.ts';
 import { versionFields } from './representations.ts';
+import type { RequestContext } from './request/request-context.ts';
 import { ClientGone } from './request-body.ts';
 import { isKnownHeader, readHeaders, traceparentOf } from './request-headers.ts';
 import { BATCH_PREFIX, isForData, KV_PREFIX, namesKey, TYPES_PREFIX } from './request-target.ts';
+import { type FlatHeaders, sendEmpty, sendErrorEvent, sendProblem } from './response/response.ts';
 
 /** Serves one request: sends its response, or rejects. */
-export type Handler = (exchange: Exchange) => Promise<void>;
+export type Handler = (ctx: RequestContext) => Promise<void>;
 
 /** A method of a path, with the right that it needs. */
 export interface Route {
   /** The right that the request needs. `token`: any valid token. `nothing`: no token. Errors: those of an invalid path or query. */
-  readonly needs: ((exchange: Exchange) => Need) | 'token' | 'nothing';
+  readonly needs: ((ctx: RequestContext) => Need) | 'token' | 'nothing';
   readonly serve: Handler;
 }
 
 /** Finds the route of a request. Errors: `not-found`, `method-not-allowed`. */
-export type Router = (exchange: Exchange) => Route;
+export type Router = (ctx: RequestContext) => Route;
 
 /** The length of a request line beside its method and target: two spaces, the version and the line break. */
 const LINE_EXTRA_BYTES = '  HTTP/1.1\r\n'.length;
 
 /** Runs the request's handler, and turns everything that it throws into a response. Every request ends in {@link finish}, once. */
-export function run(edge: Edge, exchange: Exchange, routeOf: Router): void {
-  edge.inFlight++;
+export function run(http: HttpContext, ctx: RequestContext, routeOf: Router): void {
+  http.inFlight++;
   try {
-    checkHead(edge, exchange);
+    checkHead(http, ctx);
     // Browsers send no token with a CORS preflight. If one is refused, no page learns the reason.
-    const served = isPreflight(exchange)
-      ? answerPreflight(edge, exchange)
-      : admitAndServe(edge, exchange, routeOf(exchange));
+    const served = isPreflight(ctx) ? servePreflight(http, ctx) : admitAndServe(http, ctx, routeOf(ctx));
     served.then(
-      () => finish(edge, exchange, exchange.outgoing.statusCode),
-      (error: unknown) => fail(edge, exchange, error),
+      () => finish(http, ctx, ctx.outgoing.statusCode),
+      (error: unknown) => fail(http, ctx, error),
     );
   } catch (error) {
     // The error may be in the head, but an allowed web page must still be able to read the response.
-    exchange.allowedOrigin ??= allowedOriginOf(edge, exchange);
+    ctx.allowedOrigin ??= allowedOriginOf(http, ctx);
     // Asynchronously: the end of one request begins the next on its connection, and many may be refused in a row.
-    queueMicrotask(() => fail(edge, exchange, error));
+    queueMicrotask(() => fail(http, ctx, error));
   }
 }
 
 /** Authenticates and authorizes the request before anything else is done for the client. Errors: `unauthorized`, `forbidden`, `overloaded`. */
-function admitAndServe(edge: Edge, exchange: Exchange, { needs, serve }: Route): Promise<void> {
-  if (needs !== 'nothing' && edge.guard !== undefined) {
-    exchange.needOf = needs === 'token' ? undefined : () => needs(exchange);
-    edge.guard.check(exchange, exchange.needOf);
+function admitAndServe(http: HttpContext, ctx: RequestContext, { needs, serve }: Route): Promise<void> {
+  if (needs !== 'nothing' && http.guard !== undefined) {
+    ctx.needOf = needs === 'token' ? undefined : () => needs(ctx);
+    http.guard.check(ctx, ctx.needOf);
   }
   // Health checks and metrics are served even during an overload.
-  const admission = exchange.path.startsWith('/v1') ? edge.admit(isForData(exchange.path)) : undefined;
-  return admission === undefined ? serve(exchange) : serveWhenAdmitted(edge, admission, exchange, serve);
+  const admission = ctx.path.startsWith('/v1') ? http.admit(isForData(ctx.path)) : undefined;
+  return admission === undefined ? serve(ctx) : serveWhenAdmitted(http, admission, ctx, serve);
 }
 
 /** Serves a request that has to wait. Its body is not read before that. */
 async function serveWhenAdmitted(
-  edge: Edge,
+  http: HttpContext,
   admission: Promise<void>,
-  exchange: Exchange,
+  ctx: RequestContext,
   handler: Handler,
 ): Promise<void> {
   const failed = new Promise<never>((_, reject) => {
-    exchange.failBody = reject;
+    ctx.failBody = reject;
   });
   await Promise.race([admission, failed]);
-  exchange.failBody = undefined;
-  if (exchange.incoming.socket.destroyed) throw new ClientGone();
-  edge.requireRight(exchange);
-  return handler(exchange);
+  ctx.failBody = undefined;
+  if (ctx.incoming.socket.destroyed) throw new ClientGone();
+  http.requireRight(ctx);
+  return handler(ctx);
 }
 
 /** Validates the head. Errors: those of an invalid head. */
-function checkHead(edge: Edge, exchange: Exchange): void {
-  const { incoming, method } = exchange;
-  exchange.headers = readHeaders(incoming.rawHeaders, method.length + exchange.targetBytes + LINE_EXTRA_BYTES);
-  const { host, contentRange, transferEncoding } = exchange.headers;
+function checkHead(http: HttpContext, ctx: RequestContext): void {
+  const { incoming, method } = ctx;
+  ctx.headers = readHeaders(incoming.rawHeaders, method.length + ctx.targetBytes + LINE_EXTRA_BYTES);
+  const { host, contentRange, transferEncoding } = ctx.headers;
   if (host === undefined && incoming.httpVersion === '1.1') {
     throw new StoreError('bad-header', 'Host is missing', { field: 'Host' });
   }
-  exchange.allowedOrigin = edge.pages.check(exchange, edge.isSecured);
+  ctx.allowedOrigin = http.pages.check(ctx, http.isSecured);
   if (contentRange !== undefined) {
     throw new StoreError('bad-header', 'partial bodies are not supported', { field: 'Content-Range' });
   }
   if (transferEncoding !== undefined && transferEncoding !== 'chunked') refuseCodings(transferEncoding);
 }
 
-function fail(edge: Edge, exchange: Exchange, error: unknown): void {
-  if (error instanceof ClientGone) return finish(edge, exchange, 0);
-  const { method } = exchange;
-  answer(edge, exchange, asStoreError(edge, exchange, error, method === 'GET' || method === 'HEAD'));
-  finish(edge, exchange, exchange.outgoing.statusCode);
+function fail(http: HttpContext, ctx: RequestContext, error: unknown): void {
+  if (error instanceof ClientGone) return finish(http, ctx, 0);
+  const { method } = ctx;
+  respondWithError(http, ctx, asStoreError(http, ctx, error, method === 'GET' || method === 'HEAD'));
+  finish(http, ctx, ctx.outgoing.statusCode);
 }
 
 /** Converts anything that was thrown while a request, or an item of it, was served into the client's error. */
-export function asStoreError(edge: Edge, exchange: Exchange, error: unknown, isRead: boolean): StoreError {
-  const known = error instanceof StoreError ? asNotReady(edge, error, isRead) : unexpected(edge, exchange, error);
-  return isRead || !isForData(exchange.path) ? known : withOutcome(known);
+export function asStoreError(http: HttpContext, ctx: RequestContext, error: unknown, isRead: boolean): StoreError {
+  const known = error instanceof StoreError ? asNotReady(http, error, isRead) : unexpected(http, ctx, error);
+  return isRead || !isForData(ctx.path) ? known : withOutcome(known);
 }
 
 /**
@@ -118,21 +116,21 @@ function withOutcome(error: StoreError): StoreError {
 }
 
 /** Shortly after its start a node has not connected to the others yet. Errors that follow from that become `not-ready`, so that clients retry. */
-function asNotReady(edge: Edge, error: StoreError, isRead: boolean): StoreError {
+function asNotReady(http: HttpContext, error: StoreError, isRead: boolean): StoreError {
   const isLateRead = error.code === 'deadline-exceeded' && isRead;
-  const missing = isLateRead || error.code === 'quorum-impossible' ? edge.notReady() : undefined;
+  const missing = isLateRead || error.code === 'quorum-impossible' ? http.notReady() : undefined;
   return missing === undefined ? error : new StoreError('not-ready', `${missing}: ${error.message}`, error.details);
 }
 
 /** Reports a broken invariant to the client, and then ends the process: continuing could make it worse. */
-function unexpected(edge: Edge, { method, path, headers }: Exchange, error: unknown): StoreError {
+function unexpected(http: HttpContext, { method, path, headers }: RequestContext, error: unknown): StoreError {
   if (error instanceof InvariantViolation) {
     queueMicrotask(() => {
       throw error;
     });
   }
   const traceparent = traceparentOf(headers);
-  edge.options.logger.error({ err: error, method, path, traceparent }, 'a request failed unexpectedly');
+  http.options.logger.error({ err: error, method, path, traceparent }, 'a request failed unexpectedly');
   return new StoreError('internal', 'the node could not serve this request; its log says why');
 }
 
@@ -144,48 +142,48 @@ const CHALLENGES = [
   'Basic realm="quorate: any user, and a token as password"',
 ];
 
-function answer(edge: Edge, exchange: Exchange, error: StoreError): void {
-  edge.metrics.refused(error.code);
-  const headers = edge.newHeaders();
-  if (sendErrorEvent(exchange, error, headers)) return;
+function respondWithError(http: HttpContext, ctx: RequestContext, error: StoreError): void {
+  http.metrics.refused(error.code);
+  const headers = http.newHeaders();
+  if (sendErrorEvent(ctx, error, headers)) return;
   if (error.details.epoch !== undefined) headers.push('Quorate-Epoch', String(error.details.epoch));
-  if (exchange.allow !== undefined) headers.push('Allow', exchange.allow);
+  if (ctx.allow !== undefined) headers.push('Allow', ctx.allow);
   if (error.code === 'unauthorized') headers.push(...CHALLENGES);
   if (error instanceof PreconditionFailed && error.present !== undefined)
-    headers.push(...fencingHeaders(edge, error.present));
+    headers.push(...fencingHeaders(http, error.present));
   try {
-    sendProblem(exchange, withPresent(edge, exchange, error), headers);
+    sendProblem(ctx, withPresent(http, ctx, error), headers);
   } catch (cause) {
-    const traceparent = traceparentOf(exchange.headers);
-    edge.options.logger.error({ err: cause, code: error.code, traceparent }, 'an error could not be answered');
-    exchange.incoming.socket.destroy();
+    const traceparent = traceparentOf(ctx.headers);
+    http.options.logger.error({ err: cause, code: error.code, traceparent }, 'an error could not be answered');
+    ctx.incoming.socket.destroy();
   }
 }
 
 /** Adds the present value for a client that has asked for it, and may still see it. */
-function withPresent(edge: Edge, exchange: Exchange, error: StoreError): StoreError {
+function withPresent(http: HttpContext, ctx: RequestContext, error: StoreError): StoreError {
   if (!(error instanceof PreconditionFailed) || error.present === undefined || !error.returnsValue) return error;
-  if (edge.guard?.refusal(exchange) !== undefined) return error;
+  if (http.guard?.refusal(ctx) !== undefined) return error;
   const { code, message, details, present } = error;
   return new StoreError(code, message, { ...details, present: versionFields(present, jsonValue) });
 }
 
-function finish(edge: Edge, exchange: Exchange, status: number): void {
-  const nowMs = edge.options.clock.monotonicMs();
-  const tookMs = nowMs - exchange.startedMs;
-  edge.metrics.count(exchange.method, status, tookMs);
-  const kind = kindOf(exchange, status);
-  if (kind !== undefined) edge.api.requests.count(kind, fateOf(status), tookMs, nowMs);
-  edge.inFlight--;
-  edge.concurrency.admitWaiting();
-  exchange.connection.next();
+function finish(http: HttpContext, ctx: RequestContext, status: number): void {
+  const nowMs = http.options.clock.monotonicMs();
+  const tookMs = nowMs - ctx.startedMs;
+  http.metrics.count(ctx.method, status, tookMs);
+  const kind = kindOf(ctx, status);
+  if (kind !== undefined) http.api.requests.count(kind, fateOf(status), tookMs, nowMs);
+  http.inFlight--;
+  http.concurrency.admitWaiting();
+  ctx.connection.next();
 }
 
 /**
  * The kind of request for the statistics. Listings take as long as they are, and the items of a batch are counted individually. A batch that was
  * refused as a whole has none.
  */
-function kindOf({ method, path }: Exchange, status: number): RequestKind | undefined {
+function kindOf({ method, path }: RequestContext, status: number): RequestKind | undefined {
   if (path.startsWith(KV_PREFIX) || path.startsWith(TYPES_PREFIX)) {
     if (method === 'PUT' || method === 'DELETE' || method === 'POST') return 'writes';
     return (method === 'GET' || method === 'HEAD') && namesKey(path) ? 'reads' : undefined;
@@ -212,14 +210,14 @@ function refuseCodings(transferEncoding: string): void {
   if (codings.length > 1) throw new StoreError('unsupported-transfer-coding', 'only chunked is supported', { field });
 }
 
-export function methodNotAllowed(exchange: Exchange, allow: string): StoreError {
-  exchange.allow = allow;
-  return new StoreError('method-not-allowed', `expected ${allow}, not ${exchange.method}`);
+export function methodNotAllowed(ctx: RequestContext, allow: string): StoreError {
+  ctx.allow = allow;
+  return new StoreError('method-not-allowed', `expected ${allow}, not ${ctx.method}`);
 }
 
 /** Call it for methods without a body. Errors: `bad-body`. */
-export function refuseBody(exchange: Exchange): void {
-  if (exchange.hasBody) throw new StoreError('bad-body', `${exchange.method} takes no body here`);
+export function refuseBody(ctx: RequestContext): void {
+  if (ctx.hasBody) throw new StoreError('bad-body', `${ctx.method} takes no body here`);
 }
 
 /** CORS (Fetch standard): preflight requests, and the response headers for web pages from other origins. */
@@ -229,7 +227,7 @@ const METHODS = 'GET, HEAD, PUT, POST, DELETE';
 const MAX_AGE_S = 600;
 
 /** Whether this is a CORS preflight, from a page that is allowed to call. */
-function isPreflight({ method, allowedOrigin, incoming }: Exchange): boolean {
+function isPreflight({ method, allowedOrigin, incoming }: RequestContext): boolean {
   return (
     method === 'OPTIONS' &&
     allowedOrigin !== undefined &&
@@ -238,18 +236,18 @@ function isPreflight({ method, allowedOrigin, incoming }: Exchange): boolean {
 }
 
 /** The page's origin, if it is allowed, of a request whose head is invalid. */
-function allowedOriginOf({ pages }: Edge, { incoming }: Exchange): string | undefined {
+function allowedOriginOf({ pages }: HttpContext, { incoming }: RequestContext): string | undefined {
   const { origin } = incoming.headers;
   return origin !== undefined && pages.origins.has(origin) ? origin : undefined;
 }
 
-async function answerPreflight(edge: Edge, exchange: Exchange): Promise<void> {
-  const headers: FlatHeaders = edge.newHeaders();
+async function servePreflight(http: HttpContext, ctx: RequestContext): Promise<void> {
+  const headers: FlatHeaders = http.newHeaders();
   headers.push('Access-Control-Allow-Methods', METHODS, 'Access-Control-Max-Age', String(MAX_AGE_S));
-  const asked = String(exchange.incoming.headers['access-control-request-headers'] ?? '').split(/[\s,]+/);
+  const asked = String(ctx.incoming.headers['access-control-request-headers'] ?? '').split(/[\s,]+/);
   const allowed = asked.filter((name) => mayBeSent(name.toLowerCase()));
   if (allowed.length > 0) headers.push('Access-Control-Allow-Headers', allowed.join(', '));
-  sendEmpty(exchange, 204, headers);
+  sendEmpty(ctx, 204, headers);
 }
 
 /** Pages that trace their requests send `tracestate` with `traceparent`. */

@@ -5,7 +5,7 @@ import { parseScope } from '../core/access/access-rules.ts';
 import { type ClusterAccess, UNSECURED } from '../core/cluster/access.ts';
 import { newToken } from '../serving/guard.ts';
 import { systemRandom } from '../system/system-random.ts';
-import { connectTo, readAnswers, readUntil, requestBytes, startEdge, type TestEdge } from './test-edge.ts';
+import { connectTo, readResponses, readUntil, requestBytes, startHttp, type TestServer } from './test-edge.ts';
 import { LARGE_BYTES, LargeStore, LateStore, WaitingStore } from './test-stores.ts';
 
 const OPERATOR = 'qt_operator_0123456789012345678901234567890123456789012';
@@ -14,7 +14,7 @@ const random = systemRandom();
 
 let access: ClusterAccess;
 let token: string;
-const edges: TestEdge[] = [];
+const edges: TestServer[] = [];
 
 beforeEach(() => {
   const { token: text, ...kept } = newToken((length) => random.bytes(length));
@@ -23,14 +23,14 @@ beforeEach(() => {
   access = { isClosed: true, tokens: [{ ...kept, name: 'web', rules }] };
 });
 afterEach(async () => {
-  await Promise.all(edges.splice(0).map((edge) => edge.server.close()));
+  await Promise.all(edges.splice(0).map((http) => http.server.close()));
 });
 
-async function start(store: MemoryStore, more: Parameters<typeof startEdge>[2] = {}): Promise<TestEdge> {
+async function start(store: MemoryStore, more: Parameters<typeof startHttp>[2] = {}): Promise<TestServer> {
   const options = { operatorTokens: [OPERATOR], state: () => access };
-  const edge = await startEdge(store, { progressMs: 500 }, { access: options, ...more });
-  edges.push(edge);
-  return edge;
+  const http = await startHttp(store, { progressMs: 500 }, { access: options, ...more });
+  edges.push(http);
+  return http;
 }
 
 const removeToken = (): void => {
@@ -46,8 +46,8 @@ describe('an answer that is sent in parts', () => {
     ['a listing, which says how far it has come', '/v1/kv/b', lines, '{"cursor":"first","complete":true}'],
   ])('%s', async (_, path, accept, last) => {
     const store = new LateStore(SECRET);
-    const edge = await start(store);
-    const socket = connectTo(edge.port);
+    const http = await start(store);
+    const socket = connectTo(http.port);
     let text = '';
     socket.on('data', (chunk) => {
       text += chunk.toString();
@@ -72,8 +72,8 @@ describe('an answer that is sent in parts', () => {
       await late;
       yield Buffer.from(SECRET);
     }
-    const edge = await start(new MemoryStore(), { backup: () => ({ objects: 2, frames: frames() }) });
-    const socket = connectTo(edge.port);
+    const http = await start(new MemoryStore(), { backup: () => ({ objects: 2, frames: frames() }) });
+    const socket = connectTo(http.port);
     let text = '';
     socket.on('data', (chunk) => {
       text += chunk.toString();
@@ -89,8 +89,8 @@ describe('an answer that is sent in parts', () => {
 
   test('ends also while there is nothing to send, and when an open cluster is closed', async () => {
     access = UNSECURED;
-    const edge = await start(new LateStore(SECRET));
-    const socket = connectTo(edge.port);
+    const http = await start(new LateStore(SECRET));
+    const socket = connectTo(http.port);
     const begun = readUntil(socket, (text) => text.includes('first'));
     socket.write(requestBytes('GET', '/v1/changes/b?since=beginning'));
     await begun;
@@ -103,14 +103,14 @@ describe('an answer that is sent in parts', () => {
 test.each(['/v1/kv/b/k', '/v1/changes/b?since=beginning'])(
   'what its client has yet to take of %s is dropped',
   async (target) => {
-    const edge = await start(new LargeStore());
-    const socket = connectTo(edge.port).on('error', () => {});
+    const http = await start(new LargeStore());
+    const socket = connectTo(http.port).on('error', () => {});
     const begun = new Promise((resolve) => socket.once('readable', resolve));
     socket.write(requestBytes('GET', target, asWeb()));
     await begun;
     removeToken();
     const held = async (): Promise<number> => {
-      const { text } = await edge.ask('GET', '/metrics', [`Authorization: Bearer ${OPERATOR}`]);
+      const { text } = await http.ask('GET', '/metrics', [`Authorization: Bearer ${OPERATOR}`]);
       return Number(/^quorate_http_body_bytes (\d+)/m.exec(text)?.[1]);
     };
     await expect.poll(held).toBe(0);
@@ -126,9 +126,9 @@ test.each(['/v1/kv/b/k', '/v1/changes/b?since=beginning'])(
 describe('a request that has waited', () => {
   test('for the store gets no value', async () => {
     const store = new WaitingStore();
-    const edge = await start(store);
+    const http = await start(store);
     const arrived = store.reads(1);
-    const read = edge.ask('GET', '/v1/kv/b/k', asWeb());
+    const read = http.ask('GET', '/v1/kv/b/k', asWeb());
     await arrived;
     removeToken();
     store.letGo();
@@ -137,32 +137,32 @@ describe('a request that has waited', () => {
 
   test('for the rest of its body changes nothing', async () => {
     const store = new WaitingStore();
-    const edge = await start(store);
-    const socket = connectTo(edge.port);
+    const http = await start(store);
+    const socket = connectTo(http.port);
     const invited = readUntil(socket, (text) => text.includes('100 Continue'));
     const headers = asWeb('Expect: 100-continue', 'Content-Length: 4');
     socket.write(requestBytes('PUT', '/v1/kv/b/k', headers));
     await invited;
     removeToken();
-    const [answer] = await readAnswers(socket, 'late');
-    expect([answer?.status, answer?.json()]).toMatchObject([401, { outcome: 'not_applied' }]);
+    const [response] = await readResponses(socket, 'late');
+    expect([response?.status, response?.json()]).toMatchObject([401, { outcome: 'not_applied' }]);
     expect(store.order).toEqual([]);
   });
 
   test('for other items of its batch is told what became of its writes, and no value', async () => {
     const store = new WaitingStore();
-    const edge = await start(store);
+    const http = await start(store);
     const items = [
       { op: 'put', key: 'a', value: 'x' },
       { op: 'get', key: 'a' },
     ];
     const arrived = store.reads(1);
     const headers = asWeb('Content-Type: application/json');
-    const batch = edge.ask('POST', '/v1/batch/b', headers, JSON.stringify({ items }));
+    const batch = http.ask('POST', '/v1/batch/b', headers, JSON.stringify({ items }));
     await arrived;
     removeToken();
     store.letGo();
-    const { items: answers } = (await batch).json() as { items: { status: number }[] };
-    expect(answers.map(({ status }) => status)).toEqual([204, 401]);
+    const { items: responses } = (await batch).json() as { items: { status: number }[] };
+    expect(responses.map(({ status }) => status)).toEqual([204, 401]);
   });
 });

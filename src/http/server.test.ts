@@ -2,18 +2,18 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { MemoryStore } from '../../bench/memory-store.ts';
 import type { GetResult } from '../coordinator/api.ts';
 import { FatalError, StoreError } from '../errors.ts';
-import { connectTo, readAnswers, requestBytes, startEdge, type TestEdge, unstartedServer } from './test-edge.ts';
+import { connectTo, readResponses, requestBytes, startHttp, type TestServer, unstartedServer } from './test-edge.ts';
 import { WaitingStore } from './test-stores.ts';
 
-const edges: TestEdge[] = [];
+const edges: TestServer[] = [];
 afterEach(async () => {
-  await Promise.all(edges.splice(0).map((edge) => edge.server.close()));
+  await Promise.all(edges.splice(0).map((http) => http.server.close()));
 });
 
-async function start(...options: Parameters<typeof startEdge>): Promise<TestEdge> {
-  const edge = await startEdge(...options);
-  edges.push(edge);
-  return edge;
+async function start(...options: Parameters<typeof startHttp>): Promise<TestServer> {
+  const http = await startHttp(...options);
+  edges.push(http);
+  return http;
 }
 
 /** A store that fails each read with the given error. */
@@ -32,7 +32,7 @@ const alive = (method: string, target: string, body?: string): Buffer =>
 
 describe('a connection', () => {
   test('serves one request after another, errors among them', async () => {
-    const edge = await start();
+    const http = await start();
     const requests = [
       alive('PUT', '/v1/kv/b/k', 'x'),
       alive('GET', '/v1/kv/b/k?bad=1'),
@@ -43,78 +43,78 @@ describe('a connection', () => {
       alive('DELETE', '/v1/kv/b/.'),
       requestBytes('GET', '/v1/kv/b/k'),
     ];
-    const socket = connectTo(edge.port);
-    const answers = readAnswers(socket, '');
+    const socket = connectTo(http.port);
+    const responses = readResponses(socket, '');
     for (const request of requests) await new Promise<void>((resolve) => socket.write(request, () => resolve()));
-    expect((await answers).map(({ status }) => status)).toEqual([204, 400, 400, 405, 404, 404, 400, 200]);
+    expect((await responses).map(({ status }) => status)).toEqual([204, 400, 400, 405, 404, 404, 400, 200]);
   });
 
   test('answers pipelined requests in their order, each after the one before is done', async () => {
     const store = new WaitingStore();
-    const edge = await start(store);
+    const http = await start(store);
     const first = store.reads(1);
-    const answers = edge.raw(
+    const responses = http.raw(
       Buffer.concat([alive('GET', '/v1/kv/b/a'), alive('PUT', '/v1/kv/b/a', '1'), requestBytes('GET', '/v1/kv/b/a')]),
     );
     await first;
-    expect(await edge.stillServes()).toBe(true);
+    expect(await http.stillServes()).toBe(true);
     expect(store.order).toEqual(['get a']);
     const second = store.reads(1);
     store.letGo();
     await second;
     store.letGo();
-    expect((await answers).map(({ status, text }) => (status === 200 ? text : status))).toEqual([404, 204, '1']);
+    expect((await responses).map(({ status, text }) => (status === 200 ? text : status))).toEqual([404, 204, '1']);
     expect(store.order).toEqual(['get a', 'put a', 'get a']);
   });
 
   test('that asks to be closed serves nothing sent behind that', async () => {
-    const edge = await start();
-    const answers = await edge.raw(
+    const http = await start();
+    const responses = await http.raw(
       Buffer.concat([requestBytes('GET', '/healthz'), alive('PUT', '/v1/kv/b/late', 'x')]),
     );
-    expect(answers.map(({ status }) => status)).toEqual([200]);
-    expect((await edge.ask('GET', '/v1/kv/b/late')).status).toBe(404);
-    expect((await edge.ask('GET', '/metrics')).text).toContain('quorate_http_requests_in_flight 1');
+    expect(responses.map(({ status }) => status)).toEqual([200]);
+    expect((await http.ask('GET', '/v1/kv/b/late')).status).toBe(404);
+    expect((await http.ask('GET', '/metrics')).text).toContain('quorate_http_requests_in_flight 1');
   });
 
   test('on which nothing moves is ended, before a request and between two', async () => {
-    const edge = await start(undefined, { silenceMs: 50 });
-    const unused = connectTo(edge.port);
+    const http = await start(undefined, { silenceMs: 50 });
+    const unused = connectTo(http.port);
     await new Promise((resolve) => unused.resume().once('close', resolve));
-    expect((await edge.raw(alive('GET', '/healthz'))).map(({ status }) => status)).toEqual([200]);
+    expect((await http.raw(alive('GET', '/healthz'))).map(({ status }) => status)).toEqual([200]);
   });
 
   test('whose client leaves does not keep its requests counted', async () => {
     const store = new WaitingStore();
-    const edge = await start(store);
+    const http = await start(store);
     const arrived = store.reads(1);
-    const socket = connectTo(edge.port);
+    const socket = connectTo(http.port);
     socket.write(Buffer.concat([alive('GET', '/v1/kv/b/a'), alive('GET', '/v1/kv/b/b')]));
     await arrived;
     await new Promise<void>((resolve) => socket.once('close', resolve).resetAndDestroy());
-    expect(await edge.stillServes()).toBe(true);
+    expect(await http.stillServes()).toBe(true);
     store.letGo();
-    expect((await edge.ask('GET', '/metrics')).text).toContain('quorate_http_requests_in_flight 1');
+    expect((await http.ask('GET', '/metrics')).text).toContain('quorate_http_requests_in_flight 1');
     expect(store.order).toEqual(['get a']);
   });
 });
 
 test('more requests at once than allowed are 429 with Retry-After, while the operator still gets through', async () => {
   const store = new WaitingStore();
-  const edge = await start(store, { requests: 2 });
+  const http = await start(store, { requests: 2 });
   const both = store.reads(2);
-  const served = [edge.ask('GET', '/v1/kv/b/k'), edge.ask('GET', '/v1/kv/b/k')];
+  const served = [http.ask('GET', '/v1/kv/b/k'), http.ask('GET', '/v1/kv/b/k')];
   await both;
-  const refused = await edge.ask('GET', '/v1/kv/b/k');
+  const refused = await http.ask('GET', '/v1/kv/b/k');
   expect([refused.status, refused.headers['retry-after'], refused.json()]).toMatchObject([
     429,
     '1',
     { code: 'overloaded', retryable: true },
   ]);
-  for (const path of ['/healthz', '/readyz', '/metrics']) expect((await edge.ask('GET', path)).status).toBe(200);
+  for (const path of ['/healthz', '/readyz', '/metrics']) expect((await http.ask('GET', path)).status).toBe(200);
   store.letGo();
   expect((await Promise.all(served)).map(({ status }) => status)).toEqual([404, 404]);
-  const again = edge.ask('GET', '/v1/kv/b/k');
+  const again = http.ask('GET', '/v1/kv/b/k');
   await store.reads(1);
   store.letGo();
   expect((await again).status).toBe(404);
@@ -132,28 +132,28 @@ describe('an error of the store', () => {
       epoch: 17,
     } as const;
     const error = new StoreError('quorum-not-met', '1 of 2 required acknowledgements in time', details);
-    const edge = await start(new FailingStore(error));
-    const answer = await edge.ask('GET', '/v1/kv/carts/42');
-    expect([answer.status, answer.headers['quorate-epoch']]).toEqual([504, '17']);
-    expect(answer.text).toBe(
+    const http = await start(new FailingStore(error));
+    const response = await http.ask('GET', '/v1/kv/carts/42');
+    expect([response.status, response.headers['quorate-epoch']]).toEqual([504, '17']);
+    expect(response.text).toBe(
       '{"type":"about:blank","title":"Write quorum not met","status":504,"code":"quorum-not-met","detail":"1 of 2 required acknowledgements in time","instance":"/v1/kv/carts/42","required":2,"acked":["n2"],"failed":[{"node":"n1","reason":"down"}],"pending":["n3"],"outcome":"unknown","retryable":true,"epoch":17}',
     );
-    expect(edge.errors).toEqual([]);
+    expect(http.errors).toEqual([]);
   });
 
   test('may name when to come back', async () => {
-    const edge = await start(new FailingStore(new StoreError('quorum-impossible', 'x', { retryAfterS: 7 })));
-    const answer = await edge.ask('GET', '/v1/kv/b/k');
-    expect([answer.status, answer.headers['retry-after']]).toEqual([503, '7']);
+    const http = await start(new FailingStore(new StoreError('quorum-impossible', 'x', { retryAfterS: 7 })));
+    const response = await http.ask('GET', '/v1/kv/b/k');
+    expect([response.status, response.headers['retry-after']]).toEqual([503, '7']);
   });
 
   test('that nobody expected is a 500 that tells nothing, and is logged', async () => {
-    const edge = await start(new FailingStore(new TypeError('secret detail')));
-    const answer = await edge.ask('GET', '/v1/kv/b/k');
-    expect([answer.status, answer.json()]).toMatchObject([500, { code: 'internal', retryable: false }]);
-    expect(answer.text).not.toContain('secret');
-    expect(edge.errors).toMatchObject([{ fields: { err: { message: 'secret detail' }, path: '/v1/kv/b/k' } }]);
-    expect(await edge.stillServes()).toBe(true);
+    const http = await start(new FailingStore(new TypeError('secret detail')));
+    const response = await http.ask('GET', '/v1/kv/b/k');
+    expect([response.status, response.json()]).toMatchObject([500, { code: 'internal', retryable: false }]);
+    expect(response.text).not.toContain('secret');
+    expect(http.errors).toMatchObject([{ fields: { err: { message: 'secret detail' }, path: '/v1/kv/b/k' } }]);
+    expect(await http.stillServes()).toBe(true);
   });
 });
 
@@ -167,18 +167,18 @@ describe('readiness', () => {
 
   test('is missing until reached once, and then stays; what can be served before is served', async () => {
     missing = 'the default quorums have not been reachable yet';
-    const edge = await start(new StartingStore());
-    const unready = await edge.ask('GET', '/readyz');
+    const http = await start(new StartingStore());
+    const unready = await http.ask('GET', '/readyz');
     expect([unready.status, unready.headers['retry-after']]).toEqual([503, '1']);
     expect(unready.json()).toMatchObject({ code: 'not-ready', detail: missing });
     for (const path of ['/v1/cluster', '/v1/version', '/healthz']) {
-      expect((await edge.ask('GET', path)).status, path).toBe(200);
+      expect((await http.ask('GET', path)).status, path).toBe(200);
     }
-    expect((await edge.ask('PUT', '/v1/kv/b/k', [], 'early')).status).toBe(204);
+    expect((await http.ask('PUT', '/v1/kv/b/k', [], 'early')).status).toBe(204);
     missing = undefined;
-    expect((await edge.ask('GET', '/readyz')).status).toBe(200);
+    expect((await http.ask('GET', '/readyz')).status).toBe(200);
     missing = 'later trouble';
-    expect((await edge.ask('GET', '/readyz')).status).toBe(200);
+    expect((await http.ask('GET', '/readyz')).status).toBe(200);
   });
 
   test('tells a client to come back when its request fails for want of it', async () => {
@@ -188,16 +188,16 @@ describe('readiness', () => {
         return Promise.reject(new StoreError('quorum-impossible', '1 of 2 owners', { required: 2 }));
       }
     }
-    const answer = await (await start(new LonelyStore())).ask('GET', '/v1/kv/b/k');
-    expect([answer.status, answer.headers['retry-after']]).toEqual([503, '1']);
-    expect(answer.json()).toMatchObject({ code: 'not-ready', detail: `${missing}: 1 of 2 owners`, required: 2 });
+    const response = await (await start(new LonelyStore())).ask('GET', '/v1/kv/b/k');
+    expect([response.status, response.headers['retry-after']]).toEqual([503, '1']);
+    expect(response.json()).toMatchObject({ code: 'not-ready', detail: `${missing}: 1 of 2 owners`, required: 2 });
   });
 });
 
 test('an address that cannot be had is fatal and named', async () => {
-  const edge = await start();
-  const second = unstartedServer(edge.store, {}, []);
-  const refused = await second.listen('127.0.0.1', edge.port).catch((error: unknown) => error);
+  const http = await start();
+  const second = unstartedServer(http.store, {}, []);
+  const refused = await second.listen('127.0.0.1', http.port).catch((error: unknown) => error);
   expect(refused).toBeInstanceOf(FatalError);
-  expect(String(refused)).toContain(`127.0.0.1:${edge.port}`);
+  expect(String(refused)).toContain(`127.0.0.1:${http.port}`);
 });

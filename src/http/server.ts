@@ -9,21 +9,21 @@ import { createAdminRoutes } from './admin-routes.ts';
 import { Connection, STOPS } from './connection.ts';
 import { type TlsOptions, TlsPort } from './connections/tls-port.ts';
 import { crdtRoutes } from './data/crdt-routes.ts';
-import { Edge, type EdgeOptions } from './edge.ts';
-import { Exchange, Incoming } from './exchange.ts';
+import { HttpContext, type HttpOptions } from './http-context.ts';
 import { HEAD_BYTES_MAX, REFUSED_MAX } from './http-limits.ts';
 import { kvRoutes } from './kv-routes.ts';
+import { Incoming, RequestContext } from './request/request-context.ts';
 import { type Router, run } from './request-runner.ts';
 import { KV_PREFIX, TYPES_PREFIX } from './request-target.ts';
 
 /** `secure`: TLS; default: clients are not encrypted. `other`: a second protocol on the same port. */
 export function createHttpServer(
-  options: EdgeOptions,
+  options: HttpOptions,
   tls?: TlsOptions,
   other?: (service: Service) => OtherProtocol,
 ): HttpServer {
-  const edge = new Edge(options);
-  return new HttpServer(edge, tls, other?.(edge));
+  const http = new HttpContext(options);
+  return new HttpServer(http, tls, other?.(http));
 }
 
 /** Interval of the checks for slow and silent clients. Tests, with limits under a second, check more often. */
@@ -58,19 +58,19 @@ export class HttpServer {
   private mayBeStalled = false;
 
   constructor(
-    private readonly edge: Edge,
+    private readonly http: HttpContext,
     tls?: TlsOptions,
     private readonly other?: OtherProtocol,
   ) {
-    this.kv = kvRoutes(edge);
-    this.crdts = crdtRoutes(edge);
-    this.admin = adminListener(edge);
+    this.kv = kvRoutes(http);
+    this.crdts = crdtRoutes(http);
+    this.admin = adminListener(http);
     this.server = createServer({
       IncomingMessage: Incoming,
       ServerResponse,
       // Node does not count separators, so `readHeaders` checks the exact limit. If web pages are allowed, Node's limit is higher: once Node refuses
       // a head, the page's origin is unknown, and the page could not read the response.
-      maxHeaderSize: edge.pages.origins.size === 0 ? HEAD_BYTES_MAX : 4 * HEAD_BYTES_MAX,
+      maxHeaderSize: http.pages.origins.size === 0 ? HEAD_BYTES_MAX : 4 * HEAD_BYTES_MAX,
       // Node's own response would have no problem document.
       requireHostHeader: false,
       // Node limits the duration of a request, even while it waits in a queue. Here a client must make progress: see `Connection.watch`.
@@ -82,7 +82,7 @@ export class HttpServer {
     });
     // Node would silently drop headers over its count. Their bytes are limited anyway.
     this.server.maxHeadersCount = 0;
-    const { limits, logger } = edge.options;
+    const { limits, logger } = http.options;
     this.tlsPort = tls && new TlsPort(tls, limits, logger, (socket) => this.server.emit('connection', socket), other);
     this.port = this.tlsPort?.server ?? this.server;
     this.limitOwnPort();
@@ -91,7 +91,7 @@ export class HttpServer {
     // `Server.close` calls this. Node's own method would cut connections whose last response is still being sent.
     this.server.closeIdleConnections = () => this.forEachConnection((connection) => connection.close());
     this.listenForRequests();
-    edge.budget.endSlowest = () => this.endSlowest();
+    http.budget.endSlowest = () => this.endSlowest();
   }
 
   /** Resolves once connections are accepted; port 0 takes a free one. Errors: `FatalError` naming host and port. */
@@ -104,7 +104,7 @@ export class HttpServer {
       this.port.once('error', refuse);
       this.port.listen(port, host, () => {
         this.port.off('error', refuse);
-        this.port.on('error', (error) => this.edge.options.logger.error({ err: error }, 'the HTTP server failed'));
+        this.port.on('error', (error) => this.http.options.logger.error({ err: error }, 'the HTTP server failed'));
         this.watch();
         const address = this.port.address();
         resolve({ port: typeof address === 'object' && address !== null ? address.port : port });
@@ -114,7 +114,7 @@ export class HttpServer {
 
   /** Whether load balancers may send requests here. */
   get isReady(): boolean {
-    return this.edge.whyNotReady() === undefined;
+    return this.http.whyNotReady() === undefined;
   }
 
   /** Serves a connection that was accepted elsewhere as if this server had accepted it. */
@@ -134,11 +134,11 @@ export class HttpServer {
 
   /** Whether the limit on connections is reached. */
   get isFull(): boolean {
-    return this.sockets >= this.edge.options.limits.connections;
+    return this.sockets >= this.http.options.limits.connections;
   }
 
   private get socketsMax(): number {
-    return this.edge.options.limits.connections + REFUSED_MAX;
+    return this.http.options.limits.connections + REFUSED_MAX;
   }
 
   /** Node counts only the connections that this server accepts itself. Some versions take 0 for no limit. */
@@ -153,10 +153,10 @@ export class HttpServer {
    * after the call are cut. `closed` is called when no more connections are accepted: {@link take} must not be called from then on.
    */
   async drain(withinMs: number, noticeMs = 0, closed: () => void = () => {}): Promise<void> {
-    this.edge.draining = true;
+    this.http.draining = true;
     this.forEachConnection((connection) => connection.drain());
     // Their readers continue at other nodes.
-    for (const exchange of this.edge.feeds) exchange.breakOff?.(STOPS);
+    for (const ctx of this.http.feeds) ctx.abortStream?.(STOPS);
     const end = setTimeout(() => {
       for (const socket of this.connections.keys()) socket.destroy();
       this.other?.cut();
@@ -214,15 +214,15 @@ export class HttpServer {
   }
 
   private connect(socket: Socket): void {
-    const connection = new Connection(socket, this.edge, (exchange) => this.serve(exchange));
+    const connection = new Connection(socket, this.http, (ctx) => this.serve(ctx));
     this.connections.set(socket, connection);
     socket.once('close', () => {
       this.connections.delete(socket);
       connection.sent();
       connection.countBeside();
-      this.edge.backlog.closed(connection);
+      this.http.backlog.closed(connection);
     });
-    if (this.connections.size <= this.edge.options.limits.connections) return;
+    if (this.connections.size <= this.http.options.limits.connections) return;
     this.countRefused();
     connection.fail(new StoreError('overloaded', 'this node has reached its limit of client connections'));
   }
@@ -236,7 +236,7 @@ export class HttpServer {
   private handOver(socket: Socket, first: Buffer): void {
     const connection = this.connections.get(socket);
     this.connections.delete(socket);
-    if (connection !== undefined) this.edge.backlog.closed(connection);
+    if (connection !== undefined) this.http.backlog.closed(connection);
     // Removes the listeners of Node's parser and the connection, except those for when the socket closes.
     for (const event of ['data', 'end', 'drain', 'error', 'resume', 'timeout']) socket.removeAllListeners(event);
     Reflect.deleteProperty(socket, 'destroySoon');
@@ -244,8 +244,8 @@ export class HttpServer {
   }
 
   private countRefused(): void {
-    const { limits, logger } = this.edge.options;
-    if (this.edge.metrics.refusedConnections++ > 0) return;
+    const { limits, logger } = this.http.options;
+    if (this.http.metrics.refusedConnections++ > 0) return;
     logger.warn(
       { connections: limits.connections },
       'clients are refused since too many are connected; quorate_http_connections_refused_total counts them from now on',
@@ -257,13 +257,13 @@ export class HttpServer {
   }
 
   private watch(): void {
-    const { progressMs, silenceMs } = this.edge.options.limits;
+    const { progressMs, silenceMs } = this.http.options.limits;
     const everyMs = Math.min(WATCH_MS, progressMs / WATCHES_MIN, silenceMs / WATCHES_MIN);
     this.watching = setInterval(() => this.look(everyMs), everyMs);
   }
 
   private look(everyMs: number): void {
-    const { budget, guard } = this.edge;
+    const { budget, guard } = this.http;
     const rights = guard?.version;
     const haveChanged = rights !== this.rights;
     this.rights = rights;
@@ -284,23 +284,23 @@ export class HttpServer {
       if (connection.stalledMs > (slowest?.stalledMs ?? 0)) slowest = connection;
     this.mayBeStalled = slowest !== undefined;
     if (slowest === undefined) return false;
-    this.edge.cutOff(slowest);
+    this.http.cutOff(slowest);
     return true;
   }
 
   private accept(incoming: Incoming, outgoing: ServerResponse, awaitsContinue: boolean): void {
     const connection = this.connections.get(incoming.socket);
     if (connection === undefined) return;
-    const startedMs = this.edge.options.clock.monotonicMs();
-    connection.add(new Exchange(connection, incoming, outgoing, awaitsContinue, startedMs));
+    const startedMs = this.http.options.clock.monotonicMs();
+    connection.add(new RequestContext(connection, incoming, outgoing, awaitsContinue, startedMs));
   }
 
   /** Requests for keys, the hot path, bypass Hono and its adapter. */
-  private serve(exchange: Exchange): void {
-    if (exchange.path.startsWith(KV_PREFIX)) return run(this.edge, exchange, this.kv);
-    if (exchange.path.startsWith(TYPES_PREFIX)) return run(this.edge, exchange, this.crdts);
-    const { incoming, outgoing } = exchange;
-    incoming.exchange = exchange;
+  private serve(ctx: RequestContext): void {
+    if (ctx.path.startsWith(KV_PREFIX)) return run(this.http, ctx, this.kv);
+    if (ctx.path.startsWith(TYPES_PREFIX)) return run(this.http, ctx, this.crdts);
+    const { incoming, outgoing } = ctx;
+    incoming.ctx = ctx;
     // The adapter would refuse or rewrite some valid targets and hosts. Routes use the exchange's own path.
     incoming.url = 'http://localhost/';
     void this.admin(incoming, outgoing);
@@ -320,9 +320,9 @@ function problemOfParserError(code: string | undefined): StoreError | undefined 
   return new StoreError('bad-header', `the request's head is not valid HTTP (${code})`);
 }
 
-function adminListener(edge: Edge): (incoming: Incoming, outgoing: ServerResponse) => Promise<void> {
-  const routes = createAdminRoutes(edge);
+function adminListener(http: HttpContext): (incoming: Incoming, outgoing: ServerResponse) => Promise<void> {
+  const routes = createAdminRoutes(http);
   const fetch = (request: Request, { incoming }: { readonly incoming: unknown }) =>
-    routes.fetch(request, incoming instanceof Incoming ? incoming.exchange : undefined);
+    routes.fetch(request, incoming instanceof Incoming ? incoming.ctx : undefined);
   return getRequestListener(fetch, { overrideGlobalObjects: false, autoCleanupIncoming: false });
 }

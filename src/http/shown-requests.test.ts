@@ -4,7 +4,7 @@ import { RequestHistory, type RequestsView } from '../admin/request-history.ts';
 import type { GetRequest, GetResult } from '../coordinator/api.ts';
 import { StoreError } from '../errors.ts';
 import { ManualClock } from '../system/manual-clock.ts';
-import { startEdge, type TestEdge } from './test-edge.ts';
+import { startHttp, type TestServer } from './test-edge.ts';
 
 const JSON_TYPE = 'Content-Type: application/json';
 
@@ -20,14 +20,14 @@ class CountingStore extends MemoryStore {
 }
 
 describe('the requests of clients', () => {
-  let edge: TestEdge;
-  afterEach(() => edge.server.close());
+  let http: TestServer;
+  afterEach(() => http.server.close());
 
   it('are counted by what they do, and errors of the store as such', async () => {
     const store = new CountingStore();
-    edge = await startEdge(store, {}, { clock: store.clock });
+    http = await startHttp(store, {}, { clock: store.clock });
     const ask = async (method: string, path: string, headers: readonly string[] = [], body?: string) =>
-      (await edge.ask(method, path, headers, body)).status;
+      (await http.ask(method, path, headers, body)).status;
     const reads = ['k', 'none', 'k?r=0', 'lost'].map((key) => ask('GET', `/v1/kv/b/${key}`));
     expect(await Promise.all(reads)).toEqual([404, 404, 400, 503]);
     expect([await ask('PUT', '/v1/kv/b/k', [], 'v'), await ask('POST', '/v1/kv/b', [], 'v')]).toEqual([204, 201]);
@@ -43,8 +43,8 @@ describe('the requests of clients', () => {
   });
 
   it('are shown to operators', async () => {
-    edge = await startEdge();
-    const shown = (await edge.ask('GET', '/v1/cluster/requests')).json() as RequestsView;
+    http = await startHttp();
+    const shown = (await http.ask('GET', '/v1/cluster/requests')).json() as RequestsView;
     expect(shown).toMatchObject({ node: 'n1', stepS: 10, reads: { count: [] }, writes: { p99Ms: [] }, slow: [] });
     expect(Date.parse(shown.from)).toBeLessThanOrEqual(Date.now());
   });

@@ -4,12 +4,12 @@ import { MemoryStore } from '../../bench/memory-store.ts';
 import type { Logger } from '../ports.ts';
 import { systemClock } from '../system/system-clock.ts';
 import { systemRandom } from '../system/system-random.ts';
-import type { EdgeOptions } from './edge.ts';
+import type { HttpOptions } from './http-context.ts';
 import { DEFAULT_HTTP_LIMITS, type HttpLimits } from './http-limits.ts';
 import { createHttpServer, type HttpServer } from './server.ts';
 
 /** A response, byte for byte. */
-export interface Answer {
+export interface TestResponse {
   readonly status: number;
   /** Names in lower case. */
   readonly headers: Readonly<Record<string, string>>;
@@ -25,34 +25,38 @@ export interface LogRecord {
 }
 
 /** A real server on a free loopback port over a store in memory, and what it logged as errors and warnings. */
-export interface TestEdge {
+export interface TestServer {
   readonly server: HttpServer;
   readonly store: MemoryStore;
   readonly port: number;
   readonly errors: readonly LogRecord[];
   readonly warnings: readonly LogRecord[];
   /** One request on a connection of its own. */
-  ask(method: string, target: string, headers?: readonly string[], body?: string | Buffer): Promise<Answer>;
+  ask(method: string, target: string, headers?: readonly string[], body?: string | Buffer): Promise<TestResponse>;
   /** Sends bytes as they are and reads until the server ends the connection. */
-  raw(bytes: string | Buffer): Promise<Answer[]>;
+  raw(bytes: string | Buffer): Promise<TestResponse[]>;
   /** Whether the node still serves requests. */
   stillServes(): Promise<boolean>;
 }
 
-export async function startEdge(
+export async function startHttp(
   store = new MemoryStore(),
   limits: Partial<HttpLimits> = {},
-  more: Partial<EdgeOptions> = {},
-): Promise<TestEdge> {
+  more: Partial<HttpOptions> = {},
+): Promise<TestServer> {
   const errors: LogRecord[] = [];
   const warnings: LogRecord[] = [];
   const server = unstartedServer(store, limits, errors, warnings, more);
   const { port } = await server.listen('127.0.0.1', 0);
-  const raw = (bytes: string | Buffer): Promise<Answer[]> => readAnswers(connectTo(port), bytes);
-  const ask: TestEdge['ask'] = async (method, target, headers = [], body) => {
-    const [answer] = await readAnswers(connectTo(port), requestBytes(method, target, headers, body), method === 'HEAD');
-    if (answer === undefined) throw new Error(`no answer to ${method} ${target}`);
-    return answer;
+  const raw = (bytes: string | Buffer): Promise<TestResponse[]> => readResponses(connectTo(port), bytes);
+  const ask: TestServer['ask'] = async (method, target, headers = [], body) => {
+    const [response] = await readResponses(
+      connectTo(port),
+      requestBytes(method, target, headers, body),
+      method === 'HEAD',
+    );
+    if (response === undefined) throw new Error(`no answer to ${method} ${target}`);
+    return response;
   };
   const stillServes = async (): Promise<boolean> => (await ask('GET', '/healthz')).status === 200;
   return { server, store, port, errors, warnings, ask, raw, stillServes };
@@ -63,12 +67,12 @@ export function unstartedServer(
   limits: Partial<HttpLimits>,
   errors: LogRecord[],
   warnings: LogRecord[] = [],
-  more: Partial<EdgeOptions> = {},
+  more: Partial<HttpOptions> = {},
 ): HttpServer {
-  return createHttpServer({ ...edgeOptions(store, limits), logger: collectingLogger(errors, warnings), ...more });
+  return createHttpServer({ ...httpOptions(store, limits), logger: collectingLogger(errors, warnings), ...more });
 }
 
-export function edgeOptions(store: MemoryStore, limits: Partial<HttpLimits> = {}): EdgeOptions {
+export function httpOptions(store: MemoryStore, limits: Partial<HttpLimits> = {}): HttpOptions {
   return {
     api: store,
     node: store.node,
@@ -99,12 +103,12 @@ export function requestBytes(
 }
 
 /** Writes, then reads until the server ends the connection. */
-export function readAnswers(socket: Socket, bytes: string | Buffer, isHead = false): Promise<Answer[]> {
+export function readResponses(socket: Socket, bytes: string | Buffer, isHead = false): Promise<TestResponse[]> {
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
     socket.on('data', (chunk) => chunks.push(chunk));
     socket.once('error', reject);
-    socket.once('close', () => resolve(parseAnswers(Buffer.concat(chunks), isHead)));
+    socket.once('close', () => resolve(parseResponses(Buffer.concat(chunks), isHead)));
     socket.write(bytes);
   });
 }
@@ -125,8 +129,8 @@ export function readUntil(socket: Socket, enough: (text: string) => boolean): Pr
 }
 
 /** Parses the responses in a stream; those to HEAD, and 1xx, 204 and 304, have no body. */
-export function parseAnswers(bytes: Buffer, isHead = false): Answer[] {
-  const answers: Answer[] = [];
+export function parseResponses(bytes: Buffer, isHead = false): TestResponse[] {
+  const responses: TestResponse[] = [];
   for (let at = 0; at < bytes.length; ) {
     const end = bytes.indexOf('\r\n\r\n', at);
     if (end < 0) throw new Error(`half a head: ${bytes.toString('latin1', at)}`);
@@ -137,10 +141,10 @@ export function parseAnswers(bytes: Buffer, isHead = false): Answer[] {
     const length = hasBody ? Number(headers['content-length']) : 0;
     const body = bytes.subarray(end + 4, end + 4 + length);
     if (body.length < length) throw new Error('half a body');
-    answers.push({ status, headers, body, text: body.toString(), json: () => JSON.parse(body.toString()) });
+    responses.push({ status, headers, body, text: body.toString(), json: () => JSON.parse(body.toString()) });
     at = end + 4 + length;
   }
-  return answers;
+  return responses;
 }
 
 function splitHeader(line: string): [string, string] {

@@ -1,18 +1,18 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { MemoryStore } from '../../bench/memory-store.ts';
 import type { NewToken } from '../admin/api.ts';
-import { type Answer, startEdge, type TestEdge } from './test-edge.ts';
+import { startHttp, type TestResponse, type TestServer } from './test-edge.ts';
 
 const OPERATOR = 'qt_operator_0123456789012345678901234567890123456789012';
 const store = new MemoryStore();
-let edge: TestEdge;
+let http: TestServer;
 beforeAll(async () => {
   store.access = { isClosed: true, tokens: [] };
-  edge = await startEdge(store, {}, { access: { operatorTokens: [OPERATOR], state: () => store.access } });
+  http = await startHttp(store, {}, { access: { operatorTokens: [OPERATOR], state: () => store.access } });
 });
-afterAll(() => edge.server.close());
+afterAll(() => http.server.close());
 
-const ask = (method: string, path: string, document?: object, token = OPERATOR, at = edge): Promise<Answer> => {
+const ask = (method: string, path: string, document?: object, token = OPERATOR, at = http): Promise<TestResponse> => {
   const headers = [`Authorization: Bearer ${token}`, 'Content-Type: application/json'];
   return at.ask(method, path, token === '' ? headers.slice(1) : headers, document && JSON.stringify(document));
 };
@@ -47,9 +47,9 @@ describe('a token', () => {
   test('has a name of its own', async () => {
     const again = { name: 'twice', metrics: true };
     expect((await ask('POST', '/v1/tokens', again)).status).toBe(201);
-    const answers = [await ask('POST', '/v1/tokens', again), await ask('DELETE', '/v1/tokens/never')];
-    expect(answers.map(({ status }) => status)).toEqual([409, 409]);
-    expect(answers.map((answer) => (answer.json() as { detail: string }).detail)).toEqual([
+    const responses = [await ask('POST', '/v1/tokens', again), await ask('DELETE', '/v1/tokens/never')];
+    expect(responses.map(({ status }) => status)).toEqual([409, 409]);
+    expect(responses.map((response) => (response.json() as { detail: string }).detail)).toEqual([
       'there is a token twice already',
       'there is no token never',
     ]);
@@ -74,7 +74,7 @@ describe('a token', () => {
 test('an open cluster lets only administrators make tokens and close it: that would stay', async () => {
   const open = new MemoryStore();
   const access = { operatorTokens: [OPERATOR], state: () => open.access };
-  const other = await startEdge(open, {}, { access });
+  const other = await startHttp(open, {}, { access });
   for (const [method, path] of [
     ['GET', '/v1/tokens'],
     ['POST', '/v1/tokens'],
@@ -88,8 +88,8 @@ test('an open cluster lets only administrators make tokens and close it: that wo
 });
 
 test('a node without a secret makes none', async () => {
-  const other = await startEdge();
-  const answer = await ask('POST', '/v1/tokens', { name: 'x', admin: true }, '', other);
+  const other = await startHttp();
+  const response = await ask('POST', '/v1/tokens', { name: 'x', admin: true }, '', other);
   await other.server.close();
-  expect(answer.json()).toMatchObject({ status: 409, detail: 'this node has no secret, so it does not use tokens' });
+  expect(response.json()).toMatchObject({ status: 409, detail: 'this node has no secret, so it does not use tokens' });
 });

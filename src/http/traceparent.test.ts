@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MemoryStore } from '../../bench/memory-store.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../coordinator/api.ts';
-import { startEdge, type TestEdge } from './test-edge.ts';
+import { startHttp, type TestServer } from './test-edge.ts';
 
 const TRACE = '0af7651916cd43dd8448eb211c80319c';
 const VALID = `00-${TRACE}-b7ad6b7169203331-01`;
@@ -24,22 +24,22 @@ class TracedStore extends MemoryStore {
 
 describe('traceparent', () => {
   const store = new TracedStore();
-  let edge: TestEdge;
+  let http: TestServer;
   beforeAll(async () => {
-    edge = await startEdge(store);
+    http = await startHttp(store);
   });
-  afterAll(() => edge.server.close());
+  afterAll(() => http.server.close());
 
   const heard = async (...values: readonly string[]): Promise<string | undefined> => {
     const headers = values.map((value) => `traceparent: ${value}`);
-    expect((await edge.ask('GET', '/v1/kv/b/k', headers)).status).toBe(404);
+    expect((await http.ask('GET', '/v1/kv/b/k', headers)).status).toBe(404);
     return store.traceparent;
   };
 
   it('goes with reads and writes, and is returned nowhere', async () => {
     expect(await heard(VALID)).toBe(VALID);
     store.traceparent = undefined;
-    const { status, headers } = await edge.ask('PUT', '/v1/kv/b/written', [`Traceparent: ${VALID}`], 'x');
+    const { status, headers } = await http.ask('PUT', '/v1/kv/b/written', [`Traceparent: ${VALID}`], 'x');
     expect([status, store.traceparent]).toEqual([204, VALID]);
     expect(JSON.stringify(headers)).not.toContain(TRACE);
   });
@@ -48,7 +48,7 @@ describe('traceparent', () => {
     for (const item of [{ op: 'get' }, { op: 'put', value: 'v' }]) {
       store.traceparent = undefined;
       const headers = [`traceparent: ${VALID}`, 'Content-Type: application/json'];
-      await edge.ask('POST', '/v1/batch/b', headers, JSON.stringify({ items: [{ ...item, key: 'item' }] }));
+      await http.ask('POST', '/v1/batch/b', headers, JSON.stringify({ items: [{ ...item, key: 'item' }] }));
       expect(store.traceparent).toBe(VALID);
     }
   });
@@ -79,7 +79,7 @@ describe('traceparent', () => {
   });
 
   it('is in the log line of a request that failed', async () => {
-    expect((await edge.ask('GET', '/v1/kv/b/bug', [`traceparent: ${VALID}`])).status).toBe(500);
-    expect(edge.errors).toEqual([expect.objectContaining({ fields: expect.objectContaining({ traceparent: VALID }) })]);
+    expect((await http.ask('GET', '/v1/kv/b/bug', [`traceparent: ${VALID}`])).status).toBe(500);
+    expect(http.errors).toEqual([expect.objectContaining({ fields: expect.objectContaining({ traceparent: VALID }) })]);
   });
 });

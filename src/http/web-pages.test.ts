@@ -1,22 +1,22 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { startEdge, type TestEdge } from './test-edge.ts';
+import { startHttp, type TestServer } from './test-edge.ts';
 
 const BROWSER = 'User-Agent: Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0';
 const APP = 'https://app.example';
 const hosts = ['n1', 'Store.example'];
-let edge: TestEdge;
-let strict: TestEdge;
+let http: TestServer;
+let strict: TestServer;
 beforeAll(async () => {
-  edge = await startEdge(undefined, {}, { hosts, origins: [APP] });
-  strict = await startEdge(undefined, {}, { hosts, strictHosts: true, origins: [APP] });
+  http = await startHttp(undefined, {}, { hosts, origins: [APP] });
+  strict = await startHttp(undefined, {}, { hosts, strictHosts: true, origins: [APP] });
 });
-afterAll(() => Promise.all([edge.server.close(), strict.server.close()]));
+afterAll(() => Promise.all([http.server.close(), strict.server.close()]));
 
 /** The code of the error; undefined if the request is served. */
-async function refusal(headers: readonly string[], { raw } = edge): Promise<string | undefined> {
-  const answers = await raw(`GET /v1/cluster HTTP/1.1\r\nConnection: close\r\n${headers.join('\r\n')}\r\n\r\n`);
-  const [{ status, code }] = answers.map((answer) => answer.json()) as [{ status?: number; code?: string }];
-  expect([answers[0]?.status, status]).toEqual(code === undefined ? [200, undefined] : [403, 403]);
+async function refusal(headers: readonly string[], { raw } = http): Promise<string | undefined> {
+  const responses = await raw(`GET /v1/cluster HTTP/1.1\r\nConnection: close\r\n${headers.join('\r\n')}\r\n\r\n`);
+  const [{ status, code }] = responses.map((response) => response.json()) as [{ status?: number; code?: string }];
+  expect([responses[0]?.status, status]).toEqual(code === undefined ? [200, undefined] : [403, 403]);
   return code;
 }
 
@@ -72,19 +72,19 @@ describe('behind a proxy that names another Host', () => {
   });
 
   test('a page without encryption is refused, and says what to set', async () => {
-    expect((await edge.ask('GET', '/v1/cluster', ['Origin: http://shop.example'])).json()).toMatchObject({
+    expect((await http.ask('GET', '/v1/cluster', ['Origin: http://shop.example'])).json()).toMatchObject({
       code: 'forbidden-origin',
       detail: expect.stringContaining('proxy_set_header Host $http_host;'),
     });
   });
 
   test('the files of the page are sent, so that it can show the reason', async () => {
-    const answers = await edge.raw(
+    const responses = await http.raw(
       'GET /ui/page.js HTTP/1.1\r\nHost: shop.example\r\nOrigin: http://other.example\r\nConnection: close\r\n\r\n',
     );
     // This node has no web UI.
-    expect(answers[0]?.json()).toMatchObject({ status: 404 });
-    expect(answers[0]?.headers).not.toHaveProperty('access-control-allow-origin');
+    expect(responses[0]?.json()).toMatchObject({ status: 404 });
+    expect(responses[0]?.headers).not.toHaveProperty('access-control-allow-origin');
   });
 });
 

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { StoreError } from '../errors.ts';
-import type { Exchange } from './exchange.ts';
 import { PAGE_PATH } from './own-page.ts';
+import type { RequestContext } from './request/request-context.ts';
 import type { RequestHeaders } from './request-headers.ts';
 
 /** By default, nginx sends the name in `proxy_pass`. Listed under `hosts`, it would admit every page. */
@@ -40,7 +40,7 @@ export class WebPages {
    * Returns the page's origin if CORS headers must allow it to read the response. `isSecured`: a page at a hostname of its own has no token, so that
    * only other origins must be refused. Errors: `forbidden-host`, `forbidden-origin`.
    */
-  check({ path, headers }: Pick<Exchange, 'path' | 'headers'>, isSecured: boolean): string | undefined {
+  check({ path, headers }: Pick<RequestContext, 'path' | 'headers'>, isSecured: boolean): string | undefined {
     const { origin } = headers;
     const isListed = origin !== undefined && this.origins.has(origin);
     const refusal = this.refusal(headers, isListed, isSecured);

@@ -3,18 +3,18 @@ import { MemoryStore } from '../../bench/memory-store.ts';
 import { parseDot } from '../core/causality/dot.ts';
 import type { Condition } from '../core/paxos/linearizable-write.ts';
 import { StoreError } from '../errors.ts';
-import { Edge } from './edge.ts';
+import { HttpContext } from './http-context.ts';
 import { noHeaders } from './request-headers.ts';
-import { edgeOptions } from './test-edge.ts';
+import { httpOptions } from './test-edge.ts';
 import { writeCondition } from './write-condition.ts';
 
 const store = new MemoryStore();
-const edge = new Edge(edgeOptions(store));
+const http = new HttpContext(httpOptions(store));
 beforeAll(() => store.putBucket('locks', { conflict: 'refuse' }));
 
 const conditionOf = (ifMatch: string): Condition | undefined =>
-  writeCondition(edge, 'locks', { ...noHeaders(), ifMatch });
-const etag = (dot: string, more = ''): string => `"${edge.creation}-${dot}${more}"`;
+  writeCondition(http, 'locks', { ...noHeaders(), ifMatch });
+const etag = (dot: string, more = ''): string => `"${http.creation}-${dot}${more}"`;
 const writtenBy = (...dots: string[]) => ({ kind: 'written-by', dots: dots.map(parseDot) });
 
 describe('If-Match', () => {

@@ -1,7 +1,7 @@
 import { type Dot, parseDot } from '../core/causality/dot.ts';
 import type { Condition } from '../core/paxos/linearizable-write.ts';
 import { StoreError } from '../errors.ts';
-import type { Edge } from './edge.ts';
+import type { HttpContext } from './http-context.ts';
 import { etagsIn, givenEtag } from './representations.ts';
 import type { RequestHeaders } from './request-headers.ts';
 
@@ -9,14 +9,14 @@ import type { RequestHeaders } from './request-headers.ts';
  * The precondition of a write (compare-and-set), from its headers (RFC 9110 13.1). Linearizable buckets support `If-None-Match: *`, `If-Match: *`,
  * and `If-Match` with ETags. Errors: conditional-unsupported, bad-header.
  */
-export function writeCondition(edge: Edge, bucket: string, headers: RequestHeaders): Condition | undefined {
+export function writeCondition(http: HttpContext, bucket: string, headers: RequestHeaders): Condition | undefined {
   const { ifMatch, ifNoneMatch, ifUnmodifiedSince } = headers;
   if (ifMatch === undefined && ifNoneMatch === undefined && ifUnmodifiedSince === undefined) return undefined;
-  if (ifUnmodifiedSince !== undefined || edge.api.bucket(bucket).conflict !== 'refuse') refuseConditionalWrite(headers);
+  if (ifUnmodifiedSince !== undefined || http.api.bucket(bucket).conflict !== 'refuse') refuseConditionalWrite(headers);
   if (ifMatch !== undefined && ifNoneMatch !== undefined)
     throw new StoreError('bad-header', 'expected If-Match or If-None-Match, not both', { field: 'If-None-Match' });
   if (ifMatch !== undefined)
-    return ifMatch.trim() === '*' ? { kind: 'present' } : { kind: 'written-by', dots: dotsIn(ifMatch, edge.creation) };
+    return ifMatch.trim() === '*' ? { kind: 'present' } : { kind: 'written-by', dots: dotsIn(ifMatch, http.creation) };
   if (ifNoneMatch?.trim() === '*') return { kind: 'absent' };
   throw new StoreError('bad-header', 'If-None-Match on a write: expected *', { field: 'If-None-Match' });
 }

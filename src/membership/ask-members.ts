@@ -16,24 +16,24 @@ export interface Question<T> {
   readonly read: (body: ByteReader) => T | undefined;
 }
 
-export type MemberAnswer<T> =
-  | { readonly node: NodeId; readonly answer: T }
-  | { readonly node: NodeId; readonly failure: NoAnswer };
+export type MemberReply<T> =
+  | { readonly node: NodeId; readonly reply: T }
+  | { readonly node: NodeId; readonly failure: CallFailure };
 
-export type NoAnswer = Exclude<CallOutcome, { readonly kind: 'reply' }> | { readonly kind: 'unreadable' };
+export type CallFailure = Exclude<CallOutcome, { readonly kind: 'reply' }> | { readonly kind: 'unreadable' };
 
 /** Scatter-gather: asks all members in parallel, and returns their answers in the same order. */
 export function askMembers<T>(
   { self, calls }: { readonly self: NodeId; readonly calls: Calls },
   members: readonly Member[],
   { method, body = new Uint8Array(0), withinMs, own, read }: Question<T>,
-): Promise<readonly MemberAnswer<T>[]> {
-  const ask = async (node: NodeId): Promise<MemberAnswer<T>> => {
-    if (node === self) return { node, answer: await own() };
+): Promise<readonly MemberReply<T>[]> {
+  const ask = async (node: NodeId): Promise<MemberReply<T>> => {
+    if (node === self) return { node, reply: await own() };
     const outcome = await calls.request(node, method, body, withinMs);
     if (outcome.kind !== 'reply') return { node, failure: outcome };
-    const answer = read(outcome.body);
-    return answer === undefined ? { node, failure: { kind: 'unreadable' } } : { node, answer };
+    const reply = read(outcome.body);
+    return reply === undefined ? { node, failure: { kind: 'unreadable' } } : { node, reply };
   };
   return Promise.all(members.map(({ id }) => ask(id)));
 }

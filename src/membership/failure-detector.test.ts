@@ -165,8 +165,8 @@ describe('a peer that is heard of and does not get its work done', () => {
 
   it('is stalled for a while after a call that it left unanswered, and then tried again', () => {
     const detector = heardAt(WAITED_MS);
-    detector.unanswered(peer, WAITED_MS, SUSPECT_AFTER_MS);
-    detector.unanswered(peer, WAITED_MS + 1, SUSPECT_AFTER_MS);
+    detector.timedOut(peer, WAITED_MS, SUSPECT_AFTER_MS);
+    detector.timedOut(peer, WAITED_MS + 1, SUSPECT_AFTER_MS);
     expect(detector.losses).toBe(1);
     detector.heard(peer, WAITED_MS + STALLED_MS, { mayCoordinate: true });
     expect(detector.seenAs(peer, WAITED_MS + STALLED_MS)).toBe('stalled');
@@ -179,9 +179,9 @@ describe('a peer that is heard of and does not get its work done', () => {
     detector.connected(other);
     detector.heard(other, WAITED_MS, { mayCoordinate: true });
     const seen = () => [peer, other].map((one) => detector.seenAs(one, WAITED_MS));
-    detector.unanswered(peer, WAITED_MS, WAITED_MS);
+    detector.timedOut(peer, WAITED_MS, WAITED_MS);
     expect(seen()).toEqual(['stalled', 'up']);
-    detector.unanswered(other, WAITED_MS, WAITED_MS);
+    detector.timedOut(other, WAITED_MS, WAITED_MS);
     expect(seen()).toEqual(['up', 'up']);
     // Each peer reports its own disk.
     detector.heard(other, WAITED_MS, { mayCoordinate: true, isStalled: true });
@@ -190,19 +190,19 @@ describe('a peer that is heard of and does not get its work done', () => {
 
   it('is not judged by a call that had little time', () => {
     const detector = heardAt(WAITED_MS);
-    detector.unanswered(peer, WAITED_MS, SUSPECT_AFTER_MS - 1);
+    detector.timedOut(peer, WAITED_MS, SUSPECT_AFTER_MS - 1);
     expect(detector.seenAs(peer, WAITED_MS)).toBe('up');
   });
 
   it('is not judged by a call through which this node itself was paused (R11)', () => {
     const detector = heardAt(0);
     // Whichever is noticed first, the pause or the timeout of the call.
-    detector.unanswered(peer, WAITED_MS, WAITED_MS);
+    detector.timedOut(peer, WAITED_MS, WAITED_MS);
     detector.resumed(0, WAITED_MS);
-    detector.unanswered(peer, WAITED_MS + 1, WAITED_MS);
+    detector.timedOut(peer, WAITED_MS + 1, WAITED_MS);
     expect(detector.seenAs(peer, WAITED_MS + 1)).toBe('up');
     detector.heard(peer, 2 * WAITED_MS, { mayCoordinate: true });
-    detector.unanswered(peer, 2 * WAITED_MS, WAITED_MS);
+    detector.timedOut(peer, 2 * WAITED_MS, WAITED_MS);
     expect(detector.seenAs(peer, 2 * WAITED_MS)).toBe('stalled');
   });
 
@@ -213,7 +213,7 @@ describe('a peer that is heard of and does not get its work done', () => {
       [true, true],
     ] as const) {
       detector.heard(peer, WAITED_MS, { mayCoordinate, isStalled: hangs });
-      detector.unanswered(peer, WAITED_MS, WAITED_MS);
+      detector.timedOut(peer, WAITED_MS, WAITED_MS);
       detector.heard(peer, WAITED_MS, { mayCoordinate: true });
       expect(detector.seenAs(peer, WAITED_MS)).toBe('up');
     }
@@ -221,7 +221,7 @@ describe('a peer that is heard of and does not get its work done', () => {
 
   it('is judged anew when it connects again', () => {
     const detector = heardAt(WAITED_MS);
-    detector.unanswered(peer, WAITED_MS, WAITED_MS);
+    detector.timedOut(peer, WAITED_MS, WAITED_MS);
     detector.disconnected(peer, WAITED_MS);
     detector.connected(peer);
     detector.heard(peer, WAITED_MS, { mayCoordinate: true });

@@ -108,7 +108,7 @@ export class FailureDetector {
    *
    * The peer counts as stalled for {@link STALLED_MS}, whatever it responds: it may serve reads while its writes hang.
    */
-  unanswered(id: NodeId, nowMs: number, waitedMs: number): void {
+  timedOut(id: NodeId, nowMs: number, waitedMs: number): void {
     const peer = this.peers.get(id);
     if (peer === undefined || waitedMs < SUSPECT_AFTER_MS || nowMs - waitedMs < this.resumedMs) return;
     if (!this.mayCoordinate(id, nowMs) || peer.condition.isStalled) return;

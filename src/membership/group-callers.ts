@@ -121,7 +121,7 @@ export class FreshReads {
     const token = `${self}/${this.count++}/${Math.floor(random.next() * 2 ** 48)}`;
     if (!ask(token)) return Promise.resolve(false);
     return new Promise((resolve) => {
-      const timer = clock.after(timeoutMs, () => this.answer(token, false));
+      const timer = clock.after(timeoutMs, () => this.settle(token, false));
       this.waiting.set(token, (isFresh) => {
         timer.cancel();
         resolve(isFresh);
@@ -133,15 +133,15 @@ export class FreshReads {
   confirmed(reads: readonly ConfirmedRead[], applied: LogIndex): void {
     const all = [...this.early, ...reads];
     this.early = all.filter(({ index }) => index > applied);
-    for (const { token, index } of all) if (index <= applied) this.answer(token, true);
+    for (const { token, index } of all) if (index <= applied) this.settle(token, true);
   }
 
   stop(): void {
-    for (const answer of this.waiting.values()) answer(false);
+    for (const settle of this.waiting.values()) settle(false);
     this.waiting.clear();
   }
 
-  private answer(token: string, isFresh: boolean): void {
+  private settle(token: string, isFresh: boolean): void {
     this.waiting.get(token)?.(isFresh);
     this.waiting.delete(token);
   }

@@ -50,7 +50,7 @@ const introduction = z.object({
 
 const member = z.object({ id, number, raft: z.int().min(1).transform(raftId), store: z.string() });
 
-export const introductionAnswer = z.discriminatedUnion('kind', [
+export const introductionReply = z.discriminatedUnion('kind', [
   z.object({
     /** No cluster is known here. */
     kind: z.literal('new'),
@@ -84,7 +84,7 @@ export const introductionAnswer = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('unsure'), why: z.string().optional(), action: z.string().optional() }),
 ]);
 export type Introduction = z.infer<typeof introduction>;
-export type IntroductionAnswer = z.infer<typeof introductionAnswer>;
+export type IntroductionReply = z.infer<typeof introductionReply>;
 
 const REFRESH_MS = 1000;
 const PROPOSE_MS = 1500;
@@ -105,20 +105,20 @@ export function introductionHandler(needs: IntroductionHandlerNeeds): RequestHan
   return async (body, request) => {
     const theirs = unpackAs(introduction, body);
     if (theirs === undefined) throw new DecodeError('not an introduction');
-    const answer = await answerTo(request.from, theirs, needs).catch((error: unknown): IntroductionAnswer => {
+    const reply = await replyTo(request.from, theirs, needs).catch((error: unknown): IntroductionReply => {
       if (error instanceof StoreError) return { kind: 'unsure' };
       throw error;
     });
-    request.reply(pack(answer));
+    request.reply(pack(reply));
   };
 }
 
 /** Errors: no-leader. */
-async function answerTo(
+async function replyTo(
   from: NodeId,
   theirs: Introduction,
   needs: IntroductionHandlerNeeds,
-): Promise<IntroductionAnswer> {
+): Promise<IntroductionReply> {
   const { config, folder } = needs;
   const group = needs.group();
   // A folder that has lost its place in the metadata group still has data of the cluster: no other cluster must be created.
@@ -146,16 +146,16 @@ async function answerTo(
   const known = state.members.find((one) => one.id === from);
   if (theirs.number !== undefined && !isMember(state, from, theirs.number)) return { kind: 'gone' };
   if (known === undefined || known.state === 'down') return letWait(from, theirs, group, needs);
-  return answerToMember(from, theirs, group, needs);
+  return replyToMember(from, theirs, group, needs);
 }
 
 /** Registers the folder of a member if it is the first one, or replaces the one that is lost. Errors: no-leader. */
-async function answerToMember(
+async function replyToMember(
   from: NodeId,
   theirs: Introduction,
   group: MetadataGroup,
   { folder, logger }: IntroductionHandlerNeeds,
-): Promise<IntroductionAnswer> {
+): Promise<IntroductionReply> {
   const known = (): string => membersIn(group.currentState, folder).find((one) => one.id === from)?.store ?? '';
   const { store, replaces = known() === '' ? '' : undefined } = theirs;
   if (replaces !== undefined) {
@@ -183,20 +183,20 @@ async function letWait(
   { node, store }: Introduction,
   group: MetadataGroup,
   { logger }: IntroductionHandlerNeeds,
-): Promise<IntroductionAnswer> {
+): Promise<IntroductionReply> {
   const { members = [], waiting = [] } = group.currentState ?? {};
-  const answer = {
+  const reply = {
     kind: 'waiting' as const,
     members: members.filter(({ host }) => host !== '').map(({ id, host, http, rpc }) => ({ id, host, http, rpc })),
   };
   if (members.some((one) => one.id === from))
-    return { ...answer, obstacle: `another ${from} was given up, and the cluster still moves its partitions` };
+    return { ...reply, obstacle: `another ${from} was given up, and the cluster still moves its partitions` };
   const introduced: WaitingNode = { ...node, id: from, store };
-  if (waiting.some((one) => isSame(one, introduced))) return answer;
+  if (waiting.some((one) => isSame(one, introduced))) return reply;
   const result = await group.propose({ kind: 'introduce', node: introduced }, PROPOSE_MS);
-  if (result.kind === 'refused') return { ...answer, obstacle: result.detail };
+  if (result.kind === 'refused') return { ...reply, obstacle: result.detail };
   logger.info({ node: from, ...node }, 'a node waits to be admitted');
-  return answer;
+  return reply;
 }
 
 function isSame(one: WaitingNode, other: WaitingNode): boolean {

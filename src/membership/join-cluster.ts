@@ -33,15 +33,15 @@ import type { DataFolder, FolderCluster, RaftMember } from './data-folder.ts';
 import {
   fileDigest,
   type Introduction,
-  type IntroductionAnswer,
-  introductionAnswer,
+  type IntroductionReply,
+  introductionReply,
   placementOf,
 } from './introduction.ts';
 import type { Peers } from './peers.ts';
 
-type MemberAnswer = Extract<IntroductionAnswer, { kind: 'member' }>;
-type NewAnswer = Extract<IntroductionAnswer, { kind: 'new' }>;
-type WaitingAnswer = Extract<IntroductionAnswer, { kind: 'waiting' }>;
+type MemberReply = Extract<IntroductionReply, { kind: 'member' }>;
+type NewReply = Extract<IntroductionReply, { kind: 'new' }>;
+type WaitingReply = Extract<IntroductionReply, { kind: 'waiting' }>;
 
 const ASK_AGAIN_MS = 200;
 /** A node that waits for an operator can poll slowly. */
@@ -83,9 +83,9 @@ export interface JoinedCluster extends FolderCluster {
   readonly isNew: boolean;
 }
 
-interface Answer {
+interface PeerReply {
   readonly node: NodeId;
-  readonly answer: IntroductionAnswer | undefined;
+  readonly reply: IntroductionReply | undefined;
 }
 
 /** Resolves when this node may take part; undefined if it was stopped before. Errors: FatalError if it must not. */
@@ -99,7 +99,7 @@ export async function joinCluster(needs: JoinNeeds): Promise<JoinedCluster | und
   /** The folders of this node, and of the voters that are new too. */
   const newFolders = new Map([[self, own.store]]);
   /** Each node may have its zone and weight from its own environment. */
-  const placements = new Map<NodeId, NewAnswer['place']>();
+  const placements = new Map<NodeId, NewReply['place']>();
   let knowACluster = listed.slice(VOTERS_MAX).filter((id) => id !== self);
   /** The member that has put this node on the waiting list. */
   let host: NodeId | undefined;
@@ -110,23 +110,23 @@ export async function joinCluster(needs: JoinNeeds): Promise<JoinedCluster | und
       return newCluster({ ...config, nodes }, newFolders);
     }
     const asked = host === undefined ? peers.ids.filter((id) => !newFolders.has(id)) : [host];
-    const answers = await Promise.all(asked.map(async (node) => ({ node, answer: await ask(needs, node, own) })));
-    for (const { node, answer } of answers) {
-      if (answer !== undefined) requireAgreement(answer, node, own, needs);
-      if (answer?.kind === 'new') placements.set(node, answer.place);
+    const replies = await Promise.all(asked.map(async (node) => ({ node, reply: await ask(needs, node, own) })));
+    for (const { node, reply } of replies) {
+      if (reply !== undefined) requireAgreement(reply, node, own, needs);
+      if (reply?.kind === 'new') placements.set(node, reply.place);
       // A voter that knows another folder of this node creates the cluster with that one, and readmits this one.
-      const isAlsoNew = answer?.kind === 'new' && (answer.known ?? own.store) === own.store;
-      if (isAlsoNew && mayCreate && voters.includes(node)) newFolders.set(node, answer.store);
+      const isAlsoNew = reply?.kind === 'new' && (reply.known ?? own.store) === own.store;
+      if (isAlsoNew && mayCreate && voters.includes(node)) newFolders.set(node, reply.store);
     }
-    const joined = await findCluster(needs, answers, own);
+    const joined = await findCluster(needs, replies, own);
     if (joined !== undefined) {
       onWaiting(undefined);
       onObstacle(undefined);
       return joined;
     }
-    host = waitAtMember(needs, answers);
-    knowACluster = answers.filter(({ answer }) => (answer?.kind ?? 'new') !== 'new').map(({ node }) => node);
-    const obstacle = host === undefined ? obstacleIn(needs, answers, waitingFor) : undefined;
+    host = waitAtMember(needs, replies);
+    knowACluster = replies.filter(({ reply }) => (reply?.kind ?? 'new') !== 'new').map(({ node }) => node);
+    const obstacle = host === undefined ? obstacleIn(needs, replies, waitingFor) : undefined;
     onObstacle(obstacle);
     if (round % COMPLAIN_AFTER_ROUNDS === 0 && host === undefined) complain(needs, waitingFor, knowACluster, obstacle);
     await pause(clock, host === undefined ? ASK_AGAIN_MS : WAITING_ASK_AGAIN_MS);
@@ -174,30 +174,30 @@ async function ask(
   { calls, logger }: JoinNeeds,
   node: NodeId,
   message: Introduction,
-): Promise<IntroductionAnswer | undefined> {
+): Promise<IntroductionReply | undefined> {
   const outcome = await calls.request(node, METHOD.introduce, pack(message), ASK_TIMEOUT_MS);
   if (outcome.kind !== 'reply') return undefined;
-  const answer = unpackAs(introductionAnswer, outcome.body);
-  if (answer === undefined) logger.warn({ peer: node }, 'an introduction was answered strangely');
-  return answer;
+  const reply = unpackAs(introductionReply, outcome.body);
+  if (reply === undefined) logger.warn({ peer: node }, 'an introduction was answered strangely');
+  return reply;
 }
 
 /** Errors: FatalError (2) if this node and the peer cannot be in one cluster. */
 function requireAgreement(
-  answer: IntroductionAnswer,
+  reply: IntroductionReply,
   peer: NodeId,
   own: Introduction,
   { config, gone }: JoinNeeds,
 ): void {
-  if (answer.kind === 'gone') throw gone();
-  const { partitions = config.partitions } = answer.kind === 'member' ? answer : {};
+  if (reply.kind === 'gone') throw gone();
+  const { partitions = config.partitions } = reply.kind === 'member' ? reply : {};
   if (config.given.has('partitions') && partitions !== config.partitions) {
     throw new FatalError(
       `the cluster has ${partitions} partitions, and the configuration says ${config.partitions}: correct it, or leave the setting out`,
       2,
     );
   }
-  if (answer.kind === 'new' && own.file !== '' && answer.file !== own.file) {
+  if (reply.kind === 'new' && own.file !== '' && reply.file !== own.file) {
     throw new FatalError(
       `the configuration differs from that of ${peer}: cluster, partitions, n and the list of nodes must be the same on all nodes when the cluster is created`,
       2,
@@ -208,41 +208,44 @@ function requireAgreement(
 /** Finds the cluster that peers know, and requests readmission if it knows another folder of this node. Undefined: retry. */
 async function findCluster(
   needs: JoinNeeds,
-  answers: readonly Answer[],
+  replies: readonly PeerReply[],
   own: Introduction,
 ): Promise<JoinedCluster | undefined> {
-  let best: { readonly node: NodeId; readonly answer: MemberAnswer } | undefined;
-  for (const { node, answer } of answers)
-    if (answer?.kind === 'member' && outweighs(answer, best?.answer)) best = { node, answer };
+  let best: { readonly node: NodeId; readonly reply: MemberReply } | undefined;
+  for (const { node, reply } of replies)
+    if (reply?.kind === 'member' && outweighs(reply, best?.reply)) best = { node, reply };
   if (best === undefined) return undefined;
-  const replaces = best.answer.store;
-  if (replaces === '') return joinedCluster(best.answer);
+  const replaces = best.reply.store;
+  if (replaces === '') return joinedCluster(best.reply);
   needs.logger.warn(
     { lost: replaces, store: own.store },
     'the cluster knows another data folder of this node: it takes part with this one from now on, and catches up with the other owners',
   );
   // Durable before the cluster accepts this folder in place of the one that it knows: after a crash it must not be served as it is.
   await needs.store.durable(needs.catchUp.outdated(), 'flush');
-  const answer = await ask(needs, best.node, { ...own, replaces });
-  return answer?.kind === 'member' && answer.store === '' ? joinedCluster(answer) : undefined;
+  const reply = await ask(needs, best.node, { ...own, replaces });
+  return reply?.kind === 'member' && reply.store === '' ? joinedCluster(reply) : undefined;
 }
 
-function joinedCluster({ clusterId, recoveries, partitions, founders }: MemberAnswer): JoinedCluster {
+function joinedCluster({ clusterId, recoveries, partitions, founders }: MemberReply): JoinedCluster {
   return { clusterId, recoveries, partitions, members: founders, isNew: false };
 }
 
 /** Chooses the latest recovery of the metadata group. Among equals, a peer that remembers another folder of this node knows more. */
-function outweighs(answer: MemberAnswer, other: MemberAnswer | undefined): boolean {
+function outweighs(reply: MemberReply, other: MemberReply | undefined): boolean {
   if (other === undefined) return true;
-  const later = (answer.recoveries.at(-1) ?? 0) - (other.recoveries.at(-1) ?? 0);
+  const later = (reply.recoveries.at(-1) ?? 0) - (other.recoveries.at(-1) ?? 0);
   return later > 0 || (later === 0 && other.store === '');
 }
 
 /** The first member that puts this node on the waiting list. From then on this node knows all members, in case that one fails. */
-function waitAtMember({ self, config, peers, onWaiting }: JoinNeeds, answers: readonly Answer[]): NodeId | undefined {
-  const first = answers.find((one): one is { node: NodeId; answer: WaitingAnswer } => one.answer?.kind === 'waiting');
+function waitAtMember(
+  { self, config, peers, onWaiting }: JoinNeeds,
+  replies: readonly PeerReply[],
+): NodeId | undefined {
+  const first = replies.find((one): one is { node: NodeId; reply: WaitingReply } => one.reply?.kind === 'waiting');
   if (first === undefined) return undefined;
-  const { obstacle, members } = first.answer;
+  const { obstacle, members } = first.reply;
   peers.know(members, false);
   const member = members.find(({ id }) => id === first.node);
   const url = member === undefined ? '' : ` --url ${clientUrl(config, member)}`;
@@ -255,12 +258,12 @@ function waitAtMember({ self, config, peers, onWaiting }: JoinNeeds, answers: re
 /** Undefined if only the log says more. */
 function obstacleIn(
   { self, config }: JoinNeeds,
-  answers: readonly Answer[],
+  replies: readonly PeerReply[],
   waitingFor: readonly NodeId[],
 ): Obstacle | undefined {
-  for (const { node, answer } of answers) {
-    if (answer?.kind !== 'unsure') continue;
-    const { why, action } = answer;
+  for (const { node, reply } of replies) {
+    if (reply?.kind !== 'unsure') continue;
+    const { why, action } = reply;
     if (why !== undefined && action !== undefined) return { problem: why, action };
     const problem = `${self} has an empty data folder, and ${node} cannot take it back yet`;
     return { problem, action: `See what \`quorate status --node ${node}\` says` };

@@ -25,15 +25,15 @@ const WATCH_MS = 500;
 const SILENCE_MS = 3000;
 
 const address = z.object({ host: z.string().min(1).max(256), rpc: z.int().min(1).max(65_535) });
-const question = z.object({
+const requestSchema = z.object({
   /** The asking node's member number. */
   number: z.int().min(1).transform(memberNumber),
   /** Its present address. */
   ...address.shape,
 });
-type Question = z.infer<typeof question>;
+type LatestStartRequest = z.infer<typeof requestSchema>;
 
-const answer = z.object({
+const replySchema = z.object({
   /** Empty if no start of the node is known. */
   start: z.string(),
   grant: z.number().transform(logIndex),
@@ -43,9 +43,15 @@ const answer = z.object({
   /** Addresses that other nodes have reported for themselves, and that the cluster state may not have yet. */
   whereabouts: z.array(address.extend({ id: z.string().transform(nodeId) })).readonly(),
 });
-type Answer = z.infer<typeof answer>;
+type LatestStartReply = z.infer<typeof replySchema>;
 
-const NOTHING_KNOWN: Answer = { start: '', grant: logIndex(0), raft: raftId(0), isGone: false, whereabouts: [] };
+const NOTHING_KNOWN: LatestStartReply = {
+  start: '',
+  grant: logIndex(0),
+  raft: raftId(0),
+  isGone: false,
+  whereabouts: [],
+};
 
 /**
  * Asks the other nodes whether they know a later data folder of this node than the one it runs on. A folder that was restored from a copy has
@@ -67,13 +73,13 @@ export class LatestFolder {
   async isThis(): Promise<boolean> {
     const { clock, peers } = this.needs;
     const endMs = clock.monotonicMs() + WAIT_MS;
-    const answered = new Set<NodeId>();
-    const silent = (): readonly NodeId[] => peers.ids.filter((id) => !answered.has(id));
+    const replied = new Set<NodeId>();
+    const silent = (): readonly NodeId[] => peers.ids.filter((id) => !replied.has(id));
     while (silent().length > 0 && !this.group.isStopped && clock.monotonicMs() < endMs) {
       const asked = silent();
-      const answers = await this.ask(asked, endMs - clock.monotonicMs());
-      if (answers.some((known) => this.isLater(known))) return false;
-      for (const [i, id] of asked.entries()) if (answers[i] !== undefined) answered.add(id);
+      const replies = await this.ask(asked, endMs - clock.monotonicMs());
+      if (replies.some((known) => this.isLater(known))) return false;
+      for (const [i, id] of asked.entries()) if (replies[i] !== undefined) replied.add(id);
       if (silent().length > 0) await pause(clock, AGAIN_MS);
     }
     return true;
@@ -85,8 +91,8 @@ export class LatestFolder {
    */
   async stopIfOlder(isOver: () => boolean): Promise<void> {
     while (await this.isWatching(isOver)) {
-      const answers = await this.ask(this.needs.peers.ids, WAIT_MS);
-      if (answers.some((known) => this.isLater(known)) && !isOver()) this.group.stop();
+      const replies = await this.ask(this.needs.peers.ids, WAIT_MS);
+      if (replies.some((known) => this.isLater(known)) && !isOver()) this.group.stop();
     }
   }
 
@@ -102,8 +108,8 @@ export class LatestFolder {
     while (await this.isWatching()) {
       if (group.leader !== undefined) ledMs = clock.monotonicMs();
       if (clock.monotonicMs() - ledMs <= SILENCE_MS) continue;
-      const answers = await this.ask(peers.ids, WAIT_MS);
-      if (answers.some((known) => known !== undefined && known.raft > group.id) && !group.isStopped)
+      const replies = await this.ask(peers.ids, WAIT_MS);
+      if (replies.some((known) => known !== undefined && known.raft > group.id) && !group.isStopped)
         throw new FatalError(`${self} takes part in the cluster with another data folder than this one`, 2);
     }
   }
@@ -121,21 +127,21 @@ export class LatestFolder {
   }
 
   /** Undefined for a peer that does not respond. Errors: FatalError (2) if this node has left the cluster. */
-  private async ask(asked: readonly NodeId[], withinMs: number): Promise<readonly (Answer | undefined)[]> {
+  private async ask(asked: readonly NodeId[], withinMs: number): Promise<readonly (LatestStartReply | undefined)[]> {
     const { self, config, folder, calls, peers, gone } = this.needs;
     const own = config.nodes.find(({ id }) => id === self);
     const { number } = folder;
     invariant(own !== undefined && number !== undefined, 'only a member asks');
-    const body = pack({ number, host: own.host, rpc: own.rpc } satisfies Question);
-    const answers = await Promise.all(
+    const body = pack({ number, host: own.host, rpc: own.rpc } satisfies LatestStartRequest);
+    const replies = await Promise.all(
       asked.map(async (peer) => {
         const outcome = await calls.request(peer, METHOD.latestStart, body, Math.max(1, withinMs));
-        return outcome.kind === 'reply' ? (unpackAs(answer, outcome.body) ?? NOTHING_KNOWN) : undefined;
+        return outcome.kind === 'reply' ? (unpackAs(replySchema, outcome.body) ?? NOTHING_KNOWN) : undefined;
       }),
     );
-    if (answers.some((known) => known?.isGone) && !this.group.isStopped) throw gone();
-    for (const known of answers) for (const { id, ...where } of known?.whereabouts ?? []) peers.isAt(id, where);
-    return answers;
+    if (replies.some((known) => known?.isGone) && !this.group.isStopped) throw gone();
+    for (const known of replies) for (const { id, ...where } of known?.whereabouts ?? []) peers.isAt(id, where);
+    return replies;
   }
 }
 
@@ -149,14 +155,14 @@ export interface LatestStartNeeds {
 export function latestStartHandler({ latestStart, currentState, peers }: LatestStartNeeds): RequestHandler {
   return (body, request) => {
     const { from } = request;
-    const asked = unpackAs(question, body);
+    const asked = unpackAs(requestSchema, body);
     if (asked === undefined) throw new DecodeError('not a question for the latest start');
     const state = currentState();
     const known = latestStart(from);
     // A later member with the same name is another node.
     const isSameMember = known?.number === asked.number;
     if (isSameMember) peers.isAt(from, asked);
-    const reply: Answer = {
+    const reply: LatestStartReply = {
       ...(known !== undefined && isSameMember ? known : NOTHING_KNOWN),
       isGone: state !== undefined && isGone(state, from, asked.number),
       whereabouts: peers.whereabouts(),

@@ -204,8 +204,8 @@ export class Membership {
   }
 
   /** A call to the peer has timed out after `waitedMs`. */
-  unanswered(peer: NodeId, waitedMs: number): void {
-    this.detector.unanswered(peer, this.options.clock.monotonicMs(), waitedMs);
+  timedOut(peer: NodeId, waitedMs: number): void {
+    this.detector.timedOut(peer, this.options.clock.monotonicMs(), waitedMs);
   }
 
   private lookAtClock(): void {

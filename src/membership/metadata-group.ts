@@ -195,9 +195,9 @@ export class MetadataGroup {
    */
   refresh(timeoutMs: number): Promise<boolean> {
     if (this.isStopped) return Promise.resolve(false);
-    const answer = this.reads.begin((token) => this.raft.readIndex(token).kind !== 'refused', timeoutMs);
+    const isFresh = this.reads.begin((token) => this.raft.readIndex(token).kind !== 'refused', timeoutMs);
     this.pump();
-    return answer;
+    return isFresh;
   }
 
   /**

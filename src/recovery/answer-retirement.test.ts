@@ -9,7 +9,7 @@ import { Permissions } from '../membership/permissions.ts';
 import { HintStore } from '../replica/hint-store.ts';
 import { openTestStore, type TestStore } from '../storage/storage-builders.ts';
 import { PreviousIncarnations } from './previous-incarnations.ts';
-import { answerRetirement, type RetirementAnswer } from './retirements.ts';
+import { handleRetirement, type RetirementReply } from './retirements.ts';
 
 const key = (name: string): ObjectKey => objectKey('b', name);
 const history = new History(
@@ -24,14 +24,14 @@ let disk: TestStore;
 let hints: HintStore;
 
 /** The second node's answer about the ended actors of the first one. */
-function ask(): Promise<RetirementAnswer> {
+function ask(): Promise<RetirementReply> {
   const permissions = new Permissions({ isOpen: () => false, isOver: true });
   permissions.setActor(actorOf(memberNumber(2), history.member('n2').grant));
   const { store } = disk;
   const view = new MembershipView(history.present);
   const needs = { self: n2, store, hints, permissions, currentView: () => view, isWhole: () => true };
   const request = { member: memberNumber(1), floor: ended, entries: undefined };
-  return answerRetirement({ ...needs, previous: new PreviousIncarnations(store, () => new Map()) }, request);
+  return handleRetirement({ ...needs, previous: new PreviousIncarnations(store, () => new Map()) }, request);
 }
 
 function keep(name: string, version = new Uint8Array(1)): void {

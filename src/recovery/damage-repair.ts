@@ -7,7 +7,7 @@ import { StoreError } from '../errors.ts';
 import type { FailureDetector } from '../membership/failure-detector.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Clock, Logger, Store } from '../ports.ts';
-import { METHOD, readHintAnswer, readReadAnswer, writeReadRequest } from '../protocol.ts';
+import { METHOD, readHintReply, readReadReply, writeReadRequest } from '../protocol.ts';
 import type { DamagedKey } from '../replica/damaged-records.ts';
 import type { HintStore } from '../replica/hint-store.ts';
 import type { Replicas } from '../replica/replicas.ts';
@@ -150,18 +150,18 @@ export class DamageRepair {
 
   private async askOwner(view: MembershipView, key: DamagedKey, id: NodeId): Promise<KeyReply> {
     const outcome = await this.request(view, key, id, METHOD.read);
-    if (outcome.kind !== 'reply') return unanswered(outcome);
-    const answer = decoded(() => readReadAnswer(outcome.body));
+    if (outcome.kind !== 'reply') return failureOf(outcome);
+    const reply = decoded(() => readReadReply(outcome.body));
     // A record that release 0.1.0 restored only in part is sent as it is, and cannot be decoded.
-    if (answer === undefined) return 'unreadable';
-    return { container: fill(answer.stored ?? EMPTY_CONTAINER, answer.causalClock), causalClock: answer.causalClock };
+    if (reply === undefined) return 'unreadable';
+    return { container: fill(reply.stored ?? EMPTY_CONTAINER, reply.causalClock), causalClock: reply.causalClock };
   }
 
   private async askFallback(view: MembershipView, key: DamagedKey, id: NodeId): Promise<KeyReply> {
     const outcome = await this.request(view, key, id, METHOD.readHint);
-    if (outcome.kind !== 'reply') return unanswered(outcome);
-    const answer = decoded(() => ({ held: readHintAnswer(outcome.body) }));
-    return answer === undefined ? 'silent' : hintReply(answer.held?.container);
+    if (outcome.kind !== 'reply') return failureOf(outcome);
+    const reply = decoded(() => ({ held: readHintReply(outcome.body) }));
+    return reply === undefined ? 'silent' : hintReply(reply.held?.container);
   }
 
   /** This node's own hints: as a coordinator it keeps them for the other owners of its partitions. */
@@ -194,7 +194,7 @@ function waitForSilent(damaged: DamagedKey): undefined {
   damaged.incompleteSinceMs = undefined;
 }
 
-function unanswered(outcome: Exclude<CallOutcome, { kind: 'reply' }>): KeyReply {
+function failureOf(outcome: Exclude<CallOutcome, { kind: 'reply' }>): KeyReply {
   return outcome.kind === 'refused' && outcome.code === 'storage-failed' ? 'unreadable' : 'silent';
 }
 

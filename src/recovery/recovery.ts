@@ -7,7 +7,7 @@ import type { RequestHandler } from '../rpc/incoming.ts';
 import { DamageRepair, type DamageRepairNeeds } from './damage-repair.ts';
 import { examineFolder, type FolderNeeds } from './examine-folder.ts';
 import { PreviousIncarnations, pruneRetired, RetiredHints } from './previous-incarnations.ts';
-import { Retirements, type RetirementsNeeds, readRetirementRequest, writeRetirementAnswer } from './retirements.ts';
+import { Retirements, type RetirementsNeeds, readRetirementRequest, writeRetirementReply } from './retirements.ts';
 
 export type RecoveryNeeds = FolderNeeds &
   Omit<DamageRepairNeeds, 'calls'> &
@@ -59,9 +59,9 @@ export class Recovery {
     [
       METHOD.retirement,
       async (body, request) => {
-        const answer = await this.retirements.answer(readRetirementRequest(body));
+        const reply = await this.retirements.handle(readRetirementRequest(body));
         const out = new ByteWriter();
-        writeRetirementAnswer(out, answer);
+        writeRetirementReply(out, reply);
         request.reply(out.view());
       },
     ],

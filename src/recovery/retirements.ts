@@ -57,7 +57,7 @@ export interface RetirementRequest {
   readonly entries: PartitionDots | undefined;
 }
 
-export type RetirementAnswer =
+export type RetirementReply =
   | { readonly kind: 'refused'; readonly reason: string }
   | (RetiringDots & {
       readonly kind: 'writes';
@@ -67,7 +67,7 @@ export type RetirementAnswer =
       readonly incarnation: LogIndex;
     });
 
-export interface AnswerNeeds {
+export interface HandlerDeps {
   readonly self: NodeId;
   readonly store: Store;
   readonly hints: HintStore;
@@ -78,7 +78,7 @@ export interface AnswerNeeds {
   readonly isWhole: (partition: Partition) => boolean;
 }
 
-export interface RetirementsNeeds extends AnswerNeeds {
+export interface RetirementsNeeds extends HandlerDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -117,8 +117,8 @@ export class Retirements {
     this.timer?.cancel();
   }
 
-  answer(request: RetirementRequest): Promise<RetirementAnswer> {
-    return answerRetirement(this.needs, request);
+  handle(request: RetirementRequest): Promise<RetirementReply> {
+    return handleRetirement(this.needs, request);
   }
 
   private async look(calls: Calls): Promise<void> {
@@ -178,23 +178,23 @@ export class Retirements {
     if (this.isStopped) return undefined;
     const out = new ByteWriter();
     writeRetirementRequest(out, request);
-    const answers = await askMembers({ self: this.needs.self, calls }, members, {
+    const replies = await askMembers({ self: this.needs.self, calls }, members, {
       method: METHOD.retirement,
       body: out.view(),
       withinMs: CALL_MS,
-      own: () => this.answer(request),
-      read: (body) => decoded(() => readRetirementAnswer(body)),
+      own: () => this.handle(request),
+      read: (body) => decoded(() => readRetirementReply(body)),
     });
     const writes = new Map<MemberNumber, RetiringDots>();
     for (const [i, { id, number, grant: incarnation }] of members.entries()) {
-      const one = answers[i];
-      const answer = one !== undefined && 'answer' in one ? one.answer : undefined;
-      if (answer?.kind !== 'writes' || answer.epoch !== view.epoch || answer.incarnation !== incarnation) {
-        const reason = answer?.kind === 'refused' ? answer.reason : 'no answer, or one of another start or epoch';
+      const one = replies[i];
+      const reply = one !== undefined && 'reply' in one ? one.reply : undefined;
+      if (reply?.kind !== 'writes' || reply.epoch !== view.epoch || reply.incarnation !== incarnation) {
+        const reason = reply?.kind === 'refused' ? reply.reason : 'no answer, or one of another start or epoch';
         this.needs.logger.debug({ member: id, reason }, 'no agreement about ended actors');
         return undefined;
       }
-      writes.set(number, answer);
+      writes.set(number, reply);
     }
     const agreement = agreementOf(
       writes,
@@ -216,7 +216,7 @@ function hasRestarted({ state }: MembershipView, { number, grant: incarnation, s
 }
 
 /** Answers with a consistent state: after the promise has taken effect, and once both are flushed (rule C3). */
-export async function answerRetirement(needs: AnswerNeeds, request: RetirementRequest): Promise<RetirementAnswer> {
+export async function handleRetirement(needs: HandlerDeps, request: RetirementRequest): Promise<RetirementReply> {
   const { self, store, hints, previous, permissions } = needs;
   const view = needs.currentView();
   if (view === undefined) return refused('the cluster state is not known yet');
@@ -238,7 +238,7 @@ export async function answerRetirement(needs: AnswerNeeds, request: RetirementRe
 
 /** Why this node cannot answer for these actors now. */
 function objectionTo(
-  { self, hints, permissions, isWhole }: AnswerNeeds,
+  { self, hints, permissions, isWhole }: HandlerDeps,
   view: MembershipView,
   { member, floor }: RetirementRequest,
 ): string | undefined {
@@ -253,7 +253,7 @@ function objectionTo(
   return view.partitionsOf(self).every(isWhole) ? undefined : 'catching up, or damaged records';
 }
 
-const refused = (reason: string): RetirementAnswer => ({ kind: 'refused', reason });
+const refused = (reason: string): RetirementReply => ({ kind: 'refused', reason });
 
 const ASK = 0;
 const PROMISE = 1;
@@ -280,26 +280,26 @@ export function readRetirementRequest(source: ByteReader): RetirementRequest {
 const REFUSED = 0;
 const WRITES = 1;
 
-export function writeRetirementAnswer(out: ByteWriter, answer: RetirementAnswer): void {
-  if (answer.kind === 'refused') {
-    out.u8(REFUSED).string(answer.reason);
+export function writeRetirementReply(out: ByteWriter, reply: RetirementReply): void {
+  if (reply.kind === 'refused') {
+    out.u8(REFUSED).string(reply.reason);
     return;
   }
-  out.u8(WRITES).varint(answer.epoch).varint(answer.incarnation);
-  writePartitionDots(out, answer.inClocks);
-  writePartitionDots(out, answer.inHints);
+  out.u8(WRITES).varint(reply.epoch).varint(reply.incarnation);
+  writePartitionDots(out, reply.inClocks);
+  writePartitionDots(out, reply.inHints);
 }
 
 /** Errors: DecodeError. */
-export function readRetirementAnswer(source: ByteReader): RetirementAnswer {
+export function readRetirementReply(source: ByteReader): RetirementReply {
   const kind = source.u8();
   if (kind > WRITES) throw new DecodeError(`an answer of kind ${kind}`);
-  const answer: RetirementAnswer = kind === REFUSED ? { kind: 'refused', reason: source.string() } : readWrites(source);
+  const reply: RetirementReply = kind === REFUSED ? { kind: 'refused', reason: source.string() } : readWrites(source);
   source.end();
-  return answer;
+  return reply;
 }
 
-function readWrites(source: ByteReader): RetirementAnswer {
+function readWrites(source: ByteReader): RetirementReply {
   const at = epoch(source.varint());
   const incarnation = logIndex(source.varint());
   return {

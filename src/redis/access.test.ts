@@ -33,13 +33,13 @@ function tokenFor(read: readonly string[], write: readonly string[]): string {
 }
 
 /** Returns the replies to the commands. The `AUTH` after them ensures that the closing `ECHO` is answered. */
-async function answersTo(...lines: readonly string[]): Promise<string> {
+async function repliesTo(...lines: readonly string[]): Promise<string> {
   client.socket.write([...lines, `AUTH ${OPERATOR}`, 'ECHO =end='].map(encoded).join(''));
   return (await client.until('$5\r\n=end=\r\n')).slice(0, -'+OK\r\n'.length);
 }
 
 it('nobody gets into a closed cluster without a token', async () => {
-  expect(await answersTo('GET a', 'PING', 'HELLO 3', 'AUTH wrong', 'HELLO 3 AUTH carts qt_123_456')).toMatch(
+  expect(await repliesTo('GET a', 'PING', 'HELLO 3', 'AUTH wrong', 'HELLO 3 AUTH carts qt_123_456')).toMatch(
     /^(?:-NOAUTH Authentication required\.\r\n){2}-NOAUTH HELLO must[^\r]*\r\n(?:-WRONGPASS [^\r]*\r\n){2}$/,
   );
 });
@@ -47,7 +47,7 @@ it('nobody gets into a closed cluster without a token', async () => {
 it('a token gives its rights to keys, for as long as it is there', async () => {
   const token = tokenFor(['carts'], ['carts/eu/']);
   expect(
-    await answersTo(
+    await repliesTo(
       `AUTH carts ${token}`,
       'SET eu/1 a',
       'GET us/1',
@@ -82,9 +82,9 @@ it('a token gives its rights to keys, for as long as it is there', async () => {
 
 it('who takes a value from one key to another needs the rights to both', async () => {
   const token = tokenFor(['carts/open/'], ['carts/eu/']);
-  await answersTo(`AUTH carts ${OPERATOR}`, 'MSET eu/1 a us/1 b open/1 c');
+  await repliesTo(`AUTH carts ${OPERATOR}`, 'MSET eu/1 a us/1 b open/1 c');
   expect(
-    await answersTo(
+    await repliesTo(
       `AUTH carts ${token}`,
       'COPY open/1 eu/2',
       'RENAME eu/2 eu/3',
@@ -104,21 +104,21 @@ it('who takes a value from one key to another needs the rights to both', async (
 it('a blocked client is served by the rights with which it began, whatever it has sent since', async () => {
   const worker = new TestClient(redis.port);
   const login = `AUTH carts ${tokenFor([], ['carts'])}`;
-  await answersTo(`AUTH carts ${OPERATOR}`, 'RPUSH jobs a');
+  await repliesTo(`AUTH carts ${OPERATOR}`, 'RPUSH jobs a');
   expect(await worker.ask(login, 'BLPOP jobs 0', 'SELECT 1')).toBe('+OK\r\n*2\r\n$4\r\njobs\r\n$1\r\na\r\n+OK\r\n');
 
-  const answered = worker.ask('SELECT 0', 'BLPOP jobs 0', `AUTH carts ${tokenFor([], ['carts'])}`);
-  await expect.poll(() => answersTo('INFO clients')).toContain('blocked_clients:1');
+  const onReply = worker.ask('SELECT 0', 'BLPOP jobs 0', `AUTH carts ${tokenFor([], ['carts'])}`);
+  await expect.poll(() => repliesTo('INFO clients')).toContain('blocked_clients:1');
   access = { ...access, tokens: access.tokens.slice(1) };
-  await answersTo(`AUTH carts ${OPERATOR}`, 'RPUSH jobs b');
-  expect(await answered).toMatch(/^\+OK\r\n-NOAUTH /);
+  await repliesTo(`AUTH carts ${OPERATOR}`, 'RPUSH jobs b');
+  expect(await onReply).toMatch(/^\+OK\r\n-NOAUTH /);
   worker.close();
 });
 
 it('whoever deletes all databases needs the right to each', async () => {
   const [both, one] = [tokenFor([], ['carts', 'carts-1']), tokenFor([], ['carts'])];
   const flush = [`AUTH carts ${one}`, 'FLUSHALL', `AUTH carts ${both}`, 'DBSIZE', 'SELECT 1', 'DBSIZE', 'FLUSHALL'];
-  expect(await answersTo(`AUTH carts ${both}`, 'SET a 1', 'SELECT 1', 'SET a 1', 'SELECT 0', ...flush, 'DBSIZE')).toBe(
+  expect(await repliesTo(`AUTH carts ${both}`, 'SET a 1', 'SELECT 1', 'SET a 1', 'SELECT 0', ...flush, 'DBSIZE')).toBe(
     [
       ...['+OK', '+OK', '+OK', '+OK', '+OK', '+OK', '-NOPERM the token lacks the right: write carts-1', '+OK'],
       ...[':1', '+OK', ':1', '+OK', ':0', ''],
@@ -129,7 +129,7 @@ it('whoever deletes all databases needs the right to each', async () => {
 it('only administrators see the clients of other buckets', async () => {
   const other = new TestClient(redis.port);
   await other.ask(`AUTH payments ${OPERATOR}`);
-  const listed = await answersTo(`AUTH carts ${tokenFor([], ['carts'])}`, 'CLIENT LIST');
+  const listed = await repliesTo(`AUTH carts ${tokenFor([], ['carts'])}`, 'CLIENT LIST');
   expect(listed).toContain('bucket=carts');
   expect(listed).not.toContain('payments');
   expect(await client.ask('CLIENT LIST')).toContain('bucket=payments');

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { MemoryStore } from '../../bench/memory-store.ts';
 import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { edgeOptions } from '../http/test-edge.ts';
+import { httpOptions } from '../http/test-edge.ts';
 import { Semaphore } from '../serving/load-limits.ts';
 import type { Service } from '../serving/service.ts';
 import { WaitingClients } from './blocking/waiting-clients.ts';
@@ -32,7 +32,7 @@ async function start(older: readonly string[] = []) {
     await cluster.pass(2100);
   };
   const { api } = cluster.node(cluster.node('n1').api.ringOf('redis', 'k').preferenceList[3] ?? '');
-  const options = { ...edgeOptions(new MemoryStore()), clock: cluster.clock };
+  const options = { ...httpOptions(new MemoryStore()), clock: cluster.clock };
   const service = { api, options } as Pick<Service, 'api' | 'options'> as Service;
   const permits = { reads: new Semaphore(10), writes: new Semaphore(10) };
   const needs = {
@@ -50,8 +50,8 @@ async function start(older: readonly string[] = []) {
       const [name = '', ...args] = line.split(' ');
       const command = COMMANDS_ON_KEYS.get(name) as KeyCommand;
       return new Promise<string>((resolve) => {
-        const answered: Task['answered'] = (reply) => resolve(encodeReply(reply, 2).replace(/ .*|\r\n/g, ''));
-        tasks.push({ name, command, args, target, answered });
+        const onReply: Task['onReply'] = (reply) => resolve(encodeReply(reply, 2).replace(/ .*|\r\n/g, ''));
+        tasks.push({ name, command, args, target, onReply });
       });
     });
     const queue = new KeyQueue(needs);

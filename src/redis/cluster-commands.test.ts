@@ -79,9 +79,9 @@ describe('a client that means a single server, and asks all the same, is told of
   const disabled = '-ERR This instance has cluster support disabled ';
   it('StackExchange.Redis', async () => {
     const questions = ['CONFIG GET databases', 'SENTINEL MASTERS', 'INFO server', 'CLUSTER NODES', 'SELECT 3'];
-    const answer = await plain(...questions);
-    expect(answer).toMatch(/^\*2 databases 16 -ERR unknown command 'SENTINEL' .* redis_mode:standalone .* \+OK $/);
-    expect(answer).toContain(disabled);
+    const reply = await plain(...questions);
+    expect(reply).toMatch(/^\*2 databases 16 -ERR unknown command 'SENTINEL' .* redis_mode:standalone .* \+OK $/);
+    expect(reply).toContain(disabled);
   });
 
   it.each(['rueidis', 'valkey'])('the library %s for Go', async (name) => {

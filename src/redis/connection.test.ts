@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { MemoryStore } from '../../bench/memory-store.ts';
 import { StoreError } from '../errors.ts';
-import { connectTo, readAnswers, requestBytes } from '../http/test-edge.ts';
+import { connectTo, readResponses, requestBytes } from '../http/test-edge.ts';
 import { encoded, startRedis, TestClient } from './test-redis.ts';
 
 let redis: Awaited<ReturnType<typeof startRedis>>;
@@ -17,19 +17,21 @@ afterEach(async () => {
   await redis.server.close();
 });
 
-const lines = (...answers: readonly string[]): string => answers.map((answer) => `${answer}\r\n`).join('');
+const lines = (...pending: readonly string[]): string => pending.map((pendingReply) => `${pendingReply}\r\n`).join('');
 
 it('answers commands in their order, whatever the keys', async () => {
-  const answer = await client.ask('SET a 1', 'GET a', 'SET b 2', 'INCR a', 'GET b', 'NOSUCH x', 'GET a');
-  expect(answer).toBe(lines('+OK', '$1\r\n1', '+OK', ':2', '$1\r\n2', "-ERR unknown command 'NOSUCH'", '$1\r\n2'));
+  const pendingReply = await client.ask('SET a 1', 'GET a', 'SET b 2', 'INCR a', 'GET b', 'NOSUCH x', 'GET a');
+  expect(pendingReply).toBe(
+    lines('+OK', '$1\r\n1', '+OK', ':2', '$1\r\n2', "-ERR unknown command 'NOSUCH'", '$1\r\n2'),
+  );
 });
 
 it('shares its port and its keys with HTTP', async () => {
   await client.ask('HSET cart apples 3');
   const request = requestBytes('GET', '/v1/kv/redis/cart');
-  const [answer] = await readAnswers(connectTo(redis.port), request);
-  expect(answer?.json()).toEqual({ apples: '3' });
-  expect(answer?.headers['content-type']).toBe('application/vnd.quorate.hash+json');
+  const [pendingReply] = await readResponses(connectTo(redis.port), request);
+  expect(pendingReply?.json()).toEqual({ apples: '3' });
+  expect(pendingReply?.headers['content-type']).toBe('application/vnd.quorate.hash+json');
 });
 
 it('is spoken to in pieces', async () => {
@@ -45,11 +47,11 @@ it('takes a long pipeline whose answers nobody reads before its end', async () =
   const value = 'x'.repeat(10_000);
   await client.ask(['SET', 'large', value]);
   const count = 2000;
-  await takesAnswers(encoded('GET large').repeat(count), count * lines(`$10000`, value).length);
+  await takesReplies(encoded('GET large').repeat(count), count * lines(`$10000`, value).length);
 });
 
 /** Sends all commands before it reads, and expects replies of `bytes` bytes in total. */
-async function takesAnswers(commands: string, bytes: number): Promise<void> {
+async function takesReplies(commands: string, bytes: number): Promise<void> {
   const socket = connectTo(redis.port);
   await new Promise<void>((written) => socket.write(commands, 'latin1', () => written()));
   let left = bytes;
@@ -69,7 +71,7 @@ it('answers what is first in a pipeline, however much waits behind it', async ()
   await client.ask(...keys.map((key) => ['SET', key, value]));
   // More than fit into one batch: the last `GET a` waits for the others, and the large reads overtake it.
   const commands = encoded('GET a').repeat(65) + keys.map((key) => encoded(`GET ${key}`)).join('');
-  await takesAnswers(commands, 65 * lines('$-1').length + keys.length * lines('$40000', value).length);
+  await takesReplies(commands, 65 * lines('$-1').length + keys.length * lines('$40000', value).length);
 });
 
 it.each([
@@ -84,9 +86,9 @@ it.each([
     `${encoded('DBSIZE')}${encoded('PING')}*x\r\n`,
     lines(':0', '+PONG', '-ERR Protocol error: invalid multibulk length'),
   ],
-])('says what is wrong with %s, and closes the connection', async (_, bytes, answer) => {
+])('says what is wrong with %s, and closes the connection', async (_, bytes, pendingReply) => {
   client.socket.write(bytes, 'latin1');
-  expect(await client.rest()).toBe(answer);
+  expect(await client.rest()).toBe(pendingReply);
 });
 
 it.each([
@@ -97,9 +99,9 @@ it.each([
   ['WATCH a\r\n', '+OK'],
   ['SET a "1 2"\nGET a\n', '+OK', '$3\r\n1 2'],
   [`\r\n${encoded('PING')}`, '+PONG'],
-])('takes %j from somebody who types, or checks the health', async (text, ...answer) => {
+])('takes %j from somebody who types, or checks the health', async (text, ...pendingReply) => {
   client.socket.end(text, 'latin1');
-  expect(await client.rest()).toBe(lines(...answer));
+  expect(await client.rest()).toBe(lines(...pendingReply));
 });
 
 it.each(['hello there', 'nonsense', '', 'PING/1'])('leaves the answer to %j to HTTP', async (line) => {
@@ -177,8 +179,8 @@ describe('a greeting', () => {
 
   it('logs nobody in if another of its options is malformed', async () => {
     await client.ask('SET k redis');
-    const answer = await client.ask('HELLO 3 AUTH carts any SETNAME a\nb', 'GET k');
-    expect(answer).toMatch(/^-ERR Client names .*\r\n\$5\r\nredis\r\n$/);
+    const pendingReply = await client.ask('HELLO 3 AUTH carts any SETNAME a\nb', 'GET k');
+    expect(pendingReply).toMatch(/^-ERR Client names .*\r\n\$5\r\nredis\r\n$/);
   });
 
   it('chooses the bucket by user and database', async () => {
@@ -217,14 +219,14 @@ it('refuses buckets that keep siblings', async () => {
 
 describe('commands on several keys', () => {
   it('answer as one', async () => {
-    const answer = await client.ask(
+    const pendingReply = await client.ask(
       'MSET a 1 b 2',
       'SADD s x',
       'MGET a nothing s b',
       'DEL a b nothing',
       'EXISTS a s s',
     );
-    expect(answer).toBe(lines('+OK', ':1', '*4', '$1\r\n1', '$-1', '$-1', '$1\r\n2', ':2', ':2'));
+    expect(pendingReply).toBe(lines('+OK', ':1', '*4', '$1\r\n1', '$-1', '$-1', '$1\r\n2', ':2', ':2'));
     expect(await client.ask('SADD t x y', 'SINTER s t', 'SDIFF t s', 'MSETNX a 1 b 2')).toMatch(
       /^:2\r\n\*1\r\n\$1\r\nx\r\n\*1\r\n\$1\r\ny\r\n-CROSSSLOT /,
     );
@@ -258,15 +260,24 @@ describe('commands on several keys', () => {
 
 describe('a transaction', () => {
   it('on one key is one change', async () => {
-    const answer = await client.ask('MULTI', 'INCR n', 'INCR n', 'EXPIRE n 5', 'EXEC', 'GET n');
-    expect(answer).toBe(lines('+OK', '+QUEUED', '+QUEUED', '+QUEUED', '*3', ':1', ':2', ':1', '$1\r\n2'));
+    const pendingReply = await client.ask('MULTI', 'INCR n', 'INCR n', 'EXPIRE n 5', 'EXEC', 'GET n');
+    expect(pendingReply).toBe(lines('+OK', '+QUEUED', '+QUEUED', '+QUEUED', '*3', ':1', ':2', ':1', '$1\r\n2'));
   });
 
   it('takes commands without a key, and goes on after a second MULTI or WATCH', async () => {
-    const answer = await client.ask('MULTI', 'PING', 'MULTI', 'SET a 1', 'WATCH a', 'PERSIST a', 'CLIENT no', 'EXEC');
+    const pendingReply = await client.ask(
+      'MULTI',
+      'PING',
+      'MULTI',
+      'SET a 1',
+      'WATCH a',
+      'PERSIST a',
+      'CLIENT no',
+      'EXEC',
+    );
     const refused = ['-ERR MULTI calls can not be nested', '+QUEUED', '-ERR WATCH inside MULTI is not allowed'];
-    const answers = ['*4', '+PONG', '+OK', ':0', "-ERR unknown subcommand 'no' of CLIENT"];
-    expect(answer).toBe(lines('+OK', '+QUEUED', ...refused, '+QUEUED', '+QUEUED', ...answers));
+    const pending = ['*4', '+PONG', '+OK', ':0', "-ERR unknown subcommand 'no' of CLIENT"];
+    expect(pendingReply).toBe(lines('+OK', '+QUEUED', ...refused, '+QUEUED', '+QUEUED', ...pending));
     expect(await client.ask('WATCH a', 'SET a 2', 'MULTI', 'UNWATCH', 'EXEC', 'MULTI', 'SELECT 1', 'EXEC')).toMatch(
       /\+QUEUED\r\n\*-1\r\n\+OK\r\n-ERR SELECT is not supported[^\r]*\r\n-EXECABORT/,
     );
@@ -309,8 +320,14 @@ describe('a transaction', () => {
   });
 
   it('is not carried out if a command was too long', async () => {
-    const answer = await client.ask('MULTI', 'SET a 1', ['SET', 'a', 'x'.repeat(17 * 1024 * 1024)], 'EXEC', 'GET a');
-    expect(answer).toMatch(/-ERR the command has more than \d+ bytes\r\n-EXECABORT [^\r]*\r\n\$-1\r\n$/);
+    const pendingReply = await client.ask(
+      'MULTI',
+      'SET a 1',
+      ['SET', 'a', 'x'.repeat(17 * 1024 * 1024)],
+      'EXEC',
+      'GET a',
+    );
+    expect(pendingReply).toMatch(/-ERR the command has more than \d+ bytes\r\n-EXECABORT [^\r]*\r\n\$-1\r\n$/);
   });
 
   it('is not carried out if a command was refused', async () => {
@@ -363,9 +380,9 @@ it('says that the node is not ready yet, and goes on', async () => {
   }
   const other = await startRedis(new NewStore());
   const early = new TestClient(other.port);
-  const answer = '-LOADING this node does not know its cluster yet';
+  const pendingReply = '-LOADING this node does not know its cluster yet';
   expect(await early.ask('GET a', 'SET b 1', 'MGET a b', 'DBSIZE', 'PING')).toBe(
-    lines(answer, answer, answer, answer, '+PONG'),
+    lines(pendingReply, pendingReply, pendingReply, pendingReply, '+PONG'),
   );
   early.close();
   await other.server.close();

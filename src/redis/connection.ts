@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { StoreError } from '../errors.ts';
 import type { Waiter } from './blocking/waiter.ts';
-import { ANSWER_BYTES_MAX, Interpreter, type InterpreterNeeds, TOO_LONG } from './interpreter.ts';
+import { Interpreter, type InterpreterNeeds, REPLY_BYTES_MAX, TOO_LONG } from './interpreter.ts';
 import { bytesOf } from './key-group.ts';
 import { KeyQueue, type QueueNeeds } from './key-queue.ts';
 import { encodeReply, Failure, type Reply, type RespVersion } from './reply.ts';
@@ -40,7 +40,7 @@ const MOMENT_MS = 100;
 const LINGER_MS = 2000;
 
 /** The reply slot of one command. Replies leave in the order of the commands. */
-interface Answer {
+interface PendingReply {
   text: string | undefined;
   readonly requestBytes: number;
 }
@@ -55,9 +55,9 @@ export class Connection {
   private readonly parser: RequestParser;
   private readonly queue: KeyQueue;
   private readonly interpreter: Interpreter;
-  private readonly answers: Answer[] = [];
+  private readonly pending: PendingReply[] = [];
   private requestBytes = 0;
-  private answerBytes = 0;
+  private replyBytes = 0;
   private waitedMs = 0;
   /** Admission control is delaying the next command. */
   private isHeldUp = false;
@@ -133,7 +133,7 @@ export class Connection {
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       this.needs.metrics.malformed++;
-      this.answer(0)(new Failure(`ERR Protocol error: ${error.message}`));
+      this.pendingReply(0)(new Failure(`ERR Protocol error: ${error.message}`));
       this.quit();
     }
     this.begin();
@@ -145,19 +145,19 @@ export class Connection {
   send(): void {
     if (!this.socket.destroyed && this.socket.writableLength >= UNSENT_BYTES_MAX) return;
     let [text, count]: [string, number] = ['', 0];
-    for (const answer of this.answers) {
+    for (const pendingReply of this.pending) {
       // Strings have a maximum length, pipelines do not.
-      if (answer.text === undefined || text.length > WRITE_CHARS) break;
-      text += answer.text;
-      this.requestBytes -= answer.requestBytes;
+      if (pendingReply.text === undefined || text.length > WRITE_CHARS) break;
+      text += pendingReply.text;
+      this.requestBytes -= pendingReply.requestBytes;
       count++;
     }
     if (count === 0) return;
-    this.answers.splice(0, count);
-    this.answerBytes -= text.length;
+    this.pending.splice(0, count);
+    this.replyBytes -= text.length;
     if (!this.socket.destroyed) this.socket.write(text, 'latin1');
-    if (this.answers.length === 0) this.rest();
-    else if (this.answers[0]?.text !== undefined) this.needs.sendSoon(this);
+    if (this.pending.length === 0) this.rest();
+    else if (this.pending[0]?.text !== undefined) this.needs.sendSoon(this);
     this.goOn();
   }
 
@@ -190,7 +190,7 @@ export class Connection {
 
   private stopReading(): void {
     this.isEnding = true;
-    if (this.answers.length === 0) this.close();
+    if (this.pending.length === 0) this.close();
   }
 
   /** Keeps discarding input for a while: if it stayed unread, the client's system would drop the last replies. */
@@ -254,8 +254,8 @@ export class Connection {
   }
 
   private hasRoom(isFirst: boolean): boolean {
-    const { socket, answers } = this;
-    const heldBack = isFirst && answers[0]?.text === undefined ? 0 : this.answerBytes;
+    const { socket, pending } = this;
+    const heldBack = isFirst && pending[0]?.text === undefined ? 0 : this.replyBytes;
     return socket.destroyed || heldBack + socket.writableLength < UNSENT_BYTES_MAX;
   }
 
@@ -263,7 +263,7 @@ export class Connection {
   private count(): void {
     const { budget } = this.needs.service;
     const requestBytes = this.parser.heldBytes + this.requestBytes + this.interpreter.heldBytes;
-    const bytes = requestBytes + this.answerBytes + this.socket.writableLength;
+    const bytes = requestBytes + this.replyBytes + this.socket.writableLength;
     const counted = bytes > SMALL_BYTES && !this.socket.destroyed ? bytes : 0;
     if (counted === this.heldBytes) return;
     if (counted < this.heldBytes) return budget.hold(this, counted);
@@ -282,7 +282,7 @@ export class Connection {
   }
 
   private checkAhead(): void {
-    const isAhead = this.answers.length > AHEAD_MAX || this.requestBytes > AHEAD_BYTES_MAX;
+    const isAhead = this.pending.length > AHEAD_MAX || this.requestBytes > AHEAD_BYTES_MAX;
     if (isAhead === this.isStopped || this.isEnding) return;
     this.isStopped = isAhead;
     if (isAhead) this.socket.pause();
@@ -294,17 +294,17 @@ export class Connection {
   }
 
   /** Returns the callback for the next command's reply. The first unanswered command counts as a request of the node. */
-  private answer(requestBytes: number): (reply: Reply) => void {
-    const answer: Answer = { text: undefined, requestBytes };
+  private pendingReply(requestBytes: number): (reply: Reply) => void {
+    const pendingReply: PendingReply = { text: undefined, requestBytes };
     const { version } = this.session;
     this.requestBytes += requestBytes;
-    if (this.answers.push(answer) === 1) this.enter();
+    if (this.pending.push(pendingReply) === 1) this.enter();
     return (reply) => {
-      if (answer.text !== undefined) return;
-      answer.text = this.encoded(reply, version);
-      if (answer.text.startsWith('-')) this.needs.metrics.failed(answer.text.slice(1));
-      this.answerBytes += answer.text.length;
-      if (this.answers[0] === answer) this.needs.sendSoon(this);
+      if (pendingReply.text !== undefined) return;
+      pendingReply.text = this.encoded(reply, version);
+      if (pendingReply.text.startsWith('-')) this.needs.metrics.failed(pendingReply.text.slice(1));
+      this.replyBytes += pendingReply.text.length;
+      if (this.pending[0] === pendingReply) this.needs.sendSoon(this);
     };
   }
 
@@ -312,7 +312,7 @@ export class Connection {
   private encoded(reply: Reply, version: RespVersion): string {
     try {
       const text = encodeReply(reply, version);
-      return text.length > ANSWER_BYTES_MAX ? encodeReply(TOO_LONG, version) : text;
+      return text.length > REPLY_BYTES_MAX ? encodeReply(TOO_LONG, version) : text;
     } catch (error) {
       if (!(error instanceof RangeError)) throw error;
       return encodeReply(TOO_LONG, version);
@@ -351,7 +351,7 @@ export class Connection {
 
   private take(request: Request): void {
     if (this.hasQuit) return;
-    const done = this.answer(bytesOf(request ?? []));
+    const done = this.pendingReply(bytesOf(request ?? []));
     if (request === undefined)
       this.interpreter.refuse(`ERR the command has more than ${this.parser.limits.bytes} bytes`, done);
     else this.interpreter.take(request, done);

@@ -6,7 +6,7 @@ import type { WriteRequest } from '../coordinator/api.ts';
 import { METHOD } from '../protocol.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
 import { encodeReply } from './reply.ts';
-import { readAnswers, summarised, updateOf } from './update.ts';
+import { decodeReplies, summarised, updateOf } from './update.ts';
 
 const IN_REDIS = { bucket: 'redis' };
 
@@ -25,14 +25,14 @@ describe('commands at the coordinator of their key', () => {
     return { bucket: 'redis', key, change, timeoutMs: 2000, context: undefined, returnValue: false };
   }
 
-  async function answersTo(sent: WriteRequest, node = 'n1', count = 1): Promise<readonly string[]> {
+  async function repliesTo(sent: WriteRequest, node = 'n1', count = 1): Promise<readonly string[]> {
     const { updated } = await api(node).keys.write(sent);
-    const { answer, summary = 0 } = updated ?? {};
-    const replies = answer === undefined ? summarised(summary, count) : readAnswers(answer);
+    const { reply, summary = 0 } = updated ?? {};
+    const replies = reply === undefined ? summarised(summary, count) : decodeReplies(reply);
     return replies.map((reply) => encodeReply(reply, 2).trim());
   }
 
-  const run = (key: string, line: string, node = 'n1') => cluster.settle(answersTo(request(key, line), node));
+  const run = (key: string, line: string, node = 'n1') => cluster.settle(repliesTo(request(key, line), node));
   const valuesAt = async (key: string) => {
     const { siblings } = await cluster.settle(api('n2').keys.get(get(key, IN_REDIS)));
     return siblings.map(({ value }) => Buffer.from(value).toString());
@@ -50,11 +50,11 @@ describe('commands at the coordinator of their key', () => {
 
   it('count each increment once, whichever nodes they come to', async () => {
     const increments = Array.from({ length: 200 }, (_, i) =>
-      answersTo(request('hits', 'INCR'), cluster.ids[i % 3] ?? 'n1'),
+      repliesTo(request('hits', 'INCR'), cluster.ids[i % 3] ?? 'n1'),
     );
-    const answers = (await cluster.settle(Promise.all(increments))).flat();
-    expect(new Set(answers).size).toBe(200);
-    expect(answers).toContain(':200');
+    const replies = (await cluster.settle(Promise.all(increments))).flat();
+    expect(new Set(replies).size).toBe(200);
+    expect(replies).toContain(':200');
     expect(await valuesAt('hits')).toEqual(['200']);
   });
 
@@ -97,7 +97,7 @@ describe('commands at the coordinator of their key', () => {
 
   it('go together, and each has its answer', async () => {
     const sent = request('list', 'RPUSH a b', 'LPOP', 'LLEN', 'GET');
-    expect(await cluster.settle(answersTo(sent, 'n3'))).toEqual([
+    expect(await cluster.settle(repliesTo(sent, 'n3'))).toEqual([
       ':2',
       '$1\r\na',
       ':1',
@@ -110,7 +110,7 @@ describe('commands at the coordinator of their key', () => {
     ['SETNX a', ':1', 'a'],
     ['SET a NX', '+OK', 'a'],
     ['GETSET b', '$-1', 'b'],
-  ])('are not done twice if the answer to %s is lost, and still have it', async (line, answer, value) => {
+  ])('are not done twice if the answer to %s is lost, and still have it', async (line, reply, value) => {
     const key = `lost ${line}`;
     // The client's node is not the key's coordinator.
     const [first = 'n1'] = api('n1').ringOf('redis', key).preferenceList;
@@ -120,9 +120,9 @@ describe('commands at the coordinator of their key', () => {
       isLost ||= from === first && to === asked && isReply(message);
       return isLost && from === first && to === asked;
     };
-    const answered = answersTo(request(key, line), asked);
+    const onReply = repliesTo(request(key, line), asked);
     await cluster.pass(1500);
-    expect(await cluster.settle(answered)).toEqual([answer]);
+    expect(await cluster.settle(onReply)).toEqual([reply]);
     cluster.loses = () => false;
     expect(await valuesAt(key)).toEqual([value]);
     expect(isLost).toBe(true);

@@ -47,9 +47,9 @@ export interface Origin {
 type Done = (reply: Reply) => void;
 
 /** Maximum size of a reply, such as the values of several keys. */
-export const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
+export const REPLY_BYTES_MAX = 64 * 1024 * 1024;
 export const TOO_LONG = new Failure(
-  `ERR the reply would have more than ${ANSWER_BYTES_MAX} bytes: request less at a time`,
+  `ERR the reply would have more than ${REPLY_BYTES_MAX} bytes: request less at a time`,
 );
 
 /** Estimates the size of the reply to one of several steps, if it may be large. */
@@ -65,8 +65,8 @@ function joining(count: number, join: KeyPlan['join'] & object, done: Done): (in
   let bytes = 0;
   return (index) => (reply) => {
     bytes += bytesIn(reply);
-    replies[index] = bytes > ANSWER_BYTES_MAX ? null : reply;
-    if (--left === 0) done(bytes > ANSWER_BYTES_MAX ? TOO_LONG : join(replies));
+    replies[index] = bytes > REPLY_BYTES_MAX ? null : reply;
+    if (--left === 0) done(bytes > REPLY_BYTES_MAX ? TOO_LONG : join(replies));
   };
 }
 
@@ -163,10 +163,10 @@ export class Interpreter {
     if (plan !== undefined) return this.carryOut(plan, done);
     if (space !== undefined) return this.runInSpace(space, args, done);
     if (name === 'RESET') this.forgetTransaction();
-    const answer = (): Reply => command?.run({ ...this.needs, session: this.session }, args) ?? null;
-    if (this.transaction !== undefined) return this.enqueue(answer, args, done);
+    const compute = (): Reply => command?.run({ ...this.needs, session: this.session }, args) ?? null;
+    if (this.transaction !== undefined) return this.enqueue(compute, args, done);
     // `HELLO` gets its reply in the protocol version that it selects.
-    done(new Encoded(encodeReply(answer(), this.session.version)));
+    done(new Encoded(encodeReply(compute(), this.session.version)));
   }
 
   private planOf(name: string, args: readonly string[]): KeyPlan | undefined {
@@ -174,10 +174,10 @@ export class Interpreter {
   }
 
   /** Queues a command without a key until `EXEC`. */
-  private enqueue(answer: () => Reply, args: readonly string[], done: Done): void {
+  private enqueue(compute: () => Reply, args: readonly string[], done: Done): void {
     const join = (): Reply => {
       try {
-        return answer();
+        return compute();
       } catch (error) {
         return this.failureOf(error);
       }
@@ -194,20 +194,20 @@ export class Interpreter {
       return done(new Status('QUEUED'));
     }
     if (steps.length === 0) return this.runWithoutKey(() => join?.([]) ?? null, done);
-    const answeredAt = join === undefined ? () => done : joining(steps.length, join, done);
+    const onReplyAt = join === undefined ? () => done : joining(steps.length, join, done);
     // A spread would take a fiftieth of the time of a GET.
     const taskOf = ({ name, command, args }: KeyStep, index: number): Task => {
-      return { name, command, args, target: targets[index] as Target, answered: answeredAt(index) };
+      return { name, command, args, target: targets[index] as Target, onReply: onReplyAt(index) };
     };
     this.queue.add(steps.map(taskOf));
   }
 
   /** Runs a script without keys in an event-loop tick of its own: a pipeline of them must not keep the node from other clients. */
-  private runWithoutKey(answer: () => Reply, done: Done): void {
+  private runWithoutKey(compute: () => Reply, done: Done): void {
     const { clock } = this.needs.service.options;
     const work = () =>
       pause(clock, 0)
-        .then(answer)
+        .then(compute)
         .catch((error) => this.failureOf(error));
     this.queue.addAlone(work, done);
   }
@@ -272,7 +272,7 @@ export class Interpreter {
       try {
         const waiter = this.needs.waiting.begin(targeted, timeoutMs, check);
         this.origin.waits(waiter);
-        const reply = await waiter.answered;
+        const reply = await waiter.reply;
         this.origin.waits(undefined);
         return reply;
       } catch (error) {

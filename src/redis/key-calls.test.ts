@@ -36,14 +36,14 @@ it('a list is turned, and emptied by commands that count their keys', async () =
 });
 
 it('one key at a time', async () => {
-  const answers = await linesOf(
+  const replies = await linesOf(
     'RPOPLPUSH a b',
     'LMOVE a b LEFT LEFT',
     'LMPOP 2 a b LEFT',
     'ZMPOP 0 a MIN',
     'LMOVE a a',
   );
-  expect(answers.map((answer) => answer.split(' ')[0])).toEqual([
+  expect(replies.map((reply) => reply.split(' ')[0])).toEqual([
     '-CROSSSLOT',
     '-CROSSSLOT',
     '-CROSSSLOT',

@@ -8,12 +8,12 @@ import type { Buckets } from './buckets.ts';
 import type { Step } from './commands/command.ts';
 import { failureOf, wrongBucket } from './errors.ts';
 import type { Failure, Reply, RespVersion } from './reply.ts';
-import { applied, areRefusedTogether, entryOf, readAnswers, summarised, updateOf } from './update.ts';
+import { applied, areRefusedTogether, decodeReplies, entryOf, summarised, updateOf } from './update.ts';
 import { FIRST_WITH_UNCHANGED, type WatchedKey } from './watched-key.ts';
 
 export interface Task extends Step {
   readonly target: Target;
-  answered(reply: Reply): void;
+  onReply(reply: Reply): void;
 }
 
 /** The target of a task, and how to execute it. */
@@ -166,10 +166,10 @@ export class KeyGroup implements Work {
     result
       .then(({ updated, quorum }) => {
         this.queue.needs.written(quorum.owners);
-        const { answer, summary = 0 } = updated ?? {};
-        const replies = answer === undefined ? summarised(summary, this.tasks.length) : readAnswers(answer);
+        const { reply: encoded, summary = 0 } = updated ?? {};
+        const replies = encoded === undefined ? summarised(summary, this.tasks.length) : decodeReplies(encoded);
         if (this.isDivisible && areRefusedTogether(this.tasks, replies)) this.divide();
-        else this.answer(replies);
+        else this.reply(replies);
       })
       .catch(this.failed);
   }
@@ -217,11 +217,11 @@ export class KeyGroup implements Work {
     else if (terms.watched?.isUnchanged(found, moment.nowMs) === false) return this.failed(CHANGED);
     terms?.seen?.(undefined);
     const [present] = found.siblings;
-    this.answer(applied(this.tasks, present && entryOf(present, moment.nowMs), moment)[0]);
+    this.reply(applied(this.tasks, present && entryOf(present, moment.nowMs), moment)[0]);
   }
 
-  private answer(replies: readonly Reply[]): void {
-    for (const [index, task] of this.tasks.entries()) task.answered(replies[index] ?? null);
+  private reply(replies: readonly Reply[]): void {
+    for (const [index, task] of this.tasks.entries()) task.onReply(replies[index] ?? null);
     this.end('served');
   }
 
@@ -243,7 +243,7 @@ export class KeyGroup implements Work {
 
   private fail(failure: Failure): void {
     this.terms?.seen?.(failure);
-    for (const task of this.tasks) task.answered(failure);
+    for (const task of this.tasks) task.onReply(failure);
   }
 
   private end(fate: RequestFate): void {

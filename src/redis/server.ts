@@ -41,7 +41,7 @@ export class RedisServer implements OtherProtocol {
   private readonly connections = new Set<Connection>();
   private readonly needs: ConnectionNeeds;
   /** Connections whose replies are sent at the end of this event-loop tick. */
-  private answered = new Set<Connection>();
+  private unsent = new Set<Connection>();
   private looking: NodeJS.Timeout | undefined;
   private lastId = 0;
 
@@ -93,13 +93,13 @@ export class RedisServer implements OtherProtocol {
 
   /** Batches replies to everything that has arrived together, to save writes. */
   private sendSoon(connection: Connection): void {
-    if (this.answered.size === 0) setImmediate(() => this.sendAll());
-    this.answered.add(connection);
+    if (this.unsent.size === 0) setImmediate(() => this.sendAll());
+    this.unsent.add(connection);
   }
 
   private sendAll(): void {
-    const { answered } = this;
-    this.answered = new Set();
-    for (const connection of answered) connection.send();
+    const { unsent } = this;
+    this.unsent = new Set();
+    for (const connection of unsent) connection.send();
   }
 }

@@ -1,20 +1,20 @@
 import type { Socket } from 'node:net';
 import { MemoryStore } from '../../bench/memory-store.ts';
 import type { TlsOptions } from '../http/connections/tls-port.ts';
-import type { EdgeOptions } from '../http/edge.ts';
+import type { HttpOptions } from '../http/http-context.ts';
 import type { HttpLimits } from '../http/http-limits.ts';
 import { createHttpServer, type HttpServer } from '../http/server.ts';
-import { connectTo, edgeOptions } from '../http/test-edge.ts';
+import { connectTo, httpOptions } from '../http/test-edge.ts';
 import { RedisServer } from './server.ts';
 
 /** Starts a real server for both protocols, with a store in memory. */
 export async function startRedis(
   store = new MemoryStore(),
   limits: Partial<HttpLimits> = {},
-  more: Partial<EdgeOptions> = {},
+  more: Partial<HttpOptions> = {},
   secure?: TlsOptions,
 ): Promise<{ readonly server: HttpServer; readonly port: number; readonly store: MemoryStore }> {
-  const options = { ...edgeOptions(store, limits), ...more };
+  const options = { ...httpOptions(store, limits), ...more };
   const server = createHttpServer(options, secure, (service) => new RedisServer(service));
   const { port } = await server.listen('127.0.0.1', 0);
   return { server, port, store };

@@ -66,7 +66,7 @@ export class Transaction {
       const taskOf = (step: KeyStep): Task => ({
         ...step,
         target,
-        answered: (reply) => {
+        onReply: (reply) => {
           if (replies.set(step, reply).size === steps.length) done(this.joined(replies));
         },
       });

@@ -3,7 +3,7 @@ import type { PresentValue, Update } from '../core/key-change.ts';
 import type { Step } from './commands/command.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
 import { encodeReply } from './reply.ts';
-import { readAnswers, readUpdate, summarised, summaryOf, updateOf } from './update.ts';
+import { decodeReplies, readUpdate, summarised, summaryOf, updateOf } from './update.ts';
 
 const NOW_MS = 1_700_000_000_000;
 const VALUE_BYTES_MAX = 20;
@@ -25,15 +25,15 @@ const present = (text: string, more: Partial<PresentValue> = {}): PresentValue =
   ...more,
 });
 
-const textsOf = (answer: Uint8Array): readonly string[] => readAnswers(answer).map((reply) => encodeReply(reply, 2));
+const textsOf = (reply: Uint8Array): readonly string[] => decodeReplies(reply).map((reply) => encodeReply(reply, 2));
 
 it('carries out all steps as one change, here as at another node', () => {
   const one = update('INCR', 'APPEND x', 'INCR', 'STRLEN', 'EXPIRE 5');
   for (const made of [one, readUpdate(one.input, VALUE_BYTES_MAX)]) {
-    const { change, lifeMs, answer } = made.apply(present('9'), NOW_MS);
+    const { change, lifeMs, reply } = made.apply(present('9'), NOW_MS);
     expect(change).toMatchObject({ kind: 'put', value: Buffer.from('10x') });
     expect(lifeMs).toBe(NOW_MS + 5000);
-    expect(textsOf(answer)).toEqual([
+    expect(textsOf(reply)).toEqual([
       ':10\r\n',
       ':3\r\n',
       '-ERR value is not an integer or out of range\r\n',
@@ -45,8 +45,8 @@ it('carries out all steps as one change, here as at another node', () => {
 
 it('draws anew for each step', () => {
   const members = { value: Buffer.from('["a","b","c"]'), contentType: 'application/vnd.quorate.set+json', meta: [] };
-  const { answer } = update(...Array.from({ length: 20 }, () => 'SRANDMEMBER')).apply(members, NOW_MS);
-  expect(new Set(textsOf(answer)).size).toBe(3);
+  const { reply } = update(...Array.from({ length: 20 }, () => 'SRANDMEMBER')).apply(members, NOW_MS);
+  expect(new Set(textsOf(reply)).size).toBe(3);
 });
 
 it('changes nothing where nothing changes', () => {
@@ -57,7 +57,7 @@ it('changes nothing where nothing changes', () => {
 
 it('knows when a value of the same update ends: by the life that the bucket gives', () => {
   const told = (ttlMs?: number) =>
-    textsOf(update('SET a', 'TTL', 'PERSIST', 'TTL').apply(undefined, NOW_MS, ttlMs).answer);
+    textsOf(update('SET a', 'TTL', 'PERSIST', 'TTL').apply(undefined, NOW_MS, ttlMs).reply);
   expect([told(), told(9000)]).toEqual([
     ['+OK\r\n', ':-1\r\n', ':0\r\n', ':-1\r\n'],
     ['+OK\r\n', ':9\r\n', ':1\r\n', ':-1\r\n'],
@@ -73,16 +73,16 @@ it('keeps what an HTTP client has said of a value whose end alone changes', () =
 });
 
 it('refuses only the step that makes the value too large', () => {
-  const { change, answer } = update('APPEND 123456789', 'APPEND 123456789', 'APPEND x').apply(present('abc'), NOW_MS);
+  const { change, reply } = update('APPEND 123456789', 'APPEND 123456789', 'APPEND x').apply(present('abc'), NOW_MS);
   expect(change).toMatchObject({ value: Buffer.from('abc123456789x') });
-  expect(textsOf(answer)).toEqual([':12\r\n', '-ERR the value would have more than 20 bytes\r\n', ':13\r\n']);
+  expect(textsOf(reply)).toEqual([':12\r\n', '-ERR the value would have more than 20 bytes\r\n', ':13\r\n']);
 });
 
 it('refuses all of many changes that make the value too large', () => {
   const lines = [...Array.from({ length: 30 }, () => 'APPEND x'), 'GET'];
-  const { change, answer } = update(...lines).apply(present('a'), NOW_MS);
+  const { change, reply } = update(...lines).apply(present('a'), NOW_MS);
   expect(change).toBeUndefined();
-  expect([...new Set(textsOf(answer))]).toEqual([
+  expect([...new Set(textsOf(reply))]).toEqual([
     '-ERR the value would have more than 20 bytes after all these commands: nothing was changed\r\n',
     '$1\r\na\r\n',
   ]);
@@ -100,8 +100,8 @@ it('carries out thousands of steps without a copy of all members for each', () =
     const lines = Array.from({ length: 10_000 }, (_, index) => added(index).join(' '));
     const many = updateOf(steps(...lines), { version: 2, chance: 0.5 }, 4 * 1024 * 1024);
     const before = { value: Buffer.from(JSON.stringify(value)), contentType: `application/vnd.quorate.${type}+json` };
-    const { change, answer } = many.apply({ ...before, meta: [] }, NOW_MS);
-    expect(textsOf(answer).at(-1)).toBe(type === 'list' ? ':30000\r\n' : ':1\r\n');
+    const { change, reply } = many.apply({ ...before, meta: [] }, NOW_MS);
+    expect(textsOf(reply).at(-1)).toBe(type === 'list' ? ':30000\r\n' : ':1\r\n');
     const after = change?.kind === 'put' ? JSON.parse(Buffer.from(change.value).toString()) : undefined;
     expect(Object.keys(after)).toHaveLength(30_000);
   }

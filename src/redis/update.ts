@@ -28,7 +28,7 @@ const CHANCES = 2 ** 32;
 const CHECKED_MAX = 8;
 const REFUSED_TOGETHER = ' after all these commands: nothing was changed';
 /** Maximum size of all replies to one update. They go to the client's node in one message. */
-const ANSWER_BYTES_MAX = 16 * 1024 * 1024;
+const REPLY_BYTES_MAX = 16 * 1024 * 1024;
 const TOO_LONG = new Failure('ERR the command was applied, but its reply and those before it are too long');
 
 /** Returns an update that applies all steps in order, atomically. */
@@ -98,11 +98,11 @@ class RedisUpdate implements Update {
     const texts = replies.map((reply) => {
       const text = encodeReply(reply, this.version);
       bytes += text.length;
-      return bytes > ANSWER_BYTES_MAX ? encodeReply(TOO_LONG, this.version) : text;
+      return bytes > REPLY_BYTES_MAX ? encodeReply(TOO_LONG, this.version) : text;
     });
     const expiresMs = after && toStore(after).expiresMs;
     const lifeMs = expiresMs === NEVER ? UNLIMITED : expiresMs;
-    return { change, lifeMs, answer: encodeAnswers(texts), summary: summaryOf(texts) };
+    return { change, lifeMs, reply: encodeReplies(texts), summary: summaryOf(texts) };
   }
 
   private readsAlone(entry: Entry | undefined, call: Moment): readonly Reply[] {
@@ -176,14 +176,14 @@ function changeTo(
   return { kind: 'put', ...storedValue(toStore(after).value), meta: [] };
 }
 
-function encodeAnswers(texts: readonly string[]): Uint8Array {
+function encodeReplies(texts: readonly string[]): Uint8Array {
   const out = new ByteWriter();
   for (const text of texts) out.bytes(Buffer.from(text, 'latin1'));
   return out.copy();
 }
 
-export function readAnswers(answer: Uint8Array): readonly Reply[] {
-  const source = new ByteReader(answer);
+export function decodeReplies(encoded: Uint8Array): readonly Reply[] {
+  const source = new ByteReader(encoded);
   const replies: Reply[] = [];
   while (source.remaining > 0) replies.push(new Encoded(Buffer.from(source.bytes()).toString('latin1')));
   return replies;

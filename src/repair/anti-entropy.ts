@@ -234,7 +234,7 @@ export class AntiEntropy {
 class SyncSchedule {
   private readonly dueMs = new Map<NodeId, number>();
   /** Peers that have shown their clocks of all common partitions over the present connection. */
-  private readonly answered = new Set<NodeId>();
+  private readonly replied = new Set<NodeId>();
 
   constructor(
     private readonly clock: Clock,
@@ -247,17 +247,17 @@ class SyncSchedule {
   }
 
   reconnected(peer: NodeId): void {
-    this.answered.delete(peer);
+    this.replied.delete(peer);
     this.dueMs.set(peer, this.clock.monotonicMs() + RETURN_MS * this.random.next());
   }
 
   noteReplied(peer: NodeId): void {
-    this.answered.add(peer);
+    this.replied.add(peer);
   }
 
   /** One request is enough for two equal nodes. But this node must have sent one itself. */
   noteInSync(peer: NodeId): void {
-    if (this.answered.has(peer)) this.postpone(peer, ROUND_MS);
+    if (this.replied.has(peer)) this.postpone(peer, ROUND_MS);
   }
 
   /** Takes the peers that are due, or will be soon, to save wake-ups of the process. Every one of `peers` is scheduled again. */

@@ -18,7 +18,7 @@ import type { Mismatch } from '../replica/peer-replica.ts';
 import type { Replicas } from '../replica/replicas.ts';
 import type { ContentScan } from './content-scan.ts';
 import { askCompare, type PullNeeds, PullThrottle, pauseAfter, STEPS_MAX } from './partition-pull.ts';
-import type { CompareAnswer } from './sync-messages.ts';
+import type { CompareReply } from './sync-messages.ts';
 
 export interface ContentChecksOptions {
   readonly self: NodeId;
@@ -233,8 +233,8 @@ export class ContentRepair {
   }
 
   /** Returns false if it was interrupted. `first` is the first piece of the peer's copy, and has the clock that both had then. */
-  private async repairAll(first: CompareAnswer, changed: ReadonlySet<ObjectKey>): Promise<boolean> {
-    let page: CompareAnswer | undefined = first;
+  private async repairAll(first: CompareReply, changed: ReadonlySet<ObjectKey>): Promise<boolean> {
+    let page: CompareReply | undefined = first;
     for (let step = 0; step < STEPS_MAX; step++) {
       if (page === undefined || page.runId !== first.runId || changed.size > CHANGED_MAX) return false;
       // This node has dropped its copy meanwhile, as a former owner.
@@ -249,7 +249,7 @@ export class ContentRepair {
     return false;
   }
 
-  private repairPage(page: CompareAnswer, { causalClock }: CompareAnswer, changed: ReadonlySet<ObjectKey>): void {
+  private repairPage(page: CompareReply, { causalClock }: CompareReply, changed: ReadonlySet<ObjectKey>): void {
     for (const { key, theirs } of page.keys) {
       if (changed.has(key) || !this.replica.repairSiblings(key, theirs, causalClock)) continue;
       this.repairedKeys++;
@@ -259,7 +259,7 @@ export class ContentRepair {
     }
   }
 
-  private ask(after: ObjectKey | undefined): Promise<CompareAnswer | undefined> {
+  private ask(after: ObjectKey | undefined): Promise<CompareReply | undefined> {
     // The clock has the dots of lost versions as well, so the peer must omit none.
     const request = { epoch: this.view.epoch, partition: this.partition, after, withAllVersions: true };
     return askCompare(this.needs.calls, this.peer, request);

@@ -12,7 +12,7 @@ import { METHOD } from '../protocol.ts';
 import type { HintStore } from '../replica/hint-store.ts';
 import { type ReplicateNeeds, replicate } from '../replica/replicate.ts';
 import type { Calls } from '../rpc/calls.ts';
-import { readSyncAnswer, writeSyncRequest } from './sync-messages.ts';
+import { readSyncReply, writeSyncRequest } from './sync-messages.ts';
 
 export interface DeliverNeeds extends ReplicateNeeds {
   readonly store: Store;
@@ -267,7 +267,7 @@ const CALL_MS = 2000;
 /** Differs from the digest of any clock, so that the response has the clock. */
 const NO_DIGEST = 0n;
 
-interface OwnerAnswer {
+interface OwnerReply {
   clocks: ReadonlyMap<Partition, DotSet>;
   nextMs: number;
 }
@@ -277,7 +277,7 @@ interface OwnerAnswer {
  * one message. These need not be sent again.
  */
 export class OwnerClocks {
-  private readonly answers = new Map<MemberNumber, OwnerAnswer>();
+  private readonly replies = new Map<MemberNumber, OwnerReply>();
 
   constructor(
     private readonly calls: Calls,
@@ -287,27 +287,26 @@ export class OwnerClocks {
   /** Does nothing if the owner was asked recently. */
   ask(view: MembershipView, { id, number }: Member): void {
     const nowMs = this.clock.monotonicMs();
-    const latest = this.answers.get(number) ?? { clocks: new Map(), nextMs: nowMs };
+    const latest = this.replies.get(number) ?? { clocks: new Map(), nextMs: nowMs };
     if (nowMs < latest.nextMs) return;
     latest.nextMs = nowMs + ASK_MS;
-    this.answers.set(number, latest);
+    this.replies.set(number, latest);
     const out = new ByteWriter();
     const digests = view.partitionsOf(id).map((partition) => ({ partition, digest: NO_DIGEST, content: undefined }));
     writeSyncRequest(out, { epoch: view.epoch, digests });
     this.calls.call(id, METHOD.sync, out.view(), CALL_MS, (outcome) => {
-      const answer = outcome.kind === 'reply' ? decoded(() => readSyncAnswer(outcome.body)) : undefined;
-      if (answer !== undefined)
-        latest.clocks = new Map(answer.differing.map((one) => [one.partition, one.causalClock]));
+      const reply = outcome.kind === 'reply' ? decoded(() => readSyncReply(outcome.body)) : undefined;
+      if (reply !== undefined) latest.clocks = new Map(reply.differing.map((one) => [one.partition, one.causalClock]));
     });
   }
 
   /** Whether the owner is known to have the effects of the dots durably. As long as it runs, it keeps them. */
   has(owner: MemberNumber, partition: Partition, dots: DotSet): boolean {
-    const causalClock = this.answers.get(owner)?.clocks.get(partition);
+    const causalClock = this.replies.get(owner)?.clocks.get(partition);
     return causalClock !== undefined && isSubset(dots, causalClock);
   }
 
   forget(owner: MemberNumber): void {
-    this.answers.delete(owner);
+    this.replies.delete(owner);
   }
 }

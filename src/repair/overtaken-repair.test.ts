@@ -16,7 +16,7 @@ import { memoryLogger, seededRandom } from '../rpc/test-ports.ts';
 import { openTestStore, type TestStore, turn } from '../storage/storage-builders.ts';
 import { ContentChecks, ContentRepair } from './content-repair.ts';
 import { ContentScan } from './content-scan.ts';
-import { readCompareRequest, writeCompareAnswer } from './sync-messages.ts';
+import { readCompareRequest, writeCompareReply } from './sync-messages.ts';
 
 const [self, n2, n3] = ['n1', 'n2', 'n3'].map(nodeId) as [NodeId, NodeId, NodeId];
 const at = partition(1);
@@ -44,14 +44,14 @@ async function callsOf(network: MemoryNetwork, node: NodeId, compare?: RequestHa
 }
 
 /** Has both values, one in each response, and one more in its hash. */
-const answer: RequestHandler = async (body, request) => {
+const reply: RequestHandler = async (body, request) => {
   const { after } = readCompareRequest(body);
   if (after !== undefined) await meanwhile();
   const name = after === undefined ? 'a' : 'k';
   const object = Buffer.from(encodeContainer(containerOf([values[name]])));
   const keys = [{ key: objectKey('b', name), object, omitted: [] }];
   const out = new ByteWriter();
-  writeCompareAnswer(out, { runId: 1, causalClock, content: 99, keys, isLast: after !== undefined });
+  writeCompareReply(out, { runId: 1, causalClock, content: 99, keys, isLast: after !== undefined });
   request.reply(out.view());
 };
 
@@ -80,7 +80,7 @@ beforeEach(async () => {
     replicas.of(at).peer(peer).completedSync = { startedMs: 0, since: epoch(1), causalClock };
   const network = new MemoryNetwork(clock);
   const calls = await callsOf(network, self);
-  for (const peer of [n2, n3]) await callsOf(network, peer, answer);
+  for (const peer of [n2, n3]) await callsOf(network, peer, reply);
   const contents = new ContentChecks({ self, replicas, clock, logger, currentView });
   const scan = new ContentScan({ store, replicas, clock, logger, keys: 10 });
   const needs = { replicas, store, calls, clock, logger, contents, scan };

@@ -12,7 +12,7 @@ import { MemoryNetwork, peersInMemory } from '../rpc/test-network.ts';
 import { memoryLogger, seededRandom } from '../rpc/test-ports.ts';
 import { ManualClock } from '../system/manual-clock.ts';
 import { OwnerClocks } from './hinted-handoff.ts';
-import { readSyncRequest, writeSyncAnswer } from './sync-messages.ts';
+import { readSyncRequest, writeSyncReply } from './sync-messages.ts';
 
 const view = new MembershipView(new History(createCommand()).present);
 const OWNER = memberNumber(2);
@@ -28,11 +28,11 @@ describe('the clocks of owners for which there are hints', () => {
   let asked: number;
 
   /** `n2` responds as an owner whose clock of partition 0 is `held`. */
-  const answers: RequestHandler = (body, request) => {
+  const replies: RequestHandler = (body, request) => {
     asked++;
     expect(readSyncRequest(body).digests.map((one) => one.partition)).toEqual(view.partitionsOf(n2));
     const out = new ByteWriter();
-    writeSyncAnswer(out, {
+    writeSyncReply(out, {
       differing: [{ partition: at, causalClock: held }],
       refused: [],
       mismatched: [],
@@ -52,7 +52,7 @@ describe('the clocks of owners for which there are hints', () => {
     const network = new MemoryNetwork(clock);
     const start = async (node: typeof n1, seed: number): Promise<Calls> => {
       const transport = network.transport(node);
-      const requests = new Map([[METHOD.sync, answers]]);
+      const requests = new Map([[METHOD.sync, replies]]);
       const ports = { clock, random: seededRandom(seed), logger: memoryLogger() };
       const calls = new Calls({ transport, ...ports, requests, notices: new Map() });
       await calls.start();

@@ -18,7 +18,7 @@ import { memoryLogger, seededRandom } from '../rpc/test-ports.ts';
 import { checkpointed, openTestStore, type TestStore, turn } from '../storage/storage-builders.ts';
 import { PartitionPull, PullThrottle } from './partition-pull.ts';
 import { withoutSeen } from './sync-handlers.ts';
-import { readCompareRequest, writeCompareAnswer, writeMissingAnswer } from './sync-messages.ts';
+import { readCompareRequest, writeCompareReply, writeMissingReply } from './sync-messages.ts';
 
 const self = nodeId('n1');
 const peer = nodeId('n2');
@@ -124,7 +124,7 @@ async function callsOf(node: NodeId, other: NodeId, requests: ReadonlyMap<number
 
 const unknownKeys: RequestHandler = (_body, request) => {
   const out = new ByteWriter();
-  writeMissingAnswer(out, { kind: 'unknown' });
+  writeMissingReply(out, { kind: 'unknown' });
   request.reply(out.view());
 };
 
@@ -142,7 +142,7 @@ const nextPiece: RequestHandler = (body, request) => {
     );
   });
   const out = new ByteWriter();
-  writeCompareAnswer(out, { runId, causalClock, content: undefined, keys, isLast: pieces.length === 0 });
+  writeCompareReply(out, { runId, causalClock, content: undefined, keys, isLast: pieces.length === 0 });
   request.reply(out.view());
 };
 

@@ -11,12 +11,12 @@ import type { FullComparison, PartitionReplica, Pull } from '../replica/partitio
 import type { Replicas } from '../replica/replicas.ts';
 import type { Calls } from '../rpc/calls.ts';
 import {
-  type CompareAnswer,
+  type CompareReply,
   type CompareRequest,
-  type MissingAnswer,
+  type MissingReply,
   type ReceivedKey,
-  readCompareAnswer,
-  readMissingAnswer,
+  readCompareReply,
+  readMissingReply,
   SCAN_BYTES,
   writeCompareRequest,
   writeMissingRequest,
@@ -56,7 +56,7 @@ export const STEPS_MAX = 1_000_000;
 export class PartitionPull implements Pull {
   private readonly throttle = new PullThrottle();
   /** Whether a request to the peer has timed out, so that further ones are useless for now. A refusal concerns only this partition. */
-  isUnanswered = false;
+  hasTimedOut = false;
   receivedBytes = 0;
   readonly begunMs: number;
   /** The copy at the start of the pull, even after it was dropped: a later copy has a pull of its own. */
@@ -88,27 +88,27 @@ export class PartitionPull implements Pull {
 
   private async pullMissing(): Promise<void> {
     for (let step = 0; step < STEPS_MAX; step++) {
-      const answer = await this.askMissing();
-      if (answer === undefined) return;
-      if (answer.kind === 'unknown') return this.compare();
-      if (answer.keys.length === 0) return;
-      const damage = this.mergeKeys(answer.keys, answer.causalClock);
+      const reply = await this.askMissing();
+      if (reply === undefined) return;
+      if (reply.kind === 'unknown') return this.compare();
+      if (reply.keys.length === 0) return;
+      const damage = this.mergeKeys(reply.keys, reply.causalClock);
       // On a full disk the rest would be sent again with each response.
-      if (damage !== undefined && (damage.keys === answer.keys.length || damage.error.code === 'disk-full'))
+      if (damage !== undefined && (damage.keys === reply.keys.length || damage.error.code === 'disk-full'))
         throw damage.error;
-      if (isSubset(answer.causalClock, this.replica.causalClock)) return;
-      await this.pause(answer.keys);
+      if (isSubset(reply.causalClock, this.replica.causalClock)) return;
+      await this.pause(reply.keys);
     }
   }
 
-  private async askMissing(): Promise<MissingAnswer | undefined> {
+  private async askMissing(): Promise<MissingReply | undefined> {
     const { store } = this.needs;
     const { causalClock } = this.replica;
     // The peer forgets the keys of dots that this node has: they must be durable here (rule C3).
     await store.durable(store.lastSequence, 'flush');
     const out = new ByteWriter();
     writeMissingRequest(out, { epoch: this.view.epoch, partition: this.partition, causalClock });
-    return ask(this.needs.calls, this.peer, METHOD.missing, out, readMissingAnswer, this.noteTimeout);
+    return ask(this.needs.calls, this.peer, METHOD.missing, out, readMissingReply, this.noteTimeout);
   }
 
   /**
@@ -129,8 +129,8 @@ export class PartitionPull implements Pull {
   }
 
   /** Returns false if it was interrupted. One piece may take several steps: between two keys of the peer there may be many of this node's own. */
-  private async compareAll(first: CompareAnswer, comparison: FullComparison): Promise<boolean> {
-    let page: CompareAnswer | undefined = first;
+  private async compareAll(first: CompareReply, comparison: FullComparison): Promise<boolean> {
+    let page: CompareReply | undefined = first;
     for (let step = 0; step < STEPS_MAX; step++) {
       if (page === undefined || page.runId !== first.runId) return false;
       if (!page.isLast && page.keys.length === 0) return false;
@@ -149,7 +149,7 @@ export class PartitionPull implements Pull {
    * This is one synchronous step, in this order. If a key was merged but not passed, a late copy of what the peer has deleted would reappear. If it
    * was passed but not merged, siblings that the peer still has would be lost (rule C2).
    */
-  private mergePage(page: CompareAnswer, comparison: FullComparison): PageProgress {
+  private mergePage(page: CompareReply, comparison: FullComparison): PageProgress {
     const after = comparison.lastKey;
     const mine = this.needs.store.scan(this.partition, after, SCAN_KEYS, SCAN_BYTES);
     const end = page.isLast ? undefined : page.keys.at(-1)?.key;
@@ -193,10 +193,10 @@ export class PartitionPull implements Pull {
   }
 
   private readonly noteTimeout = (): void => {
-    this.isUnanswered = true;
+    this.hasTimedOut = true;
   };
 
-  private askCompare(after: ObjectKey | undefined, withAllVersions = false): Promise<CompareAnswer | undefined> {
+  private askCompare(after: ObjectKey | undefined, withAllVersions = false): Promise<CompareReply | undefined> {
     const request = { epoch: this.view.epoch, partition: this.partition, after, isWhole: withAllVersions };
     return askCompare(this.needs.calls, this.peer, request, this.noteTimeout);
   }
@@ -242,10 +242,10 @@ export function askCompare(
   peer: NodeId,
   request: CompareRequest,
   onTimeout: () => void = () => {},
-): Promise<CompareAnswer | undefined> {
+): Promise<CompareReply | undefined> {
   const out = new ByteWriter();
   writeCompareRequest(out, request);
-  return ask(calls, peer, METHOD.compare, out, readCompareAnswer, onTimeout);
+  return ask(calls, peer, METHOD.compare, out, readCompareReply, onTimeout);
 }
 
 async function ask<T>(

@@ -28,11 +28,11 @@ import { openTestStore, type TestStore, turn } from '../storage/storage-builders
 import { InSyncPeers } from './in-sync-peers.ts';
 import { syncHandlers } from './sync-handlers.ts';
 import {
-  type CompareAnswer,
-  type MissingAnswer,
-  readCompareAnswer,
-  readMissingAnswer,
-  readSyncAnswer,
+  type CompareReply,
+  type MissingReply,
+  readCompareReply,
+  readMissingReply,
+  readSyncReply,
   SYNC_LIMITS,
   writeCompareRequest,
   writeMissingRequest,
@@ -76,10 +76,10 @@ async function ask(
     inSync: new InSyncPeers({ store, scan: { mismatches: 0 }, currentView: () => undefined }),
     retirements: () => [retirement],
   }).get(method);
-  let answer: ByteReader | undefined;
+  let reply: ByteReader | undefined;
   const sender = {
     sendReply: (_: IncomingRequest, body: Uint8Array) => {
-      answer = new ByteReader(Uint8Array.from(body));
+      reply = new ByteReader(Uint8Array.from(body));
     },
     sendFailure: () => undefined,
   };
@@ -90,18 +90,18 @@ async function ask(
   const handled = Promise.resolve(handler?.(new ByteReader(out.copy()), request)).catch((error: unknown) => {
     failure = error;
   });
-  while (answer === undefined && failure === undefined) {
+  while (reply === undefined && failure === undefined) {
     disk.clock.advance(1);
     await turn();
   }
   await handled;
-  if (answer === undefined) throw failure;
-  return answer;
+  if (reply === undefined) throw failure;
+  return reply;
 }
 
 /** The response to an owner whose clock is `theirs`: what it lacks. */
-const askMissing = async (theirs: DotSet, asked?: Asked): Promise<MissingAnswer> =>
-  readMissingAnswer(
+const askMissing = async (theirs: DotSet, asked?: Asked): Promise<MissingReply> =>
+  readMissingReply(
     await ask(
       METHOD.missing,
       (out) => writeMissingRequest(out, { epoch: epoch(1), partition: p0, causalClock: theirs }),
@@ -109,14 +109,14 @@ const askMissing = async (theirs: DotSet, asked?: Asked): Promise<MissingAnswer>
     ),
   );
 
-const askCompare = async (after: ObjectKey | undefined, withAllVersions = false): Promise<CompareAnswer> =>
-  readCompareAnswer(
+const askCompare = async (after: ObjectKey | undefined, withAllVersions = false): Promise<CompareReply> =>
+  readCompareReply(
     await ask(METHOD.compare, (out) =>
       writeCompareRequest(out, { epoch: epoch(1), partition: p0, after, withAllVersions }),
     ),
   );
 
-const bytesOf = ({ keys }: CompareAnswer): number => keys.reduce((sum, one) => sum + one.bytes, 0);
+const bytesOf = ({ keys }: CompareReply): number => keys.reduce((sum, one) => sum + one.bytes, 0);
 
 beforeEach(async () => {
   hasIncarnation = true;
@@ -148,9 +148,9 @@ describe('an owner that is asked whether the clocks are equal', () => {
   it('knows that they were, though its own goes on while what it had is flushed', async () => {
     disk.store.apply(p0, key, undefined, [dot('2.4.1')]);
     const digests = [{ partition: p0, digest: digest(dots('2.4.1')), content: undefined }];
-    const answer = ask(METHOD.sync, (out) => writeSyncRequest(out, { epoch: epoch(1), digests }));
+    const reply = ask(METHOD.sync, (out) => writeSyncRequest(out, { epoch: epoch(1), digests }));
     disk.store.apply(p0, key, undefined, [dot('1.4.1')]);
-    expect(readSyncAnswer(await answer).differing).toEqual([]);
+    expect(readSyncReply(await reply).differing).toEqual([]);
     expect(replicas.of(p0).peer(peer)).toMatchObject({ theirs: dots('2.4.1'), divergedSinceMs: undefined });
   });
 });
@@ -186,13 +186,13 @@ describe('an owner of large values', () => {
 
   it('leaves out of a comparison those that the asking owner has shown to have, unless it wants them', async () => {
     await askMissing(dots('2.4.1', '2.4.2', '2.4.4', '2.4.5'));
-    const answer = await askCompare(undefined);
-    expect(answer.keys.map(({ theirs }) => omittedDot(theirs))).toEqual(
+    const reply = await askCompare(undefined);
+    expect(reply.keys.map(({ theirs }) => omittedDot(theirs))).toEqual(
       [1, 2, 0, 4, 5].map((i) => (i === 0 ? undefined : dot(`2.4.${i}`))),
     );
-    expect(answer.isLast).toBe(true);
-    expect(bytesOf(answer)).toBeGreaterThan(30_000);
-    expect(bytesOf(answer)).toBeLessThan(30_200);
+    expect(reply.isLast).toBe(true);
+    expect(bytesOf(reply)).toBeGreaterThan(30_000);
+    expect(bytesOf(reply)).toBeLessThan(30_200);
     const { keys } = await askCompare(undefined, true);
     expect(keys.flatMap(({ theirs }) => omittedDot(theirs) ?? [])).toEqual([]);
   });

@@ -24,11 +24,11 @@ import {
   readSyncRequest,
   SCAN_BYTES,
   type SentKey,
-  type SyncAnswer,
   type SyncLimits,
-  writeCompareAnswer,
-  writeMissingAnswer,
-  writeSyncAnswer,
+  type SyncReply,
+  writeCompareReply,
+  writeMissingReply,
+  writeSyncReply,
 } from './sync-messages.ts';
 
 export interface SyncHandlerNeeds {
@@ -89,7 +89,7 @@ function syncHandler(needs: SyncHandlerNeeds): RequestHandler {
       needs.noteInSync(request.from);
     }
     const out = new ByteWriter();
-    writeSyncAnswer(out, { differing, refused, ...compareContents(needs, request.from, equal) });
+    writeSyncReply(out, { differing, refused, ...compareContents(needs, request.from, equal) });
     request.reply(out.view());
   };
 }
@@ -126,7 +126,7 @@ function compareContents(
     readonly content: number | undefined;
     readonly mine: number | undefined;
   }[],
-): Pick<SyncAnswer, 'mismatched' | 'uncompared'> {
+): Pick<SyncReply, 'mismatched' | 'uncompared'> {
   for (const { partition, content: theirs, mine } of equal) {
     if (theirs !== undefined && mine !== undefined) contents.compared(peer, partition, theirs === mine);
   }
@@ -156,11 +156,11 @@ function missingHandler(needs: SyncHandlerNeeds): RequestHandler {
       ? undefined
       : keysOfDots(replica.dotLog, readableDots(replica, missing), limits.dots);
     if (keys === undefined) {
-      writeMissingAnswer(out, { kind: 'unknown' });
+      writeMissingReply(out, { kind: 'unknown' });
     } else {
       const sent = takeWhileSmall(readable(replica, keys), limits.bytes);
       await store.durable(store.lastSequence, 'flush');
-      writeMissingAnswer(out, { kind: 'keys', causalClock, keys: sent });
+      writeMissingReply(out, { kind: 'keys', causalClock, keys: sent });
     }
     request.reply(out.view());
   };
@@ -204,7 +204,7 @@ function compareHandler(needs: SyncHandlerNeeds): RequestHandler {
     const isLast = last === undefined || (keys.length < limits.keys && store.scan(partition, last, 1).length === 0);
     await store.durable(store.lastSequence, 'flush');
     const out = new ByteWriter();
-    writeCompareAnswer(out, { runId: (runId + shrunkContexts) >>> 0, causalClock, content, keys, isLast });
+    writeCompareReply(out, { runId: (runId + shrunkContexts) >>> 0, causalClock, content, keys, isLast });
     request.reply(out.view());
   };
 }

@@ -7,11 +7,11 @@ import { NO_VERSION } from '../core/causality/partial-container.ts';
 import { epoch, objectKey, partition } from '../core/ids.ts';
 import {
   type PartitionDigest,
-  readCompareAnswer,
-  readSyncAnswer,
+  readCompareReply,
+  readSyncReply,
   readSyncRequest,
-  writeCompareAnswer,
-  writeSyncAnswer,
+  writeCompareReply,
+  writeSyncReply,
   writeSyncRequest,
 } from './sync-messages.ts';
 
@@ -49,13 +49,13 @@ describe('an exchange of digests', () => {
     fc.assert(
       fc.property(anyDotSet, anyPartitions, (causalClock, partitions) => {
         const [first, ...others] = partitions.map(partition);
-        const answer = {
+        const reply = {
           differing: first === undefined ? [] : [{ partition: first, causalClock }],
           refused: others.slice(0, 3),
           mismatched: others.slice(3, 5),
           uncompared: others.slice(5),
         };
-        expect(readSyncAnswer(new ByteReader(written((out) => writeSyncAnswer(out, answer))))).toEqual(answer);
+        expect(readSyncReply(new ByteReader(written((out) => writeSyncReply(out, reply))))).toEqual(reply);
       }),
     );
   });
@@ -65,10 +65,8 @@ describe('an exchange of digests', () => {
       return { partition: partition(index), digest: 0xffff_ffff_ffff_ffffn, content: 0xffff_ffff };
     });
     const request = written((out) => writeSyncRequest(out, { epoch: epoch(1000), digests }));
-    const answer = written((out) =>
-      writeSyncAnswer(out, { differing: [], refused: [], mismatched: [], uncompared: [] }),
-    );
-    expect([request.length, answer.length]).toEqual([835, 4]);
+    const reply = written((out) => writeSyncReply(out, { differing: [], refused: [], mismatched: [], uncompared: [] }));
+    expect([request.length, reply.length]).toEqual([835, 4]);
   });
 
   it('is garbage when it is damaged, or still a message: never a crash', () => {
@@ -91,8 +89,8 @@ describe('a piece of a full comparison', () => {
   it('tells whether it is the last one, and the hash of the contents where that is known', () => {
     fc.assert(
       fc.property(anyHash, fc.boolean(), (content, isLast) => {
-        const answer = { runId: 5, causalClock: dots('1.1.3'), content, keys: [], isLast };
-        expect(readCompareAnswer(new ByteReader(written((out) => writeCompareAnswer(out, answer))))).toEqual(answer);
+        const reply = { runId: 5, causalClock: dots('1.1.3'), content, keys: [], isLast };
+        expect(readCompareReply(new ByteReader(written((out) => writeCompareReply(out, reply))))).toEqual(reply);
       }),
     );
   });
@@ -103,8 +101,8 @@ describe('a piece of a full comparison', () => {
       { key: objectKey('b', 'j'), object: encodeContainer(container).slice(), omitted: [dot('1.1.1'), dot('2.1.1')] },
       { key: objectKey('b', 'k'), object: undefined, omitted: [dot('1.1.2')] },
     ];
-    const answer = { runId: 5, causalClock: dots('1.1.3'), content: undefined, keys, isLast: true };
-    const received = readCompareAnswer(new ByteReader(written((out) => writeCompareAnswer(out, answer))));
+    const reply = { runId: 5, causalClock: dots('1.1.3'), content: undefined, keys, isLast: true };
+    const received = readCompareReply(new ByteReader(written((out) => writeCompareReply(out, reply))));
     const omitted = (text: string) => ({ dot: dot(text), version: NO_VERSION });
     expect(received.keys.map(({ theirs }) => theirs.siblings)).toEqual([
       [
@@ -118,6 +116,6 @@ describe('a piece of a full comparison', () => {
 
   it('with an unknown flag is garbage', () => {
     const bytes = written((out) => out.u32(5).u8(4).varint(0).varint(0));
-    expect(() => readCompareAnswer(new ByteReader(bytes))).toThrow(DecodeError);
+    expect(() => readCompareReply(new ByteReader(bytes))).toThrow(DecodeError);
   });
 });

@@ -88,7 +88,7 @@ export function readSyncRequest(source: ByteReader): SyncRequest {
 const LOW = 0xffff_ffffn;
 
 /** Partitions that are in none of these lists are equal. */
-export interface SyncAnswer {
+export interface SyncReply {
   /** Partitions whose digests differ, with the clock of the responding owner. */
   readonly differing: readonly { readonly partition: Partition; readonly causalClock: DotSet }[];
   /** Partitions about which the responding owner cannot answer. */
@@ -99,24 +99,24 @@ export interface SyncAnswer {
   readonly uncompared: readonly Partition[];
 }
 
-export function writeSyncAnswer(out: ByteWriter, answer: SyncAnswer): void {
-  out.varint(answer.differing.length);
-  for (const { partition, causalClock } of answer.differing) writeDotSet(out.varint(partition), causalClock);
-  for (const partitions of [answer.refused, answer.mismatched, answer.uncompared]) {
+export function writeSyncReply(out: ByteWriter, reply: SyncReply): void {
+  out.varint(reply.differing.length);
+  for (const { partition, causalClock } of reply.differing) writeDotSet(out.varint(partition), causalClock);
+  for (const partitions of [reply.refused, reply.mismatched, reply.uncompared]) {
     out.varint(partitions.length);
     for (const partition of partitions) out.varint(partition);
   }
 }
 
-export function readSyncAnswer(source: ByteReader): SyncAnswer {
+export function readSyncReply(source: ByteReader): SyncReply {
   const differing = readList(source, () => ({
     partition: partitionOf(source.varint()),
     causalClock: readDotSet(source),
   }));
   const readPartitions = () => readList(source, () => partitionOf(source.varint()));
-  const answer = { differing, refused: readPartitions(), mismatched: readPartitions(), uncompared: readPartitions() };
+  const reply = { differing, refused: readPartitions(), mismatched: readPartitions(), uncompared: readPartitions() };
   source.end();
-  return answer;
+  return reply;
 }
 
 export interface MissingRequest {
@@ -158,29 +158,29 @@ export interface ReceivedKey {
 }
 
 /** `unknown`: the responding owner has forgotten the keys of some dots. Only a full comparison finds them. */
-export type MissingAnswer<Key = ReceivedKey> =
+export type MissingReply<Key = ReceivedKey> =
   | { readonly kind: 'keys'; readonly causalClock: DotSet; readonly keys: readonly Key[] }
   | { readonly kind: 'unknown' };
 
 const UNKNOWN = 0;
 const KEYS = 1;
 
-export function writeMissingAnswer(out: ByteWriter, answer: MissingAnswer<SentKey>): void {
-  if (answer.kind === 'unknown') {
+export function writeMissingReply(out: ByteWriter, reply: MissingReply<SentKey>): void {
+  if (reply.kind === 'unknown') {
     out.u8(UNKNOWN);
     return;
   }
-  writeDotSet(out.u8(KEYS), answer.causalClock);
-  writeKeys(out, answer.keys);
+  writeDotSet(out.u8(KEYS), reply.causalClock);
+  writeKeys(out, reply.keys);
 }
 
-export function readMissingAnswer(source: ByteReader): MissingAnswer {
+export function readMissingReply(source: ByteReader): MissingReply {
   const kind = source.u8();
   if (kind > KEYS) throw new DecodeError(`an answer of kind ${kind}`);
-  const answer: MissingAnswer =
+  const reply: MissingReply =
     kind === UNKNOWN ? { kind: 'unknown' } : { kind: 'keys', causalClock: readDotSet(source), keys: readKeys(source) };
   source.end();
-  return answer;
+  return reply;
 }
 
 export interface CompareRequest {
@@ -217,7 +217,7 @@ export interface ComparedKey extends Pick<SentKey, 'key' | 'object'> {
   readonly omitted: readonly Dot[];
 }
 
-export interface CompareAnswer<Key = ReceivedKey> {
+export interface CompareReply<Key = ReceivedKey> {
   /** Identifies the responding process. If it has restarted, the comparison must start over (rule C1). */
   readonly runId: number;
   readonly causalClock: DotSet;
@@ -231,8 +231,8 @@ export interface CompareAnswer<Key = ReceivedKey> {
 const IS_LAST = 1;
 const HAS_CONTENT = 2;
 
-export function writeCompareAnswer(out: ByteWriter, answer: CompareAnswer<ComparedKey>): void {
-  const { runId, causalClock, content, keys, isLast } = answer;
+export function writeCompareReply(out: ByteWriter, reply: CompareReply<ComparedKey>): void {
+  const { runId, causalClock, content, keys, isLast } = reply;
   out.u32(runId).u8((isLast ? IS_LAST : 0) | (content === undefined ? 0 : HAS_CONTENT));
   if (content !== undefined) out.u32(content);
   writeDotSet(out, causalClock);
@@ -243,7 +243,7 @@ export function writeCompareAnswer(out: ByteWriter, answer: CompareAnswer<Compar
   }
 }
 
-export function readCompareAnswer(source: ByteReader): CompareAnswer {
+export function readCompareReply(source: ByteReader): CompareReply {
   const runId = source.u32();
   const flags = source.u8();
   if (flags > (IS_LAST | HAS_CONTENT)) throw new DecodeError(`flags ${flags}`);

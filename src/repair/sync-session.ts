@@ -13,7 +13,7 @@ import type { ContentScan } from './content-scan.ts';
 import type { InSyncPeers } from './in-sync-peers.ts';
 import type { OwnershipSteps } from './ownership-steps.ts';
 import { PartitionPull, type PullNeeds } from './partition-pull.ts';
-import { readSyncAnswer, type SyncAnswer, writeSyncRequest } from './sync-messages.ts';
+import { readSyncReply, type SyncReply, writeSyncRequest } from './sync-messages.ts';
 
 export interface SyncSessionDeps extends PullNeeds {
   readonly self: NodeId;
@@ -168,7 +168,7 @@ export class SyncSession {
       for (const other of peerClocks.keys()) this.completeCovered(round, other, [partition]);
       if (!store.hasRoomFor(1)) return false;
       // A silent peer must not cost a timeout for each partition.
-      if (pull.isUnanswered) clocks.clear();
+      if (pull.hasTimedOut) clocks.clear();
     }
     return true;
   }
@@ -210,25 +210,25 @@ export class SyncSession {
     writeSyncRequest(out, { epoch: view.epoch, digests });
     const outcome = await calls.request(peer, METHOD.sync, out.view(), CALL_MS);
     if (outcome.kind === 'refused' && outcome.code === 'not-ready') this.listener.notReady(peer);
-    const answer = outcome.kind === 'reply' ? decoded(() => readSyncAnswer(outcome.body)) : undefined;
-    if (answer === undefined) return new Map();
-    const differing = new Map(answer.differing.map((one) => [one.partition, one.causalClock]));
+    const reply = outcome.kind === 'reply' ? decoded(() => readSyncReply(outcome.body)) : undefined;
+    if (reply === undefined) return new Map();
+    const differing = new Map(reply.differing.map((one) => [one.partition, one.causalClock]));
     const clocks = new Map<Partition, DotSet>();
     for (const { partition, causalClock } of mine) {
-      if (answer.refused.includes(partition)) continue;
+      if (reply.refused.includes(partition)) continue;
       const theirs = differing.get(partition) ?? causalClock;
       const other = replicas.of(partition).peer(peer);
       other.compared(causalClock, theirs, clock.monotonicMs());
       other.latestSync = { startedMs: begunMs, since: view.since(partition), causalClock: theirs };
       clocks.set(partition, theirs);
     }
-    this.compareContents(peer, mine, answer);
-    if (isInSync(answer) && mine.every(({ content }) => content !== undefined)) inSync.record(peer, present);
+    this.compareContents(peer, mine, reply);
+    if (isInSync(reply) && mine.every(({ content }) => content !== undefined)) inSync.record(peer, present);
     return clocks;
   }
 
-  private compareContents(peer: NodeId, mine: readonly PartitionState[], answer: SyncAnswer): void {
-    const { differing, refused, uncompared, mismatched } = answer;
+  private compareContents(peer: NodeId, mine: readonly PartitionState[], reply: SyncReply): void {
+    const { differing, refused, uncompared, mismatched } = reply;
     const others = new Set([...differing.map(({ partition }) => partition), ...refused, ...uncompared]);
     const different = new Set(mismatched);
     for (const { partition, content } of mine) {
@@ -278,7 +278,7 @@ export class SyncSession {
   }
 }
 
-function isInSync({ differing, refused, uncompared, mismatched }: SyncAnswer): boolean {
+function isInSync({ differing, refused, uncompared, mismatched }: SyncReply): boolean {
   return differing.length + refused.length + uncompared.length + mismatched.length === 0;
 }
 

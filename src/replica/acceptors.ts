@@ -42,8 +42,8 @@ export interface AcceptorsNeeds {
 }
 
 /** An owner's answer. It counts, and may be sent, once `sequence` is flushed. */
-export interface AnswerAfterFlush<T> {
-  readonly answer: T;
+export interface ReplyAfterFlush<T> {
+  readonly reply: T;
   readonly sequence: Sequence;
 }
 
@@ -52,17 +52,17 @@ export class Acceptors {
   constructor(private readonly needs: AcceptorsNeeds) {}
 
   /** What this node has of the key. Errors, also of the other methods: conflict, not-ready, storage-failed; nothing was changed. */
-  read(address: KeyAddress): AnswerAfterFlush<PromiseReply> {
+  read(address: KeyAddress): ReplyAfterFlush<PromiseReply> {
     this.check(address);
     const { partition, key } = address;
-    return { answer: this.acceptorState(address), sequence: this.needs.store.unflushed(partition, key) };
+    return { reply: this.acceptorState(address), sequence: this.needs.store.unflushed(partition, key) };
   }
 
   /**
    * Phase 1: promises to accept no earlier ballot than this one. Returns what this node had, or the ballot that forbids the promise. Errors:
    * clock-skew, overloaded.
    */
-  prepare(address: KeyAddress, ballot: Ballot): AnswerAfterFlush<PromiseReply | Ballot> {
+  prepare(address: KeyAddress, ballot: Ballot): ReplyAfterFlush<PromiseReply | Ballot> {
     this.check(address);
     this.checkClockSkew(ballot);
     const { promises, store } = this.needs;
@@ -70,15 +70,15 @@ export class Acceptors {
     const acceptorState = this.acceptorState(address);
     const unflushed = store.unflushed(partition, key);
     const nack = prepareNack(acceptorState, ballot);
-    if (nack !== undefined) return { answer: nack, sequence: unflushed };
+    if (nack !== undefined) return { reply: nack, sequence: unflushed };
     checkPace(store);
-    return { answer: acceptorState, sequence: Math.max(unflushed, promises.add(partition, key, ballot)) };
+    return { reply: acceptorState, sequence: Math.max(unflushed, promises.add(partition, key, ballot)) };
   }
 
   /**
    * Phase 2: accepts a version that another node has proposed. Returns the ballot that forbids it, if any. Errors: clock-skew, overloaded, disk-full.
    */
-  accept(address: KeyAddress, version: Sibling): AnswerAfterFlush<Ballot | undefined> {
+  accept(address: KeyAddress, version: Sibling): ReplyAfterFlush<Ballot | undefined> {
     this.check(address);
     const { replicas, admit, store } = this.needs;
     const { epoch, partition, key } = address;
@@ -87,19 +87,19 @@ export class Acceptors {
     const replica = replicas.of(partition);
     const before = replica.container(key);
     const nack = acceptNack(this.acceptorState(address, before), ballot);
-    if (nack !== undefined) return { answer: nack, sequence: store.unflushed(partition, key) };
+    if (nack !== undefined) return { reply: nack, sequence: store.unflushed(partition, key) };
     const dots = dotsOfRound(version, replica.causalClock);
     const container = { siblings: [version], context: dotSetOf(dots) };
     admit('replicate', { epoch, partition, key, dots, container });
     if (!replica.mayHaveSeen(version.dot)) {
       const sequence = this.replace(replica, key, before, version, dots);
-      return { answer: undefined, sequence: this.afterAccept(address, ballot, version, sequence) };
+      return { reply: undefined, sequence: this.afterAccept(address, ballot, version, sequence) };
     }
     // The merge keeps the later one of the version before and this one (`linearizableKind`). It may know that this one was replaced too.
     const sequence = replica.merge(key, before, container, dots, this.spaceClaimOf(before, version));
     const [accepted] = replica.container(key).siblings;
     return {
-      answer: sameVersion(accepted, version) ? undefined : ballotOf(accepted),
+      reply: sameVersion(accepted, version) ? undefined : ballotOf(accepted),
       sequence: this.afterAccept(address, ballot, accepted, sequence),
     };
   }
@@ -109,17 +109,17 @@ export class Acceptors {
     address: KeyAddress,
     ballot: Ballot,
     propose: (counter: number) => Sibling,
-  ): AnswerAfterFlush<Sibling | Ballot> {
+  ): ReplyAfterFlush<Sibling | Ballot> {
     this.check(address);
     const { replicas, store } = this.needs;
     const { partition, key } = address;
     const replica = replicas.of(partition);
     const before = replica.container(key);
     const nack = acceptNack(this.acceptorState(address, before), ballot);
-    if (nack !== undefined) return { answer: nack, sequence: store.unflushed(partition, key) };
+    if (nack !== undefined) return { reply: nack, sequence: store.unflushed(partition, key) };
     const version = propose(replica.lastOwnCounter(ballot.actor) + 1);
     const sequence = this.replace(replica, key, before, version, dotsOfRound(version, replica.causalClock));
-    return { answer: version, sequence: this.afterAccept(address, ballot, version, sequence) };
+    return { reply: version, sequence: this.afterAccept(address, ballot, version, sequence) };
   }
 
   /** Stores the version in place of the one before. */
@@ -203,9 +203,9 @@ export function prepareHandler(acceptors: Acceptors, store: Pick<Store, 'durable
   return (body, request) => {
     const message = readPrepareRequest(body);
     const { ballot } = message;
-    const { answer, sequence } = ballot === NO_BALLOT ? acceptors.read(message) : acceptors.prepare(message, ballot);
-    if (isNack(answer)) writeNack(out.reset(), answer);
-    else writePromiseReply(out.reset(), answer, message.baseline);
+    const { reply, sequence } = ballot === NO_BALLOT ? acceptors.read(message) : acceptors.prepare(message, ballot);
+    if (isNack(reply)) writeNack(out.reset(), reply);
+    else writePromiseReply(out.reset(), reply, message.baseline);
     if (sequence === 0) return request.reply(out.view());
     return request.replyAfter(durable(store, sequence), out.copy());
   };
@@ -215,9 +215,9 @@ export function prepareHandler(acceptors: Acceptors, store: Pick<Store, 'durable
 export function acceptHandler(acceptors: Acceptors, store: Pick<Store, 'durable'>): RequestHandler {
   return (body, request) => {
     const message = readAcceptRequest(body);
-    const { answer, sequence } = acceptors.accept(message, message.version);
-    if (answer !== undefined) writeNack(out.reset(), answer);
-    return request.replyAfter(durable(store, sequence), answer === undefined ? ACCEPTED : out.copy());
+    const { reply, sequence } = acceptors.accept(message, message.version);
+    if (reply !== undefined) writeNack(out.reset(), reply);
+    return request.replyAfter(durable(store, sequence), reply === undefined ? ACCEPTED : out.copy());
   };
 }
 

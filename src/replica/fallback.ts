@@ -11,12 +11,12 @@ import { StoreError } from '../errors.ts';
 import type { MetaChange, Sequence, Store } from '../ports.ts';
 import {
   ACK,
-  ackWith,
+  ackWithMissed,
   type HintRequest,
   type KeyAddress,
   readHintRequest,
   readReadRequest,
-  writeHintAnswer,
+  writeHintReply,
 } from '../protocol.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import type { Admit } from './admission.ts';
@@ -216,9 +216,9 @@ export function hintHandler({ fallback, store, admit, replicas }: HintHandlerNee
     const missed = fallback.missedWrites(hint);
     const hintSequence = fallback.keep(hint);
     // The answer also shows what else the hints hold, which must be durable too.
-    const [answer, sequence] = missed === undefined ? [ACK, hintSequence] : [ackWith(missed), store.lastSequence];
+    const [reply, sequence] = missed === undefined ? [ACK, hintSequence] : [ackWithMissed(missed), store.lastSequence];
     const flush = sequence === 0 ? undefined : store.durable(sequence, replicas.ownership.durability(hint.epoch));
-    return request.replyAfter(flush, answer);
+    return request.replyAfter(flush, reply);
   };
 }
 
@@ -234,7 +234,7 @@ export function readHintHandler({ hints, store, admit, replicas }: HintHandlerNe
     const hint = hints.mergedHint(address.key);
     if (hint !== undefined && hint.sequence !== 0)
       await store.durable(hint.sequence, replicas.ownership.durability(address.epoch));
-    writeHintAnswer(out.reset(), hint);
+    writeHintReply(out.reset(), hint);
     request.reply(out.view());
   };
 }

@@ -2,7 +2,7 @@ import { ByteWriter } from '../core/bytes.ts';
 import { decodeContainer } from '../core/causality/container.ts';
 import type { Permissions } from '../membership/permissions.ts';
 import type { Clock, Store } from '../ports.ts';
-import { readReadRequest, writeReadAnswer, writeReadDigest } from '../protocol.ts';
+import { readReadRequest, writeReadDigest, writeReadReply } from '../protocol.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import type { Admit } from './admission.ts';
 import type { Replicas } from './replicas.ts';
@@ -28,27 +28,27 @@ export function readHandler(needs: ReadHandlerNeeds): RequestHandler {
     const { partition, partial, digest } = address;
     admit(partial ? 'readPartly' : 'read', address);
     const isEnough = partial && permissions.isCatchingUp(partition) && permissions.takesIn(partition);
-    return isEnough || permissions.isReadable(partition) ? answer() : answerWhenReadable();
+    return isEnough || permissions.isReadable(partition) ? respond() : respondWhenReadable();
 
-    async function answer(): Promise<void> {
+    async function respond(): Promise<void> {
       const snapshot = replicas.read(address);
       if (snapshot.sequence !== 0) await store.durable(snapshot.sequence, replicas.ownership.durability(address.epoch));
       const { stored } = snapshot;
       if (digest && stored !== undefined && stored.length > digestBytes)
         writeReadDigest(out.reset(), snapshot, decodeContainer(stored));
-      else writeReadAnswer(out.reset(), snapshot, stored);
+      else writeReadReply(out.reset(), snapshot, stored);
       request.reply(out.view());
     }
 
     /** Times out with the request. */
-    function answerWhenReadable(): Promise<void> {
+    function respondWhenReadable(): Promise<void> {
       return new Promise((resolve, reject) => {
-        const callOff = permissions.whenReadable(partition, () => {
+        const cancel = permissions.whenReadable(partition, () => {
           timer.cancel();
-          answer().then(resolve, reject);
+          respond().then(resolve, reject);
         });
         const timer = clock.after(request.deadlineMs - clock.monotonicMs(), () => {
-          callOff();
+          cancel();
           resolve();
         });
       });

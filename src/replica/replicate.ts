@@ -9,8 +9,8 @@ import type { Permissions } from '../membership/permissions.ts';
 import type { Store } from '../ports.ts';
 import {
   ACK,
-  ackWith,
-  lackingWrites,
+  ackWithMissed,
+  lackingWritesReply,
   METHOD,
   type ReplicateRequest,
   readReplicateRequest,
@@ -54,17 +54,17 @@ export function replicateHandler(ingest: IngestWrite, store: Pick<Store, 'causal
   return (body, request) => {
     try {
       const write = readReplicateRequest(body);
-      let answer = ACK;
+      let reply = ACK;
       // Encodes the answer now: what this node holds may have changed once all of it is durable.
       const tell = (missed: MissedWrites): void => {
-        answer = ackWith(missed);
+        reply = ackWithMissed(missed);
       };
       const flush = ingest(write, write.blind && tell);
-      if (write.changeAt !== undefined) answer = lackingReply(write.changeAt, store.causalClock(write.partition));
-      return request.replyAfter(flush, answer);
+      if (write.changeAt !== undefined) reply = lackingReply(write.changeAt, store.causalClock(write.partition));
+      return request.replyAfter(flush, reply);
     } catch (error) {
       if (!(error instanceof MissingVersions)) throw error;
-      request.reply(lackingWrites(error.dots));
+      request.reply(lackingWritesReply(error.dots));
     }
   };
 }
@@ -72,7 +72,7 @@ export function replicateHandler(ingest: IngestWrite, store: Pick<Store, 'causal
 /** Names the writes that this owner lacks. The coordinator knows whether one of them is to the same key. */
 function lackingReply(theirClock: DotSet, causalClock: DotSet): Uint8Array {
   const dots = subtract(theirClock, causalClock);
-  return dots.length === 0 ? ACK : lackingWrites(dots);
+  return dots.length === 0 ? ACK : lackingWritesReply(dots);
 }
 
 export interface ReplicateNeeds {

@@ -10,7 +10,7 @@ export interface Asker extends Encryption {
   readonly clock: Clock;
 }
 
-type Answer = Counterpart | 'silent' | undefined;
+type Reply = Counterpart | 'silent' | undefined;
 
 /**
  * Asks which process of the node responds at the address, over a separate connection, and resolves as `WhoIsThere` describes. `node` undefined asks
@@ -22,14 +22,14 @@ export async function askWhoIsThere(
   asker: Asker,
   withinMs: number,
   refused: (reason: string) => void = () => {},
-): Promise<Answer> {
+): Promise<Reply> {
   const endMs = asker.clock.monotonicMs() + withinMs;
   let reason = '';
   for (const dialKey of dialKeysOf(asker)) {
-    const answer = await ask(address, node, asker, dialKey, endMs - asker.clock.monotonicMs());
-    if (answer === undefined || answer === 'silent' || 'from' in answer) return answer;
-    reason = answer.refusal;
-    if (!answer.mayTryOtherwise) break;
+    const reply = await ask(address, node, asker, dialKey, endMs - asker.clock.monotonicMs());
+    if (reply === undefined || reply === 'silent' || 'from' in reply) return reply;
+    reason = reply.refusal;
+    if (!reply.mayTryOtherwise) break;
   }
   refused(reason);
   return undefined;
@@ -47,13 +47,13 @@ function ask(
   { self, clock }: Asker,
   dialKey: DialKey,
   withinMs: number,
-): Promise<Answer | Refusal> {
+): Promise<Reply | Refusal> {
   return new Promise((resolve) => {
     const timer = clock.after(withinMs, () => end(socket.connecting ? undefined : 'silent'));
-    const end = (answer: Answer | Refusal): void => {
+    const end = (reply: Reply | Refusal): void => {
       timer.cancel();
       socket.destroy();
-      resolve(answer);
+      resolve(reply);
     };
     const reader = new FrameReader(HANDSHAKE_BYTES_MAX, (frame) => {
       const verdict = judgeAnswer(frame, self, node);

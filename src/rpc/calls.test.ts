@@ -151,7 +151,7 @@ describe('a call', () => {
 
   it('that is left unanswered is told of, with the time that it had, before it fails', async () => {
     const { seen, done } = collector();
-    const { clock, a } = await pair({ onUnanswered: (peer, waitedMs) => void seen.push(`${peer} ${waitedMs}`) });
+    const { clock, a } = await pair({ onTimeout: (peer, waitedMs) => void seen.push(`${peer} ${waitedMs}`) });
     a.calls.call(B, NEVER, text(''), 70, done('x'));
     a.calls.call(B, ECHO, text(''), 70, done('y'));
     clock.advance(100);
@@ -322,11 +322,11 @@ describe('time and lives', () => {
     await calls.start();
     calls.call(B, ECHO, text(''), 100, done('x'));
     const sent = wire.sent[0] ?? Buffer.of();
-    const answer = Buffer.concat([Buffer.of(0, 2), sent.subarray(2, 7), text('yes')]);
-    wire.receiver?.received(nodeId('c'), answer);
+    const reply = Buffer.concat([Buffer.of(0, 2), sent.subarray(2, 7), text('yes')]);
+    wire.receiver?.received(nodeId('c'), reply);
     expect(seen).toEqual([]);
-    wire.receiver?.received(B, answer);
-    wire.receiver?.received(B, answer);
+    wire.receiver?.received(B, reply);
+    wire.receiver?.received(B, reply);
     expect(seen).toEqual(['x reply yes']);
     expect(calls.stats().strayReplies).toBe(2);
   });

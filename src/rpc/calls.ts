@@ -47,7 +47,7 @@ export interface CallsOptions {
   readonly onDisconnected?: (peer: NodeId, reason: string) => void;
   readonly onRejected?: (peer: NodeId, rejection: Rejection) => void;
   /** A call has timed out after `waitedMs`. Called before the call fails. */
-  readonly onUnanswered?: (peer: NodeId, waitedMs: number) => void;
+  readonly onTimeout?: (peer: NodeId, waitedMs: number) => void;
   /** The maximum number of calls in flight to one peer. */
   readonly pendingMax?: number;
 }
@@ -119,8 +119,8 @@ export class Calls implements ReplySender {
     this.notices = byMethod(options.notices);
     this.dueMethods = [...dueMethods, ...several.filter(([one]) => dueMethods.includes(one)).map(([, all]) => all)];
     this.nonce = new ByteReader(options.random.bytes(4)).u32();
-    const { clock, pendingMax = PENDING_MAX, onUnanswered = () => {} } = options;
-    this.pending = new PendingCalls<CallOutcome>(clock, pendingMax, failed('timeout'), onUnanswered);
+    const { clock, pendingMax = PENDING_MAX, onTimeout = () => {} } = options;
+    this.pending = new PendingCalls<CallOutcome>(clock, pendingMax, failed('timeout'), onTimeout);
   }
 
   async start(): Promise<void> {
@@ -248,7 +248,7 @@ export class Calls implements ReplySender {
         return this.onRequest(from, reader, dueMs);
       case ENVELOPE.reply:
       case ENVELOPE.failure:
-        return this.onAnswer(from, reader, kind);
+        return this.onReply(from, reader, kind);
       case ENVELOPE.notice:
         return this.onNotice(from, reader);
       default:
@@ -284,7 +284,7 @@ export class Calls implements ReplySender {
     this.servingDue--;
   };
 
-  private onAnswer(from: NodeId, reader: ByteReader, kind: number): void {
+  private onReply(from: NodeId, reader: ByteReader, kind: number): void {
     const nonce = reader.u32();
     const id = reader.varint();
     const outcome: CallOutcome =

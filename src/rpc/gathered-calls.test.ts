@@ -5,7 +5,7 @@ import { StoreError } from '../errors.ts';
 import { METHOD } from '../protocol.ts';
 import type { CallDone, CallOutcome } from './calls.ts';
 import { GatheredCalls } from './gathered-calls.ts';
-import { requestsOf, writeAnswers } from './gathered-requests.ts';
+import { requestsOf, writeReplies } from './gathered-requests.ts';
 
 const ONE = METHOD.replicate;
 const SEVERAL = METHOD.replicateAll;
@@ -34,9 +34,9 @@ function sending() {
   return { sent, outcomes, ask, gathered, turn: () => Promise.resolve() };
 }
 
-const reply = (...answers: readonly (Uint8Array | StoreError)[]): CallOutcome => ({
+const reply = (...replies: readonly (Uint8Array | StoreError)[]): CallOutcome => ({
   kind: 'reply',
-  body: new ByteReader(writeAnswers(new ByteWriter(), answers).copy()),
+  body: new ByteReader(writeReplies(new ByteWriter(), replies).copy()),
 });
 
 describe('requests that are made in one turn', () => {

@@ -2,7 +2,7 @@ import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import type { NodeId } from '../core/ids.ts';
 import { METHOD, METHODS_OF_SEVERAL } from '../protocol.ts';
 import type { CallDone, CallOutcome, Calls } from './calls.ts';
-import { readAnswer } from './gathered-requests.ts';
+import { readReply } from './gathered-requests.ts';
 
 /** The maximum number of requests in a message, and of their bytes. More would block its receiver for long. */
 const REQUESTS_MAX = 256;
@@ -131,10 +131,10 @@ function tellEach(dones: readonly CallDone[], outcome: CallOutcome): void {
 }
 
 /** If its answer is unreadable, the peer may have done the work. */
-function nextOutcome(answers: ByteReader): CallOutcome {
+function nextOutcome(replies: ByteReader): CallOutcome {
   try {
-    const answer = readAnswer(answers);
-    return answer instanceof ByteReader ? { kind: 'reply', body: answer } : { kind: 'refused', ...answer };
+    const reply = readReply(replies);
+    return reply instanceof ByteReader ? { kind: 'reply', body: reply } : { kind: 'refused', ...reply };
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
     return UNREADABLE;

@@ -2,7 +2,7 @@ import { beforeEach, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { epoch, nodeId } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
-import { readAnswer, serveEach } from './gathered-requests.ts';
+import { readReply, serveEach } from './gathered-requests.ts';
 import { afterLaterView, IncomingRequest, type RequestHandler } from './incoming.ts';
 import { memoryLogger } from './test-ports.ts';
 
@@ -15,20 +15,20 @@ beforeEach(() => {
 async function serve(handler: RequestHandler, ...requests: readonly (readonly [epoch: number, text: string])[]) {
   const message = new ByteWriter();
   for (const [at, text] of requests) message.bytes(new ByteWriter().varint(at).string(text).copy());
-  const whole = new IncomingRequest(
+  const batch = new IncomingRequest(
     {
       sendReply(_, body) {
-        const answers = new ByteReader(Uint8Array.from(body));
+        const replies = new ByteReader(Uint8Array.from(body));
         for (const _ of requests) {
-          const answer = readAnswer(answers);
-          told.push(answer instanceof ByteReader ? Buffer.from(answer.rest()).toString() : answer.code);
+          const reply = readReply(replies);
+          told.push(reply instanceof ByteReader ? Buffer.from(reply.rest()).toString() : reply.code);
         }
       },
       sendFailure: (_, code) => told.push(`all ${code}`),
     },
     ...([nodeId('n2'), 1, 1, 1, 1000] as const),
   );
-  await serveEach(handler, memoryLogger())(new ByteReader(message.copy()), whole);
+  await serveEach(handler, memoryLogger())(new ByteReader(message.copy()), batch);
 }
 
 const textIn = (body: ByteReader): string => {

@@ -8,7 +8,7 @@ import type { Logger } from '../ports.ts';
 import { readFailure, writeReason } from './envelope.ts';
 import { IncomingRequest, type ReplySender, type RequestHandler, runHandler } from './incoming.ts';
 
-const ANSWER_BYTES_MAX = 16 * 1024 * 1024;
+const REPLY_BYTES_MAX = 16 * 1024 * 1024;
 const REFUSED = 0;
 const REPLIED = 1;
 
@@ -17,25 +17,25 @@ const REPLIED = 1;
  * what is stored in one event-loop tick shares a flush.
  */
 export function serveEach(handler: RequestHandler, logger: Logger): RequestHandler {
-  return (message, whole) =>
+  return (message, batch) =>
     new Promise((resolve, reject) => {
       const requests = requestsOf(message);
-      const answers = new Array<Uint8Array | StoreError>(requests.length);
+      const replies = new Array<Uint8Array | StoreError>(requests.length);
       const flushes = new Set<Promise<void>>();
       let open = requests.length;
-      const answered = (index: number, answer: Uint8Array | StoreError): void => {
-        answers[index] = answer;
+      const onReply = (index: number, reply: Uint8Array | StoreError): void => {
+        replies[index] = reply;
         if (--open > 0) return;
-        const reply = (): void => resolve(whole.reply(writeAnswers(out.reset(), answers).view()));
-        if (flushes.size === 0) reply();
-        else Promise.all(flushes).then(reply).catch(reject);
+        const send = (): void => resolve(batch.reply(writeReplies(out.reset(), replies).view()));
+        if (flushes.size === 0) send();
+        else Promise.all(flushes).then(send).catch(reject);
       };
       const sender: ReplySender = {
         // Most answers are empty, and an empty copy takes 180 bytes.
-        sendReply: ({ id }, body) => answered(id, body.length === 0 ? body : new Uint8Array(body)),
-        sendFailure: ({ id }, code, text) => answered(id, new StoreError(code, text)),
+        sendReply: ({ id }, body) => onReply(id, body.length === 0 ? body : new Uint8Array(body)),
+        sendFailure: ({ id }, code, text) => onReply(id, new StoreError(code, text)),
       };
-      const { from, nonce, method, deadlineMs } = whole;
+      const { from, nonce, method, deadlineMs } = batch;
       for (const [index, body] of requests.entries()) {
         const request = new IncomingRequest(sender, from, nonce, index, method, deadlineMs, flushes);
         runHandler(handler, request, body, logger, ended);
@@ -58,13 +58,13 @@ export function requestsOf(message: ByteReader): readonly ByteReader[] {
  * Writes the answers to all requests of one message, in order. An error means that the request has failed. Answers that do not fit into the message
  * are replaced by errors that leave the outcome open.
  */
-export function writeAnswers(out: ByteWriter, answers: readonly (Uint8Array | StoreError)[]): ByteWriter {
-  for (const one of answers) {
-    const isTooMuch = !(one instanceof StoreError) && out.length > 0 && out.length + one.length > ANSWER_BYTES_MAX;
-    const answer = isTooMuch ? new StoreError('internal', 'the answers of one message are too large') : one;
-    if (answer instanceof StoreError)
-      out.varint(REFUSED).bytes(writeReason(reason.reset(), answer.code, answer.message).view());
-    else out.varint(REPLIED + answer.length).raw(answer);
+export function writeReplies(out: ByteWriter, replies: readonly (Uint8Array | StoreError)[]): ByteWriter {
+  for (const one of replies) {
+    const isTooMuch = !(one instanceof StoreError) && out.length > 0 && out.length + one.length > REPLY_BYTES_MAX;
+    const reply = isTooMuch ? new StoreError('internal', 'the answers of one message are too large') : one;
+    if (reply instanceof StoreError)
+      out.varint(REFUSED).bytes(writeReason(reason.reset(), reply.code, reply.message).view());
+    else out.varint(REPLIED + reply.length).raw(reply);
   }
   return out;
 }
@@ -73,8 +73,8 @@ const reason = new ByteWriter();
 const NOTHING = new ByteReader(new Uint8Array(0));
 
 /** Reads the next answer of a message: its body, or why the request was refused. Errors: DecodeError. */
-export function readAnswer(answers: ByteReader): ByteReader | { readonly code: ErrorCode; readonly message: string } {
-  const length = answers.varint();
-  if (length === REFUSED) return readFailure(new ByteReader(answers.bytes()));
-  return length === REPLIED ? NOTHING : new ByteReader(answers.raw(length - REPLIED));
+export function readReply(replies: ByteReader): ByteReader | { readonly code: ErrorCode; readonly message: string } {
+  const length = replies.varint();
+  if (length === REFUSED) return readFailure(new ByteReader(replies.bytes()));
+  return length === REPLIED ? NOTHING : new ByteReader(replies.raw(length - REPLIED));
 }

@@ -134,7 +134,7 @@ interface Garbage {
 }
 
 export type HelloVerdict = Welcome | Refused | Garbage;
-export type AnswerVerdict = ({ readonly kind: 'accepted' } & Counterpart) | Refused | Garbage;
+export type ReplyVerdict = ({ readonly kind: 'accepted' } & Counterpart) | Refused | Garbage;
 
 /** A refusal contains the index of its grounds in this list. */
 const GROUNDS: readonly (Rejection['grounds'] | undefined)[] = [undefined, 'foreign', 'outdated', 'doubled'];
@@ -200,9 +200,9 @@ export function encodeRefusal(
 }
 
 /** Checks the answer of the node that `self` has dialed as `to`, or to its request for any node. */
-export function judgeAnswer(answer: Uint8Array, self: Identity, to: NodeId | undefined): AnswerVerdict {
+export function judgeAnswer(reply: Uint8Array, self: Identity, to: NodeId | undefined): ReplyVerdict {
   return orGarbage(() => {
-    const reader = new ByteReader(answer);
+    const reader = new ByteReader(reply);
     const latest = readVersion(reader);
     const isRefusal = reader.u8() === 0;
     const own = self.versions;

@@ -176,8 +176,8 @@ export class Inbound {
     const ask = async (address: PeerAddress) => {
       return { address, there: await askWhoIsThere(address, hello.from, context, withinMs) };
     };
-    const answers = await Promise.all(addresses.map(ask));
-    const first = answers.find(({ there }) => there !== undefined);
+    const replies = await Promise.all(addresses.map(ask));
+    const first = replies.find(({ there }) => there !== undefined);
     if (!this.strangers.has(connection)) return;
     // This node may have found its cluster meanwhile. Then the dialer must repeat the handshake.
     if (kinshipOf(context.self.affiliation, hello.affiliation) !== 'same') return cut(connection);

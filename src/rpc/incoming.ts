@@ -16,13 +16,13 @@ export interface ReplySender {
 }
 
 /** A tenth of a request's time is reserved for the reply's way back, but no more than this. */
-const ANSWER_MS_MAX = 50;
+const REPLY_MS_MAX = 50;
 /** The same for a reply to batched requests: if it were late, the outcome of all would be unknown. */
-const ANSWERS_MS_MAX = 500;
+const BATCH_REPLY_MS_MAX = 500;
 
 /** A request that waits for its answer: one reply or one failure, at any time. Without one the caller times out. */
 export class IncomingRequest {
-  isAnswered = false;
+  hasReplied = false;
 
   constructor(
     private readonly sender: ReplySender,
@@ -39,12 +39,12 @@ export class IncomingRequest {
   /** The time for the work, so that the reply arrives before the deadline. */
   workMs(nowMs: number): number {
     const leftMs = this.deadlineMs - nowMs;
-    return leftMs - Math.min(this.flushes === undefined ? ANSWER_MS_MAX : ANSWERS_MS_MAX, leftMs / 10);
+    return leftMs - Math.min(this.flushes === undefined ? REPLY_MS_MAX : BATCH_REPLY_MS_MAX, leftMs / 10);
   }
 
   /** `body` may be reused immediately. */
   reply(body: Uint8Array): void {
-    this.answer();
+    this.markReplied();
     this.sender.sendReply(this, body);
   }
 
@@ -57,13 +57,13 @@ export class IncomingRequest {
 
   /** `text` is truncated to 256 characters. */
   fail(code: ErrorCode, text: string): void {
-    this.answer();
+    this.markReplied();
     this.sender.sendFailure(this, code, text);
   }
 
-  private answer(): void {
-    invariant(!this.isAnswered, `method ${this.method} was answered twice`);
-    this.isAnswered = true;
+  private markReplied(): void {
+    invariant(!this.hasReplied, `method ${this.method} was answered twice`);
+    this.hasReplied = true;
   }
 }
 
@@ -94,11 +94,11 @@ export function runHandler(
 
 function handlerFailed(error: unknown, request: IncomingRequest, logger: Logger): void {
   if (error instanceof InvariantViolation || error instanceof FatalError) throw error;
-  const { from, method, isAnswered } = request;
+  const { from, method, hasReplied } = request;
   const text = messageOf(error);
   if (error instanceof StoreError) logger.debug({ from, method, code: error.code, reason: text }, 'request refused');
   else logger.error({ from, method, error }, 'a request handler failed');
-  if (isAnswered) return;
+  if (hasReplied) return;
   if (error instanceof StoreError) request.fail(error.code, text);
   else request.fail('internal', error instanceof DecodeError ? `malformed request: ${text}` : text);
 }
@@ -130,7 +130,7 @@ export function afterLaterView({ currentEpoch, reached }: ViewNeeds, handler: Re
       try {
         await handler(new ByteReader(message), request);
       } catch (error) {
-        if (!(error instanceof StoreError) || error.code !== 'conflict' || request.isAnswered) throw error;
+        if (!(error instanceof StoreError) || error.code !== 'conflict' || request.hasReplied) throw error;
         await reached(epoch, VIEW_WAIT_MS);
         await handler(new ByteReader(message), request);
       }

@@ -152,15 +152,15 @@ describe('release 0.1.0', () => {
     a.transport.setPeers(peersAt({ b: await freePort() }));
     const socket = connect({ host: HOST, port });
     sockets.push(socket);
-    let answer: Buffer | undefined;
+    let reply: Buffer | undefined;
     const reader = new FrameReader(1000, (frame) => {
-      answer = frame;
+      reply = frame;
     });
     socket.on('data', (chunk) => reader.push(chunk));
     const hello = begin().string('test').string('b').string('a').raw(new Uint8Array(16)).copy();
     socket.write(encodeFrame(hello));
-    await until(() => answer !== undefined);
-    const said = new ByteReader(answer ?? Buffer.of());
+    await until(() => reply !== undefined);
+    const said = new ByteReader(reply ?? Buffer.of());
     expect([said.u32(), said.varint(), said.u8()]).toEqual([MAGIC, PROTOCOL_VERSION, 0]);
     const dialer = 'the node that dials';
     expect(said.string()).toBe(

@@ -56,7 +56,7 @@ export class Outbound {
   /** Defined while messages can be sent. */
   private writer: SocketWriter | undefined;
   /** The peer's description of itself. Defined while messages can be sent. */
-  private answer: Counterpart | undefined;
+  private remote: Counterpart | undefined;
   /** The handshake timeout, or the pause before the next attempt. */
   private timer: Timer | undefined;
   private failures = 0;
@@ -144,7 +144,7 @@ export class Outbound {
   met({ address, runId }: Pick<Welcome, 'address' | 'runId'>, isEncrypted: boolean): void {
     this.isEncrypting = isEncrypted;
     const isNew = this.addresses.tell(address);
-    const isOther = this.answer !== undefined && Buffer.compare(this.answer.runId, runId) !== 0;
+    const isOther = this.remote !== undefined && Buffer.compare(this.remote.runId, runId) !== 0;
     if (isOther) this.abandon('another process of the peer has dialed');
     else if (isNew && this.writer === undefined) this.abandon('the peer has dialed from another address');
     else if (isEncrypted) this.closeUnencrypted();
@@ -167,7 +167,7 @@ export class Outbound {
 
   /** Closes the connection if the peer speaks only earlier versions of the protocol. */
   endBefore(least: number): void {
-    if (this.answer !== undefined && this.answer.version < least) this.abandon('the peer has an earlier release');
+    if (this.remote !== undefined && this.remote.version < least) this.abandon('the peer has an earlier release');
   }
 
   /** Skips the pause before the next attempt. */
@@ -180,7 +180,7 @@ export class Outbound {
 
   /** Call it when this node's affiliation has changed, and the peer may belong to another cluster. */
   affiliated(own: Affiliation): void {
-    if (this.answer !== undefined && !mayGoOn(own, this.answer.affiliation)) this.abandon(AFFILIATED);
+    if (this.remote !== undefined && !mayGoOn(own, this.remote.affiliation)) this.abandon(AFFILIATED);
   }
 
   /** Closes the connection immediately; unsent messages are lost. */
@@ -212,15 +212,15 @@ export class Outbound {
       this.context.receiver?.rejected(this.peer, verdict.rejection);
   }
 
-  private established(socket: Socket, answer: Counterpart): void {
+  private established(socket: Socket, remote: Counterpart): void {
     this.timer?.cancel();
-    this.answer = answer;
+    this.remote = remote;
     this.writer = new SocketWriter(socket, this.context.limits.queueBytesMax);
     this.upSinceMs = this.context.clock.monotonicMs();
     this.reported = undefined;
     this.reasons = [];
-    const runId = Buffer.from(answer.runId).toString('hex');
-    const fields = { peer: this.peer, ...this.dialed, version: answer.version, runId };
+    const runId = Buffer.from(remote.runId).toString('hex');
+    const fields = { peer: this.peer, ...this.dialed, version: remote.version, runId };
     const encrypted = this.context.keys.length === 0 ? {} : { encrypted: this.dialKey !== undefined };
     this.context.logger.info({ ...fields, ...encrypted }, 'connected');
     this.context.receiver?.connected(this.peer);
@@ -238,7 +238,7 @@ export class Outbound {
     // A connection that ends sooner than the pause before it is not a success: two processes that close each other's connections must slow down.
     if (wasUp && clock.monotonicMs() - this.upSinceMs >= this.waitedMs) this.failures = 0;
     this.writer = undefined;
-    this.answer = undefined;
+    this.remote = undefined;
     this.socket = undefined;
     this.timer?.cancel();
     this.timer = undefined;

@@ -156,17 +156,17 @@ describe('connections between nodes', () => {
     const self = { cluster: 'test', node: B, address, runId: new Uint8Array(16), ...UNAFFILIATED };
     return encodeFrame(encodeHello(self, A, 'ask'));
   };
-  const answers = async (socket: TLSSocket): Promise<boolean> => {
-    let isAnswered: boolean | undefined;
+  const replies = async (socket: TLSSocket): Promise<boolean> => {
+    let isReplied: boolean | undefined;
     socket.once('secureConnect', () => socket.write(hello()));
     socket.once('data', () => {
-      isAnswered = true;
+      isReplied = true;
     });
     socket.once('close', () => {
-      isAnswered ??= false;
+      isReplied ??= false;
     });
-    await until(() => isAnswered !== undefined);
-    return isAnswered === true;
+    await until(() => isReplied !== undefined);
+    return isReplied === true;
   };
 
   it('are refused to a session that was begun with a secret which is no longer valid', async () => {
@@ -176,19 +176,19 @@ describe('connections between nodes', () => {
     const before = dial(port, key);
     const sessions: Buffer[] = [];
     before.on('session', (session) => sessions.push(session));
-    expect(await answers(before)).toBe(true);
+    expect(await replies(before)).toBe(true);
     const known = before.getSession() ?? sessions[0];
     await a.transport.stop();
     await start('a', 'y', true, { port });
     for (const session of [known, ...sessions]) {
-      expect(await answers(dial(port, key, { session }))).toBe(false);
-      expect(await answers(dial(port, undefined, { session }))).toBe(false);
+      expect(await replies(dial(port, key, { session }))).toBe(false);
+      expect(await replies(dial(port, undefined, { session }))).toBe(false);
     }
   });
 
   it('are refused to programs that speak TLS, and have no key', async () => {
     const a = await start('a', 'x');
-    expect(await answers(dial(a.transport.port, undefined))).toBe(false);
+    expect(await replies(dial(a.transport.port, undefined))).toBe(false);
     expect(a.warnings()).toEqual(['the node that dials does not have the secret of this one']);
   });
 
@@ -222,7 +222,7 @@ describe('connections between nodes', () => {
   it('have a limit of number for those that have not proved the secret', async () => {
     const a = await start('a', 'x', true, { limits: { strangersMax: 1 } });
     const stranger = await stall(a.transport.port, BEGUN);
-    expect(await answers(dial(a.transport.port, secretOf('x').peerKeys[0]))).toBe(true);
+    expect(await replies(dial(a.transport.port, secretOf('x').peerKeys[0]))).toBe(true);
     await until(() => stranger.isSecured);
     expect(a.warnings()).toEqual(['too many connections without a handshake']);
   });

@@ -32,7 +32,7 @@ export class PendingCalls<Outcome> {
     private readonly clock: Clock,
     private readonly perPeerMax: number,
     private readonly timeout: Outcome,
-    private readonly unanswered: (peer: NodeId, waitedMs: number) => void,
+    private readonly timedOut: (peer: NodeId, waitedMs: number) => void,
   ) {}
 
   get size(): number {
@@ -118,7 +118,7 @@ export class PendingCalls<Outcome> {
       this.sweepAt(nextMs, nextMs - now);
     }
     this.timeouts += expired.length;
-    for (const { peer, timeoutMs } of expired) this.unanswered(peer, timeoutMs);
+    for (const { peer, timeoutMs } of expired) this.timedOut(peer, timeoutMs);
     for (const { done } of expired) done(this.timeout);
   }
 }

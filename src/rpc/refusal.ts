@@ -37,10 +37,10 @@ export function notApplied(error: StoreError): StoreError {
   return new StoreError(code, message, { ...details, outcome: 'not_applied' }, { cause: error });
 }
 
-export type Unanswered = Exclude<CallOutcome, { kind: 'reply' }>;
+export type NoReply = Exclude<CallOutcome, { kind: 'reply' }>;
 
 /** Whether the node may have begun the request before the connection was lost. It has not if it refused, or was never sent the request. */
-export function mayHaveBegun(answer: Unanswered): boolean {
-  if (answer.kind === 'refused') return !isRefusal(answer.code);
-  return answer.reason === 'timeout' || answer.reason === 'disconnected' || answer.reason === 'stopped';
+export function mayHaveBegun(outcome: NoReply): boolean {
+  if (outcome.kind === 'refused') return !isRefusal(outcome.code);
+  return outcome.reason === 'timeout' || outcome.reason === 'disconnected' || outcome.reason === 'stopped';
 }

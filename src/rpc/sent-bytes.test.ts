@@ -13,7 +13,7 @@ const ECHO = 1;
 const REFUSES = 2;
 const NOTE = 3;
 /** A reply has neither method nor time. */
-const SHORTER_ANSWER_BYTES = 2;
+const SHORTER_REPLY_BYTES = 2;
 const HEADERS_BYTES_MAX = 40;
 
 async function pair() {
@@ -47,7 +47,7 @@ describe('what a node sends', () => {
     expect(asked).toBeGreaterThan(1000);
     expect(asked).toBeLessThan(1000 + HEADERS_BYTES_MAX);
     expect(rest).toEqual([0, 0]);
-    expect(sent(b)).toEqual([asked - SHORTER_ANSWER_BYTES, 0, 0]);
+    expect(sent(b)).toEqual([asked - SHORTER_REPLY_BYTES, 0, 0]);
   });
 
   it('includes refusals and notices', async () => {

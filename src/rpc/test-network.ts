@@ -10,7 +10,6 @@ import {
   type TransportReceiver,
 } from '../ports.ts';
 import {
-  type AnswerVerdict,
   encodeAcceptance,
   encodeHello,
   encodeRefusal,
@@ -19,6 +18,7 @@ import {
   judgeHello,
   OWN_VERSIONS,
   type OwnVersions,
+  type ReplyVerdict,
   RUN_ID_BYTES,
   UNAFFILIATED,
 } from './handshake.ts';
@@ -214,9 +214,9 @@ export class MemoryTransport implements Transport {
 }
 
 /** The result of a handshake between two nodes, for networks without sockets. */
-export function greet(dialer: Identity, acceptor: Identity): AnswerVerdict {
+export function greet(dialer: Identity, acceptor: Identity): ReplyVerdict {
   const verdict = judgeHello(encodeHello(dialer, acceptor.node), acceptor, () => true);
   invariant(verdict.kind !== 'garbage', 'a hello is understood');
-  const answer = verdict.kind === 'welcome' ? encodeAcceptance(acceptor) : encodeRefusal(acceptor, verdict);
-  return judgeAnswer(answer, dialer, acceptor.node);
+  const reply = verdict.kind === 'welcome' ? encodeAcceptance(acceptor) : encodeRefusal(acceptor, verdict);
+  return judgeAnswer(reply, dialer, acceptor.node);
 }

@@ -174,14 +174,14 @@ export function transportContract(name: string, makeNetwork: () => Promise<Contr
     it('says who answers at an address, whether it is a peer or not', async () => {
       const a = await start(A);
       await start(B);
-      const answers: (NodeId | undefined)[] = [];
-      const ask = async (address: PeerAddress) => answers.push(await a.transport.whoIsAt(address));
+      const replies: (NodeId | undefined)[] = [];
+      const ask = async (address: PeerAddress) => replies.push(await a.transport.whoIsAt(address));
       for (const address of [addressOf(B), addressOf(A), await network.unusedAddress()]) {
-        const before = answers.length;
+        const before = replies.length;
         void ask(address);
-        await network.until(() => answers.length > before);
+        await network.until(() => replies.length > before);
       }
-      expect(answers).toEqual([B, A, undefined]);
+      expect(replies).toEqual([B, A, undefined]);
       expect(a.seen.events).toEqual([]);
     });
 

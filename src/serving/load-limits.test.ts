@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, test } from 'vitest';
 import { MemoryStore } from '../../bench/memory-store.ts';
-import { startEdge, type TestEdge } from '../http/test-edge.ts';
+import { startHttp, type TestServer } from '../http/test-edge.ts';
 import { ManualClock } from '../system/manual-clock.ts';
 import { acquirePermit, ConcurrencyLimit, Semaphore, WritePace } from './load-limits.ts';
 
@@ -267,12 +267,12 @@ describe('the pace of batches', () => {
 });
 
 describe('while the disk is behind', () => {
-  let edge: TestEdge;
+  let edge: TestServer;
   afterEach(() => edge.server.close());
 
   it('batches of writes wait, others and single writes do not', async () => {
     const clock = new ManualClock();
-    edge = await startEdge(new MemoryStore(), {}, { clock, writeRate: () => 0 });
+    edge = await startHttp(new MemoryStore(), {}, { clock, writeRate: () => 0 });
     const batch = async (op: string): Promise<number> => {
       const items = [op === 'put' ? { op, key: 'k', value: 'v' } : { op, key: 'k' }];
       const headers = ['Content-Type: application/json'];

@@ -36,14 +36,14 @@ addEventListener('message', ({ data, origin, source }: MessageEvent<unknown>) =>
 });
 
 /** The time within which the opener must answer. */
-const ANSWER_MS = 500;
+const TIMEOUT_MS = 500;
 
 /** Requests the token from the page that has opened this one. */
 export function inheritToken(): Promise<void> {
   const { opener } = window;
   if (opener === null || token.value !== undefined) return Promise.resolve();
   return new Promise((resolve) => {
-    setTimeout(resolve, ANSWER_MS);
+    setTimeout(resolve, TIMEOUT_MS);
     addEventListener('message', ({ data, source }: MessageEvent<{ readonly token?: unknown }>) => {
       if (source !== opener || typeof data?.token !== 'string') return;
       token.give(data.token);

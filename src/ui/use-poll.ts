@@ -17,7 +17,7 @@ const SILENT_MS = 6000;
 /** The maximum timeout after an error. */
 const RETRY_MS = 4000;
 
-interface Answered<T> {
+interface PollResult<T> {
   readonly path?: string;
   readonly data?: T;
   readonly error?: unknown;
@@ -39,7 +39,7 @@ export function usePoll<T>(
   version?: unknown,
   get: (path: string, asked: Asked) => Promise<T> = getJson,
 ): Polled<T> {
-  const [state, setState] = useState<Answered<T>>({});
+  const [state, setState] = useState<PollResult<T>>({});
   const again = useRef<() => void>(() => undefined);
   useEffect(() => {
     if (path === undefined) return setState({});
@@ -51,15 +51,15 @@ export function usePoll<T>(
       clearTimeout(timer);
       if (isAsking || document.hidden) return;
       isAsking = true;
-      const answer: Answered<T> = await get(path, { signal: ended.signal, withinMs }).then(
+      const result: PollResult<T> = await get(path, { signal: ended.signal, withinMs }).then(
         (data) => ({ path, data }),
         (error: unknown) => ({ path, error }),
       );
       isAsking = false;
       if (ended.signal.aborted) return;
-      setState((before) => (answer.data === undefined && before.path === path ? { ...before, ...answer } : answer));
-      const waitMs = answer.error === undefined ? everyMs : Math.min(everyMs, RETRY_MS);
-      if (waitMs < Number.POSITIVE_INFINITY && !isFinal(answer.error)) timer = setTimeout(poll, waitMs);
+      setState((before) => (result.data === undefined && before.path === path ? { ...before, ...result } : result));
+      const waitMs = result.error === undefined ? everyMs : Math.min(everyMs, RETRY_MS);
+      if (waitMs < Number.POSITIVE_INFINITY && !isFinal(result.error)) timer = setTimeout(poll, waitMs);
     };
     again.current = () => void poll();
     const look = (): void => void poll();

@@ -28,9 +28,9 @@ function fileWith(name: string, change: (text: string) => string): string {
 async function expectEnd(program: Program, code: number, reason: RegExp): Promise<void> {
   const end = await cluster.end(program);
   const said = end.stderr.split('\n').filter((line) => line.startsWith('quorate: '));
-  expect({ code: end.code, said, stdout: end.stdout.toString() }).toEqual({
+  expect({ code: end.code, reported: said, stdout: end.stdout.toString() }).toEqual({
     code,
-    said: [expect.stringMatching(reason)],
+    reported: [expect.stringMatching(reason)],
     stdout: '',
   });
 }

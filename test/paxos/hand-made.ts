@@ -195,7 +195,7 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
       begin(200, versionBy({ ...create('z'), condition: undefined }, ballot(150, 2), x));
       proposer.propose(dotOf(ballot(200)));
       const step = begin(300, first);
-      const answer = step.kind === 'answer' ? step.results[0]?.answer : undefined;
+      const answer = step.kind === 'answer' ? step.results[0]?.reply : undefined;
       return answer === undefined || Buffer.from(answer).toString() !== 'x';
     },
   ],

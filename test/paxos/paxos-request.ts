@@ -88,7 +88,7 @@ export class Request {
     const told = new Map<number, PromiseReply>();
     const phase = ++this.phase;
     const named = baselineVersion(at.acceptorOf(this.key).accepted, at.store.unflushed(this.key) === 0);
-    const tell = (owner: Owner) => ({ answer: owner.acceptorOf(this.key), sequence: owner.store.unflushed(this.key) });
+    const tell = (owner: Owner) => ({ reply: owner.acceptorOf(this.key), sequence: owner.store.unflushed(this.key) });
     world.ask(at, stage, tell, (by, answer) => {
       if (phase !== this.phase || this.isOver || answer === undefined) return;
       const comparison = compareToBaseline(ballotOf(named), answer.accepted);
@@ -160,7 +160,7 @@ export class Request {
   private answer({ results: answers }: Extract<Step, { kind: 'answer' }>): void {
     const { world, proposer } = this;
     this.clients.forEach((client, index) => {
-      const { verdict, present, answer } = answers[index] ?? { verdict: 'unknown', present: undefined };
+      const { verdict, present, reply: answer } = answers[index] ?? { verdict: 'unknown', present: undefined };
       const value = world.clients.learned(this.key, present);
       if (verdict === 'unknown') world.reached.undecided++;
       if (verdict === 'repeated') world.reached.repeated++;
@@ -186,7 +186,7 @@ export function swapFor(name: string): Update {
   return {
     kind: 'update',
     input: put.value,
-    apply: (before) => ({ change: put, lifeMs: undefined, answer: before?.value ?? NOTHING, summary: 1 }),
+    apply: (before) => ({ change: put, lifeMs: undefined, reply: before?.value ?? NOTHING, summary: 1 }),
   };
 }
 

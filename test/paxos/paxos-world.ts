@@ -23,7 +23,7 @@ import {
 import { type Ballot, ballotOf, isNack } from '../../src/core/paxos/ballot.ts';
 import { Electorate } from '../../src/core/paxos/electorate.ts';
 import type { Sequence } from '../../src/ports.ts';
-import type { AnswerAfterFlush } from '../../src/replica/acceptors.ts';
+import type { ReplyAfterFlush } from '../../src/replica/acceptors.ts';
 import type { Dice } from '../simulator/chance.ts';
 import { type Client, Clients } from './paxos-clients.ts';
 import { KEYS, Owner, type OwnerStore, PARTITION } from './paxos-owner.ts';
@@ -482,20 +482,20 @@ export class PaxosWorld {
   ask<T>(
     from: Owner,
     stage: number,
-    act: (owner: Owner) => AnswerAfterFlush<T> | undefined,
+    act: (owner: Owner) => ReplyAfterFlush<T> | undefined,
     heard: (by: number, answer: T | undefined) => void,
   ): void {
     const { life } = from;
-    const serve = (owner: Owner, answer: (result: T | undefined) => void): AnswerAfterFlush<T> | undefined => {
+    const serve = (owner: Owner, answer: (result: T | undefined) => void): ReplyAfterFlush<T> | undefined => {
       owner.stage = Math.max(owner.stage, stage);
       const isReady = stage >= owner.fence && owner.fetched === undefined && this.isInTime(owner);
       const result = isReady ? act(owner) : undefined;
       if (result === undefined) answer(undefined);
-      else this.durable(owner, result.sequence, () => answer(result.answer));
+      else this.durable(owner, result.sequence, () => answer(result.reply));
       return result;
     };
     const own = serve(from, (result) => heard(from.id, result));
-    if (own === undefined || (typeof own.answer === 'object' && own.answer !== null && isNack(own.answer))) return;
+    if (own === undefined || (typeof own.reply === 'object' && own.reply !== null && isNack(own.reply))) return;
     for (const id of this.electorateAt(stage).owners) {
       const owner = this.owners[id];
       if (owner === undefined || owner === from) continue;
@@ -513,22 +513,22 @@ export class PaxosWorld {
 
   // As `src/replica/acceptors.ts` does.
 
-  promise(owner: Owner, key: ObjectKey, ballot: Ballot): AnswerAfterFlush<PromiseReply | Ballot> | undefined {
+  promise(owner: Owner, key: ObjectKey, ballot: Ballot): ReplyAfterFlush<PromiseReply | Ballot> | undefined {
     const { promises, timestamps, store } = owner;
     if (ballot.timestamp > timestamps.last) return undefined;
     const answer = owner.acceptorOf(key);
     const sequence = store.unflushed(key);
     const obstacle = prepareNack(answer, ballot);
-    if (obstacle !== undefined) return { answer: obstacle, sequence };
-    return { answer, sequence: Math.max(sequence, promises.add(PARTITION, key, ballot)) };
+    if (obstacle !== undefined) return { reply: obstacle, sequence };
+    return { reply: answer, sequence: Math.max(sequence, promises.add(PARTITION, key, ballot)) };
   }
 
-  accept(owner: Owner, key: ObjectKey, version: Sibling): AnswerAfterFlush<'accepted' | Ballot> | undefined {
+  accept(owner: Owner, key: ObjectKey, version: Sibling): ReplyAfterFlush<'accepted' | Ballot> | undefined {
     const { promises, histories, timestamps, store } = owner;
     const ballot = ballotOf(version);
     if (ballot.timestamp > timestamps.last) return undefined;
     const obstacle = acceptNack(owner.acceptorOf(key), ballot);
-    if (obstacle !== undefined) return { answer: obstacle, sequence: store.unflushed(key) };
+    if (obstacle !== undefined) return { reply: obstacle, sequence: store.unflushed(key) };
     const { causalClock } = store.memory;
     const stored = store.container(key);
     const dots = [version.dot];
@@ -538,7 +538,7 @@ export class PaxosWorld {
     const [held] = siblings;
     promises.onAccepted(PARTITION, key, ballot);
     histories.onAccepted(key, held);
-    return { answer: sameVersion(held, version) ? 'accepted' : ballotOf(held), sequence: timestamps.reserve(sequence) };
+    return { reply: sameVersion(held, version) ? 'accepted' : ballotOf(held), sequence: timestamps.reserve(sequence) };
   }
 }
 

@@ -11,7 +11,7 @@ import { type ErrorDetails, StoreError } from '../../errors.ts';
 import { type ForwardedWrite, readForwardedWrite, writeForwardedWrite } from '../../protocol.ts';
 import type { NewVersions } from '../../replica/new-versions.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
-import type { Unanswered } from '../../rpc/refusal.ts';
+import type { NoReply } from '../../rpc/refusal.ts';
 import type { WriteRequest, WriteResult } from '../api.ts';
 import { explained, type WriteExplanation, type WriteFacts, WriteTimeline } from '../explanation.ts';
 import { coordinatorHandler, type Decline, Forwarding } from '../forward.ts';
@@ -106,19 +106,19 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
     writeForwardedWrite(out, this.planned);
   }
 
-  protected readOutcome(answer: ByteReader): AppliedWrite {
-    return readForwardedOutcome(answer, this.view);
+  protected readOutcome(reply: ByteReader): AppliedWrite {
+    return readForwardedOutcome(reply, this.view);
   }
 
   /** There is never a second coordinator (H3): it would treat the retry as another write, and the client would find both. */
-  protected lost(answer: Unanswered): void {
+  protected lost(reply: NoReply): void {
     const { asked: node = '' } = this;
-    const isLost = answer.kind === 'failed' && answer.reason !== 'timeout';
+    const isLost = reply.kind === 'failed' && reply.reason !== 'timeout';
     const detail = isLost
       ? `the coordinating node ${node} was lost`
       : `no response from the coordinating node ${node} in time`;
-    const [failed, pending] = isLost ? [[{ node, reason: answer.reason }], []] : [[], [node]];
-    this.record().ended(answer.kind === 'failed' ? answer.reason : answer.message);
+    const [failed, pending] = isLost ? [[{ node, reason: reply.reason }], []] : [[], [node]];
+    this.record().ended(reply.kind === 'failed' ? reply.reason : reply.message);
     this.ended(new StoreError('quorum-not-met', detail, this.details('unknown', failed, pending)));
   }
 

@@ -2,7 +2,7 @@ import { appended } from '../../core/appended.ts';
 import { type Container, dotsOf } from '../../core/causality/container.ts';
 import { sameDot } from '../../core/causality/dot.ts';
 import { type DotSet, dotSetOf, without } from '../../core/causality/dot-set.ts';
-import { type LateWrites, MergedAnswers } from '../../core/causality/merged-answers.ts';
+import { type HiddenWrites, MergedReplies } from '../../core/causality/merged-replies.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import { type NodeId, objectKey } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
@@ -79,11 +79,11 @@ class ReadOperation implements ReadListener {
   private contacts: readonly Contact[];
   private ownersAsked = 0;
   /** Number of owners that have responded, in time or late. */
-  private ownersHeard = 0;
+  private ownersReplied = 0;
   private hedged = 0;
   /** Number of nodes that were asked, and have neither responded nor been lost. */
   private open = 0;
-  private readonly answers = new MergedAnswers<Contact>();
+  private readonly replies = new MergedReplies<Contact>();
   private timings: QuorumReport['timings'] = [];
   private timer: Timer | undefined;
   private callOffOwn: (() => boolean) | undefined;
@@ -128,26 +128,26 @@ class ReadOperation implements ReadListener {
       this.timer = clock.after(Math.min(hedge.delayMs, this.request.timeoutMs), () => this.hedge());
   }
 
-  answered(contact: Contact, container: Container, late: LateWrites): void {
+  onReply(contact: Contact, container: Container, hidden: HiddenWrites): void {
     this.open--;
     const { self, clock, latencies } = this.needs;
     const nowMs = clock.monotonicMs();
     const ms = nowMs - this.startedMs;
     this.timings = appended(this.timings, { node: contact.node.id, ms });
-    if (isOwner(contact)) this.ownersHeard++;
+    if (isOwner(contact)) this.ownersReplied++;
     // The latencies of other nodes are recorded where these are asked.
     if (isOwner(contact) && contact.node.id === self) latencies.took('reads', self, ms, nowMs);
-    this.answers.add(contact, container, late);
-    this.timeline?.answered(contact.node.id, container);
-    if (this.isMet || this.isOver) return this.heardMore();
+    this.replies.add(contact, container, hidden);
+    this.timeline?.replied(contact.node.id, container);
+    if (this.isMet || this.isOver) return this.onLateReply();
     if (this.tally.acked(contact.node) === 'met') this.met();
   }
 
-  lost(contact: Contact, reason: string): void {
+  onFailure(contact: Contact, reason: string): void {
     this.open--;
     this.slowed();
     this.timeline?.failed(contact.node.id, reason);
-    if (this.isMet || this.isOver) return this.heardMore();
+    if (this.isMet || this.isOver) return this.onLateReply();
     const fallback = reason === NO_HINT ? undefined : this.plan.replacement(contact, this.tally);
     if (fallback !== undefined) this.contacts = [...this.contacts, fallback];
     if (this.tally.failed(contact.node, reason) === 'failed')
@@ -156,7 +156,7 @@ class ReadOperation implements ReadListener {
   }
 
   /** A node may take all of the request's remaining time, so the request has timed out as well. */
-  timedOut(contact: Contact): void {
+  onTimeout(contact: Contact): void {
     this.open--;
     this.timeline?.failed(contact.node.id, 'timeout');
     if (this.isOver) this.repairWhenQuiet();
@@ -221,7 +221,7 @@ class ReadOperation implements ReadListener {
   private met(): void {
     this.isMet = true;
     this.timeline?.met();
-    if (this.answers.isWhole) return this.conclude();
+    if (this.replies.isWhole) return this.conclude();
     this.slowed();
     this.awaitDeadline();
     this.completeVersions();
@@ -245,35 +245,35 @@ class ReadOperation implements ReadListener {
    * The full response may be newer than the digest. It replaces the digest, and covers siblings that were overwritten since.
    */
   private fetchVersions(done: (outcome: FetchOutcome) => void): void {
-    if (this.answers.isWhole) return done('whole');
-    const holder = this.answers.holderOfUnknown(this.lostHolders);
+    if (this.replies.isWhole) return done('whole');
+    const holder = this.replies.holderOfOmitted(this.lostHolders);
     if (holder === undefined) return done('failed');
     askPeer(this.needs, holder, this.address, false, this.leftMs(), {
-      answered: (_, container) => {
-        this.answers.replace(holder, container);
+      onReply: (_, container) => {
+        this.replies.replace(holder, container);
         this.timeline?.fetched(holder.node.id, container);
         this.fetchVersions(done);
       },
-      lost: () => {
+      onFailure: () => {
         this.lostHolders = [...this.lostHolders, holder];
         this.fetchVersions(done);
       },
-      timedOut: () => done('timeout'),
+      onTimeout: () => done('timeout'),
     });
   }
 
-  private heardMore(): void {
+  private onLateReply(): void {
     if (this.isSeeking && !this.isOver) this.completeVersions();
     else this.repairWhenQuiet();
   }
 
   /** Fixes the result. Later responses only serve read repair. */
   private conclude(): void {
-    const { container } = this.answers;
+    const { container } = this.replies;
     this.timeline?.decided(container);
     if (this.isLookUp) return this.finish(container);
     const behind = this.ownersBehind();
-    const needed = this.ownersDemanded - (this.ownersHeard - behind.length);
+    const needed = this.ownersDemanded - (this.ownersReplied - behind.length);
     const others = this.othersToBring(behind);
     if (needed <= 0 && others === undefined) this.finish(container);
     else this.writeBack(container, behind, needed, others);
@@ -296,12 +296,12 @@ class ReadOperation implements ReadListener {
   private othersToBring(behind: readonly Contact[]): Omit<WriteBackTask, 'bring'> | undefined {
     const { partition } = this.address;
     const others = this.view.otherSideOf(partition);
-    const { container, keyDots } = this.answers;
+    const { container, keyDots } = this.replies;
     if (others.length === 0 || (container.siblings.length === 0 && keyDots.length === 0)) return undefined;
     if (this.ownersDemanded < 2 && this.view.readersOf(partition).length > 1) return undefined;
     const total = this.ownersDemandedBy(demandsOf(this.quorum, others, zoneHere(this.needs, this.view)));
-    const hasAnswered = ({ id }: Member): boolean => this.timings.some(({ node }) => node === id);
-    const lacking = others.filter((owner) => !hasAnswered(owner) || behind.some(({ node }) => node === owner));
+    const hasReplied = ({ id }: Member): boolean => this.timings.some(({ node }) => node === id);
+    const lacking = others.filter((owner) => !hasReplied(owner) || behind.some(({ node }) => node === owner));
     const needed = total - (others.length - lacking.length);
     if (needed <= 0) return undefined;
     const ids = lacking.map(({ id }) => id);
@@ -309,7 +309,7 @@ class ReadOperation implements ReadListener {
   }
 
   private ownersBehind(): readonly Contact[] {
-    const behind = this.answers.behind();
+    const behind = this.replies.stale();
     return behind.length === 0 ? behind : behind.filter(isOwner);
   }
 
@@ -350,9 +350,9 @@ class ReadOperation implements ReadListener {
 
   /** Creates the update for these owners, which count as up to date from now on. */
   private updateFor(behind: readonly Contact[]): ReplicateRequest {
-    const { container, keyDots, isWhole } = this.answers;
+    const { container, keyDots, isWhole } = this.replies;
     invariant(isWhole, 'only what is known is sent on');
-    for (const contact of behind) this.answers.brought(contact);
+    for (const contact of behind) this.replies.markRepaired(contact);
     const { epoch, partition, key } = this.address;
     return { epoch, partition, key, dots: keyDots, container };
   }
@@ -436,7 +436,7 @@ class ReadOperation implements ReadListener {
   /** Starts recording all steps. The earlier ones are known: nodes were asked at the very beginning, and some have responded. */
   private record(): ReadTimeline {
     if (this.timeline !== undefined) return this.timeline;
-    const { needs, view, answers, timings } = this;
+    const { needs, view, replies, timings } = this;
     const head = { coordinator: needs.self, epoch: view.epoch, required: requiredBy(this.demands) };
     const timeline = new ReadTimeline(needs.clock, this.startedMs, head);
     for (const { owner, seen } of this.plan.passedOver) timeline.passedOver(owner.id, seen);
@@ -445,10 +445,10 @@ class ReadOperation implements ReadListener {
       if (isOwner(contact)) timeline.asked(contact.node.id, 'owner', undefined, 0);
       else timeline.asked(contact.node.id, 'fallback', contact.owner.id, 0);
     }
-    for (const [index, { by, container }] of answers.all.entries())
-      timeline.answered(by.node.id, container, timings[index]?.ms);
+    for (const [index, { by, container }] of replies.all.entries())
+      timeline.replied(by.node.id, container, timings[index]?.ms);
     if (this.isMet) timeline.met();
-    if (this.isMet && answers.isWhole) timeline.decided(answers.container);
+    if (this.isMet && replies.isWhole) timeline.decided(replies.container);
     this.timeline = timeline;
     return timeline;
   }

@@ -1,10 +1,10 @@
 import { type ByteReader, ByteWriter, DecodeError, decoded } from '../../core/bytes.ts';
 import { type Container, decodeContainer, EMPTY_CONTAINER, fill } from '../../core/causality/container.ts';
 import { type DotSet, EMPTY_DOTS } from '../../core/causality/dot-set.ts';
-import { type LateWrites, NO_LATE_WRITES } from '../../core/causality/merged-answers.ts';
+import { type HiddenWrites, NO_HIDDEN_WRITES } from '../../core/causality/merged-replies.ts';
 import { messageOf, StoreError } from '../../errors.ts';
 import type { Durability, Sequence } from '../../ports.ts';
-import { type KeyAddress, METHOD, readHintAnswer, readReadAnswer, writeReadRequest } from '../../protocol.ts';
+import { type KeyAddress, METHOD, readHintReply, readReadReply, writeReadRequest } from '../../protocol.ts';
 import type { HintStore } from '../../replica/hint-store.ts';
 import type { Replicas } from '../../replica/replicas.ts';
 import type { KnownCluster, OwnData, PeerCalls } from '../own-node.ts';
@@ -13,10 +13,10 @@ import { type Contact, isOwner, MALFORMED } from '../request-plan.ts';
 /** Called exactly once for each node that was asked, unless the request was cancelled. */
 export interface ReadListener {
   /** `container` is filled, and durable at the node (C7). A digest has no versions. `late`: the late writes that the node knows of. */
-  answered(contact: Contact, container: Container, late: LateWrites): void;
-  lost(contact: Contact, reason: string): void;
+  onReply(contact: Contact, container: Container, hidden: HiddenWrites): void;
+  onFailure(contact: Contact, reason: string): void;
   /** The node did not respond in time. */
-  timedOut(contact: Contact): void;
+  onTimeout(contact: Contact): void;
 }
 
 /** A fallback without a hint for the key counts as lost: only owners can say that there is no value. */
@@ -40,35 +40,35 @@ export function askPeer(
   const askedMs = clock.monotonicMs();
   const method = isOwner(contact) ? METHOD.read : METHOD.readHint;
   calls.call(contact.node.id, method, request.view(), timeoutMs, (outcome) => {
-    if (outcome.kind === 'refused') return listener.lost(contact, outcome.message);
+    if (outcome.kind === 'refused') return listener.onFailure(contact, outcome.message);
     if (outcome.kind === 'failed')
-      return outcome.reason === 'timeout' ? listener.timedOut(contact) : listener.lost(contact, outcome.reason);
+      return outcome.reason === 'timeout' ? listener.onTimeout(contact) : listener.onFailure(contact, outcome.reason);
     if (method === METHOD.readHint) return tellHints(contact, outcome.body, listener);
     const nowMs = clock.monotonicMs();
-    hedge.answered(nowMs - askedMs);
+    hedge.record(nowMs - askedMs);
     latencies.took('reads', contact.node.id, nowMs - askedMs, nowMs);
     tellCopy(contact, outcome.body, listener);
   });
 }
 
 function tellCopy(contact: Contact, body: ByteReader, listener: ReadListener): void {
-  const answer = decoded(() => readReadAnswer(body));
-  if (answer === undefined) return listener.lost(contact, MALFORMED);
-  const { stored, causalClock, deletions } = answer;
+  const reply = decoded(() => readReadReply(body));
+  if (reply === undefined) return listener.onFailure(contact, MALFORMED);
+  const { stored, causalClock, deletions } = reply;
   const container = fill(stored ?? EMPTY_CONTAINER, causalClock);
-  listener.answered(contact, container, lateDeletions(deletions));
+  listener.onReply(contact, container, hiddenDeletions(deletions));
 }
 
 function tellHints(contact: Contact, body: ByteReader, listener: ReadListener): void {
-  const answer = decoded(() => ({ held: readHintAnswer(body) }));
-  if (answer === undefined) return listener.lost(contact, MALFORMED);
-  const { held } = answer;
-  if (held === undefined) listener.lost(contact, NO_HINT);
-  else listener.answered(contact, held.container, { deletions: EMPTY_DOTS, hinted: held.dots });
+  const reply = decoded(() => ({ held: readHintReply(body) }));
+  if (reply === undefined) return listener.onFailure(contact, MALFORMED);
+  const { held } = reply;
+  if (held === undefined) listener.onFailure(contact, NO_HINT);
+  else listener.onReply(contact, held.container, { deletions: EMPTY_DOTS, hinted: held.dots });
 }
 
-function lateDeletions(deletions: DotSet): LateWrites {
-  return deletions.length === 0 ? NO_LATE_WRITES : { deletions, hinted: EMPTY_DOTS };
+function hiddenDeletions(deletions: DotSet): HiddenWrites {
+  return deletions.length === 0 ? NO_HIDDEN_WRITES : { deletions, hinted: EMPTY_DOTS };
 }
 
 /**
@@ -90,14 +90,14 @@ export function askHere(
   try {
     return permissions.whenReadable(address.partition, () => readHere(needs, contact, address, durability, listener));
   } catch (error) {
-    listener.lost(contact, failureHere(error));
+    listener.onFailure(contact, failureHere(error));
     return undefined;
   }
 }
 
 interface Found {
   readonly container: Container;
-  readonly late: LateWrites;
+  readonly hidden: HiddenWrites;
   /** Must be durable before the container is shown; 0 if it already is. */
   readonly sequence: Sequence;
 }
@@ -113,27 +113,27 @@ function readHere(
   try {
     found = isOwner(contact) ? copyOf(replicas, address) : hintsOf(hints, address);
   } catch (error) {
-    return listener.lost(contact, failureHere(error));
+    return listener.onFailure(contact, failureHere(error));
   }
-  if (found === undefined) return listener.lost(contact, NO_HINT);
-  const { container, late, sequence } = found;
-  if (sequence === 0) return listener.answered(contact, container, late);
+  if (found === undefined) return listener.onFailure(contact, NO_HINT);
+  const { container, hidden, sequence } = found;
+  if (sequence === 0) return listener.onReply(contact, container, hidden);
   store.durable(sequence, durability).then(
-    () => listener.answered(contact, container, late),
-    (error: unknown) => listener.lost(contact, messageOf(error)),
+    () => listener.onReply(contact, container, hidden),
+    (error: unknown) => listener.onFailure(contact, messageOf(error)),
   );
 }
 
 function copyOf(replicas: Replicas, address: KeyAddress): Found {
   const { stored, causalClock, deletions, sequence } = replicas.read(address);
   const container = fill(stored === undefined ? EMPTY_CONTAINER : decodeContainer(stored), causalClock);
-  return { container, late: lateDeletions(deletions), sequence };
+  return { container, hidden: hiddenDeletions(deletions), sequence };
 }
 
 function hintsOf(hints: HintStore, { key }: KeyAddress): Found | undefined {
   const held = hints.mergedHint(key);
   if (held === undefined) return undefined;
-  return { container: held.container, late: { deletions: EMPTY_DOTS, hinted: held.dots }, sequence: held.sequence };
+  return { container: held.container, hidden: { deletions: EMPTY_DOTS, hinted: held.dots }, sequence: held.sequence };
 }
 
 /** Explains why this node cannot read its own copy. Rethrows errors that are bugs. */

@@ -149,8 +149,8 @@ export class WriteOperation {
     this.timer = clock.after(timeoutMs, () => this.failUnknown('deadline'));
     this.send(here);
     store.durable(sequence, view.state.settings.durability).then(
-      () => this.acked(here),
-      (error: unknown) => this.lost(here, messageOf(error)),
+      () => this.onAck(here),
+      (error: unknown) => this.onFailure(here, messageOf(error)),
     );
   }
 
@@ -220,42 +220,42 @@ export class WriteOperation {
   private ask(contact: Contact, method: 'replicate' | 'hint'): void {
     this.open++;
     const { id } = contact.node;
-    this.needs.gathered[method].call(id, request.view(), this.leftMs, (outcome) => this.heard(contact, outcome));
+    this.needs.gathered[method].call(id, request.view(), this.leftMs, (outcome) => this.onOutcome(contact, outcome));
   }
 
   private get leftMs(): number {
     return this.task.timeoutMs - (this.needs.clock.monotonicMs() - this.startedMs);
   }
 
-  private heard(contact: Contact, outcome: CallOutcome): void {
+  private onOutcome(contact: Contact, outcome: CallOutcome): void {
     this.open--;
-    if (outcome.kind === 'reply') this.answered(contact, outcome.body);
+    if (outcome.kind === 'reply') this.onReply(contact, outcome.body);
     else if (outcome.kind === 'failed' && outcome.reason === 'timeout') this.failUnknown('deadline');
-    else this.lost(contact, outcome.kind === 'failed' ? outcome.reason : outcome.message);
+    else this.onFailure(contact, outcome.kind === 'failed' ? outcome.reason : outcome.message);
     this.conclude();
     this.leaveHints();
   }
 
-  private answered(contact: Contact, answer: ByteReader): void {
-    if (answer.remaining > 0) {
+  private onReply(contact: Contact, reply: ByteReader): void {
+    if (reply.remaining > 0) {
       // Two kinds of writes get more than an `ACK`: a blind one that still has to replace something, and a change whose owner lacks earlier writes.
       // No write is both.
       const { written } = this;
       if (written?.blind === undefined) {
-        const lacking = decoded(() => readLackingWrites(answer));
-        if (lacking === undefined) return this.lost(contact, MALFORMED);
+        const lacking = decoded(() => readLackingWrites(reply));
+        if (lacking === undefined) return this.onFailure(contact, MALFORMED);
         if (this.needs.replicas.mayTouchKey(this.address, lacking)) return this.sendWhole(contact);
       } else {
-        const missed = decoded(() => readMissedWrites(new ByteReader(Uint8Array.from(answer.rest()))));
-        if (missed === undefined) return this.lost(contact, MALFORMED);
+        const missed = decoded(() => readMissedWrites(new ByteReader(Uint8Array.from(reply.rest()))));
+        if (missed === undefined) return this.onFailure(contact, MALFORMED);
         this.missed = addMissed(this.missed, missed, written.dot);
       }
     }
     this.provided.push(contact.owner);
-    this.acked(contact);
+    this.onAck(contact);
   }
 
-  private acked(contact: Contact): void {
+  private onAck(contact: Contact): void {
     const { node } = contact;
     const { clock, latencies } = this.needs;
     const nowMs = clock.monotonicMs();
@@ -279,7 +279,7 @@ export class WriteOperation {
     this.patience ??= this.needs.clock.after(this.leftMs / 2, () => this.finish());
   }
 
-  private lost(contact: Contact, reason: string): void {
+  private onFailure(contact: Contact, reason: string): void {
     if (this.isOver) return;
     const standIn = this.task.plan.replacement(contact, this.tally);
     if (this.tally.failed(contact.node, reason) === 'failed') this.failUnknown('lost');

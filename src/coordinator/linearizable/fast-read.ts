@@ -55,7 +55,7 @@ export class FastRead extends PaxosOperation {
   private query(): void {
     const { address, electorate, isOneEnough, needs } = this;
     const own = needs.acceptors.read(address);
-    const baseline = baselineVersion(own.answer.accepted, own.sequence === 0);
+    const baseline = baselineVersion(own.reply.accepted, own.sequence === 0);
     const replies = new Map<NodeId, PromiseReply>();
     const evaluate = (): void => {
       if (!isOneEnough && replies.size < electorate.required && call.inFlight > 0) return;
@@ -73,16 +73,16 @@ export class FastRead extends PaxosOperation {
       (out) => writePrepareRequest(out, address, NO_BALLOT, ballotOf(baseline)),
       {
         onReply: (by, body) => {
-          const answer = readPromiseReply(body, baseline);
-          if (!isNack(answer)) replies.set(by, answer);
+          const reply = readPromiseReply(body, baseline);
+          if (!isNack(reply)) replies.set(by, reply);
           evaluate();
         },
         onFailure: evaluate,
       },
     );
     call.send(isOneEnough ? 0 : this.othersNeeded);
-    this.awaitLocalReply(own, (answer) => {
-      replies.set(needs.self, answer);
+    this.awaitLocalReply(own, (reply) => {
+      replies.set(needs.self, reply);
       evaluate();
     });
   }

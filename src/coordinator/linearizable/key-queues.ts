@@ -98,7 +98,7 @@ export interface LinearizableOutcome {
   readonly present: Sibling | undefined;
   readonly durable: Durability;
   /** The reply to an update. Undefined if no node has it any more. */
-  readonly answer?: Uint8Array | undefined;
+  readonly reply?: Uint8Array | undefined;
   readonly quorum: QuorumReport;
 }
 

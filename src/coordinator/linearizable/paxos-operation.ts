@@ -7,7 +7,7 @@ import { type ErrorDetails, messageOf, StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { Timer } from '../../ports.ts';
 import type { KeyAddress } from '../../protocol.ts';
-import type { Acceptors, AnswerAfterFlush } from '../../replica/acceptors.ts';
+import type { Acceptors, ReplyAfterFlush } from '../../replica/acceptors.ts';
 import type { CallOutcome } from '../../rpc/calls.ts';
 import type { GatheredCalls } from '../../rpc/gathered-calls.ts';
 import type { QuorumReport } from '../api.ts';
@@ -107,12 +107,12 @@ export abstract class PaxosOperation {
   }
 
   /** Waits until this node's own answer is durable. */
-  protected awaitLocalReply<T>({ answer, sequence }: AnswerAfterFlush<T>, done: (answer: T) => void): void {
+  protected awaitLocalReply<T>({ reply, sequence }: ReplyAfterFlush<T>, done: (reply: T) => void): void {
     const { phase, needs } = this;
     const onDurable = (): void => {
       if (phase !== this.phase || this.isOver) return;
       this.recordTiming(needs.self);
-      this.guarded(() => done(answer));
+      this.guarded(() => done(reply));
     };
     if (sequence === 0) return onDurable();
     needs.store.durable(sequence, 'flush').then(onDurable, (error: unknown) => {
@@ -207,7 +207,7 @@ class QuorumCall {
     if (targets.length > 0) this.write(request.reset());
     for (const owner of targets)
       this.calls.call(owner, request.view(), this.deadlineMs - sentMs, (outcome) => {
-        if (mayHedge && outcome.kind === 'reply') hedge.answered(clock.monotonicMs() - sentMs);
+        if (mayHedge && outcome.kind === 'reply') hedge.record(clock.monotonicMs() - sentMs);
         if (outcome.kind === 'refused' && outcome.code === 'internal') this.resendAlone(owner);
         else this.onOutcome(owner, outcome);
       });

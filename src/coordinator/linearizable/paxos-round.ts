@@ -8,7 +8,7 @@ import { type Ballot, ballotOf, isNack, NO_BALLOT, nextBallot } from '../../core
 import { hasExpired } from '../../core/paxos/linearizable-write.ts';
 import { Proposer, type RequestResult, type Step } from '../../core/paxos/proposer.ts';
 import { type ErrorDetails, StoreError } from '../../errors.ts';
-import type { AnswerAfterFlush } from '../../replica/acceptors.ts';
+import type { ReplyAfterFlush } from '../../replica/acceptors.ts';
 import { checkPace } from '../../replica/admission.ts';
 import type { KeyHistories } from '../../replica/key-histories.ts';
 import {
@@ -90,7 +90,7 @@ export class PaxosRound extends PaxosOperation {
       const isRead = this.requests.every(({ task }) => task.write === undefined);
       if (isRead) return this.startReads();
       if (this.requests.some(({ task }) => task.mayHaveBegun)) return this.prepare(NO_BALLOT);
-      const { accepted } = this.needs.acceptors.read(this.address).answer;
+      const { accepted } = this.needs.acceptors.read(this.address).reply;
       const results = this.proposer.evaluate(accepted, this.nowMs);
       if (results.every(({ verdict }) => verdict === 'unknown')) this.finish(results);
       else if (!results.some(isChange)) this.tryFastRead(false);
@@ -116,7 +116,7 @@ export class PaxosRound extends PaxosOperation {
 
   /** The expiry of a value is a write, which always needs a ballot (rule L8). */
   private startReads(): void {
-    const { accepted } = this.needs.acceptors.read(this.address).answer;
+    const { accepted } = this.needs.acceptors.read(this.address).reply;
     if (this.isOneEnough || !hasExpired(accepted, this.nowMs)) return this.tryFastRead(true);
     if (accepted !== undefined && this.isOwnProposal(accepted)) this.proposeWithoutPrepare(accepted);
     else this.prepare(NO_BALLOT);
@@ -150,9 +150,9 @@ export class PaxosRound extends PaxosOperation {
     this.prepareCount++;
     const ballot: Ballot = { timestamp: this.needs.hlc.next(after.timestamp), actor: this.actor };
     const own = acceptors.prepare(address, ballot);
-    if (isNack(own.answer)) return this.prepare(own.answer);
+    if (isNack(own.reply)) return this.prepare(own.reply);
     // `held` may not be flushed yet. This is harmless: nothing is decided without this node's own promise, which waits for the flush.
-    const { accepted } = own.answer;
+    const { accepted } = own.reply;
     const baseline = ballotOf(accepted);
     proposer.prepare(ballot, this.electorate);
     const call = this.newCall(
@@ -160,9 +160,9 @@ export class PaxosRound extends PaxosOperation {
       (out) => writePrepareRequest(out, address, ballot, baseline),
       {
         onReply: (by, body) => {
-          const answer = readPromiseReply(body, accepted);
-          if (isNack(answer)) call.sendToRest();
-          const step = isNack(answer) ? proposer.onNack(by, answer) : proposer.onPromise(by, answer, this.nowMs);
+          const reply = readPromiseReply(body, accepted);
+          if (isNack(reply)) call.sendToRest();
+          const step = isNack(reply) ? proposer.onNack(by, reply) : proposer.onPromise(by, reply, this.nowMs);
           this.takeStep(step, ballot);
         },
         onFailure: (by) => {
@@ -172,7 +172,7 @@ export class PaxosRound extends PaxosOperation {
       },
     );
     call.send(this.othersNeeded);
-    this.awaitLocalReply({ answer: own.answer, sequence: own.sequence }, (promise) =>
+    this.awaitLocalReply({ reply: own.reply, sequence: own.sequence }, (promise) =>
       this.takeStep(proposer.onPromise(this.needs.self, promise, this.nowMs), ballot),
     );
   }
@@ -197,8 +197,8 @@ export class PaxosRound extends PaxosOperation {
     const { address, proposer, needs } = this;
     const skippedPrepare = this.prepareCount === 0;
     const own = this.acceptLocally(ballot);
-    if (isNack(own.answer)) return skippedPrepare ? this.prepare(own.answer) : this.prepareAfterBackoff(own.answer);
-    const version = own.answer;
+    if (isNack(own.reply)) return skippedPrepare ? this.prepare(own.reply) : this.prepareAfterBackoff(own.reply);
+    const version = own.reply;
     const accepted = (by: NodeId): void => {
       const step = proposer.onAccepted(by);
       if (step.kind === 'answer') needs.ownVersions.onChosen(address.key, version.dot, address.epoch);
@@ -221,7 +221,7 @@ export class PaxosRound extends PaxosOperation {
   }
 
   /** Phase 2 of Paxos, at this node. Errors: as {@link Acceptors.acceptOwn}; nothing was proposed. */
-  private acceptLocally(ballot: Ballot): AnswerAfterFlush<Sibling | Ballot> {
+  private acceptLocally(ballot: Ballot): ReplyAfterFlush<Sibling | Ballot> {
     const { address, proposer, needs } = this;
     let isProposed = false;
     try {
@@ -286,8 +286,8 @@ export class PaxosRound extends PaxosOperation {
     if (this.isOver) return;
     this.endRound();
     this.requests.forEach((request, index) => {
-      const { verdict, present, answer } = results[index] ?? { verdict: 'unknown', present: undefined };
-      if (verdict !== 'unknown') request.done({ verdict, present, answer, durable: 'flush', quorum });
+      const { verdict, present, reply } = results[index] ?? { verdict: 'unknown', present: undefined };
+      if (verdict !== 'unknown') request.done({ verdict, present, reply, durable: 'flush', quorum });
       else request.failed(this.unknownOutcomeError(index));
     });
   }

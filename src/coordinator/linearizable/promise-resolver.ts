@@ -123,9 +123,9 @@ class AcceptorRecovery {
 
   private requestFloor(owner: NodeId, epoch: Epoch, partition: Partition, { inDoubtUntil, clocks }: FloorRound): void {
     writeFloorRequest(message.reset(), { epoch, partition, floor: inDoubtUntil });
-    this.needs.calls.call(owner, METHOD.floor, message.view(), CALL_MS, (answer) => {
+    this.needs.calls.call(owner, METHOD.floor, message.view(), CALL_MS, (reply) => {
       // Owners that do not answer are asked again.
-      const clock = answer.kind === 'reply' ? decoded(() => readDotSet(answer.body)) : undefined;
+      const clock = reply.kind === 'reply' ? decoded(() => readDotSet(reply.body)) : undefined;
       if (clock !== undefined) clocks.set(owner, clock);
     });
   }

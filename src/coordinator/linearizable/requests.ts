@@ -14,7 +14,7 @@ import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { StoreError } from '../../errors.ts';
 import type { NewVersions } from '../../replica/new-versions.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
-import { isRefusal, notApplied, type Unanswered } from '../../rpc/refusal.ts';
+import { isRefusal, type NoReply, notApplied } from '../../rpc/refusal.ts';
 import type { GetRequest, GetResult, OutcomeListener, SiblingView, WriteRequest, WriteResult } from '../api.ts';
 import { coordinatorHandler, Forwarding } from '../forward.ts';
 import {
@@ -99,9 +99,9 @@ export async function writeLinearizable(
   const { verdict, present, durable, quorum } = outcome;
   const [found] = valueIn(present);
   if (change.kind === 'update' && verdict !== 'unmet') {
-    const { answer } = outcome;
-    const summary = answer === undefined ? (receiptOf(present, write)?.digest ?? 0) : 0;
-    return { context: '', durable, quorum, updated: { answer, summary } };
+    const { reply } = outcome;
+    const summary = reply === undefined ? (receiptOf(present, write)?.digest ?? 0) : 0;
+    return { context: '', durable, quorum, updated: { reply, summary } };
   }
   if (verdict === 'unmet') throw new PreconditionFailed(write, found, returnValue);
   if (verdict === 'mismatch') {
@@ -242,8 +242,8 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
     writeForwardedTask(out, { epoch, partition, key, write, level, sent, mayHaveBegun, withValue });
   }
 
-  protected readOutcome(answer: ByteReader): LinearizableOutcome {
-    return readLinearizableOutcome(answer, this.view);
+  protected readOutcome(reply: ByteReader): LinearizableOutcome {
+    return readLinearizableOutcome(reply, this.view);
   }
 
   /** All but the last candidate get half of the remaining time, in case they hang. */
@@ -255,9 +255,9 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
    * The next owner takes over, and recognizes by its receipt a write that was applied. But the write may still be queued at the lost node. Wait until
    * it has timed out there: otherwise so many other writes could follow the next coordinator's that its receipt is gone by then.
    */
-  protected lost(answer: Unanswered, untilMs: number): void {
+  protected lost(reply: NoReply, untilMs: number): void {
     const { clock } = this.needs;
-    const reason = answer.kind === 'failed' ? answer.reason : answer.message;
+    const reason = reply.kind === 'failed' ? reply.reason : reply.message;
     if (this.written === undefined) return this.declined(reason);
     this.mayHaveBegun = true;
     clock.after(Math.max(0, untilMs - clock.monotonicMs()), () => this.declined(reason));

@@ -142,12 +142,12 @@ describe.skipIf(folder === undefined)('DVV sets, against the reference implement
 
   it('keeps one value of each client that goes on from its own last answer', () => {
     const server = new Replica();
-    const answers = new Map<string, DotSet>();
+    const replies = new Map<string, DotSet>();
     for (const { who, v, ctx, server: values } of cases.put_ack_variant.steps) {
       const source = /^ack\((.*)\)$/.exec(ctx)?.[1];
-      const acked = source === undefined ? EMPTY_DOTS : (answers.get(source) ?? expect.fail(ctx));
+      const acked = source === undefined ? EMPTY_DOTS : (replies.get(source) ?? expect.fail(ctx));
       const { dot, covered } = server.write(actorOfId('r'), v, ctx === 'read of all' ? server.filled().context : acked);
-      answers.set(v, addDot(covered, dot));
+      replies.set(v, addDot(covered, dot));
       expect(valuesOf(server.filled()), `${who} writes ${v}`).toEqual(values);
     }
   });

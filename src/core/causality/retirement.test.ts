@@ -193,10 +193,10 @@ describe('agreement', () => {
     inClocks,
     inHints,
   });
-  const answers = (...each: readonly RetiringDots[]) => new Map(each.map((one, i) => [memberNumber(i + 1), one]));
+  const replies = (...each: readonly RetiringDots[]) => new Map(each.map((one, i) => [memberNumber(i + 1), one]));
 
   it('is on what all owners of each partition hold', () => {
-    const linearizable = answers(
+    const linearizable = replies(
       reported(inPartitions(entries)),
       reported(inPartitions(entries, dots('1.3.7'))),
       reported(inPartitions(EMPTY_DOTS, dots('1.3.7'))),
@@ -209,14 +209,14 @@ describe('agreement', () => {
 
   it('is not reached while one owner holds more, or less', () => {
     for (const other of [EMPTY_DOTS, dots('1.3.1'), union(entries, dots('1.3.3')), floor(1, 3)]) {
-      const differing = answers(reported(inPartitions(entries)), reported(inPartitions(other)), reported(new Map()));
+      const differing = replies(reported(inPartitions(entries)), reported(inPartitions(other)), reported(new Map()));
       expect(agreementOf(differing, ownership)).toEqual({ kind: 'differs', partition: p0 });
     }
   });
 
   it('is not reached while somebody keeps a write that the owners lack', () => {
     const keeping = (set: DotSet) =>
-      answers(reported(inPartitions(entries)), reported(inPartitions(entries)), reported(new Map(), inPartitions(set)));
+      replies(reported(inPartitions(entries)), reported(inPartitions(entries)), reported(new Map(), inPartitions(set)));
     expect(agreementOf(keeping(dots('1.3.3')), ownership)).toEqual({ kind: 'hinted', partition: p0 });
     expect(agreementOf(keeping(dots('1.3.2')), ownership)).toEqual({ kind: 'agreed', entries: inPartitions(entries) });
   });

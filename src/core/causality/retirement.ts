@@ -121,19 +121,19 @@ export type Agreement =
 
 /** Compares the dots of all members, each of which must have answered. `ownership` has the owners of each partition. */
 export function agreementOf(
-  answers: ReadonlyMap<MemberNumber, RetiringDots>,
+  replies: ReadonlyMap<MemberNumber, RetiringDots>,
   ownership: readonly (readonly MemberNumber[])[],
 ): Agreement {
   const entries = new Map<Partition, DotSet>();
   for (const [index, owners] of ownership.entries()) {
     const partition = partitionOf(index);
     const [first = EMPTY_DOTS, ...others] = owners.map(
-      (owner) => answers.get(owner)?.inClocks.get(partition) ?? EMPTY_DOTS,
+      (owner) => replies.get(owner)?.inClocks.get(partition) ?? EMPTY_DOTS,
     );
     if (!others.every((dots) => equalDotSets(dots, first))) return { kind: 'differs', partition };
     if (first.length > 0) entries.set(partition, first);
   }
-  for (const { inHints } of answers.values()) {
+  for (const { inHints } of replies.values()) {
     for (const [partition, dots] of inHints)
       if (!isSubset(dots, entries.get(partition) ?? EMPTY_DOTS)) return { kind: 'hinted', partition };
   }

@@ -14,7 +14,7 @@ const owners = electorate('abc');
 const create = put('mine', { condition: { kind: 'absent' } });
 const dot = (counter: number) => ({ actor: ballot(1).actor, counter });
 const told = (accepted?: Sibling, promised = NO_BALLOT) => ({ accepted, onPromise: promised });
-const answer = (verdict: Verdict, present: Sibling) => ({ kind: 'answer', results: [{ verdict, present }] });
+const reply = (verdict: Verdict, present: Sibling) => ({ kind: 'answer', results: [{ verdict, present }] });
 
 function begun(write: LinearizableWrite | undefined): Proposer<string> {
   const proposer = new Proposer('a', [request(write)]);
@@ -30,7 +30,7 @@ describe('a round', () => {
     const version = proposer.propose(dot(1));
     expect(headOf(version.version).timestamp).toBe(10);
     expect(proposer.onAccepted('c').kind).toBe('wait');
-    expect(proposer.onAccepted('a')).toEqual(answer('change', version));
+    expect(proposer.onAccepted('a')).toEqual(reply('change', version));
   });
 
   it('needs no promises after a version of its own that the same owners have accepted', () => {
@@ -41,7 +41,7 @@ describe('a round', () => {
     expect(headOf(version.version).timestamp).toBe(6);
     expect(receiptsIn(version)).toHaveLength(2);
     proposer.onAccepted('a');
-    expect(proposer.onAccepted('b')).toEqual(answer('change', version));
+    expect(proposer.onAccepted('b')).toEqual(reply('change', version));
   });
 
   it('answers a repeated update by the version that it has made, not by one that nobody has accepted (L12)', () => {
@@ -58,8 +58,8 @@ describe('a round', () => {
     proposer.propose(dot(2));
     proposer.onAccepted('a');
     const step = proposer.onAccepted('b');
-    const [{ verdict, answer = '' } = {}] = step.kind === 'answer' ? step.results : [];
-    expect([verdict, Buffer.from(answer).toString()]).toEqual(['repeated', 'theirs']);
+    const [{ verdict, reply = '' } = {}] = step.kind === 'answer' ? step.results : [];
+    expect([verdict, Buffer.from(reply).toString()]).toEqual(['repeated', 'theirs']);
   });
 
   it("needs the coordinator's own promise and vote: others may give theirs, lose their disks, and give them again", () => {
@@ -77,7 +77,7 @@ describe('a round', () => {
     const accepted = versionBy(put('theirs'), ballot(5));
     const proposer = begun(create);
     proposer.onPromise('a', told(accepted), 0);
-    expect(proposer.onPromise('b', told(accepted), 0)).toEqual(answer('unmet', accepted));
+    expect(proposer.onPromise('b', told(accepted), 0)).toEqual(reply('unmet', accepted));
   });
 
   it('has a version that only a minority has agreed on before it answers from it', () => {
@@ -87,7 +87,7 @@ describe('a round', () => {
     expect(proposer.onPromise('b', told(accepted), 0).kind).toBe('propose');
     const version = proposer.propose(dot(1));
     proposer.onAccepted('a');
-    expect(proposer.onAccepted('b')).toEqual(answer('shown', version));
+    expect(proposer.onAccepted('b')).toEqual(reply('shown', version));
     expect(proposer.hasProposed(0)).toBe(false);
   });
 

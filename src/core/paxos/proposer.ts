@@ -64,7 +64,7 @@ export interface RequestResult {
   /** The version after the request, with the receipt of a write that was applied before. */
   readonly present: Sibling | undefined;
   /** The answer of an update. Undefined if another coordinator has applied it. */
-  readonly answer?: Uint8Array | undefined;
+  readonly reply?: Uint8Array | undefined;
 }
 
 /** The state that the requests are applied to. */
@@ -152,12 +152,12 @@ export class Proposer<N> {
     const verdict = verdictOn(write, present, nowMs, receipt);
     const { change } = write;
     if (receipt !== undefined && verdict === 'repeated') {
-      const answer = change.kind === 'update' ? this.updates.answerOf(change, receipt.dot) : undefined;
-      return { verdict, present: present && withReceipt(present, receipt), answer };
+      const reply = change.kind === 'update' ? this.updates.replyOf(change, receipt.dot) : undefined;
+      return { verdict, present: present && withReceipt(present, receipt), reply };
     }
     if (change.kind !== 'update' || verdict !== 'change') return { verdict, present };
     const updated = this.updates.of(change, present, nowMs, write.ttlMs);
-    return { verdict: updated.change === undefined ? 'unneeded' : verdict, present, answer: updated.answer };
+    return { verdict: updated.change === undefined ? 'unneeded' : verdict, present, reply: updated.reply };
   }
 
   /** Whether the write has certainly not been applied if it is not in the history. */
@@ -243,11 +243,11 @@ export class Proposer<N> {
     const proposalBases = [...this.proposalBases];
     const results = this.requests.map(({ write }, index) => {
       const knownReceipt = write && (chain.receiptOf(write.idempotencyKey) ?? this.receiptIfTakenOver(index, write));
-      const answer = this.resultOf(index, chain.present, nowMs, knownReceipt);
-      if (write === undefined || answer.verdict !== 'change') return answer;
+      const result = this.resultOf(index, chain.present, nowMs, knownReceipt);
+      if (write === undefined || result.verdict !== 'change') return result;
       proposalBases[index] = { present };
       const plain = isPlainWrite(write) ? write : this.updates.toPlainWrite(write, chain.present, chain.next, nowMs);
-      return { ...answer, present: chain.write(plain) };
+      return { ...result, present: chain.write(plain) };
     });
     this.proposalBases = proposalBases;
     return results;

@@ -15,7 +15,7 @@ import { isLive, type LinearizableWrite, type PlainWrite } from './linearizable-
  */
 export class Updates {
   private readonly latest = new Map<Update, { readonly present: Sibling | undefined; readonly updated: Updated }>();
-  private readonly applied: { readonly update: Update; readonly dot: Dot; readonly answer: Uint8Array }[] = [];
+  private readonly applied: { readonly update: Update; readonly dot: Dot; readonly reply: Uint8Array }[] = [];
 
   /** The result of the update on this version. */
   of(update: Update, present: Sibling | undefined, nowMs: number, ttlMs?: number): Updated {
@@ -31,14 +31,14 @@ export class Updates {
   toPlainWrite(write: LinearizableWrite, present: Sibling | undefined, dot: Dot, nowMs: number): PlainWrite {
     const { change: update } = write;
     invariant(update.kind === 'update', 'all other writes are carried out as they are');
-    const { change, lifeMs = write.ttlMs, summary, answer } = this.of(update, present, nowMs, write.ttlMs);
+    const { change, lifeMs = write.ttlMs, summary, reply } = this.of(update, present, nowMs, write.ttlMs);
     invariant(change !== undefined, 'an update that changes nothing makes no version');
-    this.applied.push({ update, dot, answer });
+    this.applied.push({ update, dot, reply });
     return { ...write, change, ttlMs: lifeMs === UNLIMITED ? undefined : lifeMs, digest: summary };
   }
 
   /** Undefined if another coordinator has applied the write. A version that not even this node has accepted leaves its dot to the next one. */
-  answerOf(update: Update, dot: Dot): Uint8Array | undefined {
-    return this.applied.findLast((one) => one.update === update && sameDot(one.dot, dot))?.answer;
+  replyOf(update: Update, dot: Dot): Uint8Array | undefined {
+    return this.applied.findLast((one) => one.update === update && sameDot(one.dot, dot))?.reply;
   }
 }

@@ -4,7 +4,7 @@ import { HEDGE_MS_MAX, HEDGE_MS_MIN, HedgeDelay } from './hedge-delay.ts';
 
 function delayAfter(answersMs: readonly number[]): number {
   const hedge = new HedgeDelay();
-  for (const ms of answersMs) hedge.answered(ms);
+  for (const ms of answersMs) hedge.record(ms);
   return hedge.delayMs;
 }
 

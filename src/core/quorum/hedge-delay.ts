@@ -32,7 +32,7 @@ export class HedgeDelay {
   }
 
   /** Records a peer's response time. */
-  answered(ms: number): void {
+  record(ms: number): void {
     invariant(ms >= 0, 'an answer comes after its question');
     this.samples[this.count % SAMPLES] = ms;
     this.count++;

@@ -31,15 +31,15 @@ class WarsModel implements LatencyModel {
     for (let i = 0; i < this.n; i++) {
       const shownMs = write();
       const reachedMs = read();
-      const answeredMs = reachedMs + answer();
+      const repliedMs = reachedMs + answer();
       run.ackedMs[i] = shownMs + ack();
       let place = i;
-      for (; place > 0 && (run.answeredMs[place - 1] ?? 0) > answeredMs; place--) {
-        for (const times of [run.shownMs, run.reachedMs, run.answeredMs]) times.copyWithin(place, place - 1, place);
+      for (; place > 0 && (run.repliedMs[place - 1] ?? 0) > repliedMs; place--) {
+        for (const times of [run.shownMs, run.reachedMs, run.repliedMs]) times.copyWithin(place, place - 1, place);
       }
       run.shownMs[place] = shownMs;
       run.reachedMs[place] = reachedMs;
-      run.answeredMs[place] = answeredMs;
+      run.repliedMs[place] = repliedMs;
     }
   }
 }
@@ -160,15 +160,15 @@ describe('the simulation', () => {
     }
   });
 
-  const fixed = (times: { readonly shown: number[]; readonly answered: number[]; readonly hedgeMs: number }) =>
+  const fixed = (times: { readonly shown: number[]; readonly replied: number[]; readonly hedgeMs: number }) =>
     simulated(
       {
         n: times.shown.length,
         draw: (run) => {
           run.shownMs.set(times.shown);
           run.ackedMs.set(times.shown);
-          run.reachedMs.set(times.answered.map((ms) => ms / 2));
-          run.answeredMs.set(times.answered);
+          run.reachedMs.set(times.replied.map((ms) => ms / 2));
+          run.repliedMs.set(times.replied);
           run.hedgeMs = times.hedgeMs;
         },
       },
@@ -176,7 +176,7 @@ describe('the simulation', () => {
     );
 
   it('asks one owner more after the hedging delay, and takes the first answers', () => {
-    const slowFirst = { shown: [0, 20, 20], answered: [10, 2, 4] };
+    const slowFirst = { shown: [0, 20, 20], replied: [10, 2, 4] };
     const patient = fixed({ ...slowFirst, hedgeMs: 50 });
     const hasty = fixed({ ...slowFirst, hedgeMs: 3 });
     expect([1, 2, 3].map((r) => patient.readMs(r, 0.5)[0])).toEqual([10, 10, 10]);
@@ -187,7 +187,7 @@ describe('the simulation', () => {
   });
 
   it('tells which reads find the write at too few owners', () => {
-    const simulation = fixed({ shown: [0, 20, 40], answered: [0, 0, 0], hedgeMs: 50 });
+    const simulation = fixed({ shown: [0, 20, 40], replied: [0, 0, 0], hedgeMs: 50 });
     expect([0, 19, 20].map((ms) => simulation.readsAfter(2, 1, ms).writtenBack)).toEqual([1, 1, 0]);
     expect(simulation.readsAfter(1, 1, 0)).toEqual({ stale: 0, writtenBack: 0 });
   });

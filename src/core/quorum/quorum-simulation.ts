@@ -10,7 +10,7 @@ export interface Run {
   /** When the request reaches each owner, if it is sent immediately, since the read began. */
   readonly reachedMs: Float64Array;
   /** When the response arrives. */
-  readonly answeredMs: Float64Array;
+  readonly repliedMs: Float64Array;
   /** How long the reader waits before it asks one more owner. */
   hedgeMs: number;
 }
@@ -48,7 +48,7 @@ export class QuorumSimulation {
   runs = 0;
   private readonly run: Run;
   private readonly acked: readonly Float64Array[];
-  private readonly answered: readonly Float64Array[];
+  private readonly replied: readonly Float64Array[];
   /** When a read must begin so that one of its r owners shows it the write, and so that all do; since the write began. */
   private readonly firstShown: readonly Float64Array[];
   private readonly allShown: readonly Float64Array[];
@@ -61,9 +61,9 @@ export class QuorumSimulation {
     const times = () => new Float64Array(n);
     const byCount = () => Array.from({ length: n }, () => new Float64Array(runsMax));
     this.n = n;
-    this.run = { shownMs: times(), ackedMs: times(), reachedMs: times(), answeredMs: times(), hedgeMs: 0 };
+    this.run = { shownMs: times(), ackedMs: times(), reachedMs: times(), repliedMs: times(), hedgeMs: 0 };
     this.acked = byCount();
-    this.answered = byCount();
+    this.replied = byCount();
     this.firstShown = byCount();
     this.allShown = byCount();
   }
@@ -83,7 +83,7 @@ export class QuorumSimulation {
   }
 
   private read(r: number): void {
-    const { shownMs, reachedMs, answeredMs, hedgeMs } = this.run;
+    const { shownMs, reachedMs, repliedMs, hedgeMs } = this.run;
     const late = this.lateOf(r);
     let tookMs = 0;
     let first = Number.POSITIVE_INFINITY;
@@ -91,22 +91,22 @@ export class QuorumSimulation {
     for (let i = 0; i <= r && i < this.n; i++) {
       if (i === late) continue;
       const askedMs = i < r ? 0 : hedgeMs;
-      tookMs = Math.max(tookMs, askedMs + at(answeredMs, i));
+      tookMs = Math.max(tookMs, askedMs + at(repliedMs, i));
       const sinceMs = at(shownMs, i) - at(reachedMs, i) - askedMs;
       first = Math.min(first, sinceMs);
       all = Math.max(all, sinceMs);
     }
-    put(this.answered[r - 1], this.runs, tookMs);
+    put(this.replied[r - 1], this.runs, tookMs);
     put(this.firstShown[r - 1], this.runs, first);
     put(this.allShown[r - 1], this.runs, all);
   }
 
   /** The owner whose answer is not awaited: the hedge, or the slowest of the others if the hedge answers first. */
   private lateOf(r: number): number {
-    const { answeredMs, hedgeMs } = this.run;
+    const { repliedMs, hedgeMs } = this.run;
     let slowest = 0;
-    for (let i = 1; i < r; i++) if (at(answeredMs, i) > at(answeredMs, slowest)) slowest = i;
-    return r < this.n && hedgeMs + at(answeredMs, r) < at(answeredMs, slowest) ? slowest : r;
+    for (let i = 1; i < r; i++) if (at(repliedMs, i) > at(repliedMs, slowest)) slowest = i;
+    return r < this.n && hedgeMs + at(repliedMs, r) < at(repliedMs, slowest) ? slowest : r;
   }
 
   /** Reads with `r` that begin `afterMs` after a write with `w` was acknowledged. */
@@ -127,7 +127,7 @@ export class QuorumSimulation {
 
   /** Returns latency percentiles of reads with `r`, one for each share, provided that all owners have the same value. */
   readMs(r: number, ...shares: readonly number[]): readonly number[] {
-    return this.quantiles(this.answered[r - 1], shares);
+    return this.quantiles(this.replied[r - 1], shares);
   }
 
   writeMs(w: number, ...shares: readonly number[]): readonly number[] {

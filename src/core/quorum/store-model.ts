@@ -78,9 +78,9 @@ export class StoreModel implements LatencyModel {
         run.ackedMs[index] = forwardMs + storedMs;
         firstAckMs = Math.min(firstAckMs, forwardMs + storedMs);
         if (owner === writer) writerIndex = index;
-        const answeredMs = this.sample('reads', reader, owner);
-        run.reachedMs[index] = owner === reader ? 0 : answeredMs / 2;
-        run.answeredMs[index] = answeredMs;
+        const repliedMs = this.sample('reads', reader, owner);
+        run.reachedMs[index] = owner === reader ? 0 : repliedMs / 2;
+        run.repliedMs[index] = repliedMs;
         index++;
       }
     }

@@ -68,7 +68,7 @@ function requestVotes(raft: RaftState, kind: 'vote' | 'pre-vote', isTransfer = f
  * Grants a vote if it is free and the candidate's log is at least as up to date (Raft 5.4.1). This node need not be a
  * voter in its own configuration: the candidate may know a later one (R6).
  */
-export function answerVoteRequest(raft: RaftState, message: MessageOf<'vote' | 'pre-vote'>): void {
+export function handleVoteRequest(raft: RaftState, message: MessageOf<'vote' | 'pre-vote'>): void {
   const isPreVote = message.kind === 'pre-vote';
   const kind = isPreVote ? 'pre-vote-reply' : 'vote-reply';
   const isFree = raft.vote === undefined && raft.leader === undefined;

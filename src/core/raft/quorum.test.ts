@@ -50,7 +50,7 @@ function toIds(texts: readonly string[] | undefined): readonly RaftId[] {
 describe('quorum', () => {
   const someIds = fc.uniqueArray(fc.integer({ min: 1, max: 7 }), { maxLength: 7 }).map((all) => all.map(raftId));
   const sets = fc.record({ voters: someIds, outgoing: someIds });
-  const answers = fc.array(fc.option(fc.boolean(), { nil: undefined }), { minLength: 8, maxLength: 8 });
+  const replies = fc.array(fc.option(fc.boolean(), { nil: undefined }), { minLength: 8, maxLength: 8 });
 
   it('two winning sets of voters always share one', () => {
     fc.assert(
@@ -64,7 +64,7 @@ describe('quorum', () => {
 
   it('a vote that is decided is not changed by further answers', () => {
     fc.assert(
-      fc.property(sets, answers, answers, (both, first, later) => {
+      fc.property(sets, replies, replies, (both, first, later) => {
         const before = voteOfQuorum(both, (id) => first[id]);
         const after = voteOfQuorum(both, (id) => first[id] ?? later[id]);
         if (before !== 'pending') expect(after).toBe(before);

@@ -45,8 +45,8 @@ function reachedByMajority(voters: readonly RaftId[], reached: (id: RaftId) => n
 function voteOfMajority(voters: readonly RaftId[], vote: (id: RaftId) => boolean | undefined): VoteResult {
   if (voters.length === 0) return 'won';
   const votes = voters.map(vote);
-  const granted = votes.filter((answer) => answer === true).length;
-  const missing = votes.filter((answer) => answer === undefined).length;
+  const granted = votes.filter((reply) => reply === true).length;
+  const missing = votes.filter((reply) => reply === undefined).length;
   if (granted >= majority(voters)) return 'won';
   return granted + missing >= majority(voters) ? 'pending' : 'lost';
 }

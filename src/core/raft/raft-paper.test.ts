@@ -84,7 +84,7 @@ function leader(host: RaftHost, size: number): readonly RaftMessage[] {
 }
 
 const termsOf = (host: RaftHost): Terms => host.disk.entries.map((entry) => entry.term);
-const answers = (host: RaftHost): readonly RaftMessage[] => settle(host);
+const replies = (host: RaftHost): readonly RaftMessage[] => settle(host);
 
 describe.skipIf(folder === undefined)('the Raft paper', { tags: 'vectors' }, () => {
   it('has all its tables here', () => {
@@ -112,7 +112,7 @@ describe.skipIf(folder === undefined)('the Raft paper', { tags: 'vectors' }, () 
       const disk = stored(voters(1, 2, 3), { index: 0, term: 1 });
       const host = new RaftHost(raftConfig(1), { ...disk, hardState: { ...disk.hardState, vote } });
       host.node.step(message(from, 1, { kind: 'vote', lastIndex: logIndex(0), lastTerm: term(0) }));
-      expect(answers(host)).toEqual([{ kind: 'vote-reply', from: 1, to: from, term: 1, granted: refused === 0 }]);
+      expect(replies(host)).toEqual([{ kind: 'vote-reply', from: 1, to: from, term: 1, granted: refused === 0 }]);
     },
   );
 
@@ -154,7 +154,7 @@ describe.skipIf(folder === undefined)('the Raft paper', { tags: 'vectors' }, () 
       host.node.step(append(2, 3, [previousIndex, previousTerm], []));
       const expected = refused === 0 ? { index } : { rejectedIndex: index, hintIndex, hintTerm };
       const kind = refused === 0 ? 'append-accepted' : 'append-rejected';
-      expect(answers(host)).toEqual([{ kind, from: 1, to: 2, term: 3, ...expected }]);
+      expect(replies(host)).toEqual([{ kind, from: 1, to: 2, term: 3, ...expected }]);
     },
   );
 
@@ -218,7 +218,7 @@ describe.skipIf(folder === undefined)('the Raft paper', { tags: 'vectors' }, () 
       for (const kind of ['vote', 'pre-vote'] as const) {
         const host = machine(2, log);
         host.node.step(message(2, 3, { kind, lastIndex: logIndex(lastIndex), lastTerm: term(lastTerm) }));
-        expect(answers(host)).toMatchObject([{ kind: `${kind}-reply`, granted: refused === 0 }]);
+        expect(replies(host)).toMatchObject([{ kind: `${kind}-reply`, granted: refused === 0 }]);
       }
     },
   );
@@ -266,9 +266,9 @@ describe.skipIf(folder === undefined)('fast log rejection (R9)', { tags: 'vector
 function hintOf(log: Terms, previous: EntryId): EntryId {
   const follower = machine(3, log);
   follower.node.step(append(2, 9, [previous.index, previous.term], []));
-  const [answer] = answers(follower);
-  if (answer?.kind !== 'append-rejected') throw new Error('not rejected');
-  return { index: answer.hintIndex, term: answer.hintTerm };
+  const [reply] = replies(follower);
+  if (reply?.kind !== 'append-rejected') throw new Error('not rejected');
+  return { index: reply.hintIndex, term: reply.hintTerm };
 }
 
 /** Uses the log alone: a full server would not compact uncommitted entries, and committed ones are never rejected. */

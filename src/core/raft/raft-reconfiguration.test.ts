@@ -123,15 +123,15 @@ describe('R5: a change of the configuration', () => {
 describe('a joint configuration', () => {
   it('elects with both majorities only; learners do not count, and the first answer of a voter does', () => {
     const { node } = new RaftHost(raftConfig(1), stored(joint));
-    const answer = (from: number, granted: boolean): string => {
-      const answered = term(granted ? 2 : 1);
-      node.step({ from: raftId(from), to: raftId(1), term: answered, kind: 'pre-vote-reply', granted });
+    const reply = (from: number, granted: boolean): string => {
+      const replied = term(granted ? 2 : 1);
+      node.step({ from: raftId(from), to: raftId(1), term: replied, kind: 'pre-vote-reply', granted });
       return node.status().role;
     };
     node.campaign();
-    const roles = [answer(2, true), answer(6, true), answer(4, false), answer(4, true), answer(3, true)];
+    const roles = [reply(2, true), reply(6, true), reply(4, false), reply(4, true), reply(3, true)];
     expect(new Set(roles)).toEqual(new Set(['pre-candidate']));
-    expect(answer(5, true)).toBe('candidate');
+    expect(reply(5, true)).toBe('candidate');
   });
 
   it('commits with both majorities only', () => {

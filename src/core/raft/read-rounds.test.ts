@@ -12,18 +12,18 @@ describe('read rounds', () => {
     const rounds = new ReadRounds(8);
     rounds.begin(read('a'), logIndex(5));
     rounds.begin(read('b'), logIndex(6));
-    rounds.answer(second, 1);
+    rounds.ack(second, 1);
     expect(rounds.takeConfirmed(voters(1, 2, 3), me)).toEqual([{ from: 1, token: 'a', index: 5 }]);
     expect(rounds.takeConfirmed(voters(1, 2, 3), me)).toEqual([]);
-    rounds.answer(third, 2);
+    rounds.ack(third, 2);
     expect(rounds.takeConfirmed(voters(1, 2, 3), me)).toEqual([{ from: 1, token: 'b', index: 6 }]);
   });
 
   it('take the answer to a later round for the earlier ones, and an answer to an earlier one for nothing later', () => {
     const rounds = new ReadRounds(8);
     for (const token of ['a', 'b', 'c']) rounds.begin(read(token), logIndex(5));
-    rounds.answer(second, 2);
-    rounds.answer(second, 1);
+    rounds.ack(second, 2);
+    rounds.ack(second, 1);
     expect(rounds.takeConfirmed(voters(1, 2, 3), me).map(({ token }) => token)).toEqual(['a', 'b']);
   });
 
@@ -31,11 +31,11 @@ describe('read rounds', () => {
     const rounds = new ReadRounds(8);
     rounds.begin(read('a'), logIndex(5));
     const both = { voters: ids(1, 2, 3), outgoing: ids(1, 4, 5) };
-    rounds.answer(second, 1);
-    rounds.answer(raftId(9), 1);
-    rounds.answer(raftId(4), 7);
+    rounds.ack(second, 1);
+    rounds.ack(raftId(9), 1);
+    rounds.ack(raftId(4), 7);
     expect(rounds.takeConfirmed(both, me)).toEqual([]);
-    rounds.answer(raftId(4), 1);
+    rounds.ack(raftId(4), 1);
     expect(rounds.takeConfirmed(both, me)).toHaveLength(1);
   });
 

@@ -28,7 +28,7 @@ export class ReadRounds {
    */
   private early: PendingRead[] = [];
   private waiting: { readonly round: number; readonly read: ConfirmedRead }[] = [];
-  private readonly answered = new Map<RaftId, number>();
+  private readonly acks = new Map<RaftId, number>();
 
   constructor(private readonly pendingMax: number) {}
 
@@ -51,15 +51,15 @@ export class ReadRounds {
   }
 
   /** `id` has answered a heartbeat of `round`, which also confirms the rounds before it. */
-  answer(id: RaftId, round: number): void {
-    if (round <= this.round) this.answered.set(id, Math.max(round, this.answered.get(id) ?? 0));
+  ack(id: RaftId, round: number): void {
+    if (round <= this.round) this.acks.set(id, Math.max(round, this.acks.get(id) ?? 0));
   }
 
   /**
    * Removes and returns the reads whose round a quorum has answered, oldest first. The leader, `self`, always counts.
    */
   takeConfirmed(configuration: Pick<Configuration, 'voters' | 'outgoing'>, self: RaftId): readonly ConfirmedRead[] {
-    const confirmed = reachedByQuorum(configuration, (id) => (id === self ? this.round : (this.answered.get(id) ?? 0)));
+    const confirmed = reachedByQuorum(configuration, (id) => (id === self ? this.round : (this.acks.get(id) ?? 0)));
     const count = this.waiting.filter(({ round }) => round <= confirmed).length;
     return this.waiting.splice(0, count).map(({ read }) => read);
   }

@@ -158,7 +158,7 @@ export function handleHeartbeatReply(raft: RaftState, { from, round }: MessageOf
   progress.resume();
   if (progress.match < raft.log.lastIndex || progress.state === 'probe') sendAppend(raft, from, progress);
   proceedWithTransfer(raft, from);
-  raft.reads.answer(from, round);
+  raft.reads.ack(from, round);
   releaseReads(raft);
 }
 

@@ -1,5 +1,5 @@
 import { unreachable } from '../invariant.ts';
-import { answerVoteRequest, handleVoteReply, takeOver } from './election.ts';
+import { handleVoteReply, handleVoteRequest, takeOver } from './election.ts';
 import type { RaftMessage } from './message.ts';
 import type { RaftState } from './raft-state.ts';
 import {
@@ -21,7 +21,7 @@ import {
  */
 export function step(raft: RaftState, message: RaftMessage): void {
   if (raft.isHalted || message.to !== raft.id || message.from === raft.id) return;
-  if (message.term < raft.term) answerStale(raft, message);
+  if (message.term < raft.term) handleStale(raft, message);
   else if (message.term === raft.term || enterTerm(raft, message)) dispatch(raft, message);
 }
 
@@ -41,7 +41,7 @@ function enterTerm(raft: RaftState, message: RaftMessage): boolean {
  * Tells a leader or pre-candidate of an earlier term about the later one. With pre-vote and check-quorum no election
  * would, and a node whose term is ahead of the group's could never rejoin it.
  */
-function answerStale(raft: RaftState, { from, kind }: RaftMessage): void {
+function handleStale(raft: RaftState, { from, kind }: RaftMessage): void {
   if (kind === 'append' || kind === 'heartbeat' || kind === 'snapshot') raft.send(from, { kind: 'stale-term' });
   if (kind === 'pre-vote') raft.send(from, { kind: 'pre-vote-reply', granted: false });
 }
@@ -50,7 +50,7 @@ function dispatch(raft: RaftState, message: RaftMessage): void {
   switch (message.kind) {
     case 'vote':
     case 'pre-vote':
-      return answerVoteRequest(raft, message);
+      return handleVoteRequest(raft, message);
     case 'vote-reply':
     case 'pre-vote-reply':
       return handleVoteReply(raft, message);

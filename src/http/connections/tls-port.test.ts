@@ -5,7 +5,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { MemoryStore } from '../../../bench/memory-store.ts';
 import { type Certificate, certificateAuthority } from '../../system/certificate-authority.ts';
 import { createHttpServer, type HttpServer } from '../server.ts';
-import { connectTo, edgeOptions, readAnswers, requestBytes } from '../test-edge.ts';
+import { connectTo, httpOptions, readResponses, requestBytes } from '../test-edge.ts';
 import { LARGE_BYTES, LargeStore, WaitingStore } from '../test-stores.ts';
 import { TlsPort } from './tls-port.ts';
 
@@ -23,10 +23,10 @@ afterEach(async () => {
 /** A node with one value, `x` under `b/k`. */
 async function start(isClosed = false): Promise<{ readonly server: HttpServer; readonly port: number }> {
   const secure = { certificate: async () => first, refusesPlain: () => isClosed };
-  const server = createHttpServer(edgeOptions(new MemoryStore()), secure);
+  const server = createHttpServer(httpOptions(new MemoryStore()), secure);
   const { port } = await server.listen('127.0.0.1', 0);
   stops.push(() => server.close());
-  await readAnswers(secured(port), requestBytes('PUT', '/v1/kv/b/k', [], 'x'));
+  await readResponses(secured(port), requestBytes('PUT', '/v1/kv/b/k', [], 'x'));
   return { server, port };
 }
 
@@ -37,30 +37,30 @@ const get = requestBytes('GET', '/v1/kv/b/k');
 describe('a port with a certificate', () => {
   it('serves HTTPS, and plain HTTP while the cluster is open', async () => {
     const { port } = await start();
-    const answers = await Promise.all([secured(port), connectTo(port)].map((socket) => readAnswers(socket, get)));
-    expect(answers.map(([answer]) => answer?.text)).toEqual(['x', 'x']);
+    const responses = await Promise.all([secured(port), connectTo(port)].map((socket) => readResponses(socket, get)));
+    expect(responses.map(([response]) => response?.text)).toEqual(['x', 'x']);
   });
 
   it('tells clients without TLS what to do once the cluster is closed, also those that send much', async () => {
     const { port } = await start(true);
     const put = requestBytes('PUT', '/v1/kv/b/k', [], Buffer.alloc(900_000));
     for (const request of [get, put]) {
-      const [answer] = await readAnswers(connectTo(port), request);
-      expect(answer?.json()).toMatchObject({ status: 400, code: 'https-required', outcome: 'not_applied' });
+      const [response] = await readResponses(connectTo(port), request);
+      expect(response?.json()).toMatchObject({ status: 400, code: 'https-required', outcome: 'not_applied' });
     }
-    expect((await readAnswers(secured(port), get))[0]?.text).toBe('x');
+    expect((await readResponses(secured(port), get))[0]?.text).toBe('x');
   });
 
   it('is not trusted by the clients of another cluster', async () => {
     const { port } = await start();
     const other = certificateAuthority(Buffer.alloc(32, 2));
-    await expect(readAnswers(secured(port, other.cert), get)).rejects.toThrow(/unable to verify/);
-    expect((await readAnswers(secured(port), get))[0]?.text).toBe('x');
+    await expect(readResponses(secured(port, other.cert), get)).rejects.toThrow(/unable to verify/);
+    expect((await readResponses(secured(port), get))[0]?.text).toBe('x');
   });
 
   it('counts both copies of an answer that nobody takes, the encrypted one as well', async () => {
     const secure = { certificate: async () => first, refusesPlain: () => false };
-    const server = createHttpServer(edgeOptions(new LargeStore()), secure);
+    const server = createHttpServer(httpOptions(new LargeStore()), secure);
     const { port } = await server.listen('127.0.0.1', 0);
     stops.push(() => server.close());
     const client = secured(port).on('error', () => {});
@@ -68,8 +68,8 @@ describe('a port with a certificate', () => {
     client.write(requestBytes('GET', '/v1/kv/b/k', ['Connection: keep-alive']));
     await begun;
     const held = async (): Promise<number> => {
-      const [answer] = await readAnswers(connectTo(port), requestBytes('GET', '/metrics'));
-      return Number(/^quorate_http_body_bytes (\d+)$/m.exec(answer?.text ?? '')?.[1]);
+      const [response] = await readResponses(connectTo(port), requestBytes('GET', '/metrics'));
+      return Number(/^quorate_http_body_bytes (\d+)$/m.exec(response?.text ?? '')?.[1]);
     };
     await expect.poll(held).toBeGreaterThan(1.5 * LARGE_BYTES);
     client.destroy();
@@ -82,20 +82,20 @@ describe('a port with a certificate', () => {
     const ended = [silent, halfway].map((socket) => once(socket.on('error', () => {}).resume(), 'close'));
     // A record of 512 bytes, of which one is sent.
     halfway.write(Buffer.from([0x16, 3, 1, 2, 0, 1]));
-    await readAnswers(secured(port), get);
+    await readResponses(secured(port), get);
     await server.drain(600_000);
     await Promise.all(ended);
   });
 
   it('answers a client that goes on sending while the node stops, as a port without a certificate does', async () => {
     const store = new WaitingStore();
-    const server = createHttpServer(edgeOptions(store), { certificate: async () => first, refusesPlain: () => false });
+    const server = createHttpServer(httpOptions(store), { certificate: async () => first, refusesPlain: () => false });
     const { port } = await server.listen('127.0.0.1', 0);
-    const all: ReturnType<typeof readAnswers>[] = [];
+    const all: ReturnType<typeof readResponses>[] = [];
     for (const connected of [secured, connectTo]) {
       const arrived = store.reads(1);
       const socket = connected(port);
-      all.push(readAnswers(socket, requestBytes('GET', '/v1/kv/b/k', ['Connection: keep-alive'])));
+      all.push(readResponses(socket, requestBytes('GET', '/v1/kv/b/k', ['Connection: keep-alive'])));
       await arrived;
       const put = requestBytes('PUT', '/v1/kv/b/k', ['Connection: keep-alive'], 'x');
       const send = (): void => {
@@ -106,7 +106,7 @@ describe('a port with a certificate', () => {
     const drained = server.drain(10_000);
     store.letGo();
     await drained;
-    const last = (await Promise.all(all)).map((answers) => answers.at(-1)?.headers.connection);
+    const last = (await Promise.all(all)).map((responses) => responses.at(-1)?.headers.connection);
     expect(last).toEqual(['close', 'close']);
   });
 
@@ -115,18 +115,18 @@ describe('a port with a certificate', () => {
     let certificate = first;
     const secure = { certificate: async () => certificate, refusesPlain: () => false };
     const echo = (socket: Socket): void => void socket.pipe(socket);
-    const { limits, logger } = edgeOptions(new MemoryStore());
+    const { limits, logger } = httpOptions(new MemoryStore());
     const port = new TlsPort(secure, limits, logger, echo);
     await port.look();
     await new Promise<void>((resolve) => port.server.listen(0, '127.0.0.1', resolve));
     const address = port.server.address();
     const number = typeof address === 'object' ? (address?.port ?? 0) : 0;
-    const answer = async (socket: TLSSocket): Promise<string> => {
+    const response = async (socket: TLSSocket): Promise<string> => {
       socket.write('x');
       return String(await once(socket, 'data'));
     };
     const shown = async (socket: TLSSocket): Promise<string | undefined> => {
-      await answer(socket);
+      await response(socket);
       return socket.getPeerX509Certificate()?.toString();
     };
     const old = secured(number);
@@ -134,7 +134,7 @@ describe('a port with a certificate', () => {
     certificate = second;
     await port.look();
     expect(await shown(secured(number))).toBe(second.cert);
-    expect(await answer(old)).toBe('x');
+    expect(await response(old)).toBe('x');
     port.cut();
     await new Promise((resolve) => port.server.close(resolve));
   });

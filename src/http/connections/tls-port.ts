@@ -5,8 +5,8 @@ import type { Logger } from '../../ports.ts';
 import type { OtherProtocol } from '../../serving/service.ts';
 import type { Certificate } from '../../system/certificate-authority.ts';
 import type { CertificateSource } from '../../system/node-certificate.ts';
-import { bareProblem } from '../answer.ts';
 import type { HttpLimits } from '../http-limits.ts';
+import { rawProblemResponse } from '../response/response.ts';
 
 /** The TLS settings of a node for its clients. */
 export interface TlsOptions {
@@ -134,7 +134,10 @@ export class TlsPort {
       socket.once('close', () => this.handshaking.delete(peer));
     }
     if (isRefused)
-      return refuse(socket, this.other?.isSpokenIn(first) ? this.other.plainRefused : bareProblem(PLAIN_REFUSED));
+      return refuse(
+        socket,
+        this.other?.isSpokenIn(first) ? this.other.plainRefused : rawProblemResponse(PLAIN_REFUSED),
+      );
     socket.unshift(first);
     if (isTls) this.tls.emit('connection', socket);
     else this.accept(socket);
@@ -144,9 +147,9 @@ export class TlsPort {
 /** Identifies a connection before and after the handshake, which wraps its socket in another one. */
 const peerOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress} ${remotePort}`;
 
-function refuse(socket: Socket, answer: string): void {
+function refuse(socket: Socket, response: string): void {
   socket.on('error', () => socket.destroy());
-  socket.end(answer);
+  socket.end(response);
   socket.resume();
   const timer = setTimeout(() => socket.destroy(), LINGER_MS);
   socket.once('close', () => clearTimeout(timer));

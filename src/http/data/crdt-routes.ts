@@ -3,21 +3,21 @@ import type { SiblingView } from '../../coordinator/api.ts';
 import { CRDT_RULES } from '../../core/kinds/crdt/crdt-rules.ts';
 import { CRDT_TYPES, type CrdtType } from '../../core/kinds/version.ts';
 import { StoreError } from '../../errors.ts';
-import type { Edge } from '../edge.ts';
-import type { Exchange } from '../exchange.ts';
+import type { HttpContext } from '../http-context.ts';
 import { operationBytesMax } from '../http-limits.ts';
-import { answerRead, answerWrite } from '../kv-answer.ts';
 import { checkWriteHeaders, needOf, readRequest, writeRequest } from '../kv-routes.ts';
 import { badParameter, writeParameters } from '../query-parameters.ts';
+import type { RequestContext } from '../request/request-context.ts';
 import { badBody, readJson } from '../request-body.ts';
 import { methodNotAllowed, type Route, type Router } from '../request-runner.ts';
 import { addressAt, TYPES_PREFIX } from '../request-target.ts';
 import { refuseConditionalWrite } from '../write-condition.ts';
+import { respondToRead, respondToWrite } from './kv-response.ts';
 
 /** Every path below `/v1/types/`. */
-export function crdtRoutes(edge: Edge): Router {
-  return (exchange) => {
-    const { method, path } = exchange;
+export function crdtRoutes(http: HttpContext): Router {
+  return (ctx) => {
+    const { method, path } = ctx;
     const slash = path.indexOf('/', TYPES_PREFIX.length);
     const name = path.slice(TYPES_PREFIX.length, slash);
     const type = CRDT_TYPES.find((known) => known === name);
@@ -28,38 +28,36 @@ export function crdtRoutes(edge: Edge): Router {
       );
     const route = (kind: 'read' | 'write', serve: typeof read): Route => ({
       needs: () => needOf(kind, addressAt(path, slash + 1)),
-      serve: () => serve(edge, exchange, type, slash + 1),
+      serve: () => serve(http, ctx, type, slash + 1),
     });
     if (method === 'GET' || method === 'HEAD') return route('read', read);
     if (method === 'POST') return route('write', change);
-    throw methodNotAllowed(exchange, 'GET, HEAD, POST');
+    throw methodNotAllowed(ctx, 'GET, HEAD, POST');
   };
 }
 
-async function read(edge: Edge, exchange: Exchange, type: CrdtType, at: number): Promise<void> {
-  const request = readRequest(edge, exchange, addressAt(exchange.path, at));
+async function read(http: HttpContext, ctx: RequestContext, type: CrdtType, at: number): Promise<void> {
+  const request = readRequest(http, ctx, addressAt(ctx.path, at));
   if (request.dot !== undefined) throw badParameter('dot', 'is unknown here: there is one value');
-  const result = await edge.api.keys.get(request);
-  answerRead(edge, exchange, { ...result, siblings: ofType(result.siblings, type) });
+  const result = await http.api.keys.get(request);
+  respondToRead(http, ctx, { ...result, siblings: ofType(result.siblings, type) });
 }
 
-async function change(edge: Edge, exchange: Exchange, type: CrdtType, at: number): Promise<void> {
-  const { bucket, key } = addressAt(exchange.path, at);
-  const { headers } = exchange;
-  const parameters = writeParameters(exchange.query, 'POST');
+async function change(http: HttpContext, ctx: RequestContext, type: CrdtType, at: number): Promise<void> {
+  const { bucket, key } = addressAt(ctx.path, at);
+  const { headers } = ctx;
+  const parameters = writeParameters(ctx.query, 'POST');
   checkWriteHeaders(headers);
   refuseConditionalWrite(headers);
   if (headers.meta !== undefined)
     throw new StoreError('bad-header', `a ${type} has no metadata`, { field: `Quorate-Meta-${headers.meta[0]?.[0]}` });
-  const sent = await readJson(edge, exchange, z.unknown(), operationBytesMax(edge.options.limits));
+  const sent = await readJson(http, ctx, z.unknown(), operationBytesMax(http.options.limits));
   const change = { kind: 'operate', operation: { type, steps: CRDT_RULES[type].read(sent, badBody) } } as const;
-  const result = await edge.api.keys.write(
-    writeRequest(edge, exchange, { bucket, key }, parameters, change, undefined),
-  );
+  const result = await http.api.keys.write(writeRequest(http, ctx, { bucket, key }, parameters, change, undefined));
   const { siblings } = result;
-  answerWrite(
-    edge,
-    exchange,
+  respondToWrite(
+    http,
+    ctx,
     siblings === undefined ? result : { ...result, siblings: ofType(siblings, type) },
     undefined,
   );

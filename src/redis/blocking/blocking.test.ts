@@ -20,7 +20,7 @@ afterEach(async () => {
   await redis.server.close();
 });
 
-const lines = (answer: string): string => answer.replaceAll('\r\n', ' ').trim();
+const lines = (reply: string): string => reply.replaceAll('\r\n', ' ').trim();
 const linesOf = async (...sent: readonly string[]): Promise<string> => lines(await client.ask(...sent));
 
 it.each([
@@ -32,14 +32,14 @@ it.each([
   ['BZPOPMIN jobs 0', 'ZADD jobs 1 a 2.5 b', '*3 $4 jobs $1 a $1 1'],
   ['BZPOPMAX jobs 0', 'ZADD jobs 1 a 2.5 b', '*3 $4 jobs $1 b $3 2.5'],
   ['BZMPOP 0 1 jobs MAX COUNT 2', 'ZADD jobs 1 a 2.5 b', '*2 $4 jobs *2 *2 $1 b $3 2.5 *2 $1 a $1 1'],
-])('%s gets what was there, and else waits for it', async (wait, push, answer) => {
+])('%s gets what was there, and else waits for it', async (wait, push, reply) => {
   await client.ask(push);
-  expect(lines(await worker.ask(wait))).toBe(answer);
+  expect(lines(await worker.ask(wait))).toBe(reply);
   await client.ask('DEL jobs');
-  const answered = worker.ask(wait);
+  const onReply = worker.ask(wait);
   await client.ask('PING');
   await client.ask(push);
-  expect(lines(await answered)).toBe(answer);
+  expect(lines(await onReply)).toBe(reply);
 });
 
 it('the first of several keys that has something counts, and one of another type is an error', async () => {
@@ -51,26 +51,26 @@ it('the first of several keys that has something counts, and one of another type
 
 it('clients get items in the order in which they came', async () => {
   const workers = Array.from({ length: 5 }, () => new TestClient(redis.port));
-  const answers: Promise<string>[] = [];
+  const replies: Promise<string>[] = [];
   for (const one of workers) {
-    answers.push(one.ask('BLPOP jobs 0'));
+    replies.push(one.ask('BLPOP jobs 0'));
     await client.ask('PING');
   }
   await client.ask('RPUSH jobs 0 1');
   await client.ask('RPUSH jobs 2 3 4 5');
-  const items = await Promise.all(answers);
-  expect(items.map((answer) => lines(answer).at(-1))).toEqual(['0', '1', '2', '3', '4']);
+  const items = await Promise.all(replies);
+  expect(items.map((reply) => lines(reply).at(-1))).toEqual(['0', '1', '2', '3', '4']);
   expect(await linesOf('LRANGE jobs 0 -1')).toBe('*1 $1 5');
   for (const one of workers) one.close();
 });
 
 it('a client that waits for several keys gets one item', async () => {
-  const answered = worker.ask('BLPOP a b 0', 'PING');
+  const onReply = worker.ask('BLPOP a b 0', 'PING');
   await client.ask('PING');
   await client.ask('RPUSH a 1', 'RPUSH b 2');
-  const answer = lines(await answered);
-  expect(['*2 $1 a $1 1 +PONG', '*2 $1 b $1 2 +PONG']).toContain(answer);
-  expect(await linesOf('LLEN a', 'LLEN b')).toBe(answer.includes('a') ? ':0 :1' : ':1 :0');
+  const reply = lines(await onReply);
+  expect(['*2 $1 a $1 1 +PONG', '*2 $1 b $1 2 +PONG']).toContain(reply);
+  expect(await linesOf('LLEN a', 'LLEN b')).toBe(reply.includes('a') ? ':0 :1' : ':1 :0');
 });
 
 it('a key that has got another type since it was seen is an error', async () => {
@@ -80,10 +80,10 @@ it('a key that has got another type since it was seen is an error', async () => 
 });
 
 it('what a client sends behind such a command waits with it', async () => {
-  const answered = worker.ask('SET a 1', 'BLPOP jobs 0', 'INCR a');
+  const onReply = worker.ask('SET a 1', 'BLPOP jobs 0', 'INCR a');
   await expect.poll(() => linesOf('GET a')).toBe('$1 1');
   await client.ask('RPUSH jobs x');
-  expect(lines(await answered)).toBe('+OK *2 $4 jobs $1 x :2');
+  expect(lines(await onReply)).toBe('+OK *2 $4 jobs $1 x :2');
 });
 
 it.each(['BLPOP jobs 0.001', 'BLMOVE jobs jobs LEFT LEFT 0.001', 'BZMPOP 0.001 2 a b MIN', 'BLPOP a b 1e-9'])(
@@ -103,19 +103,19 @@ it.each([
   ['BLMPOP 1 2 jobs LEFT', '-ERR syntax error'],
   ['BLMPOP 1 1 jobs UP', '-ERR syntax error'],
   ['BZMPOP 1 0 jobs MIN', '-ERR numkeys should be greater than 0'],
-])('%s is refused', async (line, answer) => {
-  expect(await linesOf(line)).toEqual(answer);
+])('%s is refused', async (line, reply) => {
+  expect(await linesOf(line)).toEqual(reply);
 });
 
 it('clients wait for so many keys at most', async () => {
   const keys = Array.from({ length: 1000 }, (_, index) => `key${index}`);
   expect(await linesOf(`BLPOP ${keys.join(' ')} one 0`)).toBe('-ERR a client can block on at most 1000 keys');
   const workers = Array.from({ length: 20 }, () => new TestClient(redis.port));
-  const answers = workers.map((one) => one.ask(['BLPOP', ...keys, '0']));
+  const replies = workers.map((one) => one.ask(['BLPOP', ...keys, '0']));
   await expect.poll(() => linesOf('INFO clients')).toContain('blocked_clients:20');
   expect(await linesOf('BLPOP one 0')).toBe('-TRYAGAIN the clients of this node can block on at most 20000 keys');
   await client.ask(['RPUSH', 'key7', ...keys.slice(0, 20)]);
-  const items = (await Promise.all(answers)).map((answer) => lines(answer).split(' ').at(-1));
+  const items = (await Promise.all(replies)).map((reply) => lines(reply).split(' ').at(-1));
   expect(new Set(items)).toEqual(new Set(keys.slice(0, 20)));
   expect(await linesOf('BLPOP one 0.01')).toBe('*-1');
   for (const one of workers) one.close();
@@ -194,10 +194,10 @@ it('clients wait through a fault, and are told of it when their time is over', a
   await one.ask('RPUSH jobs a');
   store.isFaulty = true;
   expect(lines(await one.ask('BLPOP jobs 0.05'))).toBe('-TRYAGAIN too few owners can be reached');
-  const answered = other.ask('BLPOP jobs 0');
+  const onReply = other.ask('BLPOP jobs 0');
   await expect.poll(() => store.failures).toBeGreaterThan(2);
   store.isFaulty = false;
-  expect(lines(await answered)).toBe('*2 $4 jobs $1 a');
+  expect(lines(await onReply)).toBe('*2 $4 jobs $1 a');
   // Reads are retried after a pause, not in a busy loop.
   expect(store.failures).toBeLessThan(20);
   for (const client of [one, other]) client.close();

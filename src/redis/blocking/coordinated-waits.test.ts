@@ -3,7 +3,7 @@ import { MemoryStore } from '../../../bench/memory-store.ts';
 import { InProcessCluster } from '../../../test/in-process-cluster.ts';
 import { isChanged, isReply } from '../../../test/messages.ts';
 import { get } from '../../../test/requests.ts';
-import { edgeOptions } from '../../http/test-edge.ts';
+import { httpOptions } from '../../http/test-edge.ts';
 import { Semaphore } from '../../serving/load-limits.ts';
 import type { Service } from '../../serving/service.ts';
 import { Buckets } from '../buckets.ts';
@@ -30,7 +30,7 @@ beforeEach(() => {
 
 function clientsOf(id: string): WaitingClients {
   const { api } = cluster.node(id);
-  const options = { ...edgeOptions(new MemoryStore()), clock: cluster.clock };
+  const options = { ...httpOptions(new MemoryStore()), clock: cluster.clock };
   const service = { api, options } as Pick<Service, 'api' | 'options'> as Service;
   const permits = { reads: new Semaphore(10), writes: new Semaphore(10) };
   return new WaitingClients({ service, permits, buckets: new Buckets(api, cluster.clock) });
@@ -47,8 +47,8 @@ function begin(id: string, line: string): Waiter {
   return all.begin(keys, call.timeoutMs, () => {});
 }
 
-const answerTo = async (waiter: Waiter): Promise<string> =>
-  encodeReply(await waiter.answered, 2)
+const replyTo = async (waiter: Waiter): Promise<string> =>
+  encodeReply(await waiter.reply, 2)
     .replaceAll('\r\n', ' ')
     .trim();
 
@@ -73,20 +73,20 @@ function keyWithout(id: string, prefix: string): string {
 it('clients of every node are told of what comes, also where the node owns nothing of the key', async () => {
   for (const id of cluster.ids) {
     const key = keyWithout('n4', `told-${id}-`);
-    const answered = answerTo(begin(id, `BLPOP ${key} 0`));
+    const onReply = replyTo(begin(id, `BLPOP ${key} 0`));
     await cluster.pass(50);
     await cluster.settle(run('n2', `RPUSH ${key} a`));
-    expect(await cluster.settle(answered)).toBe(`*2 $${key.length} ${key} $1 a`);
+    expect(await cluster.settle(onReply)).toBe(`*2 $${key.length} ${key} $1 a`);
   }
 });
 
 it('a client is given what came even if nobody has told its node', async () => {
   const key = keyWithout('n4', 'untold');
-  const answered = answerTo(begin('n4', `BLPOP ${key} 0`));
+  const onReply = replyTo(begin('n4', `BLPOP ${key} 0`));
   await cluster.pass(50);
   cluster.loses = (_from, _to, message) => isChanged(message);
   await cluster.settle(run('n1', `RPUSH ${key} a`));
-  expect(await cluster.settle(answered, 5000)).toBe(`*2 $${key.length} ${key} $1 a`);
+  expect(await cluster.settle(onReply, 5000)).toBe(`*2 $${key.length} ${key} $1 a`);
 });
 
 /** Runs workers on these nodes that take items until `isOver`. Returns the items and the errors. */
@@ -95,9 +95,9 @@ async function workAll(line: string, each: number, isOver: () => boolean, ids = 
   const errors: string[] = [];
   const work = async (id: string): Promise<void> => {
     while (!isOver()) {
-      const answer = await answerTo(begin(id, line));
-      if (answer.startsWith('-')) errors.push(answer);
-      else if (answer !== '*-1') got.push(answer.split(' ').at(-1) ?? '');
+      const reply = await replyTo(begin(id, line));
+      if (reply.startsWith('-')) errors.push(reply);
+      else if (reply !== '*-1') got.push(reply.split(' ').at(-1) ?? '');
     }
   };
   await Promise.all(ids.flatMap((id) => Array.from({ length: each }, () => work(id))));
@@ -137,7 +137,7 @@ it('a client that goes away takes nothing with it, whenever that is', async () =
       const key = `gone-${index}-${delayMs}`;
       const waiter = begin(id, `BLMPOP 0 1 ${key} ${delayMs % 2 === 0 ? 'LEFT' : 'RIGHT'} COUNT 2`);
       let reply: string | undefined;
-      void answerTo(waiter).then((answer) => {
+      void replyTo(waiter).then((answer) => {
         reply = answer;
       });
       const pushed = run('n1', `RPUSH ${key} a b c`);

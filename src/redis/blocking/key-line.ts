@@ -8,7 +8,7 @@ import { COMMANDS_ON_KEYS } from '../commands/table.ts';
 import { failureOf } from '../errors.ts';
 import { bytesOf, type GroupNeeds, type Target } from '../key-group.ts';
 import { Encoded, encodeReply, Failure } from '../reply.ts';
-import { entryOf, readAnswers, summarised, updateOf } from '../update.ts';
+import { decodeReplies, entryOf, summarised, updateOf } from '../update.ts';
 import { type Entry, sizeOf } from '../value.ts';
 import {
   attempt,
@@ -162,9 +162,9 @@ export class KeyLine implements Line {
     const seen = itemsFrom(found, end, Math.min(most + SPARE, ITEMS_MAX));
     const mode = this.attempts < ATTEMPTS_MAX ? 'first' : 'any';
     const args = [end, String(most), mode, ...seen.map(markOf)];
-    const answer = await this.write({ name: 'TAKE', command: TAKE, args });
-    if (!answer.startsWith(':')) throw new StoreError('internal', answer.trim());
-    const [start, count] = takenIn(Number(answer.slice(1)));
+    const reply = await this.write({ name: 'TAKE', command: TAKE, args });
+    if (!reply.startsWith(':')) throw new StoreError('internal', reply.trim());
+    const [start, count] = takenIn(Number(reply.slice(1)));
     this.attempts = count === 0 ? this.attempts + 1 : 0;
     if (count > 0 && mode === 'first') this.known = without(found, end, start + count, this.moment());
     let at = start;
@@ -179,9 +179,9 @@ export class KeyLine implements Line {
   /** Moves an item within the list, so that it is not lost if the reply is. */
   private async move(batch: Batch): Promise<void> {
     for (const [waiter, { taking }] of batch) {
-      const answer = await this.write({ ...taking, command: COMMANDS_ON_KEYS.get(taking.name) as KeyCommand });
-      if (answer === NOTHING || answer.startsWith('-WRONGTYPE')) waiter.release();
-      else waiter.serve(new Encoded(answer));
+      const reply = await this.write({ ...taking, command: COMMANDS_ON_KEYS.get(taking.name) as KeyCommand });
+      if (reply === NOTHING || reply.startsWith('-WRONGTYPE')) waiter.release();
+      else waiter.serve(new Encoded(reply));
     }
   }
 
@@ -241,8 +241,8 @@ export class KeyLine implements Line {
       const ageMs = clock.monotonicMs() - beganMs;
       try {
         const { updated } = await service.api.keys.write(unknown === undefined ? request : { ...request, ageMs });
-        const { answer, summary = 0 } = updated ?? {};
-        const [reply = 0] = answer === undefined ? summarised(summary, 1) : readAnswers(answer);
+        const { reply: encoded, summary = 0 } = updated ?? {};
+        const [reply = 0] = encoded === undefined ? summarised(summary, 1) : decodeReplies(encoded);
         return encodeReply(reply, 2);
       } catch (error) {
         if (!(error instanceof StoreError)) throw error;
@@ -280,9 +280,9 @@ export class KeyLine implements Line {
         ? { name: 'UNTAKE', command: UNTAKE, args: [name, ...args] }
         : { name, command: COMMANDS_ON_KEYS.get(name) as KeyCommand, args };
     try {
-      const answer = await this.write(step);
-      if (answer.startsWith('-WRONGTYPE')) throw new StoreError('wrong-type', answer.trim());
-      return !answer.startsWith('-');
+      const reply = await this.write(step);
+      if (reply.startsWith('-WRONGTYPE')) throw new StoreError('wrong-type', reply.trim());
+      return !reply.startsWith('-');
     } catch (error) {
       const { outcome, retryable = true } = error instanceof StoreError ? error.details : {};
       if (outcome === 'not_applied' && retryable) return false;

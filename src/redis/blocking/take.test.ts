@@ -19,8 +19,8 @@ const textsOf = (entry: Entry | undefined, end: End): readonly string[] =>
   itemsFrom(entry, end, Number.POSITIVE_INFINITY).map(({ text }) => text);
 
 function take(before: Entry | undefined, end: End, most: number, mode: string, seen: readonly Item[]) {
-  const [answer, after] = TAKE.apply(before, { ...moment, args: [end, String(most), mode, ...seen.map(markOf)] });
-  const [start, count] = takenIn(Number(answer));
+  const [reply, after] = TAKE.apply(before, { ...moment, args: [end, String(most), mode, ...seen.map(markOf)] });
+  const [start, count] = takenIn(Number(reply));
   return { taken: seen.slice(start, start + count), after };
 }
 

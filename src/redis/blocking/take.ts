@@ -94,7 +94,7 @@ export const UNTAKE: KeyCommand = {
 export const ITEMS_MAX = 2 ** 15 - 1;
 
 /** Decodes the reply of {@link TAKE}: the range of the seen items that it took, which is empty if `count` is 0. */
-export const takenIn = (answer: number): readonly [start: number, count: number] => [answer >> 15, answer & ITEMS_MAX];
+export const takenIn = (reply: number): readonly [start: number, count: number] => [reply >> 15, reply & ITEMS_MAX];
 
 /**
  * `END COUNT MODE SEEN...` takes up to COUNT items if the first one present is among those seen, and the others follow in the same order. So nodes

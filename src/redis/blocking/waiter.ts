@@ -22,13 +22,13 @@ const isSomething = (reply: Reply): boolean => reply !== null && reply !== NO_LI
 
 /** A blocked client, which may wait for several keys. It gets one reply, from one of them. */
 export class Waiter {
-  readonly answered: Promise<Reply>;
+  readonly reply: Promise<Reply>;
   private lines: readonly Line[] = [];
   /** The reply that each key offered when the client arrived: the first key with an item wins. Undefined once all are known. */
   private first: Map<Line, Reply> | undefined = new Map();
   /** The first key that had an item. No other key may serve the client before it. */
   private chosen: Line | undefined;
-  private answer: (reply: Reply) => void = () => {};
+  private resolve: (reply: Reply) => void = () => {};
   private timer: Timer | undefined;
   /** An item is being taken for the client, which may fail. */
   private isServed = false;
@@ -41,8 +41,8 @@ export class Waiter {
   private left: (() => void) | undefined;
 
   constructor(private readonly options: WaiterOptions) {
-    this.answered = new Promise((resolve) => {
-      this.answer = resolve;
+    this.reply = new Promise((resolve) => {
+      this.resolve = resolve;
     });
   }
 
@@ -111,7 +111,7 @@ export class Waiter {
   end(reply: Reply): void {
     if (this.isOver) return;
     this.leaveLines();
-    this.answer(reply);
+    this.resolve(reply);
   }
 
   /**

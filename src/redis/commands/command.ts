@@ -79,9 +79,9 @@ export const ANY_NUMBER = Number.POSITIVE_INFINITY;
 export function read(
   least: number,
   most: number,
-  answer: (before: Entry | undefined, call: Call) => Reply,
+  replyOf: (before: Entry | undefined, call: Call) => Reply,
 ): KeyCommand {
-  return { least, most, isWrite: false, isRepeatable: true, apply: (before, call) => [answer(before, call), before] };
+  return { least, most, isWrite: false, isRepeatable: true, apply: (before, call) => [replyOf(before, call), before] };
 }
 
 /** Defines a command that changes the key. */

@@ -67,9 +67,9 @@ function states(before: Entry | undefined, args: readonly string[], show: (endMs
 }
 
 function left(unitMs: number, isFromNow: boolean): KeyCommand {
-  const answer = (before: Entry | undefined, { args, nowMs }: Call): Reply =>
+  const replyOf = (before: Entry | undefined, { args, nowMs }: Call): Reply =>
     states(before, args, (endMs) => Math.ceil((isFromNow ? endMs - nowMs : endMs) / unitMs));
-  return read(3, ANY_NUMBER, answer);
+  return read(3, ANY_NUMBER, replyOf);
 }
 
 /** Returns for each field -2 if it is missing, 0 if the condition is not met, 1 if the expiry was set, and 2 if the field has thereby expired. */

@@ -36,10 +36,10 @@ it('every command answers whatever it is given, and a read changes nothing', () 
         const key = new TestKey();
         key.run(seed);
         const before = key.writes;
-        const answer = key.apply(name, args);
-        expect(answer).toBeDefined();
+        const reply = key.apply(name, args);
+        expect(reply).toBeDefined();
         // An error must not change anything.
-        if (typeof answer === 'string' && /^(?:ERR|WRONGTYPE) /.test(answer)) expect(key.writes).toBe(before);
+        if (typeof reply === 'string' && /^(?:ERR|WRONGTYPE) /.test(reply)) expect(key.writes).toBe(before);
       },
     ),
     { numRuns: runs(60_000) },

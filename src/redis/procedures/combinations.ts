@@ -43,8 +43,8 @@ export const COMBINATIONS: Readonly<Record<string, ProcedureOf>> = {
 };
 
 /** Defines a command that returns what it computes from the keys. */
-function answering(sources: readonly string[], answer: (entries: readonly (Entry | undefined)[]) => Reply): Procedure {
-  return { reads: sources, writes: [], run: async (keys) => answer((await keys.readAll(sources)).map(entryIn)) };
+function returning(sources: readonly string[], replyOf: (entries: readonly (Entry | undefined)[]) => Reply): Procedure {
+  return { reads: sources, writes: [], run: async (keys) => replyOf((await keys.readAll(sources)).map(entryIn)) };
 }
 
 /**
@@ -138,7 +138,7 @@ function showScores(operation: Operation): ProcedureOf {
   return (words, name) => {
     const { keys, options } = countedKeys(words, name);
     const { terms, hasScores } = termsIn(options, keys.length, operation, true);
-    return answering(keys, (entries) => {
+    return returning(keys, (entries) => {
       const scores = combined(operation, entries.map(scoresOf), terms);
       return shown(ranked({ value: { type: 'zset', scores }, expiresMs: NEVER }), hasScores);
     });
@@ -154,7 +154,7 @@ function countCommon(membersOf: typeof setOf): ProcedureOf {
     const problem = "ERR LIMIT can't be negative";
     const limit = numberIn(text ?? '0', problem);
     if (limit < 0) throw new CommandError(problem);
-    return answering(keys, (entries) =>
+    return returning(keys, (entries) =>
       Math.min(combined('INTER', entries.map(membersOf)).size, limit || Number.POSITIVE_INFINITY),
     );
   };

@@ -3,7 +3,7 @@ import { MemoryStore } from '../../../bench/memory-store.ts';
 import { InProcessCluster } from '../../../test/in-process-cluster.ts';
 import { isReply } from '../../../test/messages.ts';
 import { get } from '../../../test/requests.ts';
-import { edgeOptions } from '../../http/test-edge.ts';
+import { httpOptions } from '../../http/test-edge.ts';
 import { Buckets } from '../buckets.ts';
 import { COMMANDS_ON_KEYS } from '../commands/table.ts';
 import { encodeReply } from '../reply.ts';
@@ -33,7 +33,7 @@ async function run(line: string, id: string = 'n1'): Promise<string> {
     await api.keys.write({ bucket: 'redis', key, change, ...terms });
     return '';
   }
-  const service = { api, options: { ...edgeOptions(new MemoryStore()), clock: cluster.clock } };
+  const service = { api, options: { ...httpOptions(new MemoryStore()), clock: cluster.clock } };
   const target = { bucket: 'redis', version: 2, isReadOnly: false, waitedMs: 0 } as const;
   const targets = new Map([...procedure.reads, ...procedure.writes].map((key) => [key, { ...target, key }]));
   const access = new KeyAccess({ service, buckets: new Buckets(api, cluster.clock), written: () => {} }, targets);
@@ -50,11 +50,11 @@ it('one of several clients that rename a key at once has it, and what the others
     const targets = ['a', 'b', 'c'].map((name) => `${name}${round}`);
     await cluster.settle(Promise.all(['SET batch new', `SET ${targets[0]} old`].map((line) => run(line))));
     const renamed = targets.map((target, index) => run(`RENAME batch ${target}`, cluster.ids[index]));
-    const answers = await cluster.settle(Promise.all(renamed));
-    expect(answers.toSorted()).toEqual(['+OK', '-ERR no such key', '-ERR no such key']);
+    const replies = await cluster.settle(Promise.all(renamed));
+    expect(replies.toSorted()).toEqual(['+OK', '-ERR no such key', '-ERR no such key']);
     const values = [await textAt('batch')];
     for (const target of targets) values.push(await textAt(target));
-    const expected = answers.map((answer, index) => (answer === '+OK' ? 'new' : index === 0 ? 'old' : undefined));
+    const expected = replies.map((reply, index) => (reply === '+OK' ? 'new' : index === 0 ? 'old' : undefined));
     expect(values).toEqual([undefined, ...expected]);
   }
 });
@@ -105,12 +105,12 @@ it('no value is lost, whichever answers between nodes are', async () => {
     const renamed = targets.map((target, index) =>
       run(`RENAME ${from} ${target}`, cluster.ids[index]).catch((error: Error) => error.name),
     );
-    const answers = await cluster.settle(Promise.all(renamed));
+    const replies = await cluster.settle(Promise.all(renamed));
     cluster.loses = () => false;
     await cluster.pass(3000);
     const values: (string | undefined)[] = [];
     for (const target of targets) values.push(await textAt(target));
     expect([await textAt(from ?? ''), ...values]).toContain('value');
-    for (const [index, answer] of answers.entries()) if (answer === '+OK') expect(values[index]).toBe('value');
+    for (const [index, reply] of replies.entries()) if (reply === '+OK') expect(values[index]).toBe('value');
   }
 });

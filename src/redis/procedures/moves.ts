@@ -47,7 +47,7 @@ function named(from: string | undefined, to: string | undefined, more: readonly 
 type Found = SiblingView | undefined;
 
 /** The new content of both keys, or the reply if there is nothing to move. */
-type Moved = { readonly source: Content | undefined; readonly target: Content } | { readonly answer: Reply };
+type Moved = { readonly source: Content | undefined; readonly target: Content } | { readonly reply: Reply };
 
 const contentOf = (found: SiblingView): Content => ({ ...found, lifeMs: found.expiresMs ?? UNLIMITED });
 
@@ -70,9 +70,9 @@ async function move(
     const isOwn = copied !== undefined && present !== undefined && sameDot(present.dot, copied);
     if (!isOwn) replaced = present;
     const moved = next(source, replaced);
-    if ('answer' in moved) {
+    if ('reply' in moved) {
       if (isOwn) await keys.write(to, replaced && contentOf(replaced), isStill(present));
-      return moved.answer;
+      return moved.reply;
     }
     copied = (await keys.write(to, moved.target, isStill(present)))?.written?.dot;
     if (copied !== undefined && (await keys.write(from, moved.source, isStill(source))) !== undefined) return done;
@@ -81,17 +81,17 @@ async function move(
 
 function renamed([from, to]: Both, isNew: boolean) {
   return (source: Found, present: Found): Moved => {
-    if (source === undefined) return { answer: new Failure('ERR no such key') };
-    if (isNew && present !== undefined) return { answer: 0 };
-    return from === to ? { answer: OK } : { source: undefined, target: contentOf(source) };
+    if (source === undefined) return { reply: new Failure('ERR no such key') };
+    if (isNew && present !== undefined) return { reply: 0 };
+    return from === to ? { reply: OK } : { source: undefined, target: contentOf(source) };
   };
 }
 
 function withMember([from, to]: Both, member: string) {
   return (source: Found, present: Found): Moved => {
     const [rest, members] = [membersOf(source), source && membersOf(present)];
-    if (members === undefined || !rest.delete(member)) return { answer: 0 };
-    if (from === to) return { answer: 1 };
+    if (members === undefined || !rest.delete(member)) return { reply: 0 };
+    if (from === to) return { reply: 1 };
     const target = contentWith(present, members.add(member));
     return { source: rest.size === 0 ? undefined : contentWith(source, rest), target };
   };

@@ -105,8 +105,8 @@ it.each([
   ['BITOP constructor a b', '-ERR syntax error'],
   ['SORT a STORE', '-ERR syntax error'],
   ['SINTERCARD 1 a LIMIT -1', "-ERR LIMIT can't be negative"],
-])('%s is refused', async (line, answer) => {
-  expect(await linesOf(line)).toBe(answer);
+])('%s is refused', async (line, reply) => {
+  expect(await linesOf(line)).toBe(reply);
 });
 
 it('none is part of a transaction', async () => {

@@ -4,7 +4,7 @@ import { isReply } from '../../../test/messages.ts';
 import { get } from '../../../test/requests.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST, RELEASE_LEAST } from '../../protocol.ts';
 import { encodeReply } from '../reply.ts';
-import { readAnswers, summarised, updateOf } from '../update.ts';
+import { decodeReplies, summarised, updateOf } from '../update.ts';
 import { EVAL } from './lua-command.ts';
 
 async function startedWith(cluster: InProcessCluster): Promise<void> {
@@ -29,8 +29,8 @@ it('a script is not run twice if its answer is lost with a node, and still has i
   const written = cluster.node(asked).api.keys.write({ bucket: 'redis', key: 'k', change, ...terms });
   await cluster.pass(1500);
   const { updated } = await cluster.settle(written);
-  const { answer, summary = 0 } = updated ?? {};
-  const replies = answer === undefined ? summarised(summary, 1) : readAnswers(answer);
+  const { reply, summary = 0 } = updated ?? {};
+  const replies = reply === undefined ? summarised(summary, 1) : decodeReplies(reply);
   expect([isLost, ...replies.map((reply) => encodeReply(reply, 2))]).toEqual([true, ':2\r\n']);
   cluster.loses = () => false;
   const { siblings } = await cluster.settle(cluster.node('n2').api.keys.get(get('k', { bucket: 'redis' })));

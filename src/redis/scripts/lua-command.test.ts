@@ -57,8 +57,8 @@ describe('a script', () => {
     ['return {map = {a = false}}', { a: null }],
     ['redis.setresp(3) return redis.call("GET", KEYS[1])', null],
     ['return {ok = "a\\r\\n+b"}', 'a  +b'],
-  ])('%s', (script, answer) => {
-    expect(run(script, 'x')).toEqual(answer);
+  ])('%s', (script, reply) => {
+    expect(run(script, 'x')).toEqual(reply);
   });
 
   const suffix = /script: [0-9a-f]{40}, on @user_script:\d+\.$/;

@@ -89,8 +89,8 @@ export function runScript({ text, key, args, ...script }: Script, before: Entry 
 /** Returns the compile error, if there is one. Errors: as {@link runScript}. */
 export function problemOf(text: string, nowMs: number): string | undefined {
   lua ??= loadLua();
-  const answer = decodeFromLua(runLimited(lua, [bodyOf(text).code, ''], 0, nowMs, undefined));
-  return answer instanceof Failure ? answer.text : undefined;
+  const reply = decodeFromLua(runLimited(lua, [bodyOf(text).code, ''], 0, nowMs, undefined));
+  return reply instanceof Failure ? reply.text : undefined;
 }
 
 function runLimited(
@@ -167,7 +167,7 @@ class ScriptHost implements LuaHost {
     const [name, ...args] = decodeArgs(bytes);
     let reply: Reply;
     try {
-      reply = this.answerTo(name?.toUpperCase(), args);
+      reply = this.dispatch(name?.toUpperCase(), args);
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
       reply = error.message === wrongNumber(name ?? '').message ? WRONG_NUMBER : error.reply;
@@ -183,7 +183,7 @@ class ScriptHost implements LuaHost {
     return createHash('sha1').update(text).digest('hex');
   }
 
-  private answerTo(name: string | undefined, args: readonly string[]): Reply {
+  private dispatch(name: string | undefined, args: readonly string[]): Reply {
     if (name === undefined) throw new CommandError('ERR Please specify at least one argument for this redis lib call');
     if (name === 'PING') return args.length > 1 ? WRONG_NUMBER : (args[0] ?? new Status('PONG'));
     if (name === 'ECHO') return args.length > 1 ? WRONG_NUMBER : (args[0] ?? WRONG_NUMBER);

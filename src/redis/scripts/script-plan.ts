@@ -18,7 +18,7 @@ export function scriptPlan(name: string, [script, count, ...rest]: readonly stri
   if (!isNamed) scripts.keepIfValid(text);
   const isReadOnly = name.endsWith('_RO');
   const [key, ...args] = rest;
-  if (keys === 0 || key === undefined) return { steps: [], join: () => scripts.answerOf(text, rest, isReadOnly) };
+  if (keys === 0 || key === undefined) return { steps: [], join: () => scripts.runWithoutKey(text, rest, isReadOnly) };
   if (keys > 1) throw new CommandError(`${CROSS_SLOT}a script with ${keys} keys`);
   const named = isReadOnly ? { name: 'EVAL_RO', command: EVAL_RO } : { name: 'EVAL', command: EVAL };
   return { steps: [{ key, ...named, args: [text, key, ...args] }] };

@@ -23,7 +23,7 @@ it('is sent once, and named by its hash then', async () => {
   const loaded = await client.ask(['SCRIPT', 'LOAD', ADD]);
   const sha = loaded.split('\r\n')[1] ?? '';
   expect(sha).toMatch(/^[0-9a-f]{40}$/);
-  const answers = await client.ask(
+  const replies = await client.ask(
     ['EVALSHA', sha, '1', 'sum', '2'],
     ['EVALSHA', sha.toUpperCase(), '1', 'sum', '3'],
     ['SCRIPT', 'EXISTS', sha, SHA],
@@ -33,11 +33,11 @@ it('is sent once, and named by its hash then', async () => {
     ['EVALSHA', sha, '1', 'sum', '3'],
   );
   const missing = '-NOSCRIPT No matching script. Please use EVAL.\r\n';
-  expect(answers).toBe(`:2\r\n:5\r\n*2\r\n:1\r\n:0\r\n+OK\r\n${missing}:8\r\n:11\r\n`);
+  expect(replies).toBe(`:2\r\n:5\r\n*2\r\n:1\r\n:0\r\n+OK\r\n${missing}:8\r\n:11\r\n`);
 });
 
 it('has one key, or none', async () => {
-  const answers = await client.ask(
+  const replies = await client.ask(
     ['EVAL', 'return {#KEYS,ARGV[1]}', '0', 'a'],
     ['EVAL', 'return redis.call("GET","a")', '0'],
     ['EVAL', 'return 1', '2', 'a', 'b'],
@@ -47,7 +47,7 @@ it('has one key, or none', async () => {
     ['EVAL_RO', 'return redis.call("EXISTS",KEYS[1])', '1', 'a'],
     ['SCRIPT', 'LOAD', 'return )'],
   );
-  expect(answers.split('\r\n').map((line) => line.slice(0, 60))).toEqual([
+  expect(replies.split('\r\n').map((line) => line.slice(0, 60))).toEqual([
     ...['*2', ':0', '$1', 'a'],
     '-ERR scripts can only access the one key that they declare, ',
     '-CROSSSLOT Atomic operations are limited to a single key, wh',
@@ -64,10 +64,10 @@ it('without a key lets other clients be served between it and the next one', asy
   const other = new TestClient(redis.port);
   await other.ask('PING');
   const endless = ['EVAL', 'while true do end', '0'];
-  const answered = client.ask(...Array.from({ length: 50 }, () => endless)).then(() => 'scripts');
+  const onReply = client.ask(...Array.from({ length: 50 }, () => endless)).then(() => 'scripts');
   await once(client.socket, 'data');
-  expect(await Promise.race([answered, other.ask('PING')])).toBe('+PONG\r\n');
-  await answered;
+  expect(await Promise.race([onReply, other.ask('PING')])).toBe('+PONG\r\n');
+  await onReply;
   other.close();
 });
 

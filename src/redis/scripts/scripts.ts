@@ -65,7 +65,7 @@ export class Scripts {
   }
 
   /** Runs a script without keys on this node, since it changes nothing. */
-  answerOf(text: string, args: readonly string[], isReadOnly: boolean): Reply {
+  runWithoutKey(text: string, args: readonly string[], isReadOnly: boolean): Reply {
     const { clock, random, limits } = this.service.options;
     const moment = { nowMs: clock.wallMs(), chance: random.next(), bytesMax: limits.valueBytes, drafts: {} };
     try {

@@ -101,7 +101,7 @@ interface Page {
 
 const PAGE_KEYS = 200;
 /** The maximum page size of the node. */
-const ANSWER_KEYS = 1000;
+const RESPONSE_KEYS = 1000;
 const EVERY_MS = 3000;
 
 export interface KeyListProps {
@@ -191,7 +191,7 @@ async function keysIn(path: string, asked: Asked): Promise<Page> {
   do {
     const more = cursor === null ? '' : `&cursor=${encodeURIComponent(cursor)}`;
     const next: Page = await getJson<Page>(
-      `${start}limit=${Math.min(ANSWER_KEYS, Number(limit) - keys.length)}${rest}${more}`,
+      `${start}limit=${Math.min(RESPONSE_KEYS, Number(limit) - keys.length)}${rest}${more}`,
       asked,
     );
     keys.push(...next.keys);

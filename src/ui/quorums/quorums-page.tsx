@@ -35,9 +35,9 @@ export function QuorumsPage({ n = 3 }: { readonly n?: number | undefined }): VNo
     });
   const read = async (): Promise<unknown> => {
     const path = `/v1/kv/${encodeURIComponent(bucket)}/${encodeURIComponent(key)}`;
-    const answer = await ask(`${path}?r=${r}&sloppy=${isSloppy}&explain=true`, {}, [404]);
-    const document = await answer.json();
-    return answer.status === 404 ? document.explain : document;
+    const response = await ask(`${path}?r=${r}&sloppy=${isSloppy}&explain=true`, {}, [404]);
+    const document = await response.json();
+    return response.status === 404 ? document.explain : document;
   };
   const write = (): Promise<unknown> => writeAgain({ bucket, key }, `w=${w}&sloppy=${isSloppy}`);
   return (

@@ -67,7 +67,7 @@ const ROLES = {
 } as const;
 
 function toldOfRead({ replicas, required, quorumMs, merged, writtenBack, repaired }: ReadExplanation): Told {
-  const answers = replicas.map(spanOf);
+  const replies = replicas.map(spanOf);
   const returns = writtenBack.map(({ node, askedMs, durableMs, failed }) => ({
     node,
     role: 'given the result',
@@ -78,7 +78,7 @@ function toldOfRead({ replicas, required, quorumMs, merged, writtenBack, repaire
   }));
   const found = merged === undefined || merged.length === 0 ? 'no value' : count(merged.length, 'value');
   return {
-    spans: [...answers, ...returns],
+    spans: [...replies, ...returns],
     decidedMs: quorumMs,
     decision:
       quorumMs === undefined
@@ -103,7 +103,7 @@ function spanOf({
     siblings === undefined || siblings.length === 0
       ? 'no value'
       : `${siblings.length === 1 ? 'write' : 'writes'} ${siblings.join(', ')}`;
-  const answer = answeredMs === undefined ? 'no response yet' : `${ms(answeredMs)}: ${held}`;
+  const reply = answeredMs === undefined ? 'no response yet' : `${ms(answeredMs)}: ${held}`;
   const note = fetchedMs !== undefined ? `, sent it after ${ms(fetchedMs)}` : digest ? ', left out the value' : '';
   return {
     node,
@@ -113,7 +113,7 @@ function spanOf({
         : `${ROLES[askedAs]}${standsInFor === undefined ? '' : ` for ${standsInFor}`}`,
     fromMs: askedMs ?? 0,
     toMs: fetchedMs ?? answeredMs,
-    outcome: failed ?? `${answer}${note}`,
+    outcome: failed ?? `${reply}${note}`,
     hasFailed: failed !== undefined,
   };
 }

@@ -193,9 +193,9 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a read repairs owners that have all of it',
     rule: 'H27',
-    file: 'core/causality/merged-answers.js',
-    find: 'if (this.dots.length + this.hinted.length === 0)\n            return NOBODY;\n        return this.answers.filter(({ container }) => this.isBehind(container)).map(({ by }) => by);',
-    replace: 'return this.answers.map(({ by }) => by);',
+    file: 'core/causality/merged-replies.js',
+    find: 'if (this.dots.length + this.hinted.length === 0)\n            return NOBODY;\n        return this.replies.filter(({ container }) => this.isStale(container)).map(({ by }) => by);',
+    replace: 'return this.replies.map(({ by }) => by);',
     checkers: ['repairs at rest', 'convergence'],
     seedsMax: 5,
   },

@@ -3,10 +3,10 @@ import { bufferOf } from '../core/bytes.ts';
 import type { WriteOutcome } from '../errors.ts';
 import { ClientError, type ProblemFields } from './client-error.ts';
 import { given } from './given.ts';
-import type { HttpAnswer } from './http-request.ts';
+import type { HttpResponse } from './http-request.ts';
 
 /** A response with its whole body. */
-export interface Answer extends HttpAnswer {
+export interface NodeResponse extends HttpResponse {
   /** The URL of the responding node. */
   readonly url: string;
   /** Whether this is the response to a write. */
@@ -16,24 +16,24 @@ export interface Answer extends HttpAnswer {
 export type Fields = Readonly<Record<string, unknown>>;
 
 /** The response's document, which must have these fields. */
-export function documentOf<View>(answer: Answer, ...required: readonly (keyof View & string)[]): View {
-  const fields = fieldsOf(jsonOf(answer));
+export function documentOf<View>(response: NodeResponse, ...required: readonly (keyof View & string)[]): View {
+  const fields = fieldsOf(jsonOf(response));
   const missing = required.find((name) => fields[name] === undefined);
-  if (missing !== undefined) throw badAnswer(answer, `a document without "${missing}"`);
+  if (missing !== undefined) throw badResponse(response, `a document without "${missing}"`);
   return fields as View;
 }
 
 /** Converts the problem document into an error. Never fails: a response without one is described by its status. */
-export function problemOf(answer: Answer): ClientError {
-  const isProblem = answer.headers.get('content-type')?.toLowerCase().startsWith('application/problem+json');
-  return describedProblem(isProblem ? fieldsOf(jsonOf(answer)) : {}, answer);
+export function problemOf(response: NodeResponse): ClientError {
+  const isProblem = response.headers.get('content-type')?.toLowerCase().startsWith('application/problem+json');
+  return describedProblem(isProblem ? fieldsOf(jsonOf(response)) : {}, response);
 }
 
 /** Converts a problem document that is part of a response. */
-export function describedProblem(fields: Fields, answer: Answer): ClientError {
-  const { status, headers } = answer;
+export function describedProblem(fields: Fields, response: NodeResponse): ClientError {
+  const { status, headers } = response;
   const { code, title, detail, outcome, retryable, epoch, required, acked, failed, pending } = fields;
-  if (typeof code !== 'string') return badAnswer(answer, `status ${status} without a problem document`);
+  if (typeof code !== 'string') return badResponse(response, `status ${status} without a problem document`);
   const retryAfterS = Number(headers.get('retry-after') ?? Number.NaN);
   const problem: ProblemFields = {
     code,
@@ -64,7 +64,7 @@ function failureOf(failure: unknown): { node: string; reason: string } {
 }
 
 /** The error for a response that is not from Quorate. The server that sent it may have forwarded a write, so the outcome is unknown. */
-export function badAnswer({ status, isOfWrite }: Answer, what: string): ClientError {
+export function badResponse({ status, isOfWrite }: NodeResponse, what: string): ClientError {
   const outcome = isOfWrite ? ({ outcome: 'unknown' } as const) : {};
   return new ClientError({
     code: 'bad-answer',
@@ -81,7 +81,7 @@ export function fieldsOf(value: unknown): Fields {
 }
 
 /** The body as JSON, undefined if it is invalid. */
-export function jsonOf({ body }: Pick<Answer, 'body'>): unknown {
+export function jsonOf({ body }: Pick<NodeResponse, 'body'>): unknown {
   try {
     return JSON.parse(bufferOf(body).toString('utf8'));
   } catch {

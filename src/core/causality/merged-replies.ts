@@ -6,16 +6,16 @@ import { type DotSet, dotSetOf, dotsIn, EMPTY_DOTS, hasDot, isSubset, union } fr
 import { addVersions, omittedDot } from './partial-container.ts';
 
 /** Writes that an answer's context covers but its siblings do not show, and that other replicas may lack. */
-export interface LateWrites {
+export interface HiddenWrites {
   /** Recent deletions that the replica remembers. Usually empty. */
   readonly deletions: DotSet;
   /** All writes in a fallback's hints. */
   readonly hinted: DotSet;
 }
 
-export const NO_LATE_WRITES: LateWrites = { deletions: EMPTY_DOTS, hinted: EMPTY_DOTS };
+export const NO_HIDDEN_WRITES: HiddenWrites = { deletions: EMPTY_DOTS, hinted: EMPTY_DOTS };
 
-interface ReplicaAnswer<N> {
+interface ReplicaReply<N> {
   readonly by: N;
   /** The replica's container, as far as it is known. */
   container: Container;
@@ -24,12 +24,12 @@ interface ReplicaAnswer<N> {
 /**
  * Merges the filled containers of several replicas into the result of one read, and finds the replicas that need read repair. `N` names a replica.
  *
- * Laws, with `m` = {@link MergedAnswers.container}, `D` = {@link MergedAnswers.keyDots}, for answers of one key:
+ * Laws, with `m` = {@link MergedReplies.container}, `D` = {@link MergedReplies.keyDots}, for answers of one key:
  * 1. `m` is the merge of all answers.
  * 2. An answer is *behind* iff its siblings differ from those of `m`, or its context lacks a dot of `D` or `K`. `D` are dots known to be writes
  *    to this key: those of siblings on which the answers differ, and reported deletions. `K` are the dots of hints.
  * 3. Once `m` is merged into the replicas that are behind, none is.
- * 4. A sibling of `m` has a version that some answer contained. If none did, {@link MergedAnswers.holderOfUnknown} is a replica with that sibling.
+ * 4. A sibling of `m` has a version that some answer contained. If none did, {@link MergedReplies.holderOfOmitted} is a replica with that sibling.
  *    After that replica's full answer, the version is known or the sibling is gone.
  *
  * Why not compare whole contexts: a filled context has the dots of every key of the partition. Two replicas differ in it while a write to any key is
@@ -41,8 +41,8 @@ interface ReplicaAnswer<N> {
  * The dots of `D` may be named to a replica that merges `m`, because `m` shows their siblings or covers them (invariant 3). Those of `K` are not
  * named, since there may be thousands. `m` covers them, so they reach the key's context now and the clock with the hint.
  */
-export class MergedAnswers<N> {
-  private answers: readonly ReplicaAnswer<N>[] = [];
+export class MergedReplies<N> {
+  private replies: readonly ReplicaReply<N>[] = [];
   private dots: readonly Dot[] = NO_DOTS;
   private hinted = EMPTY_DOTS;
   private merged = EMPTY_CONTAINER;
@@ -57,29 +57,29 @@ export class MergedAnswers<N> {
   }
 
   /** The replicas' containers, as far as they are known, in the order of the answers. */
-  get all(): readonly Readonly<ReplicaAnswer<N>>[] {
-    return this.answers;
+  get all(): readonly Readonly<ReplicaReply<N>>[] {
+    return this.replies;
   }
 
   /** Each replica answers once, possibly with a digest. Equal answers, the usual case, allocate nothing new. */
-  add(by: N, container: Container, { deletions, hinted } = NO_LATE_WRITES): void {
-    this.merged = this.answers.length === 0 ? container : this.joined(container);
-    this.answers = appended(this.answers, { by, container });
+  add(by: N, container: Container, { deletions, hinted } = NO_HIDDEN_WRITES): void {
+    this.merged = this.replies.length === 0 ? container : this.mergedWith(container);
+    this.replies = appended(this.replies, { by, container });
     if (deletions.length > 0) this.noteDots([...dotsIn(deletions)]);
     if (hinted.length > 0) this.hinted = union(this.hinted, hinted);
   }
 
   /** The replicas that are behind, in the order of their answers. */
-  behind(): readonly N[] {
+  stale(): readonly N[] {
     if (this.dots.length + this.hinted.length === 0) return NOBODY;
-    return this.answers.filter(({ container }) => this.isBehind(container)).map(({ by }) => by);
+    return this.replies.filter(({ container }) => this.isStale(container)).map(({ by }) => by);
   }
 
   /** A replica, not among `except`, that has a version which is missing here. */
-  holderOfUnknown(except: readonly N[] = NOBODY): N | undefined {
+  holderOfOmitted(except: readonly N[] = NOBODY): N | undefined {
     const unknown = omittedDot(this.merged);
     if (unknown === undefined) return undefined;
-    return this.answers.find(({ by, container }) => !except.includes(by) && hasSibling(container, unknown))?.by;
+    return this.replies.find(({ by, container }) => !except.includes(by) && hasSibling(container, unknown))?.by;
   }
 
   /** Whether {@link container} may be shown and sent on: every version in it is known. */
@@ -89,32 +89,32 @@ export class MergedAnswers<N> {
 
   /** Replaces the replica's digest by its full answer. */
   replace(by: N, container: Container): void {
-    this.merged = this.joined(container);
-    this.answerOf(by).container = container;
+    this.merged = this.mergedWith(container);
+    this.replyOf(by).container = container;
   }
 
   /** Notes that the replica was sent everything merged so far. */
-  brought(to: N): void {
-    const answer = this.answerOf(to);
-    answer.container = merge(answer.container, this.merged);
+  markRepaired(to: N): void {
+    const reply = this.replyOf(to);
+    reply.container = merge(reply.container, this.merged);
   }
 
-  private answerOf(replica: N): ReplicaAnswer<N> {
-    const answer = this.answers.find(({ by }) => by === replica);
-    invariant(answer !== undefined, 'only replicas that have answered are known');
-    return answer;
+  private replyOf(replica: N): ReplicaReply<N> {
+    const reply = this.replies.find(({ by }) => by === replica);
+    invariant(reply !== undefined, 'only replicas that have answered are known');
+    return reply;
   }
 
-  private joined(answer: Container): Container {
+  private mergedWith(reply: Container): Container {
     const { merged } = this;
-    if (!sameSiblings(merged, answer)) {
+    if (!sameSiblings(merged, reply)) {
       this.noteDots(dotsOfSiblings(merged));
-      this.noteDots(dotsOfSiblings(answer));
-      return addVersions(merge(merged, answer), answer);
+      this.noteDots(dotsOfSiblings(reply));
+      return addVersions(merge(merged, reply), reply);
     }
     // The siblings are equal, so only the context can grow.
-    const context = union(merged.context, answer.context);
-    return addVersions(context === merged.context ? merged : { siblings: merged.siblings, context }, answer);
+    const context = union(merged.context, reply.context);
+    return addVersions(context === merged.context ? merged : { siblings: merged.siblings, context }, reply);
   }
 
   private noteDots(dots: readonly Dot[]): void {
@@ -122,7 +122,7 @@ export class MergedAnswers<N> {
     this.dots = [...this.dots, ...dots.filter((dot) => !hasDot(known, dot))];
   }
 
-  private isBehind(container: Container): boolean {
+  private isStale(container: Container): boolean {
     if (!sameSiblings(container, this.merged) || !isSubset(this.hinted, container.context)) return true;
     return this.dots.some((dot) => !hasDot(container.context, dot));
   }

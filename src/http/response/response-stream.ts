@@ -1,22 +1,22 @@
 import type { ServerResponse } from 'node:http';
-import { StoreError } from '../errors.ts';
-import type { Clock } from '../ports.ts';
-import { SMALL_BYTES } from '../serving/load-limits.ts';
-import type { Edge } from './edge.ts';
-import type { Exchange } from './exchange.ts';
-import { ClientGone } from './request-body.ts';
+import { StoreError } from '../../errors.ts';
+import type { Clock } from '../../ports.ts';
+import { SMALL_BYTES } from '../../serving/load-limits.ts';
+import type { HttpContext } from '../http-context.ts';
+import type { RequestContext } from '../request/request-context.ts';
+import { ClientGone } from '../request-body.ts';
 
 /** Write-stall timeout: the client is disconnected and its buffers are freed. */
 const STALLED_MS = 60_000;
 /** The size of one write to Node. The rest waits here, once for all readers, and can be withheld. */
 const SLICE_BYTES = SMALL_BYTES;
 /** The fraction of the node's memory for bodies that parts of long responses may take: other requests must find memory while many readers are slow. */
-const PARTS_SHARE = 0.5;
+const CHUNKS_SHARE = 0.5;
 
 /** A part of a long response. Several responses may send the same one: it is in memory once, and counts for the first of those that still send it. */
-export class AnswerPart {
+export class ResponseChunk {
   readonly bytes: Uint8Array;
-  private readonly senders = new Set<Exchange>();
+  private readonly senders = new Set<RequestContext>();
 
   constructor(
     content: Uint8Array | string,
@@ -27,27 +27,27 @@ export class AnswerPart {
   }
 
   /** Counts the part for this response, which is about to send it. Errors: `overloaded`. */
-  begin({ budget }: Edge, exchange: Exchange): void {
-    if (this.senders.has(exchange)) return;
+  begin({ budget }: HttpContext, ctx: RequestContext): void {
+    if (this.senders.has(ctx)) return;
     const { length } = this.bytes;
     const ownBytes = this.senders.size === 0 ? length : Math.min(length, SLICE_BYTES);
-    budget.take(exchange, ownBytes, length > SMALL_BYTES ? PARTS_SHARE : 1);
-    this.senders.add(exchange);
+    budget.take(ctx, ownBytes, length > SMALL_BYTES ? CHUNKS_SHARE : 1);
+    this.senders.add(ctx);
   }
 
-  end({ budget }: Edge, exchange: Exchange): void {
+  end({ budget }: HttpContext, ctx: RequestContext): void {
     const [first] = this.senders;
-    this.senders.delete(exchange);
-    budget.release(exchange);
+    this.senders.delete(ctx);
+    budget.release(ctx);
     const [next] = this.senders;
-    if (first === exchange && next !== undefined) budget.hold(next, this.bytes.length);
+    if (first === ctx && next !== undefined) budget.hold(next, this.bytes.length);
   }
 }
 
 /** The content of a long response, in order. */
-export interface LongAnswer {
+export interface ResponseStream {
   /** The next part, once there is one; undefined after the last. Errors: StoreError, which ends the response early. */
-  next(): Promise<AnswerPart | undefined>;
+  next(): Promise<ResponseChunk | undefined>;
   /** The end of the response, which is early if there is a reason. Undefined if the format cannot express that: the connection is closed. */
   end(reason: StoreError | undefined): string | undefined;
 }
@@ -61,80 +61,80 @@ export interface LongAnswer {
  *
  * Errors: {@link ClientGone}.
  */
-export async function sendLong(edge: Edge, exchange: Exchange, answer: LongAnswer): Promise<void> {
-  const { outgoing } = exchange;
-  const sending = new Sending(edge, exchange, answer);
+export async function sendStream(http: HttpContext, ctx: RequestContext, stream: ResponseStream): Promise<void> {
+  const { outgoing } = ctx;
+  const sender = new StreamSender(http, ctx, stream);
   let reason: StoreError | undefined;
   try {
     // Each part is sent in a call of its own: this function may wait long for the next one, and would keep the last in memory.
-    while (await sending.next());
+    while (await sender.next());
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
     reason = error;
   } finally {
-    exchange.breakOff = undefined;
+    ctx.abortStream = undefined;
   }
-  const last = sending.isWithinPart ? undefined : answer.end(reason);
+  const last = sender.isWithinChunk ? undefined : stream.end(reason);
   if (last !== undefined) outgoing.end(last);
   else {
-    exchange.incoming.socket.destroy();
+    ctx.incoming.socket.destroy();
     throw new ClientGone();
   }
 }
 
-class Sending {
+class StreamSender {
   /** Whether the client has the beginning of a part, but not its end. */
-  isWithinPart = false;
+  isWithinChunk = false;
   private reason: StoreError | undefined;
   private fail: (reason: StoreError | ClientGone) => void = () => {};
 
   constructor(
-    private readonly edge: Edge,
-    private readonly exchange: Exchange,
-    private readonly answer: LongAnswer,
+    private readonly http: HttpContext,
+    private readonly ctx: RequestContext,
+    private readonly stream: ResponseStream,
   ) {
-    exchange.breakOff = (reason) => {
+    ctx.abortStream = (reason) => {
       this.reason ??= reason;
       this.fail(reason);
     };
     // Otherwise a client that has disconnected would take up a slot until there is something to send.
-    exchange.outgoing.once('close', () => this.fail(new ClientGone()));
+    ctx.outgoing.once('close', () => this.fail(new ClientGone()));
   }
 
   /** Sends the next part. Returns false after the last. */
   async next(): Promise<boolean> {
-    const part = await this.awaited();
-    if (part === undefined) return false;
-    part.begin(this.edge, this.exchange);
+    const chunk = await this.nextChunk();
+    if (chunk === undefined) return false;
+    chunk.begin(this.http, this.ctx);
     try {
-      await this.send(part.bytes);
+      await this.send(chunk.bytes);
     } finally {
-      part.end(this.edge, this.exchange);
+      chunk.end(this.http, this.ctx);
     }
-    part.sent?.();
+    chunk.sent?.();
     if (this.reason !== undefined) throw this.reason;
     return true;
   }
 
-  private awaited(): Promise<AnswerPart | undefined> {
+  private nextChunk(): Promise<ResponseChunk | undefined> {
     return new Promise((resolve, reject) => {
       this.fail = reject;
-      this.answer.next().then(resolve, reject);
+      this.stream.next().then(resolve, reject);
     });
   }
 
   private async send(bytes: Uint8Array): Promise<void> {
-    const { exchange, edge } = this;
-    const { outgoing } = exchange;
+    const { ctx, http } = this;
+    const { outgoing } = ctx;
     for (let at = 0; at < bytes.length; at += SLICE_BYTES) {
-      const refusal = edge.guard?.refusal(exchange);
+      const refusal = http.guard?.refusal(ctx);
       if (refusal !== undefined) throw refusal;
       if (outgoing.destroyed) throw new ClientGone();
-      this.isWithinPart = true;
-      if (!outgoing.write(bytes.subarray(at, at + SLICE_BYTES))) await drained(outgoing, edge.options.clock);
+      this.isWithinChunk = true;
+      if (!outgoing.write(bytes.subarray(at, at + SLICE_BYTES))) await drained(outgoing, http.options.clock);
     }
     if (outgoing.destroyed) throw new ClientGone();
-    this.isWithinPart = false;
+    this.isWithinChunk = false;
   }
 }
 

@@ -1,9 +1,9 @@
 import type { ServerResponse } from 'node:http';
-import { bufferOf } from '../core/bytes.ts';
-import type { ErrorCode, StoreError } from '../errors.ts';
-import type { Exchange } from './exchange.ts';
-import { EVENTS_TYPE, feedType, JSON_TYPE } from './representations.ts';
-import { FEED_PREFIX } from './request-target.ts';
+import { bufferOf } from '../../core/bytes.ts';
+import type { ErrorCode, StoreError } from '../../errors.ts';
+import { EVENTS_TYPE, feedType, JSON_TYPE } from '../representations.ts';
+import type { RequestContext } from '../request/request-context.ts';
+import { FEED_PREFIX } from '../request-target.ts';
 
 /** Alternating names and values, as `writeHead` takes them. */
 export type FlatHeaders = string[];
@@ -14,11 +14,11 @@ const UNREAD_BYTES_MAX = 64 * 1024;
 const ONE_WRITE_BYTES = 2048;
 
 /** Sends a whole response, or only its head for HEAD. Adds `Content-Length` to `headers`. */
-export function sendBytes(exchange: Exchange, status: number, headers: FlatHeaders, body: Uint8Array): void {
-  const { outgoing } = exchange;
+export function sendBytes(ctx: RequestContext, status: number, headers: FlatHeaders, body: Uint8Array): void {
+  const { outgoing } = ctx;
   headers.push('Content-Length', String(body.length));
-  sendHead(exchange, status, headers);
-  if (exchange.method === 'HEAD' || body.length === 0) outgoing.end();
+  sendHead(ctx, status, headers);
+  if (ctx.method === 'HEAD' || body.length === 0) outgoing.end();
   else if (body.length <= ONE_WRITE_BYTES) endInOneWrite(outgoing, bufferOf(body).toString('latin1'));
   else outgoing.end(body);
 }
@@ -35,13 +35,13 @@ function endInOneWrite(outgoing: ServerResponse, text: string): void {
   outgoing.end();
 }
 
-export function sendEmpty(exchange: Exchange, status: number, headers: FlatHeaders): void {
-  sendHead(exchange, status, headers);
-  exchange.outgoing.end();
+export function sendEmpty(ctx: RequestContext, status: number, headers: FlatHeaders): void {
+  sendHead(ctx, status, headers);
+  ctx.outgoing.end();
 }
 
 /** Sends the head. Adds CORS headers that expose the response and all its headers to an allowed web page. */
-export function sendHead({ outgoing, allowedOrigin }: Exchange, status: number, headers: FlatHeaders): void {
+export function sendHead({ outgoing, allowedOrigin }: RequestContext, status: number, headers: FlatHeaders): void {
   if (allowedOrigin !== undefined) {
     const names = headers.filter((_, index) => index % 2 === 0);
     const exposed = [...new Set(names)].join(', ');
@@ -50,14 +50,14 @@ export function sendHead({ outgoing, allowedOrigin }: Exchange, status: number, 
   outgoing.writeHead(status, headers);
 }
 
-export function sendJson(exchange: Exchange, headers: FlatHeaders, value: unknown): void {
+export function sendJson(ctx: RequestContext, headers: FlatHeaders, value: unknown): void {
   headers.push('Content-Type', JSON_TYPE);
-  sendBytes(exchange, 200, headers, Buffer.from(JSON.stringify(value)));
+  sendBytes(ctx, 200, headers, Buffer.from(JSON.stringify(value)));
 }
 
 /** Responds with the error's problem document. Closes the connection if much of the request's body has not been read. */
-export function sendProblem(exchange: Exchange, error: StoreError, headers: FlatHeaders): void {
-  const { outgoing, incoming } = exchange;
+export function sendProblem(ctx: RequestContext, error: StoreError, headers: FlatHeaders): void {
+  const { outgoing, incoming } = ctx;
   if (outgoing.headersSent || outgoing.destroyed) {
     // Not `incoming.destroy()`: that does nothing once the request has been read.
     incoming.socket.destroy();
@@ -66,15 +66,15 @@ export function sendProblem(exchange: Exchange, error: StoreError, headers: Flat
   headers.push('Content-Type', PROBLEM_TYPE);
   const retryAfter = retryAfterS(error);
   if (retryAfter !== undefined) headers.push('Retry-After', String(retryAfter));
-  const body = Buffer.from(problemText(error, exchange.path));
-  if (error.code === 'value-too-large' || leavesBody(exchange)) outgoing.shouldKeepAlive = false;
-  sendBytes(exchange, PROBLEMS[error.code].status, headers, body);
+  const body = Buffer.from(problemText(error, ctx.path));
+  if (error.code === 'value-too-large' || hasUnreadBody(ctx)) outgoing.shouldKeepAlive = false;
+  sendBytes(ctx, PROBLEMS[error.code].status, headers, body);
 }
 
-function leavesBody(exchange: Exchange): boolean {
-  if (exchange.incoming.complete || !exchange.hasBody) return false;
-  const { contentLength, transferEncoding } = exchange.headers;
-  return exchange.awaitsContinue || transferEncoding !== undefined || Number(contentLength) > UNREAD_BYTES_MAX;
+function hasUnreadBody(ctx: RequestContext): boolean {
+  if (ctx.incoming.complete || !ctx.hasBody) return false;
+  const { contentLength, transferEncoding } = ctx.headers;
+  return ctx.awaitsContinue || transferEncoding !== undefined || Number(contentLength) > UNREAD_BYTES_MAX;
 }
 
 interface ProblemKind {
@@ -137,10 +137,10 @@ function retryAfterS(error: StoreError): number | undefined {
 }
 
 /** The facts in a problem document. Every {@link StoreError} has them; the most frequent error, 404, avoids the cost of a stack trace. */
-export type Fault = Pick<StoreError, 'code' | 'message' | 'details'>;
+export type ProblemFacts = Pick<StoreError, 'code' | 'message' | 'details'>;
 
 /** The problem document (RFC 9457) as text. `instance` is the request's path, undefined when it could not be read. */
-export function problemText(error: Fault, instance: string | undefined): string {
+export function problemText(error: ProblemFacts, instance: string | undefined): string {
   const kind = PROBLEMS[error.code];
   const { required, acked, failed, pending, outcome, retryable, epoch, field, present, explain } = error.details;
   return JSON.stringify({
@@ -164,7 +164,7 @@ export function problemText(error: Fault, instance: string | undefined): string 
 }
 
 /** A complete response, for a connection whose request could not be parsed. It is the connection's last. */
-export function bareProblem(error: StoreError): string {
+export function rawProblemResponse(error: StoreError): string {
   const body = problemText(error, undefined);
   const { status, title } = PROBLEMS[error.code];
   const retryAfter = retryAfterS(error);
@@ -188,14 +188,14 @@ export const errorEvent = (problem: string): string => `event: error\ndata: ${pr
  * Reports a temporary error to a browser's `EventSource` as an event. An `EventSource` reconnects after a response that ends, but never after any
  * status but 200. So an error that passes (a node starts, stops or is overloaded) is sent as an event. Returns false for all other requests.
  */
-export function sendErrorEvent(exchange: Exchange, error: StoreError, headers: FlatHeaders): boolean {
-  const { method, path, outgoing } = exchange;
+export function sendErrorEvent(ctx: RequestContext, error: StoreError, headers: FlatHeaders): boolean {
+  const { method, path, outgoing } = ctx;
   const { status } = PROBLEMS[error.code];
   const mayPass = status >= 500 || status === PROBLEMS.overloaded.status;
   if (!mayPass || method !== 'GET' || !path.startsWith(FEED_PREFIX) || outgoing.headersSent) return false;
-  if (feedType(exchange.headers.accept) !== EVENTS_TYPE) return false;
-  const comeBackMs = 1000 * (retryAfterS(error) ?? 1);
-  const body = `retry: ${comeBackMs}\n${errorEvent(problemText(error, path))}`;
-  sendBytes(exchange, 200, [...headers, 'Content-Type', EVENTS_TYPE, 'Vary', 'Accept'], Buffer.from(body));
+  if (feedType(ctx.headers.accept) !== EVENTS_TYPE) return false;
+  const retryMs = 1000 * (retryAfterS(error) ?? 1);
+  const body = `retry: ${retryMs}\n${errorEvent(problemText(error, path))}`;
+  sendBytes(ctx, 200, [...headers, 'Content-Type', EVENTS_TYPE, 'Vary', 'Accept'], Buffer.from(body));
   return true;
 }

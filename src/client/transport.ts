@@ -1,13 +1,13 @@
 /** Sends one request to the first node that can serve it, within one timeout. */
 import { invariant } from '../core/invariant.ts';
-import { type Answer, problemOf } from './answer.ts';
 import { CallTime } from './call-time.ts';
 import { ClientError } from './client-error.ts';
 import { abortedError, HttpNode, type NodeRequest } from './http-node.ts';
 import { type Credentials, reasonOf } from './http-request.ts';
 import type { KeyUse, NodeFacts, NodeOrder } from './node-order.ts';
+import { type NodeResponse, problemOf } from './response.ts';
 
-export interface ExchangeRequest extends Omit<NodeRequest, 'isRead' | 'isRepeatable'> {
+export interface TransportRequest extends Omit<NodeRequest, 'isRead' | 'isRepeatable'> {
   /** The timeout, from the call to the last byte of the response. */
   readonly deadlineMs: number;
   /** Aborts the call. */
@@ -42,18 +42,18 @@ const PAUSE_MS = 400;
 /** How long starting nodes may take until they listen, if none does. */
 const LISTENING_MS = 5000;
 
-interface Reply {
+interface Attempt {
   readonly url: string;
-  readonly result: Answer | ClientError;
+  readonly result: NodeResponse | ClientError;
 }
 
 interface Round {
-  readonly result: Answer | ClientError;
+  readonly result: NodeResponse | ClientError;
   /** If no node served the request: the pause after which all may be asked again. Undefined: they may not. */
   readonly pauseMs: number | undefined;
 }
 
-export class HttpExchange {
+export class Transport {
   private readonly nodes = new Map<string, HttpNode>();
 
   constructor(
@@ -66,7 +66,7 @@ export class HttpExchange {
    * served it, all are asked once more after a pause, which overloaded nodes choose; and repeatedly while the cluster starts. Errors:
    * {@link ClientError} `unreachable`, `no-answer` or `aborted`.
    */
-  async send({ deadlineMs, signal, use, isNamed = false, ...message }: ExchangeRequest): Promise<Answer> {
+  async send({ deadlineMs, signal, use, isNamed = false, ...message }: TransportRequest): Promise<NodeResponse> {
     const { isRead = message.method === 'GET', firstSentMs } = message;
     const lasting = { ...message, isRead, isRepeatable: isRead || isNamed };
     let request = { ...lasting, firstSentMs: firstSentMs ?? performance.now() };
@@ -97,30 +97,30 @@ export class HttpExchange {
   }
 
   /** Prefers other nodes next time, since the one that sent this response could not serve everything. */
-  avoid({ url }: Answer): void {
+  avoid({ url }: NodeResponse): void {
     this.order.failed(url);
   }
 
   /** Asks one node after another until one gives a final response. If one hangs, the next is asked in parallel, provided that is safe. */
   private async ask(request: SentRequest, use: KeyUse | undefined, time: CallTime): Promise<Round> {
     const urls = this.urlsFor(use);
-    const running = new Map<string, Promise<Reply>>();
-    let refusal: Answer | ClientError | undefined;
+    const running = new Map<string, Promise<Attempt>>();
+    let refusal: NodeResponse | ClientError | undefined;
     let pauseMs: number | undefined = PAUSE_MS;
     while (urls.length > 0 || running.size > 0) {
       const url = urls.shift();
       const standstill = url === undefined ? [] : [this.begin(url, request, time, urls.length > 0, running)];
-      const reply = await Promise.race([...running.values(), ...standstill]);
-      if (reply === undefined) continue;
-      running.delete(reply.url);
-      const { result } = reply;
+      const attempt = await Promise.race([...running.values(), ...standstill]);
+      if (attempt === undefined) continue;
+      running.delete(attempt.url);
+      const { result } = attempt;
       const problem = problemIn(result);
       if (problem === undefined || !isOfNode(request, problem)) {
-        if (isLeaving(result)) this.order.failed(reply.url);
-        else this.order.served(reply.url, factsIn(result));
+        if (isLeaving(result)) this.order.failed(attempt.url);
+        else this.order.served(attempt.url, factsIn(result));
         return { result: together(refusal, result), pauseMs: undefined };
       }
-      this.order.failed(reply.url);
+      this.order.failed(attempt.url);
       if (problem.code === 'overloaded') pauseMs = longer(pauseMs, problem.problem.retryAfterS);
       // A write that may have been applied is treated as applied.
       if (problem.outcome === 'unknown' && !request.isRepeatable) return { result, pauseMs: undefined };
@@ -138,7 +138,7 @@ export class HttpExchange {
     request: SentRequest,
     time: CallTime,
     hasNext: boolean,
-    running: Map<string, Promise<Reply>>,
+    running: Map<string, Promise<Attempt>>,
   ): Promise<undefined> {
     return new Promise((resolve) => {
       const standsStill = (): void => {
@@ -146,10 +146,10 @@ export class HttpExchange {
         this.order.failed(url);
         resolve(undefined);
       };
-      const reply = this.node(url).ask(withAge(request), time, { hasNext, standsStill });
+      const attempt = this.node(url).ask(withAge(request), time, { hasNext, standsStill });
       running.set(
         url,
-        reply.then((result) => ({ url, result })),
+        attempt.then((result) => ({ url, result })),
       );
     });
   }
@@ -192,17 +192,20 @@ function longer(pauseMs: number | undefined, retryAfterS: number | undefined): n
   return Math.max(pauseMs, retryAfterS * 1000 * (1 + Math.random()));
 }
 
-function problemIn(result: Answer | ClientError): ClientError | undefined {
+function problemIn(result: NodeResponse | ClientError): ClientError | undefined {
   if (result instanceof ClientError) return result;
   return result.status < 400 ? undefined : problemOf(result);
 }
 
-function isUnknown(result: Answer | ClientError | undefined): boolean {
+function isUnknown(result: NodeResponse | ClientError | undefined): boolean {
   return result !== undefined && problemIn(result)?.outcome === 'unknown';
 }
 
 /** Combines the responses of two nodes. If the earlier one may have applied a write, an error of the later one does not change that. */
-function together(earlier: Answer | ClientError | undefined, later: Answer | ClientError): Answer | ClientError {
+function together(
+  earlier: NodeResponse | ClientError | undefined,
+  later: NodeResponse | ClientError,
+): NodeResponse | ClientError {
   return earlier !== undefined && isUnknown(earlier) && problemIn(later) !== undefined ? earlier : later;
 }
 
@@ -217,7 +220,7 @@ function isOfNode({ isRead }: NodeRequest, { problem }: ClientError): boolean {
  * Whether to wait for a starting cluster. Data will be available soon, but requests about the cluster itself should immediately report that it is not
  * ready.
  */
-function isStarting(result: Answer | ClientError, { target }: NodeRequest, silentUntilMs: number): boolean {
+function isStarting(result: NodeResponse | ClientError, { target }: NodeRequest, silentUntilMs: number): boolean {
   if (target.startsWith('/v1/cluster')) return false;
   const problem = problemIn(result);
   const isSilent = problem?.code === 'unreachable' && reasonOf(problem.cause) === 'ECONNREFUSED';
@@ -225,11 +228,11 @@ function isStarting(result: Answer | ClientError, { target }: NodeRequest, silen
 }
 
 /** A node that is about to stop closes its connections, each with a response, while it still serves. */
-function isLeaving(result: Answer | ClientError): boolean {
+function isLeaving(result: NodeResponse | ClientError): boolean {
   return !(result instanceof ClientError) && result.headers.get('connection') === 'close';
 }
 
-function factsIn(result: Answer | ClientError): NodeFacts | undefined {
+function factsIn(result: NodeResponse | ClientError): NodeFacts | undefined {
   if (result instanceof ClientError) return undefined;
   const epoch = result.headers.get('quorate-epoch');
   return { node: result.headers.get('quorate-node'), epoch: epoch === undefined ? undefined : Number(epoch) };

@@ -4,17 +4,17 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { type CannedAnswer, CannedServer, closedAddress, FACTS, problem } from '../../test/canned-server.ts';
 import { ManualClock } from '../system/manual-clock.ts';
 import { readyCheck } from './failed-nodes.ts';
-import { HttpExchange } from './http-exchange.ts';
 import { GivenOrder } from './node-order.ts';
 import { QuorateClient } from './quorate-client.ts';
+import { Transport } from './transport.ts';
 
 const SERVED: CannedAnswer = { status: 204, headers: FACTS };
 const NOT_READY = problem(503, 'not-ready', 'Not ready', 'starting');
 
 function overloaded(retryAfter?: string): CannedAnswer {
-  const answer = problem(429, 'overloaded', 'Overloaded', 'full', { outcome: 'not_applied' });
-  if (typeof answer === 'string' || retryAfter === undefined) return answer;
-  return { ...answer, headers: { ...answer.headers, 'retry-after': retryAfter } };
+  const response = problem(429, 'overloaded', 'Overloaded', 'full', { outcome: 'not_applied' });
+  if (typeof response === 'string' || retryAfter === undefined) return response;
+  return { ...response, headers: { ...response.headers, 'retry-after': retryAfter } };
 }
 
 const servers: CannedServer[] = [];
@@ -24,8 +24,8 @@ afterEach(async () => {
 });
 
 /** A node that sends these responses one after another, and then repeats the last one. */
-async function answering(...answers: readonly [CannedAnswer, ...CannedAnswer[]]): Promise<CannedServer> {
-  const left = [...answers];
+async function answering(...responses: readonly [CannedAnswer, ...CannedAnswer[]]): Promise<CannedServer> {
+  const left = [...responses];
   const server = await CannedServer.start(() => (left.length > 1 ? left.shift() : left[0]) ?? SERVED);
   servers.push(server);
   return server;
@@ -190,12 +190,12 @@ it('a node that was away gets no request until it is ready, and then all of them
   const [first, second] = [await CannedServer.start(() => state), await answering(SERVED)];
   servers.push(first);
   const clock = new ManualClock();
-  const exchange = new HttpExchange(new GivenOrder([first.address, second.address], readyCheck(), clock));
+  const transport = new Transport(new GivenOrder([first.address, second.address], readyCheck(), clock));
   /** The requests that each node gets, of ten, and the other requests to the first one. */
   const send = async () => {
     for (const { requests } of [first, second]) requests.length = 0;
     for (let i = 0; i < 10; i++)
-      await exchange.send({ method: 'GET', target: '/v1/kv/b/k', headers: {}, deadlineMs: 5000 });
+      await transport.send({ method: 'GET', target: '/v1/kv/b/k', headers: {}, deadlineMs: 5000 });
     const asked = [first, second].map(
       ({ requests }) => requests.filter(({ target }) => target.startsWith('/v1/')).length,
     );

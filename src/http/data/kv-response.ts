@@ -1,8 +1,6 @@
-import type { GetResult, QuorumReport, SiblingView, WriteResult } from '../coordinator/api.ts';
-import { StoreError } from '../errors.ts';
-import { type Fault, type FlatHeaders, PROBLEM_TYPE, problemText, sendBytes, sendEmpty, sendJson } from './answer.ts';
-import type { Edge } from './edge.ts';
-import type { Exchange } from './exchange.ts';
+import type { GetResult, QuorumReport, SiblingView, WriteResult } from '../../coordinator/api.ts';
+import { StoreError } from '../../errors.ts';
+import type { HttpContext } from '../http-context.ts';
 import {
   DEFAULT_CONTENT_TYPE,
   etagOf,
@@ -13,7 +11,17 @@ import {
   type Representation,
   siblingsJson,
   siblingsMultipart,
-} from './representations.ts';
+} from '../representations.ts';
+import type { RequestContext } from '../request/request-context.ts';
+import {
+  type FlatHeaders,
+  PROBLEM_TYPE,
+  type ProblemFacts,
+  problemText,
+  sendBytes,
+  sendEmpty,
+  sendJson,
+} from '../response/response.ts';
 
 const MULTIPART_TYPE = 'multipart/mixed';
 const SIBLING_TYPES = [JSON_TYPE, MULTIPART_TYPE];
@@ -25,57 +33,62 @@ const NEW_MS = 2000;
  *
  * Errors: `not-acceptable` (300 only), `overloaded` (unread responses take too much memory), `unauthorized` and `forbidden`.
  */
-export function answerRead(edge: Edge, exchange: Exchange, result: GetResult): void {
-  edge.requireRight(exchange);
-  const headers = edge.newHeaders();
+export function respondToRead(http: HttpContext, ctx: RequestContext, result: GetResult): void {
+  http.requireRight(ctx);
+  const headers = http.newHeaders();
   const { siblings, quorum } = result;
-  const { accept, ifNoneMatch } = exchange.headers;
-  addFacts(headers, result.context, `r=${reportedQuorum(quorum)}; hedged=${quorum.hedged}`, quorum);
-  if (siblings.length === 0) return sendNotFound(exchange, headers, result);
-  if (result.explanation !== undefined) return sendJson(exchange, headers, result.explanation);
+  const { accept, ifNoneMatch } = ctx.headers;
+  addQuorumHeaders(headers, result.context, `r=${reportedQuorum(quorum)}; hedged=${quorum.hedged}`, quorum);
+  if (siblings.length === 0) return sendNotFound(ctx, headers, result);
+  if (result.explanation !== undefined) return sendJson(ctx, headers, result.explanation);
   const form = siblings.length > 1 ? preferredForm(accept) : 'value';
   if (form === undefined) {
     throw new StoreError('not-acceptable', `expected ${SIBLING_TYPES.join(' or ')}`, { field: 'Accept' });
   }
-  const etag = addValidators(edge, headers, siblings, form);
-  if (ifNoneMatch !== undefined && listsEtag(ifNoneMatch, etag)) return sendEmpty(exchange, 304, headers);
-  if (exchange.method !== 'HEAD') {
+  const etag = addValidators(http, headers, siblings, form);
+  if (ifNoneMatch !== undefined && listsEtag(ifNoneMatch, etag)) return sendEmpty(ctx, 304, headers);
+  if (ctx.method !== 'HEAD') {
     let bytes = 0;
     for (const { value } of siblings) bytes += value.length;
-    edge.budget.take(exchange, bytes);
+    http.budget.take(ctx, bytes);
   }
-  sendSiblings(exchange, headers, siblings, form);
+  sendSiblings(ctx, headers, siblings, form);
 }
 
 /**
  * Responds to a write: 204, or 201 for a new key, or the explanation, or the value as a GET would return it. The write was applied: nothing here may
  * fail. If its sender has lost its right meanwhile, it does not see other values.
  */
-export function answerWrite(edge: Edge, exchange: Exchange, result: WriteResult, location: string | undefined): void {
-  const headers = edge.newHeaders();
+export function respondToWrite(
+  http: HttpContext,
+  ctx: RequestContext,
+  result: WriteResult,
+  location: string | undefined,
+): void {
+  const headers = http.newHeaders();
   const { quorum } = result;
-  const isShown = result.siblings !== undefined && edge.guard?.refusal(exchange) === undefined;
+  const isShown = result.siblings !== undefined && http.guard?.refusal(ctx) === undefined;
   const siblings = (isShown && result.siblings) || [];
-  addFacts(headers, result.context, `w=${reportedQuorum(quorum)}; durable=${result.durable}`, quorum);
+  addQuorumHeaders(headers, result.context, `w=${reportedQuorum(quorum)}; durable=${result.durable}`, quorum);
   if (location !== undefined) headers.push('Location', location);
-  if (result.written !== undefined && siblings.length === 0) headers.push(...fencingHeaders(edge, result.written));
+  if (result.written !== undefined && siblings.length === 0) headers.push(...fencingHeaders(http, result.written));
   if (result.explanation !== undefined) {
-    sendJson(exchange, headers, result.explanation);
+    sendJson(ctx, headers, result.explanation);
   } else if (siblings.length > 0) {
-    const form = siblings.length > 1 ? (preferredForm(exchange.headers.accept) ?? 'json') : 'value';
-    addValidators(edge, headers, siblings, form);
-    sendSiblings(exchange, headers, siblings, form);
+    const form = siblings.length > 1 ? (preferredForm(ctx.headers.accept) ?? 'json') : 'value';
+    addValidators(http, headers, siblings, form);
+    sendSiblings(ctx, headers, siblings, form);
   } else if (location !== undefined) {
     headers.push('Content-Length', '0');
-    sendEmpty(exchange, 201, headers);
+    sendEmpty(ctx, 201, headers);
   } else {
-    sendEmpty(exchange, 204, headers);
+    sendEmpty(ctx, 204, headers);
   }
 }
 
 /** The names of a value in a linearizable bucket. */
-export function fencingHeaders(edge: Edge, value: SiblingView): FlatHeaders {
-  return ['ETag', etagOf(edge.creation, [value], 'value'), 'Quorate-Fence', String(value.fencingToken)];
+export function fencingHeaders(http: HttpContext, value: SiblingView): FlatHeaders {
+  return ['ETag', etagOf(http.creation, [value], 'value'), 'Quorate-Fence', String(value.fencingToken)];
 }
 
 function preferredForm(accept: string | undefined): Representation | undefined {
@@ -88,7 +101,7 @@ function reportedQuorum({ owners, fallbacks, required }: QuorumReport): string {
   return `${owners + fallbacks}/${required}; owners=${owners}; fallbacks=${fallbacks}`;
 }
 
-function addFacts(headers: FlatHeaders, context: string, report: string, quorum: QuorumReport): void {
+function addQuorumHeaders(headers: FlatHeaders, context: string, report: string, quorum: QuorumReport): void {
   if (context !== '') headers.push('Causal-Context', context);
   headers.push('Quorate-Quorum', report, 'Quorate-Epoch', String(quorum.epoch));
   const { timings } = quorum;
@@ -105,14 +118,14 @@ function addFacts(headers: FlatHeaders, context: string, report: string, quorum:
  * be some event-loop ticks old, which matters for new values.
  */
 function addValidators(
-  edge: Edge,
+  http: HttpContext,
   headers: FlatHeaders,
   siblings: readonly SiblingView[],
   form: Representation,
 ): string {
-  const nowMs = edge.options.clock.wallMs();
+  const nowMs = http.options.clock.wallMs();
   const modifiedMs = siblings.reduce((latest, { timestampMs }) => Math.max(latest, timestampMs), 0);
-  const etag = etagOf(edge.creation, siblings, form);
+  const etag = etagOf(http.creation, siblings, form);
   headers.push('ETag', etag, 'Last-Modified', httpDate(Math.min(modifiedMs, nowMs)));
   if (modifiedMs > nowMs - NEW_MS) headers.push('Date', httpDate(nowMs));
   const [{ expiresMs, fencingToken: fence } = {}] = siblings;
@@ -124,7 +137,7 @@ function addValidators(
 
 /** Sends 200 with the only value, or 300 with the siblings in the requested form. */
 function sendSiblings(
-  exchange: Exchange,
+  ctx: RequestContext,
   headers: FlatHeaders,
   siblings: readonly SiblingView[],
   form: Representation,
@@ -133,20 +146,20 @@ function sendSiblings(
   if (form === 'value' && only !== undefined) {
     headers.push('Content-Type', only.contentType === '' ? DEFAULT_CONTENT_TYPE : only.contentType);
     for (const [name, value] of only.meta) headers.push(`Quorate-Meta-${name}`, value);
-    return sendBytes(exchange, 200, headers, only.value);
+    return sendBytes(ctx, 200, headers, only.value);
   }
   const { contentType, body } =
     form === 'multipart' ? siblingsMultipart(siblings) : { contentType: JSON_TYPE, body: siblingsJson(siblings) };
   headers.push('Content-Type', contentType);
-  sendBytes(exchange, 300, headers, body);
+  sendBytes(ctx, 300, headers, body);
 }
 
-function sendNotFound(exchange: Exchange, headers: FlatHeaders, { quorum, explanation }: GetResult): void {
+function sendNotFound(ctx: RequestContext, headers: FlatHeaders, { quorum, explanation }: GetResult): void {
   headers.push('Content-Type', PROBLEM_TYPE);
-  const fault: Fault = {
+  const fault: ProblemFacts = {
     code: 'not-found',
     message: 'the key does not exist',
     details: { epoch: quorum.epoch, ...(explanation === undefined ? {} : { explain: explanation }) },
   };
-  sendBytes(exchange, 404, headers, Buffer.from(problemText(fault, exchange.path)));
+  sendBytes(ctx, 404, headers, Buffer.from(problemText(fault, ctx.path)));
 }

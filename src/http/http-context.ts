@@ -10,15 +10,15 @@ import { BodyBudget, ConcurrencyLimit, Semaphore, WritePace } from '../serving/l
 import type { MachineProcess } from '../serving/machine-process.ts';
 import type { Service } from '../serving/service.ts';
 import { SocketBacklog, timeLeft } from '../serving/socket-backlog.ts';
-import type { FlatHeaders } from './answer.ts';
-import type { Exchange } from './exchange.ts';
 import type { HttpLimits } from './http-limits.ts';
 import { HttpMetrics } from './http-metrics.ts';
 import type { PageFiles } from './own-page.ts';
 import { creationTag } from './representations.ts';
+import type { RequestContext } from './request/request-context.ts';
+import type { FlatHeaders } from './response/response.ts';
 import { type WebPageOptions, WebPages } from './web-pages.ts';
 
-export interface EdgeOptions extends WebPageOptions {
+export interface HttpOptions extends WebPageOptions {
   readonly api: StoreApi;
   readonly node: NodeId;
   readonly limits: HttpLimits;
@@ -48,7 +48,7 @@ const MOMENT_MS = 100;
 const SNAPSHOTS_MAX = 2;
 
 /** The HTTP edge of a node: state that all requests of its server share. */
-export class Edge implements Service {
+export class HttpContext implements Service {
   readonly api: StoreApi;
   readonly budget: BodyBudget;
   readonly backlog: SocketBacklog;
@@ -65,12 +65,12 @@ export class Edge implements Service {
   inFlight = 0;
   draining = false;
   /** Responses of change feeds, which have no end. */
-  readonly feeds = new Set<Exchange>();
+  readonly feeds = new Set<RequestContext>();
   private refusedRequests = 0;
   private hasBeenReady = false;
   private creationTag: string | undefined;
 
-  constructor(readonly options: EdgeOptions) {
+  constructor(readonly options: HttpOptions) {
     this.api = options.api;
     this.pages = new WebPages(options);
     this.guard = options.access && new Guard(options.access);
@@ -117,8 +117,8 @@ export class Edge implements Service {
   }
 
   /** Rechecks the token before sending delayed data. Errors: `unauthorized`, `forbidden`, if its right has ended since. */
-  requireRight(exchange: Exchange): void {
-    const refusal = this.guard?.refusal(exchange);
+  requireRight(ctx: RequestContext): void {
+    const refusal = this.guard?.refusal(ctx);
     if (refusal !== undefined) throw refusal;
   }
 
@@ -133,7 +133,7 @@ export class Edge implements Service {
   }
 
   /** How long the request may have waited so far, in its socket or here. */
-  waitedMs({ sentMs }: Exchange): number {
+  waitedMs({ sentMs }: RequestContext): number {
     const waitedMs = Math.floor(this.options.clock.monotonicMs() - sentMs);
     return waitedMs < MOMENT_MS ? 0 : waitedMs;
   }
@@ -142,8 +142,8 @@ export class Edge implements Service {
    * Returns the remaining timeout of a change, which counts from when its client may have sent it. Call it just before the change begins. Errors:
    * not-ready.
    */
-  timeLeft(exchange: Exchange, timeoutMs: number): number {
-    return timeLeft(timeoutMs, this.waitedMs(exchange));
+  timeLeft(ctx: RequestContext, timeoutMs: number): number {
+    return timeLeft(timeoutMs, this.waitedMs(ctx));
   }
 
   /** Why the node is not ready yet, in human-readable form. Undefined once it has been ready: later problems show in each response. */
@@ -160,7 +160,7 @@ export class Edge implements Service {
   }
 
   /** The machine, if the request was sent to its shared address: then it concerns all processes there. */
-  machineAskedBy({ incoming }: Exchange): EdgeOptions['machine'] {
+  machineAskedBy({ incoming }: RequestContext): HttpOptions['machine'] {
     const { machine } = this.options;
     return machine?.isAsked(incoming.socket) ? machine : undefined;
   }

@@ -1,17 +1,17 @@
 import { IncomingMessage, type ServerResponse } from 'node:http';
-import type { Need } from '../core/access/access-rules.ts';
-import type { StoreError } from '../errors.ts';
-import type { AuthState } from '../serving/guard.ts';
-import { credentialsIn, noHeaders, type RequestHeaders } from './request-headers.ts';
-import { splitTarget } from './request-target.ts';
+import type { Need } from '../../core/access/access-rules.ts';
+import type { StoreError } from '../../errors.ts';
+import type { AuthState } from '../../serving/guard.ts';
+import { credentialsIn, noHeaders, type RequestHeaders } from '../request-headers.ts';
+import { splitTarget } from '../request-target.ts';
 
 /** Node's own request. It carries the exchange through Hono's adapter, which knows only the request. */
 export class Incoming extends IncomingMessage {
-  exchange: Exchange | undefined;
+  ctx: RequestContext | undefined;
 }
 
 /** The connection of a request. */
-interface Wire {
+interface RequestSource {
   /** Called once the response is complete. */
   next(): void;
   /** The earliest time at which the client may have sent what has just been read. */
@@ -19,7 +19,7 @@ interface Wire {
 }
 
 /** One request and its response. */
-export class Exchange {
+export class RequestContext {
   readonly method: string;
   /** The path as it was sent: neither decoded nor normalised. */
   readonly path: string;
@@ -41,10 +41,10 @@ export class Exchange {
   /** Rejects the body that is being read; undefined if none is. */
   failBody: ((error: StoreError) => void) | undefined;
   /** Ends a long response early, once what has been begun is sent; undefined for all others. May be called again. */
-  breakOff: ((reason: StoreError) => void) | undefined;
+  abortStream: ((reason: StoreError) => void) | undefined;
 
   constructor(
-    readonly connection: Wire,
+    readonly connection: RequestSource,
     readonly incoming: Incoming,
     readonly outgoing: ServerResponse,
     /** The client waits for `100 Continue` before it sends the body. */
@@ -65,7 +65,7 @@ export class Exchange {
   }
 
   /** More of the request has arrived. What is consumed after the connection is closed was read before. */
-  arrived(): void {
+  noteArrival(): void {
     if (!this.incoming.socket.destroyed) this.sentMs = this.connection.sentMs();
   }
 

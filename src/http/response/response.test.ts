@@ -2,20 +2,20 @@ import { createServer, ServerResponse } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
-import { StoreError } from '../errors.ts';
-import { sendProblem } from './answer.ts';
-import { Exchange, Incoming } from './exchange.ts';
-import { requestBytes } from './test-edge.ts';
+import { StoreError } from '../../errors.ts';
+import { Incoming, RequestContext } from '../request/request-context.ts';
+import { requestBytes } from '../test-edge.ts';
+import { sendProblem } from './response.ts';
 
 test.each(['GET', 'PUT'])(
   'an answer to %s that was begun and cannot be finished ends the connection',
   async (method) => {
     const server = createServer({ IncomingMessage: Incoming, ServerResponse }, async (incoming, outgoing) => {
-      const exchange = new Exchange({ next: () => {}, sentMs: () => 0 }, incoming, outgoing, false, 0);
+      const ctx = new RequestContext({ next: () => {}, sentMs: () => 0 }, incoming, outgoing, false, 0);
       if (method === 'PUT') await text(incoming);
       outgoing.writeHead(200, ['Content-Length', '5']);
       outgoing.write('ab');
-      sendProblem(exchange, new StoreError('internal', 'no more'), []);
+      sendProblem(ctx, new StoreError('internal', 'no more'), []);
     });
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     try {

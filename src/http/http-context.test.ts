@@ -1,21 +1,21 @@
 import { expect, test } from 'vitest';
 import { MemoryStore } from '../../bench/memory-store.ts';
 import { ManualClock } from '../system/manual-clock.ts';
-import { Edge } from './edge.ts';
+import { HttpContext } from './http-context.ts';
 import { isForData } from './request-target.ts';
-import { edgeOptions } from './test-edge.ts';
+import { httpOptions } from './test-edge.ts';
 
 test('when many requests are served, others for data wait, and those of operators do not', async () => {
-  const options = { ...edgeOptions(new MemoryStore()), clock: new ManualClock() };
-  const edge = new Edge(options);
-  edge.inFlight = 32;
-  expect(edge.admit(true)).toBeUndefined();
+  const options = { ...httpOptions(new MemoryStore()), clock: new ManualClock() };
+  const http = new HttpContext(options);
+  http.inFlight = 32;
+  expect(http.admit(true)).toBeUndefined();
   for (const path of ['/v1/kv/b/k', '/v1/kv/b', '/v1/types/counters/b/k', '/v1/batch/b']) {
-    edge.inFlight++;
-    expect(edge.admit(isForData(path))).toBeInstanceOf(Promise);
+    http.inFlight++;
+    expect(http.admit(isForData(path))).toBeInstanceOf(Promise);
   }
   for (const path of ['/v1/cluster', '/v1/cluster/settings', '/v1/buckets/b'])
-    expect(edge.admit(isForData(path))).toBeUndefined();
-  edge.concurrency.refused = 4;
+    expect(http.admit(isForData(path))).toBeUndefined();
+  http.concurrency.refused = 4;
   expect(await options.metrics.metrics()).toContain('quorate_http_requests_refused_total{reason="late"} 4');
 });
