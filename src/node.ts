@@ -5,7 +5,8 @@ import { type IncomingTransfer, incomingTransfers, reportHandler } from './admin
 import { BackupSource } from './backup/backup-source.ts';
 import type { ClusterConfig } from './config/cluster-config.ts';
 import { ChangeFeeds } from './coordinator/change-feed.ts';
-import { type EventualNeeds, writeHandler } from './coordinator/eventual/eventual-writes.ts';
+import { type ClusterDeps, type CoordinatorDeps, requireView } from './coordinator/coordinator-deps.ts';
+import { type EventualDeps, writeHandler } from './coordinator/eventual/eventual-writes.ts';
 import { ReadRepairs } from './coordinator/eventual/read-repairs.ts';
 import { KeyWatch } from './coordinator/key-watch.ts';
 import { Keys } from './coordinator/keys.ts';
@@ -16,7 +17,6 @@ import { OwnVersions } from './coordinator/linearizable/paxos-round.ts';
 import { PromiseResolver } from './coordinator/linearizable/promise-resolver.ts';
 import { type LinearizableDeps, linearizableHandler } from './coordinator/linearizable/requests.ts';
 import { NodeDistances } from './coordinator/node-distances.ts';
-import { type KnownCluster, type OwnNode, requireView } from './coordinator/own-node.ts';
 import { RequestLatencies } from './coordinator/request-latencies.ts';
 import { RequestPlans } from './coordinator/request-plan.ts';
 import { SlowLog } from './coordinator/slow-log.ts';
@@ -116,7 +116,7 @@ export interface Node {
   readonly contents: ContentChecks;
   readonly replicas: Replicas;
   readonly readRepairs: ReadRepairs;
-  readonly writes: Readonly<EventualNeeds['counts']>;
+  readonly writes: Readonly<EventualDeps['counts']>;
   readonly hedge: HedgeDelay;
   readonly hints: HintStore;
   readonly promises: PromiseStore;
@@ -330,17 +330,17 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     onChange: () => plans.forget(),
   });
   const plans = new RequestPlans({ self, clock, store, permissions, detector, distances });
-  const own: OwnNode = {
+  const own: CoordinatorDeps = {
     self,
     clock,
     random,
     currentView,
-    whyNoView,
+    noViewReason: whyNoView,
     permissions,
     detector,
     peerClocks,
     plans,
-    partitionOf: partitionerOfView({ currentView, whyNoView }, ports),
+    partitionOf: partitionerOfView({ currentView, noViewReason: whyNoView }, ports),
     tokenMac: tokenMacOfView(ports),
     calls,
     gathered: gatheredCalls(calls),
@@ -353,7 +353,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     hlc,
     admit,
   };
-  const eventual: EventualNeeds = { ...own, fallback, readRepairs, versions, counts: { missed: 0 } };
+  const eventual: EventualDeps = { ...own, fallback, readRepairs, versions, counts: { missed: 0 } };
   const linearizable: LinearizableDeps = {
     ...own,
     acceptors,
@@ -528,10 +528,10 @@ function clockDigest(hash64: NodePorts['hash64']): (causalClock: DotSet) => bigi
  * state.
  */
 function partitionerOfView(
-  known: Pick<KnownCluster, 'currentView' | 'whyNoView'>,
+  known: Pick<ClusterDeps, 'currentView' | 'noViewReason'>,
   { hash64 }: NodePorts,
-): KnownCluster['partitionOf'] {
-  let partitionOf: KnownCluster['partitionOf'] | undefined;
+): ClusterDeps['partitionOf'] {
+  let partitionOf: ClusterDeps['partitionOf'] | undefined;
   return (key) => {
     partitionOf ??= partitioner(requireView(known).state.ownership.length, hash64);
     return partitionOf(key);
@@ -539,7 +539,7 @@ function partitionerOfView(
 }
 
 /** The MAC function of context tokens. It is created once, because their secret never changes. */
-function tokenMacOfView({ tokenMacs }: NodePorts): KnownCluster['tokenMac'] {
+function tokenMacOfView({ tokenMacs }: NodePorts): ClusterDeps['tokenMac'] {
   let mac: TokenMac | undefined;
   return ({ state }) => {
     mac ??= tokenMacs(state.clusterId, state.secret);

@@ -1,4 +1,4 @@
-import { type OwnNode, requireView } from '../coordinator/own-node.ts';
+import { type CoordinatorDeps, requireView } from '../coordinator/coordinator-deps.ts';
 import { ByteWriter, decoded } from '../core/bytes.ts';
 import { type BucketProperties, consistencyOf, propertiesIn } from '../core/cluster/bucket-properties.ts';
 import { decodedObjectKey, keyOf } from '../core/ids.ts';
@@ -18,16 +18,16 @@ import { firstKeyOnDisk, readEmptyBucketReply, writeEmptyBucketRequest } from '.
  * Errors: conflict; and those of {@link Membership.putBucket}.
  */
 export async function putLinearizableBucket(
-  needs: OwnNode,
+  deps: CoordinatorDeps,
   membership: Membership,
   bucket: string,
   properties: BucketProperties,
   timeoutMs: number,
 ): Promise<void> {
-  const { clock } = needs;
+  const { clock } = deps;
   const deadlineMs = clock.monotonicMs() + timeoutMs;
   const leftMs = (): number => Math.max(1, deadlineMs - clock.monotonicMs());
-  const { state } = requireView(needs);
+  const { state } = requireView(deps);
   if (consistencyOf(state, bucket) === 'conflicts') {
     const { conflict = 'refuse' } = properties;
     if (conflict !== 'refuse')
@@ -36,10 +36,10 @@ export async function putLinearizableBucket(
   }
   const before = state.buckets.get(bucket);
   // A bucket in use is not changed.
-  const inUse = await whyNotEmpty(needs, membership, bucket, leftMs);
+  const inUse = await whyNotEmpty(deps, membership, bucket, leftMs);
   if (inUse !== undefined) throw conflictError(`${bucket} cannot become linearizable: ${inUse}`);
   await membership.putBucket(bucket, properties, leftMs(), 'closed');
-  const found = await whyNotEmpty(needs, membership, bucket, leftMs);
+  const found = await whyNotEmpty(deps, membership, bucket, leftMs);
   if (found === undefined) return membership.putBucket(bucket, properties, leftMs(), 'opened');
   await membership.putBucket(bucket, before?.isClosed === true ? {} : propertiesIn(before), leftMs());
   throw conflictError(`${bucket} cannot become linearizable: ${found}`);
@@ -49,21 +49,21 @@ const conflictError = (detail: string): StoreError => new StoreError('conflict',
 
 /** Why some member may have data of the bucket. */
 async function whyNotEmpty(
-  needs: OwnNode,
+  deps: CoordinatorDeps,
   membership: Membership,
   bucket: string,
   leftMs: () => number,
 ): Promise<string | undefined> {
   await membership.refresh(leftMs());
-  const { epoch, state } = requireView(needs);
+  const { epoch, state } = requireView(deps);
   const request = new ByteWriter();
   writeEmptyBucketRequest(request, bucket, epoch);
   const members = state.members.filter((member) => member.state !== 'down');
-  const replies = await askMembers(needs, members, {
+  const replies = await askMembers(deps, members, {
     method: METHOD.vacancy,
     body: request.view(),
     withinMs: leftMs() / 2,
-    own: async () => ({ key: await firstKeyOnDisk(needs, bucket, epoch) }),
+    own: async () => ({ key: await firstKeyOnDisk(deps, bucket, epoch) }),
     read: (body) => decoded(() => ({ key: readEmptyBucketReply(body) })),
   });
   return replies.map(describeReply).find((text) => text !== undefined);

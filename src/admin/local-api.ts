@@ -1,5 +1,5 @@
 import type { KeyApi } from '../coordinator/api.ts';
-import { type OwnNode, requireView } from '../coordinator/own-node.ts';
+import { type CoordinatorDeps, requireView } from '../coordinator/coordinator-deps.ts';
 import type { SlowRequest } from '../coordinator/slow-log.ts';
 import type { AccessToken } from '../core/cluster/access.ts';
 import { type BucketProperties, consistencyOf, propertiesIn } from '../core/cluster/bucket-properties.ts';
@@ -52,7 +52,7 @@ export class LocalApi implements StoreApi {
 
   constructor(
     readonly keys: KeyApi,
-    private readonly needs: OwnNode,
+    private readonly deps: CoordinatorDeps,
     private readonly membership: Membership,
     private readonly valueBytesMax: number,
     incoming: () => readonly IncomingTransfer[],
@@ -62,18 +62,18 @@ export class LocalApi implements StoreApi {
   ) {
     this.feeds = feeds;
     this.watch = watch;
-    this.requests = new RequestHistory(needs.clock);
+    this.requests = new RequestHistory(deps.clock);
     const requestsPerS = (): number => this.requests.perSecond();
-    this.sources = { node: needs, membership, requestsPerS, startedMs: needs.clock.monotonicMs(), program };
-    this.predictions = new QuorumPredictions(needs);
-    this.members = new SeenMembers(needs, membership);
-    this.here = { node: needs, membership, members: this.members, requests: this.requests };
+    this.sources = { node: deps, membership, requestsPerS, startedMs: deps.clock.monotonicMs(), program };
+    this.predictions = new QuorumPredictions(deps);
+    this.members = new SeenMembers(deps, membership);
+    this.here = { node: deps, membership, members: this.members, requests: this.requests };
     this.readiness = new Readiness(this.here);
-    this.changes = new LocalChanges(needs, membership, this.members, incoming);
+    this.changes = new LocalChanges(deps, membership, this.members, incoming);
   }
 
   sync(): SyncView {
-    return syncView(this.needs);
+    return syncView(this.deps);
   }
 
   catchUp(): CatchUpView {
@@ -85,11 +85,11 @@ export class LocalApi implements StoreApi {
   }
 
   clusterId(): string {
-    return requireView(this.needs).state.clusterId;
+    return requireView(this.deps).state.clusterId;
   }
 
   cluster(): ClusterView {
-    const view = requireView(this.needs);
+    const view = requireView(this.deps);
     const { state } = view;
     const { cluster, epoch, n, settings, staged } = state;
     const access = this.access();
@@ -124,17 +124,17 @@ export class LocalApi implements StoreApi {
   }
 
   clientNodes(): readonly ClientNode[] {
-    const members = requireView(this.needs).state.members.filter(({ state }) => state !== 'down');
+    const members = requireView(this.deps).state.members.filter(({ state }) => state !== 'down');
     // A member with weight 0 only votes, and may be far away.
     const weighty = members.filter(({ weight }) => weight > 0);
     return (weighty.length === 0 ? members : weighty).map(({ id, number, host, http, rpc }) => {
-      const isStopping = id === this.needs.self && this.isDraining;
+      const isStopping = id === this.deps.self && this.isDraining;
       return { id, number, host, http, rpc, isReady: this.members.mayCoordinate(id) && !isStopping };
     });
   }
 
   olderMember(protocol: number): NodeId | undefined {
-    return olderMember(requireView(this.needs).state, protocol)?.id;
+    return olderMember(requireView(this.deps).state, protocol)?.id;
   }
 
   health(): HealthView {
@@ -142,7 +142,7 @@ export class LocalApi implements StoreApi {
   }
 
   nodes(): Promise<NodesView> {
-    return askForStates(this.sources, requireView(this.needs).state.members);
+    return askForStates(this.sources, requireView(this.deps).state.members);
   }
 
   /** What this node reports of itself. */
@@ -151,11 +151,11 @@ export class LocalApi implements StoreApi {
   }
 
   slowest(): readonly SlowRequest[] {
-    return this.needs.slowLog.kept();
+    return this.deps.slowLog.kept();
   }
 
   ring(): RingView {
-    const view = requireView(this.needs);
+    const view = requireView(this.deps);
     const { ownership, target } = view.state;
     const partitions = ownership.map((owners, index) => ({
       partition: partition(index),
@@ -166,8 +166,8 @@ export class LocalApi implements StoreApi {
   }
 
   ringOf(bucket: string, key: string): KeyPlacement {
-    const view = requireView(this.needs);
-    const partitionId = this.needs.partitionOf(objectKey(bucket, key));
+    const view = requireView(this.deps);
+    const partitionId = this.deps.partitionOf(objectKey(bucket, key));
     const { owners, fallbacks } = view.preferenceOf(partitionId);
     const preference = [...owners, ...fallbacks].map((number) => view.withNumber(number).id);
     return {
@@ -179,8 +179,8 @@ export class LocalApi implements StoreApi {
   }
 
   hints(): HintsView {
-    const view = requireView(this.needs);
-    const { hints, clock } = this.needs;
+    const view = requireView(this.deps);
+    const { hints, clock } = this.deps;
     const { bytes, bytesMax, refused, damaged } = hints;
     const targets = hints.totals().map(({ target, oldestMs, ...totals }) => ({
       target: view.state.members.find(({ number }) => number === target)?.id ?? nodeId(String(target)),
@@ -195,7 +195,7 @@ export class LocalApi implements StoreApi {
   }
 
   buckets(): readonly { readonly bucket: string; readonly properties: BucketProperties }[] {
-    const { buckets } = requireView(this.needs).state;
+    const { buckets } = requireView(this.deps).state;
     return [...buckets]
       .map(([bucket, record]) => ({ bucket, properties: propertiesIn(record) }))
       .filter(({ properties }) => Object.keys(properties).length > 0)
@@ -203,15 +203,15 @@ export class LocalApi implements StoreApi {
   }
 
   bucket(bucket: string): EffectiveProperties {
-    const { settings, buckets } = requireView(this.needs).state;
+    const { settings, buckets } = requireView(this.deps).state;
     const { r, w } = settings;
     const own = propertiesIn(buckets.get(bucket));
     return { r, w, conflict: 'siblings', valueBytes: this.valueBytesMax, ...own };
   }
 
   putBucket(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void> {
-    if (properties.conflict === 'refuse' || consistencyOf(requireView(this.needs).state, bucket) === 'conflicts')
-      return putLinearizableBucket(this.needs, this.membership, bucket, properties, timeoutMs);
+    if (properties.conflict === 'refuse' || consistencyOf(requireView(this.deps).state, bucket) === 'conflicts')
+      return putLinearizableBucket(this.deps, this.membership, bucket, properties, timeoutMs);
     return this.membership.putBucket(bucket, properties, timeoutMs);
   }
 
@@ -220,7 +220,7 @@ export class LocalApi implements StoreApi {
   }
 
   tokens(): readonly AccessToken[] {
-    return requireView(this.needs).state.access.tokens;
+    return requireView(this.deps).state.access.tokens;
   }
 
   addToken(token: AccessToken, timeoutMs: number): Promise<void> {
@@ -236,7 +236,7 @@ export class LocalApi implements StoreApi {
     await this.membership.refresh(timeoutMs);
     const access = this.access();
     if (access === undefined) {
-      const detail = `${this.needs.self} has no secret: set \`secret\` in its configuration, and restart every member`;
+      const detail = `${this.deps.self} has no secret: set \`secret\` in its configuration, and restart every member`;
       throw new StoreError('conflict', detail, { retryable: false });
     }
     if (access.waitsFor.length > 0) {
@@ -253,11 +253,11 @@ export class LocalApi implements StoreApi {
    */
   private access(): AccessView | undefined {
     const { security, members } = this;
-    const { state } = requireView(this.needs);
+    const { state } = requireView(this.deps);
     if (security === undefined) return undefined;
     if (state.access.isClosed) return { closed: true, waitsFor: [] };
     const others = state.members.filter(({ id, state }) => {
-      return id !== this.needs.self && state !== 'down' && !security.isEncrypted(id);
+      return id !== this.deps.self && state !== 'down' && !security.isEncrypted(id);
     });
     const why = (id: NodeId): string => (members.shownAs(id) === 'down' ? 'is down' : 'does not use the secret');
     return { closed: false, waitsFor: others.map(({ id }) => `${id}, which ${why(id)}`) };
@@ -276,7 +276,7 @@ export class LocalApi implements StoreApi {
   }
 
   drain(isDraining: boolean): DrainView {
-    requireView(this.needs);
+    requireView(this.deps);
     this.membership.drain(isDraining);
     return this.draining();
   }

@@ -1,4 +1,4 @@
-import { type OwnNode, requireView } from '../coordinator/own-node.ts';
+import { type CoordinatorDeps, requireView } from '../coordinator/coordinator-deps.ts';
 import type { ClusterState, Member, StagedChange } from '../core/cluster/cluster-state.ts';
 import { isSameChange, plannedOwnership, unknownNodeIn, withChanges } from '../core/cluster/staged-changes.ts';
 import type { Epoch, MemberNumber, Partition } from '../core/ids.ts';
@@ -29,7 +29,7 @@ export class LocalChanges implements ClusterChanges {
   private sizesAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(
-    private readonly needs: OwnNode,
+    private readonly deps: CoordinatorDeps,
     private readonly membership: Membership,
     private readonly members: SeenMembers,
     /** The replicas that this node is fetching. */
@@ -108,7 +108,7 @@ export class LocalChanges implements ClusterChanges {
 
   private refreshSizes(): void {
     const { state } = this;
-    const nowMs = this.needs.clock.monotonicMs();
+    const nowMs = this.deps.clock.monotonicMs();
     if (nowMs < this.sizesAtMs + SIZES_MS) return;
     this.sizesAtMs = nowMs;
     // Never rejects.
@@ -119,18 +119,18 @@ export class LocalChanges implements ClusterChanges {
 
   /** Returns a function for the remaining time, because requests to other nodes take part of it. */
   private countdown(timeoutMs: number): () => number {
-    const { clock } = this.needs;
+    const { clock } = this.deps;
     const endMs = clock.monotonicMs() + timeoutMs;
     return () => endMs - clock.monotonicMs();
   }
 
   private get state(): ClusterState {
-    return requireView(this.needs).state;
+    return requireView(this.deps).state;
   }
 
   private reports(state: ClusterState): Promise<NodeReports> {
-    const { needs, incoming } = this;
-    const { self, store, calls } = needs;
+    const { deps, incoming } = this;
+    const { self, store, calls } = deps;
     return askForReports({ self, store, calls, incoming }, state.members);
   }
 

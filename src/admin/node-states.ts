@@ -2,7 +2,7 @@
 
 import { pack } from 'msgpackr';
 import { z } from 'zod';
-import type { OwnNode } from '../coordinator/own-node.ts';
+import type { CoordinatorDeps } from '../coordinator/coordinator-deps.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
 import type { NodeId } from '../core/ids.ts';
 import { askMembers, type CallFailure } from '../membership/ask-members.ts';
@@ -66,7 +66,7 @@ const STATE = z.object({
 }) satisfies z.ZodType<StateFigures>;
 
 export interface StateSources {
-  readonly node: Pick<OwnNode, 'self' | 'clock' | 'store' | 'replicas' | 'hints' | 'currentView' | 'calls'>;
+  readonly node: Pick<CoordinatorDeps, 'self' | 'clock' | 'store' | 'replicas' | 'hints' | 'currentView' | 'calls'>;
   readonly membership: Pick<Membership, 'catchUp'>;
   readonly requestsPerS: () => number;
   /** By the monotonic clock. */

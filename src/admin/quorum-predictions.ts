@@ -1,8 +1,8 @@
 /** Predicts staleness and latency for each r and w in this cluster, from latencies that its nodes have measured (PBS, see {@link QuorumSimulation}). */
 import { pack } from 'msgpackr';
 import { z } from 'zod';
+import { type ClusterDeps, type RpcDeps, requireView } from '../coordinator/coordinator-deps.ts';
 import { readOfNothing } from '../coordinator/node-distances.ts';
-import { type KnownCluster, type PeerCalls, requireView } from '../coordinator/own-node.ts';
 import type { LatencyKind } from '../coordinator/request-latencies.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
 import { QuorumSimulation } from '../core/quorum/quorum-simulation.ts';
@@ -43,11 +43,11 @@ export class QuorumPredictions {
   private latest: Promise<Prediction> | undefined;
   private latestMs = Number.NEGATIVE_INFINITY;
 
-  constructor(private readonly needs: KnownCluster & PeerCalls) {}
+  constructor(private readonly deps: ClusterDeps & RpcDeps) {}
 
   /** Errors: not-ready. */
   async view(aim: QuorumAim): Promise<QuorumsView> {
-    requireView(this.needs);
+    requireView(this.deps);
     const { facts, simulation } = await this.prediction();
     if (Object.keys(aim).length === 0) return facts;
     const { afterMs = 0 } = aim;
@@ -61,7 +61,7 @@ export class QuorumPredictions {
   }
 
   private prediction(): Promise<Prediction> {
-    const nowMs = this.needs.clock.monotonicMs();
+    const nowMs = this.deps.clock.monotonicMs();
     if (this.latest !== undefined && nowMs - this.latestMs < FRESH_MS) return this.latest;
     this.latestMs = nowMs;
     this.latest = this.predict();
@@ -69,10 +69,10 @@ export class QuorumPredictions {
   }
 
   private async predict(): Promise<Prediction> {
-    const { needs } = this;
-    const view = requireView(needs);
+    const { deps } = this;
+    const view = requireView(deps);
     const { members, ownership, n } = view.state;
-    const reports = await askForLatencies(needs);
+    const reports = await askForLatencies(deps);
     const nodes = members.map(({ id, zone }): NodeLatencies => {
       const report = reports.get(id);
       if (report === undefined || typeof report === 'string') return { zone, reads: [], writes: [], hedgeMs: 0 };
@@ -82,15 +82,15 @@ export class QuorumPredictions {
     const ownerships = ownership.map(({ owners }) =>
       owners.map((owner) => members.findIndex(({ number }) => number === owner)),
     );
-    const model = new StoreModel(nodes, ownerships, () => needs.random.next());
+    const model = new StoreModel(nodes, ownerships, () => deps.random.next());
     const simulation = new QuorumSimulation(model, Math.min(RUNS, Math.floor(OUTCOMES_MAX / model.n ** 2)));
     const samples = nodes
       .flatMap(({ reads, writes }) => [...reads, ...writes])
       .reduce((sum, { length }) => sum + length, 0);
-    const head = { node: needs.self, n, model: 'store', samples } as const;
+    const head = { node: deps.self, n, model: 'store', samples } as const;
     if (!model.isKnowing)
       return { facts: { ...head, runs: 0, rows: [], waitsFor: lacking(view, reports) }, simulation };
-    while (simulation.proceed(Math.ceil(OUTCOMES_AT_ONCE / model.n ** 2))) await pause(needs.clock, 0);
+    while (simulation.proceed(Math.ceil(OUTCOMES_AT_ONCE / model.n ** 2))) await pause(deps.clock, 0);
     return { facts: { ...head, runs: simulation.runs, rows: await this.rowsOf(simulation), waitsFor: [] }, simulation };
   }
 
@@ -100,9 +100,9 @@ export class QuorumPredictions {
     const writes: Percentiles[] = [];
     for (let count = 1; count <= n; count++) {
       reads.push(percentiles(simulation.readMs(count, 0.5, 0.99)));
-      await pause(this.needs.clock, 0);
+      await pause(this.deps.clock, 0);
       writes.push(percentiles(simulation.writeMs(count, 0.5, 0.99)));
-      await pause(this.needs.clock, 0);
+      await pause(this.deps.clock, 0);
     }
     const rows: QuorumRow[] = [];
     for (const [i, read] of reads.entries()) {
@@ -111,7 +111,7 @@ export class QuorumPredictions {
         const survives = { reads: n - setting.r, writes: n - setting.w };
         const stale = AFTER_MS.map((afterMs) => readsAfter(simulation, setting, afterMs));
         rows.push({ ...setting, read, write, survives, stale });
-        await pause(this.needs.clock, 0);
+        await pause(this.deps.clock, 0);
       }
     }
     return rows;
@@ -173,21 +173,21 @@ const TIMES = z
   .transform((all) => new Map(all));
 const REPORT = z.object({ reads: TIMES, writes: TIMES, hedgeMs: z.number().min(0) });
 
-export function latencyHandler(needs: () => KnownCluster & PeerCalls): RequestHandler {
+export function latencyHandler(deps: () => ClusterDeps & RpcDeps): RequestHandler {
   const packed = (all: ReadonlyMap<NodeId, Float64Array>) =>
     Array.from(all, ([id, times]) => [id, Array.from(times, (ms) => Math.round(ms * 1000))]);
   return async (_body, request) => {
-    const { reads, writes, hedgeMs } = await ownReport(needs());
+    const { reads, writes, hedgeMs } = await ownReport(deps());
     request.reply(pack({ reads: packed(reads), writes: packed(writes), hedgeMs }));
   };
 }
 
 /** Returns each member's report, or a human-readable reason why there is none. */
-async function askForLatencies(needs: KnownCluster & PeerCalls): Promise<Reports> {
-  const replies = await askMembers(needs, requireView(needs).state.members, {
+async function askForLatencies(deps: ClusterDeps & RpcDeps): Promise<Reports> {
+  const replies = await askMembers(deps, requireView(deps).state.members, {
     method: METHOD.latencies,
     withinMs: 2000,
-    own: () => ownReport(needs),
+    own: () => ownReport(deps),
     read: (body) => unpackAs(REPORT, body),
   });
   return new Map(replies.map((one) => [one.node, 'reply' in one ? one.reply : whyNot(one.failure)]));
@@ -199,11 +199,11 @@ function whyNot(failure: CallFailure): string {
   return `says: ${failure.message}`;
 }
 
-async function ownReport(needs: KnownCluster & PeerCalls): Promise<LatencyReport> {
-  const { latencies, hedge, clock } = needs;
-  const view = requireView(needs);
+async function ownReport(deps: ClusterDeps & RpcDeps): Promise<LatencyReport> {
+  const { latencies, hedge, clock } = deps;
+  const view = requireView(deps);
   const ids = view.state.members.map(({ id }) => id);
-  await Promise.all(ids.map((id) => measureReads(needs, view, id)));
+  await Promise.all(ids.map((id) => measureReads(deps, view, id)));
   const nowMs = clock.monotonicMs();
   const most = Math.max(SAMPLES_MIN, Math.floor(TOLD_MAX / ids.length));
   const timesOf = (kind: LatencyKind) =>
@@ -215,8 +215,8 @@ async function ownReport(needs: KnownCluster & PeerCalls): Promise<LatencyReport
  * Reads a nonexistent key until there are enough measurements of the node. Where clients read with `r=1`, nodes rarely read from each other, so the
  * latency of `r=2` would be unknown.
  */
-async function measureReads(needs: KnownCluster & PeerCalls, view: MembershipView, id: NodeId): Promise<void> {
-  const { self, calls, clock, detector, latencies } = needs;
+async function measureReads(deps: ClusterDeps & RpcDeps, view: MembershipView, id: NodeId): Promise<void> {
+  const { self, calls, clock, detector, latencies } = deps;
   const [partition] = view.partitionsOf(id);
   if (id === self || partition === undefined || !detector.isUp(id, clock.monotonicMs())) return;
   const body = readOfNothing(view, partition);

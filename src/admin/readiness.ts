@@ -1,5 +1,5 @@
 /** Whether clients can be served through this node, what it has to catch up with, and the cost of stopping it. */
-import { requireView } from '../coordinator/own-node.ts';
+import { requireView } from '../coordinator/coordinator-deps.ts';
 import type { ClusterState, Member } from '../core/cluster/cluster-state.ts';
 import { byEntry } from '../core/cluster/processes.ts';
 import { type NodeId, partition } from '../core/ids.ts';

@@ -1,5 +1,5 @@
 /** Which members are reachable, and which quorums that yields. */
-import { type KnownCluster, type OwnData, requireView, zoneHere } from '../coordinator/own-node.ts';
+import { type ClusterDeps, localZone, requireView, type StorageDeps } from '../coordinator/coordinator-deps.ts';
 import { demandsOf } from '../coordinator/request-plan.ts';
 import type { ClusterState, Member } from '../core/cluster/cluster-state.ts';
 import type { MemberNumber, NodeId } from '../core/ids.ts';
@@ -19,7 +19,7 @@ export interface SeenMember {
   /** Whether it has a grant, and so may create dots for writes. */
   readonly hasIncarnation: boolean;
   /** The first release that this node is compatible with, if the member runs an older one. */
-  readonly needs?: string | undefined;
+  readonly neededRelease?: string | undefined;
   /** Whether it runs without its last data folder, and has not rejoined the cluster. */
   readonly hasLostFolder: boolean;
   /** Its clock minus that of most nodes. */
@@ -36,16 +36,16 @@ export interface Reach {
 /** The members of the cluster as seen by this node, itself included. Reported problems, quorums and plans are based on this. */
 export class SeenMembers implements Reach {
   constructor(
-    private readonly needs: KnownCluster & OwnData,
+    private readonly deps: ClusterDeps & StorageDeps,
     private readonly membership: Membership,
   ) {}
 
   all(): readonly SeenMember[] {
-    return (this.needs.currentView()?.state.members ?? []).map((member) => this.see(member));
+    return (this.deps.currentView()?.state.members ?? []).map((member) => this.see(member));
   }
 
   see(member: Member): SeenMember {
-    const { self, detector, clock, store, permissions, peerClocks } = this.needs;
+    const { self, detector, clock, store, permissions, peerClocks } = this.deps;
     if (member.id === self) {
       // A draining node still coordinates requests that it receives.
       const condition = { ...this.membership.condition, mayCoordinate: permissions.isWhole };
@@ -64,38 +64,38 @@ export class SeenMembers implements Reach {
     const seen = detector.seenAs(member.id, clock.monotonicMs());
     const condition = detector.conditionOf(member.id);
     const isUp = seen === 'up' || seen === 'stalled';
-    const needs = this.membership.releaseNeededBy(member.id);
+    const neededRelease = this.membership.releaseNeededBy(member.id);
     const hasLostFolder = !isUp && this.membership.hasLostFolder(member.id);
     const clockLeadMs = peerClocks.leadOf(member.id);
     const hasIncarnation = !condition.awaitsIncarnation;
-    return { member, seen, isUp, condition, hasIncarnation, needs, hasLostFolder, clockLeadMs };
+    return { member, seen, isUp, condition, hasIncarnation, neededRelease, hasLostFolder, clockLeadMs };
   }
 
   /** `seenAs` in `/v1/cluster`. It is stricter than {@link SeenMember.seen}: a node that is up, but stalled or flapping, is shown as suspect. */
   shownAs(id: NodeId): SeenAs {
-    const { self, detector, clock } = this.needs;
+    const { self, detector, clock } = this.deps;
     const nowMs = clock.monotonicMs();
     if (id === self || detector.isSteady(id, nowMs)) return 'up';
     return detector.seenAs(id, nowMs) === 'down' ? 'down' : 'suspect';
   }
 
   mayRead(id: NodeId): boolean {
-    const { self, detector, clock, permissions } = this.needs;
+    const { self, detector, clock, permissions } = this.deps;
     if (id === self) return permissions.mayRead;
     return detector.isUp(id, clock.monotonicMs()) && detector.conditionOf(id).awaitsIncarnation !== true;
   }
 
   mayCoordinate(id: NodeId): boolean {
-    const { self, detector, clock, permissions } = this.needs;
+    const { self, detector, clock, permissions } = this.deps;
     return id === self ? permissions.isWhole : detector.mayCoordinate(id, clock.monotonicMs());
   }
 
   /** Whether the member is unreachable, or lacks data that others have. False for a member that has not started yet. */
   readonly isAway = ({ id, grant: incarnation }: Member): boolean =>
-    !this.mayCoordinate(id) && (incarnation !== 0 || id === this.needs.self);
+    !this.mayCoordinate(id) && (incarnation !== 0 || id === this.deps.self);
 
   get zone(): string {
-    return zoneHere(this.needs, requireView(this.needs));
+    return localZone(this.deps, requireView(this.deps));
   }
 }
 

@@ -25,7 +25,7 @@ export interface PartitionDivergence {
   readonly forMs: number;
 }
 
-export interface SyncViewNeeds {
+export interface SyncViewDeps {
   readonly self: NodeId;
   readonly replicas: Replicas;
   readonly clock: Clock;
@@ -36,7 +36,7 @@ export interface SyncViewNeeds {
 const BEHIND_MS_MAX = 300_000;
 
 /** The divergence of this node's replicas from those of other owners, for operators. */
-export function syncView({ self, replicas, clock, currentView }: SyncViewNeeds): SyncView {
+export function syncView({ self, replicas, clock, currentView }: SyncViewDeps): SyncView {
   const partitions = [...replicas.all()].flatMap(({ partition, knownPeers }) =>
     [...knownPeers].flatMap(([peer, { mine = EMPTY_DOTS, theirs = EMPTY_DOTS, divergedSinceMs, mismatch }]) => {
       const found: PartitionDivergence[] = [];
@@ -68,7 +68,7 @@ export function syncView({ self, replicas, clock, currentView }: SyncViewNeeds):
 }
 
 /** Whether some values here differ permanently from another owner's. */
-export function hasCorruptReplicas({ replicas }: Pick<SyncViewNeeds, 'replicas'>): boolean {
+export function hasCorruptReplicas({ replicas }: Pick<SyncViewDeps, 'replicas'>): boolean {
   return [...replicas.all()].some(({ knownPeers }) =>
     [...knownPeers.values()].some(({ mismatch }) => mismatch?.isCorrupt),
   );
@@ -84,7 +84,7 @@ export function ownersAhead({
   replicas,
   detector,
   currentView,
-}: SyncViewNeeds & { readonly detector: FailureDetector }): readonly NodeId[] {
+}: SyncViewDeps & { readonly detector: FailureDetector }): readonly NodeId[] {
   const view = currentView();
   const nowMs = clock.monotonicMs();
   const isLongAgo = (atMs: number | undefined): boolean => atMs !== undefined && nowMs - atMs > BEHIND_MS_MAX;

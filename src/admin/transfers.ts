@@ -2,7 +2,7 @@
 
 import { pack } from 'msgpackr';
 import { z } from 'zod';
-import type { OwnNode } from '../coordinator/own-node.ts';
+import type { CoordinatorDeps } from '../coordinator/coordinator-deps.ts';
 import type { ClusterState, Member, PartitionOwners } from '../core/cluster/cluster-state.ts';
 import { type MemberNumber, type NodeId, nodeId, type Partition, partition as partitionAt } from '../core/ids.ts';
 import { askMembers } from '../membership/ask-members.ts';
@@ -28,7 +28,7 @@ export interface IncomingTransfer {
   readonly waitsFor: string | null;
 }
 
-export interface IncomingTransfersNeeds {
+export interface IncomingTransfersDeps {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly store: Pick<Store, 'partitionBytes' | 'hasRoomFor'>;
@@ -39,8 +39,8 @@ export interface IncomingTransfersNeeds {
 }
 
 /** The partitions that this node still has to fetch to become their owner. */
-export function incomingTransfers(needs: IncomingTransfersNeeds): readonly IncomingTransfer[] {
-  const { self, store, currentView } = needs;
+export function incomingTransfers(deps: IncomingTransfersDeps): readonly IncomingTransfer[] {
+  const { self, store, currentView } = deps;
   const view = currentView();
   const number = view?.member(self)?.number;
   if (view === undefined || number === undefined) return [];
@@ -49,12 +49,12 @@ export function incomingTransfers(needs: IncomingTransfersNeeds): readonly Incom
     const { owners, change } = view.state.ownership[partition] ?? {};
     const isFetched = change?.stage !== 'joint' || !change.others.includes(number) || change.done.includes(number);
     if (isFetched || owners?.includes(number) === true) return [];
-    return [{ partition, receivedBytes: bytes.get(partition) ?? 0, ...progressHere(needs, view, partition) }];
+    return [{ partition, receivedBytes: bytes.get(partition) ?? 0, ...progressHere(deps, view, partition) }];
   });
 }
 
 function progressHere(
-  { self, clock, store, replicas, detector, steps }: IncomingTransfersNeeds,
+  { self, clock, store, replicas, detector, steps }: IncomingTransfersDeps,
   view: MembershipView,
   partition: Partition,
 ): Pick<IncomingTransfer, 'from' | 'bytesPerSecond' | 'waitsFor'> {
@@ -105,7 +105,7 @@ export function reportHandler(options: ReportOptions): RequestHandler {
 
 /** Members that do not answer within a second are omitted. */
 export async function askForReports(
-  options: ReportOptions & Pick<OwnNode, 'self' | 'calls'>,
+  options: ReportOptions & Pick<CoordinatorDeps, 'self' | 'calls'>,
   members: readonly Member[],
 ): Promise<NodeReports> {
   const replies = await askMembers(options, members, {

@@ -2,7 +2,7 @@
  * The kinds of problems that a cluster can have, as seen by one node, in a table. `quorate status`, `/readyz`, refused requests and
  * `/v1/cluster/health` all use its texts. Problems contain no figures, so that equal ones can be counted.
  */
-import type { OwnNode } from '../coordinator/own-node.ts';
+import type { CoordinatorDeps } from '../coordinator/coordinator-deps.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
 import { byEntry } from '../core/cluster/processes.ts';
 import type { NodeId } from '../core/ids.ts';
@@ -20,7 +20,7 @@ import { hasCorruptReplicas, ownersAhead } from './sync-view.ts';
 /** This node and its view of the others. */
 export interface Viewpoint {
   /** The components of this node. */
-  readonly node: OwnNode;
+  readonly node: CoordinatorDeps;
   /** Its membership in the cluster. */
   readonly membership: Membership;
   /** All members, including this node. */
@@ -61,19 +61,20 @@ const GROUP: Kinds<Viewpoint> = {
 /** Problems of members that are not declared lost. */
 const MEMBERS: Kinds<SeenMember> = {
   'too-old': {
-    holds: ({ needs }) => needs !== undefined,
-    problem: (id, { needs }) => `${id} runs a release before ${needs}, which is incompatible with this one`,
-    action: (id, { needs }) =>
-      `Upgrade ${id} to ${needs} first. If this node cannot serve until then, return it to ${needs}`,
+    holds: ({ neededRelease }) => neededRelease !== undefined,
+    problem: (id, { neededRelease }) =>
+      `${id} runs a release before ${neededRelease}, which is incompatible with this one`,
+    action: (id, { neededRelease }) =>
+      `Upgrade ${id} to ${neededRelease} first. If this node cannot serve until then, return it to ${neededRelease}`,
   },
   'skipped-release': {
-    holds: ({ seen, member, needs }, { state }) =>
-      seen === 'down' && needs === undefined && endangeredMember(state) === member.id,
+    holds: ({ seen, member, neededRelease }, { state }) =>
+      seen === 'down' && neededRelease === undefined && endangeredMember(state) === member.id,
     problem: endangeredProblem,
     action: endangeredAction,
   },
   'not-started': {
-    holds: ({ seen, member, needs }) => seen === 'down' && member.grant === 0 && needs === undefined,
+    holds: ({ seen, member, neededRelease }) => seen === 'down' && member.grant === 0 && neededRelease === undefined,
     problem: (id) => `${id} was admitted, but has not started yet`,
     action: (id) => `Start ${id}, or put another node in its place: \`quorate replace --dead ${id} --with ID\``,
   },
@@ -84,8 +85,8 @@ const MEMBERS: Kinds<SeenMember> = {
       `Start ${id}, with the folder that \`quorate restore\` has made for it, or an empty one. If it is lost for good, replace it: \`quorate replace --dead ${id} --with ID\``,
   },
   down: {
-    holds: ({ seen, member, needs }) =>
-      seen === 'down' && member.grant !== 0 && !isRestored(member) && needs === undefined,
+    holds: ({ seen, member, neededRelease }) =>
+      seen === 'down' && member.grant !== 0 && !isRestored(member) && neededRelease === undefined,
     problem: (id) => `${id} is unreachable`,
     effect: (requests, id, view) => (isMoving(id, view) ? `${requests}; pending transfers wait for ${id}` : requests),
     action: (id, _, view) =>
@@ -241,8 +242,8 @@ export function memberTroubles({ members }: Viewpoint, view: MembershipView): re
 }
 
 /** Whether no other cause is known for the member's silence. */
-const hasServed = ({ member, needs, hasLostFolder }: SeenMember): boolean =>
-  member.grant !== 0 && !isRestored(member) && needs === undefined && !hasLostFolder;
+const hasServed = ({ member, neededRelease, hasLostFolder }: SeenMember): boolean =>
+  member.grant !== 0 && !isRestored(member) && neededRelease === undefined && !hasLostFolder;
 
 function outageProblem({ name, nodes, members }: Outage): Trouble {
   return {

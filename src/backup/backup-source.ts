@@ -11,7 +11,7 @@ import type { Checksum32 } from '../storage/devices.ts';
 import type { LogRecord } from '../storage/log-format.ts';
 import { encodeFacts, FrameWriter } from './backup-stream.ts';
 
-export interface BackupNeeds {
+export interface BackupDeps {
   readonly store: Store;
   readonly hints: HintStore;
   readonly catchUp: CatchUp;
@@ -55,7 +55,7 @@ export class BackupSource {
   private isRunning = false;
   private isStopped = false;
 
-  constructor(private readonly needs: BackupNeeds) {}
+  constructor(private readonly deps: BackupDeps) {}
 
   /** The frames must be read to the end, or the iteration ended early. Errors: not-ready, overloaded. */
   begin(): BackupStream {
@@ -63,7 +63,7 @@ export class BackupSource {
       throw new StoreError('overloaded', 'a backup of this node is being taken', { retryAfterS: RETRY_S });
     this.requireSound();
     this.isRunning = true;
-    return { objects: this.needs.store.stats().objects, frames: this.frames() };
+    return { objects: this.deps.store.stats().objects, frames: this.frames() };
   }
 
   /** Aborts a backup in progress, because the node is about to stop. */
@@ -72,7 +72,7 @@ export class BackupSource {
   }
 
   private async *frames(): AsyncGenerator<Uint8Array, void> {
-    const { store, clock, permissions, checksum32, logger } = this.needs;
+    const { store, clock, permissions, checksum32, logger } = this.deps;
     const writer = new FrameWriter(checksum32);
     const { actor } = permissions;
     try {
@@ -107,7 +107,7 @@ export class BackupSource {
 
   /** Sends the hints that exist now, except those that are delivered before they are read. */
   private *hints(): Generator<readonly LogRecord[], void> {
-    const { store, hints } = this.needs;
+    const { store, hints } = this.deps;
     let changes: MetaChange[] = [];
     let bytes = 0;
     for (const { target, count } of hints.totals()) {
@@ -129,7 +129,7 @@ export class BackupSource {
   }
 
   private *partition(partitionId: Partition): Generator<readonly LogRecord[], void> {
-    const { store } = this.needs;
+    const { store } = this.deps;
     const changed = new Set<ObjectKey>();
     let passed: ObjectKey | undefined;
     let isPassed = false;
@@ -168,7 +168,7 @@ export class BackupSource {
     for (const key of changed) {
       if (bytes >= bytesMax) break;
       changed.delete(key);
-      const object = this.needs.store.read(partitionId, key);
+      const object = this.deps.store.read(partitionId, key);
       records.push({ kind: 'object', partition: partitionId, key, object, dots: [] });
       bytes += KEY_BYTES + (object?.length ?? 0);
     }
@@ -177,7 +177,7 @@ export class BackupSource {
 
   /** The records that make the copy a backup. A node that starts from it examines it, and then catches up. */
   private mark(): readonly MetaChange[] {
-    const { store, clock, appliedIndex } = this.needs;
+    const { store, clock, appliedIndex } = this.deps;
     const identity = storedIdentity(store);
     if (identity === undefined) throw new StoreError('not-ready', 'this data folder is new');
     const { state } = this.view;
@@ -191,7 +191,7 @@ export class BackupSource {
   }
 
   private gaps(self: NodeId): readonly string[] {
-    const { catchUp, hints } = this.needs;
+    const { catchUp, hints } = this.deps;
     const owned = this.view.partitionsOf(self);
     const open = owned.filter((partitionId) => catchUp.isOpen(partitionId)).length;
     const gaps: string[] = [];
@@ -201,14 +201,14 @@ export class BackupSource {
   }
 
   private get view(): MembershipView {
-    const view = this.needs.currentView();
+    const view = this.deps.currentView();
     if (view === undefined) throw new StoreError('not-ready', 'the cluster state is not known yet');
     return view;
   }
 
   /** Refuses a restored or damaged folder that has not been examined yet: its clocks may claim writes that it does not have. */
   private requireSound(): void {
-    const { store, catchUp, permissions } = this.needs;
+    const { store, catchUp, permissions } = this.deps;
     const isDoubtful = catchUp.isUnexamined || store.vanished.length > 0;
     if (this.view !== undefined && isDoubtful && permissions.actor === undefined)
       throw new StoreError('not-ready', 'this data folder was restored or damaged, and has not been examined yet');

@@ -163,7 +163,7 @@ export class KeyWriter {
         this.done.add(key.key);
         break;
       } catch (error) {
-        if (!deletesFirst && needsDeletion(key, error)) {
+        if (!deletesFirst && mustDeleteFirst(key, error)) {
           deletesFirst = true;
           operation = undefined;
           continue;
@@ -322,7 +322,7 @@ const hasExpired = ({ expires }: DumpedLife): boolean =>
  * Whether the key must be deleted before it is written. No plain value can replace a counter, set or map, nor vice versa. And a single operation that
  * removes all old elements and adds all new ones may be too large.
  */
-function needsDeletion({ merged }: KeyToWrite, error: unknown): boolean {
+function mustDeleteFirst({ merged }: KeyToWrite, error: unknown): boolean {
   if (!(error instanceof ClientError)) return false;
   return error.code === 'wrong-type' || (merged !== undefined && /^(bad-body|value-too-large)$/.test(error.code));
 }

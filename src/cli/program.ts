@@ -21,7 +21,7 @@ import { say, tolerateOutputErrors } from './terminal.ts';
 import { addClose, addToken } from './token-command.ts';
 
 /** Dependencies that are injected, because they belong to a higher layer. */
-export interface CliDependencies {
+export interface CliDeps {
   readonly runNode: RunNode;
   readonly version: string;
 }
@@ -35,7 +35,7 @@ const QUORUM_CODES: ReadonlySet<string> = new Set([
 ]);
 
 /** Runs a command line (without node and script), and returns the exit code. All errors are printed to stderr. */
-export async function runCli(args: readonly string[], dependencies: CliDependencies): Promise<number> {
+export async function runCli(args: readonly string[], deps: CliDeps): Promise<number> {
   tolerateOutputErrors();
   let code: number = EXIT.ok;
   const exitWith: ExitWith =
@@ -44,14 +44,14 @@ export async function runCli(args: readonly string[], dependencies: CliDependenc
       code = await command(...values);
     };
   try {
-    await allCommands(dependencies, exitWith).parseAsync(args, { from: 'user' });
+    await allCommands(deps, exitWith).parseAsync(args, { from: 'user' });
     return code;
   } catch (error) {
     return failed(error);
   }
 }
 
-export function allCommands({ runNode, version }: CliDependencies, exitWith: ExitWith): Command {
+export function allCommands({ runNode, version }: CliDeps, exitWith: ExitWith): Command {
   const program = new Command('quorate')
     .description('A leaderless, replicated key-value store.')
     .version(version)

@@ -19,10 +19,10 @@ import type { ChangeSignal } from '../replica/change-signal.ts';
 import type { PartKnown } from '../replica/changed-keys.ts';
 import type { ListedKey, ListRequest } from '../replica/key-listing.ts';
 import type { ListedEntry } from './api.ts';
+import { requireView } from './coordinator-deps.ts';
 import { openFeedCursor, sealFeedCursor } from './cursors.ts';
 import { type LinearizableDeps, readLinearizable } from './linearizable/requests.ts';
 import { askForKeys, listedEntry } from './listing.ts';
-import { requireView } from './own-node.ts';
 import { type AbleOwner, ChangeQuestions, type Told } from './told-changes.ts';
 
 /** `now`, `beginning` or a cursor. */
@@ -82,20 +82,20 @@ export class ChangeFeeds {
   private readonly questions: ChangeQuestions;
 
   constructor(
-    private readonly needs: LinearizableDeps,
+    private readonly deps: LinearizableDeps,
     private readonly signal: ChangeSignal,
   ) {
-    this.questions = new ChangeQuestions(needs);
+    this.questions = new ChangeQuestions(deps);
   }
 
   /** Errors: not-ready; bad-parameter if the cursor does not belong to this bucket. */
   begin({ bucket, since }: FeedRequest): FeedStep {
-    const view = requireView(this.needs);
+    const view = requireView(this.deps);
     const parts = view.state.ownership.length;
     const all = (position: FeedPosition): readonly FeedPosition[] => Array.from({ length: parts }, () => position);
     if (since === 'now') return this.stepOf(bucket, [], all({ kind: 'now' }));
     if (since === 'beginning') return this.stepOf(bucket, [], all(NEW_SNAPSHOT));
-    const clocks = openFeedCursor(bucket, since, this.needs.tokenMac(view));
+    const clocks = openFeedCursor(bucket, since, this.deps.tokenMac(view));
     if (clocks?.length !== parts) {
       const detail = 'since: expected `now`, `beginning`, or a cursor from a feed of this bucket';
       throw new StoreError('bad-parameter', detail, { field: 'since' });
@@ -119,7 +119,7 @@ export class ChangeFeeds {
     };
     // After a step without changes, the next one has the same name.
     const end = ({ cursor }: FeedStep): unknown => {
-      return cursor === after.cursor ? forget() : this.needs.clock.after(RETRY_MS, forget);
+      return cursor === after.cursor ? forget() : this.deps.clock.after(RETRY_MS, forget);
     };
     step.then(end, forget);
     for (const oldest of this.steps.keys()) {
@@ -130,7 +130,7 @@ export class ChangeFeeds {
   }
 
   private async run(request: FeedRequest, after: FeedStep): Promise<FeedStep> {
-    const { clock } = this.needs;
+    const { clock } = this.deps;
     const endMs = clock.monotonicMs() + IDLE_MS;
     let { positions } = after;
     const isFirst = positions.some(({ kind }) => kind === 'now');
@@ -165,14 +165,14 @@ export class ChangeFeeds {
   }
 
   private stepOf(bucket: string, events: readonly FeedEvent[], positions: readonly FeedPosition[]): FeedStep {
-    const view = requireView(this.needs);
+    const view = requireView(this.deps);
     const clocks = positions.map((position) => (position.kind === 'at' ? position.clock : undefined));
-    return { events, positions, cursor: sealFeedCursor(bucket, clocks, this.needs.tokenMac(view)) };
+    return { events, positions, cursor: sealFeedCursor(bucket, clocks, this.deps.tokenMac(view)) };
   }
 
   /** Polls the owners once. */
   private async look(request: FeedRequest, positions: readonly FeedPosition[]): Promise<Look> {
-    const view = requireView(this.needs);
+    const view = requireView(this.deps);
     const range = keyRange(request.bucket, { prefix: request.prefix });
     const next = [...positions];
     const events: FeedEvent[] = [];
@@ -227,7 +227,7 @@ export class ChangeFeeds {
    */
   private waiting(position: AtClock, told: Told): AtClock | undefined {
     if (!told.isHeard) return position;
-    const nowMs = this.needs.clock.monotonicMs();
+    const nowMs = this.deps.clock.monotonicMs();
     const { waitsSinceMs = nowMs } = position;
     return told.isAll || nowMs - waitsSinceMs >= BEHIND_MS ? undefined : { ...position, waitsSinceMs };
   }
@@ -253,7 +253,7 @@ export class ChangeFeeds {
       listed: 'values',
       range: { from: from?.next ?? range.from, to: range.to },
     };
-    const page = await askForKeys(this.needs, owner, request, CALL_MS);
+    const page = await askForKeys(this.deps, owner, request, CALL_MS);
     if (page === undefined || !page.partitions.includes(partition))
       // Restarts the snapshot, perhaps with another owner.
       return isBeginning ? undefined : { events: [], position: NEW_SNAPSHOT };
@@ -273,14 +273,14 @@ export class ChangeFeeds {
   ): Promise<readonly FeedEvent[] | undefined> {
     const shown = (entry: ListedEntry): FeedEvent => ({ kind: 'change', partition, entry });
     if (consistencyOf(view.state, bucket) === 'none')
-      return entries.map((entry) => shown(listedEntry(this.needs, view, entry)));
+      return entries.map((entry) => shown(listedEntry(this.deps, view, entry)));
     // A single owner may have a version that was not agreed on. It may still be, under the same dot. Until then, the reader must not count as having
     // seen it.
     const events: FeedEvent[] = [];
     for (let at = 0; at < entries.length; at += READS_MAX) {
       const reads = entries.slice(at, at + READS_MAX).map(async ({ key: stored, container }) => {
         const request = { bucket, key: keyOf(stored), timeoutMs: CALL_MS, r: 'quorum' } as const;
-        const found = await readLinearizable(this.needs, request, container?.siblings[0]);
+        const found = await readLinearizable(this.deps, request, container?.siblings[0]);
         return shown({ key: request.key, found });
       });
       try {

@@ -8,9 +8,9 @@ import type { GatheredCalls } from '../rpc/gathered-calls.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import { mayHaveBegun, type NoReply, Refusal } from '../rpc/refusal.ts';
 import type { GetRequest, OutcomeListener, WriteRequest } from './api.ts';
+import { type ClusterDeps, type RpcDeps, requireView } from './coordinator-deps.ts';
 import type { WriteExplanation, WriteFacts } from './explanation.ts';
 import { writeForwardedError } from './forwarded-messages.ts';
-import { type KnownCluster, type PeerCalls, requireView } from './own-node.ts';
 import { NO_ROOM, type PlannedWrite, type RequestPlan } from './request-plan.ts';
 
 /** A node that does not coordinate the request, and has not begun it. */
@@ -42,26 +42,26 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
   protected abstract readonly planned: PlannedWrite;
 
   constructor(
-    protected readonly needs: KnownCluster & PeerCalls,
+    protected readonly deps: ClusterDeps & RpcDeps,
     protected readonly view: MembershipView,
     protected readonly request: GetRequest | WriteRequest,
     private readonly calls: GatheredCalls,
     /** Whether the request may share its messages with others of a batch. */
     private readonly isGathered: boolean,
   ) {
-    this.startedMs = needs.clock.monotonicMs();
+    this.startedMs = deps.clock.monotonicMs();
   }
 
   /** Asks the next candidate. Plans again each time, because the last attempt may have shown which nodes are unreachable. */
   tryNext(): void {
-    const { needs, view, planned } = this;
-    const nowMs = needs.clock.monotonicMs();
+    const { deps, view, planned } = this;
+    const nowMs = deps.clock.monotonicMs();
     const leftMs = this.endMs - nowMs;
-    const plan = needs.plans.plan(view, planned.partition, planned.sloppy, planned);
+    const plan = deps.plans.plan(view, planned.partition, planned.sloppy, planned);
     const node = this.candidateOf(plan);
     if (node === undefined || leftMs < 1) return this.ended(this.noCoordinator(plan));
     this.asks(node.id);
-    if (node.id === needs.self) this.beginHere(plan, leftMs);
+    if (node.id === deps.self) this.beginHere(plan, leftMs);
     else this.forward(node, nowMs, this.patienceMs(leftMs, this.candidateOf(plan, node) === undefined));
   }
 
@@ -94,7 +94,7 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
   }
 
   protected declined(reason: string, code?: ErrorCode): void {
-    const { asked: node = this.needs.self } = this;
+    const { asked: node = this.deps.self } = this;
     this.declines = [...this.declines, { node, reason, code }];
     this.tryNext();
   }
@@ -106,7 +106,7 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
 
   /** Reports the end of the request to the log of slow requests. */
   protected log(code: ErrorCode | undefined, facts: WriteFacts): void {
-    const { clock, slowLog } = this.needs;
+    const { clock, slowLog } = this.deps;
     const nowMs = clock.monotonicMs();
     const tookMs = nowMs - this.startedMs;
     if (slowLog.isSlow(tookMs, nowMs)) slowLog.write(this.request, tookMs, code, () => this.explanation(facts));
@@ -165,14 +165,14 @@ export interface Forwarded<Outcome> {
  * DecodeError.
  */
 export function coordinatorHandler<Outcome>(
-  needs: KnownCluster,
+  deps: ClusterDeps,
   read: (body: ByteReader, view: MembershipView, from: NodeId) => Forwarded<Outcome>,
 ): RequestHandler {
   const out = new ByteWriter();
   return (body, request) =>
     new Promise((resolve, reject) => {
-      const forwarded = read(body, requireView(needs), request.from);
-      const timeoutMs = request.workMs(needs.clock.monotonicMs());
+      const forwarded = read(body, requireView(deps), request.from);
+      const timeoutMs = request.workMs(deps.clock.monotonicMs());
       // The request may have waited for a later view (`afterLaterView`).
       if (timeoutMs <= 0) throw new Refusal('not-ready', 'the request timed out before it began');
       forwarded.begin(timeoutMs, {

@@ -4,7 +4,7 @@ import { type ObjectKey, objectKey } from '../core/ids.ts';
 import type { Timer } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import { type ChangeSignal, WATCH_MS } from '../replica/change-signal.ts';
-import type { OwnNode } from './own-node.ts';
+import type { CoordinatorDeps } from './coordinator-deps.ts';
 
 /** The watch is renewed before owners forget it. */
 const RENEW_MS = WATCH_MS / 3;
@@ -15,7 +15,7 @@ const RENEW_MS = WATCH_MS / 3;
  */
 export class KeyWatch {
   constructor(
-    private readonly needs: Pick<OwnNode, 'self' | 'clock' | 'calls' | 'currentView' | 'partitionOf'>,
+    private readonly deps: Pick<CoordinatorDeps, 'self' | 'clock' | 'calls' | 'currentView' | 'partitionOf'>,
     private readonly signal: ChangeSignal,
   ) {}
 
@@ -25,7 +25,7 @@ export class KeyWatch {
     const unfollow = this.signal.follow(object, wake);
     let timer: Timer | undefined;
     const renew = (isFirst: boolean): void => {
-      timer = this.needs.clock.after(RENEW_MS, () => renew(false));
+      timer = this.deps.clock.after(RENEW_MS, () => renew(false));
       if (this.askOwners(object) && !isFirst) wake();
     };
     renew(true);
@@ -37,7 +37,7 @@ export class KeyWatch {
 
   /** Subscribes to the owners. Returns false if this node is one, and needs no notifications. */
   private askOwners(object: ObjectKey): boolean {
-    const { self, calls, currentView, partitionOf } = this.needs;
+    const { self, calls, currentView, partitionOf } = this.deps;
     const view = currentView();
     const partition = view && partitionOf(object);
     if (view === undefined || partition === undefined || view.owns(self, partition)) return false;

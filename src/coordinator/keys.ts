@@ -9,7 +9,7 @@ import type {
   WriteRequest,
   WriteResult,
 } from './api.ts';
-import { type EventualNeeds, writeEventual } from './eventual/eventual-writes.ts';
+import { type EventualDeps, writeEventual } from './eventual/eventual-writes.ts';
 import { readEventual } from './eventual/read-operation.ts';
 import { type LinearizableDeps, readLinearizable, writeLinearizable } from './linearizable/requests.ts';
 import { listKeys, otherBuckets } from './listing.ts';
@@ -17,7 +17,7 @@ import { listKeys, otherBuckets } from './listing.ts';
 /** Serves the keys of all buckets to clients of this node, whichever nodes own them. A bucket's `conflict` selects the protocol of its keys. */
 export class Keys implements KeyApi {
   constructor(
-    private readonly eventual: EventualNeeds,
+    private readonly eventual: EventualDeps,
     private readonly linearizable: LinearizableDeps,
   ) {}
 

@@ -29,8 +29,8 @@ import {
   writeListRequest,
 } from '../replica/key-listing.ts';
 import type { KeyApi, ListedEntry, ListKeysRequest, ListKeysResult, OtherBuckets } from './api.ts';
+import { type ClusterDeps, type CoordinatorDeps, requireView, type StorageDeps } from './coordinator-deps.ts';
 import { openListCursor, sealListCursor } from './cursors.ts';
-import { type KnownCluster, type OwnData, type OwnNode, requireView } from './own-node.ts';
 import { askOwner, askOwners, type PartitionQuestion } from './owners.ts';
 import { contextOfRead, shownSiblings } from './shown-siblings.ts';
 import { askForChanges } from './told-changes.ts';
@@ -46,13 +46,13 @@ const READS_MAX = 16;
  * missed what the other has, or may have deleted it.
  */
 export async function listKeys(
-  needs: OwnNode,
+  deps: CoordinatorDeps,
   keys: Pick<KeyApi, 'get'>,
   request: ListKeysRequest,
 ): Promise<ListKeysResult> {
   const { bucket, cursor, limit, values, timeoutMs } = request;
-  const view = requireView(needs);
-  const macOf = needs.tokenMac(view);
+  const view = requireView(deps);
+  const macOf = deps.tokenMac(view);
   const range = keyRange(bucket, request);
   const start = cursor === undefined ? range.from : openListCursor(bucket, cursor, macOf);
   if (start === undefined)
@@ -61,7 +61,7 @@ export async function listKeys(
   const r = resolveLevel(request.r ?? (isEventual ? 1 : 'quorum'), view.state.n);
   if (r === undefined) throw new StoreError('bad-parameter', `r: expected 1..${view.state.n}`, { field: 'r' });
   const partitions = partitionsOf(view, request.partition);
-  const search = new KeySearch(needs, values ? 'values' : 'keys', timeoutMs, r, partitions, isEventual);
+  const search = new KeySearch(deps, values ? 'values' : 'keys', timeoutMs, r, partitions, isEventual);
   const from = laterKey(range.from, start);
   const { entries, next, isComplete } = await search.find({ from, to: range.to }, limit);
   const doubtful = isComplete ? entries.filter((entry) => search.isDoubtful(entry)) : [];
@@ -73,7 +73,7 @@ export async function listKeys(
   return {
     entries: entries.flatMap((entry) => {
       const found = read.get(entry.key);
-      if (found === undefined) return listedEntry(needs, view, entry);
+      if (found === undefined) return listedEntry(deps, view, entry);
       return found.siblings.length === 0 ? [] : { key: keyOf(entry.key), ...(values ? { found } : {}) };
     }),
     cursor: next && sealListCursor(bucket, next, macOf),
@@ -103,20 +103,20 @@ function partitionsOf({ state: { ownership } }: MembershipView, only: number | u
   throw new StoreError('bad-parameter', `partition: expected 0..${ownership.length - 1}`, { field: 'partition' });
 }
 
-export function listedEntry(needs: OwnNode, view: MembershipView, { key, container }: ListedKey): ListedEntry {
+export function listedEntry(deps: CoordinatorDeps, view: MembershipView, { key, container }: ListedKey): ListedEntry {
   if (container === undefined) return { key: keyOf(key) };
-  const siblings = shownSiblings(needs, key, container.siblings);
+  const siblings = shownSiblings(deps, key, container.siblings);
   // Writes to linearizable buckets have no context.
   const hasFencingToken = siblings[0]?.fencingToken !== undefined;
-  const token = hasFencingToken ? '' : contextOfRead(needs, view, key, container, siblings);
+  const token = hasFencingToken ? '' : contextOfRead(deps, view, key, container, siblings);
   return { key: keyOf(key), found: { context: token, siblings } };
 }
 
 /** Lists the buckets that have keys, but no properties of their own. */
-export async function otherBuckets(needs: OwnNode, timeoutMs: number): Promise<OtherBuckets> {
-  const view = requireView(needs);
+export async function otherBuckets(deps: CoordinatorDeps, timeoutMs: number): Promise<OtherBuckets> {
+  const view = requireView(deps);
   const { buckets } = view.state;
-  const search = new KeySearch(needs, 'buckets', timeoutMs, 1, partitionsOf(view, undefined));
+  const search = new KeySearch(deps, 'buckets', timeoutMs, 1, partitionsOf(view, undefined));
   const { entries, next, isComplete } = await search.find(ALL_KEYS, BUCKETS_MAX + buckets.size);
   const names = entries.map(({ key }) => bucketOf(key)).filter((name) => !buckets.has(name));
   const isAll = isComplete && next === undefined && names.length <= BUCKETS_MAX;
@@ -148,7 +148,7 @@ class KeySearch {
   private readonly recent = new Set<ObjectKey>();
 
   constructor(
-    private readonly needs: OwnNode,
+    private readonly deps: CoordinatorDeps,
     private readonly listed: Listed,
     private readonly timeoutMs: number,
     /** How many owners of each partition must respond. */
@@ -156,7 +156,7 @@ class KeySearch {
     private readonly partitions: readonly Partition[],
     private readonly mayListAlone = true,
   ) {
-    this.startMs = needs.clock.monotonicMs();
+    this.startMs = deps.clock.monotonicMs();
   }
 
   /**
@@ -191,9 +191,9 @@ class KeySearch {
 
   /** Undefined if no owner responds. */
   private async findPage(range: KeyRange, limit: number): Promise<Found | undefined> {
-    const view = requireView(this.needs);
+    const view = requireView(this.deps);
     const open = this.partitions.map((partition): Open => {
-      const owners = this.needs.plans.plan(view, partition, false).contacts.map(({ node }) => node.id);
+      const owners = this.deps.plans.plan(view, partition, false).contacts.map(({ node }) => node.id);
       return { partition, owners, asked: 0, missing: this.required };
     });
     const clocks = this.required === 1 || !this.mayListAlone ? NO_CLOCKS : await this.knownHere(view, open);
@@ -202,7 +202,7 @@ class KeySearch {
     const [own, reported] = await Promise.all([
       here.length === 0
         ? undefined
-        : askForKeys(this.needs, this.needs.self, this.requestFor(view, here, range, limit), this.leftMs),
+        : askForKeys(this.deps, this.deps.self, this.requestFor(view, here, range, limit), this.leftMs),
       this.askOwners(view, without(open, here), range, limit),
     ]);
     pages.push(...reported);
@@ -232,7 +232,7 @@ class KeySearch {
     await askOwners(open, async (owner, those, attempt) => {
       const withinMs = this.leftMs / Math.max(1, view.state.n - attempt);
       if (withinMs <= 0) return;
-      const page = await askForKeys(this.needs, owner, this.requestFor(view, those, range, limit), withinMs);
+      const page = await askForKeys(this.deps, owner, this.requestFor(view, those, range, limit), withinMs);
       if (page === undefined) return;
       pages.push(page);
       for (const partition of page.partitions) {
@@ -254,7 +254,7 @@ class KeySearch {
     { epoch }: MembershipView,
     open: readonly Open[],
   ): Promise<ReadonlyMap<Partition, readonly DotSet[]>> {
-    const { self, calls } = this.needs;
+    const { self, calls } = this.deps;
     const questions = open
       .filter(({ owners }) => owners[0] === self && owners.length >= this.required)
       .map(({ partition, owners }) => ({
@@ -272,7 +272,7 @@ class KeySearch {
       for (const { partition, clock } of told ?? []) known.set(partition, [...(known.get(partition) ?? []), clock]);
     });
     for (const [partition, clocks] of known) {
-      const own = clockHere(this.needs, epoch, partition);
+      const own = clockHere(this.deps, epoch, partition);
       const isBehind = own === undefined || clocks.some((clock) => !isSubset(clock, own));
       if (isBehind || clocks.length < this.required - 1) known.delete(partition);
     }
@@ -283,7 +283,7 @@ class KeySearch {
   private noteRecent({ entries }: OwnedPage, clocks: ReadonlyMap<Partition, readonly DotSet[]>): void {
     for (const { key, container } of entries) {
       if (container === undefined) continue;
-      const others = clocks.get(this.needs.partitionOf(key)) ?? [];
+      const others = clocks.get(this.deps.partitionOf(key)) ?? [];
       if (container.siblings.some(({ dot }) => others.some((clock) => !hasDot(clock, dot)))) this.recent.add(key);
     }
   }
@@ -299,7 +299,7 @@ class KeySearch {
   }
 
   get leftMs(): number {
-    return this.startMs + this.timeoutMs - this.needs.clock.monotonicMs();
+    return this.startMs + this.timeoutMs - this.deps.clock.monotonicMs();
   }
 
   private noReplyError(): StoreError {
@@ -310,12 +310,12 @@ class KeySearch {
 
 /** Undefined if the node does not respond in time, or refuses. */
 export function askForKeys(
-  needs: OwnNode,
+  deps: CoordinatorDeps,
   node: NodeId,
   request: ListRequest,
   withinMs: number,
 ): Promise<OwnedPage | undefined> {
-  const { self, calls, clock } = needs;
+  const { self, calls, clock } = deps;
   if (node !== self) {
     const message = new ByteWriter();
     writeListRequest(message, request);
@@ -324,7 +324,7 @@ export function askForKeys(
   return new Promise((resolve, reject) => {
     // The disk may hang.
     const timer = clock.after(withinMs, () => resolve(undefined));
-    listOwned(needs, request, withinMs)
+    listOwned(deps, request, withinMs)
       .then(resolve, (error: unknown) => (error instanceof StoreError ? resolve(undefined) : reject(error)))
       .finally(() => timer.cancel());
   });
@@ -334,9 +334,9 @@ const NO_CLOCKS: ReadonlyMap<Partition, readonly DotSet[]> = new Map();
 /** Divisor of the remaining time: owners may take that long to send their clocks. */
 const CLOCKS_PART = 4;
 
-function clockHere(needs: KnownCluster & OwnData, epoch: Epoch, partition: Partition): DotSet | undefined {
+function clockHere(deps: ClusterDeps & StorageDeps, epoch: Epoch, partition: Partition): DotSet | undefined {
   try {
-    return clockToRead(needs, epoch, partition);
+    return clockToRead(deps, epoch, partition);
   } catch (error) {
     if (error instanceof StoreError) return undefined;
     throw error;

@@ -30,7 +30,7 @@ interface DistanceEstimate {
   heardMs: number;
 }
 
-export interface DistanceNeeds {
+export interface DistanceDeps {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly calls: Pick<Calls, 'call'>;
@@ -52,7 +52,7 @@ export class NodeDistances {
   private readonly estimates = new Map<NodeId, DistanceEstimate>();
   private timer: Timer | undefined;
 
-  constructor(private readonly needs: DistanceNeeds) {}
+  constructor(private readonly deps: DistanceDeps) {}
 
   /** Returns 0 (the same data centre) to 4. */
   of(node: NodeId): number {
@@ -60,7 +60,7 @@ export class NodeDistances {
   }
 
   start(): void {
-    this.timer = this.needs.clock.after(LOOK_MS, () => {
+    this.timer = this.deps.clock.after(LOOK_MS, () => {
       this.look();
       this.start();
     });
@@ -71,7 +71,7 @@ export class NodeDistances {
   }
 
   private look(): void {
-    const { self, clock, latencies, currentView, onChange } = this.needs;
+    const { self, clock, latencies, currentView, onChange } = this.deps;
     const view = currentView();
     if (view === undefined) return;
     const nowMs = clock.monotonicMs();
@@ -98,7 +98,7 @@ export class NodeDistances {
 
   /** Probes a node by reading a key that does not exist. */
   private ask(id: NodeId, view: MembershipView, nowMs: number): void {
-    const { calls, clock, detector, latencies } = this.needs;
+    const { calls, clock, detector, latencies } = this.deps;
     const [partition] = view.partitionsOf(id);
     if (partition === undefined || !detector.isUp(id, nowMs)) return;
     calls.call(id, METHOD.read, readOfNothing(view, partition), ASK_WITHIN_MS, (outcome) => {

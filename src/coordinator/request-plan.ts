@@ -71,7 +71,7 @@ export function demandsOf(quorum: Quorum, owners: readonly Member[], zone: strin
 const zoneOf = ({ zone }: Member): string => zone;
 
 /** The state of this node and its peers. */
-export interface Surroundings {
+export interface PlanDeps {
   readonly self: NodeId;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly store: Pick<Store, 'stalled'>;
@@ -113,7 +113,7 @@ export class RequestPlan {
   readonly passedOver: readonly Contact[];
 
   constructor(
-    private readonly around: Surroundings,
+    private readonly deps: PlanDeps,
     private readonly view: MembershipView,
     private readonly partition: Partition,
     private readonly isSloppy: boolean,
@@ -122,23 +122,23 @@ export class RequestPlan {
     const readers = view.readersOf(partition);
     this.readers = readers;
     this.owners = write === undefined ? readers : view.allOwnersOf(partition);
-    const nowMs = around.clock.monotonicMs();
+    const nowMs = deps.clock.monotonicMs();
     const all = this.owners.map((owner): Contact => ({ node: owner, owner, seen: this.seenAs(owner, write, nowMs) }));
     const present = all.filter(({ seen }) => seen !== 'down' && seen !== NO_ROOM);
     const able = present.filter(({ owner, seen }) => seen !== 'suspect' && this.mayServe(owner, write, nowMs));
     const steady = able.filter(({ owner }) => this.isSteady(owner, write, nowMs));
-    const zone = view.member(around.self)?.zone;
-    const isHere = isHereFirst(around, view, write);
+    const zone = view.member(deps.self)?.zone;
+    const isHere = isHereFirst(deps, view, write);
     const inOrder = (contacts: readonly Contact[]): readonly Contact[] => {
-      const here = isHere ? contacts.filter(({ node }) => node.id === around.self) : [];
+      const here = isHere ? contacts.filter(({ node }) => node.id === deps.self) : [];
       return [...here, ...without(contacts, here)];
     };
-    const distanceOf = ({ node }: Contact): number => (node.zone === zone ? -1 : around.distances.of(node.id));
+    const distanceOf = ({ node }: Contact): number => (node.zone === zone ? -1 : deps.distances.of(node.id));
     const nearest = isHere ? steady.toSorted((a, b) => distanceOf(a) - distanceOf(b)) : steady;
     const ableInOrder = [...inOrder(nearest), ...without(able, steady)];
     const fallbacks = inOrder(this.standIns(all.filter(({ seen }) => seen !== 'up')));
     this.contacts = [...ableInOrder, ...fallbacks, ...without(present, able)];
-    this.here = this.contacts.find(({ node }) => node.id === around.self);
+    this.here = this.contacts.find(({ node }) => node.id === deps.self);
     const others = write === undefined ? view.otherSideOf(partition) : [];
     const staying = ableInOrder.filter((contact) => steady.includes(contact) && others.includes(contact.owner));
     this.quorumContacts = staying.length === 0 ? this.contacts : [...staying, ...without(this.contacts, staying)];
@@ -158,7 +158,7 @@ export class RequestPlan {
 
   /** Whether all owners are up, steady and ready, so that this plan is valid for any request. `partition` may be another one with the same owners. */
   isCalm(write: PlannedWrite | undefined, partition = this.partition): boolean {
-    const nowMs = this.around.clock.monotonicMs();
+    const nowMs = this.deps.clock.monotonicMs();
     for (const owner of this.owners)
       if (!this.isSteady(owner, write, nowMs) || !this.mayServe(owner, write, nowMs, partition)) return false;
     return true;
@@ -198,7 +198,7 @@ export class RequestPlan {
    */
   private fallbacks(): readonly Member[] {
     const { view } = this;
-    const { self, detector, clock, store, permissions } = this.around;
+    const { self, detector, clock, store, permissions } = this.deps;
     const nowMs = clock.monotonicMs();
     const list = view.preferenceOf(this.partition);
     const nameOf = (number: MemberNumber): NodeId => view.withNumber(number).id;
@@ -219,7 +219,7 @@ export class RequestPlan {
   }
 
   private seenAs({ id, state }: Member, write: PlannedWrite | undefined, nowMs: number): Contact['seen'] {
-    const { self, store, detector } = this.around;
+    const { self, store, detector } = this.deps;
     // A read does not wait for this node's disk.
     if (id === self) return write !== undefined && store.stalled ? 'stalled' : 'up';
     const found = detector.seenAs(id, nowMs);
@@ -231,7 +231,7 @@ export class RequestPlan {
   }
 
   private isSteady(owner: Member, write: PlannedWrite | undefined, nowMs: number): boolean {
-    const { self, detector } = this.around;
+    const { self, detector } = this.deps;
     return this.seenAs(owner, write, nowMs) === 'up' && (owner.id === self || !detector.isFlapping(owner.id, nowMs));
   }
 
@@ -242,7 +242,7 @@ export class RequestPlan {
     nowMs: number,
     partition = this.partition,
   ): boolean {
-    const { self, permissions, detector } = this.around;
+    const { self, permissions, detector } = this.deps;
     if (id !== self) return detector.mayCoordinate(id, nowMs);
     return write === undefined ? permissions.isReadable(partition) : permissions.actorOf(partition) !== undefined;
   }
@@ -258,7 +258,7 @@ export class RequestPlans {
   /** The first partition with each list of owners. */
   private firstPartitions = new Map<readonly Member[], Partition>();
 
-  constructor(private readonly around: Surroundings) {}
+  constructor(private readonly deps: PlanDeps) {}
 
   /** Call this when the distances of nodes have changed. */
   forget(): void {
@@ -276,10 +276,10 @@ export class RequestPlans {
       this.cacheSlotOf(view, partition) * 8 +
       Number(write !== undefined && view.otherSideOf(partition).length > 0) * 4 +
       Number(isSloppy) * 2 +
-      Number(isHereFirst(this.around, view, write));
+      Number(isHereFirst(this.deps, view, write));
     const calm = this.calmPlans[index];
     if (calm?.isCalm(write, partition)) return calm;
-    const plan = new RequestPlan(this.around, view, partition, isSloppy, write);
+    const plan = new RequestPlan(this.deps, view, partition, isSloppy, write);
     if (calm === undefined && plan.isCalm(write)) this.calmPlans[index] = plan;
     return plan;
   }
@@ -294,7 +294,7 @@ export class RequestPlans {
   }
 }
 
-function isHereFirst({ store }: Surroundings, { state }: MembershipView, write: PlannedWrite | undefined): boolean {
+function isHereFirst({ store }: PlanDeps, { state }: MembershipView, write: PlannedWrite | undefined): boolean {
   if (write === undefined) return true;
   const { change } = write;
   const isCounted = change.kind === 'operate' && change.operation.type === 'counter';

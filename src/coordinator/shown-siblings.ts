@@ -10,11 +10,11 @@ import { valuesIn } from '../core/kinds/figures.ts';
 import { decodeVersion, dotOfWrite } from '../core/kinds/version.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { SiblingView } from './api.ts';
-import type { OwnData, OwnNode } from './own-node.ts';
+import type { CoordinatorDeps, StorageDeps } from './coordinator-deps.ts';
 
 /** Creates the `Causal-Context` of a read that returned these values. */
 export function contextOfRead(
-  { hlc, tokenMac }: Pick<OwnNode, 'hlc' | 'tokenMac'>,
+  { hlc, tokenMac }: Pick<CoordinatorDeps, 'hlc' | 'tokenMac'>,
   view: MembershipView,
   key: ObjectKey,
   { siblings, context }: Container,
@@ -27,7 +27,7 @@ export function contextOfRead(
 
 /** Returns the siblings that are visible now. */
 export function shownSiblings(
-  { replicas }: OwnData,
+  { replicas }: StorageDeps,
   key: ObjectKey,
   siblings: readonly Sibling[],
 ): readonly SiblingView[] {

@@ -18,7 +18,7 @@ import {
 } from '../replica/changed-keys.ts';
 import type { ListedKey } from '../replica/key-listing.ts';
 import type { Calls } from '../rpc/calls.ts';
-import type { OwnNode } from './own-node.ts';
+import type { CoordinatorDeps } from './coordinator-deps.ts';
 import { askOwner, askOwners, type PartitionQuestion } from './owners.ts';
 
 /** An owner that has everything that the reader has seen, and its clock. */
@@ -58,7 +58,7 @@ export class ChangeQuestions {
   /** When each other node was last subscribed to, by node and bucket. */
   private readonly watched = new Map<string, number>();
 
-  constructor(private readonly needs: OwnNode) {}
+  constructor(private readonly deps: CoordinatorDeps) {}
 
   /**
    * Asks one owner of each partition, preferably this node. If that one is behind the reader, does not remember the changes, or is slow, the next is
@@ -76,7 +76,7 @@ export class ChangeQuestions {
       const request = { epoch: view.epoch, range, parts: those.map(({ part }) => part) };
       const reply = this.askOwner(bucket, owner, request).then((told) => take(owner, those, told));
       replies.push(reply);
-      return endsWithin(this.needs.clock, PATIENCE_MS, reply);
+      return endsWithin(this.deps.clock, PATIENCE_MS, reply);
     });
     if (questions.some(({ missing }) => missing > 0)) await Promise.all(replies);
     return new Map(
@@ -88,9 +88,7 @@ export class ChangeQuestions {
   }
 
   private questionOf(view: MembershipView, part: PartKnown): Question {
-    const present = this.needs.plans
-      .plan(view, part.partition, false)
-      .contacts.filter(({ seen }) => seen !== 'suspect');
+    const present = this.deps.plans.plan(view, part.partition, false).contacts.filter(({ seen }) => seen !== 'suspect');
     const owners = present.map(({ node }) => node.id);
     return {
       part,
@@ -108,9 +106,9 @@ export class ChangeQuestions {
     owner: NodeId,
     request: ChangesRequest,
   ): Promise<readonly PartChanges[] | undefined> {
-    const { self, calls } = this.needs;
+    const { self, calls } = this.deps;
     try {
-      if (owner === self) return await changedKeys(this.needs, request);
+      if (owner === self) return await changedKeys(this.deps, request);
     } catch (error) {
       if (error instanceof StoreError) return undefined;
       throw error;
@@ -121,7 +119,7 @@ export class ChangeQuestions {
 
   /** Subscribes to the owner's change notifications for a while. */
   private watch(bucket: string, owner: NodeId): void {
-    const { calls, clock } = this.needs;
+    const { calls, clock } = this.deps;
     const nowMs = clock.monotonicMs();
     const name = `${owner}/${bucket}`;
     if (nowMs - (this.watched.get(name) ?? Number.NEGATIVE_INFINITY) < WATCH_MS / 3) return;

@@ -90,23 +90,23 @@ test('every method of every path is in the table', async () => {
 });
 
 const rows = Object.entries(NEEDS).flatMap(([path, methods]) =>
-  Object.entries(methods).flatMap(([method, need]) =>
+  Object.entries(methods).flatMap(([method, permission]) =>
     (method === 'GET' ? ['GET', 'HEAD'] : [method]).map(
-      (one) => [one, path.replace(':bucket', 'carts'), need] as const,
+      (one) => [one, path.replace(':bucket', 'carts'), permission] as const,
     ),
   ),
 );
 
-describe.each(rows)('%s %s', (method, path, need) => {
+describe.each(rows)('%s %s', (method, path, permission) => {
   const ask = (headers: readonly string[] = []): Promise<TestResponse> => http.ask(method, path, headers);
 
   test('without a token, or with an unknown one', async () => {
-    const known = tokenFor(need);
+    const known = tokenFor(permission);
     const wrong = [...known].map((character, index) => (index === 30 ? (character === 'a' ? 'b' : 'a') : character));
     for (const headers of [[], bearer(wrong.join('')), bearer('qt_0_0'), bearer('hunter2'), ['Authorization: x']]) {
       const response = await ask(headers);
-      expect(isServed(response)).toBe(need === 'none');
-      if (need === 'none') continue;
+      expect(isServed(response)).toBe(permission === 'none');
+      if (permission === 'none') continue;
       expect([response.status, response.headers['www-authenticate']]).toEqual([
         401,
         expect.stringMatching(/^Basic realm=/),
@@ -120,18 +120,18 @@ describe.each(rows)('%s %s', (method, path, need) => {
       'read products',
       'write products',
       'write carts/us/',
-      need === 'admin' ? 'metrics' : 'admin',
+      permission === 'admin' ? 'metrics' : 'admin',
     );
     const response = await ask(bearer(other));
-    const isAny = need === 'none' || need === 'any';
+    const isAny = permission === 'none' || permission === 'any';
     expect(isServed(response)).toBe(isAny);
     if (isAny || method === 'HEAD') return;
     expect([response.status, codeOf(response)]).toEqual([403, 'forbidden']);
-    expect(detailOf(response)).toBe(`the token lacks the right: ${need}`);
+    expect(detailOf(response)).toBe(`the token lacks the right: ${permission}`);
   });
 
   test('with the right token, and with the one of the operator', async () => {
-    for (const token of [tokenFor(need), OPERATOR]) {
+    for (const token of [tokenFor(permission), OPERATOR]) {
       expect(isServed(await ask(bearer(token)))).toBe(true);
       const basic = Buffer.from(`anybody:${token}`).toString('base64');
       expect(isServed(await ask([`authorization: basic ${basic}`]))).toBe(true);

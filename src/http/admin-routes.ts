@@ -57,44 +57,47 @@ export function createAdminRoutes(http: HttpContext): AdminRoutes {
   return app;
 }
 
-type Needs = Route['needs'];
-const admin: Needs = () => ({ kind: 'admin' });
-const access: Needs = () => ({ kind: 'access' });
+type RoutePermission = Route['permission'];
+const admin: RoutePermission = () => ({ kind: 'admin' });
+const access: RoutePermission = () => ({ kind: 'access' });
 
 function routes(http: HttpContext): Readonly<Record<string, Methods>> {
   const { api } = http;
   const { limits, metrics, version } = http.options;
 
   /** Responds with a JSON document. */
-  const document = (needs: Needs, read: (ctx: RequestContext) => unknown): Route => ({
-    needs,
+  const document = (permission: RoutePermission, read: (ctx: RequestContext) => unknown): Route => ({
+    permission,
     serve: async (ctx) => {
       readQuery(ctx.query, []);
       const found = await read(ctx);
-      http.requireRight(ctx);
+      http.recheckPermission(ctx);
       sendJson(ctx, http.newHeaders(), found);
     },
   });
   /** Responds with a document, and refuses a body. */
-  const view = (needs: Needs, read: (ctx: RequestContext) => unknown): Route =>
-    document(needs, (ctx) => {
+  const view = (permission: RoutePermission, read: (ctx: RequestContext) => unknown): Route =>
+    document(permission, (ctx) => {
       refuseBody(ctx);
       return read(ctx);
     });
   /** The query says what the quorums are to achieve. */
   const quorums: Route = {
-    needs: admin,
+    permission: admin,
     serve: async (ctx) => {
       const aim = aimOf(ctx.query);
       refuseBody(ctx);
       const found = await api.quorums(aim);
-      http.requireRight(ctx);
+      http.recheckPermission(ctx);
       sendJson(ctx, http.newHeaders(), found);
     },
   };
   /** Changes the cluster state. Call `leftMs` once the whole request has been read. */
-  const change = (needs: Needs, apply: (ctx: RequestContext, leftMs: () => number) => Promise<void>): Route => ({
-    needs,
+  const change = (
+    permission: RoutePermission,
+    apply: (ctx: RequestContext, leftMs: () => number) => Promise<void>,
+  ): Route => ({
+    permission,
     serve: async (ctx) => {
       const timeoutMs = changeTimeoutMs(ctx.query) ?? limits.requestTimeoutMs;
       await apply(ctx, () => http.timeLeft(ctx, timeoutMs));
@@ -120,11 +123,11 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
     },
     '/metrics': {
       GET: {
-        needs: () => ({ kind: 'metrics' }),
+        permission: () => ({ kind: 'metrics' }),
         serve: async (ctx) => {
           readQuery(ctx.query, []);
           const text = await (http.machineAskedBy(ctx)?.allMetrics() ?? metrics.metrics());
-          http.requireRight(ctx);
+          http.recheckPermission(ctx);
           sendBytes(ctx, 200, [...http.newHeaders(), 'Content-Type', metrics.contentType], Buffer.from(text));
         },
       },
@@ -162,7 +165,7 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
     },
     '/v1/cluster/ring': {
       GET: {
-        needs: 'token',
+        permission: 'token',
         serve: async (ctx) => {
           const given = readQuery(ctx.query, ['bucket', 'key'], 'raw');
           refuseBody(ctx);
@@ -191,7 +194,7 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
     },
     '/v1/cluster/hints': { GET: view(admin, () => api.hints()) },
     '/v1/cluster/quorums': { GET: quorums },
-    '/v1/backup': { GET: { needs: admin, serve: backupHandler(http) } },
+    '/v1/backup': { GET: { permission: admin, serve: backupHandler(http) } },
     '/v1/cluster/plan': {
       GET: view(admin, () => api.changes.plan()),
       POST: change(admin, async (ctx, leftMs) => {
@@ -224,7 +227,7 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
     '/v1/cluster/transfers': { GET: view(admin, () => api.changes.transfers()) },
     '/v1/tokens': {
       GET: view(access, () => ({ tokens: api.tokens().map(shownToken) })),
-      POST: { needs: access, serve: addToken(http) },
+      POST: { permission: access, serve: addToken(http) },
     },
     '/v1/tokens/:name': {
       DELETE: change(access, (ctx, leftMs) => {
@@ -255,13 +258,13 @@ const unknownRoute: Router = () => {
 /** One router for a path: if two handlers matched, Hono would compose them, with a promise for each. */
 function byMethod(methods: Methods): Router {
   const routes = new Map(
-    Object.entries(methods).map(([method, { needs, serve }]) => {
+    Object.entries(methods).map(([method, { permission, serve }]) => {
       const refuse = method === 'GET' ? refuseConditionalRead : refuseConditionalWrite;
       const checked: Handler = async (ctx) => {
         refuse(ctx.headers);
         return serve(ctx);
       };
-      return [method, { needs, serve: checked }];
+      return [method, { permission, serve: checked }];
     }),
   );
   const get = routes.get('GET');
@@ -297,7 +300,7 @@ function addToken(http: HttpContext): Handler {
     const added: AccessToken = { ...kept, name, rules };
     await api.addToken(added, http.timeLeft(ctx, timeoutMs));
     // Otherwise a token that was revoked meanwhile could leave another one.
-    http.requireRight(ctx);
+    http.recheckPermission(ctx);
     const document: NewToken = { ...shownToken(added), token };
     const headers = [...http.newHeaders(), 'Content-Type', JSON_TYPE];
     sendBytes(ctx, 201, headers, Buffer.from(JSON.stringify(document)));

@@ -57,7 +57,7 @@ export function batchRoute(http: HttpContext): Route {
     const types = `${JSON_FORMAT.type}, ${MESSAGE_PACK.type} or ${LINES_TYPE}`;
     throw new StoreError('unsupported-media-type', `a batch must be ${types}`, { field: 'Content-Type' });
   };
-  return { needs: 'token', serve };
+  return { permission: 'token', serve };
 }
 
 /** Ignoring these headers would break retry detection or overwrite values. */

@@ -9,7 +9,7 @@ import { StoreError } from '../errors.ts';
 import type { Work } from '../serving/load-limits.ts';
 import { type BatchItem, checkOversized, lineError } from './batch-items.ts';
 import type { HttpContext } from './http-context.ts';
-import { ageOf, needOf } from './kv-routes.ts';
+import { ageOf, permissionOf } from './kv-routes.ts';
 import { type batchParameters, TIMEOUT_MS_MAX } from './query-parameters.ts';
 import { etagOf, versionFields } from './representations.ts';
 import type { RequestContext } from './request/request-context.ts';
@@ -124,7 +124,7 @@ class RunningItem implements Work {
     const { r, pr, w, pw, sloppy, explain } = parameters;
     let condition: Condition | undefined;
     try {
-      http.guard?.check(ctx, () => needOf(change === undefined ? 'read' : 'write', { bucket, key }));
+      http.guard?.check(ctx, () => permissionOf(change === undefined ? 'read' : 'write', { bucket, key }));
       condition = writeCondition(http, bucket, headers);
     } catch (error) {
       return queueMicrotask(() => this.failed(error));

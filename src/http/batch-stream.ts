@@ -90,7 +90,7 @@ class LineStream {
     if (http.draining) return this.endReading();
     ctx.noteArrival();
     try {
-      http.requireRight(ctx);
+      http.recheckPermission(ctx);
       http.budget.take(ctx, chunk.length);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;

@@ -30,7 +30,7 @@ interface Asked extends FeedRequest {
 }
 
 export function changesRoutes(http: HttpContext): { readonly GET: Route; readonly POST: Route } {
-  const needs: Route['needs'] = ({ path, query }) => ({
+  const permission: Route['permission'] = ({ path, query }) => ({
     kind: 'read',
     bucket: decodeBucket(path.slice(FEED_PREFIX.length)),
     prefix: parametersOf(query).prefix ?? '',
@@ -43,14 +43,14 @@ export function changesRoutes(http: HttpContext): { readonly GET: Route; readonl
   };
   return {
     GET: {
-      needs,
+      permission,
       serve: async (ctx) => {
         refuseBody(ctx);
         await follow(ctx, undefined);
       },
     },
     POST: {
-      needs,
+      permission,
       serve: async (ctx) => {
         const { since } = await readJson(http, ctx, z.strictObject({ since: z.string() }), CURSOR_BYTES_MAX);
         await follow(ctx, since);
@@ -89,7 +89,7 @@ async function beginFeed(http: HttpContext, ctx: RequestContext, asked: Asked, t
   const feed = new Feed(http, ctx, asked, type, first);
   // The feed would never be ended.
   if (http.draining) throw new StoreError('not-ready', 'the node is draining', { retryable: true });
-  http.requireRight(ctx);
+  http.recheckPermission(ctx);
   // The last header makes nginx forward changes immediately. It would buffer up to 4 KiB.
   const headers = [...http.newHeaders(), 'Content-Type', type, 'Vary', 'Accept', 'X-Accel-Buffering', 'no'];
   if (ctx.method === 'HEAD') return sendEmpty(ctx, 200, headers);

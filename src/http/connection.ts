@@ -178,7 +178,7 @@ export class Connection {
   }
 
   /** Call it when access rights have changed: ends responses without a right. One that has not begun yet checks that itself. */
-  checkRight(): void {
+  checkPermission(): void {
     const { current } = this;
     const refusal = current && this.http.guard?.refusal(current);
     if (current === undefined || refusal === undefined) return;

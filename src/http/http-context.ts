@@ -117,7 +117,7 @@ export class HttpContext implements Service {
   }
 
   /** Rechecks the token before sending delayed data. Errors: `unauthorized`, `forbidden`, if its right has ended since. */
-  requireRight(ctx: RequestContext): void {
+  recheckPermission(ctx: RequestContext): void {
     const refusal = this.guard?.refusal(ctx);
     if (refusal !== undefined) throw refusal;
   }

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { GetRequest, WriteRequest } from '../coordinator/api.ts';
-import type { Need } from '../core/access/access-rules.ts';
+import type { Permission } from '../core/access/access-rules.ts';
 import { DELETE, type KeyChange, type Put } from '../core/key-change.ts';
 import type { Condition } from '../core/paxos/linearizable-write.ts';
 import { StoreError } from '../errors.ts';
@@ -9,7 +9,7 @@ import { valueBytesMax, valueBytesMaxOfKey } from '../serving/value-limit.ts';
 import { respondToRead, respondToWrite } from './data/kv-response.ts';
 import type { HttpContext } from './http-context.ts';
 import { CONTENT_TYPE_BYTES_MAX, CONTEXT_CHARS_MAX, IDEMPOTENCY_KEY_BYTES_MAX } from './http-limits.ts';
-import { needOfList, serveList } from './list-route.ts';
+import { listPermission, serveList } from './list-route.ts';
 import { readParameters, TIMEOUT_MS_MAX, writeParameters } from './query-parameters.ts';
 import { DEFAULT_CONTENT_TYPE } from './representations.ts';
 import type { RequestContext } from './request/request-context.ts';
@@ -25,17 +25,17 @@ const NO_META: NonNullable<RequestHeaders['meta']> = [];
 /** Every path below `/v1/kv/`. This is the hot path: the code avoids closures and copies. */
 export function kvRoutes(http: HttpContext): Router {
   const get: Route = {
-    needs: ({ path }) => needOf('read', kvAddress(path)),
+    permission: ({ path }) => permissionOf('read', kvAddress(path)),
     serve: (ctx) => read(http, ctx),
   };
   const put: Route = {
-    needs: ({ path }) => needOf('write', kvAddress(path)),
+    permission: ({ path }) => permissionOf('write', kvAddress(path)),
     serve: (ctx) => change(http, ctx, 'PUT'),
   };
-  const remove: Route = { needs: put.needs, serve: (ctx) => change(http, ctx, 'DELETE') };
-  const keys: Route = { needs: needOfList, serve: (ctx) => list(http, ctx) };
+  const remove: Route = { permission: put.permission, serve: (ctx) => change(http, ctx, 'DELETE') };
+  const keys: Route = { permission: listPermission, serve: (ctx) => list(http, ctx) };
   const post: Route = {
-    needs: ({ path }) => ({ kind: 'write', bucket: bucketIn(path), prefix: '' }),
+    permission: ({ path }) => ({ kind: 'write', bucket: bucketIn(path), prefix: '' }),
     serve: (ctx) => create(http, ctx),
   };
   return (ctx) => {
@@ -52,7 +52,7 @@ export function kvRoutes(http: HttpContext): Router {
 const bucketIn = (path: string): string => decodeBucket(path.slice(KV_PREFIX.length));
 
 /** The right to one key. */
-export function needOf(kind: 'read' | 'write', { bucket, key }: ObjectAddress): Need {
+export function permissionOf(kind: 'read' | 'write', { bucket, key }: ObjectAddress): Permission {
   return { kind, bucket, prefix: key };
 }
 

@@ -1,5 +1,5 @@
 import type { ListedEntry, ListKeysRequest, ListKeysResult } from '../coordinator/api.ts';
-import type { Need } from '../core/access/access-rules.ts';
+import type { Permission } from '../core/access/access-rules.ts';
 import { StoreError } from '../errors.ts';
 import type { HttpContext } from './http-context.ts';
 import { LIST_LIMIT_MAX, listParameters } from './query-parameters.ts';
@@ -10,7 +10,7 @@ import { decodeBucket, KV_PREFIX } from './request-target.ts';
 import { sendBytes, sendEmpty, sendHead } from './response/response.ts';
 import { ResponseChunk, type ResponseStream, sendStream } from './response/response-stream.ts';
 
-export function needOfList({ path, query }: RequestContext): Need {
+export function listPermission({ path, query }: RequestContext): Permission {
   return {
     kind: 'read',
     bucket: decodeBucket(path.slice(KV_PREFIX.length)),
@@ -28,7 +28,7 @@ export async function serveList(http: HttpContext, ctx: RequestContext): Promise
     throw new StoreError('not-acceptable', `expected ${JSON_TYPE} or ${LINES_TYPE}`, { field: 'Accept' });
   const request = { ...asked, bucket, timeoutMs, limit: limit ?? LIST_LIMIT_MAX };
   const page = await http.api.keys.list(request);
-  http.requireRight(ctx);
+  http.recheckPermission(ctx);
   const headers = [...http.newHeaders(), 'Content-Type', type, 'Vary', 'Accept'];
   if (type === LINES_TYPE) {
     if (ctx.method === 'HEAD') return sendEmpty(ctx, 200, headers);

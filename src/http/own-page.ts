@@ -87,17 +87,17 @@ const HEADERS = [
 
 /** Like the other routes. Everyone who can reach the node may load the web UI. */
 interface PageRoute {
-  readonly needs: 'nothing';
+  readonly permission: 'nothing';
   readonly serve: (ctx: RequestContext) => Promise<void>;
 }
 
 /** The route to a file of the web UI, or, for browsers alone, to the link at `/`. Undefined for all other requests. */
 export function pageRoute(files: PageFiles, { method, path, headers }: RequestContext): PageRoute | undefined {
   if (files.size === 0 || (method !== 'GET' && method !== 'HEAD')) return undefined;
-  if (`${path}/` === PAGE_PATH) return { needs: 'nothing', serve: redirect };
+  if (`${path}/` === PAGE_PATH) return { permission: 'nothing', serve: redirect };
   const isWelcome = path === '/' && headers.accept?.includes('text/html') === true;
   const file = isWelcome ? WELCOME : files.get(path);
-  return file && { needs: 'nothing', serve: async (ctx) => send(ctx, file) };
+  return file && { permission: 'nothing', serve: async (ctx) => send(ctx, file) };
 }
 
 function send(ctx: RequestContext, { contentType, bytes, etag }: PageFile): void {

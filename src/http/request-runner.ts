@@ -1,7 +1,7 @@
 import type { RequestFate, RequestKind } from '../admin/request-history.ts';
 import { jsonValue } from '../client/json-value.ts';
 import { PreconditionFailed } from '../coordinator/linearizable/requests.ts';
-import type { Need } from '../core/access/access-rules.ts';
+import type { Permission } from '../core/access/access-rules.ts';
 import { InvariantViolation } from '../core/invariant.ts';
 import { StoreError } from '../errors.ts';
 import { fencingHeaders } from './data/kv-response.ts';
@@ -19,7 +19,7 @@ export type Handler = (ctx: RequestContext) => Promise<void>;
 /** A method of a path, with the right that it needs. */
 export interface Route {
   /** The right that the request needs. `token`: any valid token. `nothing`: no token. Errors: those of an invalid path or query. */
-  readonly needs: ((ctx: RequestContext) => Need) | 'token' | 'nothing';
+  readonly permission: ((ctx: RequestContext) => Permission) | 'token' | 'nothing';
   readonly serve: Handler;
 }
 
@@ -49,10 +49,10 @@ export function run(http: HttpContext, ctx: RequestContext, routeOf: Router): vo
 }
 
 /** Authenticates and authorizes the request before anything else is done for the client. Errors: `unauthorized`, `forbidden`, `overloaded`. */
-function admitAndServe(http: HttpContext, ctx: RequestContext, { needs, serve }: Route): Promise<void> {
-  if (needs !== 'nothing' && http.guard !== undefined) {
-    ctx.needOf = needs === 'token' ? undefined : () => needs(ctx);
-    http.guard.check(ctx, ctx.needOf);
+function admitAndServe(http: HttpContext, ctx: RequestContext, { permission, serve }: Route): Promise<void> {
+  if (permission !== 'nothing' && http.guard !== undefined) {
+    ctx.permissionOf = permission === 'token' ? undefined : () => permission(ctx);
+    http.guard.check(ctx, ctx.permissionOf);
   }
   // Health checks and metrics are served even during an overload.
   const admission = ctx.path.startsWith('/v1') ? http.admit(isForData(ctx.path)) : undefined;
@@ -72,7 +72,7 @@ async function serveWhenAdmitted(
   await Promise.race([admission, failed]);
   ctx.failBody = undefined;
   if (ctx.incoming.socket.destroyed) throw new ClientGone();
-  http.requireRight(ctx);
+  http.recheckPermission(ctx);
   return handler(ctx);
 }
 

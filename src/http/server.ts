@@ -270,7 +270,7 @@ export class HttpServer {
     this.mayBeStalled = true;
     this.forEachConnection((connection) => {
       connection.watch(everyMs);
-      if (haveChanged) connection.checkRight();
+      if (haveChanged) connection.checkPermission();
       connection.countBeside();
     });
     budget.keepLimit();

@@ -79,7 +79,7 @@ const NO_STARTS: Starts = { grant: 0, attempts: [] };
 /** Large enough that a folder does not look like an older copy after many restarts without a metadata leader. */
 const ATTEMPTS_MAX = 256;
 
-export interface DataFolderNeeds {
+export interface DataFolderDeps {
   readonly store: Store;
   readonly random: Random;
   /** Called when the cluster of the folder becomes known, and when it changes. `isConfirmed`: by a grant. */
@@ -95,9 +95,9 @@ export class DataFolder {
   /** The data folder of each other node, as the members knew it or as the node has introduced itself. */
   readonly others = new Map<NodeId, string>();
 
-  constructor(private readonly needs: DataFolderNeeds) {
-    this.starts = recordIn(needs.store, STARTS) ?? NO_STARTS;
-    this.setMembers(recordIn(needs.store, FOUNDERS) ?? []);
+  constructor(private readonly deps: DataFolderDeps) {
+    this.starts = recordIn(deps.store, STARTS) ?? NO_STARTS;
+    this.setMembers(recordIn(deps.store, FOUNDERS) ?? []);
   }
 
   /**
@@ -108,7 +108,7 @@ export class DataFolder {
     node: NodeId,
     { cluster, partitions }: { readonly cluster: string; readonly partitions: number | undefined },
   ): Promise<void> {
-    const { store, random } = this.needs;
+    const { store, random } = this.deps;
     const expected: Pick<StoreIdentity, 'cluster' | 'node' | 'partitions'> =
       partitions === undefined ? { cluster, node } : { cluster, node, partitions };
     const found = storedIdentity(store);
@@ -130,7 +130,7 @@ export class DataFolder {
 
   /** Makes the metadata group treat the folder as another one, even if it knows no later start, and each time that the backup is used. */
   private async claimBackup(found: StoreIdentity): Promise<void> {
-    const { store, random } = this.needs;
+    const { store, random } = this.deps;
     const { identity, changes } = newIdentity(found, random);
     await store.durable(store.applyMeta([...changes, { key: BACKUP, value: undefined }]), 'flush');
     this.setIdentity(identity);
@@ -159,13 +159,13 @@ export class DataFolder {
     if (due.format <= this.claimed.format) return false;
     this.identity = { ...this.claimed, ...formatOf(due) };
     // Everything that only later releases can read follows this record in the log, so it never exists without it.
-    this.needs.store.applyMeta([identityRecord(this.identity)]);
+    this.deps.store.applyMeta([identityRecord(this.identity)]);
     this.useFormat();
     return true;
   }
 
   private useFormat(): void {
-    if (this.claimed.format >= FIRST_WITH_TOMBSTONES_APART) this.needs.store.keepTombstonesApart();
+    if (this.claimed.format >= FIRST_WITH_TOMBSTONES_APART) this.deps.store.keepTombstonesApart();
   }
 
   get affiliation(): Affiliation {
@@ -192,7 +192,7 @@ export class DataFolder {
 
   /** Makes the metadata group treat this as a new folder. The records must be written in one change with the removal of the Raft state. */
   renew(): readonly MetaChange[] {
-    const { identity, changes } = newIdentity(this.claimed, this.needs.random);
+    const { identity, changes } = newIdentity(this.claimed, this.deps.random);
     this.starts = NO_STARTS;
     this.setIdentity(identity);
     return changes;
@@ -200,7 +200,7 @@ export class DataFolder {
 
   /** Records a new start, durably, before any other node is told. `attempts`: see IncarnationCommand. */
   async beginStart(): Promise<{ readonly start: string; readonly attempts: readonly string[] }> {
-    const start = nonce(this.needs.random);
+    const start = nonce(this.deps.random);
     const { attempts: earlier } = this.starts;
     // The first attempt is the last start that is known to have got a grant: it must be kept.
     const attempts = [...earlier.slice(0, 1), ...earlier.slice(1).slice(2 - ATTEMPTS_MAX), start];
@@ -222,7 +222,7 @@ export class DataFolder {
   }
 
   private async keepStarts(starts: Starts): Promise<void> {
-    const { store } = this.needs;
+    const { store } = this.deps;
     this.starts = starts;
     await store.durable(store.applyMeta([{ key: STARTS, value: pack(starts) }]), 'flush');
   }
@@ -235,7 +235,7 @@ export class DataFolder {
   private setIdentity(identity: StoreIdentity): void {
     this.identity = identity;
     this.useFormat();
-    this.needs.onAffiliation(this.affiliation, false);
+    this.deps.onAffiliation(this.affiliation, false);
   }
 
   private setMembers(members: readonly RaftMember[]): void {

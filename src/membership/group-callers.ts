@@ -112,11 +112,11 @@ export class FreshReads {
   private early: readonly ConfirmedRead[] = [];
   private count = 0;
 
-  constructor(private readonly needs: FreshReadsNeeds) {}
+  constructor(private readonly deps: FreshReadsNeeds) {}
 
   /** `ask` requests a read index from Raft with that token, and returns whether it could. Resolves with false on a timeout. */
   begin(ask: (token: string) => boolean, timeoutMs: number): Promise<boolean> {
-    const { self, clock, random } = this.needs;
+    const { self, clock, random } = this.deps;
     // Random, so that a late reply to an earlier run of this process does not confirm a read of this one.
     const token = `${self}/${this.count++}/${Math.floor(random.next() * 2 ** 48)}`;
     if (!ask(token)) return Promise.resolve(false);

@@ -23,7 +23,7 @@ import { CatchUp } from './catch-up.ts';
 import { DataFolder } from './data-folder.ts';
 import { type Incarnation, requestIncarnation } from './incarnation.ts';
 import { introductionHandler } from './introduction.ts';
-import { creationCommand, type JoinNeeds, joinCluster, type Obstacle } from './join-cluster.ts';
+import { creationCommand, type JoinDeps, joinCluster, type Obstacle } from './join-cluster.ts';
 import { LatestFolder, latestStartHandler } from './latest-folder.ts';
 import { LostFolders } from './lost-folders.ts';
 import { MetadataGroup } from './metadata-group.ts';
@@ -80,7 +80,7 @@ export class GroupMembership {
   readonly requests: ReadonlyMap<number, RequestHandler>;
   private readonly folder: DataFolder;
   /** Undefined until this node joins for the first time. */
-  private needs: JoinNeeds | undefined;
+  private deps: JoinDeps | undefined;
   private group: MetadataGroup | undefined;
   /** Whether the group must not take part: the data folder may not be the latest. */
   private isWaiting = false;
@@ -144,7 +144,7 @@ export class GroupMembership {
 
   /** Resolves when this node has a grant, or was stopped. Errors: FatalError if it must not take part. */
   async join(calls: Calls): Promise<void> {
-    const needs = {
+    const deps = {
       ...this.options,
       folder: this.folder,
       calls,
@@ -158,10 +158,10 @@ export class GroupMembership {
         this.obstacle = obstacle;
       },
     };
-    this.needs = needs;
+    this.deps = deps;
     this.isJoining = true;
     try {
-      while (!this.isStopped && !(await this.joinOnce(needs))) await this.renewFolder();
+      while (!this.isStopped && !(await this.joinOnce(deps))) await this.renewFolder();
     } finally {
       this.isJoining = false;
     }
@@ -174,11 +174,11 @@ export class GroupMembership {
 
   /** Requests another grant for the running process, which has lost writes that it made under the present one. */
   async renewIncarnation(): Promise<void> {
-    const { current: group, needs } = this;
-    if (group === undefined || needs === undefined || this.isJoining || this.isRenewing) return;
+    const { current: group, deps } = this;
+    if (group === undefined || deps === undefined || this.isJoining || this.isRenewing) return;
     this.isRenewing = true;
     try {
-      const incarnation = await requestIncarnation(needs, group);
+      const incarnation = await requestIncarnation(deps, group);
       if (incarnation !== undefined) this.options.onIncarnation(incarnation);
       else if (!group.isStopped) this.joinAgain();
     } finally {
@@ -194,21 +194,21 @@ export class GroupMembership {
   }
 
   /** Returns false if the data folder is not the latest, or has lost what was acknowledged from it. */
-  private async joinOnce(needs: JoinNeeds): Promise<boolean> {
+  private async joinOnce(deps: JoinDeps): Promise<boolean> {
     const { store, onAffiliation, onIncarnation, onFatal } = this.options;
     const storage = new RaftStorage(store);
     const stored = storage.load();
-    const state = stored ?? (await this.initialState(needs, storage));
+    const state = stored ?? (await this.initialState(deps, storage));
     if (state === undefined || this.isStopped) return true;
-    const group = this.createGroup(needs, storage, state);
-    const latest = new LatestFolder(needs, group);
+    const group = this.createGroup(deps, storage, state);
+    const latest = new LatestFolder(deps, group);
     this.isWaiting = stored !== undefined;
     if (this.isWaiting && !(await latest.isThis())) group.stop();
     this.isWaiting = false;
     if (group.isStopped) return this.isStopped;
     group.start();
     if (this.isNewcomer) await this.meetOthers(group);
-    const incarnation = await this.firstIncarnation(needs, group, latest);
+    const incarnation = await this.firstIncarnation(deps, group, latest);
     if (incarnation === undefined) return this.isStopped;
     this.hadIncarnation = true;
     onIncarnation(incarnation);
@@ -218,9 +218,9 @@ export class GroupMembership {
   }
 
   /** The Raft state of a folder that has none yet. Undefined if the node was stopped. */
-  private async initialState(needs: JoinNeeds, storage: RaftStorage): Promise<StoredState | undefined> {
+  private async initialState(deps: JoinDeps, storage: RaftStorage): Promise<StoredState | undefined> {
     const { self, store, catchUp } = this.options;
-    const cluster = await joinCluster(needs);
+    const cluster = await joinCluster(deps);
     if (cluster === undefined || this.isStopped) return undefined;
     const { members, isNew } = cluster;
     this.options.peers.know(members, false);
@@ -234,7 +234,7 @@ export class GroupMembership {
     return state;
   }
 
-  private createGroup({ calls }: JoinNeeds, storage: RaftStorage, stored: StoredState): MetadataGroup {
+  private createGroup({ calls }: JoinDeps, storage: RaftStorage, stored: StoredState): MetadataGroup {
     const { self, store, clock, random, logger, config, onFatal, metadataLog, mayLead } = this.options;
     const { members, affiliation } = this.folder;
     const own = members.find(({ id }) => id === self);
@@ -330,7 +330,7 @@ export class GroupMembership {
    * folder. Later, its data is compared with that of other owners.
    */
   private async firstIncarnation(
-    needs: JoinNeeds,
+    deps: JoinDeps,
     group: MetadataGroup,
     latest: LatestFolder,
   ): Promise<Incarnation | undefined> {
@@ -338,7 +338,7 @@ export class GroupMembership {
     let isOver = false;
     latest.stopIfOlder(() => isOver).catch(onFatal);
     try {
-      const incarnation = await requestIncarnation(needs, group);
+      const incarnation = await requestIncarnation(deps, group);
       if (incarnation === undefined || !(catchUp.isUnexamined || store.vanished.length > 0)) return incarnation;
       await examine(incarnation.state);
       return group.isStopped ? undefined : incarnation;
@@ -349,11 +349,11 @@ export class GroupMembership {
 
   /** Does nothing while the node joins: {@link join} starts over by itself when the group has stopped. */
   private joinAgain(): void {
-    const { needs } = this;
-    if (this.isJoining || this.isStopped || needs === undefined) return;
+    const { deps } = this;
+    if (this.isJoining || this.isStopped || deps === undefined) return;
     this.isJoining = true;
     this.renewFolder()
-      .then(() => this.join(needs.calls))
+      .then(() => this.join(deps.calls))
       .catch(this.options.onFatal);
   }
 

@@ -6,7 +6,7 @@ import type { Calls } from '../rpc/calls.ts';
 import { type Condition, type FailureDetector, HEARTBEAT_MS } from './failure-detector.ts';
 import type { PeerClocks } from './peer-clocks.ts';
 
-export interface HeartbeatNeeds {
+export interface HeartbeatDeps {
   readonly calls: Calls;
   readonly clock: Clock;
   readonly detector: FailureDetector;
@@ -50,15 +50,15 @@ export class Heartbeats {
   private timer: Timer | undefined;
   private lastBeatMs: number;
 
-  constructor(private readonly needs: HeartbeatNeeds) {
-    this.lastBeatMs = needs.clock.monotonicMs();
-    needs.standstill.onEnd((beganMs, endedMs) => needs.detector.resumed(beganMs, endedMs));
+  constructor(private readonly deps: HeartbeatDeps) {
+    this.lastBeatMs = deps.clock.monotonicMs();
+    deps.standstill.onEnd((beganMs, endedMs) => deps.detector.resumed(beganMs, endedMs));
   }
 
   start(): void {
     this.wait(HEARTBEAT_MS);
     this.beat();
-    this.needs.onBeat?.();
+    this.deps.onBeat?.();
   }
 
   stop(): void {
@@ -68,7 +68,7 @@ export class Heartbeats {
 
   /** Sends a heartbeat immediately. Call it when the node's condition has changed, too. */
   beat(): void {
-    const { calls, clock, standstill, peers, condition } = this.needs;
+    const { calls, clock, standstill, peers, condition } = this.deps;
     const nowMs = standstill.look();
     this.lastBeatMs = nowMs;
     const present = condition();
@@ -86,7 +86,7 @@ export class Heartbeats {
   }
 
   received(from: NodeId, body: ByteReader): void {
-    const { calls, detector, peerClocks, peers, standstill, leader } = this.needs;
+    const { calls, detector, peerClocks, peers, standstill, leader } = this.deps;
     const flags = body.u8();
     const has = (name: (typeof FLAGS)[number]): boolean => (flags & (1 << FLAGS.indexOf(name))) !== 0;
     body.u32();
@@ -119,7 +119,7 @@ export class Heartbeats {
 
   private wait(ms: number): void {
     this.timer?.cancel();
-    this.timer = this.needs.clock.after(ms, () => this.start());
+    this.timer = this.deps.clock.after(ms, () => this.start());
   }
 }
 

@@ -3,7 +3,7 @@ import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import { invariant } from '../core/invariant.ts';
 import { FatalError, StoreError } from '../errors.ts';
 import { pause } from '../ports.ts';
-import type { JoinNeeds } from './join-cluster.ts';
+import type { JoinDeps } from './join-cluster.ts';
 import type { MetadataGroup } from './metadata-group.ts';
 import { endangeredAction, endangeredMember, endangeredProblem } from './skipped-release.ts';
 
@@ -24,7 +24,7 @@ const AGAIN_MS = 100;
  * Errors: FatalError if the grant is refused for another reason.
  */
 export async function requestIncarnation(
-  { self, protocol, config, folder, clock, logger, gone }: JoinNeeds,
+  { self, protocol, config, folder, clock, logger, gone }: JoinDeps,
   group: MetadataGroup,
 ): Promise<Incarnation | undefined> {
   const own = config.nodes.find(({ id }) => id === self);
@@ -67,7 +67,7 @@ export async function requestIncarnation(
  * this node: otherwise nodes that are upgraded together would wait for each other.
  */
 async function waitForUpgrades(
-  { clock, logger }: Pick<JoinNeeds, 'clock' | 'logger'>,
+  { clock, logger }: Pick<JoinDeps, 'clock' | 'logger'>,
   group: MetadataGroup,
 ): Promise<void> {
   const endangered = () => group.currentState && endangeredMember(group.currentState);

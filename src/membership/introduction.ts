@@ -89,7 +89,7 @@ export type IntroductionReply = z.infer<typeof introductionReply>;
 const REFRESH_MS = 1000;
 const PROPOSE_MS = 1500;
 
-export interface IntroductionHandlerNeeds {
+export interface IntroductionHandlerDeps {
   readonly self: NodeId;
   readonly config: ClusterConfig;
   readonly folder: DataFolder;
@@ -101,11 +101,11 @@ export interface IntroductionHandlerNeeds {
   readonly isWaiting: () => boolean;
 }
 
-export function introductionHandler(needs: IntroductionHandlerNeeds): RequestHandler {
+export function introductionHandler(deps: IntroductionHandlerDeps): RequestHandler {
   return async (body, request) => {
     const theirs = unpackAs(introduction, body);
     if (theirs === undefined) throw new DecodeError('not an introduction');
-    const reply = await replyTo(request.from, theirs, needs).catch((error: unknown): IntroductionReply => {
+    const reply = await replyTo(request.from, theirs, deps).catch((error: unknown): IntroductionReply => {
       if (error instanceof StoreError) return { kind: 'unsure' };
       throw error;
     });
@@ -114,20 +114,16 @@ export function introductionHandler(needs: IntroductionHandlerNeeds): RequestHan
 }
 
 /** Errors: no-leader. */
-async function replyTo(
-  from: NodeId,
-  theirs: Introduction,
-  needs: IntroductionHandlerNeeds,
-): Promise<IntroductionReply> {
-  const { config, folder } = needs;
-  const group = needs.group();
+async function replyTo(from: NodeId, theirs: Introduction, deps: IntroductionHandlerDeps): Promise<IntroductionReply> {
+  const { config, folder } = deps;
+  const group = deps.group();
   // A folder that has lost its place in the metadata group still has data of the cluster: no other cluster must be created.
   const hasLostRaftState = folder.affiliation.clusterId !== undefined && folder.affiliation.recoveries === undefined;
-  if (needs.isWaiting() || hasLostRaftState) return { kind: 'unsure' };
+  if (deps.isWaiting() || hasLostRaftState) return { kind: 'unsure' };
   if (group?.currentState === undefined) {
     const known = folder.others.get(from);
     if (known === undefined && theirs.file !== '') folder.others.set(from, theirs.store);
-    const own = config.nodes.find(({ id }) => id === needs.self);
+    const own = config.nodes.find(({ id }) => id === deps.self);
     return {
       kind: 'new',
       store: folder.id,
@@ -137,16 +133,16 @@ async function replyTo(
     };
   }
   if (group.currentState.members.some((one) => one.id === from))
-    needs.lostFolders.introduced(from, theirs.number === undefined);
+    deps.lostFolders.introduced(from, theirs.number === undefined);
   if (!(await group.refresh(REFRESH_MS))) {
-    const data = config.nodes.find(({ id }) => id === needs.self)?.data ?? '';
-    return { kind: 'unsure', why: group.whyNoLeader, action: leaderAdvice(group.lostVoters, needs.self, data) };
+    const data = config.nodes.find(({ id }) => id === deps.self)?.data ?? '';
+    return { kind: 'unsure', why: group.whyNoLeader, action: leaderAdvice(group.lostVoters, deps.self, data) };
   }
   const state = group.currentState;
   const known = state.members.find((one) => one.id === from);
   if (theirs.number !== undefined && !isMember(state, from, theirs.number)) return { kind: 'gone' };
-  if (known === undefined || known.state === 'down') return letWait(from, theirs, group, needs);
-  return replyToMember(from, theirs, group, needs);
+  if (known === undefined || known.state === 'down') return letWait(from, theirs, group, deps);
+  return replyToMember(from, theirs, group, deps);
 }
 
 /** Registers the folder of a member if it is the first one, or replaces the one that is lost. Errors: no-leader. */
@@ -154,7 +150,7 @@ async function replyToMember(
   from: NodeId,
   theirs: Introduction,
   group: MetadataGroup,
-  { folder, logger }: IntroductionHandlerNeeds,
+  { folder, logger }: IntroductionHandlerDeps,
 ): Promise<IntroductionReply> {
   const known = (): string => membersIn(group.currentState, folder).find((one) => one.id === from)?.store ?? '';
   const { store, replaces = known() === '' ? '' : undefined } = theirs;
@@ -182,7 +178,7 @@ async function letWait(
   from: NodeId,
   { node, store }: Introduction,
   group: MetadataGroup,
-  { logger }: IntroductionHandlerNeeds,
+  { logger }: IntroductionHandlerDeps,
 ): Promise<IntroductionReply> {
   const { members = [], waiting = [] } = group.currentState ?? {};
   const reply = {

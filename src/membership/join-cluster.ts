@@ -51,7 +51,7 @@ const COMPLAIN_AFTER_ROUNDS = 25;
 const SECRET_BYTES = 32;
 
 /** The parts of a node with which it joins its cluster and gets a grant. */
-export interface JoinNeeds {
+export interface JoinDeps {
   readonly self: NodeId;
   readonly protocol: number;
   readonly config: ClusterConfig;
@@ -89,11 +89,11 @@ interface PeerReply {
 }
 
 /** Resolves when this node may take part; undefined if it was stopped before. Errors: FatalError if it must not. */
-export async function joinCluster(needs: JoinNeeds): Promise<JoinedCluster | undefined> {
-  const { self, config, catchUp, peers, clock, isStopped, onWaiting, onObstacle } = needs;
+export async function joinCluster(deps: JoinDeps): Promise<JoinedCluster | undefined> {
+  const { self, config, catchUp, peers, clock, isStopped, onWaiting, onObstacle } = deps;
   const listed = config.nodes.map(({ id }) => id);
   const voters = listed.slice(0, VOTERS_MAX);
-  const own = introductionOf(needs);
+  const own = introductionOf(deps);
   // A folder that has data of a cluster must not create another one.
   const mayCreate = catchUp.isOver && config.join.length === 0;
   /** The folders of this node, and of the voters that are new too. */
@@ -110,31 +110,31 @@ export async function joinCluster(needs: JoinNeeds): Promise<JoinedCluster | und
       return newCluster({ ...config, nodes }, newFolders);
     }
     const asked = host === undefined ? peers.ids.filter((id) => !newFolders.has(id)) : [host];
-    const replies = await Promise.all(asked.map(async (node) => ({ node, reply: await ask(needs, node, own) })));
+    const replies = await Promise.all(asked.map(async (node) => ({ node, reply: await ask(deps, node, own) })));
     for (const { node, reply } of replies) {
-      if (reply !== undefined) requireAgreement(reply, node, own, needs);
+      if (reply !== undefined) requireAgreement(reply, node, own, deps);
       if (reply?.kind === 'new') placements.set(node, reply.place);
       // A voter that knows another folder of this node creates the cluster with that one, and readmits this one.
       const isAlsoNew = reply?.kind === 'new' && (reply.known ?? own.store) === own.store;
       if (isAlsoNew && mayCreate && voters.includes(node)) newFolders.set(node, reply.store);
     }
-    const joined = await findCluster(needs, replies, own);
+    const joined = await findCluster(deps, replies, own);
     if (joined !== undefined) {
       onWaiting(undefined);
       onObstacle(undefined);
       return joined;
     }
-    host = waitAtMember(needs, replies);
+    host = waitAtMember(deps, replies);
     knowACluster = replies.filter(({ reply }) => (reply?.kind ?? 'new') !== 'new').map(({ node }) => node);
-    const obstacle = host === undefined ? obstacleIn(needs, replies, waitingFor) : undefined;
+    const obstacle = host === undefined ? obstacleIn(deps, replies, waitingFor) : undefined;
     onObstacle(obstacle);
-    if (round % COMPLAIN_AFTER_ROUNDS === 0 && host === undefined) complain(needs, waitingFor, knowACluster, obstacle);
+    if (round % COMPLAIN_AFTER_ROUNDS === 0 && host === undefined) complain(deps, waitingFor, knowACluster, obstacle);
     await pause(clock, host === undefined ? ASK_AGAIN_MS : WAITING_ASK_AGAIN_MS);
   }
   return undefined;
 }
 
-function introductionOf({ self, config, folder }: JoinNeeds): Introduction {
+function introductionOf({ self, config, folder }: JoinDeps): Introduction {
   const listed = config.nodes.find(({ id }) => id === self);
   if (listed === undefined) throw new FatalError(`${self} is not in the configuration`, 2);
   const { host, http, rpc } = listed;
@@ -171,7 +171,7 @@ function newCluster(
 
 /** Undefined if there is no response, or none that this release understands. */
 async function ask(
-  { calls, logger }: JoinNeeds,
+  { calls, logger }: JoinDeps,
   node: NodeId,
   message: Introduction,
 ): Promise<IntroductionReply | undefined> {
@@ -183,12 +183,7 @@ async function ask(
 }
 
 /** Errors: FatalError (2) if this node and the peer cannot be in one cluster. */
-function requireAgreement(
-  reply: IntroductionReply,
-  peer: NodeId,
-  own: Introduction,
-  { config, gone }: JoinNeeds,
-): void {
+function requireAgreement(reply: IntroductionReply, peer: NodeId, own: Introduction, { config, gone }: JoinDeps): void {
   if (reply.kind === 'gone') throw gone();
   const { partitions = config.partitions } = reply.kind === 'member' ? reply : {};
   if (config.given.has('partitions') && partitions !== config.partitions) {
@@ -207,7 +202,7 @@ function requireAgreement(
 
 /** Finds the cluster that peers know, and requests readmission if it knows another folder of this node. Undefined: retry. */
 async function findCluster(
-  needs: JoinNeeds,
+  deps: JoinDeps,
   replies: readonly PeerReply[],
   own: Introduction,
 ): Promise<JoinedCluster | undefined> {
@@ -217,13 +212,13 @@ async function findCluster(
   if (best === undefined) return undefined;
   const replaces = best.reply.store;
   if (replaces === '') return joinedCluster(best.reply);
-  needs.logger.warn(
+  deps.logger.warn(
     { lost: replaces, store: own.store },
     'the cluster knows another data folder of this node: it takes part with this one from now on, and catches up with the other owners',
   );
   // Durable before the cluster accepts this folder in place of the one that it knows: after a crash it must not be served as it is.
-  await needs.store.durable(needs.catchUp.outdated(), 'flush');
-  const reply = await ask(needs, best.node, { ...own, replaces });
+  await deps.store.durable(deps.catchUp.outdated(), 'flush');
+  const reply = await ask(deps, best.node, { ...own, replaces });
   return reply?.kind === 'member' && reply.store === '' ? joinedCluster(reply) : undefined;
 }
 
@@ -239,10 +234,7 @@ function outweighs(reply: MemberReply, other: MemberReply | undefined): boolean 
 }
 
 /** The first member that puts this node on the waiting list. From then on this node knows all members, in case that one fails. */
-function waitAtMember(
-  { self, config, peers, onWaiting }: JoinNeeds,
-  replies: readonly PeerReply[],
-): NodeId | undefined {
+function waitAtMember({ self, config, peers, onWaiting }: JoinDeps, replies: readonly PeerReply[]): NodeId | undefined {
   const first = replies.find((one): one is { node: NodeId; reply: WaitingReply } => one.reply?.kind === 'waiting');
   if (first === undefined) return undefined;
   const { obstacle, members } = first.reply;
@@ -257,7 +249,7 @@ function waitAtMember(
 
 /** Undefined if only the log says more. */
 function obstacleIn(
-  { self, config }: JoinNeeds,
+  { self, config }: JoinDeps,
   replies: readonly PeerReply[],
   waitingFor: readonly NodeId[],
 ): Obstacle | undefined {
@@ -274,7 +266,7 @@ function obstacleIn(
 }
 
 function complain(
-  { config, peers, logger }: JoinNeeds,
+  { config, peers, logger }: JoinDeps,
   waitingFor: readonly NodeId[],
   knowACluster: readonly NodeId[],
   obstacle: Obstacle | undefined,

@@ -11,7 +11,7 @@ import { pause } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import { unpackAs } from './command-codec.ts';
-import type { JoinNeeds } from './join-cluster.ts';
+import type { JoinDeps } from './join-cluster.ts';
 import type { MetadataGroup } from './metadata-group.ts';
 import type { Peers } from './peers.ts';
 import type { KnownStart } from './raft-storage.ts';
@@ -62,7 +62,7 @@ const NOTHING_KNOWN: LatestStartReply = {
  */
 export class LatestFolder {
   constructor(
-    private readonly needs: JoinNeeds,
+    private readonly deps: JoinDeps,
     private readonly group: MetadataGroup,
   ) {}
 
@@ -71,7 +71,7 @@ export class LatestFolder {
    * grant is refused. Errors: FatalError (2) if the node has left the cluster.
    */
   async isThis(): Promise<boolean> {
-    const { clock, peers } = this.needs;
+    const { clock, peers } = this.deps;
     const endMs = clock.monotonicMs() + WAIT_MS;
     const replied = new Set<NodeId>();
     const silent = (): readonly NodeId[] => peers.ids.filter((id) => !replied.has(id));
@@ -91,7 +91,7 @@ export class LatestFolder {
    */
   async stopIfOlder(isOver: () => boolean): Promise<void> {
     while (await this.isWatching(isOver)) {
-      const replies = await this.ask(this.needs.peers.ids, WAIT_MS);
+      const replies = await this.ask(this.deps.peers.ids, WAIT_MS);
       if (replies.some((known) => this.isLater(known)) && !isOver()) this.group.stop();
     }
   }
@@ -103,7 +103,7 @@ export class LatestFolder {
    */
   async failIfReplaced(): Promise<void> {
     const { group } = this;
-    const { self, clock, peers } = this.needs;
+    const { self, clock, peers } = this.deps;
     let ledMs = clock.monotonicMs();
     while (await this.isWatching()) {
       if (group.leader !== undefined) ledMs = clock.monotonicMs();
@@ -116,19 +116,19 @@ export class LatestFolder {
 
   /** Resolves when the next poll is due; false if there is no need for one. */
   private async isWatching(isOver = () => false): Promise<boolean> {
-    await pause(this.needs.clock, WATCH_MS);
+    await pause(this.deps.clock, WATCH_MS);
     return !isOver() && !this.group.isStopped;
   }
 
   /** A lower Raft id than this node's proves nothing: the peer itself lags behind. */
   private isLater({ start, grant: incarnation, raft } = NOTHING_KNOWN): boolean {
     const { id } = this.group;
-    return raft > id || (raft === id && start !== '' && this.needs.folder.isBehind(incarnation, start));
+    return raft > id || (raft === id && start !== '' && this.deps.folder.isBehind(incarnation, start));
   }
 
   /** Undefined for a peer that does not respond. Errors: FatalError (2) if this node has left the cluster. */
   private async ask(asked: readonly NodeId[], withinMs: number): Promise<readonly (LatestStartReply | undefined)[]> {
-    const { self, config, folder, calls, peers, gone } = this.needs;
+    const { self, config, folder, calls, peers, gone } = this.deps;
     const own = config.nodes.find(({ id }) => id === self);
     const { number } = folder;
     invariant(own !== undefined && number !== undefined, 'only a member asks');
@@ -145,14 +145,14 @@ export class LatestFolder {
   }
 }
 
-export interface LatestStartNeeds {
+export interface LatestStartDeps {
   readonly latestStart: (node: NodeId) => KnownStart | undefined;
   readonly currentState: () => ClusterState | undefined;
   readonly peers: Peers;
 }
 
 /** Returns another node's latest start, as far as it is known here. */
-export function latestStartHandler({ latestStart, currentState, peers }: LatestStartNeeds): RequestHandler {
+export function latestStartHandler({ latestStart, currentState, peers }: LatestStartDeps): RequestHandler {
   return (body, request) => {
     const { from } = request;
     const asked = unpackAs(requestSchema, body);

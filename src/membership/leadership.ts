@@ -13,7 +13,7 @@ import type { RaftIds } from './raft-ids.ts';
 /** The shortest election timeout: 1.2 s. In an idle group 0.9 s, since three ticks may pass at once right after a message of the leader. */
 export const ELECTION_TICKS = 12;
 
-export interface LeadershipNeeds {
+export interface LeadershipDeps {
   readonly logger: Logger;
   /** The command that creates the cluster. */
   readonly creation: () => Command;
@@ -33,12 +33,12 @@ export class Leadership {
   constructor(
     private readonly raft: RaftNode,
     private readonly raftIds: RaftIds,
-    private readonly needs: LeadershipNeeds,
+    private readonly deps: LeadershipDeps,
   ) {}
 
   /** Call it at each tick while this node leads. `state` is undefined while there is no cluster. */
   lead(state: ClusterState | undefined): void {
-    const { creation, logger } = this.needs;
+    const { creation, logger } = this.deps;
     if (state === undefined) {
       if (this.creationTicks++ % ELECTION_TICKS === 0) this.raft.propose(encodeCommand(creation()));
       return;
@@ -67,14 +67,14 @@ export class Leadership {
       .filter((voter) => voter.id !== id && among.includes(voter.id) && this.mayLead(voter.id))
       .sort((a, b) => b.match - a.match);
     if (next === undefined) return false;
-    this.needs.logger.info({ to: this.raftIds.nodeOf(next.id) }, 'another node is to lead the metadata group');
+    this.deps.logger.info({ to: this.raftIds.nodeOf(next.id) }, 'another node is to lead the metadata group');
     this.raft.transferLeadership(next.id);
     return true;
   }
 
   private mayLead(id: RaftId): boolean {
     const node = this.raftIds.nodeOf(id);
-    return node !== undefined && this.needs.mayLead(node);
+    return node !== undefined && this.deps.mayLead(node);
   }
 }
 

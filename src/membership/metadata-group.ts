@@ -15,7 +15,7 @@ import { METHOD } from '../protocol.ts';
 import type { Calls } from '../rpc/calls.ts';
 import { decodeCommand, encodeState, readableFrom, unpackOrFail } from './command-codec.ts';
 import { FreshReads, ProposalQueue } from './group-callers.ts';
-import { ELECTION_TICKS, Leadership, type LeadershipNeeds, RaftTicks, TICKS_PER_HEARTBEAT } from './leadership.ts';
+import { ELECTION_TICKS, Leadership, type LeadershipDeps, RaftTicks, TICKS_PER_HEARTBEAT } from './leadership.ts';
 import type { LostFolders } from './lost-folders.ts';
 import { RaftIds } from './raft-ids.ts';
 import {
@@ -28,7 +28,7 @@ import {
   snapshotState,
 } from './raft-storage.ts';
 
-export interface MetadataGroupOptions extends LeadershipNeeds {
+export interface MetadataGroupOptions extends LeadershipDeps {
   readonly self: NodeId;
   /** The members by Raft id, as far as this node knows them before it has the cluster state. */
   readonly nodes: ReadonlyMap<RaftId, NodeId>;

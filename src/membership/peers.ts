@@ -3,7 +3,7 @@ import type { Addresses, ClusterState } from '../core/cluster/cluster-state.ts';
 import type { NodeId } from '../core/ids.ts';
 import { type Clock, isSameAddress, type PeerAddress, pause, type Transport } from '../ports.ts';
 
-export interface PeersNeeds {
+export interface PeersDeps {
   readonly self: NodeId;
   readonly config: Pick<ClusterConfig, 'nodes' | 'join'>;
   readonly transport: Pick<Transport, 'setPeers' | 'whoIsAt'>;
@@ -34,7 +34,7 @@ export class Peers {
   private readonly connections = new Set<NodeId>();
   private addresses: ReadonlyMap<NodeId, readonly PeerAddress[]> = new Map();
 
-  constructor(private readonly needs: PeersNeeds) {}
+  constructor(private readonly deps: PeersDeps) {}
 
   get ids(): readonly NodeId[] {
     return [...this.addresses.keys()];
@@ -74,7 +74,7 @@ export class Peers {
 
   /** Asks periodically which nodes respond at the addresses under `join`, while `isLost`. */
   async search(isLost: () => boolean, isStopped: () => boolean): Promise<void> {
-    const { config, clock } = this.needs;
+    const { config, clock } = this.deps;
     while (config.join.length > 0 && !isStopped()) {
       if (isLost()) await Promise.all(config.join.map((address) => this.ask(address)));
       await pause(clock, SEARCH_MS);
@@ -84,14 +84,14 @@ export class Peers {
   private async ask(address: PeerAddress): Promise<void> {
     const known = this.found.get(address);
     if (known !== undefined && this.connections.has(known)) return;
-    const node = await this.needs.transport.whoIsAt(address);
-    if (node === undefined || node === known || node === this.needs.self) return;
+    const node = await this.deps.transport.whoIsAt(address);
+    if (node === undefined || node === known || node === this.deps.self) return;
     this.found.set(address, node);
     this.update();
   }
 
   private update(): void {
-    const { self, config, transport } = this.needs;
+    const { self, config, transport } = this.deps;
     const addresses = new Map<NodeId, PeerAddress[]>();
     const add = (id: NodeId, host: string, port: number): void => {
       const known = addresses.get(id) ?? [];

@@ -29,9 +29,9 @@ function ask(): Promise<RetirementReply> {
   permissions.setActor(actorOf(memberNumber(2), history.member('n2').grant));
   const { store } = disk;
   const view = new MembershipView(history.present);
-  const needs = { self: n2, store, hints, permissions, currentView: () => view, isWhole: () => true };
+  const deps = { self: n2, store, hints, permissions, currentView: () => view, isWhole: () => true };
   const request = { member: memberNumber(1), floor: ended, entries: undefined };
-  return handleRetirement({ ...needs, previous: new PreviousIncarnations(store, () => new Map()) }, request);
+  return handleRetirement({ ...deps, previous: new PreviousIncarnations(store, () => new Map()) }, request);
 }
 
 function keep(name: string, version = new Uint8Array(1)): void {

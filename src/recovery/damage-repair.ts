@@ -13,7 +13,7 @@ import type { HintStore } from '../replica/hint-store.ts';
 import type { Replicas } from '../replica/replicas.ts';
 import type { CallOutcome, Calls } from '../rpc/calls.ts';
 
-export interface DamageRepairNeeds {
+export interface DamageRepairDeps {
   readonly self: NodeId;
   readonly store: Store;
   readonly replicas: Replicas;
@@ -55,14 +55,14 @@ export class DamageRepair {
   /** Records restored since the start. */
   restored = 0;
 
-  constructor(private readonly needs: DamageRepairNeeds) {}
+  constructor(private readonly deps: DamageRepairDeps) {}
 
   stop(): void {
     this.isStopped = true;
   }
 
   async run(): Promise<void> {
-    const { clock } = this.needs;
+    const { clock } = this.deps;
     const endMs = clock.monotonicMs() + TIME_SLICE_MS;
     this.silent = new Set();
     for (const damaged of this.dueKeys()) {
@@ -74,13 +74,13 @@ export class DamageRepair {
 
   /** Least recently tried first, so that a key that cannot be restored yet does not block the others. */
   private dueKeys(): readonly DamagedKey[] {
-    if (this.needs.replicas.damaged.count === 0) return NOTHING_DAMAGED;
-    const all = [...this.needs.replicas.all()].flatMap(({ damaged }) => [...damaged.list()]);
+    if (this.deps.replicas.damaged.count === 0) return NOTHING_DAMAGED;
+    const all = [...this.deps.replicas.all()].flatMap(({ damaged }) => [...damaged.list()]);
     return all.sort((a, b) => a.triedMs - b.triedMs).slice(0, KEYS_PER_ROUND);
   }
 
   private async restore(damaged: DamagedKey): Promise<void> {
-    const { self, replicas, store, logger, currentView } = this.needs;
+    const { self, replicas, store, logger, currentView } = this.deps;
     const { partition, key } = damaged;
     const view = currentView();
     if (view === undefined) return;
@@ -97,7 +97,7 @@ export class DamageRepair {
 
   /** The merge of all other nodes' copies of the key. Undefined if some of it may be missing. */
   private async ask(view: MembershipView, damaged: DamagedKey): Promise<Container | undefined> {
-    const { store } = this.needs;
+    const { store } = this.deps;
     const { partition } = damaged;
     const owners = view.holdersOf(partition);
     const others = view.state.members.filter((member) => !owners.includes(member));
@@ -121,7 +121,7 @@ export class DamageRepair {
    * its record.
    */
   private isOverdue(damaged: DamagedKey): boolean {
-    const nowMs = this.needs.clock.monotonicMs();
+    const nowMs = this.deps.clock.monotonicMs();
     damaged.incompleteSinceMs ??= nowMs;
     return nowMs - damaged.incompleteSinceMs >= UNREADABLE_MS;
   }
@@ -132,7 +132,7 @@ export class DamageRepair {
     key: DamagedKey,
     members: readonly Member[],
   ): Promise<readonly KeyReply[]> {
-    const { self, clock, detector } = this.needs;
+    const { self, clock, detector } = this.deps;
     const isUp = ({ id }: Member): boolean => detector.isUp(id, clock.monotonicMs());
     const asked = members.filter((member) => member.id !== self && (isUp(member) || !this.isGivenUp(member)));
     if (asked.some((member) => !isUp(member) || this.silent.has(member.id))) return ['silent'];
@@ -145,7 +145,7 @@ export class DamageRepair {
 
   /** Declared lost for this repair alone, or for good: in that case the change of owners that replaces the node may be waiting for this record. */
   private isGivenUp({ number, state }: Member): boolean {
-    return state === 'down' || this.needs.replicas.damaged.excepted.has(number);
+    return state === 'down' || this.deps.replicas.damaged.excepted.has(number);
   }
 
   private async askOwner(view: MembershipView, key: DamagedKey, id: NodeId): Promise<KeyReply> {
@@ -167,7 +167,7 @@ export class DamageRepair {
   /** This node's own hints: as a coordinator it keeps them for the other owners of its partitions. */
   private ownHints({ key }: DamagedKey): KeyReply {
     try {
-      return hintReply(this.needs.hints.mergedHint(key)?.container);
+      return hintReply(this.deps.hints.mergedHint(key)?.container);
     } catch (error) {
       if (error instanceof StoreError) return 'unreadable';
       throw error;
@@ -183,7 +183,7 @@ export class DamageRepair {
     const out = new ByteWriter();
     // An owner that is catching up, or a former one, may have a write that no other node has.
     writeReadRequest(out, { epoch, partition, key }, false, true);
-    const outcome = await this.needs.calls.request(id, method, out.view(), CALL_MS);
+    const outcome = await this.deps.calls.request(id, method, out.view(), CALL_MS);
     if (outcome.kind === 'failed') this.silent.add(id);
     return outcome;
   }

@@ -35,9 +35,9 @@ const keysOf = (at: Partition): number => test.store.scan(at, undefined, 1000).l
 
 /** Returns the number of steps. */
 async function examine(state = stateWith(entries)): Promise<number> {
-  const needs = { self: n1, ...test, hints, catchUp, isStopped: () => isStopped };
+  const deps = { self: n1, ...test, hints, catchUp, isStopped: () => isStopped };
   let isOver = false;
-  const over = examineFolder(needs, state).finally(() => {
+  const over = examineFolder(deps, state).finally(() => {
     isOver = true;
   });
   let steps = 0;

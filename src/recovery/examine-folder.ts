@@ -12,7 +12,7 @@ import { decodeStored } from '../replica/damaged-records.ts';
 import type { HintStore } from '../replica/hint-store.ts';
 import { discardStray } from './previous-incarnations.ts';
 
-export interface FolderNeeds {
+export interface FolderDeps {
   readonly self: NodeId;
   readonly store: Store;
   readonly hints: HintStore;
@@ -35,26 +35,26 @@ const PAUSE_MS = 2;
  * later, the partitions take part in anti-entropy and writes. It is safe to crash: the next start begins again, because objects are removed before
  * the clock that shows why, and the folder is marked as examined last.
  */
-export async function examineFolder(needs: FolderNeeds, state: ClusterState): Promise<void> {
+export async function examineFolder(deps: FolderDeps, state: ClusterState): Promise<void> {
   const view = new MembershipView(state);
-  if (needs.catchUp.isUnexamined) {
-    if (!(await dropFormerPartitions(needs, view))) return;
-    await dropStrayWrites(needs, view);
+  if (deps.catchUp.isUnexamined) {
+    if (!(await dropFormerPartitions(deps, view))) return;
+    await dropStrayWrites(deps, view);
   }
-  await takeBackVanished(needs, view);
+  await takeBackVanished(deps, view);
 }
 
 /**
  * Empties the partitions that the node has handed over since the copy was made: their current owners have all of the data. If the node becomes an
  * owner again, it must not start with writes that the cluster has retired meanwhile. False if the node stops.
  */
-async function dropFormerPartitions(needs: FolderNeeds, view: MembershipView): Promise<boolean> {
-  const { self, logger } = needs;
+async function dropFormerPartitions(deps: FolderDeps, view: MembershipView): Promise<boolean> {
+  const { self, logger } = deps;
   for (const index of view.state.ownership.keys()) {
     const partition = partitionAt(index);
-    if (view.holds(self, partition) || isEmpty(needs, partition)) continue;
+    if (view.holds(self, partition) || isEmpty(deps, partition)) continue;
     logger.info({ partition }, 'this older data folder has a partition that other nodes own by now: it is dropped');
-    if (!(await emptied(needs, partition))) return false;
+    if (!(await emptied(deps, partition))) return false;
   }
   return true;
 }
@@ -66,8 +66,8 @@ async function dropFormerPartitions(needs: FolderNeeds, view: MembershipView): P
  * it. Here it has overwritten other writes, whose dots are in this clock. If only the stray write were removed, those would look deleted too, and
  * every owner would delete them. The clock does not show which they are, so the whole partition is fetched again (rule C8).
  */
-async function dropStrayWrites(needs: FolderNeeds, view: MembershipView): Promise<void> {
-  const { self, store, hints, catchUp, logger } = needs;
+async function dropStrayWrites(deps: FolderDeps, view: MembershipView): Promise<void> {
+  const { self, store, hints, catchUp, logger } = deps;
   const retirements: readonly Retirement[] = [...view.state.retirements.values()];
   for (const partition of view.partitionsOf(self)) {
     if (!mayHaveStrays(store.causalClock(partition), partition, retirements)) continue;
@@ -76,25 +76,25 @@ async function dropStrayWrites(needs: FolderNeeds, view: MembershipView): Promis
       'this older data folder has writes of the partition that are lost to the cluster: it is emptied, and fetched from the other owners',
     );
     if (!catchUp.isOpen(partition)) catchUp.lose(partition);
-    if (!(await emptied(needs, partition))) return;
+    if (!(await emptied(deps, partition))) return;
   }
   // Hints are read by other nodes as well.
-  for (const _ of discardStray(hints, retirements)) if (!(await paused(needs))) return;
+  for (const _ of discardStray(hints, retirements)) if (!(await paused(deps))) return;
   await store.durable(catchUp.examined(), 'flush');
 }
 
 /** Removes all objects, and the clock last. False if the node stops. */
-async function emptied(needs: FolderNeeds, partition: Partition): Promise<boolean> {
-  const { store } = needs;
+async function emptied(deps: FolderDeps, partition: Partition): Promise<boolean> {
+  const { store } = deps;
   for (let found = firstKeys(store, partition); found.length > 0; found = firstKeys(store, partition)) {
     for (const { key } of found) store.apply(partition, key, undefined, []);
-    if (!(await paused(needs))) return false;
+    if (!(await paused(deps))) return false;
   }
   store.replaceClock(partition, EMPTY_DOTS);
   return true;
 }
 
-const isEmpty = ({ store }: FolderNeeds, partition: Partition): boolean =>
+const isEmpty = ({ store }: FolderDeps, partition: Partition): boolean =>
   store.causalClock(partition).length === 0 && store.scan(partition, undefined, 1).length === 0;
 
 const firstKeys = (store: Store, partition: Partition): readonly StoredObject[] =>
@@ -111,19 +111,19 @@ const firstKeys = (store: Store, partition: Partition): readonly StoredObject[] 
  *
  * A partition without another owner keeps its clock: no node could complete it again, and the vanished keys are lost.
  */
-async function takeBackVanished(needs: FolderNeeds, view: MembershipView): Promise<void> {
-  const { self, store } = needs;
+async function takeBackVanished(deps: FolderDeps, view: MembershipView): Promise<void> {
+  const { self, store } = deps;
   for (const partition of store.vanished) {
     const isShared = view.readersOf(partition).some(({ id }) => id !== self);
-    const causalClock = isShared ? await withOwnContexts(needs, partition) : store.causalClock(partition);
+    const causalClock = isShared ? await withOwnContexts(deps, partition) : store.causalClock(partition);
     if (causalClock === undefined) return;
     await store.durable(store.replaceClock(partition, causalClock), 'flush');
   }
 }
 
 /** Stores a context with each key, and returns the dots of all siblings. Undefined if the node stops. */
-async function withOwnContexts(needs: FolderNeeds, partition: Partition): Promise<DotSet | undefined> {
-  const { store } = needs;
+async function withOwnContexts(deps: FolderDeps, partition: Partition): Promise<DotSet | undefined> {
+  const { store } = deps;
   const causalClock = store.causalClock(partition);
   const dots: Dot[] = [];
   for (let after: ObjectKey | undefined; ; ) {
@@ -131,7 +131,7 @@ async function withOwnContexts(needs: FolderNeeds, partition: Partition): Promis
     if (found.length === 0) return dotSetOf(dots);
     for (const one of found) dots.push(...givenContext(store, partition, one, causalClock));
     after = found.at(-1)?.key;
-    if (!(await paused(needs))) return undefined;
+    if (!(await paused(deps))) return undefined;
   }
 }
 
@@ -153,7 +153,7 @@ function givenContext(
 }
 
 /** Waits for the next step, and for a disk that is behind. False if the node stops. */
-async function paused({ store, clock, isStopped }: FolderNeeds): Promise<boolean> {
+async function paused({ store, clock, isStopped }: FolderDeps): Promise<boolean> {
   do await pause(clock, PAUSE_MS);
   while (store.isBehind && !isStopped());
   return !isStopped();

@@ -139,7 +139,7 @@ function readPromise(source: ByteReader): Retirement {
   return promise;
 }
 
-export interface RetiredHintsNeeds {
+export interface RetiredHintsDeps {
   readonly hints: HintStore;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -159,14 +159,14 @@ export class RetiredHints {
   private work: Iterator<undefined, void> | undefined;
   private isStopped = false;
 
-  constructor(private readonly needs: RetiredHintsNeeds) {}
+  constructor(private readonly deps: RetiredHintsDeps) {}
 
   /** Does nothing without retirements, or if it has been called with the same ones. */
   discard(retirements: RetiredMembers): void {
     if (retirements === this.discardedFor || retirements.size === 0) return;
     this.discardedFor = retirements;
     const isAtWork = this.work !== undefined;
-    this.work = discard(this.needs.hints, (hint) => isRetired(hint, retirements));
+    this.work = discard(this.deps.hints, (hint) => isRetired(hint, retirements));
     if (!isAtWork) this.step();
   }
 
@@ -178,13 +178,13 @@ export class RetiredHints {
     if (this.isStopped) return;
     try {
       if (this.work?.next().done === false) {
-        this.needs.clock.after(PAUSE_MS, () => this.step());
+        this.deps.clock.after(PAUSE_MS, () => this.step());
         return;
       }
     } catch (error) {
       // A failed store ends the process by itself.
       if (!(error instanceof StoreError)) throw error;
-      this.needs.logger.warn({ reason: error.message }, 'retired hints were not discarded');
+      this.deps.logger.warn({ reason: error.message }, 'retired hints were not discarded');
     }
     this.work = undefined;
   }

@@ -4,14 +4,12 @@ import type { Partition } from '../core/ids.ts';
 import { METHOD, type ReplicateRequest } from '../protocol.ts';
 import type { Calls } from '../rpc/calls.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
-import { DamageRepair, type DamageRepairNeeds } from './damage-repair.ts';
-import { examineFolder, type FolderNeeds } from './examine-folder.ts';
+import { DamageRepair, type DamageRepairDeps } from './damage-repair.ts';
+import { examineFolder, type FolderDeps } from './examine-folder.ts';
 import { PreviousIncarnations, pruneRetired, RetiredHints } from './previous-incarnations.ts';
-import { Retirements, type RetirementsNeeds, readRetirementRequest, writeRetirementReply } from './retirements.ts';
+import { Retirements, type RetirementsDeps, readRetirementRequest, writeRetirementReply } from './retirements.ts';
 
-export type RecoveryNeeds = FolderNeeds &
-  Omit<DamageRepairNeeds, 'calls'> &
-  Omit<RetirementsNeeds, 'previous' | 'isWhole'>;
+export type RecoveryDeps = FolderDeps & Omit<DamageRepairDeps, 'calls'> & Omit<RetirementsDeps, 'previous' | 'isWhole'>;
 
 const NONE_RETIRED: ClusterState['retirements'] = new Map();
 
@@ -28,14 +26,14 @@ export class Recovery {
   pruned = 0;
 
   /** Errors: storage-failed. */
-  constructor(private readonly needs: RecoveryNeeds) {
-    this.previous = new PreviousIncarnations(needs.store, () => needs.currentView()?.state.retirements ?? NONE_RETIRED);
+  constructor(private readonly deps: RecoveryDeps) {
+    this.previous = new PreviousIncarnations(deps.store, () => deps.currentView()?.state.retirements ?? NONE_RETIRED);
     this.retirements = new Retirements({
-      ...needs,
+      ...deps,
       previous: this.previous,
       isWhole: (partition) => this.isWhole(partition),
     });
-    this.retiredHints = new RetiredHints(needs);
+    this.retiredHints = new RetiredHints(deps);
   }
 
   /** Damaged records that were restored since the start. */
@@ -50,7 +48,7 @@ export class Recovery {
 
   /** The total number of clock entries in this node's partitions, which retirement keeps small. */
   get clockEntries(): number {
-    const { store, self, currentView } = this.needs;
+    const { store, self, currentView } = this.deps;
     const partitions = currentView()?.partitionsOf(self) ?? [];
     return partitions.reduce((sum, partition) => sum + store.causalClock(partition).length, 0);
   }
@@ -74,11 +72,11 @@ export class Recovery {
 
   /** Prepares a restored or damaged folder before the grant takes effect. Errors: storage-failed. */
   examine(state: ClusterState): Promise<void> {
-    return examineFolder(this.needs, state);
+    return examineFolder(this.deps, state);
   }
 
   start(calls: Calls): void {
-    this.damage = new DamageRepair({ ...this.needs, calls });
+    this.damage = new DamageRepair({ ...this.deps, calls });
     this.retirements.start(calls);
   }
 
@@ -90,7 +88,7 @@ export class Recovery {
 
   /** Call it when clocks have grown. Errors: storage-failed. */
   pruneRetired(): void {
-    const { store, self, currentView, isStopped } = this.needs;
+    const { store, self, currentView, isStopped } = this.deps;
     const view = currentView();
     if (view === undefined || isStopped()) return;
     this.pruned += pruneRetired(store, view, self);
@@ -103,6 +101,6 @@ export class Recovery {
   }
 
   private isWhole(partition: Partition): boolean {
-    return !this.needs.catchUp.isOpen(partition) && this.needs.replicas.of(partition).hasAllData;
+    return !this.deps.catchUp.isOpen(partition) && this.deps.replicas.of(partition).hasAllData;
   }
 }

@@ -78,7 +78,7 @@ export interface HandlerDeps {
   readonly isWhole: (partition: Partition) => boolean;
 }
 
-export interface RetirementsNeeds extends HandlerDeps {
+export interface RetirementsDeps extends HandlerDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -105,10 +105,10 @@ export class Retirements {
   private timer: Timer | undefined;
   private isStopped = false;
 
-  constructor(private readonly needs: RetirementsNeeds) {}
+  constructor(private readonly deps: RetirementsDeps) {}
 
   start(calls: Calls): void {
-    const { clock, random, lookMs = LOOK_MS } = this.needs;
+    const { clock, random, lookMs = LOOK_MS } = this.deps;
     this.timer = clock.after(lookMs * (0.5 + random.next()), () => void this.look(calls));
   }
 
@@ -118,26 +118,26 @@ export class Retirements {
   }
 
   handle(request: RetirementRequest): Promise<RetirementReply> {
-    return handleRetirement(this.needs, request);
+    return handleRetirement(this.deps, request);
   }
 
   private async look(calls: Calls): Promise<void> {
     try {
-      const view = this.needs.currentView();
-      if (view !== undefined && this.needs.isLeader() && this.areAllUp(view)) {
+      const view = this.deps.currentView();
+      if (view !== undefined && this.deps.isLeader() && this.areAllUp(view)) {
         for (const member of view.state.members) if (hasRestarted(view, member)) await this.retire(calls, view, member);
       }
     } catch (error) {
       // A failed store or a violated invariant ends the process by itself.
       if (!(error instanceof StoreError)) throw error;
-      this.needs.logger.info({ reason: error.message }, 'ended actors were not retired');
+      this.deps.logger.info({ reason: error.message }, 'ended actors were not retired');
     } finally {
       if (!this.isStopped) this.start(calls);
     }
   }
 
   private areAllUp({ state }: MembershipView): boolean {
-    const { self, detector, clock } = this.needs;
+    const { self, detector, clock } = this.deps;
     const nowMs = clock.monotonicMs();
     if (!isAtRest(state)) return false;
     return state.members.every(({ id, state: is }) => is === 'active' && (id === self || detector.isUp(id, nowMs)));
@@ -148,7 +148,7 @@ export class Retirements {
     view: MembershipView,
     { number: member, grant: incarnation, id }: Member,
   ): Promise<void> {
-    const { logger } = this.needs;
+    const { logger } = this.deps;
     const all = await this.collectAgreement(calls, view, {
       member,
       floor: logIndex(incarnation - 1),
@@ -164,7 +164,7 @@ export class Retirements {
       if (present === undefined || !equalPartitionDots(present, entries) || this.isStopped) return;
     }
     const lives = view.state.members.map((one) => ({ member: one.number, grant: one.grant }));
-    await this.needs.propose({ member, floor, entries, lives }, CALL_MS);
+    await this.deps.propose({ member, floor, entries, lives }, CALL_MS);
     logger.info({ member: id, floor }, 'ended actors retired');
   }
 
@@ -178,7 +178,7 @@ export class Retirements {
     if (this.isStopped) return undefined;
     const out = new ByteWriter();
     writeRetirementRequest(out, request);
-    const replies = await askMembers({ self: this.needs.self, calls }, members, {
+    const replies = await askMembers({ self: this.deps.self, calls }, members, {
       method: METHOD.retirement,
       body: out.view(),
       withinMs: CALL_MS,
@@ -191,7 +191,7 @@ export class Retirements {
       const reply = one !== undefined && 'reply' in one ? one.reply : undefined;
       if (reply?.kind !== 'writes' || reply.epoch !== view.epoch || reply.incarnation !== incarnation) {
         const reason = reply?.kind === 'refused' ? reply.reason : 'no answer, or one of another start or epoch';
-        this.needs.logger.debug({ member: id, reason }, 'no agreement about ended actors');
+        this.deps.logger.debug({ member: id, reason }, 'no agreement about ended actors');
         return undefined;
       }
       writes.set(number, reply);
@@ -201,7 +201,7 @@ export class Retirements {
       ownership.map(({ owners }) => owners),
     );
     if (agreement.kind === 'agreed') return agreement.entries;
-    this.needs.logger.debug({ ...agreement }, 'no agreement about ended actors');
+    this.deps.logger.debug({ ...agreement }, 'no agreement about ended actors');
     return undefined;
   }
 }
@@ -216,12 +216,12 @@ function hasRestarted({ state }: MembershipView, { number, grant: incarnation, s
 }
 
 /** Answers with a consistent state: after the promise has taken effect, and once both are flushed (rule C3). */
-export async function handleRetirement(needs: HandlerDeps, request: RetirementRequest): Promise<RetirementReply> {
-  const { self, store, hints, previous, permissions } = needs;
-  const view = needs.currentView();
+export async function handleRetirement(deps: HandlerDeps, request: RetirementRequest): Promise<RetirementReply> {
+  const { self, store, hints, previous, permissions } = deps;
+  const view = deps.currentView();
   if (view === undefined) return refused('the cluster state is not known yet');
   const { member, floor, entries } = request;
-  const objection = objectionTo(needs, view, request);
+  const objection = objectionTo(deps, view, request);
   if (objection !== undefined || permissions.actor === undefined) return refused(objection ?? 'no grant yet');
   const incarnation = actorIncarnation(permissions.actor);
   if (entries !== undefined) previous.promise({ member, floor, entries });

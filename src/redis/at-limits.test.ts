@@ -35,7 +35,7 @@ async function start(older: readonly string[] = []) {
   const options = { ...httpOptions(new MemoryStore()), clock: cluster.clock };
   const service = { api, options } as Pick<Service, 'api' | 'options'> as Service;
   const permits = { reads: new Semaphore(10), writes: new Semaphore(10) };
-  const needs = {
+  const deps = {
     service,
     turns: permits,
     buckets: new Buckets(api, cluster.clock),
@@ -54,7 +54,7 @@ async function start(older: readonly string[] = []) {
         tasks.push({ name, command, args, target, onReply });
       });
     });
-    const queue = new KeyQueue(needs);
+    const queue = new KeyQueue(deps);
     if (isTransaction) queue.addAtomic([{ target, tasks, terms: { watched: undefined } }]);
     else for (const task of tasks) queue.add([task]);
     queue.begin();
@@ -65,7 +65,7 @@ async function start(older: readonly string[] = []) {
   /** Disconnects a blocked client as soon as an item is being taken for it. */
   const vanish = async (name: string): Promise<void> => {
     const left = new Promise<void>((resolve) => {
-      const waiter = new WaitingClients(needs).begin([{ name, args: ['k'], target }], 1000, () =>
+      const waiter = new WaitingClients(deps).begin([{ name, args: ['k'], target }], 1000, () =>
         queueMicrotask(() => waiter.leave(true, resolve)),
       );
     });

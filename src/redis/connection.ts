@@ -2,17 +2,17 @@ import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { StoreError } from '../errors.ts';
 import type { Waiter } from './blocking/waiter.ts';
-import { Interpreter, type InterpreterNeeds, REPLY_BYTES_MAX, TOO_LONG } from './interpreter.ts';
+import { Interpreter, type InterpreterDeps, REPLY_BYTES_MAX, TOO_LONG } from './interpreter.ts';
 import { bytesOf } from './key-group.ts';
-import { KeyQueue, type QueueNeeds } from './key-queue.ts';
+import { KeyQueue, type QueueDeps } from './key-queue.ts';
 import { encodeReply, Failure, type Reply, type RespVersion } from './reply.ts';
 import { ProtocolError, type Request, type RequestLimits, RequestParser } from './request-parser.ts';
 import { Session } from './session.ts';
 import { isLoggedIn } from './session-commands.ts';
 
 /** Shared by all connections of a node. */
-export interface ConnectionNeeds extends InterpreterNeeds {
-  readonly permits: QueueNeeds['permits'];
+export interface ConnectionDeps extends InterpreterDeps {
+  readonly permits: QueueDeps['permits'];
   /** Schedules {@link Connection.send}, once for all replies that are ready until then. */
   readonly sendSoon: (connection: Connection) => void;
 }
@@ -79,10 +79,10 @@ export class Connection {
 
   constructor(
     private readonly socket: Socket,
-    private readonly needs: ConnectionNeeds,
+    private readonly deps: ConnectionDeps,
     id: number,
   ) {
-    const { service, buckets, permits } = needs;
+    const { service, buckets, permits } = deps;
     this.session = new Session(id);
     this.parser = new RequestParser(STRANGERS_LIMITS);
     const written = (owners: number): void => {
@@ -94,7 +94,7 @@ export class Connection {
       quit: () => this.quit(),
       waits: (waiter: Waiter | undefined) => this.waits(waiter),
     };
-    this.interpreter = new Interpreter(needs, this.session, this.queue, origin);
+    this.interpreter = new Interpreter(deps, this.session, this.queue, origin);
     service.backlog.opened(this);
     socket.on('data', (chunk: Buffer) => this.read(chunk));
     socket.on('drain', () => {
@@ -123,16 +123,16 @@ export class Connection {
 
   read(chunk: Buffer): void {
     if (this.isEnding) return;
-    const { clock } = this.needs.service.options;
+    const { clock } = this.deps.service.options;
     const nowMs = clock.monotonicMs();
-    const waitedMs = nowMs - this.needs.service.backlog.sentMs(this, nowMs);
+    const waitedMs = nowMs - this.deps.service.backlog.sentMs(this, nowMs);
     this.waitedMs = waitedMs < MOMENT_MS ? 0 : waitedMs;
     try {
       this.setLimits();
       this.parser.push(chunk, (request) => this.take(request));
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
-      this.needs.metrics.malformed++;
+      this.deps.metrics.malformed++;
       this.pendingReply(0)(new Failure(`ERR Protocol error: ${error.message}`));
       this.quit();
     }
@@ -157,14 +157,14 @@ export class Connection {
     this.replyBytes -= text.length;
     if (!this.socket.destroyed) this.socket.write(text, 'latin1');
     if (this.pending.length === 0) this.rest();
-    else if (this.pending[0]?.text !== undefined) this.needs.sendSoon(this);
+    else if (this.pending[0]?.text !== undefined) this.deps.sendSoon(this);
     this.goOn();
   }
 
   /** Closes a connection that holds memory without making progress. Call it every `everyMs`. */
   look(everyMs: number): void {
-    const { socket, parser, needs } = this;
-    const { progressMs, silenceMs } = needs.service.options.limits;
+    const { socket, parser, deps } = this;
+    const { progressMs, silenceMs } = deps.service.options.limits;
     const takenBytes = socket.bytesWritten - socket.writableLength;
     this.unreadMs = socket.writableLength > 0 && takenBytes === this.takenBytes ? this.unreadMs + everyMs : 0;
     this.takenBytes = takenBytes;
@@ -172,7 +172,7 @@ export class Connection {
     this.seenBytes = socket.bytesRead;
     this.count();
     if (this.unreadMs > UNREAD_FACTOR * progressMs) return this.cut('it does not take its answers');
-    const mayBeSilentMs = isLoggedIn(needs.service, this.session) ? Number.POSITIVE_INFINITY : silenceMs;
+    const mayBeSilentMs = isLoggedIn(deps.service, this.session) ? Number.POSITIVE_INFINITY : silenceMs;
     const isIncomplete = parser.heldBytes > 0 && !this.isStopped;
     if (this.silentMs > (isIncomplete ? progressMs : mayBeSilentMs)) socket.destroy();
   }
@@ -208,7 +208,7 @@ export class Connection {
   }
 
   private cut(reason: string): void {
-    const { metrics, service } = this.needs;
+    const { metrics, service } = this.deps;
     this.socket.destroy();
     if (metrics.cutOff++ > 0) return;
     const counted = 'quorate_redis_clients_cut_off_total counts such clients from now on';
@@ -225,13 +225,13 @@ export class Connection {
     this.queue.refuse(GONE);
     this.send();
     this.stopWaiting();
-    this.needs.service.backlog.closed(this);
-    this.needs.service.budget.release(this);
+    this.deps.service.backlog.closed(this);
+    this.deps.service.budget.release(this);
   }
 
   /** A blocked client does not count as a request in flight: it may wait for hours. */
   private waits(waiter: Waiter | undefined): void {
-    const { service } = this.needs;
+    const { service } = this.deps;
     this.waiter = waiter;
     service.inFlight += waiter === undefined ? 1 : -1;
     if (waiter !== undefined) service.concurrency.admitWaiting();
@@ -248,8 +248,8 @@ export class Connection {
   }
 
   private setLimits(): void {
-    if (this.parser.limits !== STRANGERS_LIMITS || !isLoggedIn(this.needs.service, this.session)) return;
-    const { valueBytes } = this.needs.service.options.limits;
+    if (this.parser.limits !== STRANGERS_LIMITS || !isLoggedIn(this.deps.service, this.session)) return;
+    const { valueBytes } = this.deps.service.options.limits;
     this.parser.limits = { arguments: ARGUMENTS_MAX, bytes: Math.max(REQUEST_BYTES_MIN, 2 * valueBytes) };
   }
 
@@ -261,7 +261,7 @@ export class Connection {
 
   /** Updates the memory budget, if the connection holds much. */
   private count(): void {
-    const { budget } = this.needs.service;
+    const { budget } = this.deps.service;
     const requestBytes = this.parser.heldBytes + this.requestBytes + this.interpreter.heldBytes;
     const bytes = requestBytes + this.replyBytes + this.socket.writableLength;
     const counted = bytes > SMALL_BYTES && !this.socket.destroyed ? bytes : 0;
@@ -302,9 +302,9 @@ export class Connection {
     return (reply) => {
       if (pendingReply.text !== undefined) return;
       pendingReply.text = this.encoded(reply, version);
-      if (pendingReply.text.startsWith('-')) this.needs.metrics.failed(pendingReply.text.slice(1));
+      if (pendingReply.text.startsWith('-')) this.deps.metrics.failed(pendingReply.text.slice(1));
       this.replyBytes += pendingReply.text.length;
-      if (this.pending[0] === pendingReply) this.needs.sendSoon(this);
+      if (this.pending[0] === pendingReply) this.deps.sendSoon(this);
     };
   }
 
@@ -320,7 +320,7 @@ export class Connection {
   }
 
   private enter(): void {
-    const { service } = this.needs;
+    const { service } = this.deps;
     service.inFlight++;
     let admission: Promise<void> | undefined;
     try {
@@ -343,7 +343,7 @@ export class Connection {
 
   /** Called when all commands have their replies. */
   private rest(): void {
-    const { service } = this.needs;
+    const { service } = this.deps;
     service.inFlight--;
     service.concurrency.admitWaiting();
     if (this.isEnding) this.close();

@@ -25,7 +25,7 @@ import { isLoggedIn, SESSION_COMMANDS } from './session-commands.ts';
 import { Transaction, type Watch } from './transaction.ts';
 import { WatchedKey } from './watched-key.ts';
 
-export interface InterpreterNeeds {
+export interface InterpreterDeps {
   readonly service: Service;
   readonly buckets: Buckets;
   readonly scripts: Scripts;
@@ -88,7 +88,7 @@ export class Interpreter {
   private watched = new Map<string, Watch>();
 
   constructor(
-    private readonly needs: InterpreterNeeds,
+    private readonly deps: InterpreterDeps,
     private readonly session: Session,
     private readonly queue: KeyQueue,
     private readonly origin: Origin,
@@ -118,12 +118,12 @@ export class Interpreter {
   private failureOf(error: unknown): Failure {
     if (error instanceof CommandError) return error.reply;
     if (error instanceof StoreError) return failureOf(error, false);
-    this.needs.service.options.logger.error({ err: error }, 'a command of a Redis client failed unexpectedly');
+    this.deps.service.options.logger.error({ err: error }, 'a command of a Redis client failed unexpectedly');
     return new Failure('ERR the node could not execute this command; its log says why');
   }
 
   private run(name: string, args: readonly string[], done: Done): void {
-    const { service, metrics } = this.needs;
+    const { service, metrics } = this.deps;
     if (!isLoggedIn(service, this.session) && !BEFORE_LOGIN.includes(name))
       throw new CommandError('NOAUTH Authentication required.');
     if (name in this.controls) {
@@ -163,14 +163,14 @@ export class Interpreter {
     if (plan !== undefined) return this.carryOut(plan, done);
     if (space !== undefined) return this.runInSpace(space, args, done);
     if (name === 'RESET') this.forgetTransaction();
-    const compute = (): Reply => command?.run({ ...this.needs, session: this.session }, args) ?? null;
+    const compute = (): Reply => command?.run({ ...this.deps, session: this.session }, args) ?? null;
     if (this.transaction !== undefined) return this.enqueue(compute, args, done);
     // `HELLO` gets its reply in the protocol version that it selects.
     done(new Encoded(encodeReply(compute(), this.session.version)));
   }
 
   private planOf(name: string, args: readonly string[]): KeyPlan | undefined {
-    return SCRIPT_NAMES.includes(name) ? scriptPlan(name, args, this.needs.scripts) : planOf(name, args);
+    return SCRIPT_NAMES.includes(name) ? scriptPlan(name, args, this.deps.scripts) : planOf(name, args);
   }
 
   /** Queues a command without a key until `EXEC`. */
@@ -204,7 +204,7 @@ export class Interpreter {
 
   /** Runs a script without keys in an event-loop tick of its own: a pipeline of them must not keep the node from other clients. */
   private runWithoutKey(compute: () => Reply, done: Done): void {
-    const { clock } = this.needs.service.options;
+    const { clock } = this.deps.service.options;
     const work = () =>
       pause(clock, 0)
         .then(compute)
@@ -218,7 +218,7 @@ export class Interpreter {
     const waitedMs = this.origin.waitedMs();
     const { bucket, version, isReadOnly } = session;
     const key = keyOf(name);
-    this.needs.service.guard?.check(session, () => ({ kind: isWrite ? 'write' : 'read', bucket, prefix: key }));
+    this.deps.service.guard?.check(session, () => ({ kind: isWrite ? 'write' : 'read', bucket, prefix: key }));
     return { bucket, key, version, isReadOnly, waitedMs };
   }
 
@@ -227,7 +227,7 @@ export class Interpreter {
     args: readonly string[],
     done: Done,
   ): void {
-    const { service, buckets, clients, waiting } = this.needs;
+    const { service, buckets, clients, waiting } = this.deps;
     const { bucket, allBuckets, token, auth } = this.session;
     // The client's identity is fixed now: later commands may log in again.
     const bearer = { token, auth };
@@ -254,7 +254,7 @@ export class Interpreter {
     const { reads, writes } = procedure;
     const targets = new Map(reads.map((key) => [key, this.targetOf(key, { isWrite: false })]));
     for (const key of writes) targets.set(key, this.targetOf(key, { isWrite: true }));
-    const work = () => carriedOut(procedure, targets, this.queue.needs).catch((error) => this.failureOf(error));
+    const work = () => carriedOut(procedure, targets, this.queue.deps).catch((error) => this.failureOf(error));
     this.queue.addAlone(work, done);
   }
 
@@ -266,11 +266,11 @@ export class Interpreter {
     const bearer = { token: this.session.token, auth: this.session.auth };
     const check = (): void => {
       for (const { target } of targeted)
-        this.needs.service.guard?.check(bearer, () => ({ kind: 'write', bucket: target.bucket, prefix: target.key }));
+        this.deps.service.guard?.check(bearer, () => ({ kind: 'write', bucket: target.bucket, prefix: target.key }));
     };
     const work = async (): Promise<Reply> => {
       try {
-        const waiter = this.needs.waiting.begin(targeted, timeoutMs, check);
+        const waiter = this.deps.waiting.begin(targeted, timeoutMs, check);
         this.origin.waits(waiter);
         const reply = await waiter.reply;
         this.origin.waits(undefined);

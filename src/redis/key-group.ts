@@ -30,7 +30,7 @@ export interface Target {
 export const keyIdOf = ({ bucket, key }: Target): string => `${bucket}\0${key}`;
 
 /** Shared by the groups of a connection. */
-export interface GroupNeeds {
+export interface GroupDeps {
   readonly service: Service;
   readonly buckets: Buckets;
   /** Semaphores shared by all connections. Pipelines may have more keys than the owners can agree on in time: the rest waits here. */
@@ -41,7 +41,7 @@ export interface GroupNeeds {
 
 /** The queue to which a group belongs. */
 interface Queue {
-  readonly needs: GroupNeeds;
+  readonly deps: GroupDeps;
   /** When a request of the connection last succeeded, on the monotonic clock. */
   readonly servedMs: number;
   write(group: KeyGroup, request: WriteRequest): void;
@@ -88,7 +88,7 @@ export class KeyGroup implements Work {
     readonly target: Target,
     private readonly terms: Terms | undefined,
   ) {
-    this.addedMs = queue.needs.service.options.clock.monotonicMs();
+    this.addedMs = queue.deps.service.options.clock.monotonicMs();
   }
 
   /** Returns whether the task can join this group. */
@@ -108,7 +108,7 @@ export class KeyGroup implements Work {
   }
 
   /** Waits for the semaphore. Reads have their own: they need not wait for the disk, as writes do. */
-  wait({ reads, writes }: GroupNeeds['permits']): void {
+  wait({ reads, writes }: GroupDeps['permits']): void {
     this.permits = this.isWrite ? writes : reads;
     this.permits.acquire(this);
   }
@@ -116,7 +116,7 @@ export class KeyGroup implements Work {
   /** Called when the semaphore admits the group. */
   start(): void {
     this.isBegun = true;
-    this.startedMs = this.queue.needs.service.options.clock.monotonicMs();
+    this.startedMs = this.queue.deps.service.options.clock.monotonicMs();
     try {
       this.begin();
     } catch (error) {
@@ -126,7 +126,7 @@ export class KeyGroup implements Work {
   }
 
   private begin(): void {
-    const { buckets } = this.queue.needs;
+    const { buckets } = this.queue.deps;
     const { bucket } = this.target;
     const run = (): void => (this.isWrite ? this.write() : this.read());
     const ready =
@@ -141,7 +141,7 @@ export class KeyGroup implements Work {
   }
 
   private get timeoutMs(): number {
-    const { clock, limits } = this.queue.needs.service.options;
+    const { clock, limits } = this.queue.deps.service.options;
     const { waitedMs } = this.target;
     const sinceMs = Math.max(this.addedMs, this.queue.servedMs);
     const leftMs = WAIT_MS_MAX - waitedMs - (clock.monotonicMs() - sinceMs);
@@ -149,7 +149,7 @@ export class KeyGroup implements Work {
   }
 
   private write(): void {
-    const { service } = this.queue.needs;
+    const { service } = this.queue.deps;
     const { clock, random } = service.options;
     const { bucket, key, version } = this.target;
     const { timeoutMs } = this;
@@ -165,7 +165,7 @@ export class KeyGroup implements Work {
   writes(result: Promise<WriteResult>): void {
     result
       .then(({ updated, quorum }) => {
-        this.queue.needs.written(quorum.owners);
+        this.queue.deps.written(quorum.owners);
         const { reply: encoded, summary = 0 } = updated ?? {};
         const replies = encoded === undefined ? summarised(summary, this.tasks.length) : decodeReplies(encoded);
         if (this.isDivisible && areRefusedTogether(this.tasks, replies)) this.divide();
@@ -194,7 +194,7 @@ export class KeyGroup implements Work {
   }
 
   private read(): void {
-    const { service, buckets } = this.queue.needs;
+    const { service, buckets } = this.queue.deps;
     const { bucket, key, isReadOnly } = this.target;
     // A stale read would miss a change of a watched key.
     const r = this.terms?.watched !== undefined ? 'quorum' : isReadOnly ? 1 : undefined;
@@ -210,7 +210,7 @@ export class KeyGroup implements Work {
   }
 
   private show(found: GetResult, askedMs: number): void {
-    const { clock, random, limits } = this.queue.needs.service.options;
+    const { clock, random, limits } = this.queue.deps.service.options;
     const moment = { nowMs: clock.wallMs(), chance: random.next(), bytesMax: limits.valueBytes };
     const { terms } = this;
     if (terms?.unmet === undefined) terms?.watched?.saw(found, askedMs);
@@ -233,7 +233,7 @@ export class KeyGroup implements Work {
     }
     if (this.isDivisible && isOutOfSpace(error)) return this.divide();
     if (!(error instanceof StoreError)) {
-      const { logger } = this.queue.needs.service.options;
+      const { logger } = this.queue.deps.service.options;
       logger.error({ err: error, commands: this.tasks.map(({ name }) => name) }, 'a command failed unexpectedly');
     }
     const known = error instanceof StoreError ? error : new StoreError('internal', 'the log of the node says why');
@@ -247,7 +247,7 @@ export class KeyGroup implements Work {
   }
 
   private end(fate: RequestFate): void {
-    const { service } = this.queue.needs;
+    const { service } = this.queue.deps;
     const nowMs = service.options.clock.monotonicMs();
     for (const { command } of this.tasks)
       service.api.requests.count(command.isWrite ? 'writes' : 'reads', fate, nowMs - this.startedMs, nowMs);

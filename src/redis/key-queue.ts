@@ -1,11 +1,11 @@
 import type { WriteRequest } from '../coordinator/api.ts';
 import type { StoreError } from '../errors.ts';
 import { failureOf } from './errors.ts';
-import { type GroupNeeds, KeyGroup, keyIdOf, type Target, type Task, type Terms } from './key-group.ts';
+import { type GroupDeps, KeyGroup, keyIdOf, type Target, type Task, type Terms } from './key-group.ts';
 import type { Failure, Reply } from './reply.ts';
 import type { WatchedKey } from './watched-key.ts';
 
-export interface QueueNeeds extends GroupNeeds {
+export interface QueueDeps extends GroupDeps {
   /**
    * Backpressure: false while too many reply bytes are unsent. `isFirst`: for the oldest command, for which the other replies may be waiting, so that
    * only the client can delay it.
@@ -34,7 +34,7 @@ interface Stage {
 }
 
 interface Waiting {
-  wait(permits: GroupNeeds['permits']): void;
+  wait(permits: GroupDeps['permits']): void;
   refuse(error: StoreError): void;
 }
 
@@ -54,7 +54,7 @@ export class KeyQueue {
   private begun: { readonly group: KeyGroup; readonly request: WriteRequest }[] = [];
   servedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(readonly needs: QueueNeeds) {}
+  constructor(readonly deps: QueueDeps) {}
 
   /** Adds the tasks of one command. Call {@link begin} afterwards. */
   add(tasks: readonly Task[]): void {
@@ -105,16 +105,16 @@ export class KeyQueue {
 
   /** Starts waiting groups. Call it once everything that has arrived together is added. */
   begin(): void {
-    const { needs } = this;
+    const { deps } = this;
     while (this.stages[0]?.open === 0) this.stages.shift();
     const waiting = this.stages[0]?.waiting ?? [];
     if (waiting.length === 0 || this.running >= GROUPS_MAX) return;
-    const hasRoom = needs.hasRoom(false);
+    const hasRoom = deps.hasRoom(false);
     // All unsent replies may be waiting for the oldest command, so they must not delay it.
-    if (!hasRoom && !(this.running === 0 && needs.hasRoom(true))) return;
+    if (!hasRoom && !(this.running === 0 && deps.hasRoom(true))) return;
     const next = waiting.splice(0, hasRoom ? GROUPS_MAX - this.running : 1);
     this.running += next.length;
-    for (const one of next) one.wait(needs.permits);
+    for (const one of next) one.wait(deps.permits);
   }
 
   /** Replies with the error to everything that has not started. */
@@ -131,7 +131,7 @@ export class KeyQueue {
   }
 
   ended(group: KeyGroup | undefined, isServed: boolean): void {
-    if (isServed) this.servedMs = this.needs.service.options.clock.monotonicMs();
+    if (isServed) this.servedMs = this.deps.service.options.clock.monotonicMs();
     this.running--;
     const [stage] = this.stages;
     if (stage !== undefined) {
@@ -144,7 +144,7 @@ export class KeyQueue {
   private writeAll(): void {
     const { begun } = this;
     this.begun = [];
-    const results = this.needs.service.api.keys.writeAll(begun.map(({ request }) => request));
+    const results = this.deps.service.api.keys.writeAll(begun.map(({ request }) => request));
     for (const [index, result] of results.entries()) begun[index]?.group.writes(result);
   }
 

@@ -4,7 +4,7 @@ import type { OtherProtocol, Service } from '../serving/service.ts';
 import { WaitingClients } from './blocking/waiting-clients.ts';
 import { Buckets } from './buckets.ts';
 import { hasKeys } from './command-list.ts';
-import { Connection, type ConnectionNeeds } from './connection.ts';
+import { Connection, type ConnectionDeps } from './connection.ts';
 import { beginsWithCommand } from './inline-command.ts';
 import { SPACE_COMMANDS } from './key-space.ts';
 import { RedisMetrics } from './metrics.ts';
@@ -39,7 +39,7 @@ export class RedisServer implements OtherProtocol {
     2,
   );
   private readonly connections = new Set<Connection>();
-  private readonly needs: ConnectionNeeds;
+  private readonly deps: ConnectionDeps;
   /** Connections whose replies are sent at the end of this event-loop tick. */
   private unsent = new Set<Connection>();
   private looking: NodeJS.Timeout | undefined;
@@ -49,7 +49,7 @@ export class RedisServer implements OtherProtocol {
     const { connections } = this;
     const buckets = new Buckets(service.api, service.options.clock);
     const permits = { reads: new Semaphore(PERMITS), writes: new Semaphore(PERMITS) };
-    this.needs = {
+    this.deps = {
       service,
       buckets,
       permits,
@@ -67,7 +67,7 @@ export class RedisServer implements OtherProtocol {
 
   take(socket: Socket, first: Buffer): void {
     socket.setKeepAlive(true, ALIVE_MS);
-    const connection = new Connection(socket, this.needs, ++this.lastId);
+    const connection = new Connection(socket, this.deps, ++this.lastId);
     this.connections.add(connection);
     this.looking ??= setInterval(() => this.look(), LOOK_MS).unref();
     socket.once('close', () => {

@@ -9,7 +9,7 @@ import type { HintStore } from '../replica/hint-store.ts';
 import type { PeerReplica } from '../replica/peer-replica.ts';
 import type { Replicas } from '../replica/replicas.ts';
 
-export interface StabilityNeeds {
+export interface StabilityDeps {
   readonly self: NodeId;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   /** The wall clock that most nodes agree on. */
@@ -38,15 +38,15 @@ const PAST_MS = 2000;
 export class CausalStability {
   private awaitedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(private readonly needs: StabilityNeeds) {}
+  constructor(private readonly deps: StabilityDeps) {}
 
   /** Whether something waits for its stamp to be stable: then this node must ask the other owners itself. */
   get isAwaited(): boolean {
-    return this.needs.clock.monotonicMs() - this.awaitedMs < AWAITED_MS;
+    return this.deps.clock.monotonicMs() - this.awaitedMs < AWAITED_MS;
   }
 
   isStable(partition: Partition, ...[timestamp, known]: Parameters<IsStable>): boolean {
-    const { self, clock, nowMs, currentView, replicas } = this.needs;
+    const { self, clock, nowMs, currentView, replicas } = this.deps;
     const view = currentView();
     const presentMs = clock.monotonicMs();
     this.awaitedMs = presentMs;
@@ -65,7 +65,7 @@ export class CausalStability {
 
   /** Since when no member has had a hint. Undefined: some have, or are unreachable. */
   private quietSinceMs({ state }: MembershipView): number | undefined {
-    const { self, clock, detector, hints } = this.needs;
+    const { self, clock, detector, hints } = this.deps;
     const nowMs = clock.monotonicMs();
     let sinceMs = 0;
     for (const member of state.members) {

@@ -17,7 +17,7 @@ import type { PartitionReplica } from '../replica/partition-replica.ts';
 import type { Mismatch } from '../replica/peer-replica.ts';
 import type { Replicas } from '../replica/replicas.ts';
 import type { ContentScan } from './content-scan.ts';
-import { askCompare, type PullNeeds, PullThrottle, pauseAfter, STEPS_MAX } from './partition-pull.ts';
+import { askCompare, type PullDeps, PullThrottle, pauseAfter, STEPS_MAX } from './partition-pull.ts';
 import type { CompareReply } from './sync-messages.ts';
 
 export interface ContentChecksOptions {
@@ -145,7 +145,7 @@ export function isConfirmed(mismatch: Mismatch | undefined): mismatch is Mismatc
   return mismatch !== undefined && mismatch.detections >= CHECKS_MIN;
 }
 
-export interface ContentRepairNeeds extends PullNeeds {
+export interface ContentRepairDeps extends PullDeps {
   readonly contents: ContentChecks;
   readonly scan: ContentScan;
 }
@@ -171,12 +171,12 @@ export class ContentRepair {
   private readonly replica: PartitionReplica;
 
   constructor(
-    private readonly needs: ContentRepairNeeds,
+    private readonly deps: ContentRepairDeps,
     private readonly view: MembershipView,
     private readonly peer: NodeId,
     private readonly partition: Partition,
   ) {
-    this.replica = needs.replicas.of(partition);
+    this.replica = deps.replicas.of(partition);
   }
 
   /**
@@ -184,7 +184,7 @@ export class ContentRepair {
    * of changed keys.
    */
   async run(): Promise<void> {
-    const { contents, logger } = this.needs;
+    const { contents, logger } = this.deps;
     const { peer, partition, replica } = this;
     if (replica.isInRepair) return contents.postpone(peer, partition);
     replica.isInRepair = true;
@@ -200,7 +200,7 @@ export class ContentRepair {
   }
 
   private async repair(): Promise<void> {
-    const { scan, contents, logger, clock } = this.needs;
+    const { scan, contents, logger, clock } = this.deps;
     const { peer, partition } = this;
     // The disk may have lost something that is still in the hash.
     await scan.rehash(partition);
@@ -217,7 +217,7 @@ export class ContentRepair {
 
   private async attempt(): Promise<'clocks differ' | 'contents agree' | 'broke off' | 'repaired'> {
     const { causalClock } = this.replica;
-    const content = this.needs.contents.hashOf(this.partition);
+    const content = this.deps.contents.hashOf(this.partition);
     const changed = new Set<ObjectKey>();
     this.replica.changedKeys = changed;
     try {
@@ -238,12 +238,12 @@ export class ContentRepair {
     for (let step = 0; step < STEPS_MAX; step++) {
       if (page === undefined || page.runId !== first.runId || changed.size > CHANGED_MAX) return false;
       // This node has dropped its copy meanwhile, as a former owner.
-      if (this.needs.replicas.of(this.partition) !== this.replica) return false;
+      if (this.deps.replicas.of(this.partition) !== this.replica) return false;
       this.repairPage(page, first, changed);
       if (page.isLast) return true;
       const last = page.keys.at(-1)?.key;
       if (last === undefined) return false;
-      await pauseAfter(this.needs, this.throttle, page.keys);
+      await pauseAfter(this.deps, this.throttle, page.keys);
       page = await this.ask(last);
     }
     return false;
@@ -255,13 +255,13 @@ export class ContentRepair {
       this.repairedKeys++;
       if (this.repairedKeys > LOGGED_MAX) continue;
       const dots = theirs.siblings.map(({ dot }) => formatDot(dot));
-      this.needs.logger.warn({ peer: this.peer, partition: this.partition, key: keyOf(key), dots }, 'mended a key');
+      this.deps.logger.warn({ peer: this.peer, partition: this.partition, key: keyOf(key), dots }, 'mended a key');
     }
   }
 
   private ask(after: ObjectKey | undefined): Promise<CompareReply | undefined> {
     // The clock has the dots of lost versions as well, so the peer must omit none.
     const request = { epoch: this.view.epoch, partition: this.partition, after, withAllVersions: true };
-    return askCompare(this.needs.calls, this.peer, request);
+    return askCompare(this.deps.calls, this.peer, request);
   }
 }

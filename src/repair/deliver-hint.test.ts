@@ -54,8 +54,8 @@ async function keeping(ownerNumbers: readonly number[], written = dots('1.5.1'))
     stores: nodes.map(({ store }) => store),
     async deliver(): Promise<boolean> {
       let result: boolean | undefined;
-      const needs = { ...first, hints, currentView: () => view };
-      deliverHint(needs, away, key).then((isDelivered) => {
+      const deps = { ...first, hints, currentView: () => view };
+      deliverHint(deps, away, key).then((isDelivered) => {
         result = isDelivered;
       });
       while (result === undefined) {

@@ -10,17 +10,17 @@ import type { MembershipView } from '../membership/membership-view.ts';
 import type { Clock, Logger, Random, Store, Timer } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import type { HintStore } from '../replica/hint-store.ts';
-import { type ReplicateNeeds, replicate } from '../replica/replicate.ts';
+import { type ReplicateDeps, replicate } from '../replica/replicate.ts';
 import type { Calls } from '../rpc/calls.ts';
 import { readSyncReply, writeSyncRequest } from './sync-messages.ts';
 
-export interface DeliverNeeds extends ReplicateNeeds {
+export interface DeliverDeps extends ReplicateDeps {
   readonly store: Store;
   readonly hints: HintStore;
   readonly currentView: () => MembershipView | undefined;
 }
 
-export interface HintedHandoffDeps extends DeliverNeeds {
+export interface HintedHandoffDeps extends DeliverDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -65,12 +65,12 @@ export class HintedHandoff {
   /** The number of failed attempts since the start. */
   failures = 0;
 
-  constructor(private readonly needs: HintedHandoffDeps) {
-    this.ownerClocks = new OwnerClocks(needs.calls, needs.clock);
+  constructor(private readonly deps: HintedHandoffDeps) {
+    this.ownerClocks = new OwnerClocks(deps.calls, deps.clock);
   }
 
   start(): void {
-    this.timer = this.needs.clock.after(LOOK_MS * this.needs.random.next(), () => this.look());
+    this.timer = this.deps.clock.after(LOOK_MS * this.deps.random.next(), () => this.look());
   }
 
   stop(): void {
@@ -80,7 +80,7 @@ export class HintedHandoff {
 
   private look(): void {
     if (this.isStopped) return;
-    const { clock, hints, currentView } = this.needs;
+    const { clock, hints, currentView } = this.deps;
     this.timer = clock.after(hints.totals().length > 0 ? LOOK_MS : IDLE_LOOK_MS, () => this.look());
     const view = currentView();
     if (view === undefined) return;
@@ -92,7 +92,7 @@ export class HintedHandoff {
   }
 
   private lookAt(view: MembershipView, number: MemberNumber): void {
-    const { clock, random, self } = this.needs;
+    const { clock, random, self } = this.deps;
     const nowMs = clock.monotonicMs();
     const target = this.targetOf(number);
     const member = view.state.members.find((one) => one.number === number);
@@ -113,15 +113,15 @@ export class HintedHandoff {
    * refused. If the target owns nothing any more, the present owners get its hints, without waiting for it.
    */
   private isAvailable(view: MembershipView, number: MemberNumber, member: Member | undefined): boolean {
-    const { self, detector, clock } = this.needs;
+    const { self, detector, clock } = this.deps;
     if (member !== undefined && (member.id === self || detector.mayCoordinate(member.id, clock.monotonicMs())))
       return true;
     return !view.state.ownership.some((partition) => holdersOf(partition).includes(number));
   }
 
   private pump(number: MemberNumber, target: Target): void {
-    if (this.isStopped || !target.isAvailable || this.needs.clock.monotonicMs() < target.notBeforeMs) return;
-    const { calls, hints } = this.needs;
+    if (this.isStopped || !target.isAvailable || this.deps.clock.monotonicMs() < target.notBeforeMs) return;
+    const { calls, hints } = this.deps;
     this.inFlightMax = nextInFlightMax(this.inFlightMax, calls.stats().pending - this.inFlight + calls.serving);
     if (this.inFlight >= this.inFlightMax) return;
     let known = 0;
@@ -140,7 +140,7 @@ export class HintedHandoff {
 
   /** Removes the hint if the owner has got its writes from another node. Returns false otherwise, or if the hint is unreadable. */
   private removeIfKnown(number: MemberNumber, key: ObjectKey): boolean {
-    const { hints } = this.needs;
+    const { hints } = this.deps;
     try {
       const hint = hints.hint(number, key);
       return hint !== undefined && this.ownerClocks.has(number, hint.partition, hint.dots) && hints.delivered(hint);
@@ -153,7 +153,7 @@ export class HintedHandoff {
   private pumpSoon(number: MemberNumber, target: Target): void {
     if (target.isPumpDue) return;
     target.isPumpDue = true;
-    this.needs.clock.after(NEXT_STEP_MS, () => {
+    this.deps.clock.after(NEXT_STEP_MS, () => {
       target.isPumpDue = false;
       this.pump(number, target);
     });
@@ -163,7 +163,7 @@ export class HintedHandoff {
     target.busy.add(key);
     target.inFlight++;
     this.inFlight++;
-    deliverHint(this.needs, number, key).then(
+    deliverHint(this.deps, number, key).then(
       (isDelivered) => this.ended(number, target, key, isDelivered),
       (error: unknown) => {
         if (!(error instanceof StoreError)) throw error;
@@ -183,7 +183,7 @@ export class HintedHandoff {
   }
 
   private backOff(target: Target): void {
-    const { clock, random } = this.needs;
+    const { clock, random } = this.deps;
     const ceiling = Math.min(BACK_OFF_MAX_MS, BACK_OFF_MIN_MS * 2 ** target.failures);
     target.failures++;
     this.failures++;
@@ -203,7 +203,7 @@ export class HintedHandoff {
     this.targets.delete(number);
     this.ownerClocks.forget(number);
     const target = view.state.members.find((member) => member.number === number)?.id;
-    this.needs.logger.info({ target, delivered: this.needs.hints.removed }, 'hints delivered');
+    this.deps.logger.info({ target, delivered: this.deps.hints.removed }, 'hints delivered');
   }
 }
 
@@ -226,8 +226,8 @@ const DOTS_PER_MESSAGE = 4096;
  * Sends one hint to its owner, or to all present owners if that one no longer owns the partition (H19), and removes it once they have it durably. The
  * merge is idempotent, so it may be sent twice. Returns false if the hint stays. Errors: storage-failed.
  */
-export async function deliverHint(needs: DeliverNeeds, target: MemberNumber, key: ObjectKey): Promise<boolean> {
-  const { hints, store, currentView } = needs;
+export async function deliverHint(deps: DeliverDeps, target: MemberNumber, key: ObjectKey): Promise<boolean> {
+  const { hints, store, currentView } = deps;
   const hint = hints.hint(target, key);
   const view = currentView();
   if (hint === undefined) return true;
@@ -240,7 +240,7 @@ export async function deliverHint(needs: DeliverNeeds, target: MemberNumber, key
     // Each message has the whole container: an owner that adds a dot needs the effect of its write, even if the message before was lost.
     const message = { epoch: view.epoch, partition, key, dots, container, delivery: true };
     const sent = (recipients.length > 0 ? recipients : owners).map(
-      ({ id }) => new Promise<string | undefined>((done) => replicate(needs, id, message, DELIVERY_MS, done)),
+      ({ id }) => new Promise<string | undefined>((done) => replicate(deps, id, message, DELIVERY_MS, done)),
     );
     if ((await Promise.all(sent)).some((failure) => failure !== undefined)) return false;
   }

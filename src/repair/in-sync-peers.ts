@@ -25,11 +25,11 @@ export interface InSyncPeersDeps {
 export class InSyncPeers {
   private readonly since = new Map<NodeId, SyncPoint>();
 
-  constructor(private readonly needs: InSyncPeersDeps) {}
+  constructor(private readonly deps: InSyncPeersDeps) {}
 
   /** Call it in the same step in which the clocks for an exchange are collected. */
   present(): SyncPoint {
-    const { store, scan, currentView } = this.needs;
+    const { store, scan, currentView } = this.deps;
     return { view: currentView(), sequence: store.lastSequence, mismatches: scan.mismatches };
   }
 

@@ -83,8 +83,8 @@ beforeEach(async () => {
   for (const peer of [n2, n3]) await callsOf(network, peer, reply);
   const contents = new ContentChecks({ self, replicas, clock, logger, currentView });
   const scan = new ContentScan({ store, replicas, clock, logger, keys: 10 });
-  const needs = { replicas, store, calls, clock, logger, contents, scan };
-  repairFrom = (peer) => new ContentRepair(needs, view, peer, at);
+  const deps = { replicas, store, calls, clock, logger, contents, scan };
+  repairFrom = (peer) => new ContentRepair(deps, view, peer, at);
 });
 
 it('brings nothing back into a copy that was dropped meanwhile', async () => {

@@ -10,7 +10,7 @@ import type { Replicas } from '../replica/replicas.ts';
 
 export type PartitionSteps = readonly (readonly [Partition, Epoch])[];
 
-export interface OwnershipStepsNeeds {
+export interface OwnershipStepsDeps {
   readonly self: NodeId;
   readonly store: Store;
   readonly replicas: Replicas;
@@ -44,7 +44,7 @@ export class OwnershipSteps {
   private drainedMs: number | undefined;
   private isStopped = false;
 
-  constructor(private readonly needs: OwnershipStepsNeeds) {}
+  constructor(private readonly deps: OwnershipStepsDeps) {}
 
   stop(): void {
     this.isStopped = true;
@@ -52,31 +52,30 @@ export class OwnershipSteps {
 
   /** Whether this node has something to do, so that exchanges should come soon. */
   get isDue(): boolean {
-    const view = this.needs.currentView();
+    const view = this.deps.currentView();
     return view !== undefined && (!isAtRest(view.state) || this.hasLeft(view));
   }
 
   /** The present owners with which a next one has yet to exchange, since they have refused requests from before the change. */
   waitsFor(view: MembershipView, partition: Partition): readonly Member[] {
-    const replica = this.needs.replicas.of(partition);
+    const replica = this.deps.replicas.of(partition);
     const since = view.since(partition);
     return view
       .readersOf(partition)
       .filter(
-        ({ id, state }) =>
-          id !== this.needs.self && state !== 'down' && replica.peer(id).completedSync?.since !== since,
+        ({ id, state }) => id !== this.deps.self && state !== 'down' && replica.peer(id).completedSync?.since !== since,
       );
   }
 
   /** Takes the steps that are due, and reports them to the metadata group. Errors: storage-failed. */
   async run(): Promise<void> {
-    const { currentView, self, store, propose, logger } = this.needs;
+    const { currentView, self, store, propose, logger } = this.deps;
     const view = currentView();
     const own = view?.member(self);
     if (own !== undefined && own.state !== 'leaving') this.stay();
     if (view === undefined || own === undefined || !this.isDue) return;
     const steps: [Partition, Epoch][] = [];
-    const endMs = this.needs.clock.monotonicMs() + TIME_SLICE_MS;
+    const endMs = this.deps.clock.monotonicMs() + TIME_SLICE_MS;
     for (const partition of view.partitionsHeldBy(self)) {
       const owners = view.state.ownership[partition];
       // The previous steps take time, and a drop in an earlier round may have been recorded only now.
@@ -105,13 +104,13 @@ export class OwnershipSteps {
   ): Promise<boolean> {
     if (former.includes(number)) return this.hasDropped(view, partition, endMs);
     if (change === undefined || change.done.includes(number)) return false;
-    if (change.stage === 'switched') return this.needs.replicas.ownership.isFenced(partition, view.epoch);
+    if (change.stage === 'switched') return this.deps.replicas.ownership.isFenced(partition, view.epoch);
     return change.others.includes(number) && this.waitsFor(view, partition).length === 0;
   }
 
   /** Whether a leaving member no longer holds data, for itself or for others, and has no vote. */
   private hasLeft(view: MembershipView): boolean {
-    const { self, hints } = this.needs;
+    const { self, hints } = this.deps;
     const own = view.member(self);
     return own?.state === 'leaving' && hints.isEmpty && !isNeeded(view.state, own);
   }
@@ -121,7 +120,7 @@ export class OwnershipSteps {
    * it.
    */
   private isDrained(): boolean {
-    const { clock, drain, drainNoticeMs } = this.needs;
+    const { clock, drain, drainNoticeMs } = this.deps;
     const nowMs = clock.monotonicMs();
     if (this.drainedMs === undefined) {
       this.drainedMs = nowMs;
@@ -134,11 +133,11 @@ export class OwnershipSteps {
   private stay(): void {
     if (this.drainedMs === undefined) return;
     this.drainedMs = undefined;
-    this.needs.drain(false);
+    this.deps.drain(false);
   }
 
   private async hasDropped(view: MembershipView, partition: Partition, endMs: number): Promise<boolean> {
-    const { replicas, store, clock, logger } = this.needs;
+    const { replicas, store, clock, logger } = this.deps;
     if (!replicas.ownership.isFenced(partition, view.epoch)) return false;
     const { causalClock } = replicas.of(partition);
     if (causalClock.length > 0) {

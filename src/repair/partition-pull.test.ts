@@ -98,8 +98,8 @@ async function begin(): Promise<void> {
   );
   isBehind = false;
   const store = Object.create(disk.store, { isBehind: { get: () => isBehind } });
-  const needs = { replicas, store, calls: mine, clock: disk.clock, logger: memoryLogger() };
-  pull = new PartitionPull(needs, view, peer, at, counts);
+  const deps = { replicas, store, calls: mine, clock: disk.clock, logger: memoryLogger() };
+  pull = new PartitionPull(deps, view, peer, at, counts);
 }
 
 /** A checkpoint with this many keys pauses, on the clock that does not advance while a store is being closed. */

@@ -22,7 +22,7 @@ import {
   writeMissingRequest,
 } from './sync-messages.ts';
 
-export interface PullNeeds {
+export interface PullDeps {
   readonly replicas: Replicas;
   readonly store: Store;
   readonly calls: Calls;
@@ -63,14 +63,14 @@ export class PartitionPull implements Pull {
   private readonly replica: PartitionReplica;
 
   constructor(
-    private readonly needs: PullNeeds,
+    private readonly deps: PullDeps,
     private readonly view: MembershipView,
     readonly peer: NodeId,
     private readonly partition: Partition,
     private readonly counts: PullCounts,
   ) {
-    this.begunMs = needs.clock.monotonicMs();
-    this.replica = needs.replicas.of(partition);
+    this.begunMs = deps.clock.monotonicMs();
+    this.replica = deps.replicas.of(partition);
   }
 
   /**
@@ -102,13 +102,13 @@ export class PartitionPull implements Pull {
   }
 
   private async askMissing(): Promise<MissingReply | undefined> {
-    const { store } = this.needs;
+    const { store } = this.deps;
     const { causalClock } = this.replica;
     // The peer forgets the keys of dots that this node has: they must be durable here (rule C3).
     await store.durable(store.lastSequence, 'flush');
     const out = new ByteWriter();
     writeMissingRequest(out, { epoch: this.view.epoch, partition: this.partition, causalClock });
-    return ask(this.needs.calls, this.peer, METHOD.missing, out, readMissingReply, this.noteTimeout);
+    return ask(this.deps.calls, this.peer, METHOD.missing, out, readMissingReply, this.noteTimeout);
   }
 
   /**
@@ -117,7 +117,7 @@ export class PartitionPull implements Pull {
    */
   private async compare(): Promise<void> {
     this.counts.comparisons++;
-    this.needs.logger.info({ peer: this.peer, partition: this.partition }, 'comparing a partition in full');
+    this.deps.logger.info({ peer: this.peer, partition: this.partition }, 'comparing a partition in full');
     const first = await this.askCompare(undefined);
     if (first === undefined) return;
     const comparison = this.replica.beginComparison(first.causalClock);
@@ -137,7 +137,7 @@ export class PartitionPull implements Pull {
       const progress = this.mergePage(page, comparison);
       if (progress === 'passed' && page.isLast) return true;
       await this.pause(progress === 'under way' ? [] : page.keys);
-      if (this.needs.calls.isStopped) return false;
+      if (this.deps.calls.isStopped) return false;
       if (progress !== 'under way') page = await this.askCompare(comparison.lastKey, progress === 'incomplete');
     }
     return false;
@@ -151,7 +151,7 @@ export class PartitionPull implements Pull {
    */
   private mergePage(page: CompareReply, comparison: FullComparison): PageProgress {
     const after = comparison.lastKey;
-    const mine = this.needs.store.scan(this.partition, after, SCAN_KEYS, SCAN_BYTES);
+    const mine = this.deps.store.scan(this.partition, after, SCAN_KEYS, SCAN_BYTES);
     const end = page.isLast ? undefined : page.keys.at(-1)?.key;
     const reached = mine.at(-1)?.key;
     const isPastEnd = reached === undefined || (end !== undefined && compareKeys(reached, end) >= 0);
@@ -189,7 +189,7 @@ export class PartitionPull implements Pull {
   }
 
   private isLastHere(key: ObjectKey): boolean {
-    return this.needs.store.scan(this.partition, key, 1).length === 0;
+    return this.deps.store.scan(this.partition, key, 1).length === 0;
   }
 
   private readonly noteTimeout = (): void => {
@@ -198,13 +198,13 @@ export class PartitionPull implements Pull {
 
   private askCompare(after: ObjectKey | undefined, withAllVersions = false): Promise<CompareReply | undefined> {
     const request = { epoch: this.view.epoch, partition: this.partition, after, isWhole: withAllVersions };
-    return askCompare(this.needs.calls, this.peer, request, this.noteTimeout);
+    return askCompare(this.deps.calls, this.peer, request, this.noteTimeout);
   }
 
   /** Merges keys. One that is unreadable here stays missing, and does not block the others. Errors: conflict if this node is not an owner any more. */
   private mergeKeys(keys: readonly ReceivedKey[], theirClock: DotSet): Damage | undefined {
     // A late response must not bring back a part of a copy that was dropped meanwhile.
-    this.needs.replicas.ownership.check({ epoch: this.view.epoch, partition: this.partition });
+    this.deps.replicas.ownership.check({ epoch: this.view.epoch, partition: this.partition });
     let damage: Damage | undefined;
     for (const { key, dots, theirs, bytes } of keys) {
       try {
@@ -231,8 +231,8 @@ export class PartitionPull implements Pull {
 
   /** Also waits until the disk has caught up: a pull must not cause writes to be refused. */
   private async pause(keys: readonly Pick<ReceivedKey, 'bytes'>[]): Promise<void> {
-    do await pauseAfter(this.needs, this.throttle, keys);
-    while (this.needs.store.isBehind && !this.needs.calls.isStopped);
+    do await pauseAfter(this.deps, this.throttle, keys);
+    while (this.deps.store.isBehind && !this.deps.calls.isStopped);
   }
 }
 
@@ -280,7 +280,7 @@ export class PullThrottle {
 }
 
 export function pauseAfter(
-  { calls, clock }: Pick<PullNeeds, 'calls' | 'clock'>,
+  { calls, clock }: Pick<PullDeps, 'calls' | 'clock'>,
   throttle: PullThrottle,
   keys: readonly Pick<ReceivedKey, 'bytes'>[],
 ): Promise<void> {

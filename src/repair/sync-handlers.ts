@@ -31,7 +31,7 @@ import {
   writeSyncReply,
 } from './sync-messages.ts';
 
-export interface SyncHandlerNeeds {
+export interface SyncHandlerDeps {
   readonly replicas: Replicas;
   readonly store: Store;
   readonly limits: SyncLimits;
@@ -50,17 +50,17 @@ export interface SyncHandlerNeeds {
 }
 
 /** Serves the other owners' exchanges from flushed state: each response is a snapshot, and waits for its flush. */
-export function syncHandlers(needs: SyncHandlerNeeds): ReadonlyMap<number, RequestHandler> {
+export function syncHandlers(deps: SyncHandlerDeps): ReadonlyMap<number, RequestHandler> {
   return new Map([
-    [METHOD.sync, syncHandler(needs)],
-    [METHOD.unchanged, unchangedHandler(needs)],
-    [METHOD.missing, missingHandler(needs)],
-    [METHOD.compare, compareHandler(needs)],
+    [METHOD.sync, syncHandler(deps)],
+    [METHOD.unchanged, unchangedHandler(deps)],
+    [METHOD.missing, missingHandler(deps)],
+    [METHOD.compare, compareHandler(deps)],
   ]);
 }
 
-function syncHandler(needs: SyncHandlerNeeds): RequestHandler {
-  const { replicas, store, clock, digest, contents, hasIncarnation, inSync } = needs;
+function syncHandler(deps: SyncHandlerDeps): RequestHandler {
+  const { replicas, store, clock, digest, contents, hasIncarnation, inSync } = deps;
   return async (body, request) => {
     const { epoch, digests } = readSyncRequest(body);
     if (!hasIncarnation()) throw new StoreError('not-ready', NO_INCARNATION);
@@ -86,10 +86,10 @@ function syncHandler(needs: SyncHandlerNeeds): RequestHandler {
     const isInSync = equal.every(({ content, mine }) => content !== undefined && content === mine);
     if (isInSync && equal.length === digests.length) {
       if (present.view?.epoch === epoch) inSync.record(request.from, present);
-      needs.noteInSync(request.from);
+      deps.noteInSync(request.from);
     }
     const out = new ByteWriter();
-    writeSyncReply(out, { differing, refused, ...compareContents(needs, request.from, equal) });
+    writeSyncReply(out, { differing, refused, ...compareContents(deps, request.from, equal) });
     request.reply(out.view());
   };
 }
@@ -101,7 +101,7 @@ interface OwnedDigest extends PartitionDigest {
 }
 
 /** Responds whether this node still has the same as at the last exchange, which found no difference. */
-function unchangedHandler({ inSync, hasIncarnation, noteInSync }: SyncHandlerNeeds): RequestHandler {
+function unchangedHandler({ inSync, hasIncarnation, noteInSync }: SyncHandlerDeps): RequestHandler {
   return (body, request) => {
     const isUnchanged = hasIncarnation() && inSync.isUnchanged(request.from, epochOf(body.varint()));
     if (isUnchanged) noteInSync(request.from);
@@ -119,7 +119,7 @@ function mayShareWith(replicas: Replicas, peer: NodeId, partition: Partition): b
 
 /** Compares the contents of partitions with equal clocks. */
 function compareContents(
-  { contents }: SyncHandlerNeeds,
+  { contents }: SyncHandlerDeps,
   peer: NodeId,
   equal: readonly {
     readonly partition: Partition;
@@ -141,8 +141,8 @@ function compareContents(
 const partitionsOf = (list: readonly { readonly partition: Partition }[]): readonly Partition[] =>
   list.map(({ partition }) => partition);
 
-function missingHandler(needs: SyncHandlerNeeds): RequestHandler {
-  const { replicas, store, clock, limits, admit, retirements } = needs;
+function missingHandler(deps: SyncHandlerDeps): RequestHandler {
+  const { replicas, store, clock, limits, admit, retirements } = deps;
   return async (body, request) => {
     const { epoch, partition, causalClock: theirs } = readMissingRequest(body);
     admit('missing', { epoch, partition });
@@ -189,8 +189,8 @@ function* readable(replica: PartitionReplica, keys: ReadonlyMap<ObjectKey, reado
  * Omits versions that the asking owner has seen, by the clock in its request for missing dots just before. Why not by one in each request: during a
  * comparison that clock has thousands of runs, one for nearly every merged key.
  */
-function compareHandler(needs: SyncHandlerNeeds): RequestHandler {
-  const { replicas, store, runId, limits, contents, admit } = needs;
+function compareHandler(deps: SyncHandlerDeps): RequestHandler {
+  const { replicas, store, runId, limits, contents, admit } = deps;
   return async (body, request) => {
     const { epoch, partition, after, withAllVersions } = readCompareRequest(body);
     admit('compare', { epoch, partition });
@@ -199,7 +199,7 @@ function compareHandler(needs: SyncHandlerNeeds): RequestHandler {
     const { causalClock } = replica;
     const content = contents.hashOf(partition);
     const seen = withAllVersions ? undefined : replica.peer(request.from).theirs;
-    const keys = keysAfter(needs, partition, after, seen ?? EMPTY_DOTS);
+    const keys = keysAfter(deps, partition, after, seen ?? EMPTY_DOTS);
     const last = keys.at(-1)?.key;
     const isLast = last === undefined || (keys.length < limits.keys && store.scan(partition, last, 1).length === 0);
     await store.durable(store.lastSequence, 'flush');
@@ -211,7 +211,7 @@ function compareHandler(needs: SyncHandlerNeeds): RequestHandler {
 
 /** As many keys as fit into one response, and into one step. Errors: storage-failed. */
 function keysAfter(
-  { replicas, store, limits }: SyncHandlerNeeds,
+  { replicas, store, limits }: SyncHandlerDeps,
   partition: Partition,
   after: ObjectKey | undefined,
   seen: DotSet,

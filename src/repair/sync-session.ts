@@ -12,10 +12,10 @@ import { type ContentChecks, ContentRepair } from './content-repair.ts';
 import type { ContentScan } from './content-scan.ts';
 import type { InSyncPeers } from './in-sync-peers.ts';
 import type { OwnershipSteps } from './ownership-steps.ts';
-import { PartitionPull, type PullNeeds } from './partition-pull.ts';
+import { PartitionPull, type PullDeps } from './partition-pull.ts';
 import { readSyncReply, type SyncReply, writeSyncRequest } from './sync-messages.ts';
 
-export interface SyncSessionDeps extends PullNeeds {
+export interface SyncSessionDeps extends PullDeps {
   readonly self: NodeId;
   readonly detector: FailureDetector;
   readonly currentView: () => MembershipView | undefined;

@@ -30,7 +30,7 @@ import {
 import type { PromiseStore } from './promise-store.ts';
 import type { Replicas } from './replicas.ts';
 
-export interface AcceptorsNeeds {
+export interface AcceptorsDeps {
   readonly replicas: Replicas;
   readonly store: Store;
   readonly promises: PromiseStore;
@@ -49,13 +49,13 @@ export interface ReplyAfterFlush<T> {
 
 /** This node's Paxos acceptor, for keys in linearizable buckets. Each step is synchronous. */
 export class Acceptors {
-  constructor(private readonly needs: AcceptorsNeeds) {}
+  constructor(private readonly deps: AcceptorsDeps) {}
 
   /** What this node has of the key. Errors, also of the other methods: conflict, not-ready, storage-failed; nothing was changed. */
   read(address: KeyAddress): ReplyAfterFlush<PromiseReply> {
     this.check(address);
     const { partition, key } = address;
-    return { reply: this.acceptorState(address), sequence: this.needs.store.unflushed(partition, key) };
+    return { reply: this.acceptorState(address), sequence: this.deps.store.unflushed(partition, key) };
   }
 
   /**
@@ -65,7 +65,7 @@ export class Acceptors {
   prepare(address: KeyAddress, ballot: Ballot): ReplyAfterFlush<PromiseReply | Ballot> {
     this.check(address);
     this.checkClockSkew(ballot);
-    const { promises, store } = this.needs;
+    const { promises, store } = this.deps;
     const { partition, key } = address;
     const acceptorState = this.acceptorState(address);
     const unflushed = store.unflushed(partition, key);
@@ -80,7 +80,7 @@ export class Acceptors {
    */
   accept(address: KeyAddress, version: Sibling): ReplyAfterFlush<Ballot | undefined> {
     this.check(address);
-    const { replicas, admit, store } = this.needs;
+    const { replicas, admit, store } = this.deps;
     const { epoch, partition, key } = address;
     const ballot = ballotOf(version);
     this.checkClockSkew(ballot);
@@ -111,7 +111,7 @@ export class Acceptors {
     propose: (counter: number) => Sibling,
   ): ReplyAfterFlush<Sibling | Ballot> {
     this.check(address);
-    const { replicas, store } = this.needs;
+    const { replicas, store } = this.deps;
     const { partition, key } = address;
     const replica = replicas.of(partition);
     const before = replica.container(key);
@@ -131,7 +131,7 @@ export class Acceptors {
     dots: readonly Dot[],
   ): Sequence {
     const after = { siblings: [version], context: before.context };
-    this.needs.replicas.room.checkDisk(before, after, this.spaceClaimOf(before, version));
+    this.deps.replicas.room.checkDisk(before, after, this.spaceClaimOf(before, version));
     return replica.apply(key, before, after, dots);
   }
 
@@ -140,14 +140,14 @@ export class Acceptors {
    * value. If it refused, a key whose last write only a minority had space for could be neither read nor shrunk.
    */
   private spaceClaimOf({ siblings: [accepted] }: Container, version: Sibling): 'growing' | 'awaited' {
-    return this.needs.store.hasRoomFor(version.version.length) || isSuccessorOf(version, accepted)
+    return this.deps.store.hasRoomFor(version.version.length) || isSuccessorOf(version, accepted)
       ? 'growing'
       : 'awaited';
   }
 
   /** Refuses all ballots up to the floor from now on, and returns the causal clock. Errors: conflict, not-ready. */
   raiseFloor({ epoch, partition, floor }: FloorRequest): DotSet {
-    const { replicas, permissions, promises } = this.needs;
+    const { replicas, permissions, promises } = this.deps;
     replicas.ownership.check({ epoch, partition });
     if (permissions.actorOf(partition) === undefined) throw new StoreError('not-ready', permissions.whyNot(partition));
     promises.raiseFloor(partition, floor);
@@ -160,7 +160,7 @@ export class Acceptors {
     accepted: Sibling | undefined,
     sequence: Sequence,
   ): Sequence {
-    const { promises, histories, hlc } = this.needs;
+    const { promises, histories, hlc } = this.deps;
     promises.onAccepted(partition, key, ballot);
     histories.onAccepted(key, accepted);
     return hlc.reserve(sequence);
@@ -168,16 +168,16 @@ export class Acceptors {
 
   private acceptorState(
     { partition, key }: KeyAddress,
-    stored = this.needs.replicas.of(partition).container(key),
+    stored = this.deps.replicas.of(partition).container(key),
   ): AcceptorState {
-    const { promises } = this.needs;
+    const { promises } = this.deps;
     const [accepted] = stored.siblings;
     return { promised: promises.of(partition, key), accepted, floor: promises.floorOf(partition) };
   }
 
   /** Only an owner that has all of its data votes, and only on the view of its stage: a quorum of one stage need not meet that of a later one. */
   private check(address: KeyAddress): void {
-    const { replicas, permissions, currentView, promises, hlc } = this.needs;
+    const { replicas, permissions, currentView, promises, hlc } = this.deps;
     const { partition } = address;
     replicas.ownership.check(address);
     const view = currentView();
@@ -193,7 +193,7 @@ export class Acceptors {
 
   /** This node adopts the clocks of all others, unless they are far ahead. A ballot from such a clock would make all later ones wait until then. */
   private checkClockSkew({ timestamp }: Ballot): void {
-    if (timestamp > this.needs.hlc.last)
+    if (timestamp > this.deps.hlc.last)
       throw new StoreError('clock-skew', 'the ballot is ahead of the clocks of most nodes');
   }
 }

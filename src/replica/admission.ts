@@ -33,7 +33,7 @@ const DEMANDS = {
   compare: { role: 'holder', data: 'granted' },
 } as const satisfies Record<string, Demand>;
 
-export interface AdmissionNeeds {
+export interface AdmissionDeps {
   readonly ownership: Ownership;
   readonly permissions: Pick<Permissions, 'actor' | 'mayRead' | 'takesIn'>;
   readonly store: Pick<Store, 'isBehind'>;
@@ -48,7 +48,7 @@ export type Admit = <K extends keyof typeof DEMANDS>(
   address: (typeof DEMANDS)[K] extends { isWrite: true } ? ReplicateRequest : Omit<KeyAddress, 'key'>,
 ) => void;
 
-export function admission({ ownership, permissions, store, checkIncarnation, currentView }: AdmissionNeeds): Admit {
+export function admission({ ownership, permissions, store, checkIncarnation, currentView }: AdmissionDeps): Admit {
   const isReady = {
     examined: permissions.takesIn.bind(permissions),
     granted: () => permissions.actor !== undefined,

@@ -28,7 +28,7 @@ import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import { keysOfDots } from './dot-log.ts';
-import { type ListedKey, type ListNeeds, readList } from './key-listing.ts';
+import { type ListDeps, type ListedKey, readList } from './key-listing.ts';
 
 /** A reader's clock of a partition. Undefined: it only asks for the owner's clock. */
 export interface PartKnown {
@@ -51,7 +51,7 @@ export interface PartChanges {
   readonly entries: readonly ListedKey[] | undefined;
 }
 
-export interface ChangesNeeds extends Omit<ListNeeds, 'clock'> {
+export interface ChangesDeps extends Omit<ListDeps, 'clock'> {
   readonly currentView: () => MembershipView | undefined;
 }
 
@@ -63,13 +63,13 @@ const BYTES_MAX = 1024 * 1024;
  * Change feed: returns what has changed since the readers' clocks, once it is durable (rule C7). Omits partitions that this node cannot read at
  * present, or where the reader has seen writes that this node lacks: it would see an earlier state here. Errors: conflict (as `Ownership.check`).
  */
-export async function changedKeys(needs: ChangesNeeds, request: ChangesRequest): Promise<readonly PartChanges[]> {
-  const { store } = needs;
-  const retirements = [...(needs.currentView()?.state.retirements.values() ?? [])];
+export async function changedKeys(deps: ChangesDeps, request: ChangesRequest): Promise<readonly PartChanges[]> {
+  const { store } = deps;
+  const retirements = [...(deps.currentView()?.state.retirements.values() ?? [])];
   const room = { keys: KEYS_MAX, bytes: BYTES_MAX };
   const found = request.parts.flatMap((part) => {
     try {
-      return partChanges(needs, request, part, retirements, room) ?? [];
+      return partChanges(deps, request, part, retirements, room) ?? [];
     } catch (error) {
       // Another owner has the record that is damaged here.
       if (error instanceof StoreError && error.code === 'storage-failed') return [];
@@ -81,13 +81,13 @@ export async function changedKeys(needs: ChangesNeeds, request: ChangesRequest):
 }
 
 function partChanges(
-  needs: ChangesNeeds,
+  deps: ChangesDeps,
   { epoch, range }: ChangesRequest,
   { partition, clock }: PartKnown,
   retirements: readonly Retirement[],
   room: { keys: number; bytes: number },
 ): PartChanges | undefined {
-  const stored = clockToRead(needs, epoch, partition);
+  const stored = clockToRead(deps, epoch, partition);
   if (stored === undefined) return undefined;
   const own = withFloors(stored, partition, retirements);
   if (clock === undefined) return { partition, clock: own, entries: [] };
@@ -96,7 +96,7 @@ function partChanges(
   const missing = expandFloors(subtract(own, known), known, partition, retirements);
   if (missing === undefined) return { partition, clock: own, entries: undefined };
   if (missing.length === 0) return { partition, clock: own, entries: [] };
-  const replica = needs.replicas.of(partition);
+  const replica = deps.replicas.of(partition);
   const keys = keysOfDots(replica.dotLog, dotsIn(missing), Number.POSITIVE_INFINITY);
   if (keys === undefined) return { partition, clock: own, entries: undefined };
   const entries: ListedKey[] = [];
@@ -119,7 +119,7 @@ function partChanges(
 
 /** The clock of a partition that this node can list, else undefined. Errors: conflict (as `Ownership.check`). */
 export function clockToRead(
-  { replicas, admit, permissions }: Omit<ListNeeds, 'store' | 'clock'>,
+  { replicas, admit, permissions }: Omit<ListDeps, 'store' | 'clock'>,
   epoch: Epoch,
   partition: Partition,
 ): DotSet | undefined {
@@ -199,9 +199,9 @@ function readEntry(source: ByteReader): ListedKey {
 const readClock = (source: ByteReader): DotSet | undefined => (source.u8() === 0 ? undefined : readDotSet(source));
 
 /** Serves `METHOD.changes`. */
-export function changesHandler(needs: ChangesNeeds): RequestHandler {
+export function changesHandler(deps: ChangesDeps): RequestHandler {
   return async (body, request) => {
-    const changes = await changedKeys(needs, readChangesRequest(body));
+    const changes = await changedKeys(deps, readChangesRequest(body));
     const out = new ByteWriter();
     writeChanges(out, changes);
     request.reply(out.view());

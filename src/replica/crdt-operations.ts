@@ -54,7 +54,7 @@ const FINGERPRINT_SHIFT = 11n;
 /** Applies operations on CRDTs (counters, sets and maps), each as one write of several siblings. */
 export class CrdtOperations {
   constructor(
-    private readonly needs: CrdtOperationsDeps,
+    private readonly deps: CrdtOperationsDeps,
     private readonly digest: (write: ClientWrite) => number,
   ) {}
 
@@ -67,8 +67,8 @@ export class CrdtOperations {
   ): NewWrite {
     const { key, ttlMs, context, idempotencyKey, sums: seen = NO_STATES } = write;
     const { type } = operation;
-    const { hlc, receiptMs } = this.needs;
-    const nowMs = Math.floor(this.needs.nowMs());
+    const { hlc, receiptMs } = this.deps;
+    const nowMs = Math.floor(this.deps.nowMs());
     const affected = affectedBy(container.siblings, operation, nowMs, ttlMs !== undefined);
     if (affected === undefined) this.checkType(key, container, type);
     const timestamp = hlc.next(affected?.lastTimestamp ?? lastTimestamp(container.siblings));
@@ -107,7 +107,7 @@ export class CrdtOperations {
   /** Adds to a delete what it has to remember of sums: they may have grown at owners that do not know of the delete yet. */
   withRemovedSums(deleted: NewWrite, { context, sums = NO_STATES }: ClientWrite, before: KeyBefore): NewWrite {
     if (sums.length === 0 && !hasCrdtEntries(before.container.siblings)) return deleted;
-    const { hlc } = this.needs;
+    const { hlc } = this.deps;
     const [dot] = deleted.dots;
     const { container, causalClock, mayContinue } = before;
     if (dot === undefined) return deleted;
@@ -161,12 +161,12 @@ export class CrdtOperations {
   }
 
   private typesIn(key: ObjectKey, { siblings }: Container): readonly ValueType[] {
-    const { nowMs, lwwUntil } = this.needs;
+    const { nowMs, lwwUntil } = this.deps;
     return typesIn(visible(siblings, lwwUntil(key), nowMs()));
   }
 
   private fingerprint(idempotencyKey: string): number {
-    return Number(this.needs.hash64(idempotencyKey) >> FINGERPRINT_SHIFT);
+    return Number(this.deps.hash64(idempotencyKey) >> FINGERPRINT_SHIFT);
   }
 }
 

@@ -15,12 +15,12 @@ export interface EmptyBucketDeps {
 
 /** Returns {@link firstKey} once it is certain after a power cut too, which could bring back what was removed just now. */
 export async function firstKeyOnDisk(
-  needs: EmptyBucketDeps,
+  deps: EmptyBucketDeps,
   bucket: string,
   from: Epoch,
 ): Promise<ObjectKey | undefined> {
-  const key = firstKey(needs, bucket, from);
-  if (key === undefined) await needs.store.durable(needs.store.lastSequence, 'flush');
+  const key = firstKey(deps, bucket, from);
+  if (key === undefined) await deps.store.durable(deps.store.lastSequence, 'flush');
   return key;
 }
 
@@ -53,11 +53,11 @@ export function readEmptyBucketReply(source: ByteReader): string | undefined {
   return key === '' ? undefined : key;
 }
 
-export function emptyBucketHandler(needs: EmptyBucketDeps): RequestHandler {
+export function emptyBucketHandler(deps: EmptyBucketDeps): RequestHandler {
   const out = new ByteWriter();
   return async (body, request) => {
     const from = epoch(body.varint());
-    const key = await firstKeyOnDisk(needs, body.string(), from);
+    const key = await firstKeyOnDisk(deps, body.string(), from);
     request.reply(
       out
         .reset()

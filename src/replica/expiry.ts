@@ -8,7 +8,7 @@ import type { DueKey, DueKeys } from './due-keys.ts';
 import type { HintStore } from './hint-store.ts';
 import type { PartitionReplica } from './partition-replica.ts';
 
-export interface ExpiryNeeds {
+export interface ExpiryDeps {
   readonly replicas: { readonly due: DueKeys; of(partition: Partition): Pick<PartitionReplica, 'dropEnded'> };
   readonly hints: Pick<HintStore, 'hintsOf' | 'reduce'>;
   /** The stamp up to which the last write wins in the key's bucket. */
@@ -53,8 +53,8 @@ export class Expiry {
   /** Time of this batch that was spent on keys that had to stay. */
   private inVainMs = 0;
 
-  constructor(private readonly needs: ExpiryNeeds) {
-    this.due = needs.replicas.due;
+  constructor(private readonly deps: ExpiryDeps) {
+    this.due = deps.replicas.due;
   }
 
   start(): void {
@@ -66,7 +66,7 @@ export class Expiry {
   }
 
   private lookAfter(ms: number): void {
-    const { clock } = this.needs;
+    const { clock } = this.deps;
     const fromMs = clock.monotonicMs();
     this.timer = clock.after(ms, () => {
       const keys = Math.ceil((clock.monotonicMs() - fromMs) * KEYS_PER_MS);
@@ -88,7 +88,7 @@ export class Expiry {
 
   /** Returns true if more than `keysMax` keys may be due. */
   private look(keysMax: number): boolean {
-    const nowMs = this.needs.nowMs();
+    const nowMs = this.deps.nowMs();
     if (nowMs === undefined) return false;
     const { due } = this;
     const first = due.next(due.firstLook, nowMs, keysMax);
@@ -100,7 +100,7 @@ export class Expiry {
 
   /** `isSoonAgain`: what has ended just now, and had to stay, is retried soon, without a new entry in the index. */
   private dropAll(keys: readonly DueKey[], nowMs: number, isSoonAgain: boolean): void {
-    const { clock } = this.needs;
+    const { clock } = this.deps;
     const left = new Set<ObjectKey>();
     // A large set may be due once for each member, and each check takes milliseconds.
     for (const one of new Map(keys.map((one) => [one.key, one])).values()) {
@@ -117,13 +117,13 @@ export class Expiry {
 
   /** Returns when the oldest sibling that must stay expired or was deleted. */
   private drop({ partition, key }: DueKey, nowMs: number): number | undefined {
-    const { replicas, isStable } = this.needs;
+    const { replicas, isStable } = this.deps;
     try {
       const isPast: IsStable = (...write) => isStable(partition, ...write);
       const { isChanged, waitsSinceMs } = replicas.of(partition).dropEnded(key, nowMs, isPast);
       if (isChanged) this.dropped++;
       this.reduceHints(key, nowMs);
-      if (waitsSinceMs !== undefined) this.needs.waits?.(partition, key);
+      if (waitsSinceMs !== undefined) this.deps.waits?.(partition, key);
       return waitsSinceMs;
     } catch (error) {
       // A damaged record: it is restored from the other owners, and checked again after that.
@@ -134,7 +134,7 @@ export class Expiry {
 
   /** Drops expired values from hints too: a hint may wait long for an unreachable owner. */
   private reduceHints(key: ObjectKey, nowMs: number): void {
-    const { hints, lwwUntil } = this.needs;
+    const { hints, lwwUntil } = this.deps;
     for (const hint of hints.hintsOf(key)) {
       const before = hint.container.siblings;
       const { siblings } = withoutEnded(before, lwwUntil(key), nowMs, () => false);

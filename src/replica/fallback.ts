@@ -25,7 +25,7 @@ import type { HintChanged, HintStore } from './hint-store.ts';
 import type { NewVersions } from './new-versions.ts';
 import type { LocalWrite, Replicas } from './replicas.ts';
 
-export interface FallbackNeeds {
+export interface FallbackDeps {
   readonly store: Store;
   readonly hints: HintStore;
   readonly replicas: Replicas;
@@ -49,11 +49,11 @@ export class Fallback {
   /** The key with the latest operation comes last. */
   private readonly series = new Map<ObjectKey, OperationSeries>();
 
-  constructor(private readonly needs: FallbackNeeds) {}
+  constructor(private readonly deps: FallbackDeps) {}
 
   /** Errors: conflict (this node has no view yet, the sender's is outdated, or this node is an owner). */
   check(address: KeyAddress): void {
-    this.needs.replicas.ownership.check(address, 'fallback');
+    this.deps.replicas.ownership.check(address, 'fallback');
   }
 
   /**
@@ -63,7 +63,7 @@ export class Fallback {
   keep(request: HintRequest): Sequence {
     this.check(request);
     const { target, container, dots } = request;
-    const { ownership, room } = this.needs.replicas;
+    const { ownership, room } = this.deps.replicas;
     ownership.checkOwner(request, target);
     room.checkDisk(EMPTY_CONTAINER, container);
     return this.addHint(target, request, container, dots);
@@ -74,7 +74,7 @@ export class Fallback {
    * storage-failed.
    */
   missedWrites({ key, dots: [dot], blind, container }: HintRequest): MissedWrites | undefined {
-    const { hints, versions } = this.needs;
+    const { hints, versions } = this.deps;
     const hint = blind === undefined ? undefined : hints.mergedHint(key);
     if (blind === undefined || dot === undefined || hint === undefined) return undefined;
     const replaced = subtract(subtract(hint.dots, container.context), dotsOf(hint.container));
@@ -87,7 +87,7 @@ export class Fallback {
    * Errors: sibling-limit, idempotency-mismatch, overloaded (no space), disk-full, storage-failed; nothing was stored.
    */
   coordinate(write: LocalRequest, target: MemberNumber, actor: Actor): LocalWrite {
-    const { hints, replicas, versions } = this.needs;
+    const { hints, replicas, versions } = this.deps;
     const { partition, key, context } = write;
     const hint = hints.mergedHint(key);
     const before: Container = hint?.container ?? EMPTY_CONTAINER;
@@ -127,7 +127,7 @@ export class Fallback {
    * values: some live for years.
    */
   hintChanged: HintChanged = ({ target, partition, key }, before, after) => {
-    const { hints, replicas } = this.needs;
+    const { hints, replicas } = this.deps;
     if (![before, after].some(({ siblings }) => figuresOf(siblings).ending.length > 0)) return;
     try {
       const others = hints.hintsOf(key, target).map(({ container }) => container);
@@ -149,7 +149,7 @@ export class Fallback {
   }
 
   private nextDot(partition: Partition, actor: Actor): Dot {
-    const replica = this.needs.replicas.of(partition);
+    const replica = this.deps.replicas.of(partition);
     replica.ownDots.lastAsFallback ??= this.storedCounter(partition);
     return { actor, counter: replica.lastOwnCounter(actor) + 1 };
   }
@@ -157,7 +157,7 @@ export class Fallback {
   /** The last dot that an earlier start gave as a fallback. Undefined if the record is damaged: that was another actor, so nothing depends on it. */
   private storedCounter(partition: Partition): Dot | undefined {
     try {
-      const record = this.needs.store.meta(counterKey(partition));
+      const record = this.deps.store.meta(counterKey(partition));
       return record === undefined ? undefined : decodeCounter(record);
     } catch (error) {
       if (error instanceof StoreError || error instanceof DecodeError) return undefined;
@@ -174,7 +174,7 @@ export class Fallback {
     also: readonly MetaChange[] = [],
   ): Sequence {
     const writes = hintedWrites(container, dotSetOf(dots));
-    const sequence = this.needs.hints.keep(target, address, writes, 'counted', also);
+    const sequence = this.deps.hints.keep(target, address, writes, 'counted', also);
     if (sequence !== undefined) return sequence;
     const details = { outcome: 'not_applied', retryable: true, retryAfterS: 1 } as const;
     throw new StoreError('overloaded', 'no room for more hints for unreachable nodes', details);
@@ -203,13 +203,13 @@ export function decodeCounter(bytes: Uint8Array): Dot {
   return dot;
 }
 
-export interface HintHandlerNeeds extends FallbackNeeds {
+export interface HintHandlerDeps extends FallbackDeps {
   readonly fallback: Fallback;
   readonly admit: Admit;
 }
 
 /** Stores a hint for an unreachable owner. Serves `METHOD.hint`. */
-export function hintHandler({ fallback, store, admit, replicas }: HintHandlerNeeds): RequestHandler {
+export function hintHandler({ fallback, store, admit, replicas }: HintHandlerDeps): RequestHandler {
   return (body, request) => {
     const hint = readHintRequest(body);
     admit('hint', hint);
@@ -226,7 +226,7 @@ export function hintHandler({ fallback, store, admit, replicas }: HintHandlerNee
  * Returns what the hints hold of a key, once that is durable. An empty answer proves nothing. It waits like other reads, because the hints of an
  * older data folder must be examined first (rule C9).
  */
-export function readHintHandler({ hints, store, admit, replicas }: HintHandlerNeeds): RequestHandler {
+export function readHintHandler({ hints, store, admit, replicas }: HintHandlerDeps): RequestHandler {
   const out = new ByteWriter();
   return async (body, request) => {
     const address = readReadRequest(body);

@@ -45,7 +45,7 @@ export interface OwnedPage extends KeyPage<ListedKey> {
   readonly partitions: readonly Partition[];
 }
 
-export interface ListNeeds {
+export interface ListDeps {
   readonly replicas: Replicas;
   readonly store: Store;
   readonly clock: Clock;
@@ -72,8 +72,8 @@ const KEPT_BYTES = 4096;
  * A k-way merge: the keys of each partition are in order. From each partition it reads as many keys as it will probably need, and more where these
  * were too few: 1.3 are read for each listed key, as long as the page has several keys of each partition.
  */
-export async function listOwned(needs: ListNeeds, request: ListRequest, withinMs: number): Promise<OwnedPage> {
-  const { replicas, store, clock, admit, permissions } = needs;
+export async function listOwned(deps: ListDeps, request: ListRequest, withinMs: number): Promise<OwnedPage> {
+  const { replicas, store, clock, admit, permissions } = deps;
   const { epoch, range, limit, listed } = request;
   const isServed = ({ partition }: { readonly partition: Partition }): boolean => {
     admit('list', { epoch, partition });
@@ -81,9 +81,7 @@ export async function listOwned(needs: ListNeeds, request: ListRequest, withinMs
     return permissions.isReadable(partition) && replicas.of(partition).damaged.size === 0;
   };
   const endMs = clock.monotonicMs() + withinMs / 2;
-  let walks = request.partitions
-    .map((partition) => new PartitionWalk(needs, partition, range, listed))
-    .filter(isServed);
+  let walks = request.partitions.map((partition) => new PartitionWalk(deps, partition, range, listed)).filter(isServed);
   const count = Math.ceil((SPREAD * limit) / Math.max(1, walks.length));
   let found = inKeyOrder(walks.map((walk) => walk.taken()));
   let looked = 0;
@@ -106,7 +104,7 @@ export async function listOwned(needs: ListNeeds, request: ListRequest, withinMs
     walks,
     limit,
   );
-  const shown = listed === 'values' ? withContainers(needs, page) : page;
+  const shown = listed === 'values' ? withContainers(deps, page) : page;
   await store.durable(store.lastSequence, replicas.ownership.durability(epoch));
   return { ...shown, partitions: [...served] };
 }
@@ -127,7 +125,7 @@ class PartitionWalk {
   private found: ScannedKey[] = [];
 
   constructor(
-    private readonly needs: ListNeeds,
+    private readonly deps: ListDeps,
     readonly partition: Partition,
     { from, to }: KeyRange,
     private readonly listed: Listed,
@@ -135,7 +133,7 @@ class PartitionWalk {
     this.end = to;
     this.passed = from;
     // The store scans from after a key.
-    const replica = needs.replicas.of(partition);
+    const replica = deps.replicas.of(partition);
     this.take(from, replica.causalClock, () => replica.container(from));
   }
 
@@ -159,7 +157,7 @@ class PartitionWalk {
   }
 
   private look(count: number): number {
-    const { store, replicas } = this.needs;
+    const { store, replicas } = this.deps;
     const { causalClock } = replicas.of(this.partition);
     const found = store.scanValues(this.partition, this.passed, count, LOOK_BYTES);
     if (found.length === 0) this.isOver = true;
@@ -193,7 +191,7 @@ class PartitionWalk {
 
   /** Undefined if there is nothing to show, and for a damaged record, which is noted. */
   private visible(key: ObjectKey, read: () => Container): Container | undefined {
-    const { replicas } = this.needs;
+    const { replicas } = this.deps;
     try {
       const stored = read();
       return replicas.visible(key, stored.siblings).length > 0 ? stored : undefined;
@@ -206,7 +204,7 @@ class PartitionWalk {
 }
 
 /** Adds the stored values to the keys. The page ends where they exceed the limit. */
-function withContainers({ replicas }: ListNeeds, page: KeyPage<ScannedKey>): KeyPage<ListedKey> {
+function withContainers({ replicas }: ListDeps, page: KeyPage<ScannedKey>): KeyPage<ListedKey> {
   const entries: ListedKey[] = [];
   let bytes = 0;
   for (const scanned of page.entries) {
@@ -265,11 +263,11 @@ export function readOwnedPage(source: ByteReader): OwnedPage {
 }
 
 /** Serves `METHOD.list`. */
-export function listHandler(needs: ListNeeds): RequestHandler {
+export function listHandler(deps: ListDeps): RequestHandler {
   const out = new ByteWriter();
   return async (body, request) => {
     const asked = readListRequest(body);
-    const page = await listOwned(needs, asked, request.deadlineMs - needs.clock.monotonicMs());
+    const page = await listOwned(deps, asked, request.deadlineMs - deps.clock.monotonicMs());
     writeOwnedPage(out.reset(), page);
     request.reply(out.view());
   };

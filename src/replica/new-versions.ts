@@ -19,7 +19,7 @@ import type { ClientWrite, MayContinue, NewWrite } from './client-write.ts';
 import { CrdtOperations, type CrdtOperationsDeps } from './crdt-operations.ts';
 import type { HybridClock } from './hybrid-clock.ts';
 
-export interface NewVersionsNeeds extends CrdtOperationsDeps {
+export interface NewVersionsDeps extends CrdtOperationsDeps {
   readonly hlc: Pick<HybridClock, 'next' | 'reserve' | 'last'>;
   readonly checksum32: (bytes: Uint8Array) => number;
 }
@@ -29,8 +29,8 @@ export class NewVersions {
   private readonly scratch = new ByteWriter();
   private readonly operations: CrdtOperations;
 
-  constructor(private readonly needs: NewVersionsNeeds) {
-    this.operations = new CrdtOperations(needs, (write) => this.digest(write));
+  constructor(private readonly deps: NewVersionsDeps) {
+    this.operations = new CrdtOperations(deps, (write) => this.digest(write));
   }
 
   /** Computes the container after the write, and stores nothing. The causal clock of a fallback is empty. Errors: wrong-type, value-too-large. */
@@ -42,7 +42,7 @@ export class NewVersions {
       ? this.operations.coveredByValue(write, container)
       : write.context;
     // The stamp is also later than those of siblings that the write does not replace: where the last write wins, it must not lose to an earlier one.
-    const timestamp = write.timestamp ?? this.needs.hlc.next(lastTimestamp(container.siblings));
+    const timestamp = write.timestamp ?? this.deps.hlc.next(lastTimestamp(container.siblings));
     const version = this.encode(write, dot, container, context ?? dotsOf(container), timestamp);
     const { stored, covered } = coordinateWrite(container, causalClock, dot, version, context);
     const written = {
@@ -63,7 +63,7 @@ export class NewVersions {
    */
   private blind(write: ClientWrite, timestamp: Timestamp, isRepeated: boolean): BlindWrite | undefined {
     const { key, context, change, idempotencyKey } = write;
-    const isLww = this.needs.lwwUntil(key) === LWW_FOREVER;
+    const isLww = this.deps.lwwUntil(key) === LWW_FOREVER;
     if (context !== undefined && idempotencyKey !== undefined && !isLww)
       return { timestamp: NO_TIMESTAMP, sparesLater: true };
     // A delete also removes counters, sets and maps. They do not go by stamps, even where the last write wins.
@@ -85,7 +85,7 @@ export class NewVersions {
     covered: DotSet,
     timestamp: Timestamp,
   ): Uint8Array | undefined {
-    const { nowMs, lwwUntil } = this.needs;
+    const { nowMs, lwwUntil } = this.deps;
     const { key, change, ttlMs } = write;
     const isLww = lwwUntil(key) === LWW_FOREVER;
     const replaced = before.siblings.filter((sibling) => isLww || hasDot(covered, sibling.dot));
@@ -107,12 +107,12 @@ export class NewVersions {
 
   /** The latest stamp that this node has given or received. */
   get latestTimestamp(): Timestamp {
-    return this.needs.hlc.last;
+    return this.deps.hlc.last;
   }
 
   /** See {@link HybridClock.reserve}. */
   reserveTimestamps(sequence: Sequence): Sequence {
-    return this.needs.hlc.reserve(sequence);
+    return this.deps.hlc.reserve(sequence);
   }
 
   /** The dots under which the write was applied before, by its `Idempotency-Key`. Errors: idempotency-mismatch if that was another write. */
@@ -151,7 +151,7 @@ export class NewVersions {
    * The digest of what is written. It is stored, and must stay the same. It omits the TTL, which may be the bucket's, and can change before a retry.
    */
   digest({ change }: Pick<ClientWrite, 'change'>): number {
-    const { checksum32 } = this.needs;
+    const { checksum32 } = this.deps;
     const out = this.scratch.reset();
     if (change.kind === 'put') {
       out.string(change.contentType);

@@ -58,7 +58,7 @@ class Owner {
       return timestamp;
     };
     const hlc = { next, reserve: (sequence: number) => sequence, last: NO_TIMESTAMP };
-    const needs = {
+    const deps = {
       ...{
         stamps: hlc,
         nowMs: () => nowMs,
@@ -70,7 +70,7 @@ class Owner {
     const { store } = await openTestStore();
     const replicas = new Replicas({
       ...{ self: nodeId(`n${number}`), store, limits, clock: { monotonicMs: () => 0 }, currentView: () => view },
-      ...{ ...plainVersions(until, () => nowMs), versions: new NewVersions(needs) },
+      ...{ ...plainVersions(until, () => nowMs), versions: new NewVersions(deps) },
       ...{ hashOf: siblingHash(hashes.checksum32), ownActor: () => undefined, onOwnWriteLost: () => {} },
     });
     replicas.of(address.partition).content.beginScan();

@@ -111,16 +111,16 @@ export class PartitionReplica {
 
   constructor(
     readonly partition: Partition,
-    private readonly needs: PartitionReplicaDeps,
+    private readonly deps: PartitionReplicaDeps,
     readonly ownDots: OwnDots,
   ) {
-    this.content = new ContentHash(needs.hashOf);
-    this.dotLog = needs.dotLogs.add();
-    this.damaged = new DamagedKeys(partition, needs.damaged);
+    this.content = new ContentHash(deps.hashOf);
+    this.dotLog = deps.dotLogs.add();
+    this.damaged = new DamagedKeys(partition, deps.damaged);
   }
 
   get causalClock(): DotSet {
-    return this.needs.store.causalClock(this.partition);
+    return this.deps.store.causalClock(this.partition);
   }
 
   /** Whether every record is known to be readable. */
@@ -164,18 +164,18 @@ export class PartitionReplica {
 
   /** The container as it is stored. Errors: storage-failed. */
   container(key: ObjectKey): Container {
-    return this.trackingDamage(key, () => this.needs.containers.read(this.partition, key));
+    return this.trackingDamage(key, () => this.deps.containers.read(this.partition, key));
   }
 
   /** The stored record. Errors: storage-failed. */
   bytesOf(key: ObjectKey): Uint8Array | undefined {
-    return this.trackingDamage(key, () => this.needs.store.read(this.partition, key));
+    return this.trackingDamage(key, () => this.deps.store.read(this.partition, key));
   }
 
   /** Drops siblings that lose to a later one. Their dots must be in the clock, or be added to it in the same change. */
   reduced(key: ObjectKey, container: Container): Container {
     if (container.siblings.length < 2) return container;
-    const { lwwUntil, settingsKnownUntil } = this.needs;
+    const { lwwUntil, settingsKnownUntil } = this.deps;
     const siblings = reduce(container.siblings, Math.min(lwwUntil(key), settingsKnownUntil()) as Timestamp);
     return siblings === container.siblings ? container : { ...container, siblings };
   }
@@ -188,7 +188,7 @@ export class PartitionReplica {
    * Returns how many have shrunk so far. If that changes between two pieces, the comparison must start over.
    */
   pinContexts(): number {
-    this.pinnedUntilMs = this.needs.clock.monotonicMs() + CONTEXT_PIN_MS;
+    this.pinnedUntilMs = this.deps.clock.monotonicMs() + CONTEXT_PIN_MS;
     return this.shrunkContexts;
   }
 
@@ -198,10 +198,10 @@ export class PartitionReplica {
   }
 
   private replace(key: ObjectKey, before: Container, after: Container, added: readonly Dot[]): Sequence {
-    const { containers, due } = this.needs;
+    const { containers, due } = this.deps;
     const [gone] = before.siblings;
     const floor = gone !== undefined && after.siblings.length === 0 ? floorAfterDrop(gone) : NO_TIMESTAMP;
-    if (floor !== NO_TIMESTAMP) this.needs.beforeTombstoneDrop?.(this.partition, floor);
+    if (floor !== NO_TIMESTAMP) this.deps.beforeTombstoneDrop?.(this.partition, floor);
     const sequence = containers.replace(this.partition, key, before, after, added);
     const changed = difference(before.siblings, after.siblings);
     moveIndex(before.siblings, after.siblings, changed);
@@ -212,7 +212,7 @@ export class PartitionReplica {
     this.noteContext(key, after);
     this.noteUndecided(key, after);
     for (const dot of added) this.dotLog.add(dot, key, !hasSibling(after, dot));
-    this.needs.onKeyChanged?.(key);
+    this.deps.onKeyChanged?.(key);
     return sequence;
   }
 
@@ -233,9 +233,9 @@ export class PartitionReplica {
     const wasCompared = comparison !== undefined && hasScanned(comparison, key);
     const arriving = wasCompared ? withoutReplaced(remote, mine, comparison.startClock) : remote;
     const merged = mergeRemote(this.reduced(key, mine), this.causalClock, arriving, dots);
-    if (merged === undefined) return this.needs.store.unflushed(this.partition, key);
+    if (merged === undefined) return this.deps.store.unflushed(this.partition, key);
     const stored = this.reduced(key, merged.stored);
-    if (room !== 'unlimited') this.needs.room.checkDisk(mine, stored, room);
+    if (room !== 'unlimited') this.deps.room.checkDisk(mine, stored, room);
     return this.apply(key, mine, stored, merged.added);
   }
 
@@ -252,7 +252,7 @@ export class PartitionReplica {
     this.content.noteClock(theirClock);
     const { causalClock } = this;
     const isNew = dots.length === 0 && theirs.siblings.some(({ dot }) => !hasDot(causalClock, dot));
-    const until = this.needs.lwwUntil(key);
+    const until = this.deps.lwwUntil(key);
     const isMaskGone =
       dots.length === 0 && mine.siblings.some((one) => isGuard(one, until) && !hasSibling(theirs, one.dot));
     const remote = isNew || isMaskGone ? fill(theirs, theirClock) : fillForKey(theirs, theirClock, mine, dots);
@@ -261,10 +261,10 @@ export class PartitionReplica {
 
   /** Merges the clock of an owner with which every key has been compared. */
   mergeClock(causalClock: DotSet): Sequence {
-    const own = this.needs.ownActor();
+    const own = this.deps.ownActor();
     if (own !== undefined) this.checkOwnDot({ actor: own, counter: lastCounter(causalClock, own) });
     const missing = subtract(causalClock, this.causalClock);
-    return missing.length === 0 ? 0 : this.needs.store.applyClock(this.partition, missing);
+    return missing.length === 0 ? 0 : this.deps.store.applyClock(this.partition, missing);
   }
 
   /** Begins a full comparison, and ends the one before (rule C2). */
@@ -306,7 +306,7 @@ export class PartitionReplica {
     const stored = this.trackingDamage(key, () => decodeStored(this.partition, object));
     this.noteContext(key, stored);
     this.noteUndecided(key, stored);
-    this.needs.due.found(this.partition, key, stored);
+    this.deps.due.found(this.partition, key, stored);
     this.content.addScanned(key, stored);
   }
 
@@ -337,7 +337,7 @@ export class PartitionReplica {
     // Without its dot in the clock, a sibling that is missing here would come back.
     if (!isSubset(dotsOf(mine), this.causalClock)) return { isChanged: false, waitsSinceMs: nowMs };
     const reduced = this.reduced(key, mine).siblings;
-    const { siblings, waitsSinceMs } = withoutEnded(reduced, this.needs.lwwUntil(key), nowMs, isStable);
+    const { siblings, waitsSinceMs } = withoutEnded(reduced, this.deps.lwwUntil(key), nowMs, isStable);
     const isChanged = !areSame(siblings, mine.siblings);
     if (isChanged) this.apply(key, mine, { ...mine, siblings }, []);
     return { isChanged, waitsSinceMs };
@@ -373,7 +373,7 @@ export class PartitionReplica {
    */
   salvage(key: ObjectKey): Container {
     try {
-      const bytes = this.needs.store.read(this.partition, key);
+      const bytes = this.deps.store.read(this.partition, key);
       return bytes === undefined ? EMPTY_CONTAINER : readContainer(new ByteReader(bytes));
     } catch (error) {
       if (error instanceof StoreError || error instanceof DecodeError) return EMPTY_CONTAINER;
@@ -396,7 +396,7 @@ export class PartitionReplica {
   }
 
   private get areContextsPinned(): boolean {
-    return this.needs.clock.monotonicMs() < this.pinnedUntilMs;
+    return this.deps.clock.monotonicMs() < this.pinnedUntilMs;
   }
 
   /** Keeps what `after` lacks of the context of `before`, while contexts must not shrink. */
@@ -414,8 +414,8 @@ export class PartitionReplica {
 
   /** Detects a write of this very process above its own counter: it was lost here while the process ran, and its dot would be given again (H1). */
   private checkOwnDot({ actor, counter }: Dot): void {
-    if (actor !== this.needs.ownActor() || counter <= this.lastOwnCounter(actor)) return;
-    this.needs.onOwnWriteLost(this.partition);
+    if (actor !== this.deps.ownActor() || counter <= this.lastOwnCounter(actor)) return;
+    this.deps.onOwnWriteLost(this.partition);
   }
 
   /** Runs `read`. If the key turns out to be damaged, notes that. */
@@ -451,7 +451,7 @@ export class PartitionReplica {
   }
 
   private noteUndecided(key: ObjectKey, { siblings }: Container): void {
-    const until = siblings.length < 2 ? NO_TIMESTAMP : this.needs.lwwUntil(key);
+    const until = siblings.length < 2 ? NO_TIMESTAMP : this.deps.lwwUntil(key);
     if (until === NO_TIMESTAMP || reduce(siblings, until) === siblings) this.undecided?.delete(key);
     else {
       this.undecided ??= new Set();

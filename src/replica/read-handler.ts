@@ -7,7 +7,7 @@ import type { RequestHandler } from '../rpc/incoming.ts';
 import type { Admit } from './admission.ts';
 import type { Replicas } from './replicas.ts';
 
-export interface ReadHandlerNeeds {
+export interface ReadHandlerDeps {
   readonly replicas: Replicas;
   readonly store: Store;
   readonly clock: Clock;
@@ -20,8 +20,8 @@ export interface ReadHandlerNeeds {
 const DIGEST_BYTES = 1024;
 
 /** Answers another node's read with this replica's clock and stored container, once both are durable (rule C7). */
-export function readHandler(needs: ReadHandlerNeeds): RequestHandler {
-  const { replicas, store, clock, admit, permissions, digestBytes = DIGEST_BYTES } = needs;
+export function readHandler(deps: ReadHandlerDeps): RequestHandler {
+  const { replicas, store, clock, admit, permissions, digestBytes = DIGEST_BYTES } = deps;
   const out = new ByteWriter();
   return (body, request) => {
     const address = readReadRequest(body);

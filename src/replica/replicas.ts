@@ -86,14 +86,14 @@ export class Replicas {
   private readonly partitionDeps: PartitionReplicaDeps;
   private readonly byPartition = new Map<Partition, PartitionReplica>();
 
-  constructor(private readonly needs: ReplicasDeps) {
-    const { store, currentView } = needs;
-    this.ownership = new Ownership(needs.self, currentView, needs.clock);
-    this.room = new Room(store, needs.limits, currentView, needs.nowMs);
+  constructor(private readonly deps: ReplicasDeps) {
+    const { store, currentView } = deps;
+    this.ownership = new Ownership(deps.self, currentView, deps.clock);
+    this.room = new Room(store, deps.limits, currentView, deps.nowMs);
     this.due = new DueKeys(store);
     const { due, room, damaged } = this;
     const containers = new StoredContainers(store);
-    this.partitionDeps = { ...needs, containers, due, room, damaged, dotLogs: new DotLogs(needs.dotLogMax) };
+    this.partitionDeps = { ...deps, containers, due, room, damaged, dotLogs: new DotLogs(deps.dotLogMax) };
   }
 
   /** This node's copy of the partition, whether it owns it or not. Get it again after each `await`: the copy may have been dropped. */
@@ -111,7 +111,7 @@ export class Replicas {
       causalClock: replica.causalClock,
       stored: replica.bytesOf(key),
       deletions: replica.dotLog.deletionsOf(key),
-      sequence: this.needs.store.unflushed(partition, key),
+      sequence: this.deps.store.unflushed(partition, key),
     };
   }
 
@@ -121,7 +121,7 @@ export class Replicas {
    */
   coordinate(write: LocalRequest, actor: Actor): LocalWrite {
     const { partition, key, context } = write;
-    const { versions, store } = this.needs;
+    const { versions, store } = this.deps;
     const replica = this.of(partition);
     const { causalClock } = replica;
     const before = replica.container(key);
@@ -149,7 +149,7 @@ export class Replicas {
 
   /** Whether the write would add data to this node's copy of the key. Stores nothing. Errors: as `coordinate`. */
   wouldGrow(write: LocalRequest, actor: Actor): boolean {
-    const { versions } = this.needs;
+    const { versions } = this.deps;
     const { partition, key } = write;
     const replica = this.of(partition);
     const before = replica.container(key);
@@ -171,7 +171,7 @@ export class Replicas {
     if (request.changeAt !== undefined) checkReplaced(request.container, dots, replica.causalClock);
     const mine = replica.container(key);
     const theirs = restoreVersions(request.container, mine, replica.causalClock);
-    const missed = blind && missedWrites(request, mine, replica, this.needs.versions.latestTimestamp);
+    const missed = blind && missedWrites(request, mine, replica, this.deps.versions.latestTimestamp);
     const sequence = replica.merge(key, mine, theirs, dots, writeBack ? 'awaited' : 'growing');
     if (missed !== undefined) tell?.(missed);
     return sequence;
@@ -198,7 +198,7 @@ export class Replicas {
 
   /** The siblings that readers are shown. */
   visible(key: ObjectKey, siblings: Container['siblings']): Container['siblings'] {
-    return visible(siblings, this.needs.lwwUntil(key), this.needs.nowMs());
+    return visible(siblings, this.deps.lwwUntil(key), this.deps.nowMs());
   }
 
   /**
@@ -207,10 +207,10 @@ export class Replicas {
    */
   beginDrop(partition: Partition): void {
     const replica = this.of(partition);
-    const actor = this.needs.ownActor();
+    const actor = this.deps.ownActor();
     if (replica.causalClock.length === 0) return;
     if (actor !== undefined) replica.ownDots.lastAsFallback = { actor, counter: replica.lastOwnCounter(actor) };
-    this.needs.store.replaceClock(partition, EMPTY_DOTS);
+    this.deps.store.replaceClock(partition, EMPTY_DOTS);
     this.recreate(partition);
   }
 
@@ -235,7 +235,7 @@ export class Replicas {
    */
   start(): void {
     const { dotLogs } = this.partitionDeps;
-    const logged = this.needs.store.takeLogged();
+    const logged = this.deps.store.takeLogged();
     for (const { partition } of logged) this.of(partition);
     const { size } = dotLogs;
     for (const { partition, key, dots, isRemoval } of logged)
@@ -245,7 +245,7 @@ export class Replicas {
 
   /** Stores the dot logs for the next process. Call it last. */
   persistDotLogs(): void {
-    storeDotLogs(this.needs.store, [...this.all()]);
+    storeDotLogs(this.deps.store, [...this.all()]);
   }
 
   private recreate(partition: Partition): PartitionReplica {
@@ -254,7 +254,7 @@ export class Replicas {
     before?.damaged.clear();
     const ownDots = before?.ownDots ?? { lastAsFallback: undefined, lastOperationAsOwner: 0 };
     const replica = new PartitionReplica(partition, this.partitionDeps, ownDots);
-    if (before === undefined) restoreDotLog(this.needs.store, partition, replica.dotLog);
+    if (before === undefined) restoreDotLog(this.deps.store, partition, replica.dotLog);
     this.byPartition.set(partition, replica);
     return replica;
   }

@@ -75,7 +75,7 @@ function lackingReply(theirClock: DotSet, causalClock: DotSet): Uint8Array {
   return dots.length === 0 ? ACK : lackingWritesReply(dots);
 }
 
-export interface ReplicateNeeds {
+export interface ReplicateDeps {
   readonly self: NodeId;
   readonly calls: Calls;
   readonly ingest: IngestWrite;
@@ -91,7 +91,7 @@ const message = new ByteWriter();
  * once, which may be before this returns if the owner is this node.
  */
 export function replicate(
-  { self, calls, ingest }: ReplicateNeeds,
+  { self, calls, ingest }: ReplicateDeps,
   owner: NodeId,
   write: ReplicateRequest,
   timeoutMs: number,

@@ -103,7 +103,7 @@ function handlerFailed(error: unknown, request: IncomingRequest, logger: Logger)
   else request.fail('internal', error instanceof DecodeError ? `malformed request: ${text}` : text);
 }
 
-export interface ViewNeeds {
+export interface ViewDeps {
   /** 0 while there is none. */
   readonly currentEpoch: () => Epoch;
   /** Resolves when this node has the view of that epoch, or a later one, or after `withinMs`. */
@@ -117,7 +117,7 @@ const VIEW_WAIT_MS = 1000;
  * Serves requests about a partition, which begin with the sender's epoch. If the sender has a later view, this node may not know yet that it owns the
  * partition: instead of refusing the request, it waits for the view.
  */
-export function afterLaterView({ currentEpoch, reached }: ViewNeeds, handler: RequestHandler): RequestHandler {
+export function afterLaterView({ currentEpoch, reached }: ViewDeps, handler: RequestHandler): RequestHandler {
   return (body, request) => {
     const known = currentEpoch();
     const epoch = epochOf(body.peekVarint());

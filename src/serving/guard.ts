@@ -1,5 +1,5 @@
 import * as crypto from 'node:crypto';
-import { type AccessRules, describeNeed, isAllowed, type Need } from '../core/access/access-rules.ts';
+import { type AccessRules, describePermission, isAllowed, type Permission } from '../core/access/access-rules.ts';
 import type { AccessToken, ClusterAccess } from '../core/cluster/access.ts';
 import { StoreError } from '../errors.ts';
 
@@ -18,7 +18,7 @@ export interface Bearer {
   /** The rights of its token. Undefined until it has been checked. */
   auth: AuthState | undefined;
   /** The right that it needs for as long as it lasts. Undefined if any token will do. */
-  readonly needOf?: (() => Need) | undefined;
+  readonly permissionOf?: (() => Permission) | undefined;
 }
 
 export interface AccessOptions {
@@ -61,10 +61,10 @@ export class Guard {
   }
 
   /**
-   * Authorizes the request if its token has the right that it needs. Without `needOf`, any token will do. Errors: `unauthorized`, `forbidden`,
+   * Authorizes the request if its token has the right that it needs. Without `permissionOf`, any token will do. Errors: `unauthorized`, `forbidden`,
    * `not-ready`.
    */
-  check(bearer: Bearer, needOf?: () => Need): void {
+  check(bearer: Bearer, permissionOf?: () => Permission): void {
     const state = this.options.state();
     if (bearer.auth === undefined || bearer.auth.state !== state) {
       const rules = this.rulesFor(bearer.token, state);
@@ -72,13 +72,13 @@ export class Guard {
       bearer.auth = { state, rules };
     }
     const { rules } = bearer.auth;
-    if (rules === 'operator' || needOf === undefined) return;
-    const need = needOf();
+    if (rules === 'operator' || permissionOf === undefined) return;
+    const permission = permissionOf();
     if (rules === 'anybody') {
-      if (need.kind === 'access')
+      if (permission.kind === 'access')
         throw new StoreError('unauthorized', 'only an administrator with a token may do this');
-    } else if (!isAllowed(rules, need)) {
-      throw new StoreError('forbidden', `the token lacks the right: ${describeNeed(need)}`);
+    } else if (!isAllowed(rules, permission)) {
+      throw new StoreError('forbidden', `the token lacks the right: ${describePermission(permission)}`);
     }
   }
 
@@ -87,10 +87,10 @@ export class Guard {
    * waited, and before applying a change that had to wait. Unless the cluster's tokens have changed, this only compares two references.
    */
   refusal(bearer: Bearer): StoreError | undefined {
-    const { auth, needOf } = bearer;
+    const { auth, permissionOf } = bearer;
     if (auth === undefined || auth.state === this.options.state()) return undefined;
     try {
-      this.check(bearer, needOf);
+      this.check(bearer, permissionOf);
       return undefined;
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;

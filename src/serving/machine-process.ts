@@ -37,7 +37,7 @@ export type Metrics = Awaited<ReturnType<Registry['getMetricsAsJSON']>>;
 /** The process itself, with its IPC channel to the supervisor. */
 export type Channel = Pick<NodeJS.Process, 'on' | 'send'>;
 
-export interface MachineProcessNeeds {
+export interface MachineProcessDeps {
   readonly node: NodeId;
   readonly group: ProcessGroup;
   readonly metrics: Registry;
@@ -62,11 +62,11 @@ export class MachineProcess {
   private readonly requests = new Map<number, (metrics: readonly Metrics[]) => void>();
   private reporting: NodeJS.Timeout | undefined;
 
-  constructor(private readonly needs: MachineProcessNeeds) {}
+  constructor(private readonly deps: MachineProcessDeps) {}
 
   /** Tells the supervisor that it may send connections. */
   begin(): void {
-    this.needs.channel.on('message', (message: SupervisorMessage, socket) => this.receive(message, socket as Socket));
+    this.deps.channel.on('message', (message: SupervisorMessage, socket) => this.receive(message, socket as Socket));
     this.reporting = setInterval(() => this.report(), REPORT_MS).unref();
     this.report();
   }
@@ -80,16 +80,16 @@ export class MachineProcess {
 
   /** Whether a connection was made to the machine's shared port. */
   isAsked({ localPort }: Pick<Socket, 'localPort'>): boolean {
-    return localPort === this.needs.group.http;
+    return localPort === this.deps.group.http;
   }
 
   /** The members of the cluster that are processes of this machine. */
   processes(members: ClusterView['members']): readonly NodeId[] {
-    return nodesNamed(members, this.needs.group.id).map(({ id }) => id);
+    return nodesNamed(members, this.deps.group.id).map(({ id }) => id);
   }
 
   get isReady(): boolean {
-    return this.isMachineReady || this.needs.isReady();
+    return this.isMachineReady || this.deps.isReady();
   }
 
   /** The metrics of all processes, each with the label `node`, as Prometheus text. Errors: overloaded, if the supervisor does not answer in time. */
@@ -110,7 +110,7 @@ export class MachineProcess {
 
   /** `quorate_ready` as 0 for every process. The first value counts, so this shows for those that have not answered, and alerts fire. */
   private noneReady(told: Metrics): Metrics {
-    const { id, processes } = this.needs.group;
+    const { id, processes } = this.deps.group;
     const values = Array.from({ length: processes }, (_, i) => ({
       value: 0,
       labels: { node: processName(id, i + 1) },
@@ -144,11 +144,11 @@ export class MachineProcess {
     socket.once('close', () => this.open--);
     // As Node does for HTTP servers: clients may half-close the connection after the last request.
     socket.allowHalfOpen = true;
-    this.needs.serve(socket);
+    this.deps.serve(socket);
   }
 
   private async tellMetrics(request: number): Promise<void> {
-    const { node, metrics } = this.needs;
+    const { node, metrics } = this.deps;
     const all = await metrics.getMetricsAsJSON();
     // With the label `node`, metrics of different processes are never added up.
     const labelled = all.map((metric) => ({
@@ -163,7 +163,7 @@ export class MachineProcess {
   }
 
   private report(): void {
-    const { isReady, isFull } = this.needs;
+    const { isReady, isFull } = this.deps;
     const state: ProcessMessage = { kind: 'state', isReady: isReady(), isFull: isFull(), open: this.open };
     const text = JSON.stringify(state);
     if (text === this.reported) return;
@@ -173,6 +173,6 @@ export class MachineProcess {
 
   /** Ignores errors: the supervisor may have exited, and then this process stops by itself. */
   private send(message: ProcessMessage): void {
-    this.needs.channel.send?.(message, undefined, undefined, () => {});
+    this.deps.channel.send?.(message, undefined, undefined, () => {});
   }
 }

@@ -13,42 +13,42 @@ import type { NewVersions } from '../../replica/new-versions.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import type { NoReply } from '../../rpc/refusal.ts';
 import type { WriteRequest, WriteResult } from '../api.ts';
+import { lifeMsOf, localZone, requireView } from '../coordinator-deps.ts';
 import { explained, type WriteExplanation, type WriteFacts, WriteTimeline } from '../explanation.ts';
 import { coordinatorHandler, type Decline, Forwarding } from '../forward.ts';
 import { readForwardedOutcome, writeForwardedOutcome } from '../forwarded-messages.ts';
-import { lifeMsOf, requireView, zoneHere } from '../own-node.ts';
 import { demandsOf, isOwner, NO_ROOM, type RequestPlan, requireKnownQuorum, requireQuorum } from '../request-plan.ts';
 import { shownSiblings } from '../shown-siblings.ts';
 import { beginWrite } from './read-before-write.ts';
-import type { ReadNeeds } from './read-operation.ts';
-import type { AppliedWrite, WriteNeeds } from './write-operation.ts';
+import type { ReadDeps } from './read-operation.ts';
+import type { AppliedWrite, WriteDeps } from './write-operation.ts';
 
 /** The dependencies of requests for eventually consistent buckets. */
-export interface EventualNeeds extends ReadNeeds, WriteNeeds {
+export interface EventualDeps extends ReadDeps, WriteDeps {
   readonly versions: Pick<NewVersions, 'digest'>;
 }
 
 /** Writes or deletes a key for a client of this node. This node or another one coordinates the write: see {@link Forwarding}. */
-export function writeEventual(needs: EventualNeeds, request: WriteRequest, isOfBatch: boolean): Promise<WriteResult> {
-  return new Promise((resolve, reject) => new EventualForwarding(needs, request, isOfBatch, resolve, reject).tryNext());
+export function writeEventual(deps: EventualDeps, request: WriteRequest, isOfBatch: boolean): Promise<WriteResult> {
+  return new Promise((resolve, reject) => new EventualForwarding(deps, request, isOfBatch, resolve, reject).tryNext());
 }
 
 class EventualForwarding extends Forwarding<AppliedWrite> {
-  declare protected readonly needs: EventualNeeds;
+  declare protected readonly deps: EventualDeps;
   declare protected readonly request: WriteRequest;
   protected readonly planned: ForwardedWrite;
   /** Set for writes that are slow or need an explanation. */
   private timeline: WriteTimeline | undefined;
 
   constructor(
-    needs: EventualNeeds,
+    deps: EventualDeps,
     request: WriteRequest,
     isOfBatch: boolean,
     private readonly resolve: (result: WriteResult) => void,
     private readonly reject: (error: unknown) => void,
   ) {
     // Returned values may be large: each has a message of its own.
-    super(needs, requireView(needs), request, needs.gathered.write, isOfBatch && !request.returnValue);
+    super(deps, requireView(deps), request, deps.gathered.write, isOfBatch && !request.returnValue);
     const { view } = this;
     const { change } = request;
     if (change.kind === 'update') {
@@ -62,7 +62,7 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
     }
     const key = objectKey(request.bucket, request.key);
     const quorum = requireQuorum(view, 'w', request.bucket, request.w, request.pw);
-    const partition = needs.partitionOf(key);
+    const partition = deps.partitionOf(key);
     const opened = request.context === undefined ? undefined : this.openToken(key, request.context);
     this.planned = {
       epoch: view.epoch,
@@ -98,8 +98,8 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
   }
 
   protected beginHere(plan: RequestPlan, timeoutMs: number): void {
-    const { needs, view, planned: write } = this;
-    beginWrite(needs, { view, write, plan, timeoutMs, zone: zoneHere(needs, view) }, this);
+    const { deps, view, planned: write } = this;
+    beginWrite(deps, { view, write, plan, timeoutMs, zone: localZone(deps, view) }, this);
   }
 
   protected writeRequest(out: ByteWriter): void {
@@ -135,9 +135,9 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
   /** Starts recording all candidates. Before, at most one was asked, at the very beginning. */
   private record(): WriteTimeline {
     if (this.timeline !== undefined) return this.timeline;
-    const { needs, view, asked, required } = this;
+    const { deps, view, asked, required } = this;
     const owners = view.allOwnersOf(this.planned.partition).map(({ id }) => id);
-    this.timeline = new WriteTimeline(needs.clock, this.startedMs, { epoch: view.epoch, required }, owners);
+    this.timeline = new WriteTimeline(deps.clock, this.startedMs, { epoch: view.epoch, required }, owners);
     if (asked !== undefined) this.timeline.asks(asked, 0);
     return this.timeline;
   }
@@ -151,7 +151,7 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
   private resultOf(outcome: AppliedWrite): WriteResult {
     const { view, planned: write, request } = this;
     const { context, durable, quorum, container, sums } = outcome;
-    const { hlc, tokenMac } = this.needs;
+    const { hlc, tokenMac } = this.deps;
     const shown = { receipts: this.receiptsAfter(outcome), sums };
     const result: WriteResult = {
       context: sealContext(write.key, context, hlc.last, [outcome], tokenMac(view), shown),
@@ -161,22 +161,22 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
     if (request.explain === true)
       return { ...result, explanation: this.explanation({ dot: outcome.dot, timings: quorum.timings }) };
     if (!write.returnValue) return result;
-    return { ...result, siblings: shownSiblings(this.needs, write.key, container.siblings) };
+    return { ...result, siblings: shownSiblings(this.deps, write.key, container.siblings) };
   }
 
   /** Returns the receipts in the client's context and that of this write: the next one may be coordinated by an owner that does not have it yet. */
   private receiptsAfter({ dot }: AppliedWrite): readonly Receipt[] {
     const { idempotencyKey, change, receipts = NO_FACTS.receipts } = this.planned;
     if (idempotencyKey === undefined || change.kind === 'operate') return receipts;
-    const digest = this.needs.versions.digest(this.planned);
+    const digest = this.deps.versions.digest(this.planned);
     const others = receipts.filter((one) => one.idempotencyKey !== idempotencyKey);
-    return [{ idempotencyKey, digest, dot, timestamp: this.needs.hlc.last }, ...others];
+    return [{ idempotencyKey, digest, dot, timestamp: this.deps.hlc.last }, ...others];
   }
 
   private openToken(key: ObjectKey, token: string): OpenedContext {
-    const opened = openContext(key, token, this.needs.tokenMac(this.view));
+    const opened = openContext(key, token, this.deps.tokenMac(this.view));
     if (opened !== undefined) {
-      this.needs.hlc.observe(opened.timestamp);
+      this.deps.hlc.observe(opened.timestamp);
       return opened;
     }
     const detail = 'Causal-Context: expected an unchanged token that this cluster issued for this key';
@@ -206,9 +206,9 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
   }
 
   private get required(): number {
-    const { needs, view, planned: write } = this;
+    const { deps, view, planned: write } = this;
     const quorum = { total: write.w, owners: write.pw };
-    return requiredBy(demandsOf(quorum, view.readersOf(write.partition), zoneHere(needs, view)));
+    return requiredBy(demandsOf(quorum, view.readersOf(write.partition), localZone(deps, view)));
   }
 
   private details(
@@ -222,16 +222,16 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
 }
 
 /** Coordinates writes that other nodes have forwarded. */
-export function writeHandler(needs: EventualNeeds): RequestHandler {
-  return coordinatorHandler<AppliedWrite>(needs, (body, view, from) => {
+export function writeHandler(deps: EventualDeps): RequestHandler {
+  return coordinatorHandler<AppliedWrite>(deps, (body, view, from) => {
     const write = readForwardedWrite(body);
-    if (write.sloppy && !view.owns(needs.self, write.partition)) needs.fallback.check(write);
-    else needs.replicas.ownership.check(write);
+    if (write.sloppy && !view.owns(deps.self, write.partition)) deps.fallback.check(write);
+    else deps.replicas.ownership.check(write);
     requireKnownQuorum(view, { total: write.w, owners: write.pw });
-    const plan = needs.plans.plan(view, write.partition, write.sloppy, write);
+    const plan = deps.plans.plan(view, write.partition, write.sloppy, write);
     const zone = view.member(from)?.zone ?? '';
     return {
-      begin: (timeoutMs, listener) => beginWrite(needs, { view, write, plan, timeoutMs, zone }, listener),
+      begin: (timeoutMs, listener) => beginWrite(deps, { view, write, plan, timeoutMs, zone }, listener),
       writeOutcome: (out, outcome) => writeForwardedOutcome(out, view, outcome, write.returnValue),
     };
   });

@@ -3,14 +3,14 @@ import { StoreError } from '../../errors.ts';
 import { acceptsReducingWrites } from '../../replica/room.ts';
 import { notApplied, Refusal } from '../../rpc/refusal.ts';
 import { isOwner, NO_ROOM } from '../request-plan.ts';
-import type { WriteNeeds, WriteTask } from './write-operation.ts';
+import type { WriteDeps, WriteTask } from './write-operation.ts';
 
 /**
  * Plans a write like a delete if it adds no data to this node's copy, so that it also goes to owners with a full disk.
  * Errors: Refusal if this node is full too and the write would add data, since another owner may have more of the key;
  * those of `Replica.coordinate`.
  */
-export function withFullOwners({ permissions, replicas, store, plans }: WriteNeeds, task: WriteTask): WriteTask {
+export function withFullOwners({ permissions, replicas, store, plans }: WriteDeps, task: WriteTask): WriteTask {
   const { view, write, plan } = task;
   if (!plan.passedOver.some(({ seen }) => seen === NO_ROOM)) return task;
   const actor = permissions.actorOf(write.partition);

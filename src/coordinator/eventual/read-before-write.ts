@@ -24,13 +24,13 @@ import { type ForwardedWrite, readForwardedWrite, writeForwardedWrite } from '..
 import { rejectEventualWrite } from '../../replica/admission.ts';
 import { notApplied, Refusal } from '../../rpc/refusal.ts';
 import type { OutcomeListener } from '../api.ts';
-import { zoneHere } from '../own-node.ts';
+import { localZone } from '../coordinator-deps.ts';
 import { demandsOf } from '../request-plan.ts';
 import { withFullOwners } from './full-owners.ts';
-import { lookUp, type ReadNeeds, readEventual } from './read-operation.ts';
-import { type AppliedWrite, type WriteNeeds, WriteOperation, type WriteTask } from './write-operation.ts';
+import { lookUp, type ReadDeps, readEventual } from './read-operation.ts';
+import { type AppliedWrite, type WriteDeps, WriteOperation, type WriteTask } from './write-operation.ts';
 
-type Needs = ReadNeeds & WriteNeeds;
+type Deps = ReadDeps & WriteDeps;
 
 /**
  * If a look-up fails this soon, owners have just been lost or cannot respond, and the write goes on: fallbacks may accept it. After a longer wait it
@@ -39,61 +39,61 @@ type Needs = ReadNeeds & WriteNeeds;
 const FAILS_SOON_MS = 100;
 
 /** Coordinates a write on this node, after a read if it needs one. Its value is only valid during this call. */
-export function beginWrite(needs: Needs, task: WriteTask, listener: OutcomeListener<AppliedWrite>): void {
+export function beginWrite(deps: Deps, task: WriteTask, listener: OutcomeListener<AppliedWrite>): void {
   try {
-    if (mustCatchUp(needs, task) || mustLookUp(needs, task))
-      readThenWrite(needs, task, listener).catch((error: unknown) => listener.failed(error));
-    else new WriteOperation(needs, withFullOwners(needs, task), listener).start();
+    if (mustCatchUp(deps, task) || mustLookUp(deps, task))
+      readThenWrite(deps, task, listener).catch((error: unknown) => listener.failed(error));
+    else new WriteOperation(deps, withFullOwners(deps, task), listener).start();
   } catch (error) {
     listener.failed(error);
   }
 }
 
-async function readThenWrite(needs: Needs, task: WriteTask, listener: OutcomeListener<AppliedWrite>): Promise<void> {
+async function readThenWrite(deps: Deps, task: WriteTask, listener: OutcomeListener<AppliedWrite>): Promise<void> {
   const encoded = new ByteWriter();
   writeForwardedWrite(encoded, task.write);
   const write = readForwardedWrite(new ByteReader(encoded.view()));
-  const endMs = needs.clock.monotonicMs() + task.timeoutMs;
+  const endMs = deps.clock.monotonicMs() + task.timeoutMs;
   const plannedAgain = (): WriteTask => {
-    if (needs.calls.isStopped) throw new Refusal('not-ready', 'this node is stopping');
-    const timeoutMs = endMs - needs.clock.monotonicMs();
+    if (deps.calls.isStopped) throw new Refusal('not-ready', 'this node is stopping');
+    const timeoutMs = endMs - deps.clock.monotonicMs();
     if (timeoutMs <= 0) throw new Refusal('not-ready', 'the write timed out before it began');
-    return { ...task, write, timeoutMs, plan: needs.plans.plan(task.view, write.partition, write.sloppy, write) };
+    return { ...task, write, timeoutMs, plan: deps.plans.plan(task.view, write.partition, write.sloppy, write) };
   };
-  if (mustCatchUp(needs, task)) await catchUp(needs, task);
+  if (mustCatchUp(deps, task)) await catchUp(deps, task);
   const caughtUp = plannedAgain();
-  if (mustLookUp(needs, caughtUp)) await findFirstAttempt(needs, caughtUp);
-  new WriteOperation(needs, withFullOwners(needs, plannedAgain()), listener).start();
+  if (mustLookUp(deps, caughtUp)) await findFirstAttempt(deps, caughtUp);
+  new WriteOperation(deps, withFullOwners(deps, plannedAgain()), listener).start();
 }
 
 /** Whether the write replaces values that its client has not read, and may be a retry that only a majority of the owners can recognise. */
-function mustLookUp(needs: Needs, task: WriteTask): boolean {
+function mustLookUp(deps: Deps, task: WriteTask): boolean {
   const { view, write } = task;
   const { idempotencyKey, context, change, key, partition } = write;
-  if (idempotencyKey === undefined || change.kind === 'operate' || !view.owns(needs.self, partition)) return false;
+  if (idempotencyKey === undefined || change.kind === 'operate' || !view.owns(deps.self, partition)) return false;
   if (context !== undefined && lwwUntil(view.state, key) !== LWW_FOREVER) return false;
   const r = majorityAwaitedBy(task);
-  if (r === undefined || !isAvailable(needs, task, r)) return false;
-  const held = orRefuse(() => needs.replicas.of(partition).container(key));
+  if (r === undefined || !isAvailable(deps, task, r)) return false;
+  const held = orRefuse(() => deps.replicas.of(partition).container(key));
   return !remembers(held, write);
 }
 
 /** Reads a majority. If one of them remembers the write, stores here what they have: the write is then recognised as a retry. */
-async function findFirstAttempt(needs: Needs, task: WriteTask): Promise<void> {
+async function findFirstAttempt(deps: Deps, task: WriteTask): Promise<void> {
   const { view, write, timeoutMs } = task;
   const { key, partition } = write;
-  const begunMs = needs.clock.monotonicMs();
+  const begunMs = deps.clock.monotonicMs();
   const read = { bucket: bucketOf(key), key: keyOf(key), r: majorityAwaitedBy(task), sloppy: false, timeoutMs };
-  const container = await lookUp(needs, read).catch((error: unknown) => {
-    if (needs.clock.monotonicMs() - begunMs <= FAILS_SOON_MS) return EMPTY_CONTAINER;
+  const container = await lookUp(deps, read).catch((error: unknown) => {
+    if (deps.clock.monotonicMs() - begunMs <= FAILS_SOON_MS) return EMPTY_CONTAINER;
     throw new Refusal('not-ready', `the read before the write failed: ${messageOf(error)}`);
   });
   if (!remembers(container, write)) return;
   const found = { epoch: view.epoch, partition, key, dots: [], container };
   orRefuse(() => {
-    rejectEventualWrite(needs.currentView(), found);
-    needs.replicas.ownership.check(found);
-    needs.replicas.merge(found);
+    rejectEventualWrite(deps.currentView(), found);
+    deps.replicas.ownership.check(found);
+    deps.replicas.merge(found);
   });
 }
 
@@ -105,10 +105,10 @@ function majorityAwaitedBy({ view, write, plan, zone }: WriteTask): QuorumLevel 
 }
 
 /** Whether enough owners are up and ready for the read. Otherwise it would hold up a write that fallbacks accept, or owners that are resyncing. */
-function isAvailable(needs: Needs, { view, write, plan }: WriteTask, r: QuorumLevel): boolean {
+function isAvailable(deps: Deps, { view, write, plan }: WriteTask, r: QuorumLevel): boolean {
   const isReady = (owner: Member): boolean =>
     plan.coordinators.some(({ node, seen }) => node === owner && seen === 'up');
-  const demands = demandsOf({ total: r, owners: 0 }, view.readersOf(write.partition), zoneHere(needs, view));
+  const demands = demandsOf({ total: r, owners: 0 }, view.readersOf(write.partition), localZone(deps, view));
   return demands.every(({ of, total }) => of.filter(isReady).length >= total);
 }
 
@@ -125,24 +125,24 @@ const remembers = ({ siblings }: Container, { idempotencyKey }: ForwardedWrite):
   idempotencyKey !== undefined && receiptWith(valuesIn(siblings), idempotencyKey) !== undefined;
 
 /** Whether there are signs that this node has missed writes to the key. That concerns all writes, however few nodes they wait for. */
-function mustCatchUp(needs: Needs, { view, write }: WriteTask): boolean {
-  if (lacksReceipts(needs, write)) return true;
+function mustCatchUp(deps: Deps, { view, write }: WriteTask): boolean {
+  if (lacksReceipts(deps, write)) return true;
   const { idempotencyKey, key, partition } = write;
   if (idempotencyKey === undefined || lwwUntil(view.state, key) !== LWW_FOREVER) return false;
-  return view.owns(needs.self, partition) && isBehind(needs, view, partition);
+  return view.owns(deps.self, partition) && isBehind(deps, view, partition);
 }
 
 /** Repairs this node's copy by an ordinary read. The write may need fewer nodes, so it keeps half of its time, and goes on if the read fails. */
-function catchUp(needs: Needs, { write: { key }, timeoutMs }: WriteTask): Promise<unknown> {
+function catchUp(deps: Deps, { write: { key }, timeoutMs }: WriteTask): Promise<unknown> {
   const read = { bucket: bucketOf(key), key: keyOf(key), r: 'quorum', timeoutMs: timeoutMs / 2 } as const;
-  return readEventual(needs, read).catch(() => undefined);
+  return readEventual(deps, read).catch(() => undefined);
 }
 
 /**
  * Whether this node has missed the latest writes that the client has seen. The client's context only has the receipts of these. Those of the writes
  * that they have replaced would be lost.
  */
-function lacksReceipts({ replicas }: Needs, write: ForwardedWrite): boolean {
+function lacksReceipts({ replicas }: Deps, write: ForwardedWrite): boolean {
   const { receipts = NO_FACTS.receipts, partition } = write;
   if (receipts.length === 0) return false;
   const { causalClock } = replicas.of(partition);
@@ -153,8 +153,8 @@ function lacksReceipts({ replicas }: Needs, write: ForwardedWrite): boolean {
  * Whether this node was unreachable, and still lacks data of the other owners: all that are up, and at least one. Waiting for those that are down
  * would cost a read for every write until they are back.
  */
-function isBehind(needs: Needs, view: MembershipView, partition: Partition): boolean {
-  const { self, replicas, detector, clock } = needs;
+function isBehind(deps: Deps, view: MembershipView, partition: Partition): boolean {
+  const { self, replicas, detector, clock } = deps;
   const replica = replicas.of(partition);
   const others = view.allOwnersOf(partition).filter(({ id }) => id !== self);
   const unheard = others.filter(({ id }) => {

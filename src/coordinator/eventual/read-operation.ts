@@ -14,8 +14,8 @@ import type { Timer } from '../../ports.ts';
 import type { KeyAddress, ReplicateRequest } from '../../protocol.ts';
 import type { ReplicateCallback } from '../../replica/replicate.ts';
 import type { GetRequest, GetResult, QuorumReport, SiblingView } from '../api.ts';
+import { type CoordinatorDeps, localZone, requireView } from '../coordinator-deps.ts';
 import { type AskedAs, explained, ReadTimeline } from '../explanation.ts';
-import { type OwnNode, requireView, zoneHere } from '../own-node.ts';
 import {
   type Contact,
   demandsOf,
@@ -29,22 +29,22 @@ import { contextOfRead, shownSiblings } from '../shown-siblings.ts';
 import { type ReadRepairs, type WriteBackTask, writeBack } from './read-repairs.ts';
 import { askHere, askPeer, NO_HINT, type ReadListener } from './replica-read.ts';
 
-export interface ReadNeeds extends OwnNode {
+export interface ReadDeps extends CoordinatorDeps {
   readonly readRepairs: ReadRepairs;
 }
 
 /** Reads a key for a client of this node, whichever nodes own it. */
-export function readEventual(needs: ReadNeeds, request: GetRequest): Promise<GetResult> {
-  return new Promise((resolve, reject) => new ReadOperation(needs, request, resolve, reject).start());
+export function readEventual(deps: ReadDeps, request: GetRequest): Promise<GetResult> {
+  return new Promise((resolve, reject) => new ReadOperation(deps, request, resolve, reject).start());
 }
 
 /**
  * Reads a key for this node itself, and returns the filled container. No minority of the owners can hold this up for long: it hedges with all of
  * them, asks for no digests, and writes nothing back, since no client is shown the result.
  */
-export function lookUp(needs: ReadNeeds, request: GetRequest): Promise<Container> {
+export function lookUp(deps: ReadDeps, request: GetRequest): Promise<Container> {
   return new Promise((resolve, reject) =>
-    new ReadOperation(needs, request, (_, all) => resolve(all), reject, true).start(),
+    new ReadOperation(deps, request, (_, all) => resolve(all), reject, true).start(),
   );
 }
 
@@ -95,22 +95,22 @@ class ReadOperation implements ReadListener {
   private isOver = false;
 
   constructor(
-    private readonly needs: ReadNeeds,
+    private readonly deps: ReadDeps,
     private readonly request: GetRequest,
     private readonly resolve: (result: GetResult, container: Container) => void,
     private readonly reject: (error: unknown) => void,
     private readonly isLookUp = false,
   ) {
-    const view = requireView(needs);
+    const view = requireView(deps);
     const key = objectKey(request.bucket, request.key);
-    const partition = needs.partitionOf(key);
+    const partition = deps.partitionOf(key);
     this.view = view;
     this.address = { epoch: view.epoch, partition, key };
     this.quorum = requireQuorum(view, 'r', request.bucket, request.r, request.pr);
-    this.startedMs = needs.clock.monotonicMs();
-    this.plan = needs.plans.plan(view, partition, request.sloppy ?? true);
+    this.startedMs = deps.clock.monotonicMs();
+    this.plan = deps.plans.plan(view, partition, request.sloppy ?? true);
     const { owners, passedOver } = this.plan;
-    this.demands = this.plan.demandsOf(this.quorum, zoneHere(needs, view));
+    this.demands = this.plan.demandsOf(this.quorum, localZone(deps, view));
     const contacts = requiredBy(this.demands) > 1 ? this.plan.quorumContacts : this.plan.contacts;
     this.contacts = contacts;
     this.tally = new ReplyTally(owners, this.demands, 'unasked');
@@ -120,7 +120,7 @@ class ReadOperation implements ReadListener {
   }
 
   start(): void {
-    const { clock, hedge } = this.needs;
+    const { clock, hedge } = this.deps;
     if (this.tally.outcome === 'failed') return this.fail('quorum-impossible', 'too few owners are reachable');
     while (!this.isMet && !this.isOver && this.askNext('owner'));
     // One timer serves the hedge first and then the deadline, because most reads need neither.
@@ -130,7 +130,7 @@ class ReadOperation implements ReadListener {
 
   onReply(contact: Contact, container: Container, hidden: HiddenWrites): void {
     this.open--;
-    const { self, clock, latencies } = this.needs;
+    const { self, clock, latencies } = this.deps;
     const nowMs = clock.monotonicMs();
     const ms = nowMs - this.startedMs;
     this.timings = appended(this.timings, { node: contact.node.id, ms });
@@ -174,12 +174,12 @@ class ReadOperation implements ReadListener {
       this.ownersAsked++;
       this.timeline?.asked(node.id, askedAs);
     } else this.timeline?.asked(node.id, 'fallback', owner.id);
-    if (node.id === this.needs.self) {
+    if (node.id === this.deps.self) {
       const { durability } = this.view.state.settings;
-      this.callOffOwn = askHere(this.needs, contact, this.address, durability, this);
+      this.callOffOwn = askHere(this.deps, contact, this.address, durability, this);
     } else {
       const isDigestEnough = askedAs === 'owner' && isOwner(contact) && this.ownersAsked > 1 && !this.isLookUp;
-      askPeer(this.needs, contact, this.address, isDigestEnough, this.leftMs(), this);
+      askPeer(this.deps, contact, this.address, isDigestEnough, this.leftMs(), this);
     }
     return true;
   }
@@ -211,11 +211,11 @@ class ReadOperation implements ReadListener {
 
   private awaitDeadline(): void {
     this.timer?.cancel();
-    this.timer = this.needs.clock.after(this.leftMs(), () => this.failLate());
+    this.timer = this.deps.clock.after(this.leftMs(), () => this.failLate());
   }
 
   private leftMs(): number {
-    return this.request.timeoutMs - (this.needs.clock.monotonicMs() - this.startedMs);
+    return this.request.timeoutMs - (this.deps.clock.monotonicMs() - this.startedMs);
   }
 
   private met(): void {
@@ -248,7 +248,7 @@ class ReadOperation implements ReadListener {
     if (this.replies.isWhole) return done('whole');
     const holder = this.replies.holderOfOmitted(this.lostHolders);
     if (holder === undefined) return done('failed');
-    askPeer(this.needs, holder, this.address, false, this.leftMs(), {
+    askPeer(this.deps, holder, this.address, false, this.leftMs(), {
       onReply: (_, container) => {
         this.replies.replace(holder, container);
         this.timeline?.fetched(holder.node.id, container);
@@ -299,7 +299,7 @@ class ReadOperation implements ReadListener {
     const { container, keyDots } = this.replies;
     if (others.length === 0 || (container.siblings.length === 0 && keyDots.length === 0)) return undefined;
     if (this.ownersDemanded < 2 && this.view.readersOf(partition).length > 1) return undefined;
-    const total = this.ownersDemandedBy(demandsOf(this.quorum, others, zoneHere(this.needs, this.view)));
+    const total = this.ownersDemandedBy(demandsOf(this.quorum, others, localZone(this.deps, this.view)));
     const hasReplied = ({ id }: Member): boolean => this.timings.some(({ node }) => node === id);
     const lacking = others.filter((owner) => !hasReplied(owner) || behind.some(({ node }) => node === owner));
     const needed = total - (others.length - lacking.length);
@@ -342,7 +342,7 @@ class ReadOperation implements ReadListener {
 
   private bring(owner: NodeId, update: ReplicateRequest, done: ReplicateCallback): void {
     this.timeline?.writesBack(owner);
-    this.needs.readRepairs.writeBack(owner, update, this.leftMs(), (failure) => {
+    this.deps.readRepairs.writeBack(owner, update, this.leftMs(), (failure) => {
       this.timeline?.wroteBack(owner, failure);
       done(failure);
     });
@@ -366,7 +366,7 @@ class ReadOperation implements ReadListener {
     const behind = this.ownersBehind();
     const owners = behind.map(({ node }) => node.id);
     this.timeline?.repairs(owners);
-    this.needs.readRepairs.repairLater(owners, this.updateFor(behind));
+    this.deps.readRepairs.repairLater(owners, this.updateFor(behind));
   }
 
   private finish(container: Container): void {
@@ -384,12 +384,12 @@ class ReadOperation implements ReadListener {
     const { dot } = this.request;
     const { tally, hedged, view } = this;
     const { key } = this.address;
-    const all = shownSiblings(this.needs, key, container.siblings);
+    const all = shownSiblings(this.deps, key, container.siblings);
     const siblings = dot === undefined ? all : all.filter((one) => sameDot(one.dot, dot));
     const seen = dot === undefined ? container : { ...container, context: seenAlone(siblings, container) };
     const result: GetResult = {
       siblings,
-      context: contextOfRead(this.needs, view, key, seen, siblings),
+      context: contextOfRead(this.deps, view, key, seen, siblings),
       quorum: {
         required: requiredBy(this.demands),
         owners: tally.owners,
@@ -422,7 +422,7 @@ class ReadOperation implements ReadListener {
     this.timer?.cancel();
     if (this.callOffOwn?.()) this.open--;
     this.repairWhenQuiet();
-    const { clock, slowLog } = this.needs;
+    const { clock, slowLog } = this.deps;
     const nowMs = clock.monotonicMs();
     const tookMs = nowMs - this.startedMs;
     if (slowLog.isSlow(tookMs, nowMs)) slowLog.write(this.request, tookMs, code, () => this.record().explanation());
@@ -430,15 +430,15 @@ class ReadOperation implements ReadListener {
 
   /** Call this before each step that fast reads do not have, so that the log line of a slow read includes the step. */
   private slowed(): void {
-    if (!this.isOver && this.needs.slowLog.isOn) this.record();
+    if (!this.isOver && this.deps.slowLog.isOn) this.record();
   }
 
   /** Starts recording all steps. The earlier ones are known: nodes were asked at the very beginning, and some have responded. */
   private record(): ReadTimeline {
     if (this.timeline !== undefined) return this.timeline;
-    const { needs, view, replies, timings } = this;
-    const head = { coordinator: needs.self, epoch: view.epoch, required: requiredBy(this.demands) };
-    const timeline = new ReadTimeline(needs.clock, this.startedMs, head);
+    const { deps, view, replies, timings } = this;
+    const head = { coordinator: deps.self, epoch: view.epoch, required: requiredBy(this.demands) };
+    const timeline = new ReadTimeline(deps.clock, this.startedMs, head);
     for (const { owner, seen } of this.plan.passedOver) timeline.passedOver(owner.id, seen);
     for (const contact of this.contacts) {
       if (this.tally.isUnasked(contact.node)) continue;

@@ -1,9 +1,9 @@
 import type { NodeId } from '../../core/ids.ts';
 import type { Clock } from '../../ports.ts';
 import type { ReplicateRequest } from '../../protocol.ts';
-import { type ReplicateCallback, type ReplicateNeeds, replicate } from '../../replica/replicate.ts';
+import { type ReplicateCallback, type ReplicateDeps, replicate } from '../../replica/replicate.ts';
 
-export interface ReadRepairsNeeds extends ReplicateNeeds {
+export interface ReadRepairsDeps extends ReplicateDeps {
   readonly clock: Clock;
 }
 
@@ -27,11 +27,11 @@ export class ReadRepairs {
     writtenBack: 0,
   };
 
-  constructor(private readonly needs: ReadRepairsNeeds) {}
+  constructor(private readonly deps: ReadRepairsDeps) {}
 
   /** Repairs asynchronously: the client does not wait for it. */
   repairLater(owners: readonly NodeId[], update: ReplicateRequest): void {
-    this.needs.clock.after(0, () => {
+    this.deps.clock.after(0, () => {
       if (!this.isStopped) for (const owner of owners) this.repair(owner, update);
     });
   }
@@ -49,7 +49,7 @@ export class ReadRepairs {
     }
     this.running++;
     this.counts.sent++;
-    replicate(this.needs, owner, update, TIMEOUT_MS, (failure) => {
+    replicate(this.deps, owner, update, TIMEOUT_MS, (failure) => {
       this.running--;
       if (failure !== undefined) this.counts.failed++;
     });
@@ -58,7 +58,7 @@ export class ReadRepairs {
   /** Sends a result to an owner before the response (H11). `done` may be called synchronously if the owner is this node. */
   writeBack(owner: NodeId, update: ReplicateRequest, timeoutMs: number, done: ReplicateCallback): void {
     this.counts.writtenBack++;
-    replicate(this.needs, owner, { ...update, writeBack: true }, timeoutMs, done);
+    replicate(this.deps, owner, { ...update, writeBack: true }, timeoutMs, done);
   }
 
   stats(): Readonly<ReadRepairs['counts']> {

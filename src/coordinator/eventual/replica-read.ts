@@ -7,7 +7,7 @@ import type { Durability, Sequence } from '../../ports.ts';
 import { type KeyAddress, METHOD, readHintReply, readReadReply, writeReadRequest } from '../../protocol.ts';
 import type { HintStore } from '../../replica/hint-store.ts';
 import type { Replicas } from '../../replica/replicas.ts';
-import type { KnownCluster, OwnData, PeerCalls } from '../own-node.ts';
+import type { ClusterDeps, RpcDeps, StorageDeps } from '../coordinator-deps.ts';
 import { type Contact, isOwner, MALFORMED } from '../request-plan.ts';
 
 /** Called exactly once for each node that was asked, unless the request was cancelled. */
@@ -29,7 +29,7 @@ const request = new ByteWriter();
  * before this returns.
  */
 export function askPeer(
-  { calls, clock, hedge, latencies }: KnownCluster & PeerCalls,
+  { calls, clock, hedge, latencies }: ClusterDeps & RpcDeps,
   contact: Contact,
   address: KeyAddress,
   isDigestEnough: boolean,
@@ -76,19 +76,19 @@ function hiddenDeletions(deletions: DotSet): HiddenWrites {
  * a function that cancels the read, and returns whether it was still waiting.
  */
 export function askHere(
-  needs: KnownCluster & OwnData,
+  deps: ClusterDeps & StorageDeps,
   contact: Contact,
   address: KeyAddress,
   durability: Durability,
   listener: ReadListener,
 ): (() => boolean) | undefined {
-  const { permissions } = needs;
+  const { permissions } = deps;
   if (!isOwner(contact) || permissions.isReadable(address.partition)) {
-    readHere(needs, contact, address, durability, listener);
+    readHere(deps, contact, address, durability, listener);
     return undefined;
   }
   try {
-    return permissions.whenReadable(address.partition, () => readHere(needs, contact, address, durability, listener));
+    return permissions.whenReadable(address.partition, () => readHere(deps, contact, address, durability, listener));
   } catch (error) {
     listener.onFailure(contact, failureHere(error));
     return undefined;
@@ -103,7 +103,7 @@ interface Found {
 }
 
 function readHere(
-  { replicas, hints, store }: OwnData,
+  { replicas, hints, store }: StorageDeps,
   contact: Contact,
   address: KeyAddress,
   durability: Durability,

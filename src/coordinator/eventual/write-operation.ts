@@ -30,7 +30,7 @@ import type { LocalWrite } from '../../replica/replicas.ts';
 import type { CallOutcome } from '../../rpc/calls.ts';
 import { notApplied, Refusal } from '../../rpc/refusal.ts';
 import type { OutcomeListener, QuorumReport } from '../api.ts';
-import type { OwnNode } from '../own-node.ts';
+import type { CoordinatorDeps } from '../coordinator-deps.ts';
 import {
   type Contact,
   demandsOf,
@@ -42,7 +42,7 @@ import {
   shortfall,
 } from '../request-plan.ts';
 
-export interface WriteNeeds extends OwnNode {
+export interface WriteDeps extends CoordinatorDeps {
   readonly fallback: Fallback;
   /** Blind writes that had to replace something which their coordinator had missed (C13), since the start of the node. */
   readonly counts: { missed: number };
@@ -104,13 +104,13 @@ export class WriteOperation {
   private missed: MissedWrites | undefined;
 
   constructor(
-    private readonly needs: WriteNeeds,
+    private readonly deps: WriteDeps,
     private readonly task: WriteTask,
     private readonly listener: OutcomeListener<AppliedWrite>,
   ) {
     const { view, write, plan, zone } = task;
     this.address = { epoch: view.epoch, partition: write.partition, key: write.key };
-    this.startedMs = needs.clock.monotonicMs();
+    this.startedMs = deps.clock.monotonicMs();
     const quorum = { total: write.w, owners: write.pw };
     const readers = view.readersOf(write.partition);
     const demands = plan.demandsOf(quorum, zone);
@@ -131,7 +131,7 @@ export class WriteOperation {
    * that do not all pass through one owner become siblings.
    */
   start(): void {
-    const { permissions, store, clock, peerClocks } = this.needs;
+    const { permissions, store, clock, peerClocks } = this.deps;
     const { write, plan, timeoutMs, view } = this.task;
     const { here } = plan;
     const actor = here !== undefined && isOwner(here) ? permissions.actorOf(write.partition) : permissions.actor;
@@ -157,11 +157,11 @@ export class WriteOperation {
   /** Stores the write atomically. If that fails because of what this node holds, another node may coordinate the write. */
   private storeHere(here: Contact, actor: Actor): LocalWrite {
     const { write } = this.task;
-    const { replicas, fallback, store } = this.needs;
+    const { replicas, fallback, store } = this.deps;
     const before = store.lastSequence;
     try {
       // While another node was asked to coordinate the write, the partition may have moved, or its bucket may have become linearizable.
-      rejectEventualWrite(this.needs.currentView(), { key: write.key, container: EMPTY_CONTAINER });
+      rejectEventualWrite(this.deps.currentView(), { key: write.key, container: EMPTY_CONTAINER });
       if (isOwner(here)) replicas.ownership.check(this.address);
       else fallback.check(this.address);
       return isOwner(here) ? replicas.coordinate(write, actor) : fallback.coordinate(write, here.owner.number, actor);
@@ -220,11 +220,11 @@ export class WriteOperation {
   private ask(contact: Contact, method: 'replicate' | 'hint'): void {
     this.open++;
     const { id } = contact.node;
-    this.needs.gathered[method].call(id, request.view(), this.leftMs, (outcome) => this.onOutcome(contact, outcome));
+    this.deps.gathered[method].call(id, request.view(), this.leftMs, (outcome) => this.onOutcome(contact, outcome));
   }
 
   private get leftMs(): number {
-    return this.task.timeoutMs - (this.needs.clock.monotonicMs() - this.startedMs);
+    return this.task.timeoutMs - (this.deps.clock.monotonicMs() - this.startedMs);
   }
 
   private onOutcome(contact: Contact, outcome: CallOutcome): void {
@@ -244,7 +244,7 @@ export class WriteOperation {
       if (written?.blind === undefined) {
         const lacking = decoded(() => readLackingWrites(reply));
         if (lacking === undefined) return this.onFailure(contact, MALFORMED);
-        if (this.needs.replicas.mayTouchKey(this.address, lacking)) return this.sendWhole(contact);
+        if (this.deps.replicas.mayTouchKey(this.address, lacking)) return this.sendWhole(contact);
       } else {
         const missed = decoded(() => readMissedWrites(new ByteReader(Uint8Array.from(reply.rest()))));
         if (missed === undefined) return this.onFailure(contact, MALFORMED);
@@ -257,14 +257,14 @@ export class WriteOperation {
 
   private onAck(contact: Contact): void {
     const { node } = contact;
-    const { clock, latencies } = this.needs;
+    const { clock, latencies } = this.deps;
     const nowMs = clock.monotonicMs();
     const ms = nowMs - this.startedMs;
     // Continues after the quorum is met, to include the slow nodes.
     if (isOwner(contact)) latencies.took('writes', node.id, ms, nowMs);
     if (this.isOver) return;
     this.timings = appended(this.timings, { node: node.id, ms });
-    if (node.id === this.needs.self) this.isDurableHere = true;
+    if (node.id === this.deps.self) this.isDurableHere = true;
     this.tally.acked(node);
     this.conclude();
   }
@@ -276,7 +276,7 @@ export class WriteOperation {
   private conclude(): void {
     if (this.isOver || this.tally.outcome !== 'met' || !(this.isDurableHere || !this.task.write.returnValue)) return;
     if (this.missed?.isAll !== false || this.open === 0) return this.finish();
-    this.patience ??= this.needs.clock.after(this.leftMs / 2, () => this.finish());
+    this.patience ??= this.deps.clock.after(this.leftMs / 2, () => this.finish());
   }
 
   private onFailure(contact: Contact, reason: string): void {
@@ -292,7 +292,7 @@ export class WriteOperation {
     const { dots, filled } = this.written;
     for (const owner of this.task.plan.owners) {
       if (this.provided.includes(owner)) continue;
-      this.needs.hints.keepSurplus(owner.number, this.task.write, hintedWrites(filled, dotSetOf(dots)));
+      this.deps.hints.keepSurplus(owner.number, this.task.write, hintedWrites(filled, dotSetOf(dots)));
       this.provided.push(owner);
     }
   }
@@ -315,11 +315,11 @@ export class WriteOperation {
    * first write is stored, and no other node may start again.
    */
   private replaceMissed(first: AppliedWrite, { dots, container }: MissedWrites): void {
-    const { needs, task, address, listener } = this;
+    const { deps, task, address, listener } = this;
     const blind = this.written?.blind;
     invariant(blind !== undefined, 'nobody else is told of what it has missed');
-    needs.counts.missed++;
-    const sinceMs = needs.clock.monotonicMs() - this.startedMs;
+    deps.counts.missed++;
+    const sinceMs = deps.clock.monotonicMs() - this.startedMs;
     const done = (second: AppliedWrite): void => {
       const timings = second.quorum.timings.map(({ node, ms }) => ({ node, ms: ms + sinceMs }));
       const quorum = { ...second.quorum, timings };
@@ -346,9 +346,9 @@ export class WriteOperation {
       // After a process pause, responses may be handled before the timer (H33).
       if (timeoutMs <= 0) throw new StoreError('deadline-exceeded', 'the write timed out');
       const { here } = task.plan;
-      if (here === undefined || isOwner(here)) needs.replicas.mergeBeforeDelete(address, container);
-      else needs.fallback.keep({ ...address, dots: [], container, target: here.owner.number });
-      new WriteOperation(needs, { ...task, write, timeoutMs }, { done, failed }).start();
+      if (here === undefined || isOwner(here)) deps.replicas.mergeBeforeDelete(address, container);
+      else deps.fallback.keep({ ...address, dots: [], container, target: here.owner.number });
+      new WriteOperation(deps, { ...task, write, timeoutMs }, { done, failed }).start();
     } catch (error) {
       failed(error);
     }

@@ -30,7 +30,7 @@ export class LinearizableExpiry {
   private timer: Timer | undefined;
   private readonly listener = { done: () => this.roundEnded(), failed: () => this.roundEnded() };
 
-  constructor(private readonly needs: LinearizableDeps) {}
+  constructor(private readonly deps: LinearizableDeps) {}
 
   stop(): void {
     this.waiting.clear();
@@ -41,11 +41,11 @@ export class LinearizableExpiry {
   onExpired(partition: Partition, key: ObjectKey): void {
     if (this.waiting.size >= WAITING_MAX || !this.shouldDelete(partition, key)) return;
     this.waiting.set(key, partition);
-    if (this.inFlight === 0) this.timer ??= this.needs.clock.after(0, () => this.startBatch());
+    if (this.inFlight === 0) this.timer ??= this.deps.clock.after(0, () => this.startBatch());
   }
 
   private shouldDelete(partition: Partition, key: ObjectKey): boolean {
-    const { self, plans, currentView, peerClocks } = this.needs;
+    const { self, plans, currentView, peerClocks } = this.deps;
     const view = currentView();
     const accepted = this.expiredVersion(partition, key);
     if (view === undefined || accepted === undefined || consistencyOf(view.state, bucketOf(key)) !== 'conflicts')
@@ -57,7 +57,7 @@ export class LinearizableExpiry {
   }
 
   private expiredVersion(partition: Partition, key: ObjectKey): Sibling | undefined {
-    const { replicas, peerClocks } = this.needs;
+    const { replicas, peerClocks } = this.deps;
     const { siblings } = replicas.of(partition).container(key);
     const [accepted] = siblings;
     return areLinearizable(siblings) && hasExpired(accepted, peerClocks.nowMs()) ? accepted : undefined;
@@ -65,7 +65,7 @@ export class LinearizableExpiry {
 
   private startBatch(): void {
     this.timer = undefined;
-    this.startedMs = this.needs.clock.monotonicMs();
+    this.startedMs = this.deps.clock.monotonicMs();
     this.inFlight = Math.min(ROUNDS_MAX, this.waiting.size);
     let left = this.inFlight;
     for (const [key, partition] of this.waiting) {
@@ -78,12 +78,12 @@ export class LinearizableExpiry {
   /** A read of an expired value writes its deletion. What fails is found overdue later. */
   private startRound(partition: Partition, key: ObjectKey): void {
     const read = { write: undefined, level: 'quorum', sent: NO_TIMESTAMP, mayHaveBegun: false } as const;
-    enqueueRequest(this.needs, { partition, key, ...read, timeoutMs: ROUND_MS }, this.listener);
+    enqueueRequest(this.deps, { partition, key, ...read, timeoutMs: ROUND_MS }, this.listener);
   }
 
   private roundEnded(): void {
     if (--this.inFlight > 0 || this.waiting.size === 0) return;
-    const { clock } = this.needs;
+    const { clock } = this.deps;
     this.timer = clock.after(clock.monotonicMs() - this.startedMs, () => this.startBatch());
   }
 }

@@ -26,14 +26,14 @@ export class FastRead extends PaxosOperation {
 
   /** `isOneEnough`: the client accepts the version of a single owner, which may be stale, or not agreed on yet. */
   constructor(
-    needs: PaxosOperationDeps,
+    deps: PaxosOperationDeps,
     key: LinearizableKey,
     deadlineMs: number,
     private readonly isOneEnough: boolean,
     private readonly listener: FastReadListener,
   ) {
-    super(needs, key, deadlineMs);
-    const { clock } = needs;
+    super(deps, key, deadlineMs);
+    const { clock } = deps;
     this.timer = clock.after(deadlineMs - clock.monotonicMs(), () => {
       this.failed(new StoreError('quorum-impossible', 'the owners have not agreed in time', this.details));
     });
@@ -53,14 +53,14 @@ export class FastRead extends PaxosOperation {
   }
 
   private query(): void {
-    const { address, electorate, isOneEnough, needs } = this;
-    const own = needs.acceptors.read(address);
+    const { address, electorate, isOneEnough, deps } = this;
+    const own = deps.acceptors.read(address);
     const baseline = baselineVersion(own.reply.accepted, own.sequence === 0);
     const replies = new Map<NodeId, PromiseReply>();
     const evaluate = (): void => {
       if (!isOneEnough && replies.size < electorate.required && call.inFlight > 0) return;
       const { present, isChosen } = electorate.highestAccepted(replies);
-      const hasLocalReply = replies.has(needs.self);
+      const hasLocalReply = replies.has(deps.self);
       // If another owner lacks the key, that means nothing: it may have just restarted.
       const isSingleEnough = isOneEnough && (hasLocalReply || present !== undefined);
       if ((isChosen && !hasExpired(present, this.nowMs)) || isSingleEnough) return this.onChosen(present);
@@ -69,7 +69,7 @@ export class FastRead extends PaxosOperation {
       else if (call.inFlight === 0) this.onNoQuorum();
     };
     const call = this.newCall(
-      needs.gathered.query,
+      deps.gathered.query,
       (out) => writePrepareRequest(out, address, NO_BALLOT, ballotOf(baseline)),
       {
         onReply: (by, body) => {
@@ -82,7 +82,7 @@ export class FastRead extends PaxosOperation {
     );
     call.send(isOneEnough ? 0 : this.othersNeeded);
     this.awaitLocalReply(own, (reply) => {
-      replies.set(needs.self, reply);
+      replies.set(deps.self, reply);
       evaluate();
     });
   }

@@ -11,11 +11,11 @@ import type { Acceptors, ReplyAfterFlush } from '../../replica/acceptors.ts';
 import type { CallOutcome } from '../../rpc/calls.ts';
 import type { GatheredCalls } from '../../rpc/gathered-calls.ts';
 import type { QuorumReport } from '../api.ts';
-import { type OwnNode, requireView } from '../own-node.ts';
+import { type CoordinatorDeps, requireView } from '../coordinator-deps.ts';
 import { MALFORMED, NO_ROOM } from '../request-plan.ts';
 import type { LinearizableKey } from './key-queues.ts';
 
-export interface PaxosOperationDeps extends OwnNode {
+export interface PaxosOperationDeps extends CoordinatorDeps {
   readonly acceptors: Acceptors;
   readonly electorates: Electorates;
 }
@@ -35,12 +35,12 @@ export abstract class PaxosOperation {
   private failures: NonNullable<ErrorDetails['failed']> = [];
 
   constructor(
-    protected readonly needs: PaxosOperationDeps,
+    protected readonly deps: PaxosOperationDeps,
     protected readonly key: LinearizableKey,
     protected readonly deadlineMs: number,
   ) {
-    this.startedMs = needs.clock.monotonicMs();
-    this.view = requireView(needs);
+    this.startedMs = deps.clock.monotonicMs();
+    this.view = requireView(deps);
     this.electorate = this.currentElectorate();
   }
 
@@ -58,7 +58,7 @@ export abstract class PaxosOperation {
 
   /** Refreshes the view, as the owners may have changed since the last attempt. */
   protected refreshView(): void {
-    this.view = requireView(this.needs);
+    this.view = requireView(this.deps);
     this.electorate = this.currentElectorate();
   }
 
@@ -74,7 +74,7 @@ export abstract class PaxosOperation {
   ): QuorumCall {
     this.newPhase();
     this.timings = [];
-    const { self, detector, clock } = this.needs;
+    const { self, detector, clock } = this.deps;
     const nowMs = clock.monotonicMs();
     const rankOf = (owner: NodeId): number =>
       detector.isSteady(owner, nowMs) ? Number(!calls.isGatheringFor(owner)) : 2;
@@ -86,7 +86,7 @@ export abstract class PaxosOperation {
       this.guarded(() => listener.onFailure(by));
     };
     for (const owner of full) onFailure(owner, NO_ROOM);
-    this.call = new QuorumCall(this.needs, inOrder, calls, write, this.deadlineMs, (by, outcome) => {
+    this.call = new QuorumCall(this.deps, inOrder, calls, write, this.deadlineMs, (by, outcome) => {
       if (outcome.kind !== 'reply') return onFailure(by, outcome.kind === 'failed' ? outcome.reason : outcome.message);
       this.recordTiming(by);
       try {
@@ -108,14 +108,14 @@ export abstract class PaxosOperation {
 
   /** Waits until this node's own answer is durable. */
   protected awaitLocalReply<T>({ reply, sequence }: ReplyAfterFlush<T>, done: (reply: T) => void): void {
-    const { phase, needs } = this;
+    const { phase, deps } = this;
     const onDurable = (): void => {
       if (phase !== this.phase || this.isOver) return;
-      this.recordTiming(needs.self);
+      this.recordTiming(deps.self);
       this.guarded(() => done(reply));
     };
     if (sequence === 0) return onDurable();
-    needs.store.durable(sequence, 'flush').then(onDurable, (error: unknown) => {
+    deps.store.durable(sequence, 'flush').then(onDurable, (error: unknown) => {
       if (!this.isOver) this.onNoQuorum(`because ${messageOf(error)}`);
     });
   }
@@ -140,7 +140,7 @@ export abstract class PaxosOperation {
   }
 
   protected get nowMs(): number {
-    return this.needs.peerClocks.nowMs();
+    return this.deps.peerClocks.nowMs();
   }
 
   protected report(required = this.electorate.required): QuorumReport {
@@ -157,11 +157,11 @@ export abstract class PaxosOperation {
 
   private currentElectorate(): Electorate<NodeId> {
     const { partition, level } = this.key;
-    return this.needs.electorates.of(this.view, partition, level);
+    return this.deps.electorates.of(this.view, partition, level);
   }
 
   private recordTiming(node: NodeId): void {
-    this.timings = appended(this.timings, { node, ms: this.needs.clock.monotonicMs() - this.startedMs });
+    this.timings = appended(this.timings, { node, ms: this.deps.clock.monotonicMs() - this.startedMs });
   }
 }
 
@@ -183,7 +183,7 @@ class QuorumCall {
 
   /** `others`: the other owners, best first. `write` encodes the question. */
   constructor(
-    private readonly needs: Pick<PaxosOperationDeps, 'clock' | 'hedge'>,
+    private readonly deps: Pick<PaxosOperationDeps, 'clock' | 'hedge'>,
     private readonly others: readonly NodeId[],
     private readonly calls: GatheredCalls,
     private readonly write: (out: ByteWriter) => void,
@@ -197,7 +197,7 @@ class QuorumCall {
 
   /** Asks `count` more owners, and the rest after the hedging delay. */
   send(count: number): void {
-    const { clock, hedge } = this.needs;
+    const { clock, hedge } = this.deps;
     const targets = this.others.slice(this.next, this.next + count);
     this.next += targets.length;
     this.inFlight += targets.length;
@@ -221,7 +221,7 @@ class QuorumCall {
 
   /** A busy process runs its timers before it reads its sockets. So the answer may have arrived already: wait for one more event-loop tick. */
   private sendToRestNextTick(): void {
-    this.hedge = this.needs.clock.after(0, () => this.sendToRest());
+    this.hedge = this.deps.clock.after(0, () => this.sendToRest());
   }
 
   /** Drops later answers. */
@@ -234,7 +234,7 @@ class QuorumCall {
   private resendAlone(owner: NodeId): void {
     if (this.isOver) return;
     this.write(request.reset());
-    const leftMs = this.deadlineMs - this.needs.clock.monotonicMs();
+    const leftMs = this.deadlineMs - this.deps.clock.monotonicMs();
     this.calls.callAlone(owner, request.view(), leftMs, (outcome) => this.onOutcome(owner, outcome));
   }
 

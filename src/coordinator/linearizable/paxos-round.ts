@@ -61,7 +61,7 @@ const BACKOFF_MS_MAX = 250;
  * 6. {@link prepare}. The other cases also lead there if the owners do not agree.
  */
 export class PaxosRound extends PaxosOperation {
-  declare protected readonly needs: PaxosRoundDeps;
+  declare protected readonly deps: PaxosRoundDeps;
   private readonly proposer: Proposer<NodeId>;
   private prepareCount = 0;
   /** The owners that have no space for the proposed version. */
@@ -70,16 +70,16 @@ export class PaxosRound extends PaxosOperation {
 
   /** `ended` is called once, before the requests get their responses. */
   constructor(
-    needs: PaxosRoundDeps,
+    deps: PaxosRoundDeps,
     private readonly requests: readonly QueuedRequest[],
     /** `alone`: requests that must be retried one by one. */
     private readonly onEnd: (retryAlone: readonly QueuedRequest[]) => void,
   ) {
     const [{ task }] = requests as readonly [QueuedRequest];
-    super(needs, task, Math.max(...requests.map(({ deadlineMs }) => deadlineMs)));
-    const historyOf = (present: Sibling | undefined) => needs.histories.historyOf(task.key, present);
+    super(deps, task, Math.max(...requests.map(({ deadlineMs }) => deadlineMs)));
+    const historyOf = (present: Sibling | undefined) => deps.histories.historyOf(task.key, present);
     this.proposer = new Proposer(
-      needs.self,
+      deps.self,
       requests.map((request) => request.task),
       historyOf,
     );
@@ -90,7 +90,7 @@ export class PaxosRound extends PaxosOperation {
       const isRead = this.requests.every(({ task }) => task.write === undefined);
       if (isRead) return this.startReads();
       if (this.requests.some(({ task }) => task.mayHaveBegun)) return this.prepare(NO_BALLOT);
-      const { accepted } = this.needs.acceptors.read(this.address).reply;
+      const { accepted } = this.deps.acceptors.read(this.address).reply;
       const results = this.proposer.evaluate(accepted, this.nowMs);
       if (results.every(({ verdict }) => verdict === 'unknown')) this.finish(results);
       else if (!results.some(isChange)) this.tryFastRead(false);
@@ -102,11 +102,11 @@ export class PaxosRound extends PaxosOperation {
   /** Whether this node has proposed the version, so that the owners have promised it the next ballot by accepting that. */
   private isOwnProposal({ dot }: Sibling): boolean {
     const { key, epoch } = this.address;
-    return dot.actor === this.actor && this.needs.ownVersions.has(key, dot, epoch);
+    return dot.actor === this.actor && this.deps.ownVersions.has(key, dot, epoch);
   }
 
   private proposeWithoutPrepare(accepted: Sibling): void {
-    const { store, hlc } = this.needs;
+    const { store, hlc } = this.deps;
     checkPace(store);
     const ballot = nextBallot(accepted);
     hlc.observe(ballot.timestamp);
@@ -116,7 +116,7 @@ export class PaxosRound extends PaxosOperation {
 
   /** The expiry of a value is a write, which always needs a ballot (rule L8). */
   private startReads(): void {
-    const { accepted } = this.needs.acceptors.read(this.address).reply;
+    const { accepted } = this.deps.acceptors.read(this.address).reply;
     if (this.isOneEnough || !hasExpired(accepted, this.nowMs)) return this.tryFastRead(true);
     if (accepted !== undefined && this.isOwnProposal(accepted)) this.proposeWithoutPrepare(accepted);
     else this.prepare(NO_BALLOT);
@@ -127,9 +127,9 @@ export class PaxosRound extends PaxosOperation {
   }
 
   private tryFastRead(areReads: boolean): void {
-    const { needs, key, deadlineMs } = this;
+    const { deps, key, deadlineMs } = this;
     const isOneEnough = areReads && this.isOneEnough;
-    this.read = new FastRead(needs, key, deadlineMs, isOneEnough, {
+    this.read = new FastRead(deps, key, deadlineMs, isOneEnough, {
       onChosen: (present, quorum) => {
         const results = this.proposer.evaluate(present, this.nowMs);
         if (results.some(isChange)) this.guarded(() => this.prepare(NO_BALLOT));
@@ -144,11 +144,11 @@ export class PaxosRound extends PaxosOperation {
   /** Phase 1 of Paxos: starts a ballot later than `after`, and asks the owners for their promises. */
   private prepare(after: Ballot): void {
     if (this.expireOverdue()) return;
-    const { acceptors } = this.needs;
+    const { acceptors } = this.deps;
     this.refreshView();
     const { address, proposer } = this;
     this.prepareCount++;
-    const ballot: Ballot = { timestamp: this.needs.hlc.next(after.timestamp), actor: this.actor };
+    const ballot: Ballot = { timestamp: this.deps.hlc.next(after.timestamp), actor: this.actor };
     const own = acceptors.prepare(address, ballot);
     if (isNack(own.reply)) return this.prepare(own.reply);
     // `held` may not be flushed yet. This is harmless: nothing is decided without this node's own promise, which waits for the flush.
@@ -156,7 +156,7 @@ export class PaxosRound extends PaxosOperation {
     const baseline = ballotOf(accepted);
     proposer.prepare(ballot, this.electorate);
     const call = this.newCall(
-      this.needs.gathered.prepare,
+      this.deps.gathered.prepare,
       (out) => writePrepareRequest(out, address, ballot, baseline),
       {
         onReply: (by, body) => {
@@ -173,7 +173,7 @@ export class PaxosRound extends PaxosOperation {
     );
     call.send(this.othersNeeded);
     this.awaitLocalReply({ reply: own.reply, sequence: own.sequence }, (promise) =>
-      this.takeStep(proposer.onPromise(this.needs.self, promise, this.nowMs), ballot),
+      this.takeStep(proposer.onPromise(this.deps.self, promise, this.nowMs), ballot),
     );
   }
 
@@ -194,14 +194,14 @@ export class PaxosRound extends PaxosOperation {
   private propose(ballot: Ballot): void {
     // If this node was paused, others may have applied the writes since.
     if (this.expireOverdue()) return;
-    const { address, proposer, needs } = this;
+    const { address, proposer, deps } = this;
     const skippedPrepare = this.prepareCount === 0;
     const own = this.acceptLocally(ballot);
     if (isNack(own.reply)) return skippedPrepare ? this.prepare(own.reply) : this.prepareAfterBackoff(own.reply);
     const version = own.reply;
     const accepted = (by: NodeId): void => {
       const step = proposer.onAccepted(by);
-      if (step.kind === 'answer') needs.ownVersions.onChosen(address.key, version.dot, address.epoch);
+      if (step.kind === 'answer') deps.ownVersions.onChosen(address.key, version.dot, address.epoch);
       this.takeStep(step, ballot);
     };
     const listener: QuorumCallListener = {
@@ -215,17 +215,17 @@ export class PaxosRound extends PaxosOperation {
       onFailure: (by) => this.takeStep(proposer.onUnreachable(by), ballot),
     };
     const write = (out: ByteWriter): void => writeAcceptRequest(out, address, version);
-    const call = this.newCall(needs.gathered.accept, write, listener, this.fullOwners);
-    this.awaitLocalReply(own, () => accepted(needs.self));
+    const call = this.newCall(deps.gathered.accept, write, listener, this.fullOwners);
+    this.awaitLocalReply(own, () => accepted(deps.self));
     call.sendToRest();
   }
 
   /** Phase 2 of Paxos, at this node. Errors: as {@link Acceptors.acceptOwn}; nothing was proposed. */
   private acceptLocally(ballot: Ballot): ReplyAfterFlush<Sibling | Ballot> {
-    const { address, proposer, needs } = this;
+    const { address, proposer, deps } = this;
     let isProposed = false;
     try {
-      return needs.acceptors.acceptOwn(address, ballot, (counter) => {
+      return deps.acceptors.acceptOwn(address, ballot, (counter) => {
         isProposed = true;
         const proposed = proposer.propose({ actor: ballot.actor, counter });
         this.fullOwners = this.ownersWithoutSpace(proposed);
@@ -242,7 +242,7 @@ export class PaxosRound extends PaxosOperation {
    * adds data: the others may have missed the one before. Errors: disk-full, unless this node and a quorum have space.
    */
   private ownersWithoutSpace(proposed: Sibling): readonly NodeId[] {
-    const { self, detector, store, replicas } = this.needs;
+    const { self, detector, store, replicas } = this.deps;
     const { owners } = this.electorate;
     let fullOwners = owners.filter((owner) => owner !== self && detector.isFull(owner));
     if (isAbsent(proposed) || (fullOwners.length === 0 && store.hasRoomFor(proposed.version.length))) return NOBODY;
@@ -260,15 +260,15 @@ export class PaxosRound extends PaxosOperation {
 
   private prepareAfterBackoff(after: Ballot): void {
     const isOutdated = this.newPhase();
-    const backoffMs = Math.min(BACKOFF_MS_MAX, BACKOFF_MS * 2 ** this.prepareCount) * this.needs.random.next();
-    this.needs.clock.after(backoffMs, () => {
+    const backoffMs = Math.min(BACKOFF_MS_MAX, BACKOFF_MS * 2 ** this.prepareCount) * this.deps.random.next();
+    this.deps.clock.after(backoffMs, () => {
       if (!isOutdated()) this.guarded(() => this.prepare(after));
     });
   }
 
   /** Expires late requests: none may be applied after its deadline (H33), even if its timer is late. */
   private expireOverdue(): boolean {
-    const nowMs = this.needs.clock.monotonicMs();
+    const nowMs = this.deps.clock.monotonicMs();
     for (const request of this.requests) if (!request.isOver && request.deadlineMs < nowMs) request.expire();
     return this.isOver;
   }
@@ -337,7 +337,7 @@ export class PaxosRound extends PaxosOperation {
 
   /** Errors: not-ready. */
   private get actor(): Actor {
-    const { permissions } = this.needs;
+    const { permissions } = this.deps;
     const actor = permissions.actorOf(this.key.partition);
     if (actor === undefined) throw new StoreError('not-ready', permissions.whyNot(this.key.partition));
     return actor;

@@ -30,14 +30,14 @@ export class PromiseResolver {
   private readonly recovery: AcceptorRecovery;
 
   constructor(
-    private readonly needs: LinearizableDeps,
+    private readonly deps: LinearizableDeps,
     private readonly promises: PromiseStore,
   ) {
-    this.recovery = new AcceptorRecovery(needs, promises);
+    this.recovery = new AcceptorRecovery(deps, promises);
   }
 
   start(ms = LOOK_MS_MIN): void {
-    this.timer = this.needs.clock.after(ms, () => {
+    this.timer = this.deps.clock.after(ms, () => {
       this.look();
       this.start(Math.min(LOOK_MS_MAX, 2 * ms));
     });
@@ -48,7 +48,7 @@ export class PromiseResolver {
   }
 
   private look(): void {
-    const { peerClocks, currentView, self, replicas, permissions } = this.needs;
+    const { peerClocks, currentView, self, replicas, permissions } = this.deps;
     const view = currentView();
     if (view === undefined) return;
     // All changes of owners before the grant have arrived with it.
@@ -66,9 +66,9 @@ export class PromiseResolver {
 
   private readFromAll(key: ObjectKey): void {
     const bucket = bucketOf(key);
-    const view = this.needs.currentView();
+    const view = this.deps.currentView();
     if (view === undefined || consistencyOf(view.state, bucket) !== 'conflicts') return;
-    readLinearizable(this.needs, { bucket, key: keyOf(key), timeoutMs: READ_MS, r: 'all' }).catch((error: unknown) => {
+    readLinearizable(this.deps, { bucket, key: keyOf(key), timeoutMs: READ_MS, r: 'all' }).catch((error: unknown) => {
       // The next poll retries it.
       if (!(error instanceof StoreError)) throw error;
     });
@@ -93,14 +93,14 @@ class AcceptorRecovery {
   private readonly rounds = new Map<Partition, FloorRound>();
 
   constructor(
-    private readonly needs: LinearizableDeps,
+    private readonly deps: LinearizableDeps,
     private readonly promises: PromiseStore,
   ) {}
 
   /** Call this periodically. */
   look(view: MembershipView): void {
     if (![...view.state.buckets.values()].some(({ conflict }) => conflict === 'refuse')) return;
-    const { self, hlc, permissions } = this.needs;
+    const { self, hlc, permissions } = this.deps;
     for (const [partition, inDoubtUntil] of this.promises.partitionsInDoubt()) {
       const isStable = view.owns(self, partition) && view.otherSideOf(partition).length === 0;
       // The others would refuse all ballots until their clocks have passed it.
@@ -123,7 +123,7 @@ class AcceptorRecovery {
 
   private requestFloor(owner: NodeId, epoch: Epoch, partition: Partition, { inDoubtUntil, clocks }: FloorRound): void {
     writeFloorRequest(message.reset(), { epoch, partition, floor: inDoubtUntil });
-    this.needs.calls.call(owner, METHOD.floor, message.view(), CALL_MS, (reply) => {
+    this.deps.calls.call(owner, METHOD.floor, message.view(), CALL_MS, (reply) => {
       // Owners that do not answer are asked again.
       const clock = reply.kind === 'reply' ? decoded(() => readDotSet(reply.body)) : undefined;
       if (clock !== undefined) clocks.set(owner, clock);
@@ -131,7 +131,7 @@ class AcceptorRecovery {
   }
 
   private finishIfCaughtUp(partition: Partition, { inDoubtUntil, clocks }: FloorRound): void {
-    const own = this.needs.replicas.of(partition).causalClock;
+    const own = this.deps.replicas.of(partition).causalClock;
     if (![...clocks.values()].every((clock) => isSubset(clock, own))) return;
     this.promises.resolveDoubt(partition, inDoubtUntil);
     this.rounds.delete(partition);

@@ -16,6 +16,7 @@ import type { NewVersions } from '../../replica/new-versions.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import { isRefusal, type NoReply, notApplied } from '../../rpc/refusal.ts';
 import type { GetRequest, GetResult, OutcomeListener, SiblingView, WriteRequest, WriteResult } from '../api.ts';
+import { lifeMsOf, requireView } from '../coordinator-deps.ts';
 import { coordinatorHandler, Forwarding } from '../forward.ts';
 import {
   readForwardedTask,
@@ -23,7 +24,6 @@ import {
   writeForwardedTask,
   writeLinearizableOutcome,
 } from '../forwarded-messages.ts';
-import { lifeMsOf, requireView } from '../own-node.ts';
 import { type PlannedWrite, type RequestPlan, requireKnownQuorum, requireQuorum } from '../request-plan.ts';
 import { siblingView } from '../shown-siblings.ts';
 import { FastRead } from './fast-read.ts';
@@ -43,23 +43,23 @@ export interface LinearizableDeps extends PaxosRoundDeps {
  * Errors: not-ready while the bucket is becoming linearizable. It serves no requests then, so that eventually consistent writes never mix with agreed
  * ones.
  */
-function requireNotConverting(needs: LinearizableDeps, bucket: string): void {
-  if (consistencyOf(requireView(needs).state, bucket) !== 'closed') return;
+function requireNotConverting(deps: LinearizableDeps, bucket: string): void {
+  if (consistencyOf(requireView(deps).state, bucket) !== 'closed') return;
   const detail = `${bucket} is becoming linearizable: if that change was interrupted, repeat it`;
   throw new StoreError('not-ready', detail, { outcome: 'not_applied', retryable: true });
 }
 
 /** `seen`: an owner's version of the key. Errors: quorum-impossible while that may still replace what the owners have agreed on. */
 export async function readLinearizable(
-  needs: LinearizableDeps,
+  deps: LinearizableDeps,
   request: GetRequest,
   seen?: Sibling | undefined,
 ): Promise<GetResult> {
-  requireNotConverting(needs, request.bucket);
+  requireNotConverting(deps, request.bucket);
   rejectParameter(request.explain === true, 'explain');
   rejectParameter(request.dot !== undefined, 'dot');
-  const { total } = requireQuorum(requireView(needs), 'r', request.bucket, request.r, request.pr);
-  const { present, quorum } = await coordinate(needs, request, total);
+  const { total } = requireQuorum(requireView(deps), 'r', request.bucket, request.r, request.pr);
+  const { present, quorum } = await coordinate(deps, request, total);
   if (mayBeChosenLater(seen, present))
     throw new StoreError('quorum-impossible', 'the owners have yet to agree on the latest version', {
       retryable: true,
@@ -69,11 +69,11 @@ export async function readLinearizable(
 }
 
 export async function writeLinearizable(
-  needs: LinearizableDeps,
+  deps: LinearizableDeps,
   request: WriteRequest,
   isOfBatch: boolean,
 ): Promise<WriteResult> {
-  requireNotConverting(needs, request.bucket);
+  requireNotConverting(deps, request.bucket);
   rejectParameter(request.explain === true, 'explain');
   const { bucket, change, returnValue } = request;
   if (change.kind === 'operate') {
@@ -84,18 +84,18 @@ export async function writeLinearizable(
     const detail = `${bucket} is linearizable: send If-Match with the ETag of the read instead of its Causal-Context`;
     throw new StoreError('conflict', detail, { field: 'Causal-Context', outcome: 'not_applied', retryable: false });
   }
-  const view = requireView(needs);
+  const view = requireView(deps);
   const { total } = requireQuorum(view, 'w', bucket, request.w, request.pw);
   const write: LinearizableWrite = {
     change,
     condition: request.condition,
     ttlMs: lifeMsOf(view, request),
     // The coordinator must also recognize this node's own retries.
-    idempotencyKey: request.idempotencyKey ?? needs.newIdempotencyKey(),
+    idempotencyKey: request.idempotencyKey ?? deps.newIdempotencyKey(),
     // No other write has a name that this node has generated.
-    digest: request.idempotencyKey === undefined || change.kind === 'update' ? 0 : needs.versions.digest({ change }),
+    digest: request.idempotencyKey === undefined || change.kind === 'update' ? 0 : deps.versions.digest({ change }),
   };
-  const outcome = await coordinate(needs, request, total, write, isOfBatch);
+  const outcome = await coordinate(deps, request, total, write, isOfBatch);
   const { verdict, present, durable, quorum } = outcome;
   const [found] = valueIn(present);
   if (change.kind === 'update' && verdict !== 'unmet') {
@@ -116,14 +116,14 @@ export async function writeLinearizable(
 }
 
 function coordinate(
-  needs: LinearizableDeps,
+  deps: LinearizableDeps,
   request: GetRequest | WriteRequest,
   level: QuorumLevel,
   write?: LinearizableWrite,
   isOfBatch = false,
 ): Promise<LinearizableOutcome> {
   return new Promise((resolve, reject) =>
-    new LinearizableForwarding(needs, request, level, write, isOfBatch, resolve, reject).start(),
+    new LinearizableForwarding(deps, request, level, write, isOfBatch, resolve, reject).start(),
   );
 }
 
@@ -178,14 +178,14 @@ const ANY_PUT: Put = { kind: 'put', ...NO_CONTENT };
  * agree, it serves reads itself.
  */
 class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
-  declare protected readonly needs: LinearizableDeps;
+  declare protected readonly deps: LinearizableDeps;
   protected readonly planned: PlannedWrite;
   private readonly task: Omit<LinearizableTask, 'timeoutMs' | 'mayHaveBegun'>;
   private readonly withValue: boolean;
   private mayHaveBegun = false;
 
   constructor(
-    needs: LinearizableDeps,
+    deps: LinearizableDeps,
     request: GetRequest | WriteRequest,
     level: QuorumLevel,
     private readonly written: LinearizableWrite | undefined,
@@ -194,23 +194,23 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
     private readonly reject: (error: unknown) => void,
   ) {
     const withValue = !('change' in request) || request.returnValue;
-    super(needs, requireView(needs), request, needs.gathered.linearizableWrite, isOfBatch && !withValue);
+    super(deps, requireView(deps), request, deps.gathered.linearizableWrite, isOfBatch && !withValue);
     this.withValue = withValue;
     const key = objectKey(request.bucket, request.key);
-    const partition = needs.partitionOf(key);
-    const sent = timestampAt(needs.peerClocks.nowMs() - this.ageMs);
+    const partition = deps.partitionOf(key);
+    const sent = timestampAt(deps.peerClocks.nowMs() - this.ageMs);
     this.task = { partition, key, write: written, level, sent };
     // Like a write without a context, it goes to the key's first owner, whichever node receives it.
     this.planned = { partition, key, change: plannedChange(written), context: undefined, sloppy: false };
   }
 
   start(): void {
-    const { needs, view, task } = this;
-    const isOwner = view.owns(needs.self, task.partition);
-    if (task.write !== undefined || !isOwner || needs.permissions.actorOf(task.partition) === undefined)
+    const { deps, view, task } = this;
+    const isOwner = view.owns(deps.self, task.partition);
+    if (task.write !== undefined || !isOwner || deps.permissions.actorOf(task.partition) === undefined)
       return this.tryNext();
     const isOneEnough = task.level === 1 || task.level === 'one';
-    new FastRead(needs, task, this.endMs, isOneEnough, {
+    new FastRead(deps, task, this.endMs, isOneEnough, {
       onChosen: (present, quorum) => this.done({ verdict: 'shown', present, durable: 'flush', quorum }),
       onUndecided: () => this.tryNext(),
       failed: (error) => this.failed(isRefusal(error.code) ? notApplied(error) : error),
@@ -231,8 +231,8 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
   }
 
   protected beginHere(_plan: RequestPlan, timeoutMs: number): void {
-    const { needs, task, mayHaveBegun } = this;
-    enqueueRequest(needs, { ...task, mayHaveBegun, timeoutMs }, this);
+    const { deps, task, mayHaveBegun } = this;
+    enqueueRequest(deps, { ...task, mayHaveBegun, timeoutMs }, this);
   }
 
   protected writeRequest(out: ByteWriter): void {
@@ -256,7 +256,7 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
    * it has timed out there: otherwise so many other writes could follow the next coordinator's that its receipt is gone by then.
    */
   protected lost(reply: NoReply, untilMs: number): void {
-    const { clock } = this.needs;
+    const { clock } = this.deps;
     const reason = reply.kind === 'failed' ? reply.reason : reply.message;
     if (this.written === undefined) return this.declined(reason);
     this.mayHaveBegun = true;
@@ -285,13 +285,13 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
 
 /** Coordinates the request on this node, in the next round for its key. */
 export function enqueueRequest(
-  needs: LinearizableDeps,
+  deps: LinearizableDeps,
   task: LinearizableTask,
   listener: OutcomeListener<LinearizableOutcome>,
 ): void {
-  needs.queues.enqueue(new QueuedRequest(needs.clock, task, listener), (requests, onEnd) => {
+  deps.queues.enqueue(new QueuedRequest(deps.clock, task, listener), (requests, onEnd) => {
     try {
-      const round = new PaxosRound(needs, requests, onEnd);
+      const round = new PaxosRound(deps, requests, onEnd);
       for (const request of requests) request.round = round;
       round.start();
     } catch (error) {
@@ -303,13 +303,13 @@ export function enqueueRequest(
 }
 
 /** Coordinates requests that other nodes have forwarded. */
-export function linearizableHandler(needs: LinearizableDeps): RequestHandler {
-  return coordinatorHandler<LinearizableOutcome>(needs, (body, view) => {
-    const task = readForwardedTask(body, needs.readUpdate);
-    needs.replicas.ownership.check(task);
+export function linearizableHandler(deps: LinearizableDeps): RequestHandler {
+  return coordinatorHandler<LinearizableOutcome>(deps, (body, view) => {
+    const task = readForwardedTask(body, deps.readUpdate);
+    deps.replicas.ownership.check(task);
     requireKnownQuorum(view, { total: task.level, owners: 0 });
     return {
-      begin: (timeoutMs, listener) => enqueueRequest(needs, { ...task, timeoutMs }, listener),
+      begin: (timeoutMs, listener) => enqueueRequest(deps, { ...task, timeoutMs }, listener),
       writeOutcome: (out, outcome) => writeLinearizableOutcome(out, view, outcome, task.withValue),
     };
   });

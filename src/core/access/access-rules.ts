@@ -24,7 +24,7 @@ export interface KeyScope {
 export const ALL_BUCKETS = '*';
 
 /** The right that a request needs. `prefix` is a whole key, or what all keys of the request begin with. */
-export type Need =
+export type Permission =
   | { readonly kind: 'read' | 'write'; readonly bucket: string; readonly prefix: string }
   | { readonly kind: 'metrics' }
   | { readonly kind: 'admin' }
@@ -33,10 +33,10 @@ export type Need =
    */
   | { readonly kind: 'access' };
 
-export function isAllowed(rules: AccessRules, need: Need): boolean {
-  if (need.kind === 'metrics') return rules.metrics;
-  if (need.kind === 'admin' || need.kind === 'access') return rules.admin;
-  return covers(rules.write, need) || (need.kind === 'read' && covers(rules.read, need));
+export function isAllowed(rules: AccessRules, permission: Permission): boolean {
+  if (permission.kind === 'metrics') return rules.metrics;
+  if (permission.kind === 'admin' || permission.kind === 'access') return rules.admin;
+  return covers(rules.write, permission) || (permission.kind === 'read' && covers(rules.read, permission));
 }
 
 function covers(scopes: readonly KeyScope[], { bucket, prefix }: KeyScope): boolean {
@@ -45,9 +45,9 @@ function covers(scopes: readonly KeyScope[], { bucket, prefix }: KeyScope): bool
 }
 
 /** The need in human-readable form: `write carts/eu/`, `metrics`. */
-export function describeNeed(need: Need): string {
-  if (need.kind === 'read' || need.kind === 'write') return `${need.kind} ${formatScope(need)}`;
-  return need.kind === 'metrics' ? 'metrics' : 'admin';
+export function describePermission(permission: Permission): string {
+  if (permission.kind === 'read' || permission.kind === 'write') return `${permission.kind} ${formatScope(permission)}`;
+  return permission.kind === 'metrics' ? 'metrics' : 'admin';
 }
 
 export function formatScope({ bucket, prefix }: KeyScope): string {

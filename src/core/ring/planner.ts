@@ -130,8 +130,9 @@ function withReachable(
   if (away.size === 0) return planned;
   return planned.map((owners, partition) => {
     const present = before[partition] ?? [];
-    const needsNobody = owners.length < present.length && present.some((member) => away.has(member));
-    const isThere = (member: MemberNumber): boolean => !away.has(member) && (!needsNobody || present.includes(member));
+    const excludesNewcomers = owners.length < present.length && present.some((member) => away.has(member));
+    const isThere = (member: MemberNumber): boolean =>
+      !away.has(member) && (!excludesNewcomers || present.includes(member));
     const kept = present.filter((member) => locations.has(member) && isThere(member));
     let next = owners;
     while (next.filter(isThere).length < Math.min(kept.length, next.length))

@@ -5,7 +5,7 @@ import { CRDT_TYPES, type CrdtType } from '../../core/kinds/version.ts';
 import { StoreError } from '../../errors.ts';
 import type { HttpContext } from '../http-context.ts';
 import { operationBytesMax } from '../http-limits.ts';
-import { checkWriteHeaders, needOf, readRequest, writeRequest } from '../kv-routes.ts';
+import { checkWriteHeaders, permissionOf, readRequest, writeRequest } from '../kv-routes.ts';
 import { badParameter, writeParameters } from '../query-parameters.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { badBody, readJson } from '../request-body.ts';
@@ -27,7 +27,7 @@ export function crdtRoutes(http: HttpContext): Router {
         `expected ${TYPES_PREFIX}TYPE/BUCKET/KEY with the type ${CRDT_TYPES.join(', ')}`,
       );
     const route = (kind: 'read' | 'write', serve: typeof read): Route => ({
-      needs: () => needOf(kind, addressAt(path, slash + 1)),
+      permission: () => permissionOf(kind, addressAt(path, slash + 1)),
       serve: () => serve(http, ctx, type, slash + 1),
     });
     if (method === 'GET' || method === 'HEAD') return route('read', read);

@@ -34,7 +34,7 @@ const NEW_MS = 2000;
  * Errors: `not-acceptable` (300 only), `overloaded` (unread responses take too much memory), `unauthorized` and `forbidden`.
  */
 export function respondToRead(http: HttpContext, ctx: RequestContext, result: GetResult): void {
-  http.requireRight(ctx);
+  http.recheckPermission(ctx);
   const headers = http.newHeaders();
   const { siblings, quorum } = result;
   const { accept, ifNoneMatch } = ctx.headers;

@@ -1,5 +1,5 @@
 import { IncomingMessage, type ServerResponse } from 'node:http';
-import type { Need } from '../../core/access/access-rules.ts';
+import type { Permission } from '../../core/access/access-rules.ts';
 import type { StoreError } from '../../errors.ts';
 import type { AuthState } from '../../serving/guard.ts';
 import { credentialsIn, noHeaders, type RequestHeaders } from '../request-headers.ts';
@@ -35,7 +35,7 @@ export class RequestContext {
   /** What its token allows. Undefined until that is checked. */
   auth: AuthState | undefined;
   /** The right that it needs until it ends. Undefined if any token will do. */
-  needOf: (() => Need) | undefined;
+  permissionOf: (() => Permission) | undefined;
   /** Bytes of the bodies of request and response that count against the node's limit. */
   heldBytes = 0;
   /** Rejects the body that is being read; undefined if none is. */

@@ -6,7 +6,7 @@ import { valueBytesMax } from '../../serving/value-limit.ts';
 import type { KeyCommand, Step } from '../commands/command.ts';
 import { COMMANDS_ON_KEYS } from '../commands/table.ts';
 import { failureOf } from '../errors.ts';
-import { bytesOf, type GroupNeeds, type Target } from '../key-group.ts';
+import { bytesOf, type GroupDeps, type Target } from '../key-group.ts';
 import { Encoded, encodeReply, Failure } from '../reply.ts';
 import { decodeReplies, entryOf, summarised, updateOf } from '../update.ts';
 import { type Entry, sizeOf } from '../value.ts';
@@ -28,7 +28,7 @@ import {
 } from './take.ts';
 import type { Line, Waiter } from './waiter.ts';
 
-export interface LineNeeds extends Omit<GroupNeeds, 'written'> {
+export interface WaitQueueDeps extends Omit<GroupDeps, 'written'> {
   /** Generates an idempotency key for each write. Writes whose keys a coordinator generates cannot be retried. */
   readonly nameOfWrite: () => string;
   /** The size of this node's items that wait to be put back. */
@@ -79,11 +79,11 @@ export class KeyLine implements Line {
   private closing: Timer | undefined;
 
   constructor(
-    private readonly needs: LineNeeds,
+    private readonly deps: WaitQueueDeps,
     private readonly target: Pick<Target, 'bucket' | 'key'>,
     private readonly closed: () => void,
   ) {
-    this.unfollow = needs.service.api.watch.follow(target.bucket, target.key, () => this.changed());
+    this.unfollow = deps.service.api.watch.follow(target.bucket, target.key, () => this.changed());
   }
 
   join(waiter: Waiter, taking: Taking): void {
@@ -102,7 +102,7 @@ export class KeyLine implements Line {
 
   private closeIfEmpty(): void {
     if (this.isServing || this.waiting.size > 0) return;
-    this.closing ??= this.needs.service.options.clock.after(LINGER_MS, () => {
+    this.closing ??= this.deps.service.options.clock.after(LINGER_MS, () => {
       this.closing = undefined;
       if (this.isServing || this.waiting.size > 0) return;
       this.unfollow();
@@ -111,7 +111,7 @@ export class KeyLine implements Line {
   }
 
   private async serve(): Promise<void> {
-    const { permits, service } = this.needs;
+    const { permits, service } = this.deps;
     this.isServing = true;
     while (this.isStale && this.waiting.size > 0) {
       this.isStale = false;
@@ -186,7 +186,7 @@ export class KeyLine implements Line {
   }
 
   private async look(): Promise<Entry | undefined> {
-    const { service, buckets } = this.needs;
+    const { service, buckets } = this.deps;
     const { clock, limits } = service.options;
     if (!buckets.isReady(this.target.bucket)) await buckets.whenWritable(this.target.bucket);
     const { siblings } = await service.api.keys.get({ ...this.target, timeoutMs: limits.requestTimeoutMs });
@@ -217,7 +217,7 @@ export class KeyLine implements Line {
   }
 
   private moment() {
-    const { clock, limits } = this.needs.service.options;
+    const { clock, limits } = this.deps.service.options;
     return { nowMs: clock.wallMs(), chance: 0, bytesMax: limits.valueBytes, drafts: {} };
   }
 
@@ -226,7 +226,7 @@ export class KeyLine implements Line {
    * can have changed what was seen, and an earlier attempt cannot replace that one.
    */
   private async write(step: Step): Promise<string> {
-    const { service, nameOfWrite } = this.needs;
+    const { service, nameOfWrite } = this.deps;
     const { clock, limits } = service.options;
     const request: WriteRequest = {
       ...this.target,
@@ -256,7 +256,7 @@ export class KeyLine implements Line {
 
   /** Keeps the items until the store accepts them, for example once a full disk has space again. */
   private async putBack(back: Taking): Promise<void> {
-    const { service, held } = this.needs;
+    const { service, held } = this.deps;
     const { clock, logger } = service.options;
     const bytes = HELD_ENTRY_BYTES + bytesOf(back.args);
     held.bytes += bytes;
@@ -276,7 +276,7 @@ export class KeyLine implements Line {
   /** Returns false if nothing was changed, and a later attempt may succeed. */
   private async tryToPutBack({ name, args }: Taking): Promise<boolean> {
     const step =
-      this.needs.service.api.olderMember(FIRST_WITH_UNTAKE) === undefined
+      this.deps.service.api.olderMember(FIRST_WITH_UNTAKE) === undefined
         ? { name: 'UNTAKE', command: UNTAKE, args: [name, ...args] }
         : { name, command: COMMANDS_ON_KEYS.get(name) as KeyCommand, args };
     try {
@@ -295,14 +295,14 @@ export class KeyLine implements Line {
     const failure = this.failureOf(error, false);
     // Retry after a delay: some errors return immediately.
     this.isStale = false;
-    this.needs.service.options.clock.after(RETRY_MS, () => this.changed());
+    this.deps.service.options.clock.after(RETRY_MS, () => this.changed());
     const mayPass = /^(?:TRYAGAIN|LOADING) /.test(failure.text);
     for (const waiter of this.waiting.keys()) if (mayPass ? waiter.isLate : waiter.asks) waiter.end(failure);
   }
 
   private failureOf(error: unknown, isWrite: boolean): Failure {
     if (error instanceof StoreError) return failureOf(error, isWrite);
-    this.needs.service.options.logger.error({ err: error }, 'a client that waits could not be served');
+    this.deps.service.options.logger.error({ err: error }, 'a client that waits could not be served');
     return failureOf(new StoreError('internal', 'the log of the node says why'), isWrite);
   }
 }

@@ -1,6 +1,6 @@
 import { CommandError } from '../commands/command.ts';
 import { keyIdOf, type Target } from '../key-group.ts';
-import { KeyLine, type LineNeeds } from './key-line.ts';
+import { KeyLine, type WaitQueueDeps } from './key-line.ts';
 import type { Taking } from './take.ts';
 import { Waiter } from './waiter.ts';
 
@@ -12,14 +12,14 @@ const WAITS_MAX = 20_000;
 /** The clients of this node that are blocked until one of their keys has an item. */
 export class WaitingClients {
   private readonly lines = new Map<string, KeyLine>();
-  private readonly needs: LineNeeds;
+  private readonly deps: WaitQueueDeps;
   private waits = 0;
   count = 0;
 
-  constructor(needs: Omit<LineNeeds, 'nameOfWrite' | 'held'>) {
+  constructor(deps: Omit<WaitQueueDeps, 'nameOfWrite' | 'held'>) {
     let count = 0;
-    const start = Buffer.from(needs.service.options.random.bytes(9)).toString('base64url');
-    this.needs = { ...needs, held: { bytes: 0 }, nameOfWrite: () => `${start}${(count++).toString(36)}` };
+    const start = Buffer.from(deps.service.options.random.bytes(9)).toString('base64url');
+    this.deps = { ...deps, held: { bytes: 0 }, nameOfWrite: () => `${start}${(count++).toString(36)}` };
   }
 
   /**
@@ -36,7 +36,7 @@ export class WaitingClients {
       this.count--;
       this.waits -= keys.length;
     };
-    const waiter = new Waiter({ timeoutMs, clock: this.needs.service.options.clock, check, over });
+    const waiter = new Waiter({ timeoutMs, clock: this.deps.service.options.clock, check, over });
     const lines = keys.map(({ target, name, args }) => {
       const line = this.lineAt(target);
       line.join(waiter, { name, args });
@@ -51,7 +51,7 @@ export class WaitingClients {
     const present = this.lines.get(name);
     if (present !== undefined) return present;
     const { bucket, key } = target;
-    const line = new KeyLine(this.needs, { bucket, key }, () => this.lines.delete(name));
+    const line = new KeyLine(this.deps, { bucket, key }, () => this.lines.delete(name));
     this.lines.set(name, line);
     return line;
   }

@@ -11,7 +11,7 @@ import type { Service } from '../../serving/service.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
 import { CommandError } from '../commands/command.ts';
 import { failureOf, wrongBucket } from '../errors.ts';
-import type { GroupNeeds, Target } from '../key-group.ts';
+import type { GroupDeps, Target } from '../key-group.ts';
 import type { Failure, Reply } from '../reply.ts';
 import { tooLong } from '../update.ts';
 import type { StoredValue } from '../value.ts';
@@ -37,14 +37,11 @@ export interface Content extends StoredValue {
 export async function carriedOut(
   { run, writes }: Procedure,
   targets: ReadonlyMap<string, Target>,
-  needs: GroupNeeds,
+  deps: GroupDeps,
 ): Promise<Reply> {
-  const keys = new KeyAccess(needs, targets);
+  const keys = new KeyAccess(deps, targets);
   const isWrite = writes.length > 0;
-  const release = await acquirePermit(
-    isWrite ? needs.permits.writes : needs.permits.reads,
-    needs.service.options.clock,
-  );
+  const release = await acquirePermit(isWrite ? deps.permits.writes : deps.permits.reads, deps.service.options.clock);
   try {
     return await run(keys);
   } catch (error) {
@@ -69,7 +66,7 @@ export class KeyAccess {
   private readonly largest = new Map<string, number>();
 
   constructor(
-    private readonly needs: Pick<GroupNeeds, 'buckets' | 'written'> & {
+    private readonly deps: Pick<GroupDeps, 'buckets' | 'written'> & {
       readonly service: Pick<Service, 'api' | 'options'>;
     },
     private readonly targets: ReadonlyMap<string, Target>,
@@ -94,7 +91,7 @@ export class KeyAccess {
   }
 
   async read(name: string): Promise<SiblingView | undefined> {
-    const { buckets, service } = this.needs;
+    const { buckets, service } = this.deps;
     const { bucket, key } = this.targetOf(name);
     await buckets.whenReadable(bucket);
     const { siblings } = await service.api.keys.get({ bucket, key, timeoutMs: this.leftMs() });
@@ -106,7 +103,7 @@ export class KeyAccess {
 
   /** Writes the content, or deletes the key if it is undefined. Returns undefined if the condition was not met. */
   async write(name: string, content: Content | undefined, condition?: Condition): Promise<WriteResult | undefined> {
-    const { buckets, service, written } = this.needs;
+    const { buckets, service, written } = this.deps;
     const { bucket, key } = this.targetOf(name);
     const { contentType = '', value = new Uint8Array(), meta = [], lifeMs } = content ?? {};
     const limit = valueBytesMax(service, bucket);
@@ -136,7 +133,7 @@ export class KeyAccess {
   }
 
   private leftMs(): number {
-    const { clock, limits } = this.needs.service.options;
+    const { clock, limits } = this.deps.service.options;
     const nowMs = clock.monotonicMs();
     this.endMs ??= nowMs + limits.requestTimeoutMs;
     const leftMs = this.endMs - nowMs;

@@ -56,14 +56,14 @@ export class LinearizableClient {
 
   constructor(
     private readonly name: string,
-    private readonly needs: LinearizableClientDeps,
+    private readonly deps: LinearizableClientDeps,
   ) {}
 
   async run(isOver: () => boolean): Promise<void> {
     while (!isOver()) {
       const { isKept } = await this.turn();
       // Reads most often go wrong while a value is being replaced, so there one always is.
-      await wait(isKept ? 0 : this.needs.dice.next() * THINK_MS_MAX);
+      await wait(isKept ? 0 : this.deps.dice.next() * THINK_MS_MAX);
     }
     this.close();
   }
@@ -74,7 +74,7 @@ export class LinearizableClient {
   }
 
   private async turn(): Promise<LinearizableHistory> {
-    const { dice, keys } = this.needs;
+    const { dice, keys } = this.deps;
     const history = keys.at(dice.next());
     const role = dice.pick(history.isKept ? ROLES : ROLES_WITH_DELETES);
     if (role === 'read') await this.read(history, this.anyNode(), this.readMs());
@@ -85,7 +85,7 @@ export class LinearizableClient {
 
   /** Changes the value that the client knows, which may be outdated. */
   private async change(history: LinearizableHistory, isDelete: boolean): Promise<void> {
-    const { dice } = this.needs;
+    const { dice } = this.deps;
     if (dice.chance(0.7)) await this.read(history, this.anyNode(), this.readMs());
     const known = this.known.get(history);
     if (known !== undefined) await this.write(history, isDelete, { is: known.id }, known.etag);
@@ -93,7 +93,7 @@ export class LinearizableClient {
 
   /** Whether it was answered. */
   async read(history: LinearizableHistory, node: string, timeoutMs: number): Promise<boolean> {
-    const { cluster, dice, nowMs, keys } = this.needs;
+    const { cluster, dice, nowMs, keys } = this.deps;
     const known = this.known.get(history);
     const isHead = dice.chance(0.1);
     const request: KeyRequest = {
@@ -118,7 +118,7 @@ export class LinearizableClient {
   private shownBy(answer: KeyAnswer): Shown | undefined {
     if (answer.status === 404) return { id: null };
     if (answer.status === 200 || answer.status === 304) return namesIn(answer);
-    if (![429, 503, 504].includes(answer.status)) this.needs.surprised(`a read was answered ${answer.text}`);
+    if (![429, 503, 504].includes(answer.status)) this.deps.surprised(`a read was answered ${answer.text}`);
     return undefined;
   }
 
@@ -128,7 +128,7 @@ export class LinearizableClient {
     condition: Condition,
     etag?: string,
   ): Promise<void> {
-    const { dice, keys } = this.needs;
+    const { dice, keys } = this.deps;
     const id = `${this.name}-${this.written++}`;
     const ttlS = !isDelete && !history.isKept && dice.chance(0.1) ? dice.whole(1, TTL_S_MAX) : undefined;
     const write: LinearizableWrite = {
@@ -155,10 +155,10 @@ export class LinearizableClient {
   }
 
   private async attempt(request: KeyRequest, first: Attempt | undefined): Promise<Attempt> {
-    const [node, timeoutMs, startMs] = [this.anyNode(), this.timeoutMs(), this.needs.nowMs()];
+    const [node, timeoutMs, startMs] = [this.anyNode(), this.timeoutMs(), this.deps.nowMs()];
     const age = first === undefined ? {} : { idempotencyAge: Math.ceil(startMs - first.startMs) };
     const answer = await this.ask(node, { ...request, ...age }, timeoutMs).catch((error: unknown) => error);
-    const endMs = this.needs.nowMs();
+    const endMs = this.deps.nowMs();
     const sent = { node, timeoutMs, startMs, endMs };
     if (!isAnswer(answer)) {
       const outcome = isRefusal(answer) ? 'refused' : 'unanswered';
@@ -176,7 +176,7 @@ export class LinearizableClient {
     if (answer.status === 200 || answer.status === 204) return 'acknowledged';
     if (answer.status === 412) return 'unmet';
     const outcome = outcomeOfError(answer.status, answer);
-    if (outcome === undefined) this.needs.surprised(`a write was answered ${answer.text}`);
+    if (outcome === undefined) this.deps.surprised(`a write was answered ${answer.text}`);
     return outcome ?? 'unknown';
   }
 
@@ -185,7 +185,7 @@ export class LinearizableClient {
   }
 
   private ask(node: string, request: KeyRequest, timeoutMs: number, isHead = false): Promise<KeyAnswer> {
-    const { dice, cluster } = this.needs;
+    const { dice, cluster } = this.deps;
     const withinMs = timeoutMs + (dice.chance(0.7) ? PATIENCE_MS : 0);
     const way = { port: cluster.httpPort(node), bucket: LINEARIZABLE_BUCKET, agent: this.agent, withinMs };
     const query = `timeout=${timeoutMs}ms${request.query === '' ? '' : `&${request.query}`}`;
@@ -195,20 +195,20 @@ export class LinearizableClient {
   }
 
   private anyNode(): string {
-    return this.needs.dice.pick(this.needs.cluster.ids);
+    return this.deps.dice.pick(this.deps.cluster.ids);
   }
 
   private pause(): Promise<void> {
-    return wait(this.needs.dice.next() * PAUSE_MS_MAX);
+    return wait(this.deps.dice.next() * PAUSE_MS_MAX);
   }
 
   private readMs(): number {
-    return this.needs.dice.chance(0.2) ? this.timeoutMs() : this.needs.dice.whole(READ_MS_MIN, TIMEOUT_MS_MAX);
+    return this.deps.dice.chance(0.2) ? this.timeoutMs() : this.deps.dice.whole(READ_MS_MIN, TIMEOUT_MS_MAX);
   }
 
   /** As many between 3 and 30 ms as between 200 and 2,000. */
   private timeoutMs(): number {
-    return Math.round(TIMEOUT_MS_MIN * (TIMEOUT_MS_MAX / TIMEOUT_MS_MIN) ** this.needs.dice.next());
+    return Math.round(TIMEOUT_MS_MIN * (TIMEOUT_MS_MAX / TIMEOUT_MS_MIN) ** this.deps.dice.next());
   }
 }
 

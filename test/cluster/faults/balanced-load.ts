@@ -40,10 +40,10 @@ export class BalancedLoad implements Serving {
     const { ledger } = this;
     const shared = new SharedKeys();
     const told = (text: string): void => void this.failures.push(text);
-    const needs = { cluster: this, ledger, shared, surprised: told, failedTwice: told, ...(w && { w }) };
+    const deps = { cluster: this, ledger, shared, surprised: told, failedTwice: told, ...(w && { w }) };
     const clients = Array.from(
       { length: CLIENTS },
-      (_, i) => new StoreClient(`c${i + 1}`, { ...needs, dice: new Dice(seed * CLIENTS + i) }),
+      (_, i) => new StoreClient(`c${i + 1}`, { ...deps, dice: new Dice(seed * CLIENTS + i) }),
     );
     this.working = Promise.all([this.balance(), ...clients.map((client) => client.run(() => this.isOver))]);
     // Heard when the load ends.

@@ -18,7 +18,7 @@ interface Known {
 /** The nodes that clients know. */
 export type Serving = Pick<RealCluster, 'ids' | 'httpPort'>;
 
-export interface ClientNeeds {
+export interface ClientDeps {
   readonly cluster: Serving;
   readonly ledger: Ledger;
   readonly dice: Dice;
@@ -64,22 +64,22 @@ export class StoreClient {
 
   constructor(
     private readonly name: string,
-    private readonly needs: ClientNeeds,
+    private readonly deps: ClientDeps,
   ) {}
 
   async run(isOver: () => boolean): Promise<void> {
     while (!isOver()) {
       await this.turn();
-      await wait(this.needs.dice.next() * THINK_MS_MAX);
+      await wait(this.deps.dice.next() * THINK_MS_MAX);
     }
     this.agent.destroy();
   }
 
   private async turn(): Promise<void> {
-    const { dice } = this.needs;
+    const { dice } = this.deps;
     const role = dice.pick(['rmw', 'rmw', 'rmw', 'blind', 'blind', 'mixed', 'mixed', 'mixed', 'once', 'once']);
     if (role === 'once') return this.once();
-    const key = this.needs.shared.at(`${role}-${dice.pick(['strict', 'sloppy'])}-${dice.whole(1, KEYS)}`);
+    const key = this.deps.shared.at(`${role}-${dice.pick(['strict', 'sloppy'])}-${dice.whole(1, KEYS)}`);
     const isBlind = role === 'blind' || (role === 'mixed' && dice.chance(0.3));
     if (isBlind) await (dice.chance(0.2) ? this.write(key, 'delete') : this.write(key, 'put'));
     else await this.readAndWrite(key);
@@ -88,14 +88,14 @@ export class StoreClient {
 
   /** Sometimes with what an earlier answer told, which may be outdated by now: then the write is a sibling. */
   private async readAndWrite(key: string): Promise<void> {
-    const { dice } = this.needs;
+    const { dice } = this.deps;
     const remembered = this.known.get(key);
     const known = remembered !== undefined && dice.chance(0.3) ? remembered : await this.read(key);
     if (known !== undefined) await this.write(key, dice.chance(0.15) ? 'delete' : 'put', known);
   }
 
   private async once(): Promise<void> {
-    const { dice } = this.needs;
+    const { dice } = this.deps;
     const oldest = this.onceKeys[0];
     if (oldest === undefined || dice.chance(0.7)) {
       const key = `once-${dice.pick(['strict', 'sloppy'])}-${this.name}-${this.written}`;
@@ -111,7 +111,7 @@ export class StoreClient {
 
   private async read(key: string, isRetry = false): Promise<Known | undefined> {
     const strict = isStrict(key);
-    const ended = this.needs.ledger.beginRead(strict, key);
+    const ended = this.deps.ledger.beginRead(strict, key);
     const query = `r=quorum${strict ? '&sloppy=false' : ''}`;
     const answer = await this.ask(key, query, {}, isRetry).catch((error: Error) => error);
     const known = isAnswer(answer) ? this.shownBy(answer) : undefined;
@@ -123,16 +123,16 @@ export class StoreClient {
 
   private shownBy(answer: Answer): Known | undefined {
     if (isShowing(answer)) return { context: headerOf(answer, 'causal-context'), seen: shownIds(answer) };
-    if (![429, 503, 504].includes(answer.status)) this.needs.surprised(describe('GET', answer));
+    if (![429, 503, 504].includes(answer.status)) this.deps.surprised(describe('GET', answer));
     return undefined;
   }
 
   private async write(key: string, kind: 'put' | 'delete', known?: Known, isRetry = false): Promise<void> {
-    const { ledger, dice } = this.needs;
+    const { ledger, dice } = this.deps;
     const id = `${this.name}-${this.written++}`;
     const write: OpenWrite = { id, key, kind, isBlind: known === undefined, seen: known?.seen ?? [] };
     const strict = isStrict(key);
-    const quorum = strict ? 'w=quorum&sloppy=false' : `w=${this.needs.w ?? dice.pick(['one', 'quorum'])}`;
+    const quorum = strict ? 'w=quorum&sloppy=false' : `w=${this.deps.w ?? dice.pick(['one', 'quorum'])}`;
     const query = isShared(key) ? `${quorum}&explain=true` : quorum;
     const method = kind === 'put' ? 'PUT' : 'DELETE';
     const sent: Sent = {
@@ -145,8 +145,8 @@ export class StoreClient {
     const outcome = outcomeOf(answer);
     const isTold = outcome === 'acknowledged' && isAnswer(answer) && isShared(key);
     ended(outcome ?? 'unknown', isTold ? toldBy(answer, write.isBlind) : undefined);
-    if (write.isBlind && isShared(key) && (outcome ?? 'unknown') === 'unknown') this.needs.shared.leave(key);
-    if (outcome === undefined && isAnswer(answer)) this.needs.surprised(describe(method, answer));
+    if (write.isBlind && isShared(key) && (outcome ?? 'unknown') === 'unknown') this.deps.shared.leave(key);
+    if (outcome === undefined && isAnswer(answer)) this.deps.surprised(describe(method, answer));
     if (outcome !== 'acknowledged' || !isAnswer(answer)) {
       // A write of its own, since the first may have been carried out.
       if (this.triesAgain(`${method} ${key}`, answer, isRetry)) await this.write(key, kind, known, true);
@@ -164,14 +164,14 @@ export class StoreClient {
   }
 
   private triesAgain(request: string, failure: unknown, isRetry: boolean): boolean {
-    const { failedTwice } = this.needs;
+    const { failedTwice } = this.deps;
     if (isRetry) failedTwice?.(`${this.lastAsked}: ${describe(request, failure)}`);
     return failedTwice !== undefined && !isRetry;
   }
 
   /** A retry goes to another node, and is given all the time that there is. Like a load balancer, it passes over nodes that have ended. */
   private async ask(key: string, query: string, sent: Sent, isRetry: boolean): Promise<Answer> {
-    const { cluster, dice } = this.needs;
+    const { cluster, dice } = this.deps;
     // The other nodes may not have noticed yet that one has died.
     if (isRetry) await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     const timeoutMs = isRetry ? RETRY_MS_MAX : REQUEST_MS_MAX / dice.pick([4, 2, 1]);

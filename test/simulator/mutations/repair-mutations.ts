@@ -155,9 +155,9 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
     name: 'an exchange tells of what is not flushed',
     rule: 'C3',
     file: 'repair/sync-handlers.js',
-    find: 'export function syncHandlers(needs) {',
+    find: 'export function syncHandlers(deps) {',
     replace: `export function syncHandlers(given) {
-    const needs = { ...given, store: Object.create(given.store, { durable: { value: async () => {} } }) };`,
+    const deps = { ...given, store: Object.create(given.store, { durable: { value: async () => {} } }) };`,
     checkers: ['contents', 'convergence', 'clocks', 'acknowledged writes', 'acknowledgements'],
     seedsMax: 1,
     scenario: UNFLUSHED,

@@ -20,13 +20,13 @@ import type { RequestPlans } from './request-plan.ts';
 import type { SlowLog } from './slow-log.ts';
 
 /** A node's knowledge of its cluster. */
-export interface KnownCluster {
+export interface ClusterDeps {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly random: Random;
   readonly currentView: () => MembershipView | undefined;
   /** Explains why there is no view yet, human-readable. */
-  readonly whyNoView: () => string;
+  readonly noViewReason: () => string;
   readonly partitionOf: (key: ObjectKey) => Partition;
   /** The MAC of context tokens under the cluster's secret. */
   readonly tokenMac: (view: MembershipView) => TokenMac;
@@ -38,7 +38,7 @@ export interface KnownCluster {
 }
 
 /** Calls to other nodes, and their latencies. */
-export interface PeerCalls {
+export interface RpcDeps {
   readonly calls: Calls;
   readonly gathered: ReturnType<typeof gatheredCalls>;
   readonly hedge: HedgeDelay;
@@ -47,7 +47,7 @@ export interface PeerCalls {
 }
 
 /** The node's own storage, and access to it. */
-export interface OwnData {
+export interface StorageDeps {
   readonly store: Store;
   readonly replicas: Replicas;
   readonly hints: HintStore;
@@ -56,12 +56,12 @@ export interface OwnData {
 }
 
 /** Dependencies of everything that coordinates requests for clients. */
-export interface OwnNode extends KnownCluster, PeerCalls, OwnData {}
+export interface CoordinatorDeps extends ClusterDeps, RpcDeps, StorageDeps {}
 
 /** Errors: not-ready before this node knows a cluster state. */
-export function requireView(cluster: Pick<KnownCluster, 'currentView' | 'whyNoView'>): MembershipView {
+export function requireView(cluster: Pick<ClusterDeps, 'currentView' | 'noViewReason'>): MembershipView {
   const view = cluster.currentView();
-  if (view === undefined) throw new StoreError('not-ready', cluster.whyNoView(), { retryAfterS: 1 });
+  if (view === undefined) throw new StoreError('not-ready', cluster.noViewReason(), { retryAfterS: 1 });
   return view;
 }
 
@@ -74,6 +74,6 @@ export function lifeMsOf({ state }: MembershipView, { change, ttlMs, bucket }: W
   return ttlMs ?? (ttl === undefined ? undefined : parseTtl(ttl));
 }
 
-export function zoneHere({ self }: Pick<KnownCluster, 'self'>, view: MembershipView): string {
+export function localZone({ self }: Pick<ClusterDeps, 'self'>, view: MembershipView): string {
   return view.member(self)?.zone ?? '';
 }
