@@ -74,7 +74,7 @@ export interface Transport {
   /** Sets the nodes to stay connected to, replacing the earlier set. The addresses of each are tried in turn. */
   setPeers(peers: ReadonlyMap<NodeId, readonly PeerAddress[]>): void;
   /** Identifies the node at an address. Undefined if none responds, or one of a cluster with another name. */
-  whoIsAt(address: PeerAddress): Promise<NodeId | undefined>;
+  identify(address: PeerAddress): Promise<NodeId | undefined>;
   send(to: NodeId, message: Uint8Array): SendOutcome;
   /** Closes all connections after their send queues have been passed to the system. */
   stop(): Promise<void>;

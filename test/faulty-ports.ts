@@ -59,8 +59,8 @@ export class FaultyTransport implements Transport {
     this.inner.setPeers(peers);
   }
 
-  whoIsAt(address: PeerAddress): Promise<NodeId | undefined> {
-    return this.inner.whoIsAt(address);
+  identify(address: PeerAddress): Promise<NodeId | undefined> {
+    return this.inner.identify(address);
   }
 
   send(to: NodeId, message: Uint8Array): SendOutcome {

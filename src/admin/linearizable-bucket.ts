@@ -3,8 +3,8 @@ import { ByteWriter, decoded } from '../core/bytes.ts';
 import { type BucketProperties, consistencyOf, propertiesIn } from '../core/cluster/bucket-properties.ts';
 import { decodedObjectKey, keyOf } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
-import { askMembers, type MemberReply } from '../membership/ask-members.ts';
 import type { Membership } from '../membership/membership.ts';
+import { type MemberReply, queryMembers } from '../membership/query-members.ts';
 import { METHOD } from '../protocol.ts';
 import { firstKeyOnDisk, readEmptyBucketReply, writeEmptyBucketRequest } from '../replica/empty-bucket.ts';
 
@@ -59,7 +59,7 @@ async function whyNotEmpty(
   const request = new ByteWriter();
   writeEmptyBucketRequest(request, bucket, epoch);
   const members = state.members.filter((member) => member.state !== 'down');
-  const replies = await askMembers(deps, members, {
+  const replies = await queryMembers(deps, members, {
     method: METHOD.vacancy,
     body: request.view(),
     withinMs: leftMs() / 2,

@@ -26,8 +26,8 @@ import type {
 import { type HealthView, healthOf } from './health.ts';
 import { putLinearizableBucket } from './linearizable-bucket.ts';
 import { LocalChanges } from './local-changes.ts';
-import { askForStates, type NodesView, ownState, type StateSources } from './node-states.ts';
-import { asAsked } from './plan-view.ts';
+import { type NodesView, ownState, queryStates, type StateSources } from './node-states.ts';
+import { asStaged } from './plan-view.ts';
 import { QuorumPredictions } from './quorum-predictions.ts';
 import type { QuorumAim, QuorumsView } from './quorums-view.ts';
 import { Readiness } from './readiness.ts';
@@ -116,7 +116,7 @@ export class LocalApi implements StoreApi {
         // A node that waits for admission sends no heartbeats.
         seenAs: state === 'waiting' && this.members.shownAs(id) !== 'down' ? 'up' : this.members.shownAs(id),
       })),
-      staged: staged.map(asAsked),
+      staged: staged.map(asStaged),
       ...(shared && { sharedMachines: shared }),
       ...(access && { access }),
       problems: problemsOf(this.here),
@@ -142,7 +142,7 @@ export class LocalApi implements StoreApi {
   }
 
   nodes(): Promise<NodesView> {
-    return askForStates(this.sources, requireView(this.deps).state.members);
+    return queryStates(this.sources, requireView(this.deps).state.members);
   }
 
   /** What this node reports of itself. */

@@ -7,7 +7,7 @@ import type { Membership } from '../membership/membership.ts';
 import type { ClusterChanges, PlanView, PlanWarning, TransfersView } from './api.ts';
 import { changeWarnings, type PlannedCluster, planView, planWarnings } from './plan-view.ts';
 import type { SeenMembers } from './seen-members.ts';
-import { askForReports, type IncomingTransfer, type NodeReports, sizesIn, transfersOf } from './transfers.ts';
+import { type IncomingTransfer, type NodeReports, queryReports, sizesIn, transfersOf } from './transfers.ts';
 
 /** How long a query waits for the metadata leader. Without one it is answered from this node's own state. */
 const REFRESH_MS = 1000;
@@ -131,7 +131,7 @@ export class LocalChanges implements ClusterChanges {
   private reports(state: ClusterState): Promise<NodeReports> {
     const { deps, incoming } = this;
     const { self, store, calls } = deps;
-    return askForReports({ self, store, calls, incoming }, state.members);
+    return queryReports({ self, store, calls, incoming }, state.members);
   }
 
   /** The warnings that currently prevent the change from being applied. */

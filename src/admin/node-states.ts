@@ -5,9 +5,9 @@ import { z } from 'zod';
 import type { CoordinatorDeps } from '../coordinator/coordinator-deps.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
 import type { NodeId } from '../core/ids.ts';
-import { askMembers, type CallFailure } from '../membership/ask-members.ts';
 import { unpackAs } from '../membership/command-codec.ts';
 import type { Membership } from '../membership/membership.ts';
+import { type CallFailure, queryMembers } from '../membership/query-members.ts';
 import type { ProgramPort } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
@@ -101,8 +101,8 @@ export function ownState({ node, membership, requestsPerS, startedMs, program }:
   };
 }
 
-export async function askForStates(sources: StateSources, members: readonly Member[]): Promise<NodesView> {
-  const replies = await askMembers(sources.node, members, {
+export async function queryStates(sources: StateSources, members: readonly Member[]): Promise<NodesView> {
+  const replies = await queryMembers(sources.node, members, {
     method: METHOD.state,
     withinMs: 1000,
     own: () => ownState(sources),

@@ -37,7 +37,7 @@ export function planView(
   const isUnknown = moves.some(({ bytes }) => bytes === null);
   return {
     epoch,
-    changes: state.staged.map(asAsked),
+    changes: state.staged.map(asStaged),
     moves,
     bytes: moves.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0),
     balance: holdings(members, tables, ({ id }) => id),
@@ -49,7 +49,7 @@ export function planView(
 }
 
 /** The change as an operator has staged it. */
-export const asAsked = (change: StagedChange): StagedChange =>
+export const asStaged = (change: StagedChange): StagedChange =>
   change.kind === 'join' ? { kind: 'join', id: change.id } : change;
 
 /** The warnings about the staged changes. Those that prevent them come first. */

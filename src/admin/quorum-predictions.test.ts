@@ -6,11 +6,11 @@ import { cheapest, type QuorumAim, type QuorumRow } from './quorums-view.ts';
 describe('the quorums of a cluster', () => {
   const cluster = new InProcessCluster();
   afterEach(() => expect(cluster.fatal.size).toBe(0));
-  const ask = (aim: QuorumAim = {}, node = 'n1') => cluster.settle(cluster.node(node).api.quorums(aim));
+  const query = (aim: QuorumAim = {}, node = 'n1') => cluster.settle(cluster.node(node).api.quorums(aim));
 
   it('are predicted from what the nodes have measured, once that is enough', async () => {
     await cluster.start();
-    const idle = await ask({ stale: 0.1 });
+    const idle = await query({ stale: 0.1 });
     expect(idle).toMatchObject({ node: 'n1', n: 3, runs: 0, rows: [], aim: { stale: 0.1 }, best: null });
     expect(idle.waitsFor).toHaveLength(3);
     expect(idle.waitsFor[0]).toMatch(/^n1 to bring 100 writes to .*: 0 lately$/);
@@ -22,9 +22,9 @@ describe('the quorums of a cluster', () => {
       await cluster.settle(Promise.all(writes));
     }
     // The first response is cached for a while.
-    expect((await ask()).rows).toEqual([]);
+    expect((await query()).rows).toEqual([]);
     await cluster.pass(10_000);
-    const { rows, waitsFor, runs, samples } = await ask();
+    const { rows, waitsFor, runs, samples } = await query();
     expect(waitsFor).toEqual([]);
     expect(runs).toBe(20_000);
     expect(samples).toBeGreaterThan(1000);
@@ -34,7 +34,7 @@ describe('the quorums of a cluster', () => {
       expect(stale.map(({ afterMs }) => afterMs)).toEqual([0, 10, 100, 1000]);
       if (r + w > 3) expect(stale.every(({ probability }) => probability === 0)).toBe(true);
     }
-    const { rows: more, best } = await ask({ stale: 0, afterMs: 25 });
+    const { rows: more, best } = await query({ stale: 0, afterMs: 25 });
     expect(more[0]?.stale.map(({ afterMs }) => afterMs)).toEqual([0, 10, 25, 100, 1000]);
     expect(best).toEqual({ r: 1, w: 1 });
   });
@@ -42,7 +42,7 @@ describe('the quorums of a cluster', () => {
   it('are predicted without a node that is away, as they were with it', async () => {
     await cluster.crash('n3');
     await cluster.pass(12_000);
-    expect((await ask()).rows).toHaveLength(9);
+    expect((await query()).rows).toHaveLength(9);
   });
 });
 

@@ -2,14 +2,14 @@
 import { pack } from 'msgpackr';
 import { z } from 'zod';
 import { type ClusterDeps, type RpcDeps, requireView } from '../coordinator/coordinator-deps.ts';
-import { readOfNothing } from '../coordinator/node-distances.ts';
+import { probeRequest } from '../coordinator/node-distances.ts';
 import type { LatencyKind } from '../coordinator/request-latencies.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
 import { QuorumSimulation } from '../core/quorum/quorum-simulation.ts';
 import { type NodeLatencies, SAMPLES_MIN, StoreModel } from '../core/quorum/store-model.ts';
-import { askMembers, type CallFailure } from '../membership/ask-members.ts';
 import { unpackAs } from '../membership/command-codec.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
+import { type CallFailure, queryMembers } from '../membership/query-members.ts';
 import { pause } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
@@ -72,7 +72,7 @@ export class QuorumPredictions {
     const { deps } = this;
     const view = requireView(deps);
     const { members, ownership, n } = view.state;
-    const reports = await askForLatencies(deps);
+    const reports = await queryLatencies(deps);
     const nodes = members.map(({ id, zone }): NodeLatencies => {
       const report = reports.get(id);
       if (report === undefined || typeof report === 'string') return { zone, reads: [], writes: [], hedgeMs: 0 };
@@ -183,8 +183,8 @@ export function latencyHandler(deps: () => ClusterDeps & RpcDeps): RequestHandle
 }
 
 /** Returns each member's report, or a human-readable reason why there is none. */
-async function askForLatencies(deps: ClusterDeps & RpcDeps): Promise<Reports> {
-  const replies = await askMembers(deps, requireView(deps).state.members, {
+async function queryLatencies(deps: ClusterDeps & RpcDeps): Promise<Reports> {
+  const replies = await queryMembers(deps, requireView(deps).state.members, {
     method: METHOD.latencies,
     withinMs: 2000,
     own: () => ownReport(deps),
@@ -219,13 +219,13 @@ async function measureReads(deps: ClusterDeps & RpcDeps, view: MembershipView, i
   const { self, calls, clock, detector, latencies } = deps;
   const [partition] = view.partitionsOf(id);
   if (id === self || partition === undefined || !detector.isUp(id, clock.monotonicMs())) return;
-  const body = readOfNothing(view, partition);
+  const body = probeRequest(view, partition);
   const read = async (_: unknown, index: number): Promise<void> => {
     await pause(clock, index * READ_EVERY_MS);
-    const askedMs = clock.monotonicMs();
+    const sentMs = clock.monotonicMs();
     const outcome = await calls.request(id, METHOD.read, body, READ_WITHIN_MS);
     const nowMs = clock.monotonicMs();
-    if (outcome.kind === 'reply') latencies.took('reads', id, nowMs - askedMs, nowMs);
+    if (outcome.kind === 'reply') latencies.took('reads', id, nowMs - sentMs, nowMs);
   };
   const missing = Math.max(0, SAMPLES_MIN - latencies.of('reads', id, clock.monotonicMs()).length);
   await Promise.all(Array.from({ length: missing }, read));

@@ -5,10 +5,10 @@ import { z } from 'zod';
 import type { CoordinatorDeps } from '../coordinator/coordinator-deps.ts';
 import type { ClusterState, Member, PartitionOwners } from '../core/cluster/cluster-state.ts';
 import { type MemberNumber, type NodeId, nodeId, type Partition, partition as partitionAt } from '../core/ids.ts';
-import { askMembers } from '../membership/ask-members.ts';
 import { unpackAs } from '../membership/command-codec.ts';
 import type { FailureDetector } from '../membership/failure-detector.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
+import { queryMembers } from '../membership/query-members.ts';
 import type { Clock, Store } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import type { OwnershipSteps } from '../repair/ownership-steps.ts';
@@ -104,11 +104,11 @@ export function reportHandler(options: ReportOptions): RequestHandler {
 }
 
 /** Members that do not answer within a second are omitted. */
-export async function askForReports(
+export async function queryReports(
   options: ReportOptions & Pick<CoordinatorDeps, 'self' | 'calls'>,
   members: readonly Member[],
 ): Promise<NodeReports> {
-  const replies = await askMembers(options, members, {
+  const replies = await queryMembers(options, members, {
     method: METHOD.report,
     withinMs: 1000,
     own: () => ownReport(options),

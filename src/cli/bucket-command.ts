@@ -32,9 +32,9 @@ export function addBucket(program: Command, exitWith: ExitWith): void {
     .action(exitWith(bucket));
 }
 
-async function bucket(name: string, { url, json, ...asked }: UrlOptions & Changes): Promise<number> {
+async function bucket(name: string, { url, json, ...requested }: UrlOptions & Changes): Promise<number> {
   const properties = clientOf({ url }).bucket(name);
-  const changes = Object.entries(asked).map(([option, value]) => [option, value === DEFAULT ? null : value]);
+  const changes = Object.entries(requested).map(([option, value]) => [option, value === DEFAULT ? null : value]);
   if (changes.length > 0) await properties.configure(Object.fromEntries(changes));
   return show(await properties.properties(), json, describe);
 }

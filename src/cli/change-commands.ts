@@ -97,7 +97,7 @@ async function changesMeant(client: QuorateClient, change: ClusterChange): Promi
 }
 
 const INTRODUCTION_MS_MAX = 30_000;
-const ASK_AGAIN_MS = 500;
+const RETRY_MS = 500;
 
 /** Returns what was staged. Retries for a moment, because a node that has just started may not have introduced itself yet. */
 async function stageOnceKnown(client: QuorateClient, change: ClusterChange): Promise<readonly ClusterChange[]> {
@@ -119,7 +119,7 @@ async function stageOnceKnown(client: QuorateClient, change: ClusterChange): Pro
         const limit = `${INTRODUCTION_MS_MAX / 1000} s at most`;
         say(`${newcomer} has not asked to join yet${known}: waiting for it, ${limit}`);
       }
-      await setTimeout(ASK_AGAIN_MS);
+      await setTimeout(RETRY_MS);
     }
   }
 }

@@ -70,7 +70,7 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
       exitWith((bucket: string, key: string | undefined, options: DeleteOptions, command: Command) => {
         const { prefix, yes, ...call } = options;
         if ((key === undefined) === (prefix === undefined)) return command.error('expected either KEY or --prefix');
-        if (key !== undefined) return write(call, (client, asked) => client.delete(bucket, key, asked));
+        if (key !== undefined) return write(call, (client, requested) => client.delete(bucket, key, requested));
         const { context, idempotencyKey, timeout, showContext, json } = call;
         const ofOneKey = { context, 'idempotency-key': idempotencyKey, timeout, 'show-context': showContext, json };
         const [first] = Object.keys(given(ofOneKey));

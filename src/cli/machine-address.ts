@@ -94,11 +94,11 @@ export class MachineAddress {
     chosen.give(socket);
   }
 
-  private async collect(asking: ServingProcess, request: number): Promise<void> {
+  private async collect(requester: ServingProcess, request: number): Promise<void> {
     const all = await Promise.all(
-      [...this.processes].filter((one) => one === asking || !one.isSilent).map((one) => one.metrics()),
+      [...this.processes].filter((one) => one === requester || !one.isSilent).map((one) => one.metrics()),
     );
-    asking.tell({ kind: 'all-metrics', request, metrics: all.filter((metrics) => metrics !== undefined) });
+    requester.tell({ kind: 'all-metrics', request, metrics: all.filter((metrics) => metrics !== undefined) });
   }
 }
 

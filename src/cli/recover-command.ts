@@ -5,8 +5,8 @@ import type { Member } from '../core/cluster/cluster-state.ts';
 import { FatalError } from '../errors.ts';
 import type { Logger, PeerKey } from '../ports.ts';
 import { LeftFolder } from '../recovery/left-folder.ts';
-import { askWhoIsThere } from '../rpc/ask-who-is-there.ts';
 import { RUN_ID_BYTES, UNAFFILIATED } from '../rpc/handshake.ts';
+import { identifyPeer } from '../rpc/identify-peer.ts';
 import { blamingFolder, openStoreFolder } from '../storage/store-folder.ts';
 import { readClusterSecret } from '../system/cluster-secret.ts';
 import { loadHashes } from '../system/hash.ts';
@@ -62,11 +62,11 @@ async function checkMajorityIsLost({ identity, state }: LeftFolder, keys: readon
   const affiliation = { clusterId, recoveries: identity.recoveries ?? [] };
   const incarnation = systemRandom().bytes(RUN_ID_BYTES);
   const self = { cluster, node, incarnation, ...UNAFFILIATED, affiliation };
-  const asker = { self, clock: systemClock, keys, isClosed: keys.length > 0 };
+  const caller = { self, clock: systemClock, keys, isClosed: keys.length > 0 };
   const voters = state.members.filter(({ raft }) => state.metadata.voters.includes(raft));
   const isThere = async ({ id, host, rpc }: Member): Promise<boolean> => {
     if (id === node) return true;
-    const there = await askWhoIsThere({ host, port: rpc }, id, asker, TIMEOUT_MS);
+    const there = await identifyPeer({ host, port: rpc }, id, caller, TIMEOUT_MS);
     if (there === undefined || there === 'silent') return false;
     return there.affiliation.clusterId === clusterId && there.affiliation.recoveries !== undefined;
   };

@@ -52,12 +52,12 @@ export interface MeantNode {
 
 /** One node, or each process of the machine that was specified. Errors: FatalError (2) if it is ambiguous. */
 export async function nodesMeant(options: UrlOptions): Promise<readonly MeantNode[]> {
-  const [asked = ''] = nodeUrls([singleNode(options.url)]);
+  const [address = ''] = nodeUrls([singleNode(options.url)]);
   const at = (url: string): UrlOptions => ({ ...options, url: { ...options.url, urls: [url], node: url } });
-  const processes = options.url.processes ?? (await processesAt(at(asked)));
-  const scheme = asked.startsWith('https:') ? 'https' : 'http';
+  const processes = options.url.processes ?? (await processesAt(at(address)));
+  const scheme = address.startsWith('https:') ? 'https' : 'http';
   const own = processes.filter(({ state }) => state !== 'waiting' && state !== 'down');
-  if (own.length === 0) return [{ id: undefined, options: at(asked) }];
+  if (own.length === 0) return [{ id: undefined, options: at(address) }];
   return own.map((node) => ({ id: node.id, options: at(memberUrl(node, scheme)) }));
 }
 

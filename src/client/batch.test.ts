@@ -37,7 +37,7 @@ async function start(limits: Parameters<typeof startHttp>[1] = {}) {
   const url = `127.0.0.1:${http.port}`;
   const posts = async (): Promise<number> =>
     Number(
-      /requests_total\{method="POST",status="200"\} (\d+)/.exec((await http.ask('GET', '/metrics')).text)?.[1] ?? 0,
+      /requests_total\{method="POST",status="200"\} (\d+)/.exec((await http.request('GET', '/metrics')).text)?.[1] ?? 0,
     );
   return { store, url, posts, client: new QuorateClient([url]), gathering: new QuorateClient([url], { batch: true }) };
 }

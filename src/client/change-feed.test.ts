@@ -120,8 +120,8 @@ describe('the changes of a bucket', () => {
     const other = await aNode(feed(END, true));
     const nodes = new GivenOrder([mute.address, other.address], async () => false);
     const patience = { silenceMs: 1000, standstillMsMax: 1000, waitMsMax: 100 };
-    const asked = { bucket: 'carts', target: '/v1/changes/carts', since: 'now', signal: undefined };
-    const events = await until('complete', changeFeed(asked, nodes, { headers: {} }, patience));
+    const tried = { bucket: 'carts', target: '/v1/changes/carts', since: 'now', signal: undefined };
+    const events = await until('complete', changeFeed(tried, nodes, { headers: {} }, patience));
     expect(events[1]).toMatchObject({ error: { message: expect.stringContaining('the node stopped responding') } });
     expect(sinceOf(other)).toEqual(['c1']);
   });
@@ -133,9 +133,9 @@ describe('the changes of a bucket', () => {
     ];
     const urls = [second, first].map(({ address }) => `http://${address}`);
     const nodes = { urlsFor: () => urls, served: () => {}, failed: () => {} };
-    const asked = { bucket: 'carts', target: '/v1/changes/carts', since: 'now', signal: undefined };
+    const tried = { bucket: 'carts', target: '/v1/changes/carts', since: 'now', signal: undefined };
     const kinds: string[] = [];
-    for await (const { kind } of changeFeed(asked, nodes, { headers: {} }, undefined, 0)) {
+    for await (const { kind } of changeFeed(tried, nodes, { headers: {} }, undefined, 0)) {
       if (kinds.push(kind) === 1) urls.reverse();
       if (kind === 'complete') break;
     }

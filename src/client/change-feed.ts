@@ -101,7 +101,7 @@ export async function* changeFeed(
 
 /** Round-robin in the present order: a node that serves other requests may still refuse this one. */
 class RoundRobin {
-  private readonly asked = new Set<string>();
+  private readonly tried = new Set<string>();
 
   constructor(
     private readonly nodes: NodeOrder,
@@ -114,9 +114,9 @@ class RoundRobin {
 
   next(): string {
     const { urls } = this;
-    if (urls.every((url) => this.asked.has(url))) this.asked.clear();
-    const [url = ''] = urls.filter((one) => !this.asked.has(one));
-    this.asked.add(url);
+    if (urls.every((url) => this.tried.has(url))) this.tried.clear();
+    const [url = ''] = urls.filter((one) => !this.tried.has(one));
+    this.tried.add(url);
     return url;
   }
 
@@ -127,8 +127,8 @@ class RoundRobin {
 
   /** The node has served the feed: if it fails, any other may be asked. */
   served(url: string): void {
-    if (this.asked.size > 1) this.asked.clear();
-    this.asked.add(url);
+    if (this.tried.size > 1) this.tried.clear();
+    this.tried.add(url);
   }
 
   private get urls(): readonly string[] {

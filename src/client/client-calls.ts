@@ -35,11 +35,11 @@ export class ClientCalls {
     options: SignalOption,
     document?: object,
   ): Promise<void> {
-    const response = await this.ask(method, path, options, document);
+    const response = await this.request(method, path, options, document);
     if (response.status !== 204) throw badResponse(response, `status ${response.status} instead of 204`);
   }
 
-  async ask(
+  async request(
     method: TransportRequest['method'],
     path: string,
     options: SignalOption,

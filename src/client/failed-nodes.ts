@@ -1,7 +1,7 @@
 /** Circuit breaker: nodes that have failed are asked last until they are ready again. */
 import type { Clock } from '../ports.ts';
 import { systemClock } from '../system/system-clock.ts';
-import { askAside, type Credentials, connectionsTo } from './http-request.ts';
+import { type Credentials, connectionsTo, getInBackground } from './http-request.ts';
 
 /** Checks whether a node accepts requests. Never rejects. */
 export type ReadyCheck = (url: string) => Promise<boolean>;
@@ -79,7 +79,7 @@ const PATIENCE_MS = 5000;
 /** Checks `/readyz`. Only a server error means no: a proxy may reserve this path. */
 export function readyCheck(credentials?: Credentials): ReadyCheck {
   return async (url) => {
-    const response = await askAside(connectionsTo(url, credentials), '/readyz', PATIENCE_MS);
+    const response = await getInBackground(connectionsTo(url, credentials), '/readyz', PATIENCE_MS);
     return response !== undefined && response.status < 500;
   };
 }

@@ -57,7 +57,7 @@ export class HttpNode {
    *
    * While there are other nodes, this one gets a write only after it has responded to a probe: afterwards no other node may get the write.
    */
-  async ask(request: NodeRequest, time: CallTime, others: Others): Promise<NodeResponse | ClientError> {
+  async send(request: NodeRequest, time: CallTime, others: Others): Promise<NodeResponse | ClientError> {
     const hasPermit = await this.permits.acquire(time, others.hasNext);
     if (!hasPermit) return this.failure(request, time, false, 'all connections are in use');
     try {

@@ -119,7 +119,7 @@ export function readResponse(incoming: IncomingMessage, listener: NodeListener):
 }
 
 /** Sends a background request, which does not keep the process alive. Undefined: no response within this time. */
-export async function askAside(
+export async function getInBackground(
   connections: Connections,
   target: string,
   withinMs: number,

@@ -266,9 +266,9 @@ export class QuorateClient {
       operate: async (operation, options = {}, returnsValue = false) => {
         checkOptions(options);
         const encoded = encodeValue({ json: operation });
-        const asked = { ...options, contentType: undefined, meta: undefined };
+        const callOptions = { ...options, contentType: undefined, meta: undefined };
         const alone = async (name: WriteName): Promise<ReadResult> =>
-          readResult(await this.calls.write('POST', target, { ...asked, ...name }, encoded, returnsValue), path);
+          readResult(await this.calls.write('POST', target, { ...callOptions, ...name }, encoded, returnsValue), path);
         const send = async (name: WriteName): Promise<ReadResult> => {
           // Writes in a batch return no value, and none of them can have an age of its own.
           if (this.gatherer === undefined || returnsValue || name.firstSentMs !== undefined) return alone(name);
@@ -487,7 +487,7 @@ export class QuorateClient {
 
   /** Tells that node not to wait for an owner that is lost for good. */
   async except(owner: string, options: SignalOption = {}): Promise<CatchUpView> {
-    const response = await this.calls.ask('POST', '/v1/cluster/catch-up', options, { except: owner });
+    const response = await this.calls.request('POST', '/v1/cluster/catch-up', options, { except: owner });
     return documentOf<CatchUpView>(response, 'node', 'partitions', 'excepted');
   }
 
@@ -496,13 +496,13 @@ export class QuorateClient {
    * balancers that it is not ready. Call it until nothing is left.
    */
   async drain(options: SignalOption = {}): Promise<DrainView> {
-    const response = await this.calls.ask('POST', '/v1/cluster/drain', options);
+    const response = await this.calls.request('POST', '/v1/cluster/drain', options);
     return documentOf<DrainView>(response, 'node', 'draining', 'waitsFor');
   }
 
   /** Cancels {@link drain}. */
   async endDrain(options: SignalOption = {}): Promise<DrainView> {
-    const response = await this.calls.ask('DELETE', '/v1/cluster/drain', options);
+    const response = await this.calls.request('DELETE', '/v1/cluster/drain', options);
     return documentOf<DrainView>(response, 'node', 'draining', 'waitsFor');
   }
 
@@ -542,7 +542,7 @@ export class QuorateClient {
    * if the name exists.
    */
   async addToken(name: string, rights: AskedRights, options: SignalOption = {}): Promise<NewToken> {
-    const response = await this.calls.ask('POST', '/v1/tokens', options, { name, ...given(rights) });
+    const response = await this.calls.request('POST', '/v1/tokens', options, { name, ...given(rights) });
     return documentOf<NewToken>(response, 'name', 'token');
   }
 

@@ -167,9 +167,9 @@ export async function fetchRing(
   const { hash64 } = await loadHashes();
   const transport = new Transport(new GivenOrder(nodes, readyCheck(credentials)), credentials);
   const scheme = nodes.some((url) => url.startsWith('https:')) ? 'https' : 'http';
-  const cluster = documentOf<ClusterView>(await ask(transport, '/v1/cluster'), 'epoch', 'members');
+  const cluster = documentOf<ClusterView>(await get(transport, '/v1/cluster'), 'epoch', 'members');
   // The same node responds, unless it has failed meanwhile.
-  const response = await ask(transport, '/v1/cluster/ring');
+  const response = await get(transport, '/v1/cluster/ring');
   const { epoch, partitions } = documentOf<RingView>(response, 'epoch', 'partitions');
   if (!isPartitionCount(partitions.length)) throw badResponse(response, `${partitions.length} partitions`);
   const isServing = ({ state, host }: (typeof cluster.members)[number]): boolean =>
@@ -201,7 +201,7 @@ export async function fetchRing(
 async function isOfCluster(url: string, { creation }: ClusterView, credentials?: Credentials): Promise<boolean> {
   if (creation === undefined) return false;
   try {
-    const response = await ask(
+    const response = await get(
       new Transport(new GivenOrder([url], readyCheck(credentials)), credentials),
       '/v1/cluster',
       CHECK_MS,
@@ -212,7 +212,7 @@ async function isOfCluster(url: string, { creation }: ClusterView, credentials?:
   }
 }
 
-async function ask(transport: Transport, target: string, deadlineMs = DEADLINE_MS): Promise<NodeResponse> {
+async function get(transport: Transport, target: string, deadlineMs = DEADLINE_MS): Promise<NodeResponse> {
   const response = await transport.send({ method: 'GET', target, headers: {}, deadlineMs });
   if (response.status !== 200) throw problemOf(response);
   return response;

@@ -1,5 +1,5 @@
 import { setTimeout as delay, setImmediate } from 'node:timers/promises';
-import { askAside, type Connections, type NodeListener } from './http-request.ts';
+import { type Connections, getInBackground, type NodeListener } from './http-request.ts';
 
 /** A distant node that has sent something this recently is considered alive. */
 const LATELY_MS = 50;
@@ -89,7 +89,7 @@ export class SignOfLife implements NodeListener {
   /** Never rejects: `heardMs` shows whether the node has responded. */
   private async ask(): Promise<void> {
     this.askedMs = performance.now();
-    await askAside(this.connections, '/healthz', PATIENCE_MS, this);
+    await getInBackground(this.connections, '/healthz', PATIENCE_MS, this);
     this.question = undefined;
   }
 }

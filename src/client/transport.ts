@@ -73,7 +73,7 @@ export class Transport {
     const time = new CallTime(deadlineMs, signal);
     const silentUntilMs = performance.now() + LISTENING_MS;
     try {
-      let { result, pauseMs } = await this.ask(request, use, time);
+      let { result, pauseMs } = await this.tryNodes(request, use, time);
       for (
         let round = 1;
         pauseMs !== undefined && (round === 1 || isStarting(result, request, silentUntilMs));
@@ -85,7 +85,7 @@ export class Transport {
         }
         // A write that all have refused is new again. Owners that were restarted can decide about that sooner than about an old one.
         if (firstSentMs === undefined && !isUnknown(result)) request = { ...lasting, firstSentMs: performance.now() };
-        const next = await this.ask(request, use, time);
+        const next = await this.tryNodes(request, use, time);
         result = together(result, next.result);
         pauseMs = next.pauseMs;
       }
@@ -102,7 +102,7 @@ export class Transport {
   }
 
   /** Asks one node after another until one gives a final response. If one hangs, the next is asked in parallel, provided that is safe. */
-  private async ask(request: SentRequest, use: KeyUse | undefined, time: CallTime): Promise<Round> {
+  private async tryNodes(request: SentRequest, use: KeyUse | undefined, time: CallTime): Promise<Round> {
     const urls = this.urlsFor(use);
     const running = new Map<string, Promise<Attempt>>();
     let refusal: NodeResponse | ClientError | undefined;
@@ -146,7 +146,7 @@ export class Transport {
         this.order.failed(url);
         resolve(undefined);
       };
-      const attempt = this.node(url).ask(withAge(request), time, { hasNext, standsStill });
+      const attempt = this.node(url).send(withAge(request), time, { hasNext, standsStill });
       running.set(
         url,
         attempt.then((result) => ({ url, result })),

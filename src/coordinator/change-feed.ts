@@ -16,14 +16,14 @@ import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { pause } from '../ports.ts';
 import type { ChangeSignal } from '../replica/change-signal.ts';
-import type { PartKnown } from '../replica/changed-keys.ts';
+import type { PartitionPosition } from '../replica/changed-keys.ts';
 import type { ListedKey, ListRequest } from '../replica/key-listing.ts';
 import type { ListedEntry } from './api.ts';
+import { ChangeQueries, type PartitionChangesResult, type UpToDateOwner } from './change-queries.ts';
 import { requireView } from './coordinator-deps.ts';
 import { openFeedCursor, sealFeedCursor } from './cursors.ts';
 import { type LinearizableDeps, readLinearizable } from './linearizable/requests.ts';
-import { askForKeys, listedEntry } from './listing.ts';
-import { type AbleOwner, ChangeQuestions, type Told } from './told-changes.ts';
+import { fetchKeys, listedEntry } from './listing.ts';
 
 /** `now`, `beginning` or a cursor. */
 export interface FeedRequest {
@@ -52,7 +52,7 @@ interface AtClock {
 /** A snapshot of the partition is being sent, by this owner if one is known, from `next` or the beginning. The changes since that clock follow. */
 interface InSnapshot {
   readonly kind: 'anew';
-  readonly from?: (AbleOwner & { readonly next?: ObjectKey }) | undefined;
+  readonly from?: (UpToDateOwner & { readonly next?: ObjectKey }) | undefined;
 }
 
 const NEW_SNAPSHOT: InSnapshot = { kind: 'anew' };
@@ -79,24 +79,25 @@ const STEPS_MAX = 8;
 
 export class ChangeFeeds {
   private readonly steps = new Map<string, Promise<FeedStep>>();
-  private readonly questions: ChangeQuestions;
+  private readonly queries: ChangeQueries;
 
   constructor(
     private readonly deps: LinearizableDeps,
     private readonly signal: ChangeSignal,
   ) {
-    this.questions = new ChangeQuestions(deps);
+    this.queries = new ChangeQueries(deps);
   }
 
   /** Errors: not-ready; bad-parameter if the cursor does not belong to this bucket. */
   begin({ bucket, since }: FeedRequest): FeedStep {
     const view = requireView(this.deps);
-    const parts = view.state.ownership.length;
-    const all = (position: FeedPosition): readonly FeedPosition[] => Array.from({ length: parts }, () => position);
+    const partitionCount = view.state.ownership.length;
+    const all = (position: FeedPosition): readonly FeedPosition[] =>
+      Array.from({ length: partitionCount }, () => position);
     if (since === 'now') return this.stepOf(bucket, [], all({ kind: 'now' }));
     if (since === 'beginning') return this.stepOf(bucket, [], all(NEW_SNAPSHOT));
     const clocks = openFeedCursor(bucket, since, this.deps.tokenMac(view));
-    if (clocks?.length !== parts) {
+    if (clocks?.length !== partitionCount) {
       const detail = 'since: expected `now`, `beginning`, or a cursor from a feed of this bucket';
       throw new StoreError('bad-parameter', detail, { field: 'since' });
     }
@@ -178,17 +179,17 @@ export class ChangeFeeds {
     const events: FeedEvent[] = [];
     let isMore = false;
     let isBehind = false;
-    const known = positions.flatMap((position, index): PartKnown[] =>
+    const known = positions.flatMap((position, index): PartitionPosition[] =>
       position.kind === 'anew'
         ? []
         : [{ partition: partitionAt(index), clock: position.kind === 'at' ? position.clock : undefined }],
     );
-    const told = await this.questions.ask(request.bucket, view, range, known);
+    const results = await this.queries.fetch(request.bucket, view, range, known);
     /** Partitions that need a snapshot, and the owner to start with if one is known. */
     const snapshots = new Map<Partition, InSnapshot>();
     for (const [index, position] of positions.entries()) {
       const partition = partitionAt(index);
-      const reply = told.get(partition);
+      const reply = results.get(partition);
       if (position.kind === 'anew') snapshots.set(partition, position);
       if (reply === undefined) continue;
       const { changes } = reply;
@@ -225,11 +226,11 @@ export class ChangeFeeds {
    * Returns the position of a reader for whom no owner can tell what has changed. An unreachable or lagging owner may still know, so it gets some
    * time: the result is undefined once that is over. If no owner responds at all, the reader keeps its clock until one is back.
    */
-  private waiting(position: AtClock, told: Told): AtClock | undefined {
-    if (!told.isHeard) return position;
+  private waiting(position: AtClock, result: PartitionChangesResult): AtClock | undefined {
+    if (!result.hasReply) return position;
     const nowMs = this.deps.clock.monotonicMs();
     const { waitsSinceMs = nowMs } = position;
-    return told.isAll || nowMs - waitsSinceMs >= BEHIND_MS ? undefined : { ...position, waitsSinceMs };
+    return result.allForgot || nowMs - waitsSinceMs >= BEHIND_MS ? undefined : { ...position, waitsSinceMs };
   }
 
   /** Returns the next keys of a snapshot. Undefined if no owner can send them at present. */
@@ -242,7 +243,7 @@ export class ChangeFeeds {
   ): Promise<{ readonly events: readonly FeedEvent[]; readonly position: FeedPosition } | undefined> {
     const begun =
       from ??
-      (await this.questions.ask(bucket, view, range, [{ partition, clock: undefined }])).get(partition)?.changes;
+      (await this.queries.fetch(bucket, view, range, [{ partition, clock: undefined }])).get(partition)?.changes;
     if (begun === undefined) return undefined;
     const { owner, clock } = begun;
     const isBeginning = from?.next === undefined;
@@ -253,13 +254,16 @@ export class ChangeFeeds {
       listed: 'values',
       range: { from: from?.next ?? range.from, to: range.to },
     };
-    const page = await askForKeys(this.deps, owner, request, CALL_MS);
+    const page = await fetchKeys(this.deps, owner, request, CALL_MS);
     if (page === undefined || !page.partitions.includes(partition))
       // Restarts the snapshot, perhaps with another owner.
       return isBeginning ? undefined : { events: [], position: NEW_SNAPSHOT };
-    const told = await this.changeEvents(bucket, view, partition, page.entries);
-    if (told === undefined) return undefined;
-    const events: readonly FeedEvent[] = [...(isBeginning ? [{ kind: 'reset', partition } as const] : []), ...told];
+    const pageEvents = await this.changeEvents(bucket, view, partition, page.entries);
+    if (pageEvents === undefined) return undefined;
+    const events: readonly FeedEvent[] = [
+      ...(isBeginning ? [{ kind: 'reset', partition } as const] : []),
+      ...pageEvents,
+    ];
     if (page.next !== undefined) return { events, position: { kind: 'anew', from: { owner, clock, next: page.next } } };
     return { events: [...events, { kind: 'complete', partition }], position: { kind: 'at', clock } };
   }

@@ -10,18 +10,18 @@ const macOf = tokenMacs('cluster', Buffer.alloc(32, 1));
 const HEADER_CHARS_MAX = 8 * 1024 - 'Last-Event-ID: \r\n'.length;
 
 /** The clock of a partition after a million writes, whose three owners were restarted long ago and again recently. */
-function clockOf(part: number): DotSet {
-  const owners = [0, 1, 2].map((more) => 1 + ((part + more) % 5));
+function clockOf(partition: number): DotSet {
+  const owners = [0, 1, 2].map((more) => 1 + ((partition + more) % 5));
   const writes = owners.flatMap((member, at) => [
-    { actor: actor(member, 900), runs: [1, 5000 + ((part * 7919 + at * 104_729) % 9000)] },
-    { actor: actor(member, 1000 + member), runs: [1, 300 + ((part * 6007 + at * 3571) % 9000)] },
+    { actor: actor(member, 900), runs: [1, 5000 + ((partition * 7919 + at * 104_729) % 9000)] },
+    { actor: actor(member, 1000 + member), runs: [1, 300 + ((partition * 6007 + at * 3571) % 9000)] },
   ]);
   const floors = [1, 2, 3, 4, 5].map((member) => floor(member, 800));
   return [...floors, ...writes.map((one): DotSet => [one])].reduce(union, []);
 }
 
 it('the cursor of 256 partitions passes through a proxy as a header, and is the same when it comes back', () => {
-  const clocks = Array.from({ length: 256 }, (_, part) => (part === 9 ? undefined : clockOf(part)));
+  const clocks = Array.from({ length: 256 }, (_, partition) => (partition === 9 ? undefined : clockOf(partition)));
   const cursor = sealFeedCursor('b', clocks, macOf);
   expect(openFeedCursor('b', cursor, macOf)).toEqual(clocks);
   expect(cursor.length).toBeLessThan(HEADER_CHARS_MAX);

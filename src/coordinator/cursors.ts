@@ -67,44 +67,46 @@ export function openFeedCursor(bucket: string, cursor: string, macOf: TokenMac):
   const short = unseal(bucket, cursor, SHORT, macOf);
   if (short !== undefined) return decoded(() => readByActor(new ByteReader(short.subarray(1))));
   const plain = unseal(bucket, cursor, PLAIN, macOf);
-  return plain && decoded(() => readByPart(new ByteReader(plain.subarray(1))));
+  return plain && decoded(() => readByPartition(new ByteReader(plain.subarray(1))));
 }
 
-function readByPart(source: ByteReader): Clocks {
+function readByPartition(source: ByteReader): Clocks {
   return Array.from({ length: source.varint() }, () => (source.u8() === 0 ? undefined : readDotSet(source)));
 }
 
 function writeByActor(out: ByteWriter, clocks: Clocks): void {
   const byActor = new Map<Actor, (Runs | undefined)[]>();
-  for (const [part, clock] of clocks.entries())
+  for (const [partition, clock] of clocks.entries())
     for (const { actor, runs } of clock ?? []) {
-      const inParts = byActor.get(actor) ?? clocks.map(() => undefined);
-      inParts[part] = runs;
-      byActor.set(actor, inParts);
+      const byPartition = byActor.get(actor) ?? clocks.map(() => undefined);
+      byPartition[partition] = runs;
+      byActor.set(actor, byPartition);
     }
   writeBitmap(out.varint(clocks.length), clocks);
   out.varint(byActor.size);
-  for (const [actor, inParts] of [...byActor].sort(([a], [b]) => a - b)) {
-    const all = inParts.filter((runs) => runs !== undefined);
+  for (const [actor, byPartition] of [...byActor].sort(([a], [b]) => a - b)) {
+    const all = byPartition.filter((runs) => runs !== undefined);
     const isUpTo = all.every((runs) => runs.length === 2 && runs[0] === 1 && !isAll(runs));
     const form = all.every(isAll) ? FORM.all : isUpTo ? FORM.upTo : FORM.runs;
     writeActor(out, actor);
-    writeBitmap(out.u8(form), inParts);
+    writeBitmap(out.u8(form), byPartition);
     if (form === FORM.upTo) for (const [, last = 0] of all) out.varint(last);
     if (form === FORM.runs) for (const runs of all) writeRuns(out, runs);
   }
 }
 
 function readByActor(source: ByteReader): Clocks {
-  const parts = source.varint();
-  const clocks = readBitmap(source, parts).map((isKnown): ActorDots[] | undefined => (isKnown ? [] : undefined));
+  const partitionCount = source.varint();
+  const clocks = readBitmap(source, partitionCount).map((isKnown): ActorDots[] | undefined =>
+    isKnown ? [] : undefined,
+  );
   for (let actors = source.varint(); actors > 0; actors--) {
     const actor = readActor(source);
     const form = source.u8();
     const read = (): Runs =>
       form === FORM.all ? ALL_COUNTERS : form === FORM.upTo ? [1, source.varint()] : readRuns(source);
-    for (const [part, isThere] of readBitmap(source, parts).entries())
-      if (isThere) clocks[part]?.push({ actor, runs: read() });
+    for (const [partition, isThere] of readBitmap(source, partitionCount).entries())
+      if (isThere) clocks[partition]?.push({ actor, runs: read() });
   }
   return clocks;
 }

@@ -113,9 +113,9 @@ export class ReadTimeline {
     this.replicas.push({ node, askedAs: 'owner', failed });
   }
 
-  asked(node: NodeId, askedAs: AskedAs, standsInFor?: NodeId, askedMs = this.ms()): void {
-    const asked = { node, askedAs, askedMs };
-    this.replicas.push(standsInFor === undefined ? asked : { ...asked, standsInFor });
+  queried(node: NodeId, askedAs: AskedAs, standsInFor?: NodeId, askedMs = this.ms()): void {
+    const queried = { node, askedAs, askedMs };
+    this.replicas.push(standsInFor === undefined ? queried : { ...queried, standsInFor });
   }
 
   replied(node: NodeId, container: Container, ms = this.ms()): void {
@@ -187,7 +187,7 @@ export class WriteTimeline {
     this.ms = stopwatch(clock, startedMs);
   }
 
-  asks(node: NodeId, askedMs = this.ms()): void {
+  onCandidate(node: NodeId, askedMs = this.ms()): void {
     this.coordinators.push({ node, askedMs });
   }
 

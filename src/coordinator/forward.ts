@@ -38,7 +38,7 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
   protected readonly startedMs: number;
   protected declines = NO_DECLINES;
   /** The node that was asked last. */
-  protected asked: NodeId | undefined;
+  protected candidate: NodeId | undefined;
   protected abstract readonly planned: PlannedWrite;
 
   constructor(
@@ -60,7 +60,7 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
     const plan = deps.plans.plan(view, planned.partition, planned.sloppy, planned);
     const node = this.candidateOf(plan);
     if (node === undefined || leftMs < 1) return this.ended(this.noCoordinator(plan));
-    this.asks(node.id);
+    this.onCandidate(node.id);
     if (node.id === deps.self) this.beginHere(plan, leftMs);
     else this.forward(node, nowMs, this.patienceMs(leftMs, this.candidateOf(plan, node) === undefined));
   }
@@ -89,12 +89,12 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
     return this.startedMs + this.request.timeoutMs;
   }
 
-  protected asks(node: NodeId): void {
-    this.asked = node;
+  protected onCandidate(node: NodeId): void {
+    this.candidate = node;
   }
 
   protected declined(reason: string, code?: ErrorCode): void {
-    const { asked: node = this.deps.self } = this;
+    const { candidate: node = this.deps.self } = this;
     this.declines = [...this.declines, { node, reason, code }];
     this.tryNext();
   }

@@ -26,7 +26,7 @@ export class KeyWatch {
     let timer: Timer | undefined;
     const renew = (isFirst: boolean): void => {
       timer = this.deps.clock.after(RENEW_MS, () => renew(false));
-      if (this.askOwners(object) && !isFirst) wake();
+      if (this.subscribe(object) && !isFirst) wake();
     };
     renew(true);
     return () => {
@@ -36,7 +36,7 @@ export class KeyWatch {
   }
 
   /** Subscribes to the owners. Returns false if this node is one, and needs no notifications. */
-  private askOwners(object: ObjectKey): boolean {
+  private subscribe(object: ObjectKey): boolean {
     const { self, calls, currentView, partitionOf } = this.deps;
     const view = currentView();
     const partition = view && partitionOf(object);

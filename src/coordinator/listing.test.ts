@@ -8,12 +8,12 @@ import type { ListKeysRequest, ListKeysResult, WriteRequest } from './api.ts';
 
 let cluster: InProcessCluster;
 const api = (node: string) => cluster.node(node).api;
-const asked = (more: Partial<ListKeysRequest> = {}): ListKeysRequest => ({
+const queried = (more: Partial<ListKeysRequest> = {}): ListKeysRequest => ({
   ...{ bucket: 'b', limit: 1000, values: false, timeoutMs: 2000 },
   ...more,
 });
 const list = (node: string, more: Partial<ListKeysRequest> = {}): Promise<ListKeysResult> =>
-  cluster.settle(api(node).keys.list(asked(more)));
+  cluster.settle(api(node).keys.list(queried(more)));
 const keysOf = ({ entries }: ListKeysResult) => entries.map(({ key }) => key);
 
 async function write(bucket: string, keys: readonly string[]): Promise<void> {

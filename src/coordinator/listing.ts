@@ -18,7 +18,7 @@ import { resolveLevel } from '../core/quorum/quorum-spec.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { METHOD } from '../protocol.ts';
-import { clockToRead } from '../replica/changed-keys.ts';
+import { readableClock } from '../replica/changed-keys.ts';
 import {
   type Listed,
   type ListedKey,
@@ -29,11 +29,11 @@ import {
   writeListRequest,
 } from '../replica/key-listing.ts';
 import type { KeyApi, ListedEntry, ListKeysRequest, ListKeysResult, OtherBuckets } from './api.ts';
+import { fetchChanges } from './change-queries.ts';
 import { type ClusterDeps, type CoordinatorDeps, requireView, type StorageDeps } from './coordinator-deps.ts';
 import { openListCursor, sealListCursor } from './cursors.ts';
-import { askOwner, askOwners, type PartitionQuestion } from './owners.ts';
+import { callOwner, type PartitionQuery, queryOwners } from './query-owners.ts';
 import { contextOfRead, shownSiblings } from './shown-siblings.ts';
-import { askForChanges } from './told-changes.ts';
 
 /** Maximum number of buckets without properties that are listed. */
 const BUCKETS_MAX = 1000;
@@ -64,10 +64,10 @@ export async function listKeys(
   const search = new KeySearch(deps, values ? 'values' : 'keys', timeoutMs, r, partitions, isEventual);
   const from = laterKey(range.from, start);
   const { entries, next, isComplete } = await search.find({ from, to: range.to }, limit);
-  const doubtful = isComplete ? entries.filter((entry) => search.isDoubtful(entry)) : [];
+  const divergent = isComplete ? entries.filter((entry) => search.isDivergent(entry)) : [];
   const read = new Map<ObjectKey, ListedEntry['found']>();
-  for (let at = 0; at < doubtful.length; at += READS_MAX) {
-    const some = doubtful.slice(at, at + READS_MAX);
+  for (let at = 0; at < divergent.length; at += READS_MAX) {
+    const some = divergent.slice(at, at + READS_MAX);
     await Promise.all(some.map(async ({ key }) => read.set(key, await readFrom(keys, key, r, search.leftMs))));
   }
   return {
@@ -77,7 +77,7 @@ export async function listKeys(
       return found.siblings.length === 0 ? [] : { key: keyOf(entry.key), ...(values ? { found } : {}) };
     }),
     cursor: next && sealListCursor(bucket, next, macOf),
-    isComplete: isComplete && doubtful.every(({ key }) => read.get(key) !== undefined),
+    isComplete: isComplete && divergent.every(({ key }) => read.get(key) !== undefined),
   };
 }
 
@@ -129,7 +129,7 @@ interface Found extends KeyPage<ListedKey> {
 }
 
 /** A partition that has yet to be listed. */
-interface Open extends PartitionQuestion {
+interface PendingPartition extends PartitionQuery {
   readonly partition: Partition;
 }
 
@@ -154,7 +154,7 @@ class KeySearch {
     /** How many owners of each partition must respond. */
     private readonly required: number,
     private readonly partitions: readonly Partition[],
-    private readonly mayListAlone = true,
+    private readonly mayListLocally = true,
   ) {
     this.startMs = deps.clock.monotonicMs();
   }
@@ -182,7 +182,7 @@ class KeySearch {
   }
 
   /** Whether the owners that were asked differ on the key. */
-  isDoubtful({ key, container }: ListedKey): boolean {
+  isDivergent({ key, container }: ListedKey): boolean {
     const reported = this.reported.get(key);
     if (reported === undefined) return this.recent.has(key);
     if (reported.length < this.required) return true;
@@ -192,47 +192,47 @@ class KeySearch {
   /** Undefined if no owner responds. */
   private async findPage(range: KeyRange, limit: number): Promise<Found | undefined> {
     const view = requireView(this.deps);
-    const open = this.partitions.map((partition): Open => {
+    const pending = this.partitions.map((partition): PendingPartition => {
       const owners = this.deps.plans.plan(view, partition, false).contacts.map(({ node }) => node.id);
-      return { partition, owners, asked: 0, missing: this.required };
+      return { partition, owners, queried: 0, missing: this.required };
     });
-    const clocks = this.required === 1 || !this.mayListAlone ? NO_CLOCKS : await this.knownHere(view, open);
+    const clocks = this.required === 1 || !this.mayListLocally ? NO_CLOCKS : await this.locallyListable(view, pending);
     const pages: OwnedPage[] = [];
-    const here = open.filter(({ partition }) => clocks.has(partition));
+    const local = pending.filter(({ partition }) => clocks.has(partition));
     const [own, reported] = await Promise.all([
-      here.length === 0
+      local.length === 0
         ? undefined
-        : askForKeys(this.deps, this.deps.self, this.requestFor(view, here, range, limit), this.leftMs),
-      this.askOwners(view, without(open, here), range, limit),
+        : fetchKeys(this.deps, this.deps.self, this.requestFor(view, local, range, limit), this.leftMs),
+      this.queryPages(view, without(pending, local), range, limit),
     ]);
     pages.push(...reported);
     if (own !== undefined) {
       pages.push(own);
-      for (const one of here) if (own.partitions.includes(one.partition)) one.missing = 0;
+      for (const one of local) if (own.partitions.includes(one.partition)) one.missing = 0;
     }
     // Some partitions may have become unreadable on this node.
-    const left = here.filter(({ missing }) => missing > 0);
-    if (left.length > 0) pages.push(...(await this.askOwners(view, left, range, limit)));
+    const left = local.filter(({ missing }) => missing > 0);
+    if (left.length > 0) pages.push(...(await this.queryPages(view, left, range, limit)));
     if (pages.every(({ partitions }) => partitions.length === 0)) return undefined;
     const page = mergePages(pages, limit);
     if (this.required > 1) for (const one of pages) if (one !== own) this.note(one.entries, page.next);
     if (own !== undefined) this.noteRecent(own, clocks);
-    return { ...page, isComplete: open.every(({ missing }) => missing === 0) };
+    return { ...page, isComplete: pending.every(({ missing }) => missing === 0) };
   }
 
   /** Asks as many owners of each partition as must respond, and others in place of those that fail. */
-  private async askOwners(
+  private async queryPages(
     view: MembershipView,
-    open: readonly Open[],
+    pending: readonly PendingPartition[],
     range: KeyRange,
     limit: number,
   ): Promise<readonly OwnedPage[]> {
-    const byPartition = new Map(open.map((one) => [one.partition, one]));
+    const byPartition = new Map(pending.map((one) => [one.partition, one]));
     const pages: OwnedPage[] = [];
-    await askOwners(open, async (owner, those, attempt) => {
+    await queryOwners(pending, async (owner, batch, attempt) => {
       const withinMs = this.leftMs / Math.max(1, view.state.n - attempt);
       if (withinMs <= 0) return;
-      const page = await askForKeys(this.deps, owner, this.requestFor(view, those, range, limit), withinMs);
+      const page = await fetchKeys(this.deps, owner, this.requestFor(view, batch, range, limit), withinMs);
       if (page === undefined) return;
       pages.push(page);
       for (const partition of page.partitions) {
@@ -243,36 +243,41 @@ class KeySearch {
     return pages;
   }
 
-  private requestFor(view: MembershipView, open: readonly Open[], range: KeyRange, limit: number): ListRequest {
-    const share = shareOf(limit, open.length / this.partitions.length);
-    const partitions = open.map(({ partition }) => partition);
+  private requestFor(
+    view: MembershipView,
+    pending: readonly PendingPartition[],
+    range: KeyRange,
+    limit: number,
+  ): ListRequest {
+    const share = shareOf(limit, pending.length / this.partitions.length);
+    const partitions = pending.map(({ partition }) => partition);
     return { epoch: view.epoch, partitions, range, limit: share, listed: this.listed };
   }
 
   /** Returns the partitions that this node can list alone, with the clocks of the other owners that count. */
-  private async knownHere(
+  private async locallyListable(
     { epoch }: MembershipView,
-    open: readonly Open[],
+    pending: readonly PendingPartition[],
   ): Promise<ReadonlyMap<Partition, readonly DotSet[]>> {
     const { self, calls } = this.deps;
-    const questions = open
+    const queries = pending
       .filter(({ owners }) => owners[0] === self && owners.length >= this.required)
       .map(({ partition, owners }) => ({
         partition,
         clock: undefined,
-        asked: 0,
+        queried: 0,
         missing: this.required - 1,
         owners: owners.slice(1, this.required),
       }));
-    const withinMs = this.leftMs / CLOCKS_PART;
+    const withinMs = this.leftMs / CLOCKS_TIME_DIVISOR;
     const known = new Map<Partition, DotSet[]>();
-    await askOwners(questions, async (owner, parts) => {
+    await queryOwners(queries, async (owner, positions) => {
       // Without a clock of this node, they only send theirs, and no keys.
-      const told = await askForChanges(calls, owner, { epoch, range: ALL_KEYS, parts }, withinMs);
-      for (const { partition, clock } of told ?? []) known.set(partition, [...(known.get(partition) ?? []), clock]);
+      const changes = await fetchChanges(calls, owner, { epoch, range: ALL_KEYS, positions }, withinMs);
+      for (const { partition, clock } of changes ?? []) known.set(partition, [...(known.get(partition) ?? []), clock]);
     });
     for (const [partition, clocks] of known) {
-      const own = clockHere(this.deps, epoch, partition);
+      const own = localClock(this.deps, epoch, partition);
       const isBehind = own === undefined || clocks.some((clock) => !isSubset(clock, own));
       if (isBehind || clocks.length < this.required - 1) known.delete(partition);
     }
@@ -309,7 +314,7 @@ class KeySearch {
 }
 
 /** Undefined if the node does not respond in time, or refuses. */
-export function askForKeys(
+export function fetchKeys(
   deps: CoordinatorDeps,
   node: NodeId,
   request: ListRequest,
@@ -319,7 +324,7 @@ export function askForKeys(
   if (node !== self) {
     const message = new ByteWriter();
     writeListRequest(message, request);
-    return askOwner(calls, node, METHOD.list, message.view(), withinMs, readOwnedPage);
+    return callOwner(calls, node, METHOD.list, message.view(), withinMs, readOwnedPage);
   }
   return new Promise((resolve, reject) => {
     // The disk may hang.
@@ -332,19 +337,21 @@ export function askForKeys(
 
 const NO_CLOCKS: ReadonlyMap<Partition, readonly DotSet[]> = new Map();
 /** Divisor of the remaining time: owners may take that long to send their clocks. */
-const CLOCKS_PART = 4;
+const CLOCKS_TIME_DIVISOR = 4;
 
-function clockHere(deps: ClusterDeps & StorageDeps, epoch: Epoch, partition: Partition): DotSet | undefined {
+function localClock(deps: ClusterDeps & StorageDeps, epoch: Epoch, partition: Partition): DotSet | undefined {
   try {
-    return clockToRead(deps, epoch, partition);
+    return readableClock(deps, epoch, partition);
   } catch (error) {
     if (error instanceof StoreError) return undefined;
     throw error;
   }
 }
 
-const without = (open: readonly Open[], others: readonly Open[]): readonly Open[] =>
-  others.length === 0 ? open : open.filter((one) => !others.includes(one));
+const without = (
+  pending: readonly PendingPartition[],
+  others: readonly PendingPartition[],
+): readonly PendingPartition[] => (others.length === 0 ? pending : pending.filter((one) => !others.includes(one)));
 
 const DEVIATIONS = 4;
 
@@ -352,6 +359,6 @@ const DEVIATIONS = 4;
  * Estimates an upper bound for how many of the first `limit` keys are in this part of all partitions. Hashing spreads keys randomly, so it is the
  * mean plus some standard deviations. If there are more after all, the page is shorter.
  */
-function shareOf(limit: number, part: number): number {
-  return Math.min(limit, Math.ceil(limit * part + DEVIATIONS * Math.sqrt(limit * part * (1 - part))));
+function shareOf(limit: number, fraction: number): number {
+  return Math.min(limit, Math.ceil(limit * fraction + DEVIATIONS * Math.sqrt(limit * fraction * (1 - fraction))));
 }

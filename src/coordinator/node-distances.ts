@@ -21,13 +21,13 @@ const GROWTH = 1.05;
 const LOOK_MS = 2000;
 /** While some node is far, each other one is probed after this time without a read. */
 const SILENT_MS = 30_000;
-const ASK_WITHIN_MS = 1000;
+const PROBE_MS = 1000;
 
 interface DistanceEstimate {
   /** The fastest recent response. A busy node still responds fast now and then, and a far one never does. */
   fastestMs: number;
   distance: number;
-  heardMs: number;
+  sampledMs: number;
 }
 
 export interface DistanceDeps {
@@ -80,28 +80,28 @@ export class NodeDistances {
     for (const { id } of view.state.members) {
       if (id === self) continue;
       const fastestMs = latencies.takeFastestRead(id);
-      if (fastestMs !== undefined) hasChanged = this.heard(id, fastestMs, nowMs) || hasChanged;
-      else if (isAnyFar && nowMs - (this.estimates.get(id)?.heardMs ?? 0) >= SILENT_MS) this.ask(id, view, nowMs);
+      if (fastestMs !== undefined) hasChanged = this.addSample(id, fastestMs, nowMs) || hasChanged;
+      else if (isAnyFar && nowMs - (this.estimates.get(id)?.sampledMs ?? 0) >= SILENT_MS) this.probe(id, view, nowMs);
     }
     if (hasChanged) onChange();
   }
 
   /** Returns whether the distance of the node has changed. */
-  private heard(id: NodeId, ms: number, nowMs: number): boolean {
+  private addSample(id: NodeId, ms: number, nowMs: number): boolean {
     const estimate = this.estimates.get(id);
     const before = estimate?.distance ?? 0;
     const fastestMs = Math.min(ms, (estimate?.fastestMs ?? ms) * GROWTH);
     const distance = estimate === undefined ? distanceAt(ms) : distanceFrom(before, fastestMs);
-    this.estimates.set(id, { fastestMs, distance, heardMs: nowMs });
+    this.estimates.set(id, { fastestMs, distance, sampledMs: nowMs });
     return distance !== before;
   }
 
   /** Probes a node by reading a key that does not exist. */
-  private ask(id: NodeId, view: MembershipView, nowMs: number): void {
+  private probe(id: NodeId, view: MembershipView, nowMs: number): void {
     const { calls, clock, detector, latencies } = this.deps;
     const [partition] = view.partitionsOf(id);
     if (partition === undefined || !detector.isUp(id, nowMs)) return;
-    calls.call(id, METHOD.read, readOfNothing(view, partition), ASK_WITHIN_MS, (outcome) => {
+    calls.call(id, METHOD.read, probeRequest(view, partition), PROBE_MS, (outcome) => {
       const endedMs = clock.monotonicMs();
       if (outcome.kind === 'reply') latencies.took('reads', id, endedMs - nowMs, endedMs);
     });
@@ -109,7 +109,7 @@ export class NodeDistances {
 }
 
 /** Encodes a read that any owner of the partition serves quickly. */
-export function readOfNothing({ epoch }: MembershipView, partition: Partition): Uint8Array {
+export function probeRequest({ epoch }: MembershipView, partition: Partition): Uint8Array {
   const body = new ByteWriter();
   writeReadRequest(body, { epoch, partition, key: objectKey('quorate', 'latency') }, true);
   return body.view();

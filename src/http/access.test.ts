@@ -83,7 +83,7 @@ test('every method of every path is in the table', async () => {
   const own = Object.keys(NEEDS).filter((path) => !OF_KEYS.some((prefix) => path.startsWith(prefix)));
   expect([...new Set(routes)].sort()).toEqual(own.sort());
   for (const [path, methods] of Object.entries(NEEDS)) {
-    const { status, headers } = await http.ask('OPTIONS', path.replace(':bucket', 'carts'), bearer(OPERATOR));
+    const { status, headers } = await http.request('OPTIONS', path.replace(':bucket', 'carts'), bearer(OPERATOR));
     const allowed = (headers.allow ?? '').split(', ').filter((method) => method !== 'HEAD');
     expect([path, status, allowed.sort()]).toEqual([path, 405, Object.keys(methods).sort()]);
   }
@@ -98,7 +98,7 @@ const rows = Object.entries(NEEDS).flatMap(([path, methods]) =>
 );
 
 describe.each(rows)('%s %s', (method, path, permission) => {
-  const ask = (headers: readonly string[] = []): Promise<TestResponse> => http.ask(method, path, headers);
+  const ask = (headers: readonly string[] = []): Promise<TestResponse> => http.request(method, path, headers);
 
   test('without a token, or with an unknown one', async () => {
     const known = tokenFor(permission);
@@ -140,7 +140,7 @@ describe.each(rows)('%s %s', (method, path, permission) => {
 });
 
 describe('a closed cluster', () => {
-  beforeAll(() => http.ask('PUT', '/v1/kv/carts/eu/7', bearer(OPERATOR), 'milk'));
+  beforeAll(() => http.request('PUT', '/v1/kv/carts/eu/7', bearer(OPERATOR), 'milk'));
 
   test('answers preflights, which never carry a token, and lets pages send one', async () => {
     const app = await startHttp(
@@ -152,7 +152,7 @@ describe('a closed cluster', () => {
       },
     );
     const asks = ['Access-Control-Request-Method: GET', 'Access-Control-Request-Headers: authorization'];
-    const response = await app.ask('OPTIONS', '/v1/kv/carts/eu/7', ['Origin: https://app.example', ...asks]);
+    const response = await app.request('OPTIONS', '/v1/kv/carts/eu/7', ['Origin: https://app.example', ...asks]);
     await app.server.close();
     expect([response.status, response.headers['access-control-allow-headers']]).toEqual([204, 'authorization']);
   });
@@ -170,8 +170,8 @@ describe('a closed cluster', () => {
   test('does not tell whether a key exists', async () => {
     const headers = bearer(tokenFor('write carts/us/'));
     const [one, none] = [
-      await http.ask('GET', '/v1/kv/carts/eu/7', headers),
-      await http.ask('GET', '/v1/kv/carts/eu/8', headers),
+      await http.request('GET', '/v1/kv/carts/eu/7', headers),
+      await http.request('GET', '/v1/kv/carts/eu/8', headers),
     ];
     expect(one.text.replaceAll('eu/7', 'KEY')).toBe(none.text.replaceAll('eu/8', 'KEY'));
     expect(Object.keys(one.headers)).toEqual(Object.keys(none.headers));
@@ -180,7 +180,7 @@ describe('a closed cluster', () => {
   test.each(['/v1/kv/carts/us%2F..%2Feu%2F7', '/v1/kv/carts/us/../eu/7', '/v1/kv/carts/%75s/../eu/7'])(
     'lets nobody out of a prefix by %s',
     async (path) => {
-      const response = await http.ask('GET', path, bearer(tokenFor('write carts/us/')));
+      const response = await http.request('GET', path, bearer(tokenFor('write carts/us/')));
       expect([response.status, codeOf(response)]).toEqual([400, 'bad-key']);
     },
   );
@@ -188,7 +188,7 @@ describe('a closed cluster', () => {
   test('lists a prefix that the token covers, and no more', async () => {
     const headers = bearer(tokenFor('read carts/eu/'));
     const list = async (query: string): Promise<unknown> => {
-      const response = await http.ask('GET', `/v1/kv/carts${query}`, headers);
+      const response = await http.request('GET', `/v1/kv/carts${query}`, headers);
       return response.status === 200 ? (response.json() as { keys: unknown }).keys : detailOf(response);
     };
     expect(await list('?prefix=eu/')).toEqual(['eu/7']);
@@ -207,7 +207,7 @@ describe('a closed cluster', () => {
       { op: 'put', key: 'us/7', value: 'x' },
       { op: 'get', key: 'asia/7' },
     ];
-    const response = await http.ask('POST', '/v1/batch/carts', headers, JSON.stringify({ items }));
+    const response = await http.request('POST', '/v1/batch/carts', headers, JSON.stringify({ items }));
     const responded = (response.json() as { items: { status: number; error?: object }[] }).items;
     expect(responded.map(({ status }) => status)).toEqual([200, 403, 403, 403, 204, 403]);
     expect(responded[1]?.error).toEqual({
@@ -216,24 +216,24 @@ describe('a closed cluster', () => {
       outcome: 'not_applied',
     });
     const other = [...bearer(tokenFor('write products')), 'Content-Type: application/json'];
-    const refused = await http.ask('POST', '/v1/batch/carts', other, JSON.stringify({ items: items.slice(0, 2) }));
+    const refused = await http.request('POST', '/v1/batch/carts', other, JSON.stringify({ items: items.slice(0, 2) }));
     expect((refused.json() as { items: { status: number }[] }).items.map(({ status }) => status)).toEqual([403, 403]);
   });
 
   test('serves stored pages so that they can do nothing in the name of their reader', async () => {
     const page = '<script>fetch("/v1/kv/carts/eu/7").then(r => r.text()).then(alert)</script>';
-    await http.ask('PUT', '/v1/kv/pages/one', [...bearer(OPERATOR), 'Content-Type: text/html'], page);
-    const read = await http.ask('GET', '/v1/kv/pages/one', bearer(OPERATOR));
+    await http.request('PUT', '/v1/kv/pages/one', [...bearer(OPERATOR), 'Content-Type: text/html'], page);
+    const read = await http.request('GET', '/v1/kv/pages/one', bearer(OPERATOR));
     expect([read.text, read.headers['content-security-policy']]).toEqual([page, 'sandbox']);
     // The browser gives such a page no origin, and sends `null`.
     const basic = `Authorization: Basic ${Buffer.from(`:${OPERATOR}`).toString('base64')}`;
-    expect(codeOf(await http.ask('GET', '/v1/kv/carts/eu/7', [basic, 'Origin: null']))).toBe('forbidden-origin');
+    expect(codeOf(await http.request('GET', '/v1/kv/carts/eu/7', [basic, 'Origin: null']))).toBe('forbidden-origin');
   });
 
   test('does not ask a browser for its Host: no page at another name has a token', async () => {
     const browser = 'User-Agent: Mozilla/5.0';
-    expect((await http.ask('GET', '/v1/kv/carts/eu/7', [browser])).status).toBe(401);
-    expect((await http.ask('GET', '/v1/kv/carts/eu/7', [browser, ...bearer(OPERATOR)])).status).toBe(200);
+    expect((await http.request('GET', '/v1/kv/carts/eu/7', [browser])).status).toBe(401);
+    expect((await http.request('GET', '/v1/kv/carts/eu/7', [browser, ...bearer(OPERATOR)])).status).toBe(200);
   });
 });
 
@@ -249,12 +249,12 @@ test('a token ends with its removal, also for a request that goes on', async () 
   socket.write(chunk);
   expect(await readUntil(socket, (text) => text.includes('"status"'))).toContain('"status":401');
   socket.destroy();
-  expect((await http.ask('GET', '/v1/kv/carts/eu/7', bearer(token))).status).toBe(401);
+  expect((await http.request('GET', '/v1/kv/carts/eu/7', bearer(token))).status).toBe(401);
 });
 
 test('a node that does not know yet who may ask says so, and serves the operator', async () => {
   const options = { operatorTokens: [OPERATOR], state: () => undefined };
-  const { ask, server } = await startHttp(undefined, {}, { access: options });
+  const { request: ask, server } = await startHttp(undefined, {}, { access: options });
   const responses = [await ask('GET', '/v1/cluster'), await ask('GET', '/v1/cluster', bearer(tokenFor('admin')))];
   expect(responses.map(codeOf)).toEqual(['not-ready', 'not-ready']);
   expect((await ask('GET', '/v1/cluster', bearer(OPERATOR))).status).toBe(200);
@@ -271,17 +271,17 @@ describe('an open cluster that has a secret', () => {
 
   test('serves requests without a token as one without a secret does, also those that a proxy has marked', async () => {
     for (const headers of [[], ['Authorization: Basic YW5uOmh1bnRlcjI='], ['Authorization: Digest username="ann"']]) {
-      const { status, headers: responded } = await open.ask('GET', '/v1/kv/carts', headers);
+      const { status, headers: responded } = await open.request('GET', '/v1/kv/carts', headers);
       expect(status).toBe(200);
       expect(responded).not.toHaveProperty('content-security-policy');
     }
-    const { text } = await open.ask('GET', '/metrics', bearer(OPERATOR));
+    const { text } = await open.request('GET', '/metrics', bearer(OPERATOR));
     expect(text).toContain('\nquorate_http_requests_without_token_total 3\n');
   });
 
   test('holds those who send a token to its rules, so that programs can be tried', async () => {
-    expect((await open.ask('GET', '/v1/kv/carts', bearer(tokenFor('read carts')))).status).toBe(200);
-    expect((await open.ask('GET', '/v1/kv/carts', bearer(tokenFor('read other')))).status).toBe(403);
-    expect((await open.ask('GET', '/v1/kv/carts', bearer('qt_0_0'))).status).toBe(401);
+    expect((await open.request('GET', '/v1/kv/carts', bearer(tokenFor('read carts')))).status).toBe(200);
+    expect((await open.request('GET', '/v1/kv/carts', bearer(tokenFor('read other')))).status).toBe(403);
+    expect((await open.request('GET', '/v1/kv/carts', bearer('qt_0_0'))).status).toBe(401);
   });
 });

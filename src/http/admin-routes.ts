@@ -116,7 +116,7 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
     '/healthz': { GET: document('nothing', () => ({ status: 'ok' })) },
     '/readyz': {
       GET: document('nothing', (ctx) => {
-        const missing = http.machineAskedBy(ctx)?.isReady ? undefined : http.whyNotReady();
+        const missing = http.addressedMachine(ctx)?.isReady ? undefined : http.whyNotReady();
         if (missing !== undefined) throw new StoreError('not-ready', missing);
         return { status: 'ready' };
       }),
@@ -126,7 +126,7 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
         permission: () => ({ kind: 'metrics' }),
         serve: async (ctx) => {
           readQuery(ctx.query, []);
-          const text = await (http.machineAskedBy(ctx)?.allMetrics() ?? metrics.metrics());
+          const text = await (http.addressedMachine(ctx)?.allMetrics() ?? metrics.metrics());
           http.recheckPermission(ctx);
           sendBytes(ctx, 200, [...http.newHeaders(), 'Content-Type', metrics.contentType], Buffer.from(text));
         },
@@ -148,7 +148,7 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
     '/v1/cluster': {
       GET: view('token', (ctx) => {
         const cluster = api.cluster();
-        const machine = http.machineAskedBy(ctx);
+        const machine = http.addressedMachine(ctx);
         const processes = machine && { processes: machine.processes(cluster.members) };
         return { ...cluster, creation: http.creation, ...processes, ...rightsOf(ctx.auth) };
       }),
@@ -279,7 +279,7 @@ function byMethod(methods: Methods): Router {
 
 /** Refuses requests about one node at an address that several nodes share. Errors: conflict. */
 function requireOneNode(http: HttpContext, ctx: RequestContext): void {
-  if (http.machineAskedBy(ctx) === undefined) return;
+  if (http.addressedMachine(ctx) === undefined) return;
   const detail = 'this request is for one node, but several processes share this address: use the port of one';
   throw new StoreError('conflict', detail, { retryable: false });
 }

@@ -138,8 +138,8 @@ class RunningItem implements Work {
     } else {
       const { causalContext: context, idempotencyKey } = headers;
       const returnValue = parameters.returnValue && change.kind !== 'delete';
-      const asked = { w, pw, sloppy, ttlMs, idempotencyKey, ageMs, returnValue, explain, traceparent };
-      this.runner.write(this, { bucket, key, timeoutMs, change, condition, context, ...asked });
+      const options = { w, pw, sloppy, ttlMs, idempotencyKey, ageMs, returnValue, explain, traceparent };
+      this.runner.write(this, { bucket, key, timeoutMs, change, condition, context, ...options });
     }
   }
 

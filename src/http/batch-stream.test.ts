@@ -107,7 +107,7 @@ describe('a streamed batch', () => {
     expect(await next()).toMatchObject({ status: 204 });
     expect(await next()).toMatchObject({ status: 408, error: { code: 'request-timeout' } });
     expect(await next()).toBeUndefined();
-    expect((await http.ask('GET', '/v1/kv/b/a')).text).toBe('v');
+    expect((await http.request('GET', '/v1/kv/b/a')).text).toBe('v');
   });
 
   test('of a node that stops is answered as far as it was begun', async () => {
@@ -128,7 +128,7 @@ describe('a streamed batch', () => {
     await next();
     outgoing.destroy();
     const inFlight = async (): Promise<string | undefined> =>
-      /^quorate_http_requests_in_flight (\d+)$/m.exec((await http.ask('GET', '/metrics')).text)?.[1];
+      /^quorate_http_requests_in_flight (\d+)$/m.exec((await http.request('GET', '/metrics')).text)?.[1];
     // The request for metrics is one itself.
     while ((await inFlight()) !== '1');
     expect(http.errors).toEqual([]);

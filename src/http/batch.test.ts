@@ -22,7 +22,7 @@ const JSON_TYPE = 'Content-Type: application/json';
 const MESSAGE_PACK = 'Content-Type: application/msgpack';
 
 async function batch(http: TestServer, items: readonly unknown[], query = ''): Promise<unknown[]> {
-  const response = await http.ask('POST', `/v1/batch/b${query}`, [JSON_TYPE], JSON.stringify({ items }));
+  const response = await http.request('POST', `/v1/batch/b${query}`, [JSON_TYPE], JSON.stringify({ items }));
   expect(response).toMatchObject({ status: 200, headers: { 'content-type': 'application/json' } });
   return (response.json() as { items: unknown[] }).items;
 }
@@ -57,7 +57,7 @@ describe('a batch', () => {
         error: { code: 'not-found', detail: 'the key does not exist' },
       },
     ]);
-    const single = await http.ask('GET', '/v1/kv/b/a%2F%C3%BC');
+    const single = await http.request('GET', '/v1/kv/b/a%2F%C3%BC');
     expect(single).toMatchObject({ text: 'é', headers: { 'content-type': 'text/plain' } });
     expect(Buffer.from(single.headers['quorate-meta-by'] ?? '', 'latin1').toString()).toBe('änn');
   });
@@ -78,7 +78,7 @@ describe('a batch', () => {
   test('in MessagePack has bytes as bytes', async () => {
     const http = await start();
     const ask = async (items: readonly object[]): Promise<unknown> => {
-      const response = await http.ask('POST', '/v1/batch/b', [MESSAGE_PACK], pack({ items }));
+      const response = await http.request('POST', '/v1/batch/b', [MESSAGE_PACK], pack({ items }));
       expect(response).toMatchObject({ status: 200, headers: { 'content-type': 'application/msgpack' } });
       return unpack(response.body);
     };
@@ -106,7 +106,7 @@ describe('a batch', () => {
     const put = (key: string) => ({ op: 'put', key, value });
     const responses = await batch(http, [put('a'), { op: 'delete', key: 'a' }, put('b')], '?returnvalue=true');
     expect(responses).toMatchObject([{ status: 200, value }, { status: 204 }, { status: 204 }]);
-    expect((await http.ask('GET', '/v1/kv/b/b')).text).toBe(value);
+    expect((await http.request('GET', '/v1/kv/b/b')).text).toBe(value);
   });
 
   test('runs the items of one key in order, and others at once', async () => {
@@ -218,9 +218,9 @@ describe('a batch that makes no sense is refused before anything is done:', () =
   ])('%s of %j', async (field, item, code = 'bad-body') => {
     const http = await start(new MemoryStore(), { valueBytes: 100 });
     const body = JSON.stringify({ items: [GOOD, item] });
-    const response = await http.ask('POST', '/v1/batch/b', [JSON_TYPE], body);
+    const response = await http.request('POST', '/v1/batch/b', [JSON_TYPE], body);
     expect(response.json()).toMatchObject({ status: 400, code, field, detail: expect.stringContaining(field) });
-    expect((await http.ask('GET', '/v1/kv/b/k')).status).toBe(404);
+    expect((await http.request('GET', '/v1/kv/b/k')).status).toBe(404);
   });
 
   test.each([
@@ -230,9 +230,9 @@ describe('a batch that makes no sense is refused before anything is done:', () =
     ['If-Match: "1"', 409, 'conditional-unsupported'],
   ])('%s would be passed over', async (header, status, code) => {
     const http = await start();
-    const response = await http.ask('POST', '/v1/batch/b', [JSON_TYPE, header], JSON.stringify({ items: [GOOD] }));
+    const response = await http.request('POST', '/v1/batch/b', [JSON_TYPE, header], JSON.stringify({ items: [GOOD] }));
     expect(response.json()).toMatchObject({ status, code });
-    expect((await http.ask('GET', '/v1/kv/b/k')).status).toBe(404);
+    expect((await http.request('GET', '/v1/kv/b/k')).status).toBe(404);
   });
 
   test.each<[number, string, string, string | Buffer, string?]>([
@@ -251,7 +251,7 @@ describe('a batch that makes no sense is refused before anything is done:', () =
     [400, 'bad-parameter', JSON_TYPE, '{"items":[]}', '?ttl=soon'],
   ])('%i %s for %s %.20s', async (status, code, type, body, query = '') => {
     const http = await start();
-    expect((await http.ask('POST', `/v1/batch/b${query}`, [type], body)).json()).toMatchObject({ status, code });
+    expect((await http.request('POST', `/v1/batch/b${query}`, [type], body)).json()).toMatchObject({ status, code });
   });
 });
 

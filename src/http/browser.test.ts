@@ -31,7 +31,7 @@ beforeAll(async () => {
   const state = () => ({ isClosed: true, tokens: [] });
   closed = await startHttp(undefined, {}, { access: { operatorTokens: [OPERATOR], state } });
   const operator = `Authorization: Bearer ${OPERATOR}`;
-  for (const { ask } of [open, closed]) {
+  for (const { request: ask } of [open, closed]) {
     await ask('PUT', '/v1/kv/b/other', [operator], 'the value of another key');
     await ask('PUT', '/v1/kv/b/page', [operator, 'Content-Type: text/html'], PAGE);
     await ask('PUT', '/v1/kv/b/writer', [operator, 'Content-Type: text/html'], WRITER);

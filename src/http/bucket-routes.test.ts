@@ -11,21 +11,23 @@ const JSON_TYPE = 'Content-Type: application/json';
 
 describe('the properties of a bucket', () => {
   test('are the defaults where nothing is set', async () => {
-    const response = await http.ask('GET', '/v1/buckets/unset');
+    const response = await http.request('GET', '/v1/buckets/unset');
     expect([response.status, response.headers['content-type']]).toEqual([200, 'application/json']);
     expect(response.json()).toEqual({ r: 'quorum', w: 'quorum', conflict: 'siblings', valueBytes: 1024 * 1024 });
-    expect((await http.ask('HEAD', '/v1/buckets/unset')).headers['content-length']).toBe(String(response.body.length));
+    expect((await http.request('HEAD', '/v1/buckets/unset')).headers['content-length']).toBe(
+      String(response.body.length),
+    );
   });
 
   test('are replaced as a whole, and listed', async () => {
-    const first = await http.ask('PUT', '/v1/buckets/a', [JSON_TYPE], '{"r":1,"w":"all","valueBytes":10}');
+    const first = await http.request('PUT', '/v1/buckets/a', [JSON_TYPE], '{"r":1,"w":"all","valueBytes":10}');
     expect([first.status, first.body.length]).toEqual([204, 0]);
-    expect((await http.ask('GET', '/v1/buckets/a')).json()).toMatchObject({ r: 1, w: 'all', valueBytes: 10 });
-    await http.ask('PUT', '/v1/buckets/a?timeout=1s', ['Content-Type: application/json; charset=utf-8'], '{"r":2}');
-    expect((await http.ask('GET', '/v1/buckets/a')).json()).toMatchObject({ r: 2, w: 'quorum' });
-    await http.ask('PUT', '/v1/kv/a/k', [], 'v');
-    await http.ask('PUT', '/v1/kv/used/k', [], 'v');
-    expect((await http.ask('GET', '/v1/buckets')).json()).toEqual({
+    expect((await http.request('GET', '/v1/buckets/a')).json()).toMatchObject({ r: 1, w: 'all', valueBytes: 10 });
+    await http.request('PUT', '/v1/buckets/a?timeout=1s', ['Content-Type: application/json; charset=utf-8'], '{"r":2}');
+    expect((await http.request('GET', '/v1/buckets/a')).json()).toMatchObject({ r: 2, w: 'quorum' });
+    await http.request('PUT', '/v1/kv/a/k', [], 'v');
+    await http.request('PUT', '/v1/kv/used/k', [], 'v');
+    expect((await http.request('GET', '/v1/buckets')).json()).toEqual({
       buckets: [{ bucket: 'a', properties: { r: 2 } }],
       others: ['used'],
       complete: true,
@@ -33,8 +35,8 @@ describe('the properties of a bucket', () => {
   });
 
   test('can be put back as they were read', async () => {
-    const { body } = await http.ask('GET', '/v1/buckets/back');
-    expect((await http.ask('PUT', '/v1/buckets/back', [JSON_TYPE], body)).status).toBe(204);
+    const { body } = await http.request('GET', '/v1/buckets/back');
+    expect((await http.request('PUT', '/v1/buckets/back', [JSON_TYPE], body)).status).toBe(204);
   });
 });
 
@@ -63,23 +65,23 @@ const BAD: readonly (readonly [body: string, code: string, field: string | undef
 
 describe('a change of a bucket', () => {
   test.each(BAD)('%s is refused, naming the field', async (body, code, field) => {
-    const response = await http.ask('PUT', '/v1/buckets/bad', [JSON_TYPE], body);
+    const response = await http.request('PUT', '/v1/buckets/bad', [JSON_TYPE], body);
     expect([response.status, response.json()]).toMatchObject([400, { code, ...(field !== undefined && { field }) }]);
-    expect((await http.ask('GET', '/v1/buckets/bad')).json()).toMatchObject({ r: 'quorum', w: 'quorum' });
+    expect((await http.request('GET', '/v1/buckets/bad')).json()).toMatchObject({ r: 'quorum', w: 'quorum' });
   });
 
   test('has no conditions', async () => {
-    const response = await http.ask('PUT', '/v1/buckets/bad', [JSON_TYPE, 'If-Match: "1"'], '{"r":1}');
+    const response = await http.request('PUT', '/v1/buckets/bad', [JSON_TYPE, 'If-Match: "1"'], '{"r":1}');
     expect(response.json()).toMatchObject({ status: 409, code: 'conditional-unsupported', field: 'If-Match' });
-    expect((await http.ask('GET', '/v1/buckets/bad')).json()).toMatchObject({ r: 'quorum' });
-    expect((await http.ask('GET', '/v1/buckets/bad', ['If-Match: "1"'])).json()).toMatchObject({
+    expect((await http.request('GET', '/v1/buckets/bad')).json()).toMatchObject({ r: 'quorum' });
+    expect((await http.request('GET', '/v1/buckets/bad', ['If-Match: "1"'])).json()).toMatchObject({
       code: 'not-supported',
     });
   });
 
   test('must be JSON in UTF-8 of at most 64 KiB', async () => {
     const put = async (headers: readonly string[], body: string | Buffer): Promise<unknown[]> => {
-      const response = await http.ask('PUT', '/v1/buckets/bad', headers, body);
+      const response = await http.request('PUT', '/v1/buckets/bad', headers, body);
       return [response.status, (response.json() as { readonly code: string }).code];
     };
     expect(await put([], '{}')).toEqual([415, 'unsupported-media-type']);
@@ -104,12 +106,12 @@ test.each([
   ['POST', '/v1/batch/b?r=4', '{"items":[]}', expect.stringMatching(/^r: expected 1\.\.3 /)],
   ['PUT', '/v1/buckets/b?w=1', '{}', 'the query parameter "w" is unknown here: expected timeout'],
 ])('%s %s %s is told what was expected', async (method, target, body, detail) => {
-  expect((await http.ask(method, target, [JSON_TYPE], body)).json()).toMatchObject({ status: 400, detail });
+  expect((await http.request(method, target, [JSON_TYPE], body)).json()).toMatchObject({ status: 400, detail });
 });
 
 test('names, parameters and methods are checked', async () => {
   const ask = async (method: string, target: string): Promise<unknown[]> => {
-    const response = await http.ask(method, target);
+    const response = await http.request(method, target);
     return [response.status, (response.json() as { readonly code: string }).code];
   };
   expect(await ask('GET', '/v1/buckets/a%20b')).toEqual([400, 'bad-bucket']);

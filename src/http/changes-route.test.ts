@@ -33,22 +33,22 @@ describe('an EventSource', () => {
     ['reaches no owner', new StoreError('quorum-impossible', 'no owner')],
   ])('is told to come back by a node that %s, since it never does after an error', async (_, error) => {
     const node = await refusing(error);
-    const sent = await node.ask('GET', '/v1/changes/b', asBrowser);
+    const sent = await node.request('GET', '/v1/changes/b', asBrowser);
     expect([sent.status, sent.headers['content-type']]).toEqual([200, 'text/event-stream']);
     expect(sent.text).toMatch(new RegExp(`^retry: 1000\\nevent: error\\ndata: {.*"code":"${error.code}".*}\\n\\n$`));
-    expect((await node.ask('GET', '/v1/changes/b')).status).toBe(error.code === 'overloaded' ? 429 : 503);
+    expect((await node.request('GET', '/v1/changes/b')).status).toBe(error.code === 'overloaded' ? 429 : 503);
   });
 
   it('is told to come back by a node that stops', async () => {
     const http = await start(() => STEP);
     void http.server.drain(60_000, 60_000);
-    const sent = await http.ask('GET', '/v1/changes/b?since=beginning', asBrowser);
+    const sent = await http.request('GET', '/v1/changes/b?since=beginning', asBrowser);
     expect(sent.text).toMatch(/^retry: 1000\nevent: error\n/);
   });
 
   it('gives up if the request itself is at fault', async () => {
     const node = await refusing(new StoreError('bad-parameter', 'since: no cursor'));
-    expect((await node.ask('GET', '/v1/changes/b', asBrowser)).status).toBe(400);
+    expect((await node.request('GET', '/v1/changes/b', asBrowser)).status).toBe(400);
   });
 });
 
@@ -63,7 +63,7 @@ it('one feed more than a node serves is refused, also while others wait for thei
   };
   for (let i = 0; i < 1000; i++) ask();
   await expect.poll(() => begun, { timeout: 20_000 }).toBe(1000);
-  const refused = await http.ask('GET', '/v1/changes/b?since=beginning');
+  const refused = await http.request('GET', '/v1/changes/b?since=beginning');
   expect([refused.status, refused.headers['retry-after']]).toEqual([429, '1']);
 });
 
@@ -73,7 +73,7 @@ it('a plus in the query is a blank', async () => {
     asked.push(request);
     throw new StoreError('not-ready', 'no view yet');
   });
-  await node.ask('GET', '/v1/changes/b?prefix=new+york%2B&since=beginning');
+  await node.request('GET', '/v1/changes/b?prefix=new+york%2B&since=beginning');
   expect(asked).toMatchObject([{ prefix: 'new york+' }]);
 });
 
@@ -86,7 +86,7 @@ it('a feed is over as soon as its reader has left, although there is nothing to 
   // A client that only closes its sending side may continue to read.
   socket.resetAndDestroy();
   const left = 'quorate_http_requests_total{method="GET",status="0"} 1';
-  await expect.poll(async () => (await http.ask('GET', '/metrics')).text).toContain(left);
+  await expect.poll(async () => (await http.request('GET', '/metrics')).text).toContain(left);
 });
 
 it('a reader that has left before its turn to get all keys takes no time of others', async () => {
@@ -110,7 +110,7 @@ it('a reader that has left before its turn to get all keys takes no time of othe
   await expect.poll(() => copies).toBe(2);
   for (const socket of [await read(), await read()]) socket.resetAndDestroy();
   const left = 'quorate_http_requests_total{method="GET",status="0"} 2';
-  await expect.poll(async () => (await http.ask('GET', '/metrics')).text).toContain(left);
+  await expect.poll(async () => (await http.request('GET', '/metrics')).text).toContain(left);
   // The turns of the first two are over.
   clock.advance(500);
   await read();

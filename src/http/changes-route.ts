@@ -25,7 +25,7 @@ const SIGN_MS = 5000;
 /** How long a feed survives while the owners are unreadable. */
 const FAILING_MS = 30_000;
 
-interface Asked extends FeedRequest {
+interface FeedQuery extends FeedRequest {
   readonly values: boolean;
 }
 
@@ -59,14 +59,14 @@ export function changesRoutes(http: HttpContext): { readonly GET: Route; readonl
   };
 }
 
-function parametersOf(query: string | undefined): Omit<Asked, 'bucket' | 'since'> & { since: string | undefined } {
+function parametersOf(query: string | undefined): Omit<FeedQuery, 'bucket' | 'since'> & { since: string | undefined } {
   const given = readQuery(query, ['since', 'prefix', 'values']);
   const prefix = given.get('prefix');
   if (Buffer.byteLength(prefix ?? '') > KEY_BYTES_MAX) throw badParameter('prefix', 'is longer than any key');
   return { since: given.get('since'), prefix, values: truth('values', given.get('values') ?? 'true') };
 }
 
-async function serveFeed(http: HttpContext, ctx: RequestContext, asked: Asked): Promise<void> {
+async function serveFeed(http: HttpContext, ctx: RequestContext, request: FeedQuery): Promise<void> {
   const type = feedType(ctx.headers.accept);
   if (type === undefined)
     throw new StoreError('not-acceptable', `expected ${LINES_TYPE} or ${EVENTS_TYPE}`, { field: 'Accept' });
@@ -75,18 +75,18 @@ async function serveFeed(http: HttpContext, ctx: RequestContext, asked: Asked): 
   // The feed counts before it waits for owners: otherwise all that arrive meanwhile would be admitted.
   http.feeds.add(ctx);
   try {
-    await beginFeed(http, ctx, asked, type);
+    await beginFeed(http, ctx, request, type);
   } finally {
     http.feeds.delete(ctx);
   }
 }
 
-async function beginFeed(http: HttpContext, ctx: RequestContext, asked: Asked, type: string): Promise<void> {
+async function beginFeed(http: HttpContext, ctx: RequestContext, request: FeedQuery, type: string): Promise<void> {
   const { api, options } = http;
-  const begun = api.feeds.begin(asked);
+  const begun = api.feeds.begin(request);
   // The first cursor is sent immediately. For `now`, that is the owners' present position.
-  const first = asked.since === 'now' ? await api.feeds.next(asked, begun) : begun;
-  const feed = new Feed(http, ctx, asked, type, first);
+  const first = request.since === 'now' ? await api.feeds.next(request, begun) : begun;
+  const feed = new Feed(http, ctx, request, type, first);
   // The feed would never be ended.
   if (http.draining) throw new StoreError('not-ready', 'the node is draining', { retryable: true });
   http.recheckPermission(ctx);
@@ -117,7 +117,7 @@ class Feed implements ResponseStream {
   constructor(
     private readonly http: HttpContext,
     private readonly ctx: RequestContext,
-    private readonly asked: Asked,
+    private readonly request: FeedQuery,
     private readonly type: string,
     first: FeedStep,
   ) {
@@ -163,7 +163,7 @@ class Feed implements ResponseStream {
   }
 
   private encode(step: FeedStep): ResponseChunk {
-    return this.type === EVENTS_TYPE ? asEvents(step, this.asked.values) : asLines(step, this.asked.values);
+    return this.type === EVENTS_TYPE ? asEvents(step, this.request.values) : asLines(step, this.request.values);
   }
 
   end(reason: StoreError | undefined): string {
@@ -177,7 +177,7 @@ class Feed implements ResponseStream {
   private async following(position: FeedStep): Promise<FeedStep> {
     const { clock } = this.http.options;
     try {
-      const step = await this.http.api.feeds.next(this.asked, position);
+      const step = await this.http.api.feeds.next(this.request, position);
       this.failingMs = undefined;
       return step;
     } catch (error) {

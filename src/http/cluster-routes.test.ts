@@ -15,23 +15,25 @@ async function codeOf(
   headers: readonly string[] = [],
   body?: string,
 ): Promise<unknown> {
-  const response = await http.ask(method, target, headers, body);
+  const response = await http.request(method, target, headers, body);
   return { status: response.status, allow: response.headers.allow, ...(response.json() as object) };
 }
 
 test('the cluster is shown as it is', async () => {
   const creation = expect.stringMatching(/^[\w-]{8}$/);
-  expect((await http.ask('GET', '/v1/cluster')).json()).toEqual({ ...http.store.cluster(), creation });
+  expect((await http.request('GET', '/v1/cluster')).json()).toEqual({ ...http.store.cluster(), creation });
 });
 
 test('whether all is well is said', async () => {
-  expect((await http.ask('GET', '/v1/cluster/health')).json()).toEqual(http.store.health());
+  expect((await http.request('GET', '/v1/cluster/health')).json()).toEqual(http.store.health());
   expect(await codeOf('POST', '/v1/cluster/health')).toMatchObject({ status: 405, allow: 'GET, HEAD' });
 });
 
 describe('settings', () => {
   test('named in the body are changed, the others kept', async () => {
-    expect((await http.ask('PUT', '/v1/cluster/settings', [JSON_TYPE], '{"r":1,"durability":"os"}')).status).toBe(204);
+    expect((await http.request('PUT', '/v1/cluster/settings', [JSON_TYPE], '{"r":1,"durability":"os"}')).status).toBe(
+      204,
+    );
     expect(http.store.cluster().settings).toEqual({ r: 1, w: 'quorum', durability: 'os' });
   });
 
@@ -56,7 +58,7 @@ describe('settings', () => {
 
 describe('what a node has to catch up with', () => {
   test('is shown', async () => {
-    expect((await http.ask('GET', '/v1/cluster/catch-up')).json()).toEqual(http.store.catchUp());
+    expect((await http.request('GET', '/v1/cluster/catch-up')).json()).toEqual(http.store.catchUp());
   });
 
   test('is not excepted from where there is nothing, or without a name', async () => {
@@ -69,10 +71,10 @@ describe('what a node has to catch up with', () => {
 });
 
 test('a node that drains still serves, but is not ready, until it is told to stay', async () => {
-  const drain = async (method: string) => (await http.ask(method, '/v1/cluster/drain')).json();
-  const ready = async () => (await http.ask('GET', '/readyz')).status;
+  const drain = async (method: string) => (await http.request(method, '/v1/cluster/drain')).json();
+  const ready = async () => (await http.request('GET', '/readyz')).status;
   expect([await drain('POST'), await ready()]).toEqual([{ node: 'n1', draining: true, waitsFor: [] }, 503]);
-  expect((await http.ask('GET', '/v1/cluster')).status).toBe(200);
+  expect((await http.request('GET', '/v1/cluster')).status).toBe(200);
   expect([await drain('DELETE'), await ready()]).toEqual([{ node: 'n1', draining: false, waitsFor: [] }, 200]);
   expect(await drain('GET')).toEqual({ node: 'n1', draining: false, waitsFor: [] });
   expect(await codeOf('POST', '/v1/cluster/drain', [JSON_TYPE], '{}')).toMatchObject({ status: 400 });
@@ -80,10 +82,10 @@ test('a node that drains still serves, but is not ready, until it is told to sta
 
 describe('the ring', () => {
   test('is shown as a whole, or for one key', async () => {
-    expect((await http.ask('GET', '/v1/cluster/ring')).json()).toEqual(http.store.ring());
-    const one = await http.ask('GET', '/v1/cluster/ring?bucket=b&key=a%2Fb');
+    expect((await http.request('GET', '/v1/cluster/ring')).json()).toEqual(http.store.ring());
+    const one = await http.request('GET', '/v1/cluster/ring?bucket=b&key=a%2Fb');
     expect(one.json()).toEqual(http.store.ringOf('b', 'a/b'));
-    const blank = await http.ask('GET', '/v1/cluster/ring?bucket=b&key=a+b%2B');
+    const blank = await http.request('GET', '/v1/cluster/ring?bucket=b&key=a+b%2B');
     expect(blank.json()).toEqual(http.store.ringOf('b', 'a b+'));
   });
 
@@ -101,7 +103,7 @@ describe('the ring', () => {
 
 describe('hints', () => {
   test('are told per node that is away', async () => {
-    const response = await http.ask('GET', '/v1/cluster/hints');
+    const response = await http.request('GET', '/v1/cluster/hints');
     expect([response.status, response.json()]).toEqual([
       200,
       {
@@ -145,7 +147,7 @@ describe('a change of members and owners', () => {
   });
 
   test('has routes of its own', async () => {
-    expect((await http.ask('GET', '/v1/cluster/transfers')).json()).toEqual({ transfers: [] });
+    expect((await http.request('GET', '/v1/cluster/transfers')).json()).toEqual({ transfers: [] });
     expect(await codeOf('PUT', '/v1/cluster/plan')).toMatchObject({ status: 405, allow: 'GET, POST, DELETE, HEAD' });
     expect(await codeOf('GET', '/v1/cluster/apply')).toMatchObject({ status: 405, allow: 'POST' });
     expect(await codeOf('DELETE', '/v1/cluster/plan', [], '{}')).toMatchObject({ status: 400, code: 'bad-body' });
@@ -163,30 +165,30 @@ describe('routes', () => {
 
 describe('the operator', () => {
   test('is told health, readiness and version', async () => {
-    expect((await http.ask('GET', '/healthz')).json()).toEqual({ status: 'ok' });
-    expect((await http.ask('GET', '/readyz')).json()).toEqual({ status: 'ready' });
-    expect((await http.ask('GET', '/v1/version')).json()).toEqual({ version: '1.2.3' });
+    expect((await http.request('GET', '/healthz')).json()).toEqual({ status: 'ok' });
+    expect((await http.request('GET', '/readyz')).json()).toEqual({ status: 'ready' });
+    expect((await http.request('GET', '/v1/version')).json()).toEqual({ version: '1.2.3' });
     expect(await codeOf('GET', '/healthz?x=1')).toMatchObject({ status: 400, code: 'bad-parameter', field: 'x' });
     expect(await codeOf('POST', '/metrics')).toMatchObject({ status: 405, allow: 'GET, HEAD' });
   });
 
   test('sees requests counted by method and status', async () => {
     const count = async (): Promise<number> => {
-      const { text } = await http.ask('GET', '/metrics');
+      const { text } = await http.request('GET', '/metrics');
       return Number(/quorate_http_requests_total\{method="DELETE",status="204"\} (\d+)/.exec(text)?.[1] ?? 0);
     };
     const before = await count();
-    await http.ask('DELETE', '/v1/kv/b/k');
-    await http.ask('DELETE', '/v1/kv/b/k');
+    await http.request('DELETE', '/v1/kv/b/k');
+    await http.request('DELETE', '/v1/kv/b/k');
     expect(await count()).toBe(before + 2);
-    const { text, headers } = await http.ask('GET', '/metrics');
+    const { text, headers } = await http.request('GET', '/metrics');
     expect(headers['content-type']).toMatch(/^text\/plain; version=0\.0\.4/);
     expect(text).toMatch(/quorate_http_request_seconds_bucket\{method="DELETE",le="\+Inf"\} \d+\n/);
   });
 
   test('sees the time of requests as a histogram', async () => {
-    await http.ask('PUT', '/v1/kv/b/k', [], 'x');
-    const { text } = await http.ask('GET', '/metrics');
+    await http.request('PUT', '/v1/kv/b/k', [], 'x');
+    const { text } = await http.request('GET', '/metrics');
     const values = (part: string): number[] =>
       [...text.matchAll(new RegExp(`^quorate_http_request_seconds_${part}\\{method="PUT".*\\} (\\S+)$`, 'gm'))].map(
         ([, value]) => Number(value),
@@ -201,11 +203,11 @@ describe('the operator', () => {
 
   test('sees errors counted by their code', async () => {
     const count = async (): Promise<number> => {
-      const { text } = await http.ask('GET', '/metrics');
+      const { text } = await http.request('GET', '/metrics');
       return Number(/quorate_http_errors_total\{code="bad-parameter"\} (\d+)/.exec(text)?.[1] ?? 0);
     };
     const before = await count();
-    await http.ask('GET', '/v1/kv/b/k?r=x');
+    await http.request('GET', '/v1/kv/b/k?r=x');
     expect(await count()).toBe(before + 1);
   });
 });

@@ -97,7 +97,7 @@ async function settled(http: TestServer, read: () => number | Promise<number>): 
 }
 
 async function metric(http: TestServer, name: string): Promise<number> {
-  return Number(new RegExp(`^${name} (\\d+)$`, 'm').exec((await http.ask('GET', '/metrics')).text)?.[1]);
+  return Number(new RegExp(`^${name} (\\d+)$`, 'm').exec((await http.request('GET', '/metrics')).text)?.[1]);
 }
 
 const inFlight = (http: TestServer): Promise<number> => metric(http, 'quorate_http_requests_in_flight');
@@ -160,30 +160,30 @@ describe('answers that are not read', () => {
     const { http, store } = await start({ bodyBytes: 40 * MIB });
     const gone = deaf(http, get(32 * MIB));
     await expect.poll(() => heldBytes(http)).toBeGreaterThan(31 * MIB);
-    const refused = await http.ask('GET', `/v1/kv/b/${16 * MIB}`);
+    const refused = await http.request('GET', `/v1/kv/b/${16 * MIB}`);
     expect([refused.status, refused.headers['retry-after'], refused.json()]).toMatchObject([
       429,
       '1',
       { code: 'overloaded', retryable: true },
     ]);
-    expect((await http.ask('HEAD', `/v1/kv/b/${16 * MIB}`)).status).toBe(200);
-    expect((await http.ask('GET', `/v1/kv/b/${MIB}`)).status).toBe(200);
+    expect((await http.request('HEAD', `/v1/kv/b/${16 * MIB}`)).status).toBe(200);
+    expect((await http.request('GET', `/v1/kv/b/${MIB}`)).status).toBe(200);
     expect(store.gets).toBe(4);
     gone.destroy();
     await expect.poll(() => heldBytes(http)).toBe(0);
-    expect((await http.ask('GET', `/v1/kv/b/${16 * MIB}`)).status).toBe(200);
+    expect((await http.request('GET', `/v1/kv/b/${16 * MIB}`)).status).toBe(200);
   });
 
   test('count, too, where they cannot be refused any more: the write is done', async () => {
     const { http } = await start({ bodyBytes: 40 * MIB });
     deaf(http, alive('PUT', `/v1/kv/b/${32 * MIB}?returnvalue=true`, Buffer.from('v')));
     await expect.poll(() => heldBytes(http)).toBeGreaterThan(32 * MIB);
-    expect((await http.ask('GET', `/v1/kv/b/${16 * MIB}`)).status).toBe(429);
+    expect((await http.request('GET', `/v1/kv/b/${16 * MIB}`)).status).toBe(429);
   });
 
   test('are sent when nothing else is held, however large', async () => {
     const { http } = await start({ bodyBytes: MIB });
-    expect((await http.ask('GET', `/v1/kv/b/${16 * MIB}`)).body).toHaveLength(16 * MIB);
+    expect((await http.request('GET', `/v1/kv/b/${16 * MIB}`)).body).toHaveLength(16 * MIB);
   });
 
   test('are dropped in the end, with the connection', async () => {
@@ -205,7 +205,7 @@ describe('requests that wait for others of their connection', () => {
       const socket = deaf(http, ...times(5000, get(0)), requestBytes('GET', '/v1/kv/b/0'));
       expect(await settled(http, count)).toBeLessThan(2500);
       expect(await inFlight(http)).toBe(2);
-      expect((await http.ask('PUT', '/v1/kv/b/other', [], 'v')).status).toBe(204);
+      expect((await http.request('PUT', '/v1/kv/b/other', [], 'v')).status).toBe(204);
       expect(store.gets).toBe(1);
       letGo();
       expect(statusesOf(await hear(socket))).toEqual({ 200: 5001 });
@@ -217,7 +217,7 @@ describe('requests that wait for others of their connection', () => {
     const letGo = store.hold();
     const socket = deaf(http, ...times(1700, Buffer.from('GET /v1/kv/b/0 HTTP/1.1\r\nHost: a\r\n\r\n')));
     await expect.poll(() => socket.resume().closed).toBe(true);
-    expect((await http.ask('PUT', '/v1/kv/b/other', [], 'v')).status).toBe(204);
+    expect((await http.request('PUT', '/v1/kv/b/other', [], 'v')).status).toBe(204);
     letGo();
     expect(await heldBytes(http)).toBe(0);
     expect(http.warnings).toHaveLength(1);

@@ -10,7 +10,7 @@ beforeAll(async () => {
 afterAll(() => http.server.close());
 
 const preflight = (headers: readonly string[], target = '/v1/kv/b/k'): Promise<TestResponse> =>
-  http.ask('OPTIONS', target, [`Origin: ${APP}`, 'Access-Control-Request-Method: PUT', ...headers]);
+  http.request('OPTIONS', target, [`Origin: ${APP}`, 'Access-Control-Request-Method: PUT', ...headers]);
 
 describe('a preflight', () => {
   test('is told the methods, and of the headers it asks for those that mean something', async () => {
@@ -41,12 +41,12 @@ describe('a preflight', () => {
     for (const path of ['/v1/cluster', '/v1/buckets/b', '/healthz', '/v1/kv/b']) {
       expect((await preflight([], path)).status).toBe(204);
     }
-    expect((await http.ask('GET', '/v1/kv/b/k')).status).toBe(404);
+    expect((await http.request('GET', '/v1/kv/b/k')).status).toBe(404);
   });
 
   test('has an Origin and names a method: any other OPTIONS is 405', async () => {
     for (const headers of [[], [`Origin: ${APP}`], ['Access-Control-Request-Method: PUT']]) {
-      expect((await http.ask('OPTIONS', '/v1/kv/b/k', headers)).status).toBe(405);
+      expect((await http.request('OPTIONS', '/v1/kv/b/k', headers)).status).toBe(405);
     }
   });
 });
@@ -54,19 +54,19 @@ describe('a preflight', () => {
 describe('a page of an origin that is listed', () => {
   test('sees every header of an answer', async () => {
     const origin = `Origin: ${APP}`;
-    await http.ask('PUT', '/v1/kv/b/seen', [origin, 'Quorate-Meta-Author: ann'], 'x');
-    const { status, headers } = await http.ask('GET', '/v1/kv/b/seen', [origin]);
+    await http.request('PUT', '/v1/kv/b/seen', [origin, 'Quorate-Meta-Author: ann'], 'x');
+    const { status, headers } = await http.request('GET', '/v1/kv/b/seen', [origin]);
     expect([status, headers['access-control-allow-origin'], headers.vary]).toEqual([200, APP, 'Origin']);
     const exposed = headers['access-control-expose-headers']?.toLowerCase().split(', ');
     const own = ['causal-context', 'etag', 'last-modified', 'quorate-quorum', 'quorate-node', 'quorate-epoch'];
     expect(exposed).toEqual(expect.arrayContaining([...own, 'quorate-meta-author']));
-    const created = await http.ask('POST', '/v1/kv/b', [origin], 'x');
+    const created = await http.request('POST', '/v1/kv/b', [origin], 'x');
     expect(created.headers['access-control-expose-headers']).toContain('Location');
   });
 
   test('can read what is sent while the request still arrives', async () => {
     const headers = [`Origin: ${APP}`, 'Content-Type: application/x-ndjson'];
-    const response = await http.ask('POST', '/v1/batch/b', headers, '{"op":"get","key":"none"}\n');
+    const response = await http.request('POST', '/v1/batch/b', headers, '{"op":"get","key":"none"}\n');
     expect([response.status, response.headers['access-control-allow-origin']]).toEqual([200, APP]);
   });
 
@@ -81,7 +81,7 @@ describe('a page of an origin that is listed', () => {
       [`Origin: ${APP}`, ...sent],
       [...sent, `Origin: ${APP}`],
     ]) {
-      const { status, headers: responded } = await http.ask('PUT', '/v1/kv/b/k', headers, 'x');
+      const { status, headers: responded } = await http.request('PUT', '/v1/kv/b/k', headers, 'x');
       expect([status, responded['access-control-allow-origin'], responded.vary]).toEqual([expected, APP, 'Origin']);
     }
   });
@@ -90,12 +90,12 @@ describe('a page of an origin that is listed', () => {
     const store = new WaitingStore();
     const busy = await startHttp(store, { requests: 1 }, { origins: [APP] });
     const reading = store.reads(1);
-    const first = busy.ask('GET', '/v1/kv/b/k');
+    const first = busy.request('GET', '/v1/kv/b/k');
     await reading;
     const asks = ['Access-Control-Request-Method: PUT'];
     const responses = [
-      await busy.ask('OPTIONS', '/v1/kv/b/k', [`Origin: ${APP}`, ...asks]),
-      await busy.ask('PUT', '/v1/kv/b/k', [`Origin: ${APP}`], 'x'),
+      await busy.request('OPTIONS', '/v1/kv/b/k', [`Origin: ${APP}`, ...asks]),
+      await busy.request('PUT', '/v1/kv/b/k', [`Origin: ${APP}`], 'x'),
     ];
     store.letGo();
     await first;
@@ -108,14 +108,14 @@ describe('a page of an origin that is listed', () => {
   });
 
   test('can read errors', async () => {
-    const { status, headers } = await http.ask('PUT', '/v1/kv/b/k', [`Origin: ${APP}`], 'x'.repeat(101));
+    const { status, headers } = await http.request('PUT', '/v1/kv/b/k', [`Origin: ${APP}`], 'x'.repeat(101));
     expect([status, headers['access-control-allow-origin']]).toEqual([413, APP]);
   });
 });
 
 test('no other page can read what is wrong with its headers', async () => {
   const headers = ['Origin: https://other.example', 'If-Match: "a"', 'If-Match: "b"'];
-  const response = await http.ask('PUT', '/v1/kv/b/k', headers, 'x');
+  const response = await http.request('PUT', '/v1/kv/b/k', headers, 'x');
   expect(response.status).toBe(400);
   expect(response.headers).not.toHaveProperty('access-control-allow-origin');
 });
@@ -124,7 +124,7 @@ test('any other origin is forbidden, and no browser shows its pages the answer',
   const others = ['https://app.example:8443', 'http://app.example', 'https://app.example.evil.example', 'null', '*'];
   for (const origin of others) {
     for (const method of ['GET', 'OPTIONS']) {
-      const response = await http.ask(method, '/v1/cluster', [
+      const response = await http.request(method, '/v1/cluster', [
         `Origin: ${origin}`,
         'Access-Control-Request-Method: PUT',
       ]);
@@ -135,7 +135,7 @@ test('any other origin is forbidden, and no browser shows its pages the answer',
 });
 
 test('caches are told that answers differ by origin, also where the request has none', async () => {
-  const { headers } = await http.ask('GET', '/healthz');
+  const { headers } = await http.request('GET', '/healthz');
   expect(headers.vary).toBe('Origin');
   expect(headers).not.toHaveProperty('access-control-allow-origin');
 });

@@ -72,7 +72,7 @@ describe('a node that has stopped taking connections', () => {
     const drained = http.server.drain(LONG_MS);
     expect((await idle).map(({ status }) => status)).toEqual([200]);
     expect(await nothing).toEqual([]);
-    await expect(http.ask('GET', '/healthz')).rejects.toThrow('ECONNREFUSED');
+    await expect(http.request('GET', '/healthz')).rejects.toThrow('ECONNREFUSED');
     store.letGo();
     expect((await busy).map(shown)).toEqual([[404, 'close']]);
     await drained;
@@ -137,13 +137,13 @@ describe('a node that has stopped taking connections', () => {
       }
     }
     const http = await start(new LargeStore());
-    await http.ask('PUT', '/v1/kv/b/k', [], 'v');
+    await http.request('PUT', '/v1/kv/b/k', [], 'v');
     const socket = connectTo(http.port);
     const begun = new Promise((resolve) => socket.once('readable', resolve));
     socket.write(alive('GET', '/v1/kv/b/k'));
     await begun;
     const drained = http.server.drain(LONG_MS);
-    await expect(http.ask('GET', '/healthz')).rejects.toThrow('ECONNREFUSED');
+    await expect(http.request('GET', '/healthz')).rejects.toThrow('ECONNREFUSED');
     expect((await readResponses(socket, '')).map(({ body }) => body.length)).toEqual([value.length]);
     await drained;
   });
@@ -259,5 +259,5 @@ test('nothing is begun behind an answer that has promised to be the last', async
   expect(await http.stillServes()).toBe(true);
   store.letGo();
   await closed;
-  expect((await http.ask('GET', '/v1/kv/b/k')).status).toBe(404);
+  expect((await http.request('GET', '/v1/kv/b/k')).status).toBe(404);
 });

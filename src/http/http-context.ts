@@ -38,7 +38,7 @@ export interface HttpOptions extends WebPageOptions {
   /** Default: this process is never paused. */
   readonly standstill?: Standstill;
   /** Default: the node does not share its machine's address. */
-  readonly machine?: Pick<MachineProcess, 'isAsked' | 'isReady' | 'processes' | 'allMetrics'>;
+  readonly machine?: Pick<MachineProcess, 'isSharedPort' | 'isReady' | 'processes' | 'allMetrics'>;
   /** Default: the node has no web UI. */
   readonly page?: PageFiles;
 }
@@ -160,9 +160,9 @@ export class HttpContext implements Service {
   }
 
   /** The machine, if the request was sent to its shared address: then it concerns all processes there. */
-  machineAskedBy({ incoming }: RequestContext): HttpOptions['machine'] {
+  addressedMachine({ incoming }: RequestContext): HttpOptions['machine'] {
     const { machine } = this.options;
-    return machine?.isAsked(incoming.socket) ? machine : undefined;
+    return machine?.isSharedPort(incoming.socket) ? machine : undefined;
   }
 
   /**

@@ -34,9 +34,9 @@ afterAll(() => http.server.close());
 
 describe('explain=true', () => {
   test('of a read is 200 with JSON instead of the value, or of the siblings', async () => {
-    await http.ask('PUT', '/v1/kv/b/k', ['Causal-Context: 0'], 'x');
+    await http.request('PUT', '/v1/kv/b/k', ['Causal-Context: 0'], 'x');
     for (const body of ['y', 'z']) {
-      const response = await http.ask('GET', '/v1/kv/b/k?explain=true');
+      const response = await http.request('GET', '/v1/kv/b/k?explain=true');
       expect([response.status, response.headers['content-type'], response.json()]).toEqual([
         200,
         'application/json',
@@ -47,13 +47,13 @@ describe('explain=true', () => {
         'quorate-quorum': expect.any(String),
       });
       expect(response.headers.etag).toBeUndefined();
-      await http.ask('PUT', '/v1/kv/b/k', ['Causal-Context: 0'], body);
+      await http.request('PUT', '/v1/kv/b/k', ['Causal-Context: 0'], body);
     }
-    expect((await http.ask('GET', '/v1/kv/b/k')).status).toBe(300);
+    expect((await http.request('GET', '/v1/kv/b/k')).status).toBe(300);
   });
 
   test('of HEAD has the same head', async () => {
-    const response = await http.ask('HEAD', '/v1/kv/b/k?explain=true');
+    const response = await http.request('HEAD', '/v1/kv/b/k?explain=true');
     expect([response.status, response.headers['content-type']]).toEqual([200, 'application/json']);
     expect(response.headers['content-length']).toBe(String(JSON.stringify(READ).length));
   });
@@ -64,29 +64,29 @@ describe('explain=true', () => {
       ['DELETE', '/v1/kv/b/w?explain=true', undefined],
       ['POST', '/v1/kv/b?explain=true', 'x'],
     ] as const) {
-      const response = await http.ask(method, target, [], body);
+      const response = await http.request(method, target, [], body);
       expect([response.status, response.json()]).toEqual([200, WRITE]);
       expect(response.headers.location !== undefined).toBe(method === 'POST');
     }
   });
 
   test('of what fails, or finds nothing, goes with the problem', async () => {
-    const absent = await http.ask('GET', '/v1/kv/b/absent?explain=true');
+    const absent = await http.request('GET', '/v1/kv/b/absent?explain=true');
     expect([absent.status, absent.headers['content-type']]).toEqual([404, 'application/problem+json']);
     expect(absent.json()).toMatchObject({ code: 'not-found', explain: READ });
-    const failing = await http.ask('GET', '/v1/kv/b/failing?explain=true');
+    const failing = await http.request('GET', '/v1/kv/b/failing?explain=true');
     expect([failing.status, failing.json()]).toMatchObject([504, { code: 'deadline-exceeded', explain: READ }]);
   });
 
   test('of a batch goes with each item', async () => {
-    await http.ask('PUT', '/v1/kv/b/item', [], 'x');
+    await http.request('PUT', '/v1/kv/b/item', [], 'x');
     const items = [
       { op: 'get', key: 'item' },
       { op: 'put', key: 'item', value: 'y' },
       { op: 'get', key: 'absent' },
       { op: 'get', key: 'failing' },
     ];
-    const response = await http.ask(
+    const response = await http.request(
       'POST',
       '/v1/batch/b?explain=true',
       ['Content-Type: application/json'],
@@ -104,6 +104,6 @@ describe('explain=true', () => {
   });
 
   test('left out, nothing is told', async () => {
-    expect((await http.ask('GET', '/v1/kv/b/absent')).json()).not.toHaveProperty('explain');
+    expect((await http.request('GET', '/v1/kv/b/absent')).json()).not.toHaveProperty('explain');
   });
 });

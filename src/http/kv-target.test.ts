@@ -12,7 +12,7 @@ afterAll(() => http.server.close());
 /** The key that a target names, or the code of the error. */
 async function keyOf(target: string): Promise<string> {
   store.forget();
-  const response = await http.ask('GET', target);
+  const response = await http.request('GET', target);
   const { code } = response.json() as { readonly code: string };
   return store.asked?.key ?? `${response.status} ${code}`;
 }
@@ -82,10 +82,10 @@ test('paths outside the contract are 404, whatever the method', async () => {
     '/v1/types/counterx',
   ]) {
     expect(await keyOf(path)).toBe('404 not-found');
-    expect((await http.ask('PUT', path, [], 'x')).status).toBe(404);
+    expect((await http.request('PUT', path, [], 'x')).status).toBe(404);
   }
 });
 
 test('the instance of a problem is the path as it was sent', async () => {
-  expect((await http.ask('GET', '/v1/kv/b/a%2Fb?r=1')).json()).toMatchObject({ instance: '/v1/kv/b/a%2Fb' });
+  expect((await http.request('GET', '/v1/kv/b/a%2Fb?r=1')).json()).toMatchObject({ instance: '/v1/kv/b/a%2Fb' });
 });

@@ -6,12 +6,12 @@ import { startHttp, type TestServer } from './test-edge.ts';
 
 /** Records the requests, and serves no more than `pages` listings. */
 class ListedStore extends MemoryStore {
-  asked: ListKeysRequest[] = [];
+  query: ListKeysRequest[] = [];
   pages = Number.POSITIVE_INFINITY;
 
   override async list(request: ListKeysRequest): Promise<ListKeysResult> {
-    this.asked.push(request);
-    if (this.asked.length > this.pages) throw new StoreError('quorum-impossible', 'nobody answers');
+    this.query.push(request);
+    if (this.query.length > this.pages) throw new StoreError('quorum-impossible', 'nobody answers');
     return super.list(request);
   }
 }
@@ -27,7 +27,7 @@ beforeAll(async () => {
     await store.write({ bucket: 'b', key, timeoutMs: 1, change, context: undefined, returnValue: false });
 });
 beforeEach(() => {
-  store.asked = [];
+  store.query = [];
   store.pages = Number.POSITIVE_INFINITY;
 });
 afterAll(() => http.server.close());
@@ -46,24 +46,24 @@ async function lines(query = ''): Promise<readonly unknown[]> {
 
 describe('a listing as JSON', () => {
   test('has 1,000 keys and says where to go on', async () => {
-    const response = await http.ask('GET', '/v1/kv/b');
+    const response = await http.request('GET', '/v1/kv/b');
     expect(response.json()).toEqual({ keys: KEYS.slice(0, 1000), cursor: 'k0999', complete: true });
     expect(response.headers).toMatchObject({ 'content-type': 'application/json', vary: 'Accept' });
-    const { body, headers } = await http.ask('HEAD', '/v1/kv/b');
+    const { body, headers } = await http.request('HEAD', '/v1/kv/b');
     expect([body.length, headers['content-length']]).toEqual([0, String(response.body.length)]);
   });
 
   test('passes on what was asked for', async () => {
     const query = '?prefix=a%2Fb&start=a+%2B&end=%C3%A9&limit=7&cursor=xyz&values=true&partition=3&timeout=1s';
-    expect((await http.ask('GET', `/v1/kv/b${query}`)).json()).toEqual({ items: [], cursor: null, complete: true });
+    expect((await http.request('GET', `/v1/kv/b${query}`)).json()).toEqual({ items: [], cursor: null, complete: true });
     const bounds = { prefix: 'a/b', start: 'a +', end: 'é' };
-    expect(store.asked).toEqual([
+    expect(store.query).toEqual([
       { bucket: 'b', ...bounds, limit: 7, cursor: 'xyz', values: true, partition: 3, timeoutMs: 1000 },
     ]);
   });
 
   test('has siblings in the form of a 300 answer', async () => {
-    expect((await http.ask('GET', '/v1/kv/b?values=true&limit=1')).json()).toMatchObject({
+    expect((await http.request('GET', '/v1/kv/b?values=true&limit=1')).json()).toMatchObject({
       items: [{ key: 'k0000', context: '1', siblings: [{ contentType: 'text/plain', value: 'ü', meta: {} }] }],
       cursor: 'k0000',
     });
@@ -73,7 +73,7 @@ describe('a listing as JSON', () => {
 describe('a listing as lines', () => {
   test('has all keys, page by page, and its end', async () => {
     expect(await lines()).toEqual([...KEYS.map((key) => ({ key })), { cursor: null, complete: true }]);
-    expect(store.asked.map(({ cursor }) => cursor)).toEqual([undefined, 'k0999', 'k1999']);
+    expect(store.query.map(({ cursor }) => cursor)).toEqual([undefined, 'k0999', 'k1999']);
   });
 
   test('ends at its limit', async () => {
@@ -87,7 +87,7 @@ describe('a listing as lines', () => {
 
   test('is a problem document if nobody answers at all', async () => {
     store.pages = 0;
-    const response = await http.ask('GET', '/v1/kv/b', ['Accept: application/x-ndjson']);
+    const response = await http.request('GET', '/v1/kv/b', ['Accept: application/x-ndjson']);
     expect([response.status, response.json()]).toMatchObject([503, { code: 'quorum-impossible' }]);
   });
 
@@ -114,13 +114,13 @@ test.each([
   ['r=0', 'r'],
   ['explain=true', 'explain'],
 ])('?%s is refused', async (query, field) => {
-  const response = await http.ask('GET', `/v1/kv/b?${query}`);
+  const response = await http.request('GET', `/v1/kv/b?${query}`);
   expect([response.status, response.json()]).toMatchObject([400, { code: 'bad-parameter', field }]);
 });
 
 test('a listing in another form, with a body or of a bad bucket is refused', async () => {
   const ask = async (path: string, headers: readonly string[], body?: string) =>
-    (await http.ask('GET', path, headers, body)).json();
+    (await http.request('GET', path, headers, body)).json();
   expect(await ask('/v1/kv/b', ['Accept: text/html'])).toMatchObject({ code: 'not-acceptable', field: 'Accept' });
   expect(await ask('/v1/kv/b', [], 'x')).toMatchObject({ code: 'bad-body' });
   expect(await ask('/v1/kv/b', ['If-Match: "x"'])).toMatchObject({ code: 'not-supported', field: 'If-Match' });

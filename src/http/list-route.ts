@@ -21,12 +21,12 @@ export function listPermission({ path, query }: RequestContext): Permission {
 /** Lists the keys of a bucket: one page as JSON, or all of them as newline-delimited JSON. */
 export async function serveList(http: HttpContext, ctx: RequestContext): Promise<void> {
   const bucket = decodeBucket(ctx.path.slice(KV_PREFIX.length));
-  const { limit, timeoutMs = http.options.limits.requestTimeoutMs, ...asked } = listParameters(ctx.query);
+  const { limit, timeoutMs = http.options.limits.requestTimeoutMs, ...query } = listParameters(ctx.query);
   refuseBody(ctx);
   const type = preferredType(ctx.headers.accept, [JSON_TYPE, LINES_TYPE]);
   if (type === undefined)
     throw new StoreError('not-acceptable', `expected ${JSON_TYPE} or ${LINES_TYPE}`, { field: 'Accept' });
-  const request = { ...asked, bucket, timeoutMs, limit: limit ?? LIST_LIMIT_MAX };
+  const request = { ...query, bucket, timeoutMs, limit: limit ?? LIST_LIMIT_MAX };
   const page = await http.api.keys.list(request);
   http.recheckPermission(ctx);
   const headers = [...http.newHeaders(), 'Content-Type', type, 'Vary', 'Accept'];
@@ -73,8 +73,8 @@ class ListStream implements ResponseStream {
     if (first !== undefined) return first;
     if (at?.cursor === undefined || left <= 0) return undefined;
     try {
-      const asked = { ...request, cursor: at.cursor, limit: Math.min(left, LIST_LIMIT_MAX) };
-      return this.chunkOf(await this.http.api.keys.list(asked));
+      const query = { ...request, cursor: at.cursor, limit: Math.min(left, LIST_LIMIT_MAX) };
+      return this.chunkOf(await this.http.api.keys.list(query));
     } catch (error) {
       // No owner responds any more.
       if (!(error instanceof StoreError)) throw error;

@@ -14,7 +14,12 @@ afterAll(() => http.server.close());
 
 async function asked(method: string, query: string): Promise<unknown> {
   store.forget();
-  await http.ask(method, `/v1/kv/b/${method === 'POST' ? '' : 'k'}${query}`.replace('b/?', 'b?'), [], bodyOf(method));
+  await http.request(
+    method,
+    `/v1/kv/b/${method === 'POST' ? '' : 'k'}${query}`.replace('b/?', 'b?'),
+    [],
+    bodyOf(method),
+  );
   return store.asked;
 }
 
@@ -27,7 +32,7 @@ describe('parameters', () => {
       ['', 1734],
       ['?timeout=10ms', 10],
     ] as const) {
-      await http.ask('PUT', `/v1/kv/b/k${query}`, [], value);
+      await http.request('PUT', `/v1/kv/b/k${query}`, [], value);
       expect(store.asked?.timeoutMs).toBe(timeoutMs);
     }
   });
@@ -133,7 +138,7 @@ const BAD: readonly (readonly [method: string, query: string, field: string])[] 
 
 describe('a bad parameter', () => {
   test.each(BAD)('%s %s is refused, naming it', async (method, query, field) => {
-    const response = await http.ask(method, `/v1/kv/b/k${query}`, [], bodyOf(method));
+    const response = await http.request(method, `/v1/kv/b/k${query}`, [], bodyOf(method));
     expect(response.status).toBe(400);
     if (method !== 'HEAD') expect(response.json()).toMatchObject({ code: 'bad-parameter', field });
   });

@@ -7,7 +7,7 @@ beforeAll(async () => {
 });
 afterAll(() => http.server.close());
 
-const ask = async (query: string) => (await http.ask('GET', `/v1/cluster/quorums${query}`)).json();
+const ask = async (query: string) => (await http.request('GET', `/v1/cluster/quorums${query}`)).json();
 
 it.each([
   ['', {}],

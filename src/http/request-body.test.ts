@@ -50,15 +50,15 @@ const problem = (response: { json(): unknown }): object => response.json() as ob
 
 describe('a value over the limit', () => {
   test('is 413, and the connection ends', async () => {
-    expect((await http.ask('PUT', '/v1/kv/b/k', [], 'x'.repeat(1000))).status).toBe(204);
+    expect((await http.request('PUT', '/v1/kv/b/k', [], 'x'.repeat(1000))).status).toBe(204);
     const request = requestBytes('PUT', '/v1/kv/b/k', ['Connection: keep-alive'], 'x'.repeat(1001));
     expect(await problemOf(request)).toMatchObject({ status: 413, code: 'value-too-large', connection: 'close' });
   });
 
   test('is measured by the bucket when that allows less', async () => {
-    expect((await http.ask('PUT', '/v1/kv/small/k', [], 'x'.repeat(10))).status).toBe(204);
-    expect((await http.ask('PUT', '/v1/kv/small/k', [], 'x'.repeat(11))).status).toBe(413);
-    expect((await http.ask('POST', '/v1/kv/small', [], 'x'.repeat(11))).status).toBe(413);
+    expect((await http.request('PUT', '/v1/kv/small/k', [], 'x'.repeat(10))).status).toBe(204);
+    expect((await http.request('PUT', '/v1/kv/small/k', [], 'x'.repeat(11))).status).toBe(413);
+    expect((await http.request('POST', '/v1/kv/small', [], 'x'.repeat(11))).status).toBe(413);
   });
 
   test('is refused before 100 Continue', async () => {
@@ -85,7 +85,7 @@ describe('100 Continue', () => {
     socket.write(put(['Expect: 100-continue', 'Content-Length: 4']));
     expect(await continued).toBe('HTTP/1.1 100 Continue\r\n\r\n');
     expect((await readResponses(socket, 'body')).map(({ status }) => status)).toEqual([204]);
-    expect((await http.ask('GET', '/v1/kv/b/k')).text).toBe('body');
+    expect((await http.request('GET', '/v1/kv/b/k')).text).toBe('body');
   });
 
   test('is not sent when the request is refused for another reason', async () => {
@@ -98,7 +98,7 @@ describe('a body in chunks', () => {
   test('is put together', async () => {
     const chunked = put(['Transfer-Encoding: chunked'], '3\r\nabc\r\n2;ext=1\r\nde\r\n0\r\nTrailer: x\r\n\r\n');
     expect((await http.raw(chunked)).map(({ status }) => status)).toEqual([204]);
-    expect((await http.ask('GET', '/v1/kv/b/k')).text).toBe('abcde');
+    expect((await http.request('GET', '/v1/kv/b/k')).text).toBe('abcde');
   });
 
   test('that is not valid HTTP is a problem, and nothing is written', async () => {
@@ -113,7 +113,7 @@ describe('a body in chunks', () => {
       await new Promise<void>((resolve) => socket.write(byte, () => resolve()));
     }
     expect((await responses).map(({ status }) => status)).toEqual([204]);
-    expect((await http.ask('GET', '/v1/kv/b/k')).text).toBe('slowly');
+    expect((await http.request('GET', '/v1/kv/b/k')).text).toBe('slowly');
   });
 });
 
@@ -156,7 +156,7 @@ test('bodies over what the node holds at once are 429, and taken again afterward
     return invited;
   });
   await Promise.all(held);
-  const refused = await http.ask('PUT', '/v1/kv/b/k', [], 'x');
+  const refused = await http.request('PUT', '/v1/kv/b/k', [], 'x');
   expect([refused.status, refused.headers['retry-after'], problem(refused)]).toMatchObject([
     429,
     '1',
@@ -164,8 +164,8 @@ test('bodies over what the node holds at once are 429, and taken again afterward
   ]);
   const responses = await Promise.all(sockets.map((socket) => readResponses(socket, 'x'.repeat(1000))));
   expect(responses.flat().map(({ status }) => status)).toEqual([204, 204, 204, 204, 204]);
-  expect((await http.ask('PUT', '/v1/kv/b/k', [], 'x')).status).toBe(204);
-  expect((await http.ask('GET', '/metrics')).text).toContain('quorate_http_body_bytes 0');
+  expect((await http.request('PUT', '/v1/kv/b/k', [], 'x')).status).toBe(204);
+  expect((await http.request('GET', '/metrics')).text).toContain('quorate_http_body_bytes 0');
 });
 
 test('answers are parsed to the byte', () => {

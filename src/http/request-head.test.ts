@@ -19,20 +19,20 @@ describe('a header of the contract given twice', () => {
   ];
   test.each(repeated)('%s is refused, whatever its spelling', async (header) => {
     for (const again of [header, header.toLowerCase(), header.toUpperCase()]) {
-      const response = await http.ask('PUT', '/v1/kv/b/k', [header, again], 'x');
+      const response = await http.request('PUT', '/v1/kv/b/k', [header, again], 'x');
       expect([response.status, response.json()]).toMatchObject([400, { code: 'bad-header' }]);
     }
     expect(await http.stillServes()).toBe(true);
   });
 
   test('is fine when it is a list', async () => {
-    expect((await http.ask('GET', '/healthz', ['Accept: a/b', 'Accept: c/d'])).status).toBe(200);
+    expect((await http.request('GET', '/healthz', ['Accept: a/b', 'Accept: c/d'])).status).toBe(200);
   });
 });
 
 test('an Origin is forbidden on every route', async () => {
   for (const path of ['/v1/kv/b/k', '/v1/cluster', '/healthz', '/metrics', '/nowhere']) {
-    const response = await http.ask('GET', path, ['Origin: http://evil.example']);
+    const response = await http.request('GET', path, ['Origin: http://evil.example']);
     expect([response.status, response.json()]).toMatchObject([403, { code: 'forbidden-origin' }]);
   }
 });
@@ -73,8 +73,8 @@ describe('a head over 16 KiB', () => {
     const blankLine = 2;
     const around = requestBytes('GET', '/healthz', ['X-Fill: ']).length - blankLine;
     const fill = (bytes: number): string => `X-Fill: ${'x'.repeat(bytes - around)}`;
-    expect((await http.ask('GET', '/healthz', [fill(16_384)])).status).toBe(200);
-    expect((await http.ask('GET', '/healthz', [fill(16_385)])).status).toBe(431);
+    expect((await http.request('GET', '/healthz', [fill(16_384)])).status).toBe(200);
+    expect((await http.request('GET', '/healthz', [fill(16_385)])).status).toBe(431);
   });
 });
 
@@ -119,7 +119,7 @@ describe('what is not valid HTTP', () => {
 
   test('an upgrade that is offered is passed over', async () => {
     const headers = ['Connection: Upgrade, close', 'Upgrade: h2c'];
-    expect((await http.ask('GET', '/healthz', headers)).status).toBe(200);
+    expect((await http.request('GET', '/healthz', headers)).status).toBe(200);
   });
 
   test('a tunnel is refused with a problem document', async () => {

@@ -244,8 +244,8 @@ function allowedOriginOf({ pages }: HttpContext, { incoming }: RequestContext): 
 async function servePreflight(http: HttpContext, ctx: RequestContext): Promise<void> {
   const headers: FlatHeaders = http.newHeaders();
   headers.push('Access-Control-Allow-Methods', METHODS, 'Access-Control-Max-Age', String(MAX_AGE_S));
-  const asked = String(ctx.incoming.headers['access-control-request-headers'] ?? '').split(/[\s,]+/);
-  const allowed = asked.filter((name) => mayBeSent(name.toLowerCase()));
+  const requested = String(ctx.incoming.headers['access-control-request-headers'] ?? '').split(/[\s,]+/);
+  const allowed = requested.filter((name) => mayBeSent(name.toLowerCase()));
   if (allowed.length > 0) headers.push('Access-Control-Allow-Headers', allowed.join(', '));
   sendEmpty(ctx, 204, headers);
 }

@@ -110,7 +110,7 @@ test.each(['/v1/kv/b/k', '/v1/changes/b?since=beginning'])(
     await begun;
     removeToken();
     const held = async (): Promise<number> => {
-      const { text } = await http.ask('GET', '/metrics', [`Authorization: Bearer ${OPERATOR}`]);
+      const { text } = await http.request('GET', '/metrics', [`Authorization: Bearer ${OPERATOR}`]);
       return Number(/^quorate_http_body_bytes (\d+)/m.exec(text)?.[1]);
     };
     await expect.poll(held).toBe(0);
@@ -128,7 +128,7 @@ describe('a request that has waited', () => {
     const store = new WaitingStore();
     const http = await start(store);
     const arrived = store.reads(1);
-    const read = http.ask('GET', '/v1/kv/b/k', asWeb());
+    const read = http.request('GET', '/v1/kv/b/k', asWeb());
     await arrived;
     removeToken();
     store.letGo();
@@ -158,7 +158,7 @@ describe('a request that has waited', () => {
     ];
     const arrived = store.reads(1);
     const headers = asWeb('Content-Type: application/json');
-    const batch = http.ask('POST', '/v1/batch/b', headers, JSON.stringify({ items }));
+    const batch = http.request('POST', '/v1/batch/b', headers, JSON.stringify({ items }));
     await arrived;
     removeToken();
     store.letGo();

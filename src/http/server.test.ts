@@ -73,8 +73,8 @@ describe('a connection', () => {
       Buffer.concat([requestBytes('GET', '/healthz'), alive('PUT', '/v1/kv/b/late', 'x')]),
     );
     expect(responses.map(({ status }) => status)).toEqual([200]);
-    expect((await http.ask('GET', '/v1/kv/b/late')).status).toBe(404);
-    expect((await http.ask('GET', '/metrics')).text).toContain('quorate_http_requests_in_flight 1');
+    expect((await http.request('GET', '/v1/kv/b/late')).status).toBe(404);
+    expect((await http.request('GET', '/metrics')).text).toContain('quorate_http_requests_in_flight 1');
   });
 
   test('on which nothing moves is ended, before a request and between two', async () => {
@@ -94,7 +94,7 @@ describe('a connection', () => {
     await new Promise<void>((resolve) => socket.once('close', resolve).resetAndDestroy());
     expect(await http.stillServes()).toBe(true);
     store.letGo();
-    expect((await http.ask('GET', '/metrics')).text).toContain('quorate_http_requests_in_flight 1');
+    expect((await http.request('GET', '/metrics')).text).toContain('quorate_http_requests_in_flight 1');
     expect(store.order).toEqual(['get a']);
   });
 });
@@ -103,18 +103,18 @@ test('more requests at once than allowed are 429 with Retry-After, while the ope
   const store = new WaitingStore();
   const http = await start(store, { requests: 2 });
   const both = store.reads(2);
-  const served = [http.ask('GET', '/v1/kv/b/k'), http.ask('GET', '/v1/kv/b/k')];
+  const served = [http.request('GET', '/v1/kv/b/k'), http.request('GET', '/v1/kv/b/k')];
   await both;
-  const refused = await http.ask('GET', '/v1/kv/b/k');
+  const refused = await http.request('GET', '/v1/kv/b/k');
   expect([refused.status, refused.headers['retry-after'], refused.json()]).toMatchObject([
     429,
     '1',
     { code: 'overloaded', retryable: true },
   ]);
-  for (const path of ['/healthz', '/readyz', '/metrics']) expect((await http.ask('GET', path)).status).toBe(200);
+  for (const path of ['/healthz', '/readyz', '/metrics']) expect((await http.request('GET', path)).status).toBe(200);
   store.letGo();
   expect((await Promise.all(served)).map(({ status }) => status)).toEqual([404, 404]);
-  const again = http.ask('GET', '/v1/kv/b/k');
+  const again = http.request('GET', '/v1/kv/b/k');
   await store.reads(1);
   store.letGo();
   expect((await again).status).toBe(404);
@@ -133,7 +133,7 @@ describe('an error of the store', () => {
     } as const;
     const error = new StoreError('quorum-not-met', '1 of 2 required acknowledgements in time', details);
     const http = await start(new FailingStore(error));
-    const response = await http.ask('GET', '/v1/kv/carts/42');
+    const response = await http.request('GET', '/v1/kv/carts/42');
     expect([response.status, response.headers['quorate-epoch']]).toEqual([504, '17']);
     expect(response.text).toBe(
       '{"type":"about:blank","title":"Write quorum not met","status":504,"code":"quorum-not-met","detail":"1 of 2 required acknowledgements in time","instance":"/v1/kv/carts/42","required":2,"acked":["n2"],"failed":[{"node":"n1","reason":"down"}],"pending":["n3"],"outcome":"unknown","retryable":true,"epoch":17}',
@@ -143,13 +143,13 @@ describe('an error of the store', () => {
 
   test('may name when to come back', async () => {
     const http = await start(new FailingStore(new StoreError('quorum-impossible', 'x', { retryAfterS: 7 })));
-    const response = await http.ask('GET', '/v1/kv/b/k');
+    const response = await http.request('GET', '/v1/kv/b/k');
     expect([response.status, response.headers['retry-after']]).toEqual([503, '7']);
   });
 
   test('that nobody expected is a 500 that tells nothing, and is logged', async () => {
     const http = await start(new FailingStore(new TypeError('secret detail')));
-    const response = await http.ask('GET', '/v1/kv/b/k');
+    const response = await http.request('GET', '/v1/kv/b/k');
     expect([response.status, response.json()]).toMatchObject([500, { code: 'internal', retryable: false }]);
     expect(response.text).not.toContain('secret');
     expect(http.errors).toMatchObject([{ fields: { err: { message: 'secret detail' }, path: '/v1/kv/b/k' } }]);
@@ -168,17 +168,17 @@ describe('readiness', () => {
   test('is missing until reached once, and then stays; what can be served before is served', async () => {
     missing = 'the default quorums have not been reachable yet';
     const http = await start(new StartingStore());
-    const unready = await http.ask('GET', '/readyz');
+    const unready = await http.request('GET', '/readyz');
     expect([unready.status, unready.headers['retry-after']]).toEqual([503, '1']);
     expect(unready.json()).toMatchObject({ code: 'not-ready', detail: missing });
     for (const path of ['/v1/cluster', '/v1/version', '/healthz']) {
-      expect((await http.ask('GET', path)).status, path).toBe(200);
+      expect((await http.request('GET', path)).status, path).toBe(200);
     }
-    expect((await http.ask('PUT', '/v1/kv/b/k', [], 'early')).status).toBe(204);
+    expect((await http.request('PUT', '/v1/kv/b/k', [], 'early')).status).toBe(204);
     missing = undefined;
-    expect((await http.ask('GET', '/readyz')).status).toBe(200);
+    expect((await http.request('GET', '/readyz')).status).toBe(200);
     missing = 'later trouble';
-    expect((await http.ask('GET', '/readyz')).status).toBe(200);
+    expect((await http.request('GET', '/readyz')).status).toBe(200);
   });
 
   test('tells a client to come back when its request fails for want of it', async () => {
@@ -188,7 +188,7 @@ describe('readiness', () => {
         return Promise.reject(new StoreError('quorum-impossible', '1 of 2 owners', { required: 2 }));
       }
     }
-    const response = await (await start(new LonelyStore())).ask('GET', '/v1/kv/b/k');
+    const response = await (await start(new LonelyStore())).request('GET', '/v1/kv/b/k');
     expect([response.status, response.headers['retry-after']]).toEqual([503, '1']);
     expect(response.json()).toMatchObject({ code: 'not-ready', detail: `${missing}: 1 of 2 owners`, required: 2 });
   });

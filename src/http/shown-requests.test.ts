@@ -27,7 +27,7 @@ describe('the requests of clients', () => {
     const store = new CountingStore();
     http = await startHttp(store, {}, { clock: store.clock });
     const ask = async (method: string, path: string, headers: readonly string[] = [], body?: string) =>
-      (await http.ask(method, path, headers, body)).status;
+      (await http.request(method, path, headers, body)).status;
     const reads = ['k', 'none', 'k?r=0', 'lost'].map((key) => ask('GET', `/v1/kv/b/${key}`));
     expect(await Promise.all(reads)).toEqual([404, 404, 400, 503]);
     expect([await ask('PUT', '/v1/kv/b/k', [], 'v'), await ask('POST', '/v1/kv/b', [], 'v')]).toEqual([204, 201]);
@@ -44,7 +44,7 @@ describe('the requests of clients', () => {
 
   it('are shown to operators', async () => {
     http = await startHttp();
-    const shown = (await http.ask('GET', '/v1/cluster/requests')).json() as RequestsView;
+    const shown = (await http.request('GET', '/v1/cluster/requests')).json() as RequestsView;
     expect(shown).toMatchObject({ node: 'n1', stepS: 10, reads: { count: [] }, writes: { p99Ms: [] }, slow: [] });
     expect(Date.parse(shown.from)).toBeLessThanOrEqual(Date.now());
   });

@@ -40,7 +40,7 @@ describe('a request that stops arriving', () => {
     expect(codesOf(await http.raw(halfPut('/v1/kv/b/k')))).toEqual(['request-timeout']);
     const behind = Buffer.concat([alive('GET', '/healthz'), halfPut('/v1/kv/b/k')]);
     expect(codesOf(await http.raw(behind))).toEqual([200, 'request-timeout']);
-    expect((await http.ask('GET', '/v1/kv/b/k')).status).toBe(404);
+    expect((await http.request('GET', '/v1/kv/b/k')).status).toBe(404);
   });
 
   test('loses no time while it waits for its turn', async () => {
@@ -127,6 +127,6 @@ describe('more connections than the node takes', () => {
     const [metrics] = await readResponses(open[0] as (typeof open)[0], requestBytes('GET', '/metrics'));
     expect(metrics?.text).toContain('\nquorate_http_connections_refused_total 3\n');
     expect(http.warnings).toHaveLength(1);
-    expect((await http.ask('GET', '/v1/kv/b/k')).status).toBe(404);
+    expect((await http.request('GET', '/v1/kv/b/k')).status).toBe(404);
   });
 });

@@ -14,7 +14,7 @@ afterEach(async () => {
 });
 
 const shown = async (http: TestServer, name: string): Promise<number> =>
-  Number(new RegExp(`^${name} (\\d+)$`, 'm').exec((await http.ask('GET', '/metrics')).text)?.[1]);
+  Number(new RegExp(`^${name} (\\d+)$`, 'm').exec((await http.request('GET', '/metrics')).text)?.[1]);
 const held = (http: TestServer): Promise<number> => shown(http, 'quorate_http_body_bytes');
 const cut = (http: TestServer): Promise<number> => shown(http, 'quorate_http_clients_cut_off_total');
 
@@ -47,7 +47,7 @@ describe.each([
     for (let most = 0; (await cut(http)) < 1; most = Math.max(most, await held(http))) {
       await stall();
       expect(most).toBeLessThanOrEqual(LIMIT + LARGE_BYTES);
-      expect((await http.ask('PUT', '/v1/kv/b/other', [], 'small')).status).toBe(204);
+      expect((await http.request('PUT', '/v1/kv/b/other', [], 'small')).status).toBe(204);
     }
     expect(http.warnings).toHaveLength(1);
   });

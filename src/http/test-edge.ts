@@ -32,7 +32,7 @@ export interface TestServer {
   readonly errors: readonly LogRecord[];
   readonly warnings: readonly LogRecord[];
   /** One request on a connection of its own. */
-  ask(method: string, target: string, headers?: readonly string[], body?: string | Buffer): Promise<TestResponse>;
+  request(method: string, target: string, headers?: readonly string[], body?: string | Buffer): Promise<TestResponse>;
   /** Sends bytes as they are and reads until the server ends the connection. */
   raw(bytes: string | Buffer): Promise<TestResponse[]>;
   /** Whether the node still serves requests. */
@@ -49,7 +49,7 @@ export async function startHttp(
   const server = unstartedServer(store, limits, errors, warnings, more);
   const { port } = await server.listen('127.0.0.1', 0);
   const raw = (bytes: string | Buffer): Promise<TestResponse[]> => readResponses(connectTo(port), bytes);
-  const ask: TestServer['ask'] = async (method, target, headers = [], body) => {
+  const request: TestServer['request'] = async (method, target, headers = [], body) => {
     const [response] = await readResponses(
       connectTo(port),
       requestBytes(method, target, headers, body),
@@ -58,8 +58,8 @@ export async function startHttp(
     if (response === undefined) throw new Error(`no answer to ${method} ${target}`);
     return response;
   };
-  const stillServes = async (): Promise<boolean> => (await ask('GET', '/healthz')).status === 200;
-  return { server, store, port, errors, warnings, ask, raw, stillServes };
+  const stillServes = async (): Promise<boolean> => (await request('GET', '/healthz')).status === 200;
+  return { server, store, port, errors, warnings, request, raw, stillServes };
 }
 
 export function unstartedServer(

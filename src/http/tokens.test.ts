@@ -14,7 +14,7 @@ afterAll(() => http.server.close());
 
 const ask = (method: string, path: string, document?: object, token = OPERATOR, at = http): Promise<TestResponse> => {
   const headers = [`Authorization: Bearer ${token}`, 'Content-Type: application/json'];
-  return at.ask(method, path, token === '' ? headers.slice(1) : headers, document && JSON.stringify(document));
+  return at.request(method, path, token === '' ? headers.slice(1) : headers, document && JSON.stringify(document));
 };
 
 describe('a token', () => {

@@ -32,14 +32,14 @@ describe('traceparent', () => {
 
   const heard = async (...values: readonly string[]): Promise<string | undefined> => {
     const headers = values.map((value) => `traceparent: ${value}`);
-    expect((await http.ask('GET', '/v1/kv/b/k', headers)).status).toBe(404);
+    expect((await http.request('GET', '/v1/kv/b/k', headers)).status).toBe(404);
     return store.traceparent;
   };
 
   it('goes with reads and writes, and is returned nowhere', async () => {
     expect(await heard(VALID)).toBe(VALID);
     store.traceparent = undefined;
-    const { status, headers } = await http.ask('PUT', '/v1/kv/b/written', [`Traceparent: ${VALID}`], 'x');
+    const { status, headers } = await http.request('PUT', '/v1/kv/b/written', [`Traceparent: ${VALID}`], 'x');
     expect([status, store.traceparent]).toEqual([204, VALID]);
     expect(JSON.stringify(headers)).not.toContain(TRACE);
   });
@@ -48,7 +48,7 @@ describe('traceparent', () => {
     for (const item of [{ op: 'get' }, { op: 'put', value: 'v' }]) {
       store.traceparent = undefined;
       const headers = [`traceparent: ${VALID}`, 'Content-Type: application/json'];
-      await http.ask('POST', '/v1/batch/b', headers, JSON.stringify({ items: [{ ...item, key: 'item' }] }));
+      await http.request('POST', '/v1/batch/b', headers, JSON.stringify({ items: [{ ...item, key: 'item' }] }));
       expect(store.traceparent).toBe(VALID);
     }
   });
@@ -79,7 +79,7 @@ describe('traceparent', () => {
   });
 
   it('is in the log line of a request that failed', async () => {
-    expect((await http.ask('GET', '/v1/kv/b/bug', [`traceparent: ${VALID}`])).status).toBe(500);
+    expect((await http.request('GET', '/v1/kv/b/bug', [`traceparent: ${VALID}`])).status).toBe(500);
     expect(http.errors).toEqual([expect.objectContaining({ fields: expect.objectContaining({ traceparent: VALID }) })]);
   });
 });

@@ -72,7 +72,7 @@ describe('behind a proxy that names another Host', () => {
   });
 
   test('a page without encryption is refused, and says what to set', async () => {
-    expect((await http.ask('GET', '/v1/cluster', ['Origin: http://shop.example'])).json()).toMatchObject({
+    expect((await http.request('GET', '/v1/cluster', ['Origin: http://shop.example'])).json()).toMatchObject({
       code: 'forbidden-origin',
       detail: expect.stringContaining('proxy_set_header Host $http_host;'),
     });

@@ -173,15 +173,15 @@ describe('the record of starts', () => {
 
   it('earns the node a grant though it crashed during the one before, but not with an older copy of the folder', async () => {
     const history = new History(createCommand());
-    const ask = ({ start, attempts }: Awaited<ReturnType<typeof begin>>) =>
+    const query = ({ start, attempts }: Awaited<ReturnType<typeof begin>>) =>
       history.apply(incarnationCommand(start, attempts)).kind;
-    expect(ask(await begin())).toBe('granted');
+    expect(query(await begin())).toBe('granted');
     const copy = disk;
     disk = await afterPowerCut(disk);
-    expect(ask(await begin())).toBe('granted');
-    expect(ask(await begin())).toBe('granted');
+    expect(query(await begin())).toBe('granted');
+    expect(query(await begin())).toBe('granted');
     disk = await afterPowerCut(copy);
-    expect(ask(await begin())).toBe('refused');
+    expect(query(await begin())).toBe('refused');
   });
 
   it('still holds the start that has the grant after a thousand restarts without a metadata leader', async () => {

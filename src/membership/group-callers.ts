@@ -115,11 +115,11 @@ export class FreshReads {
   constructor(private readonly deps: FreshReadsNeeds) {}
 
   /** `ask` requests a read index from Raft with that token, and returns whether it could. Resolves with false on a timeout. */
-  begin(ask: (token: string) => boolean, timeoutMs: number): Promise<boolean> {
+  begin(readIndex: (token: string) => boolean, timeoutMs: number): Promise<boolean> {
     const { self, clock, random } = this.deps;
     // Random, so that a late reply to an earlier run of this process does not confirm a read of this one.
     const token = `${self}/${this.count++}/${Math.floor(random.next() * 2 ** 48)}`;
-    if (!ask(token)) return Promise.resolve(false);
+    if (!readIndex(token)) return Promise.resolve(false);
     return new Promise((resolve) => {
       const timer = clock.after(timeoutMs, () => this.settle(token, false));
       this.waiting.set(token, (isFresh) => {

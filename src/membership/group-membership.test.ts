@@ -22,12 +22,12 @@ function commitOf(message: Uint8Array): number {
 }
 
 /** Makes the second node request a grant, and returns when it has been given one that is not on its disk yet. */
-async function untilGrantedAndNotFlushed(ask: () => void | Promise<void>): Promise<void> {
+async function untilGrantedAndNotFlushed(query: () => void | Promise<void>): Promise<void> {
   const before = memberSeenBy('n1');
   const { commit } = membershipOf('n1').raftMetrics ?? { commit: 0 };
   // The node receives and flushes the entry, but does not learn yet that it is committed.
   cluster.loses = (_, to, message) => to === 'n2' && commitOf(message) > commit;
-  await ask();
+  await query();
   await cluster.until(() => memberSeenBy('n1') !== before, 'the grant');
   await cluster.pass(100);
   cluster.disk('n2').hold();

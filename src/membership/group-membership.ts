@@ -38,7 +38,7 @@ export interface MembershipOptions {
   readonly self: NodeId;
   readonly config: ClusterConfig;
   readonly store: Store;
-  readonly transport: Pick<Transport, 'setPeers' | 'whoIsAt' | 'speakFrom'>;
+  readonly transport: Pick<Transport, 'setPeers' | 'identify' | 'speakFrom'>;
   /** Default: this node has no secret. */
   readonly security?: PeerSecurity | undefined;
   readonly clock: Clock;

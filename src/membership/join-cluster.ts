@@ -43,10 +43,10 @@ type MemberReply = Extract<IntroductionReply, { kind: 'member' }>;
 type NewReply = Extract<IntroductionReply, { kind: 'new' }>;
 type WaitingReply = Extract<IntroductionReply, { kind: 'waiting' }>;
 
-const ASK_AGAIN_MS = 200;
+const RETRY_MS = 200;
 /** A node that waits for an operator can poll slowly. */
-const WAITING_ASK_AGAIN_MS = 1000;
-const ASK_TIMEOUT_MS = 2000;
+const WAITING_RETRY_MS = 1000;
+const CALL_MS = 2000;
 const COMPLAIN_AFTER_ROUNDS = 25;
 const SECRET_BYTES = 32;
 
@@ -109,8 +109,8 @@ export async function joinCluster(deps: JoinDeps): Promise<JoinedCluster | undef
       const nodes = config.nodes.map((node) => ({ ...node, ...placements.get(node.id) }));
       return newCluster({ ...config, nodes }, newFolders);
     }
-    const asked = host === undefined ? peers.ids.filter((id) => !newFolders.has(id)) : [host];
-    const replies = await Promise.all(asked.map(async (node) => ({ node, reply: await ask(deps, node, own) })));
+    const queried = host === undefined ? peers.ids.filter((id) => !newFolders.has(id)) : [host];
+    const replies = await Promise.all(queried.map(async (node) => ({ node, reply: await introduce(deps, node, own) })));
     for (const { node, reply } of replies) {
       if (reply !== undefined) requireAgreement(reply, node, own, deps);
       if (reply?.kind === 'new') placements.set(node, reply.place);
@@ -129,7 +129,7 @@ export async function joinCluster(deps: JoinDeps): Promise<JoinedCluster | undef
     const obstacle = host === undefined ? obstacleIn(deps, replies, waitingFor) : undefined;
     onObstacle(obstacle);
     if (round % COMPLAIN_AFTER_ROUNDS === 0 && host === undefined) complain(deps, waitingFor, knowACluster, obstacle);
-    await pause(clock, host === undefined ? ASK_AGAIN_MS : WAITING_ASK_AGAIN_MS);
+    await pause(clock, host === undefined ? RETRY_MS : WAITING_RETRY_MS);
   }
   return undefined;
 }
@@ -170,12 +170,12 @@ function newCluster(
 }
 
 /** Undefined if there is no response, or none that this release understands. */
-async function ask(
+async function introduce(
   { calls, logger }: JoinDeps,
   node: NodeId,
   message: Introduction,
 ): Promise<IntroductionReply | undefined> {
-  const outcome = await calls.request(node, METHOD.introduce, pack(message), ASK_TIMEOUT_MS);
+  const outcome = await calls.request(node, METHOD.introduce, pack(message), CALL_MS);
   if (outcome.kind !== 'reply') return undefined;
   const reply = unpackAs(introductionReply, outcome.body);
   if (reply === undefined) logger.warn({ peer: node }, 'an introduction was answered strangely');
@@ -218,7 +218,7 @@ async function findCluster(
   );
   // Durable before the cluster accepts this folder in place of the one that it knows: after a crash it must not be served as it is.
   await deps.store.durable(deps.catchUp.outdated(), 'flush');
-  const reply = await ask(deps, best.node, { ...own, replaces });
+  const reply = await introduce(deps, best.node, { ...own, replaces });
   return reply?.kind === 'member' && reply.store === '' ? joinedCluster(reply) : undefined;
 }
 

@@ -76,10 +76,10 @@ export class LatestFolder {
     const replied = new Set<NodeId>();
     const silent = (): readonly NodeId[] => peers.ids.filter((id) => !replied.has(id));
     while (silent().length > 0 && !this.group.isStopped && clock.monotonicMs() < endMs) {
-      const asked = silent();
-      const replies = await this.ask(asked, endMs - clock.monotonicMs());
+      const queried = silent();
+      const replies = await this.query(queried, endMs - clock.monotonicMs());
       if (replies.some((known) => this.isLater(known))) return false;
-      for (const [i, id] of asked.entries()) if (replies[i] !== undefined) replied.add(id);
+      for (const [i, id] of queried.entries()) if (replies[i] !== undefined) replied.add(id);
       if (silent().length > 0) await pause(clock, AGAIN_MS);
     }
     return true;
@@ -91,7 +91,7 @@ export class LatestFolder {
    */
   async stopIfOlder(isOver: () => boolean): Promise<void> {
     while (await this.isWatching(isOver)) {
-      const replies = await this.ask(this.deps.peers.ids, WAIT_MS);
+      const replies = await this.query(this.deps.peers.ids, WAIT_MS);
       if (replies.some((known) => this.isLater(known)) && !isOver()) this.group.stop();
     }
   }
@@ -108,7 +108,7 @@ export class LatestFolder {
     while (await this.isWatching()) {
       if (group.leader !== undefined) ledMs = clock.monotonicMs();
       if (clock.monotonicMs() - ledMs <= SILENCE_MS) continue;
-      const replies = await this.ask(peers.ids, WAIT_MS);
+      const replies = await this.query(peers.ids, WAIT_MS);
       if (replies.some((known) => known !== undefined && known.raft > group.id) && !group.isStopped)
         throw new FatalError(`${self} takes part in the cluster with another data folder than this one`, 2);
     }
@@ -127,14 +127,17 @@ export class LatestFolder {
   }
 
   /** Undefined for a peer that does not respond. Errors: FatalError (2) if this node has left the cluster. */
-  private async ask(asked: readonly NodeId[], withinMs: number): Promise<readonly (LatestStartReply | undefined)[]> {
+  private async query(
+    queried: readonly NodeId[],
+    withinMs: number,
+  ): Promise<readonly (LatestStartReply | undefined)[]> {
     const { self, config, folder, calls, peers, gone } = this.deps;
     const own = config.nodes.find(({ id }) => id === self);
     const { number } = folder;
     invariant(own !== undefined && number !== undefined, 'only a member asks');
     const body = pack({ number, host: own.host, rpc: own.rpc } satisfies LatestStartRequest);
     const replies = await Promise.all(
-      asked.map(async (peer) => {
+      queried.map(async (peer) => {
         const outcome = await calls.request(peer, METHOD.latestStart, body, Math.max(1, withinMs));
         return outcome.kind === 'reply' ? (unpackAs(replySchema, outcome.body) ?? NOTHING_KNOWN) : undefined;
       }),
@@ -155,16 +158,16 @@ export interface LatestStartDeps {
 export function latestStartHandler({ latestStart, currentState, peers }: LatestStartDeps): RequestHandler {
   return (body, request) => {
     const { from } = request;
-    const asked = unpackAs(requestSchema, body);
-    if (asked === undefined) throw new DecodeError('not a question for the latest start');
+    const sender = unpackAs(requestSchema, body);
+    if (sender === undefined) throw new DecodeError('not a question for the latest start');
     const state = currentState();
     const known = latestStart(from);
     // A later member with the same name is another node.
-    const isSameMember = known?.number === asked.number;
-    if (isSameMember) peers.isAt(from, asked);
+    const isSameMember = known?.number === sender.number;
+    if (isSameMember) peers.isAt(from, sender);
     const reply: LatestStartReply = {
       ...(known !== undefined && isSameMember ? known : NOTHING_KNOWN),
-      isGone: state !== undefined && isGone(state, from, asked.number),
+      isGone: state !== undefined && isGone(state, from, sender.number),
       whereabouts: peers.whereabouts(),
     };
     request.reply(pack(reply));

@@ -6,7 +6,7 @@ import { type Clock, isSameAddress, type PeerAddress, pause, type Transport } fr
 export interface PeersDeps {
   readonly self: NodeId;
   readonly config: Pick<ClusterConfig, 'nodes' | 'join'>;
-  readonly transport: Pick<Transport, 'setPeers' | 'whoIsAt'>;
+  readonly transport: Pick<Transport, 'setPeers' | 'identify'>;
   readonly clock: Clock;
 }
 
@@ -76,15 +76,15 @@ export class Peers {
   async search(isLost: () => boolean, isStopped: () => boolean): Promise<void> {
     const { config, clock } = this.deps;
     while (config.join.length > 0 && !isStopped()) {
-      if (isLost()) await Promise.all(config.join.map((address) => this.ask(address)));
+      if (isLost()) await Promise.all(config.join.map((address) => this.probe(address)));
       await pause(clock, SEARCH_MS);
     }
   }
 
-  private async ask(address: PeerAddress): Promise<void> {
+  private async probe(address: PeerAddress): Promise<void> {
     const known = this.found.get(address);
     if (known !== undefined && this.connections.has(known)) return;
-    const node = await this.deps.transport.whoIsAt(address);
+    const node = await this.deps.transport.identify(address);
     if (node === undefined || node === known || node === this.deps.self) return;
     this.found.set(address, node);
     this.update();

@@ -24,7 +24,7 @@ let disk: TestStore;
 let hints: HintStore;
 
 /** The second node's answer about the ended actors of the first one. */
-function ask(): Promise<RetirementReply> {
+function query(): Promise<RetirementReply> {
   const permissions = new Permissions({ isOpen: () => false, isOver: true });
   permissions.setActor(actorOf(memberNumber(2), history.member('n2').grant));
   const { store } = disk;
@@ -49,12 +49,12 @@ beforeEach(async () => {
 describe('asked what it holds of ended actors, a node', () => {
   it('tells what its hints hold', async () => {
     keep('k');
-    expect(await ask()).toMatchObject({ kind: 'writes', inHints: new Map([[partition(0), dots(`1.${ended}.1`)]]) });
+    expect(await query()).toMatchObject({ kind: 'writes', inHints: new Map([[partition(0), dots(`1.${ended}.1`)]]) });
   });
 
   it('looks through no more hints than it can in one step', async () => {
     for (let i = 0; i < 8; i++) keep(`large ${i}`, new Uint8Array(1 << 20));
-    expect(await ask()).toMatchObject({ kind: 'refused', reason: expect.stringContaining('to be delivered first') });
+    expect(await query()).toMatchObject({ kind: 'refused', reason: expect.stringContaining('to be delivered first') });
   });
 
   it('waits for a hint that it cannot read, and in the end speaks without one that is damaged (H21)', async () => {
@@ -62,14 +62,14 @@ describe('asked what it holds of ended actors, a node', () => {
     keep('damaged');
     disk.store.applyMeta([{ key: `hint/3/${key('damaged')}`, value: Uint8Array.of(9) }]);
     hints = new HintStore(disk.store, disk.clock, 100 << 20, disk.logger);
-    expect(await ask()).toEqual({ kind: 'refused', reason: 'hints that cannot be read now' });
+    expect(await query()).toEqual({ kind: 'refused', reason: 'hints that cannot be read now' });
     disk.clock.advance(60_000);
-    expect(await ask()).toMatchObject({ kind: 'writes', inHints: new Map([[partition(0), dots(`1.${ended}.1`)]]) });
+    expect(await query()).toMatchObject({ kind: 'writes', inHints: new Map([[partition(0), dots(`1.${ended}.1`)]]) });
   });
 
   it('waits for one that it finds in answering', async () => {
     keep('k');
     disk.store.applyMeta([{ key: `hint/3/${key('k')}`, value: Uint8Array.of(9) }]);
-    expect(await ask()).toMatchObject({ kind: 'refused' });
+    expect(await query()).toMatchObject({ kind: 'refused' });
   });
 });

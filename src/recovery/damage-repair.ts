@@ -86,7 +86,7 @@ export class DamageRepair {
     if (view === undefined) return;
     const replica = replicas.of(partition);
     if (!view.holds(self, partition) || replica.canReadAgain(key)) return replica.markRepaired(key);
-    const found = await this.ask(view, damaged);
+    const found = await this.query(view, damaged);
     // The key may have been written again meanwhile.
     if (found === undefined || !replica.damaged.isStill(damaged)) return;
     replica.restore(key, merge(found, replica.salvage(key)));
@@ -96,17 +96,17 @@ export class DamageRepair {
   }
 
   /** The merge of all other nodes' copies of the key. Undefined if some of it may be missing. */
-  private async ask(view: MembershipView, damaged: DamagedKey): Promise<Container | undefined> {
+  private async query(view: MembershipView, damaged: DamagedKey): Promise<Container | undefined> {
     const { store } = this.deps;
     const { partition } = damaged;
     const owners = view.holdersOf(partition);
     const others = view.state.members.filter((member) => !owners.includes(member));
     const lost = store.causalClock(partition);
-    const replies = await this.askAll(view, damaged, owners);
+    const replies = await this.queryAll(view, damaged, owners);
     if (covers(replies, lost)) return merged(replies);
     if (replies.includes('silent')) return waitForSilent(damaged);
-    const hints = await this.askAll(view, damaged, others);
-    const again = await this.askAll(view, damaged, owners);
+    const hints = await this.queryAll(view, damaged, others);
+    const again = await this.queryAll(view, damaged, owners);
     const all = [this.ownHints(damaged), ...hints, ...again];
     if (all.includes('silent')) return waitForSilent(damaged);
     if (!covers(all, lost) && !this.isOverdue(damaged)) return undefined;
@@ -127,18 +127,18 @@ export class DamageRepair {
   }
 
   /** The copies of all members but this node. A single `silent` if one of them is unreachable, unless an operator has declared it lost. */
-  private async askAll(
+  private async queryAll(
     view: MembershipView,
     key: DamagedKey,
     members: readonly Member[],
   ): Promise<readonly KeyReply[]> {
     const { self, clock, detector } = this.deps;
     const isUp = ({ id }: Member): boolean => detector.isUp(id, clock.monotonicMs());
-    const asked = members.filter((member) => member.id !== self && (isUp(member) || !this.isGivenUp(member)));
-    if (asked.some((member) => !isUp(member) || this.silent.has(member.id))) return ['silent'];
+    const queried = members.filter((member) => member.id !== self && (isUp(member) || !this.isGivenUp(member)));
+    if (queried.some((member) => !isUp(member) || this.silent.has(member.id))) return ['silent'];
     return Promise.all(
-      asked.map(({ id }) =>
-        view.holds(id, key.partition) ? this.askOwner(view, key, id) : this.askFallback(view, key, id),
+      queried.map(({ id }) =>
+        view.holds(id, key.partition) ? this.queryOwner(view, key, id) : this.queryFallback(view, key, id),
       ),
     );
   }
@@ -148,7 +148,7 @@ export class DamageRepair {
     return state === 'down' || this.deps.replicas.damaged.excepted.has(number);
   }
 
-  private async askOwner(view: MembershipView, key: DamagedKey, id: NodeId): Promise<KeyReply> {
+  private async queryOwner(view: MembershipView, key: DamagedKey, id: NodeId): Promise<KeyReply> {
     const outcome = await this.request(view, key, id, METHOD.read);
     if (outcome.kind !== 'reply') return failureOf(outcome);
     const reply = decoded(() => readReadReply(outcome.body));
@@ -157,7 +157,7 @@ export class DamageRepair {
     return { container: fill(reply.stored ?? EMPTY_CONTAINER, reply.causalClock), causalClock: reply.causalClock };
   }
 
-  private async askFallback(view: MembershipView, key: DamagedKey, id: NodeId): Promise<KeyReply> {
+  private async queryFallback(view: MembershipView, key: DamagedKey, id: NodeId): Promise<KeyReply> {
     const outcome = await this.request(view, key, id, METHOD.readHint);
     if (outcome.kind !== 'reply') return failureOf(outcome);
     const reply = decoded(() => ({ held: readHintReply(outcome.body) }));

@@ -116,14 +116,14 @@ describe('actors that have ended', () => {
   it('are left alone while a node is away', async () => {
     await cluster.crash('n3');
     await cluster.pass(1000);
-    let asked = 0;
+    let restarted = 0;
     cluster.loses = (_, __, message) => {
-      if (isRetirement(message)) asked++;
+      if (isRetirement(message)) restarted++;
       return false;
     };
     await restart('n1');
     await cluster.pass(5000);
-    expect([asked, floorOf('n1')]).toEqual([0, 0]);
+    expect([restarted, floorOf('n1')]).toEqual([0, 0]);
     await cluster.start(['n3']);
     await cluster.until(() => floorOf('n1') === incarnationOf('n1') - 1, 'the retirement');
   });
@@ -167,10 +167,10 @@ describe('a late write of an actor that has ended', () => {
     const incarnation = incarnationOf('n1');
     cluster.node('n1').membership.handOver();
     await cluster.until(() => cluster.node('n2').membership.leader !== 'n1', 'another leader');
-    let asked = 0;
-    cluster.loses = (_, to, message) => isRetirement(message) && to !== 'n1' && ++asked > 1;
+    let restarted = 0;
+    cluster.loses = (_, to, message) => isRetirement(message) && to !== 'n1' && ++restarted > 1;
     await restart('n1');
-    await cluster.until(() => asked > 1, 'the promises');
+    await cluster.until(() => restarted > 1, 'the promises');
     await cluster.pass(100);
     // The leader has asked itself, and no other node has asked it.
     const promised = cluster.node('n1').membership.leader ?? 'n1';
@@ -241,10 +241,10 @@ describe('a node that does not hear of a retirement', () => {
     // The first node is the leader from the start, and remains so.
     const behind = 'n2';
     const others = ['n1', 'n3'];
-    let asked = 0;
+    let restarted = 0;
     cluster.loses = (_, to, message) => {
-      if (isRetirement(message) && to === behind) asked++;
-      return asked > 1 && to === behind && isRaft(message);
+      if (isRetirement(message) && to === behind) restarted++;
+      return restarted > 1 && to === behind && isRaft(message);
     };
     await restart('n3');
     await cluster.until(

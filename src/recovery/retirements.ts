@@ -38,11 +38,11 @@ import {
   type Partition,
 } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
-import { askMembers } from '../membership/ask-members.ts';
 import { COMMAND_BYTES_MAX } from '../membership/command-codec.ts';
 import type { FailureDetector } from '../membership/failure-detector.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Permissions } from '../membership/permissions.ts';
+import { queryMembers } from '../membership/query-members.ts';
 import type { Clock, Logger, Random, Store, Timer } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import type { HintStore } from '../replica/hint-store.ts';
@@ -178,7 +178,7 @@ export class Retirements {
     if (this.isStopped) return undefined;
     const out = new ByteWriter();
     writeRetirementRequest(out, request);
-    const replies = await askMembers({ self: this.deps.self, calls }, members, {
+    const replies = await queryMembers({ self: this.deps.self, calls }, members, {
       method: METHOD.retirement,
       body: out.view(),
       withinMs: CALL_MS,
@@ -245,8 +245,9 @@ function objectionTo(
   const own = view.member(self);
   if (permissions.actor === undefined || own?.grant !== actorIncarnation(permissions.actor))
     return 'no grant that is the latest';
-  const asked = view.state.members.find(({ number }) => number === member);
-  if (asked === undefined || asked.grant <= floor) return `member ${member} has not started again, as far as is known`;
+  const restarted = view.state.members.find(({ number }) => number === member);
+  if (restarted === undefined || restarted.grant <= floor)
+    return `member ${member} has not started again, as far as is known`;
   if ((view.state.retirements.get(member)?.floor ?? 0) >= floor) return 'these actors are retired already';
   if (hints.count > HINTS_MAX || hints.bytes > HINT_BYTES_MAX)
     return `${hints.count} hints of ${hints.bytes} bytes to be delivered first`;
@@ -255,12 +256,12 @@ function objectionTo(
 
 const refused = (reason: string): RetirementReply => ({ kind: 'refused', reason });
 
-const ASK = 0;
+const QUERY = 0;
 const PROMISE = 1;
 
 export function writeRetirementRequest(out: ByteWriter, { member, floor, entries }: RetirementRequest): void {
   out
-    .u8(entries === undefined ? ASK : PROMISE)
+    .u8(entries === undefined ? QUERY : PROMISE)
     .varint(member)
     .varint(floor);
   if (entries !== undefined) writePartitionDots(out, entries);
@@ -272,7 +273,7 @@ export function readRetirementRequest(source: ByteReader): RetirementRequest {
   if (kind > PROMISE) throw new DecodeError(`a question of kind ${kind}`);
   const member = memberNumber(source.varint());
   const floor = logIndex(source.varint());
-  const request = { member, floor, entries: kind === ASK ? undefined : readPartitionDots(source) };
+  const request = { member, floor, entries: kind === QUERY ? undefined : readPartitionDots(source) };
   source.end();
   return request;
 }

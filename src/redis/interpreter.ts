@@ -19,7 +19,7 @@ import { PROCEDURES } from './procedures/procedures.ts';
 import { Encoded, encodeReply, Failure, Members, OK, type Reply, Status } from './reply.ts';
 import { SCRIPT_NAMES, scriptPlan } from './scripts/script-plan.ts';
 import type { Scripts } from './scripts/scripts.ts';
-import { asksForKeyspace } from './server-info.ts';
+import { wantsKeyspace } from './server-info.ts';
 import type { Session } from './session.ts';
 import { isLoggedIn, SESSION_COMMANDS } from './session-commands.ts';
 import { Transaction, type Watch } from './transaction.ts';
@@ -137,7 +137,7 @@ export class Interpreter {
       }
       return this.controls[name as ControlCommand](args, done);
     }
-    const isAboutKeys = name !== 'INFO' || (this.transaction === undefined && asksForKeyspace(args));
+    const isAboutKeys = name !== 'INFO' || (this.transaction === undefined && wantsKeyspace(args));
     const space = isAboutKeys ? SPACE_COMMANDS[name] : undefined;
     const command = space === undefined ? SESSION_COMMANDS[name] : undefined;
     const known = command ?? space;

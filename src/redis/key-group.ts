@@ -198,22 +198,22 @@ export class KeyGroup implements Work {
     const { bucket, key, isReadOnly } = this.target;
     // A stale read would miss a change of a watched key.
     const r = this.terms?.watched !== undefined ? 'quorum' : isReadOnly ? 1 : undefined;
-    const askedMs = service.options.clock.wallMs();
+    const readMs = service.options.clock.wallMs();
     const isEventual = !buckets.isLinearizable(bucket);
     service.api.keys
       .get({ bucket, key, timeoutMs: Math.max(1, this.timeoutMs), r })
       .then((found) => {
         if (isEventual && found.siblings.length > 0) throw wrongBucket(bucket, 'it is used over HTTP already');
-        this.show(found, askedMs);
+        this.show(found, readMs);
       })
       .catch(this.failed);
   }
 
-  private show(found: GetResult, askedMs: number): void {
+  private show(found: GetResult, readMs: number): void {
     const { clock, random, limits } = this.queue.deps.service.options;
     const moment = { nowMs: clock.wallMs(), chance: random.next(), bytesMax: limits.valueBytes };
     const { terms } = this;
-    if (terms?.unmet === undefined) terms?.watched?.saw(found, askedMs);
+    if (terms?.unmet === undefined) terms?.watched?.saw(found, readMs);
     else if (terms.watched?.isUnchanged(found, moment.nowMs) === false) return this.failed(CHANGED);
     terms?.seen?.(undefined);
     const [present] = found.siblings;

@@ -144,13 +144,13 @@ async function countKeys(space: KeySpace): Promise<Reply> {
   return count;
 }
 
-async function infoWithKeys(space: KeySpace, asked: readonly string[]): Promise<Reply> {
+async function infoWithKeys(space: KeySpace, requested: readonly string[]): Promise<Reply> {
   const counts = new Map<number, number>();
   for (const [database, bucket] of space.used) {
     const count = Number(await countKeys({ ...space, bucket }));
     if (count > 0) counts.set(database, count);
   }
-  return info(space, asked, counts);
+  return info(space, requested, counts);
 }
 
 async function keys(space: KeySpace, [text = '']: readonly string[]): Promise<Reply> {

@@ -31,12 +31,16 @@ const SECTIONS: Readonly<Record<string, (context: InfoSource) => Fields>> = {
 };
 
 /** Returns whether the keys must be counted, which takes as long as `DBSIZE`. Libraries send `INFO` on each connect, and must not wait for that. */
-export const asksForKeyspace = (asked: readonly string[]): boolean =>
-  asked.some((word) => ['keyspace', ...ALL_SECTIONS].includes(word.toLowerCase()));
+export const wantsKeyspace = (requested: readonly string[]): boolean =>
+  requested.some((word) => ['keyspace', ...ALL_SECTIONS].includes(word.toLowerCase()));
 
 /** `asked`: names of sections. `keyspace`: number of keys by database. */
-export function info(context: InfoSource, asked: readonly string[], keyspace?: ReadonlyMap<number, number>): string {
-  const words = asked.map((word) => word.toLowerCase());
+export function info(
+  context: InfoSource,
+  requested: readonly string[],
+  keyspace?: ReadonlyMap<number, number>,
+): string {
+  const words = requested.map((word) => word.toLowerCase());
   const isForAll = words.length === 0 || words.some((word) => word === 'default' || ALL_SECTIONS.includes(word));
   const sections = Object.entries(SECTIONS).flatMap(([name, fields]) =>
     isForAll || words.includes(name.toLowerCase()) ? [section(name, fields(context))] : [],

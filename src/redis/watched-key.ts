@@ -15,10 +15,10 @@ export class WatchedKey {
   /** If the read fails, the key counts as changed. */
   private state: WatchedState = { hasValue: false, lastWrite: undefined, untilMs: 0 };
 
-  /** `askedMs`: when the read began, in ms since 1970. */
-  saw(found: GetResult, askedMs: number): void {
+  /** `readMs`: when the read began, in ms since 1970. */
+  saw(found: GetResult, readMs: number): void {
     const state = stateOf(found);
-    const untilMs = state.hasValue ? nextFieldExpiryMs(found, askedMs) : Math.floor(askedMs) + MISSING_KEY_MS_MAX;
+    const untilMs = state.hasValue ? nextFieldExpiryMs(found, readMs) : Math.floor(readMs) + MISSING_KEY_MS_MAX;
     this.state = { ...state, untilMs };
   }
 

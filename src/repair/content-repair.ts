@@ -17,7 +17,7 @@ import type { PartitionReplica } from '../replica/partition-replica.ts';
 import type { Mismatch } from '../replica/peer-replica.ts';
 import type { Replicas } from '../replica/replicas.ts';
 import type { ContentScan } from './content-scan.ts';
-import { askCompare, type PullDeps, PullThrottle, pauseAfter, STEPS_MAX } from './partition-pull.ts';
+import { type PullDeps, PullThrottle, pauseAfter, requestCompare, STEPS_MAX } from './partition-pull.ts';
 import type { CompareReply } from './sync-messages.ts';
 
 export interface ContentChecksOptions {
@@ -221,7 +221,7 @@ export class ContentRepair {
     const changed = new Set<ObjectKey>();
     this.replica.changedKeys = changed;
     try {
-      const first = await this.ask(undefined);
+      const first = await this.requestPage(undefined);
       if (first === undefined) return 'broke off';
       if (content === undefined || first.content === undefined || !equalDotSets(first.causalClock, causalClock))
         return 'clocks differ';
@@ -244,7 +244,7 @@ export class ContentRepair {
       const last = page.keys.at(-1)?.key;
       if (last === undefined) return false;
       await pauseAfter(this.deps, this.throttle, page.keys);
-      page = await this.ask(last);
+      page = await this.requestPage(last);
     }
     return false;
   }
@@ -259,9 +259,9 @@ export class ContentRepair {
     }
   }
 
-  private ask(after: ObjectKey | undefined): Promise<CompareReply | undefined> {
+  private requestPage(after: ObjectKey | undefined): Promise<CompareReply | undefined> {
     // The clock has the dots of lost versions as well, so the peer must omit none.
     const request = { epoch: this.view.epoch, partition: this.partition, after, withAllVersions: true };
-    return askCompare(this.deps.calls, this.peer, request);
+    return requestCompare(this.deps.calls, this.peer, request);
   }
 }

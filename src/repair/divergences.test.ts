@@ -24,15 +24,15 @@ describe('what owners say of each other', () => {
   });
 
   it('is asked for by one of two, not by both', async () => {
-    let asked = 0;
+    let queried = 0;
     cluster.loses = (from, to, message) => {
-      if (from !== 'n3' && to !== 'n3' && requestMethod(message) === METHOD.unchanged) asked++;
+      if (from !== 'n3' && to !== 'n3' && requestMethod(message) === METHOD.unchanged) queried++;
       return false;
     };
     await cluster.pass(60_000);
     // Each waits for 2 s, plus or minus one, and the first one asks: every 1.67 s. If both asked, there would be 60 requests.
-    expect(asked).toBeGreaterThan(30);
-    expect(asked).toBeLessThan(45);
+    expect(queried).toBeGreaterThan(30);
+    expect(queried).toBeLessThan(45);
   });
 
   it('is asked about every partition only after something has changed', async () => {

@@ -104,7 +104,7 @@ export class HintedHandoff {
     target.isAvailable = isAvailable;
     // The target may come back without its data folder.
     if (!isAvailable) this.ownerClocks.forget(number);
-    else if (member !== undefined && member.id !== self) this.ownerClocks.ask(view, member);
+    else if (member !== undefined && member.id !== self) this.ownerClocks.refresh(view, member);
     this.pump(number, target);
   }
 
@@ -262,7 +262,7 @@ function* piecesOf(dots: DotSet): Generator<readonly Dot[], void> {
 }
 
 /** The interval between two requests to one owner. */
-const ASK_MS = 500;
+const REFRESH_MS = 500;
 const CALL_MS = 2000;
 /** Differs from the digest of any clock, so that the response has the clock. */
 const NO_DIGEST = 0n;
@@ -285,11 +285,11 @@ export class OwnerClocks {
   ) {}
 
   /** Does nothing if the owner was asked recently. */
-  ask(view: MembershipView, { id, number }: Member): void {
+  refresh(view: MembershipView, { id, number }: Member): void {
     const nowMs = this.clock.monotonicMs();
     const latest = this.replies.get(number) ?? { clocks: new Map(), nextMs: nowMs };
     if (nowMs < latest.nextMs) return;
-    latest.nextMs = nowMs + ASK_MS;
+    latest.nextMs = nowMs + REFRESH_MS;
     this.replies.set(number, latest);
     const out = new ByteWriter();
     const digests = view.partitionsOf(id).map((partition) => ({ partition, digest: NO_DIGEST, content: undefined }));

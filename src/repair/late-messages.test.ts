@@ -119,12 +119,12 @@ describe('a forwarded write', () => {
     await cluster.settle(api('n1').putBucket('c', { r: 1 }, 5000));
     for (const owner of owners) cluster.cut('n1', owner);
     await cluster.pass(3000);
-    let asked = 0;
+    let queried = 0;
     cluster.loses = (_, to, message) => {
-      if (to === other && requestMethod(message) === METHOD.write) asked++;
+      if (to === other && requestMethod(message) === METHOD.write) queried++;
       return to === other && isRaft(message);
     };
     const result = await cluster.settle(api('n1').keys.write(put(key, 'v', { w: 1, timeoutMs: 5000 })));
-    expect([asked, result.quorum.fallbacks]).toEqual([1, 1]);
+    expect([queried, result.quorum.fallbacks]).toEqual([1, 1]);
   });
 });

@@ -25,11 +25,11 @@ describe('the clocks of owners for which there are hints', () => {
   let clock: ManualClock;
   let clocks: OwnerClocks;
   let held: DotSet;
-  let asked: number;
+  let queried: number;
 
   /** `n2` responds as an owner whose clock of partition 0 is `held`. */
   const replies: RequestHandler = (body, request) => {
-    asked++;
+    queried++;
     expect(readSyncRequest(body).digests.map((one) => one.partition)).toEqual(view.partitionsOf(n2));
     const out = new ByteWriter();
     writeSyncReply(out, {
@@ -40,15 +40,15 @@ describe('the clocks of owners for which there are hints', () => {
     });
     request.reply(out.view());
   };
-  const ask = (): void => {
-    for (const member of view.state.members) if (member.number === OWNER) clocks.ask(view, member);
+  const query = (): void => {
+    for (const member of view.state.members) if (member.number === OWNER) clocks.refresh(view, member);
     clock.advance(0);
   };
   const has = (...counters: readonly number[]): boolean => clocks.has(OWNER, at, dots(...counters));
 
   beforeEach(async () => {
     clock = new ManualClock();
-    [held, asked] = [dots(1, 2), 0];
+    [held, queried] = [dots(1, 2), 0];
     const network = new MemoryNetwork(clock);
     const start = async (node: typeof n1, seed: number): Promise<Calls> => {
       const transport = network.transport(node);
@@ -66,29 +66,29 @@ describe('the clocks of owners for which there are hints', () => {
 
   it('say nothing before they were asked for, and nothing of other owners and partitions', () => {
     expect(has(1)).toBe(false);
-    ask();
+    query();
     expect(has(1)).toBe(true);
     expect(clocks.has(OWNER, partition(1), dots(1))).toBe(false);
     expect(clocks.has(OTHER, at, dots(1))).toBe(false);
   });
 
   it('have what was told whole, or do not have it', () => {
-    ask();
+    query();
     expect([has(1, 2), has(2, 3), has(3)]).toEqual([true, false, false]);
   });
 
   it('are asked for twice a second at most, and grow', () => {
-    for (let i = 0; i < 10; i++) ask();
-    expect(asked).toBe(1);
+    for (let i = 0; i < 10; i++) query();
+    expect(queried).toBe(1);
     held = dots(1, 2, 3);
     clock.advance(500);
-    ask();
-    expect(asked).toBe(2);
+    query();
+    expect(queried).toBe(2);
     expect(has(3)).toBe(true);
   });
 
   it('are gone when they are forgotten', () => {
-    ask();
+    query();
     clocks.forget(OWNER);
     expect(has(1)).toBe(false);
   });

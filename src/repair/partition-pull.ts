@@ -88,7 +88,7 @@ export class PartitionPull implements Pull {
 
   private async pullMissing(): Promise<void> {
     for (let step = 0; step < STEPS_MAX; step++) {
-      const reply = await this.askMissing();
+      const reply = await this.requestMissing();
       if (reply === undefined) return;
       if (reply.kind === 'unknown') return this.compare();
       if (reply.keys.length === 0) return;
@@ -101,14 +101,14 @@ export class PartitionPull implements Pull {
     }
   }
 
-  private async askMissing(): Promise<MissingReply | undefined> {
+  private async requestMissing(): Promise<MissingReply | undefined> {
     const { store } = this.deps;
     const { causalClock } = this.replica;
     // The peer forgets the keys of dots that this node has: they must be durable here (rule C3).
     await store.durable(store.lastSequence, 'flush');
     const out = new ByteWriter();
     writeMissingRequest(out, { epoch: this.view.epoch, partition: this.partition, causalClock });
-    return ask(this.deps.calls, this.peer, METHOD.missing, out, readMissingReply, this.noteTimeout);
+    return call(this.deps.calls, this.peer, METHOD.missing, out, readMissingReply, this.noteTimeout);
   }
 
   /**
@@ -118,7 +118,7 @@ export class PartitionPull implements Pull {
   private async compare(): Promise<void> {
     this.counts.comparisons++;
     this.deps.logger.info({ peer: this.peer, partition: this.partition }, 'comparing a partition in full');
-    const first = await this.askCompare(undefined);
+    const first = await this.requestCompare(undefined);
     if (first === undefined) return;
     const comparison = this.replica.beginComparison(first.causalClock);
     try {
@@ -138,7 +138,7 @@ export class PartitionPull implements Pull {
       if (progress === 'passed' && page.isLast) return true;
       await this.pause(progress === 'under way' ? [] : page.keys);
       if (this.deps.calls.isStopped) return false;
-      if (progress !== 'under way') page = await this.askCompare(comparison.lastKey, progress === 'incomplete');
+      if (progress !== 'under way') page = await this.requestCompare(comparison.lastKey, progress === 'incomplete');
     }
     return false;
   }
@@ -196,9 +196,9 @@ export class PartitionPull implements Pull {
     this.hasTimedOut = true;
   };
 
-  private askCompare(after: ObjectKey | undefined, withAllVersions = false): Promise<CompareReply | undefined> {
+  private requestCompare(after: ObjectKey | undefined, withAllVersions = false): Promise<CompareReply | undefined> {
     const request = { epoch: this.view.epoch, partition: this.partition, after, isWhole: withAllVersions };
-    return askCompare(this.deps.calls, this.peer, request, this.noteTimeout);
+    return requestCompare(this.deps.calls, this.peer, request, this.noteTimeout);
   }
 
   /** Merges keys. One that is unreadable here stays missing, and does not block the others. Errors: conflict if this node is not an owner any more. */
@@ -237,7 +237,7 @@ export class PartitionPull implements Pull {
 }
 
 /** Fetches one piece of the peer's copy of a partition. Undefined if the peer refuses, or does not respond: then `silent` is called. */
-export function askCompare(
+export function requestCompare(
   calls: Calls,
   peer: NodeId,
   request: CompareRequest,
@@ -245,10 +245,10 @@ export function askCompare(
 ): Promise<CompareReply | undefined> {
   const out = new ByteWriter();
   writeCompareRequest(out, request);
-  return ask(calls, peer, METHOD.compare, out, readCompareReply, onTimeout);
+  return call(calls, peer, METHOD.compare, out, readCompareReply, onTimeout);
 }
 
-async function ask<T>(
+async function call<T>(
   calls: Calls,
   peer: NodeId,
   method: number,

@@ -55,15 +55,15 @@ let nowMs: number;
 
 const digest = (causalClock: DotSet): bigint => BigInt(dotCount(causalClock));
 
-interface Asked {
+interface Queried {
   readonly dotsMax?: number;
 }
 
 /** The response to the second node. */
-async function ask(
+async function query(
   method: number,
   write: (out: ByteWriter) => void,
-  { dotsMax = 100 }: Asked = {},
+  { dotsMax = 100 }: Queried = {},
 ): Promise<ByteReader> {
   const handler = syncHandlers({
     ...{ replicas, store, clock: disk.clock, limits: { ...SYNC_LIMITS, dots: dotsMax }, digest, runId: 1 },
@@ -100,18 +100,18 @@ async function ask(
 }
 
 /** The response to an owner whose clock is `theirs`: what it lacks. */
-const askMissing = async (theirs: DotSet, asked?: Asked): Promise<MissingReply> =>
+const queryMissing = async (theirs: DotSet, queried?: Queried): Promise<MissingReply> =>
   readMissingReply(
-    await ask(
+    await query(
       METHOD.missing,
       (out) => writeMissingRequest(out, { epoch: epoch(1), partition: p0, causalClock: theirs }),
-      asked,
+      queried,
     ),
   );
 
-const askCompare = async (after: ObjectKey | undefined, withAllVersions = false): Promise<CompareReply> =>
+const queryCompare = async (after: ObjectKey | undefined, withAllVersions = false): Promise<CompareReply> =>
   readCompareReply(
-    await ask(METHOD.compare, (out) =>
+    await query(METHOD.compare, (out) =>
       writeCompareRequest(out, { epoch: epoch(1), partition: p0, after, withAllVersions }),
     ),
   );
@@ -148,7 +148,7 @@ describe('an owner that is asked whether the clocks are equal', () => {
   it('knows that they were, though its own goes on while what it had is flushed', async () => {
     disk.store.apply(p0, key, undefined, [dot('2.4.1')]);
     const digests = [{ partition: p0, digest: digest(dots('2.4.1')), content: undefined }];
-    const reply = ask(METHOD.sync, (out) => writeSyncRequest(out, { epoch: epoch(1), digests }));
+    const reply = query(METHOD.sync, (out) => writeSyncRequest(out, { epoch: epoch(1), digests }));
     disk.store.apply(p0, key, undefined, [dot('1.4.1')]);
     expect(readSyncReply(await reply).differing).toEqual([]);
     expect(replicas.of(p0).peer(peer)).toMatchObject({ theirs: dots('2.4.1'), divergedSinceMs: undefined });
@@ -159,10 +159,10 @@ it('tells nothing before it has its grant: its folder may be an older copy (C9)'
   disk.store.apply(p0, key, undefined, [dot('2.4.1')]);
   hasIncarnation = false;
   const refused = { code: 'not-ready' };
-  await expect(askMissing([])).rejects.toMatchObject(refused);
-  await expect(askCompare(undefined)).rejects.toMatchObject(refused);
+  await expect(queryMissing([])).rejects.toMatchObject(refused);
+  await expect(queryCompare(undefined)).rejects.toMatchObject(refused);
   const digests = [{ partition: p0, digest: digest(dots('2.4.1')), content: undefined }];
-  await expect(ask(METHOD.sync, (out) => writeSyncRequest(out, { epoch: epoch(1), digests }))).rejects.toMatchObject(
+  await expect(query(METHOD.sync, (out) => writeSyncRequest(out, { epoch: epoch(1), digests }))).rejects.toMatchObject(
     refused,
   );
   expect(replicas.of(p0).peer(peer).theirs).toBeUndefined();
@@ -180,20 +180,20 @@ describe('an owner of large values', () => {
   });
 
   it('reads about as many of them as it sends in an answer', async () => {
-    expect(await askMissing([])).toMatchObject({ kind: 'keys', keys: [{ key: names[0] }, { key: names[1] }] });
+    expect(await queryMissing([])).toMatchObject({ kind: 'keys', keys: [{ key: names[0] }, { key: names[1] }] });
     expect(reads).toBe(3);
   });
 
   it('leaves out of a comparison those that the asking owner has shown to have, unless it wants them', async () => {
-    await askMissing(dots('2.4.1', '2.4.2', '2.4.4', '2.4.5'));
-    const reply = await askCompare(undefined);
+    await queryMissing(dots('2.4.1', '2.4.2', '2.4.4', '2.4.5'));
+    const reply = await queryCompare(undefined);
     expect(reply.keys.map(({ theirs }) => omittedDot(theirs))).toEqual(
       [1, 2, 0, 4, 5].map((i) => (i === 0 ? undefined : dot(`2.4.${i}`))),
     );
     expect(reply.isLast).toBe(true);
     expect(bytesOf(reply)).toBeGreaterThan(30_000);
     expect(bytesOf(reply)).toBeLessThan(30_200);
-    const { keys } = await askCompare(undefined, true);
+    const { keys } = await queryCompare(undefined, true);
     expect(keys.flatMap(({ theirs }) => omittedDot(theirs) ?? [])).toEqual([]);
   });
 
@@ -202,23 +202,23 @@ describe('an owner of large values', () => {
       const siblings = [{ dot: dot(`2.4.${i}`), version: new Uint8Array(30_000) }];
       disk.store.apply(p0, objectKey('b', `f${i}`), encodeContainer({ siblings, context: [] }), [dot(`2.4.${i}`)]);
     }
-    await askMissing(disk.store.causalClock(p0));
-    const { keys, isLast } = await askCompare(undefined);
+    await queryMissing(disk.store.causalClock(p0));
+    const { keys, isLast } = await queryCompare(undefined);
     expect([keys.length, isLast]).toEqual([10, false]);
   });
 
   it('sends them in as many pieces as it takes when all keys are compared, and says which is the last', async () => {
     const pieces: (readonly [keys: readonly ObjectKey[], isLast: boolean])[] = [];
     for (let after: ObjectKey | undefined; pieces.at(-1)?.[1] !== true; after = pieces.at(-1)?.[0].at(-1)) {
-      const { keys, isLast } = await askCompare(after);
+      const { keys, isLast } = await queryCompare(after);
       pieces.push([keys.map((one) => one.key), isLast]);
     }
     expect(pieces).toEqual([
       [names.slice(0, 3), false],
       [names.slice(3), true],
     ]);
-    expect(await askCompare(names[4])).toMatchObject({ keys: [], isLast: true });
-    expect(await askCompare(names[2])).toMatchObject({ keys: [{ key: names[3] }, { key: names[4] }], isLast: true });
+    expect(await queryCompare(names[4])).toMatchObject({ keys: [], isLast: true });
+    expect(await queryCompare(names[2])).toMatchObject({ keys: [{ key: names[3] }, { key: names[4] }], isLast: true });
   });
 });
 
@@ -238,21 +238,21 @@ describe('an owner that is compared while it has a delete without the value whic
   });
 
   it('tells of the value when the turn of its key comes, though it has come late: the clock of the first piece lacks it (C2)', async () => {
-    const first = await askCompare(undefined);
+    const first = await queryCompare(undefined);
     take([value], containerOf([value]));
-    const { keys, isLast, runId } = await askCompare(objectKey('b', 'c'));
+    const { keys, isLast, runId } = await queryCompare(objectKey('b', 'c'));
     expect(hasDot(first.causalClock, value)).toBe(false);
     expect(keys).toMatchObject([{ key: last, theirs: { siblings: [], context: dotSetOf([value]) } }]);
     expect([isLast, runId]).toEqual([true, first.runId]);
   });
 
   it('has begun another life once it has dropped that, because the other one has not asked for long', async () => {
-    const { runId } = await askCompare(undefined);
+    const { runId } = await queryCompare(undefined);
     take([value], containerOf([value]));
     expect([replicas.of(p0).strip(10), replicas.unstrippedCount]).toEqual([0, 1]);
     nowMs = 10_000;
     expect([replicas.of(p0).strip(10), replicas.unstrippedCount]).toEqual([1, 0]);
-    const next = await askCompare(objectKey('b', 'c'));
+    const next = await queryCompare(objectKey('b', 'c'));
     expect([next.keys, next.runId === runId]).toEqual([[], false]);
   });
 });
@@ -263,19 +263,19 @@ describe('an owner that has folded, asked what another one lacks', () => {
   });
 
   it('names nothing to one that has all but the floor: it will fold by itself', async () => {
-    expect(await askMissing(entries)).toMatchObject({ kind: 'keys', keys: [] });
+    expect(await queryMissing(entries)).toMatchObject({ kind: 'keys', keys: [] });
   });
 
   it('names what is missing beside the floor', async () => {
     disk.store.apply(p0, key, undefined, [dot('2.4.1')]);
     replicas.of(p0).dotLog.add(dot('2.4.1'), key);
-    expect(await askMissing(entries)).toMatchObject({ kind: 'keys', keys: [{ key, dots: [dot('2.4.1')] }] });
-    expect(await askMissing(union(entries, dots('2.4.1')))).toMatchObject({ kind: 'keys', keys: [] });
+    expect(await queryMissing(entries)).toMatchObject({ kind: 'keys', keys: [{ key, dots: [dot('2.4.1')] }] });
+    expect(await queryMissing(union(entries, dots('2.4.1')))).toMatchObject({ kind: 'keys', keys: [] });
   });
 
   it('cannot name what is below the floor: all keys must be compared', async () => {
-    expect(await askMissing(dots('1.3.1'))).toEqual({ kind: 'unknown' });
-    expect(await askMissing(floor(1, 2))).toEqual({ kind: 'unknown' });
+    expect(await queryMissing(dots('1.3.1'))).toEqual({ kind: 'unknown' });
+    expect(await queryMissing(floor(1, 2))).toEqual({ kind: 'unknown' });
   });
 });
 
@@ -293,13 +293,13 @@ describe('an owner that cannot read some of its records, asked what another one 
   });
 
   it('names all others, and has found what is damaged: that remains missing', async () => {
-    expect(await askMissing([])).toMatchObject({ kind: 'keys', keys: [{ key, dots: [second] }] });
+    expect(await queryMissing([])).toMatchObject({ kind: 'keys', keys: [{ key, dots: [second] }] });
     expect(replicas.of(p0).damaged.has(damaged)).toBe(true);
   });
 
   it('is not kept from naming those behind them by the limit of an answer', async () => {
-    await askMissing([], { dotsMax: 1 });
-    expect(await askMissing([], { dotsMax: 1 })).toMatchObject({
+    await queryMissing([], { dotsMax: 1 });
+    expect(await queryMissing([], { dotsMax: 1 })).toMatchObject({
       kind: 'keys',
       keys: [{ key, dots: [second] }],
     });

@@ -31,7 +31,7 @@ import { keysOfDots } from './dot-log.ts';
 import { type ListDeps, type ListedKey, readList } from './key-listing.ts';
 
 /** A reader's clock of a partition. Undefined: it only asks for the owner's clock. */
-export interface PartKnown {
+export interface PartitionPosition {
   readonly partition: Partition;
   readonly clock: DotSet | undefined;
 }
@@ -39,11 +39,11 @@ export interface PartKnown {
 export interface ChangesRequest {
   readonly epoch: Epoch;
   readonly range: KeyRange;
-  readonly parts: readonly PartKnown[];
+  readonly positions: readonly PartitionPosition[];
 }
 
 /** The changes in a partition since the reader's clock. */
-export interface PartChanges {
+export interface PartitionChanges {
   readonly partition: Partition;
   /** The reader's clock once it has received the entries. */
   readonly clock: DotSet;
@@ -63,13 +63,13 @@ const BYTES_MAX = 1024 * 1024;
  * Change feed: returns what has changed since the readers' clocks, once it is durable (rule C7). Omits partitions that this node cannot read at
  * present, or where the reader has seen writes that this node lacks: it would see an earlier state here. Errors: conflict (as `Ownership.check`).
  */
-export async function changedKeys(deps: ChangesDeps, request: ChangesRequest): Promise<readonly PartChanges[]> {
+export async function changedKeys(deps: ChangesDeps, request: ChangesRequest): Promise<readonly PartitionChanges[]> {
   const { store } = deps;
   const retirements = [...(deps.currentView()?.state.retirements.values() ?? [])];
   const room = { keys: KEYS_MAX, bytes: BYTES_MAX };
-  const found = request.parts.flatMap((part) => {
+  const found = request.positions.flatMap((position) => {
     try {
-      return partChanges(deps, request, part, retirements, room) ?? [];
+      return partitionChanges(deps, request, position, retirements, room) ?? [];
     } catch (error) {
       // Another owner has the record that is damaged here.
       if (error instanceof StoreError && error.code === 'storage-failed') return [];
@@ -80,14 +80,14 @@ export async function changedKeys(deps: ChangesDeps, request: ChangesRequest): P
   return found;
 }
 
-function partChanges(
+function partitionChanges(
   deps: ChangesDeps,
   { epoch, range }: ChangesRequest,
-  { partition, clock }: PartKnown,
+  { partition, clock }: PartitionPosition,
   retirements: readonly Retirement[],
   room: { keys: number; bytes: number },
-): PartChanges | undefined {
-  const stored = clockToRead(deps, epoch, partition);
+): PartitionChanges | undefined {
+  const stored = readableClock(deps, epoch, partition);
   if (stored === undefined) return undefined;
   const own = withFloors(stored, partition, retirements);
   if (clock === undefined) return { partition, clock: own, entries: [] };
@@ -102,8 +102,8 @@ function partChanges(
   const entries: ListedKey[] = [];
   const taken: Dot[] = [];
   for (const [key, dots] of keys) {
-    const isAsked = compareKeys(key, range.from) >= 0 && compareKeys(key, range.to) < 0;
-    if (isAsked) {
+    const isInRange = compareKeys(key, range.from) >= 0 && compareKeys(key, range.to) < 0;
+    if (isInRange) {
       if (room.keys <= 0 || room.bytes <= 0) break;
       const container = fill(replica.container(key), stored);
       entries.push({ key, container });
@@ -118,7 +118,7 @@ function partChanges(
 }
 
 /** The clock of a partition that this node can list, else undefined. Errors: conflict (as `Ownership.check`). */
-export function clockToRead(
+export function readableClock(
   { replicas, admit, permissions }: Omit<ListDeps, 'store' | 'clock'>,
   epoch: Epoch,
   partition: Partition,
@@ -154,9 +154,9 @@ function expandFloors(
   return dots;
 }
 
-export function writeChangesRequest(out: ByteWriter, { epoch, range, parts }: ChangesRequest): void {
-  out.varint(epoch).string(range.from).string(range.to).varint(parts.length);
-  for (const { partition, clock } of parts) {
+export function writeChangesRequest(out: ByteWriter, { epoch, range, positions }: ChangesRequest): void {
+  out.varint(epoch).string(range.from).string(range.to).varint(positions.length);
+  for (const { partition, clock } of positions) {
     out.varint(partition).u8(clock === undefined ? 0 : 1);
     if (clock !== undefined) writeDotSet(out, clock);
   }
@@ -165,12 +165,12 @@ export function writeChangesRequest(out: ByteWriter, { epoch, range, parts }: Ch
 function readChangesRequest(source: ByteReader): ChangesRequest {
   const sent = epochOf(source.varint());
   const range = { from: decodedObjectKey(source.string()), to: decodedObjectKey(source.string()) };
-  const parts = readList(source, () => ({ partition: partitionOf(source.varint()), clock: readClock(source) }));
+  const positions = readList(source, () => ({ partition: partitionOf(source.varint()), clock: readClock(source) }));
   source.end();
-  return { epoch: sent, range, parts };
+  return { epoch: sent, range, positions };
 }
 
-function writeChanges(out: ByteWriter, changes: readonly PartChanges[]): void {
+function writeChanges(out: ByteWriter, changes: readonly PartitionChanges[]): void {
   out.varint(changes.length);
   for (const { partition, clock, entries } of changes) {
     writeDotSet(out.varint(partition), clock);
@@ -182,11 +182,11 @@ function writeChanges(out: ByteWriter, changes: readonly PartChanges[]): void {
 }
 
 /** Values are views into the source. */
-export function readChanges(source: ByteReader): readonly PartChanges[] {
-  const changes = readList(source, (): PartChanges => {
-    const [part, clock] = [partitionOf(source.varint()), readDotSet(source)];
+export function readChanges(source: ByteReader): readonly PartitionChanges[] {
+  const changes = readList(source, (): PartitionChanges => {
+    const [id, clock] = [partitionOf(source.varint()), readDotSet(source)];
     const entries = source.u8() === 0 ? undefined : readList(source, () => readEntry(source));
-    return { partition: part, clock, entries };
+    return { partition: id, clock, entries };
   });
   source.end();
   return changes;

@@ -266,8 +266,8 @@ export function readOwnedPage(source: ByteReader): OwnedPage {
 export function listHandler(deps: ListDeps): RequestHandler {
   const out = new ByteWriter();
   return async (body, request) => {
-    const asked = readListRequest(body);
-    const page = await listOwned(deps, asked, request.deadlineMs - deps.clock.monotonicMs());
+    const listRequest = readListRequest(body);
+    const page = await listOwned(deps, listRequest, request.deadlineMs - deps.clock.monotonicMs());
     writeOwnedPage(out.reset(), page);
     request.reply(out.view());
   };

@@ -393,7 +393,7 @@ class TestWire implements Transport {
   speakFrom(): void {}
   setPeers(): void {}
 
-  async whoIsAt(): Promise<undefined> {}
+  async identify(): Promise<undefined> {}
 
   send(_to: NodeId, message: Uint8Array): 'sent' {
     this.sent.push(Buffer.from(message));

@@ -23,7 +23,7 @@ async function node(seed: number) {
       receiver = its;
     },
     ...{ affiliate() {}, speakFrom() {}, setPeers() {} },
-    ...{ whoIsAt: async () => undefined, stop: async () => {} },
+    ...{ identify: async () => undefined, stop: async () => {} },
     send(_to: NodeId, message: Uint8Array) {
       sent.push(Buffer.from(message));
       return 'sent' as const;

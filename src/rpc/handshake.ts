@@ -259,7 +259,7 @@ function objectionTo(from: NodeId, theirs: Affiliation, self: Identity): Refused
  * The process that responds at a node's address. `silent`: it accepts connections, but sends nothing. Undefined: no process responds, or that of
  * another node.
  */
-export type WhoIsThere = Pick<Counterpart, 'runId'> | 'silent' | undefined;
+export type ProbeResult = Pick<Counterpart, 'runId'> | 'silent' | undefined;
 
 /**
  * Checks a hello while another process of the same node is connected. That process may run on another machine, or have ended unnoticed. The process
@@ -268,7 +268,7 @@ export type WhoIsThere = Pick<Counterpart, 'runId'> | 'silent' | undefined;
  */
 export function judgeSecond(
   { from, runId }: Pick<Welcome, 'from' | 'runId'>,
-  there: WhoIsThere,
+  there: ProbeResult,
   { host, port }: PeerAddress,
 ): Refused | undefined {
   if (there === 'silent')

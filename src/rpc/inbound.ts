@@ -2,7 +2,6 @@ import type { Socket } from 'node:net';
 import { type Affiliation, kinshipOf } from '../core/cluster/affiliation.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { PeerAddress, Timer } from '../ports.ts';
-import { askWhoIsThere } from './ask-who-is-there.ts';
 import { encodeFrame, FrameReader } from './frame.ts';
 import {
   encodeAcceptance,
@@ -13,6 +12,7 @@ import {
   type Refused,
   type Welcome,
 } from './handshake.ts';
+import { identifyPeer } from './identify-peer.ts';
 import { KEEP_ALIVE_MS } from './limits.ts';
 import type { TransportContext } from './outbound.ts';
 import {
@@ -173,10 +173,10 @@ export class Inbound {
     const withinMs = context.limits.handshakeMs / 2;
     const addresses = this.visits.addressesOf(hello.from);
     if (addresses === undefined) return cut(connection);
-    const ask = async (address: PeerAddress) => {
-      return { address, there: await askWhoIsThere(address, hello.from, context, withinMs) };
+    const probe = async (address: PeerAddress) => {
+      return { address, there: await identifyPeer(address, hello.from, context, withinMs) };
     };
-    const replies = await Promise.all(addresses.map(ask));
+    const replies = await Promise.all(addresses.map(probe));
     const first = replies.find(({ there }) => there !== undefined);
     if (!this.strangers.has(connection)) return;
     // This node may have found its cluster meanwhile. Then the dialer must repeat the handshake.

@@ -139,7 +139,7 @@ describe('this release and the ones before and after it', () => {
       const reason = reasonWith('the node that dials');
       expect([a.seen.lost, b.seen.lost]).toEqual([[`refused: ${reason}`], [`refused: ${reasonWith('a')}`]]);
       expect([a.seen.tooOld, b.seen.tooOld[0]]).toEqual([[], 'a']);
-      expect(await a.transport.whoIsAt({ host: HOST, port: ports.b })).toBeUndefined();
+      expect(await a.transport.identify({ host: HOST, port: ports.b })).toBeUndefined();
       expect(a.logger.lines.at(-1)?.fields.reason).toBe(reason);
     },
   );

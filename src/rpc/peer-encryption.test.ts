@@ -85,7 +85,7 @@ describe('connections between nodes', () => {
     await until(() => a.warnings().length > 0 && b.warnings().length > 0);
     const reason = 'the cluster is secured: nodes need its secret, and the connecting node does not use it';
     expect([a.warnings(), b.warnings()]).toEqual([[`refused: ${reason}`], [reason]]);
-    expect(await a.transport.whoIsAt({ host: HOST, port: b.transport.port })).toBeUndefined();
+    expect(await a.transport.identify({ host: HOST, port: b.transport.port })).toBeUndefined();
   });
 
   it.each([
@@ -96,8 +96,8 @@ describe('connections between nodes', () => {
     join(a, b);
     await until(() => areConnected(a, b));
     expect(a.transport.isEncrypted(B)).toBe(isEncrypted);
-    expect(await b.transport.whoIsAt({ host: HOST, port: a.transport.port })).toBe(A);
-    expect(await a.transport.whoIsAt({ host: HOST, port: b.transport.port })).toBe(B);
+    expect(await b.transport.identify({ host: HOST, port: a.transport.port })).toBe(A);
+    expect(await a.transport.identify({ host: HOST, port: b.transport.port })).toBe(B);
     a.transport.send(B, Buffer.from('hello'));
     b.transport.send(A, Buffer.from('hello'));
     await until(() => a.received.length === 1 && b.received.length === 1);

@@ -14,7 +14,6 @@ import type {
   Transport,
   TransportReceiver,
 } from '../ports.ts';
-import { askWhoIsThere } from './ask-who-is-there.ts';
 import {
   encodeHello,
   HANDSHAKE_BYTES_MAX,
@@ -25,6 +24,7 @@ import {
   UNAFFILIATED,
   type Welcome,
 } from './handshake.ts';
+import { identifyPeer } from './identify-peer.ts';
 import { Inbound } from './inbound.ts';
 import { DEFAULT_RPC_LIMITS, type RpcLimits } from './limits.ts';
 import { listenLocally } from './local-socket.ts';
@@ -192,13 +192,13 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
     this.inbound.keepOnly((node) => this.outbound.has(node));
   }
 
-  async whoIsAt(address: PeerAddress): Promise<NodeId | undefined> {
+  async identify(address: PeerAddress): Promise<NodeId | undefined> {
     const refused = (reason: string): void => {
       const at = `${address.host}:${address.port}`;
       if (this.refusals.get(at) !== reason) this.logger.warn({ ...address, reason }, 'refused by the node there');
       this.refusals.set(at, reason);
     };
-    const there = await askWhoIsThere(address, undefined, this, this.limits.handshakeMs, refused);
+    const there = await identifyPeer(address, undefined, this, this.limits.handshakeMs, refused);
     return there === 'silent' ? undefined : there?.from;
   }
 

@@ -135,7 +135,7 @@ export class MemoryTransport implements Transport {
     this.network.relink();
   }
 
-  whoIsAt(address: PeerAddress): Promise<NodeId | undefined> {
+  identify(address: PeerAddress): Promise<NodeId | undefined> {
     return new Promise((resolve) => {
       this.clock.after(0, () => {
         const target = this.network.at(address);

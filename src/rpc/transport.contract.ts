@@ -175,7 +175,7 @@ export function transportContract(name: string, makeNetwork: () => Promise<Contr
       const a = await start(A);
       await start(B);
       const replies: (NodeId | undefined)[] = [];
-      const ask = async (address: PeerAddress) => replies.push(await a.transport.whoIsAt(address));
+      const ask = async (address: PeerAddress) => replies.push(await a.transport.identify(address));
       for (const address of [addressOf(B), addressOf(A), await network.unusedAddress()]) {
         const before = replies.length;
         void ask(address);

@@ -276,7 +276,7 @@ describe('while the disk is behind', () => {
     const batch = async (op: string): Promise<number> => {
       const items = [op === 'put' ? { op, key: 'k', value: 'v' } : { op, key: 'k' }];
       const headers = ['Content-Type: application/json'];
-      return (await edge.ask('POST', '/v1/batch/b', headers, JSON.stringify({ items }))).status;
+      return (await edge.request('POST', '/v1/batch/b', headers, JSON.stringify({ items }))).status;
     };
     expect(await batch('put')).toBe(200);
     let isDone = false;
@@ -285,7 +285,7 @@ describe('while the disk is behind', () => {
       return status;
     });
     expect(await batch('get')).toBe(200);
-    expect((await edge.ask('PUT', '/v1/kv/b/k', [], 'v')).status).toBe(204);
+    expect((await edge.request('PUT', '/v1/kv/b/k', [], 'v')).status).toBe(204);
     expect(isDone).toBe(false);
     clock.advance(100);
     expect(await second).toBe(200);

@@ -79,7 +79,7 @@ export class MachineProcess {
   }
 
   /** Whether a connection was made to the machine's shared port. */
-  isAsked({ localPort }: Pick<Socket, 'localPort'>): boolean {
+  isSharedPort({ localPort }: Pick<Socket, 'localPort'>): boolean {
     return localPort === this.deps.group.http;
   }
 

@@ -29,7 +29,7 @@ export async function diskSpaceOf(path: string): Promise<DiskSpace> {
  */
 async function blockBytesOf(path: string, bsize: number): Promise<number> {
   const { dev } = await stat(path);
-  const known = blockBytesByDevice.get(dev) ?? askForBlockBytes(path, bsize);
+  const known = blockBytesByDevice.get(dev) ?? statBlockBytes(path, bsize);
   blockBytesByDevice.set(dev, known);
   return known;
 }
@@ -37,10 +37,10 @@ async function blockBytesOf(path: string, bsize: number): Promise<number> {
 const blockBytesByDevice = new Map<number, Promise<number>>();
 
 /** Runs `stat`, since the two differ on Linux. Without that program the smaller estimate is used: a larger one would let the disk run full. */
-async function askForBlockBytes(path: string, bsize: number): Promise<number> {
+async function statBlockBytes(path: string, bsize: number): Promise<number> {
   if (process.platform !== 'linux') return bsize;
   try {
-    const { stdout } = await promisify(execFile)('stat', ['-f', '-c', '%S', path], { timeout: ASK_MS });
+    const { stdout } = await promisify(execFile)('stat', ['-f', '-c', '%S', path], { timeout: STAT_TIMEOUT_MS });
     const blockBytes = Number(stdout);
     if (blockBytes > 0) return blockBytes;
   } catch {
@@ -49,7 +49,7 @@ async function askForBlockBytes(path: string, bsize: number): Promise<number> {
   return Math.min(bsize, USUAL_BLOCK_BYTES);
 }
 
-const ASK_MS = 5000;
+const STAT_TIMEOUT_MS = 5000;
 const USUAL_BLOCK_BYTES = 4096;
 
 /** Throws an error that {@link isNoSpace} recognises unless the disk of `path` has `bytes` free. */

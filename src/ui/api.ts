@@ -25,7 +25,7 @@ export class Problem extends Error {
 /** The node did not respond at all. */
 export class Unreachable extends Error {}
 
-export interface Asked {
+export interface RequestOptions {
   readonly method?: 'GET' | 'PUT' | 'POST' | 'DELETE';
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: BodyInit | undefined;
@@ -35,7 +35,11 @@ export interface Asked {
 }
 
 /** Returns any response but an error. Statuses in `expected` are not errors. Errors: {@link Problem}, {@link Unreachable}; those of the signal. */
-export async function ask(path: string, asked: Asked = {}, expected: readonly number[] = []): Promise<Response> {
+export async function request(
+  path: string,
+  asked: RequestOptions = {},
+  expected: readonly number[] = [],
+): Promise<Response> {
   const { method = 'GET', headers = {}, body = null, signal, withinMs = PATIENCE_MS } = asked;
   const credentials = token.value === undefined ? {} : { Authorization: `Bearer ${token.value}` };
   const limit = AbortSignal.timeout(withinMs);
@@ -60,13 +64,13 @@ export async function ask(path: string, asked: Asked = {}, expected: readonly nu
   throw problem;
 }
 
-export async function getJson<T>(path: string, asked: Asked = {}): Promise<T> {
-  const response = await ask(path, asked);
+export async function getJson<T>(path: string, asked: RequestOptions = {}): Promise<T> {
+  const response = await request(path, asked);
   return (await response.json()) as T;
 }
 
 export async function sendJson(method: 'PUT' | 'POST', path: string, body: unknown): Promise<Response> {
-  return ask(path, { method, headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) });
+  return request(path, { method, headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) });
 }
 
 async function problemOf(response: Response): Promise<Problem> {

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
-import { ask, sentence } from './api.ts';
+import { request, sentence } from './api.ts';
 import { Outcome, takeFocus } from './shared.tsx';
 import { token } from './token.ts';
 import { useAction } from './use-poll.ts';
@@ -13,7 +13,7 @@ export function TokenForm({ reason }: { readonly reason: string }): VNode {
   const enter = async (): Promise<void> => {
     try {
       // The form remains until the node has accepted the token.
-      await ask('/v1/version', { headers: { Authorization: `Bearer ${given}` } });
+      await request('/v1/version', { headers: { Authorization: `Bearer ${given}` } });
       token.give(given);
     } catch (error) {
       field.current?.select();

@@ -1,5 +1,5 @@
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
-import { type Asked, getJson, Problem } from './api.ts';
+import { getJson, Problem, type RequestOptions } from './api.ts';
 
 export interface Polled<T> {
   /** The latest response. It is kept while later requests fail. */
@@ -37,7 +37,7 @@ export function usePoll<T>(
   path: string | undefined,
   everyMs = OFTEN_MS,
   version?: unknown,
-  get: (path: string, asked: Asked) => Promise<T> = getJson,
+  get: (path: string, asked: RequestOptions) => Promise<T> = getJson,
 ): Polled<T> {
   const [state, setState] = useState<PollResult<T>>({});
   const again = useRef<() => void>(() => undefined);
@@ -45,17 +45,17 @@ export function usePoll<T>(
     if (path === undefined) return setState({});
     const ended = new AbortController();
     let timer: number | undefined;
-    let isAsking = false;
+    let isInFlight = false;
     const withinMs = everyMs < SILENT_MS ? SILENT_MS : undefined;
     const poll = async (): Promise<void> => {
       clearTimeout(timer);
-      if (isAsking || document.hidden) return;
-      isAsking = true;
+      if (isInFlight || document.hidden) return;
+      isInFlight = true;
       const result: PollResult<T> = await get(path, { signal: ended.signal, withinMs }).then(
         (data) => ({ path, data }),
         (error: unknown) => ({ path, error }),
       );
-      isAsking = false;
+      isInFlight = false;
       if (ended.signal.aborted) return;
       setState((before) => (result.data === undefined && before.path === path ? { ...before, ...result } : result));
       const waitMs = result.error === undefined ? everyMs : Math.min(everyMs, RETRY_MS);

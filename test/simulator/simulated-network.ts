@@ -268,7 +268,7 @@ export class SimulatedTransport implements Transport {
     target?.loseLink(this.node, this, 'no longer a peer');
   }
 
-  whoIsAt(address: PeerAddress): Promise<NodeId | undefined> {
+  identify(address: PeerAddress): Promise<NodeId | undefined> {
     return new Promise((resolve) => {
       this.network.world.schedule(CONNECT_MS, LABEL.link, () => {
         const target = this.network.at(address);

@@ -112,7 +112,7 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
 
   /** There is never a second coordinator (H3): it would treat the retry as another write, and the client would find both. */
   protected lost(reply: NoReply): void {
-    const { asked: node = '' } = this;
+    const { candidate: node = '' } = this;
     const isLost = reply.kind === 'failed' && reply.reason !== 'timeout';
     const detail = isLost
       ? `the coordinating node ${node} was lost`
@@ -122,9 +122,9 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
     this.ended(new StoreError('quorum-not-met', detail, this.details('unknown', failed, pending)));
   }
 
-  protected override asks(node: NodeId): void {
-    super.asks(node);
-    this.timeline?.asks(node);
+  protected override onCandidate(node: NodeId): void {
+    super.onCandidate(node);
+    this.timeline?.onCandidate(node);
   }
 
   protected override declined(reason: string, code?: StoreError['code']): void {
@@ -135,10 +135,10 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
   /** Starts recording all candidates. Before, at most one was asked, at the very beginning. */
   private record(): WriteTimeline {
     if (this.timeline !== undefined) return this.timeline;
-    const { deps, view, asked, required } = this;
+    const { deps, view, candidate, required } = this;
     const owners = view.allOwnersOf(this.planned.partition).map(({ id }) => id);
     this.timeline = new WriteTimeline(deps.clock, this.startedMs, { epoch: view.epoch, required }, owners);
-    if (asked !== undefined) this.timeline.asks(asked, 0);
+    if (candidate !== undefined) this.timeline.onCandidate(candidate, 0);
     return this.timeline;
   }
 
@@ -185,12 +185,12 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
 
   /** Reports a full disk, overload or clock skew if a node refused for that reason: then a retry may succeed soon. */
   protected noCoordinator({ contacts, passedOver }: RequestPlan): StoreError {
-    const notAsked = [...passedOver, ...contacts].filter(
+    const untried = [...passedOver, ...contacts].filter(
       (contact) => isOwner(contact) && !this.hasDeclined(contact.node),
     );
     const declines: readonly Decline[] = [
       ...this.declines,
-      ...notAsked.map(({ node, seen }) => ({
+      ...untried.map(({ node, seen }) => ({
         node: node.id,
         reason: seen === 'up' || seen === 'stalled' ? 'no grant' : seen,
         code: seen === NO_ROOM ? ('disk-full' as const) : undefined,

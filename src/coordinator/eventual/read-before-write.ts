@@ -27,7 +27,7 @@ import type { OutcomeListener } from '../api.ts';
 import { localZone } from '../coordinator-deps.ts';
 import { demandsOf } from '../request-plan.ts';
 import { withFullOwners } from './full-owners.ts';
-import { lookUp, type ReadDeps, readEventual } from './read-operation.ts';
+import { type ReadDeps, readEventual, readInternal } from './read-operation.ts';
 import { type AppliedWrite, type WriteDeps, WriteOperation, type WriteTask } from './write-operation.ts';
 
 type Deps = ReadDeps & WriteDeps;
@@ -36,12 +36,12 @@ type Deps = ReadDeps & WriteDeps;
  * If a look-up fails this soon, owners have just been lost or cannot respond, and the write goes on: fallbacks may accept it. After a longer wait it
  * is refused. Its client may have retried it elsewhere meanwhile, and it would undo what was written since.
  */
-const FAILS_SOON_MS = 100;
+const FAST_FAILURE_MS = 100;
 
 /** Coordinates a write on this node, after a read if it needs one. Its value is only valid during this call. */
 export function beginWrite(deps: Deps, task: WriteTask, listener: OutcomeListener<AppliedWrite>): void {
   try {
-    if (mustCatchUp(deps, task) || mustLookUp(deps, task))
+    if (mustCatchUp(deps, task) || mustFindFirstAttempt(deps, task))
       readThenWrite(deps, task, listener).catch((error: unknown) => listener.failed(error));
     else new WriteOperation(deps, withFullOwners(deps, task), listener).start();
   } catch (error) {
@@ -54,28 +54,28 @@ async function readThenWrite(deps: Deps, task: WriteTask, listener: OutcomeListe
   writeForwardedWrite(encoded, task.write);
   const write = readForwardedWrite(new ByteReader(encoded.view()));
   const endMs = deps.clock.monotonicMs() + task.timeoutMs;
-  const plannedAgain = (): WriteTask => {
+  const replan = (): WriteTask => {
     if (deps.calls.isStopped) throw new Refusal('not-ready', 'this node is stopping');
     const timeoutMs = endMs - deps.clock.monotonicMs();
     if (timeoutMs <= 0) throw new Refusal('not-ready', 'the write timed out before it began');
     return { ...task, write, timeoutMs, plan: deps.plans.plan(task.view, write.partition, write.sloppy, write) };
   };
   if (mustCatchUp(deps, task)) await catchUp(deps, task);
-  const caughtUp = plannedAgain();
-  if (mustLookUp(deps, caughtUp)) await findFirstAttempt(deps, caughtUp);
-  new WriteOperation(deps, withFullOwners(deps, plannedAgain()), listener).start();
+  const caughtUp = replan();
+  if (mustFindFirstAttempt(deps, caughtUp)) await findFirstAttempt(deps, caughtUp);
+  new WriteOperation(deps, withFullOwners(deps, replan()), listener).start();
 }
 
 /** Whether the write replaces values that its client has not read, and may be a retry that only a majority of the owners can recognise. */
-function mustLookUp(deps: Deps, task: WriteTask): boolean {
+function mustFindFirstAttempt(deps: Deps, task: WriteTask): boolean {
   const { view, write } = task;
   const { idempotencyKey, context, change, key, partition } = write;
   if (idempotencyKey === undefined || change.kind === 'operate' || !view.owns(deps.self, partition)) return false;
   if (context !== undefined && lwwUntil(view.state, key) !== LWW_FOREVER) return false;
   const r = majorityAwaitedBy(task);
   if (r === undefined || !isAvailable(deps, task, r)) return false;
-  const held = orRefuse(() => deps.replicas.of(partition).container(key));
-  return !remembers(held, write);
+  const stored = orRefuse(() => deps.replicas.of(partition).container(key));
+  return !hasReceiptOf(stored, write);
 }
 
 /** Reads a majority. If one of them remembers the write, stores here what they have: the write is then recognised as a retry. */
@@ -84,11 +84,11 @@ async function findFirstAttempt(deps: Deps, task: WriteTask): Promise<void> {
   const { key, partition } = write;
   const begunMs = deps.clock.monotonicMs();
   const read = { bucket: bucketOf(key), key: keyOf(key), r: majorityAwaitedBy(task), sloppy: false, timeoutMs };
-  const container = await lookUp(deps, read).catch((error: unknown) => {
-    if (deps.clock.monotonicMs() - begunMs <= FAILS_SOON_MS) return EMPTY_CONTAINER;
+  const container = await readInternal(deps, read).catch((error: unknown) => {
+    if (deps.clock.monotonicMs() - begunMs <= FAST_FAILURE_MS) return EMPTY_CONTAINER;
     throw new Refusal('not-ready', `the read before the write failed: ${messageOf(error)}`);
   });
-  if (!remembers(container, write)) return;
+  if (!hasReceiptOf(container, write)) return;
   const found = { epoch: view.epoch, partition, key, dots: [], container };
   orRefuse(() => {
     rejectEventualWrite(deps.currentView(), found);
@@ -121,7 +121,7 @@ function orRefuse<T>(step: () => T): T {
   }
 }
 
-const remembers = ({ siblings }: Container, { idempotencyKey }: ForwardedWrite): boolean =>
+const hasReceiptOf = ({ siblings }: Container, { idempotencyKey }: ForwardedWrite): boolean =>
   idempotencyKey !== undefined && receiptWith(valuesIn(siblings), idempotencyKey) !== undefined;
 
 /** Whether there are signs that this node has missed writes to the key. That concerns all writes, however few nodes they wait for. */
@@ -157,7 +157,7 @@ function isBehind(deps: Deps, view: MembershipView, partition: Partition): boole
   const { self, replicas, detector, clock } = deps;
   const replica = replicas.of(partition);
   const others = view.allOwnersOf(partition).filter(({ id }) => id !== self);
-  const unheard = others.filter(({ id }) => {
+  const unsynced = others.filter(({ id }) => {
     const { latestSync: latest } = replica.peer(id);
     return (
       latest === undefined ||
@@ -165,7 +165,7 @@ function isBehind(deps: Deps, view: MembershipView, partition: Partition): boole
       !isSubset(latest.causalClock, replica.causalClock)
     );
   });
-  if (unheard.length === 0) return false;
+  if (unsynced.length === 0) return false;
   const nowMs = clock.monotonicMs();
-  return unheard.length === others.length || unheard.some(({ id }) => detector.isUp(id, nowMs));
+  return unsynced.length === others.length || unsynced.some(({ id }) => detector.isUp(id, nowMs));
 }

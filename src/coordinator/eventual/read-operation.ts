@@ -27,7 +27,7 @@ import {
 } from '../request-plan.ts';
 import { contextOfRead, shownSiblings } from '../shown-siblings.ts';
 import { type ReadRepairs, type WriteBackTask, writeBack } from './read-repairs.ts';
-import { askHere, askPeer, NO_HINT, type ReadListener } from './replica-read.ts';
+import { NO_HINT, type ReadListener, readFromPeer, readFromSelf } from './replica-read.ts';
 
 export interface ReadDeps extends CoordinatorDeps {
   readonly readRepairs: ReadRepairs;
@@ -42,7 +42,7 @@ export function readEventual(deps: ReadDeps, request: GetRequest): Promise<GetRe
  * Reads a key for this node itself, and returns the filled container. No minority of the owners can hold this up for long: it hedges with all of
  * them, asks for no digests, and writes nothing back, since no client is shown the result.
  */
-export function lookUp(deps: ReadDeps, request: GetRequest): Promise<Container> {
+export function readInternal(deps: ReadDeps, request: GetRequest): Promise<Container> {
   return new Promise((resolve, reject) =>
     new ReadOperation(deps, request, (_, all) => resolve(all), reject, true).start(),
   );
@@ -77,7 +77,7 @@ class ReadOperation implements ReadListener {
   private readonly plan: RequestPlan;
   /** The nodes to ask, in order. */
   private contacts: readonly Contact[];
-  private ownersAsked = 0;
+  private ownersQueried = 0;
   /** Number of owners that have responded, in time or late. */
   private ownersReplied = 0;
   private hedged = 0;
@@ -99,7 +99,7 @@ class ReadOperation implements ReadListener {
     private readonly request: GetRequest,
     private readonly resolve: (result: GetResult, container: Container) => void,
     private readonly reject: (error: unknown) => void,
-    private readonly isLookUp = false,
+    private readonly isInternal = false,
   ) {
     const view = requireView(deps);
     const key = objectKey(request.bucket, request.key);
@@ -122,7 +122,7 @@ class ReadOperation implements ReadListener {
   start(): void {
     const { clock, hedge } = this.deps;
     if (this.tally.outcome === 'failed') return this.fail('quorum-impossible', 'too few owners are reachable');
-    while (!this.isMet && !this.isOver && this.askNext('owner'));
+    while (!this.isMet && !this.isOver && this.queryNext('owner'));
     // One timer serves the hedge first and then the deadline, because most reads need neither.
     if (!this.isMet && !this.isOver)
       this.timer = clock.after(Math.min(hedge.delayMs, this.request.timeoutMs), () => this.hedge());
@@ -152,7 +152,7 @@ class ReadOperation implements ReadListener {
     if (fallback !== undefined) this.contacts = [...this.contacts, fallback];
     if (this.tally.failed(contact.node, reason) === 'failed')
       this.fail('quorum-impossible', 'too few owners could respond');
-    else this.askNext('replacement');
+    else this.queryNext('replacement');
   }
 
   /** A node may take all of the request's remaining time, so the request has timed out as well. */
@@ -164,22 +164,22 @@ class ReadOperation implements ReadListener {
   }
 
   /** Asks the next node. Returns false if none is left. */
-  private askNext(askedAs: AskedAs): boolean {
+  private queryNext(askedAs: AskedAs): boolean {
     const contact = this.nextContact(askedAs !== 'owner');
     if (contact === undefined) return false;
     const { node, owner } = contact;
     this.open++;
-    this.tally.ask(node);
+    this.tally.markQueried(node);
     if (isOwner(contact)) {
-      this.ownersAsked++;
-      this.timeline?.asked(node.id, askedAs);
-    } else this.timeline?.asked(node.id, 'fallback', owner.id);
+      this.ownersQueried++;
+      this.timeline?.queried(node.id, askedAs);
+    } else this.timeline?.queried(node.id, 'fallback', owner.id);
     if (node.id === this.deps.self) {
       const { durability } = this.view.state.settings;
-      this.callOffOwn = askHere(this.deps, contact, this.address, durability, this);
+      this.callOffOwn = readFromSelf(this.deps, contact, this.address, durability, this);
     } else {
-      const isDigestEnough = askedAs === 'owner' && isOwner(contact) && this.ownersAsked > 1 && !this.isLookUp;
-      askPeer(this.deps, contact, this.address, isDigestEnough, this.leftMs(), this);
+      const isDigestEnough = askedAs === 'owner' && isOwner(contact) && this.ownersQueried > 1 && !this.isInternal;
+      readFromPeer(this.deps, contact, this.address, isDigestEnough, this.leftMs(), this);
     }
     return true;
   }
@@ -197,15 +197,15 @@ class ReadOperation implements ReadListener {
     return next ?? (orSpare ? spare : undefined);
   }
 
-  private unaskedOwners(): readonly Contact[] {
-    return this.contacts.filter((contact) => isOwner(contact) && this.tally.isUnasked(contact.node));
+  private unqueriedOwners(): readonly Contact[] {
+    return this.contacts.filter((contact) => isOwner(contact) && this.tally.isUnqueried(contact.node));
   }
 
   private hedge(): void {
     this.slowed();
     if (this.leftMs() <= 0) return this.failLate();
-    if (this.askNext('hedge')) this.hedged++;
-    while (this.isLookUp && !this.isOver && this.askNext('hedge'));
+    if (this.queryNext('hedge')) this.hedged++;
+    while (this.isInternal && !this.isOver && this.queryNext('hedge'));
     if (!this.isOver) this.awaitDeadline();
   }
 
@@ -234,7 +234,7 @@ class ReadOperation implements ReadListener {
       this.isSeeking = outcome === 'failed';
       if (outcome === 'whole') this.conclude();
       else if (outcome === 'timeout') this.failLate();
-      else if (this.open === 0 && !this.askNext('replacement'))
+      else if (this.open === 0 && !this.queryNext('replacement'))
         this.fail('quorum-impossible', 'the owners that returned the value are no longer reachable');
     });
   }
@@ -248,7 +248,7 @@ class ReadOperation implements ReadListener {
     if (this.replies.isWhole) return done('whole');
     const holder = this.replies.holderOfOmitted(this.lostHolders);
     if (holder === undefined) return done('failed');
-    askPeer(this.deps, holder, this.address, false, this.leftMs(), {
+    readFromPeer(this.deps, holder, this.address, false, this.leftMs(), {
       onReply: (_, container) => {
         this.replies.replace(holder, container);
         this.timeline?.fetched(holder.node.id, container);
@@ -271,7 +271,7 @@ class ReadOperation implements ReadListener {
   private conclude(): void {
     const { container } = this.replies;
     this.timeline?.decided(container);
-    if (this.isLookUp) return this.finish(container);
+    if (this.isInternal) return this.finish(container);
     const behind = this.ownersBehind();
     const needed = this.ownersDemanded - (this.ownersReplied - behind.length);
     const others = this.othersToBring(behind);
@@ -326,7 +326,7 @@ class ReadOperation implements ReadListener {
     const own = {
       needed,
       behind: behind.map(({ node }) => node.id),
-      spare: this.unaskedOwners().map(({ node }) => node.id),
+      spare: this.unqueriedOwners().map(({ node }) => node.id),
     };
     const settled = (isEnough: boolean): void => {
       if (this.isOver) return;
@@ -441,9 +441,9 @@ class ReadOperation implements ReadListener {
     const timeline = new ReadTimeline(deps.clock, this.startedMs, head);
     for (const { owner, seen } of this.plan.passedOver) timeline.passedOver(owner.id, seen);
     for (const contact of this.contacts) {
-      if (this.tally.isUnasked(contact.node)) continue;
-      if (isOwner(contact)) timeline.asked(contact.node.id, 'owner', undefined, 0);
-      else timeline.asked(contact.node.id, 'fallback', contact.owner.id, 0);
+      if (this.tally.isUnqueried(contact.node)) continue;
+      if (isOwner(contact)) timeline.queried(contact.node.id, 'owner', undefined, 0);
+      else timeline.queried(contact.node.id, 'fallback', contact.owner.id, 0);
     }
     for (const [index, { by, container }] of replies.all.entries())
       timeline.replied(by.node.id, container, timings[index]?.ms);

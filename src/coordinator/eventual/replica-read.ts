@@ -28,7 +28,7 @@ const request = new ByteWriter();
  * Asks another node: an owner for its copy, a fallback for its hints. `isDigestEnough` allows it to omit large versions. `listener` is never called
  * before this returns.
  */
-export function askPeer(
+export function readFromPeer(
   { calls, clock, hedge, latencies }: ClusterDeps & RpcDeps,
   contact: Contact,
   address: KeyAddress,
@@ -37,7 +37,7 @@ export function askPeer(
   listener: ReadListener,
 ): void {
   writeReadRequest(request.reset(), address, isDigestEnough);
-  const askedMs = clock.monotonicMs();
+  const sentMs = clock.monotonicMs();
   const method = isOwner(contact) ? METHOD.read : METHOD.readHint;
   calls.call(contact.node.id, method, request.view(), timeoutMs, (outcome) => {
     if (outcome.kind === 'refused') return listener.onFailure(contact, outcome.message);
@@ -45,8 +45,8 @@ export function askPeer(
       return outcome.reason === 'timeout' ? listener.onTimeout(contact) : listener.onFailure(contact, outcome.reason);
     if (method === METHOD.readHint) return tellHints(contact, outcome.body, listener);
     const nowMs = clock.monotonicMs();
-    hedge.record(nowMs - askedMs);
-    latencies.took('reads', contact.node.id, nowMs - askedMs, nowMs);
+    hedge.record(nowMs - sentMs);
+    latencies.took('reads', contact.node.id, nowMs - sentMs, nowMs);
     tellCopy(contact, outcome.body, listener);
   });
 }
@@ -75,7 +75,7 @@ function hiddenDeletions(deletions: DotSet): HiddenWrites {
  * Reads from this node itself. `listener` is called before this returns, unless a flush or a grant is pending. While reads wait for a grant, returns
  * a function that cancels the read, and returns whether it was still waiting.
  */
-export function askHere(
+export function readFromSelf(
   deps: ClusterDeps & StorageDeps,
   contact: Contact,
   address: KeyAddress,
@@ -84,13 +84,13 @@ export function askHere(
 ): (() => boolean) | undefined {
   const { permissions } = deps;
   if (!isOwner(contact) || permissions.isReadable(address.partition)) {
-    readHere(deps, contact, address, durability, listener);
+    readLocally(deps, contact, address, durability, listener);
     return undefined;
   }
   try {
-    return permissions.whenReadable(address.partition, () => readHere(deps, contact, address, durability, listener));
+    return permissions.whenReadable(address.partition, () => readLocally(deps, contact, address, durability, listener));
   } catch (error) {
-    listener.onFailure(contact, failureHere(error));
+    listener.onFailure(contact, localFailure(error));
     return undefined;
   }
 }
@@ -102,7 +102,7 @@ interface Found {
   readonly sequence: Sequence;
 }
 
-function readHere(
+function readLocally(
   { replicas, hints, store }: StorageDeps,
   contact: Contact,
   address: KeyAddress,
@@ -111,9 +111,9 @@ function readHere(
 ): void {
   let found: Found | undefined;
   try {
-    found = isOwner(contact) ? copyOf(replicas, address) : hintsOf(hints, address);
+    found = isOwner(contact) ? readReplica(replicas, address) : readHints(hints, address);
   } catch (error) {
-    return listener.onFailure(contact, failureHere(error));
+    return listener.onFailure(contact, localFailure(error));
   }
   if (found === undefined) return listener.onFailure(contact, NO_HINT);
   const { container, hidden, sequence } = found;
@@ -124,20 +124,20 @@ function readHere(
   );
 }
 
-function copyOf(replicas: Replicas, address: KeyAddress): Found {
+function readReplica(replicas: Replicas, address: KeyAddress): Found {
   const { stored, causalClock, deletions, sequence } = replicas.read(address);
   const container = fill(stored === undefined ? EMPTY_CONTAINER : decodeContainer(stored), causalClock);
   return { container, hidden: hiddenDeletions(deletions), sequence };
 }
 
-function hintsOf(hints: HintStore, { key }: KeyAddress): Found | undefined {
+function readHints(hints: HintStore, { key }: KeyAddress): Found | undefined {
   const held = hints.mergedHint(key);
   if (held === undefined) return undefined;
   return { container: held.container, hidden: { deletions: EMPTY_DOTS, hinted: held.dots }, sequence: held.sequence };
 }
 
 /** Explains why this node cannot read its own copy. Rethrows errors that are bugs. */
-function failureHere(error: unknown): string {
+function localFailure(error: unknown): string {
   if (!(error instanceof StoreError || error instanceof DecodeError)) throw error;
   return error.message;
 }

@@ -196,7 +196,7 @@ export class WriteOperation {
         writeReplicateRequest(request.reset(), { epoch, partition, key, dots, container, blind, changeAt });
         isEncoded = true;
       }
-      this.ask(contact, 'replicate');
+      this.sendRequest(contact, 'replicate');
     }
   }
 
@@ -205,7 +205,7 @@ export class WriteOperation {
     if (this.written === undefined) return;
     const { dots, filled: container } = this.written;
     writeReplicateRequest(request.reset(), { ...this.address, dots, container });
-    this.ask(contact, 'replicate');
+    this.sendRequest(contact, 'replicate');
   }
 
   private sendHint(contact: Contact): void {
@@ -213,11 +213,11 @@ export class WriteOperation {
     const { dots, filled, blind } = this.written;
     const target = contact.owner.number;
     writeHintRequest(request.reset(), { ...this.address, target, dots, container: filled, blind });
-    this.ask(contact, 'hint');
+    this.sendRequest(contact, 'hint');
   }
 
   /** Sends the message in `request`. */
-  private ask(contact: Contact, method: 'replicate' | 'hint'): void {
+  private sendRequest(contact: Contact, method: 'replicate' | 'hint'): void {
     this.open++;
     const { id } = contact.node;
     this.deps.gathered[method].call(id, request.view(), this.leftMs, (outcome) => this.onOutcome(contact, outcome));

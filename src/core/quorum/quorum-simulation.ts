@@ -90,9 +90,9 @@ export class QuorumSimulation {
     let all = Number.NEGATIVE_INFINITY;
     for (let i = 0; i <= r && i < this.n; i++) {
       if (i === late) continue;
-      const askedMs = i < r ? 0 : hedgeMs;
-      tookMs = Math.max(tookMs, askedMs + at(repliedMs, i));
-      const sinceMs = at(shownMs, i) - at(reachedMs, i) - askedMs;
+      const sentMs = i < r ? 0 : hedgeMs;
+      tookMs = Math.max(tookMs, sentMs + at(repliedMs, i));
+      const sinceMs = at(shownMs, i) - at(reachedMs, i) - sentMs;
       first = Math.min(first, sinceMs);
       all = Math.max(all, sinceMs);
     }

@@ -203,17 +203,17 @@ describe('the tally of a read', () => {
 
   it('hopes for owners that were not asked yet', () => {
     const tally = readOf(2);
-    tally.ask(1);
-    tally.ask(2);
+    tally.markQueried(1);
+    tally.markQueried(2);
     expect(addAll(tally, '1- 2-')).toBe('pending failed');
   });
 
   it('reports as pending only whom it has asked', () => {
     const tally = readOf(2);
-    tally.ask(1);
-    tally.ask(2);
+    tally.markQueried(1);
+    tally.markQueried(2);
     tally.acked(2);
-    tally.ask(2);
+    tally.markQueried(2);
     expect(tally.report()).toEqual({ acked: [2], failed: [], pending: [1] });
   });
 });
@@ -222,7 +222,7 @@ describe('whom a read should ask next', () => {
   it('is whoever a demand lacks, and then anybody who could take the place of another', () => {
     const tally = new ReplyTally(range(3), [{ of: range(3), total: 1, owners: 0 }], 'unasked');
     expect(tally.useOf(1)).toBe('seat');
-    tally.ask(1);
+    tally.markQueried(1);
     expect([1, 2].map((node) => tally.useOf(node))).toEqual([undefined, 'spare']);
     tally.failed(1, 'down');
     expect(tally.useOf(2)).toBe('seat');
@@ -232,7 +232,7 @@ describe('whom a read should ask next', () => {
     const tally = new ReplyTally(range(3), [{ of: [1, 2], total: 1, owners: 1 }], 'unasked');
     tally.standIn(9, 1, 'unasked');
     expect([9, 2, 3].map((node) => tally.useOf(node))).toEqual(['seat', 'owner', undefined]);
-    tally.ask(9);
+    tally.markQueried(9);
     expect([1, 2].map((node) => tally.useOf(node))).toEqual(['owner', 'owner']);
   });
 });

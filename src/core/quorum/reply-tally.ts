@@ -43,7 +43,7 @@ export class ReplyTally<N> {
   outcome: QuorumOutcome;
 
   /**
-   * `state` is `asked` if all owners are asked in parallel, and `unasked` if each is {@link ask}ed on its own. An answer reports only the first
+   * `state` is `asked` if all owners are asked in parallel, and `unasked` if each is {@link markQueried}ed on its own. An answer reports only the first
    * `counted` owners: while the partition changes its owners, those that reads ask.
    */
   constructor(
@@ -59,7 +59,7 @@ export class ReplyTally<N> {
   }
 
   /** Marks the node as asked. Has no effect if it was asked before. */
-  ask(node: N): void {
+  markQueried(node: N): void {
     const index = this.indexOf(node);
     if (this.states[index] === 'unasked') this.states[index] = 'asked';
   }
@@ -78,7 +78,7 @@ export class ReplyTally<N> {
     return this.replaced.map((owner, index) => ({ owner, fallback: this.nodes[this.ownerCount + index] ?? owner }));
   }
 
-  isUnasked(node: N): boolean {
+  isUnqueried(node: N): boolean {
     return this.states[this.indexOf(node)] === 'unasked';
   }
 

@@ -17,7 +17,7 @@ interface MeasuredPartition {
   readonly owners: readonly number[];
   readonly coordinator: number;
   /** The nodes that clients ask. */
-  readonly asked: readonly number[];
+  readonly entryNodes: readonly number[];
 }
 
 /** With fewer samples, too little is known of the slow ones. */
@@ -47,10 +47,12 @@ export class StoreModel implements LatencyModel {
     this.n = Math.min(...ownerships.map(({ length }) => length));
     this.partitions = ownerships.flatMap((owners) => {
       const [coordinator] = owners;
-      const asked = all.filter((node) => owners.every((owner) => owner === node || this.isKnown('reads', node, owner)));
-      if (coordinator === undefined || !asked.includes(coordinator)) return [];
+      const entryNodes = all.filter((node) =>
+        owners.every((owner) => owner === node || this.isKnown('reads', node, owner)),
+      );
+      if (coordinator === undefined || !entryNodes.includes(coordinator)) return [];
       return owners.every((owner) => this.isKnown('writes', coordinator, owner))
-        ? [{ owners, coordinator, asked }]
+        ? [{ owners, coordinator, asked: entryNodes }]
         : [];
     });
   }
@@ -61,9 +63,9 @@ export class StoreModel implements LatencyModel {
   }
 
   draw(run: Run): void {
-    const { owners, coordinator, asked } = pick(this.partitions, this.random);
-    const writer = pick(asked, this.random);
-    const reader = pick(asked, this.random);
+    const { owners, coordinator, entryNodes } = pick(this.partitions, this.random);
+    const writer = pick(entryNodes, this.random);
+    const reader = pick(entryNodes, this.random);
     const forwardMs = writer === coordinator ? 0 : this.sample('reads', writer, coordinator);
     run.hedgeMs = this.nodes[reader]?.hedgeMs ?? 0;
     let index = 0;

@@ -202,7 +202,7 @@ export class KeyLine implements Line {
     let end: End | undefined;
     let entry = found;
     for (const [waiter, taking] of this.waiting) {
-      if (entry === undefined && (isOld || !waiter.asks)) continue;
+      if (entry === undefined && (isOld || !waiter.wantsReports)) continue;
       const own = endOf(taking);
       if (batch.size === TOGETHER_MAX || (batch.size > 0 && (own === undefined || own !== end))) {
         this.isStale = true;
@@ -297,7 +297,7 @@ export class KeyLine implements Line {
     this.isStale = false;
     this.deps.service.options.clock.after(RETRY_MS, () => this.changed());
     const mayPass = /^(?:TRYAGAIN|LOADING) /.test(failure.text);
-    for (const waiter of this.waiting.keys()) if (mayPass ? waiter.isLate : waiter.asks) waiter.end(failure);
+    for (const waiter of this.waiting.keys()) if (mayPass ? waiter.isLate : waiter.wantsReports) waiter.end(failure);
   }
 
   private failureOf(error: unknown, isWrite: boolean): Failure {

@@ -47,7 +47,7 @@ export class Waiter {
   }
 
   /** Whether queues must report to the client even if their keys are empty. */
-  get asks(): boolean {
+  get wantsReports(): boolean {
     return this.first !== undefined || this.chosen !== undefined || this.isLate;
   }
 

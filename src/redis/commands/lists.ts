@@ -40,7 +40,7 @@ export const LIST_COMMANDS: KeyCommands = {
   /** Only within one list. */
   LMOVE: write(2, 2, rotate),
   /** The first argument is the key, which the reply contains. */
-  LMPOP: write(2, 4, popAsked),
+  LMPOP: write(2, 4, multiPop),
   LLEN: read(0, 0, (before) => itemsOf(before).length),
   LRANGE: read(2, 2, (before, { args: [start, stop] }) => {
     const items = itemsOf(before);
@@ -120,7 +120,7 @@ function popNamed(take: typeof takeFirst): Apply {
   };
 }
 
-function popAsked(before: Entry | undefined, call: Call): ReturnType<Apply> {
+function multiPop(before: Entry | undefined, call: Call): ReturnType<Apply> {
   const [key = '', side, ...options] = call.args;
   const take = isLeft(side) ? takeFirst : takeLast;
   const count = countIn(options);

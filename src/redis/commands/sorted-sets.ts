@@ -76,7 +76,7 @@ export const SORTED_SET_COMMANDS: KeyCommands = {
   BZPOPMIN: write(1, 1, popNamed('MIN')),
   BZPOPMAX: write(1, 1, popNamed('MAX')),
   /** The first argument is the key, which the reply contains. */
-  ZMPOP: write(2, 4, popAsked),
+  ZMPOP: write(2, 4, multiPop),
   ZSCORE: read(1, 1, (before, { args: [member = ''] }) => scoreOf(before, member)),
   ZMSCORE: read(1, ANY_NUMBER, (before, { args }) => args.map((member) => scoreOf(before, member))),
   ZCARD: read(0, 0, (before) => scoresOf(before).size),
@@ -188,7 +188,7 @@ function pop(order: (all: readonly Ranked[]) => readonly Ranked[]): Apply {
   };
 }
 
-function popAsked(before: Entry | undefined, call: Call): ReturnType<Apply> {
+function multiPop(before: Entry | undefined, call: Call): ReturnType<Apply> {
   const [key = '', side = '', ...options] = call.args;
   const word = side.toUpperCase();
   if (word !== 'MIN' && word !== 'MAX') throw new CommandError(SYNTAX);

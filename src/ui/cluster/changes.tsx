@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import type { BeforeAndAfter, ClusterView, PlanView } from '../../admin/api.ts';
 import { changesNamed } from '../../client/named-changes.ts';
 import type { ClusterChange } from '../../client/quorate-client.ts';
-import { ask, sendJson, sentence } from '../api.ts';
+import { request, sendJson, sentence } from '../api.ts';
 import { bytes, count, percent } from '../format.ts';
 import { Missing, Outcome, Section, Select } from '../shared.tsx';
 import { type Action, useAction, usePoll } from '../use-poll.ts';
@@ -163,7 +163,7 @@ function Plan({ plan, action, run }: PlanProps): VNode {
           <button
             type="button"
             disabled={action.isBusy}
-            onClick={() => run(() => ask('/v1/cluster/plan', { method: 'DELETE' }))}
+            onClick={() => run(() => request('/v1/cluster/plan', { method: 'DELETE' }))}
           >
             Drop all
           </button>

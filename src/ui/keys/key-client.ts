@@ -5,7 +5,7 @@
 
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import type { CrdtType } from '../../core/kinds/version.ts';
-import { ask, Problem, sendJson } from '../api.ts';
+import { Problem, request, sendJson } from '../api.ts';
 import { type Draft, draftOf, EMPTY, fieldsOf } from './draft.ts';
 import type { Operation, Version } from './value-text.ts';
 
@@ -214,7 +214,7 @@ async function hearOf({ bucket, key }: Address, tell: () => void, signal: AbortS
   let silence = setTimeout(end, SILENT_MS);
   try {
     const path = `/v1/changes/${encodeURIComponent(bucket)}?values=false&prefix=${encodeURIComponent(key)}`;
-    const response = await ask(path, { signal: AbortSignal.any([signal, ended.signal]), withinMs: DAY_MS });
+    const response = await request(path, { signal: AbortSignal.any([signal, ended.signal]), withinMs: DAY_MS });
     const lines = response.body?.pipeThrough(new TextDecoderStream()).getReader();
     let rest = '';
     // The key may have changed before the feed started.

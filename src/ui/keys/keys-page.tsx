@@ -1,7 +1,7 @@
 import './keys.css';
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { type Asked, getJson } from '../api.ts';
+import { getJson, type RequestOptions } from '../api.ts';
 import { Name } from '../name.tsx';
 import { useOneStop } from '../one-stop.ts';
 import { namedBuckets, rights } from '../rights.ts';
@@ -184,7 +184,7 @@ function useSettled(text: string): string {
 }
 
 /** Loads as many keys as the `limit` in the path, in several pages if necessary. A page may be empty without being the last one. */
-async function keysIn(path: string, asked: Asked): Promise<Page> {
+async function keysIn(path: string, options: RequestOptions): Promise<Page> {
   const [start = '', limit = '', rest = ''] = path.split(/limit=(\d+)/);
   const keys: string[] = [];
   let [cursor, isComplete]: [string | null, boolean] = [null, true];
@@ -192,7 +192,7 @@ async function keysIn(path: string, asked: Asked): Promise<Page> {
     const more = cursor === null ? '' : `&cursor=${encodeURIComponent(cursor)}`;
     const next: Page = await getJson<Page>(
       `${start}limit=${Math.min(RESPONSE_KEYS, Number(limit) - keys.length)}${rest}${more}`,
-      asked,
+      options,
     );
     keys.push(...next.keys);
     cursor = next.cursor;

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { ReadExplanation, WriteExplanation } from '../../coordinator/explanation.ts';
-import { ask, Problem } from '../api.ts';
+import { Problem, request } from '../api.ts';
 import { writeAgain } from '../keys/key-client.ts';
 import { route } from '../route.ts';
 import { Outcome, Section, Select, Text } from '../shared.tsx';
@@ -35,7 +35,7 @@ export function QuorumsPage({ n = 3 }: { readonly n?: number | undefined }): VNo
     });
   const read = async (): Promise<unknown> => {
     const path = `/v1/kv/${encodeURIComponent(bucket)}/${encodeURIComponent(key)}`;
-    const response = await ask(`${path}?r=${r}&sloppy=${isSloppy}&explain=true`, {}, [404]);
+    const response = await request(`${path}?r=${r}&sloppy=${isSloppy}&explain=true`, {}, [404]);
     const document = await response.json();
     return response.status === 404 ? document.explain : document;
   };

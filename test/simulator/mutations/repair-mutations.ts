@@ -105,7 +105,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
     file: 'repair/partition-pull.js',
     find: 'if (await this.compareAll(first, comparison))\n                this.copy.mergeClock(first.causalClock);',
     replace:
-      'if (await this.compareAll(first, comparison))\n                this.copy.mergeClock((await this.askCompare(undefined)).causalClock);',
+      'if (await this.compareAll(first, comparison))\n                this.copy.mergeClock((await this.requestCompare(undefined)).causalClock);',
     checkers: ['contents', 'clocks', 'acknowledgements', 'convergence', 'acknowledged writes', 'strict quorum'],
     seedsMax: 1,
     scenario: PASSED,

@@ -3,11 +3,11 @@ import type { NodeId } from '../core/ids.ts';
 import type { Calls } from '../rpc/calls.ts';
 
 /** A question about one partition. */
-export interface PartitionQuestion {
+export interface PartitionQuery {
   /** In the order in which they are asked. */
   readonly owners: readonly NodeId[];
   /** How many of them were asked. */
-  asked: number;
+  queried: number;
   /** How many more must respond. */
   missing: number;
 }
@@ -20,24 +20,24 @@ export interface PartitionQuestion {
  * (`eventual/read-operation.ts`). A write goes to all at once, and to fallbacks (`eventual/write-operation.ts`). In linearizable buckets, fallbacks
  * do not count, and one question follows another (`agreed/owners-questions.ts`).
  */
-export async function askOwners<Question extends PartitionQuestion>(
-  questions: readonly Question[],
-  ask: (owner: NodeId, those: readonly Question[], attempt: number) => Promise<unknown>,
+export async function queryOwners<Query extends PartitionQuery>(
+  queries: readonly Query[],
+  send: (owner: NodeId, batch: readonly Query[], attempt: number) => Promise<unknown>,
 ): Promise<void> {
   for (let attempt = 0; ; attempt++) {
-    const asked = new Map<NodeId, Question[]>();
-    for (const question of questions) {
-      const next = question.owners.slice(question.asked, question.asked + question.missing);
-      question.asked += next.length;
-      for (const owner of next) asked.set(owner, [...(asked.get(owner) ?? []), question]);
+    const byOwner = new Map<NodeId, Query[]>();
+    for (const query of queries) {
+      const next = query.owners.slice(query.queried, query.queried + query.missing);
+      query.queried += next.length;
+      for (const owner of next) byOwner.set(owner, [...(byOwner.get(owner) ?? []), query]);
     }
-    if (asked.size === 0) return;
-    await Promise.all(Array.from(asked, ([owner, those]) => ask(owner, those, attempt)));
+    if (byOwner.size === 0) return;
+    await Promise.all(Array.from(byOwner, ([owner, batch]) => send(owner, batch, attempt)));
   }
 }
 
 /** Undefined if the owner does not respond in time, or refuses. */
-export function askOwner<Reply>(
+export function callOwner<Reply>(
   calls: Calls,
   owner: NodeId,
   method: number,

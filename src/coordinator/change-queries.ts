@@ -11,50 +11,50 @@ import { WATCH_MS } from '../replica/change-signal.ts';
 import {
   type ChangesRequest,
   changedKeys,
-  type PartChanges,
-  type PartKnown,
+  type PartitionChanges,
+  type PartitionPosition,
   readChanges,
   writeChangesRequest,
 } from '../replica/changed-keys.ts';
 import type { ListedKey } from '../replica/key-listing.ts';
 import type { Calls } from '../rpc/calls.ts';
 import type { CoordinatorDeps } from './coordinator-deps.ts';
-import { askOwner, askOwners, type PartitionQuestion } from './owners.ts';
+import { callOwner, type PartitionQuery, queryOwners } from './query-owners.ts';
 
 /** An owner that has everything that the reader has seen, and its clock. */
-export interface AbleOwner {
+export interface UpToDateOwner {
   readonly owner: NodeId;
   readonly clock: DotSet;
 }
 
 /** The combined answers of a partition's owners. */
-export interface Told {
+export interface PartitionChangesResult {
   /** From the first owner that remembers all writes that the reader lacks. */
-  readonly changes?: AbleOwner & { readonly entries: readonly ListedKey[] };
+  readonly changes?: UpToDateOwner & { readonly entries: readonly ListedKey[] };
   /** The first owner that has everything that the reader has seen, but has forgotten the changes since. */
-  readonly forgotten?: AbleOwner;
+  readonly forgotten?: UpToDateOwner;
   /** Number of owners that have forgotten them. */
-  readonly forgetful: number;
+  readonly forgottenCount: number;
   /** True only if every owner has forgotten them: an unreachable one keeps it false. */
-  readonly isAll: boolean;
+  readonly allForgot: boolean;
   /** Whether any owner has responded, even if it cannot tell. */
-  readonly isHeard: boolean;
+  readonly hasReply: boolean;
 }
 
 /** Owners respond in less than a second, even under load. One that hangs is soon considered down, and no longer asked. */
 const CALL_MS = 3000;
 /** Hedging delay, after which the next owner is asked as well. */
-const PATIENCE_MS = 500;
+const HEDGE_MS = 500;
 
 /** A partition, and the answers of its owners. */
-interface Question extends PartitionQuestion {
-  readonly part: PartKnown;
+interface ChangeQuery extends PartitionQuery {
+  readonly position: PartitionPosition;
   /** Includes owners that cannot be asked. */
   readonly ownerCount: number;
-  told: Omit<Told, 'isAll'>;
+  result: Omit<PartitionChangesResult, 'allForgot'>;
 }
 
-export class ChangeQuestions {
+export class ChangeQueries {
   /** When each other node was last subscribed to, by node and bucket. */
   private readonly watched = new Map<string, number>();
 
@@ -64,48 +64,50 @@ export class ChangeQuestions {
    * Asks one owner of each partition, preferably this node. If that one is behind the reader, does not remember the changes, or is slow, the next is
    * asked.
    */
-  async ask(
+  async fetch(
     bucket: string,
     view: MembershipView,
     range: KeyRange,
-    parts: readonly PartKnown[],
-  ): Promise<ReadonlyMap<Partition, Told>> {
-    const questions = parts.map((part) => this.questionOf(view, part));
+    positions: readonly PartitionPosition[],
+  ): Promise<ReadonlyMap<Partition, PartitionChangesResult>> {
+    const queries = positions.map((position) => this.queryOf(view, position));
     const replies: Promise<void>[] = [];
-    await askOwners(questions, (owner, those) => {
-      const request = { epoch: view.epoch, range, parts: those.map(({ part }) => part) };
-      const reply = this.askOwner(bucket, owner, request).then((told) => take(owner, those, told));
+    await queryOwners(queries, (owner, batch) => {
+      const request = { epoch: view.epoch, range, positions: batch.map(({ position }) => position) };
+      const reply = this.fetchFrom(bucket, owner, request).then((result) => applyReply(owner, batch, result));
       replies.push(reply);
-      return endsWithin(this.deps.clock, PATIENCE_MS, reply);
+      return endsWithin(this.deps.clock, HEDGE_MS, reply);
     });
-    if (questions.some(({ missing }) => missing > 0)) await Promise.all(replies);
+    if (queries.some(({ missing }) => missing > 0)) await Promise.all(replies);
     return new Map(
-      questions.map(({ part, ownerCount, told }) => [
-        part.partition,
-        { ...told, isAll: told.forgetful === ownerCount },
+      queries.map(({ position, ownerCount, result }) => [
+        position.partition,
+        { ...result, allForgot: result.forgottenCount === ownerCount },
       ]),
     );
   }
 
-  private questionOf(view: MembershipView, part: PartKnown): Question {
-    const present = this.deps.plans.plan(view, part.partition, false).contacts.filter(({ seen }) => seen !== 'suspect');
+  private queryOf(view: MembershipView, position: PartitionPosition): ChangeQuery {
+    const present = this.deps.plans
+      .plan(view, position.partition, false)
+      .contacts.filter(({ seen }) => seen !== 'suspect');
     const owners = present.map(({ node }) => node.id);
     return {
-      part,
+      position,
       owners,
-      asked: 0,
+      queried: 0,
       missing: 1,
-      ownerCount: view.readersOf(part.partition).length,
-      told: { forgetful: 0, isHeard: false },
+      ownerCount: view.readersOf(position.partition).length,
+      result: { forgottenCount: 0, hasReply: false },
     };
   }
 
   /** Undefined if the owner does not respond, or refuses. */
-  private async askOwner(
+  private async fetchFrom(
     bucket: string,
     owner: NodeId,
     request: ChangesRequest,
-  ): Promise<readonly PartChanges[] | undefined> {
+  ): Promise<readonly PartitionChanges[] | undefined> {
     const { self, calls } = this.deps;
     try {
       if (owner === self) return await changedKeys(this.deps, request);
@@ -114,7 +116,7 @@ export class ChangeQuestions {
       throw error;
     }
     this.watch(bucket, owner);
-    return askForChanges(calls, owner, request, CALL_MS);
+    return fetchChanges(calls, owner, request, CALL_MS);
   }
 
   /** Subscribes to the owner's change notifications for a while. */
@@ -130,35 +132,39 @@ export class ChangeQuestions {
 }
 
 /** Asks another node. Undefined if it does not respond in time, or refuses. */
-export function askForChanges(
+export function fetchChanges(
   calls: Calls,
   owner: NodeId,
   request: ChangesRequest,
   withinMs: number,
-): Promise<readonly PartChanges[] | undefined> {
+): Promise<readonly PartitionChanges[] | undefined> {
   const message = new ByteWriter();
   writeChangesRequest(message, request);
-  return askOwner(calls, owner, METHOD.changes, message.view(), withinMs, readChanges);
+  return callOwner(calls, owner, METHOD.changes, message.view(), withinMs, readChanges);
 }
 
 /** Applies an owner's answer. Partitions that it omits cannot be read there, or the reader has seen writes that the owner lacks. */
-function take(owner: NodeId, questions: readonly Question[], reply: readonly PartChanges[] | undefined): void {
+function applyReply(
+  owner: NodeId,
+  queries: readonly ChangeQuery[],
+  reply: readonly PartitionChanges[] | undefined,
+): void {
   if (reply === undefined) return;
   const byPartition = new Map(reply.map((one) => [one.partition, one]));
-  for (const question of questions) {
-    const { told } = question;
-    const { clock, entries } = byPartition.get(question.part.partition) ?? {};
-    if (clock === undefined) question.told = { ...told, isHeard: true };
+  for (const query of queries) {
+    const { result } = query;
+    const { clock, entries } = byPartition.get(query.position.partition) ?? {};
+    if (clock === undefined) query.result = { ...result, hasReply: true };
     else if (entries === undefined)
-      question.told = {
-        ...told,
-        isHeard: true,
-        forgetful: told.forgetful + 1,
-        forgotten: told.forgotten ?? { owner, clock },
+      query.result = {
+        ...result,
+        hasReply: true,
+        forgottenCount: result.forgottenCount + 1,
+        forgotten: result.forgotten ?? { owner, clock },
       };
     else {
-      question.told = { ...told, isHeard: true, changes: told.changes ?? { owner, clock, entries } };
-      question.missing = 0;
+      query.result = { ...result, hasReply: true, changes: result.changes ?? { owner, clock, entries } };
+      query.missing = 0;
     }
   }
 }

@@ -5,7 +5,7 @@ import { type Counterpart, encodeHello, HANDSHAKE_BYTES_MAX, type Identity, judg
 import { connectToPeer, type DialKey, dialKeysOf, type Encryption } from './peer-encryption.ts';
 
 /** The asking process. */
-export interface Asker extends Encryption {
+export interface Dialer extends Encryption {
   readonly self: Identity;
   readonly clock: Clock;
 }
@@ -13,23 +13,23 @@ export interface Asker extends Encryption {
 type Reply = Counterpart | 'silent' | undefined;
 
 /**
- * Asks which process of the node responds at the address, over a separate connection, and resolves as `WhoIsThere` describes. `node` undefined asks
+ * Asks which process of the node responds at the address, over a separate connection, and resolves as `ProbeResult` describes. `node` undefined asks
  * for any node.
  */
-export async function askWhoIsThere(
+export async function identifyPeer(
   address: PeerAddress,
   node: NodeId | undefined,
-  asker: Asker,
+  dialer: Dialer,
   withinMs: number,
   refused: (reason: string) => void = () => {},
 ): Promise<Reply> {
-  const endMs = asker.clock.monotonicMs() + withinMs;
+  const endMs = dialer.clock.monotonicMs() + withinMs;
   let reason = '';
-  for (const dialKey of dialKeysOf(asker)) {
-    const reply = await ask(address, node, asker, dialKey, endMs - asker.clock.monotonicMs());
+  for (const dialKey of dialKeysOf(dialer)) {
+    const reply = await probe(address, node, dialer, dialKey, endMs - dialer.clock.monotonicMs());
     if (reply === undefined || reply === 'silent' || 'from' in reply) return reply;
     reason = reply.refusal;
-    if (!reply.mayTryOtherwise) break;
+    if (!reply.mayTryOtherKey) break;
   }
   refused(reason);
   return undefined;
@@ -38,13 +38,13 @@ export async function askWhoIsThere(
 interface Refusal {
   readonly refusal: string;
   /** Whether the node there may accept another kind of connection. */
-  readonly mayTryOtherwise: boolean;
+  readonly mayTryOtherKey: boolean;
 }
 
-function ask(
+function probe(
   address: PeerAddress,
   node: NodeId | undefined,
-  { self, clock }: Asker,
+  { self, clock }: Dialer,
   dialKey: DialKey,
   withinMs: number,
 ): Promise<Reply | Refusal> {
@@ -57,12 +57,12 @@ function ask(
     };
     const reader = new FrameReader(HANDSHAKE_BYTES_MAX, (frame) => {
       const verdict = judgeAnswer(frame, self, node);
-      if (verdict.kind === 'refused') end({ refusal: verdict.reason, mayTryOtherwise: false });
+      if (verdict.kind === 'refused') end({ refusal: verdict.reason, mayTryOtherKey: false });
       else end(verdict.kind === 'accepted' ? verdict : undefined);
     });
     const socket = connectToPeer(address, dialKey, {
       ready: () => socket.write(encodeFrame(encodeHello(self, node, 'ask'))),
-      refused: (refusal) => end({ refusal, mayTryOtherwise: true }),
+      refused: (refusal) => end({ refusal, mayTryOtherKey: true }),
     });
     socket.on('data', (chunk) => reader.push(chunk));
     socket.on('error', () => end(undefined));

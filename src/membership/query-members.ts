@@ -4,7 +4,7 @@ import type { NodeId } from '../core/ids.ts';
 import type { CallOutcome, Calls } from '../rpc/calls.ts';
 
 /** A request that goes to every member. */
-export interface Question<T> {
+export interface MemberQuery<T> {
   readonly method: number;
   /** Default: no body. */
   readonly body?: Uint8Array;
@@ -23,17 +23,17 @@ export type MemberReply<T> =
 export type CallFailure = Exclude<CallOutcome, { readonly kind: 'reply' }> | { readonly kind: 'unreadable' };
 
 /** Scatter-gather: asks all members in parallel, and returns their answers in the same order. */
-export function askMembers<T>(
+export function queryMembers<T>(
   { self, calls }: { readonly self: NodeId; readonly calls: Calls },
   members: readonly Member[],
-  { method, body = new Uint8Array(0), withinMs, own, read }: Question<T>,
+  { method, body = new Uint8Array(0), withinMs, own, read }: MemberQuery<T>,
 ): Promise<readonly MemberReply<T>[]> {
-  const ask = async (node: NodeId): Promise<MemberReply<T>> => {
+  const query = async (node: NodeId): Promise<MemberReply<T>> => {
     if (node === self) return { node, reply: await own() };
     const outcome = await calls.request(node, method, body, withinMs);
     if (outcome.kind !== 'reply') return { node, failure: outcome };
     const reply = read(outcome.body);
     return reply === undefined ? { node, failure: { kind: 'unreadable' } } : { node, reply };
   };
-  return Promise.all(members.map(({ id }) => ask(id)));
+  return Promise.all(members.map(({ id }) => query(id)));
 }
