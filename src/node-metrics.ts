@@ -108,7 +108,7 @@ export function registerNodeMetrics(
   total(
     'disk_full_refusals',
     'Writes refused because the disk is nearly full, from clients and from other nodes',
-    () => replicas.room.refused,
+    () => replicas.room.rejected,
   );
   total('log_lines_lost', 'Log lines that could not be written', () => log.lost);
   gauge('rpc_pending', 'Calls to other nodes that wait for a response.', () => calls.stats().pending);
@@ -182,7 +182,7 @@ export function registerNodeMetrics(
   total(
     'ended_actor_refusals',
     'Messages refused because they brought a late write of an earlier start',
-    () => node.recovery.refused,
+    () => node.recovery.rejected,
   );
   gauge(
     'clock_entries',
@@ -210,7 +210,7 @@ export function registerNodeMetrics(
   gauge('hints', 'Hints kept: writes for unreachable nodes.', () => node.hints.count);
   gauge('hint_bytes', 'Bytes of the hints that this node keeps: limits.hintBytes at most.', () => node.hints.bytes);
   total('hints_removed', 'Hints delivered', () => node.hints.removed);
-  total('hints_refused', 'Hints refused for lack of room', () => node.hints.refused);
+  total('hints_refused', 'Hints refused for lack of room', () => node.hints.rejected);
   gauge(
     'hints_damaged',
     'Hints that cannot be read. Each may be the only copy of an acknowledged write.',

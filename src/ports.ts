@@ -115,15 +115,15 @@ export interface TransportReceiver {
   /** The connection to `peer` was lost. Messages that were not answered may be lost as well. */
   disconnected(peer: NodeId, reason: string): void;
   /** The peer refuses this node. It is dialed again, in case that changes. */
-  rejected(peer: NodeId, rejection: Rejection): void;
+  rejected(peer: NodeId, rejection: PeerRejection): void;
 }
 
 /**
  * `foreign`: the data folders belong to two clusters; `outdated`: the metadata group of this node was replaced; `doubled`: another process is already
  * running as this node, at the address known to the others; `too-old`: the peer's release is incompatible with this one.
  */
-export interface Rejection {
-  readonly grounds: 'foreign' | 'outdated' | 'doubled' | 'too-old';
+export interface PeerRejection {
+  readonly cause: 'foreign' | 'outdated' | 'doubled' | 'too-old';
   /** Human-readable text that names both sides. */
   readonly reason: string;
   /** Whether the peer's metadata group has confirmed this. */

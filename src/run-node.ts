@@ -155,7 +155,7 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
     },
     // A node without the cluster state reports that over plain HTTP too, so that clients switch to another one.
     authorities && hasHttps(config)
-      ? { certificate: certificateOf(config, own, authorities, logger), refusesPlain: () => known()?.isClosed === true }
+      ? { certificate: certificateOf(config, own, authorities, logger), rejectsPlain: () => known()?.isClosed === true }
       : undefined,
     (service) => new RedisServer(service),
   );

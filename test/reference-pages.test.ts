@@ -19,7 +19,7 @@ it('docs/reference/metrics.md has every metric with its help text', async () => 
     limit: 0,
     bodyBytes: 0,
     withoutToken: 0,
-    refused: { requests: 0, late: 0, bodies: 0 },
+    countError: { requests: 0, late: 0, bodies: 0 },
   }));
   new RedisMetrics(registry, () => 0);
   registerNodeMetrics(registry, cluster.node('n1'), cluster.store('n1'), { lost: 0 });

@@ -181,13 +181,13 @@ export class LocalApi implements StoreApi {
   hints(): HintsView {
     const view = requireView(this.deps);
     const { hints, clock } = this.deps;
-    const { bytes, bytesMax, refused, damaged } = hints;
+    const { bytes, bytesMax, rejected, damaged } = hints;
     const targets = hints.totals().map(({ target, oldestMs, ...totals }) => ({
       target: view.state.members.find(({ number }) => number === target)?.id ?? nodeId(String(target)),
       ...totals,
       oldestMs: Math.max(0, clock.wallMs() - oldestMs),
     }));
-    return { bytes, bytesMax, refused, damaged: damaged.count, targets };
+    return { bytes, bytesMax, refused: rejected, damaged: damaged.count, targets };
   }
 
   quorums(aim: QuorumAim): Promise<QuorumsView> {

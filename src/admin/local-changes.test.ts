@@ -62,8 +62,8 @@ describe('a node that waits', () => {
 
   it('is named where another one was meant', async () => {
     await introduce('n4');
-    const refused = { code: 'bad-body', details: { field: 'id' }, message: expect.stringContaining('(waiting: n4)') };
-    await expect(stage({ kind: 'join', id: nodeId('n5') })).rejects.toMatchObject(refused);
+    const rejected = { code: 'bad-body', details: { field: 'id' }, message: expect.stringContaining('(waiting: n4)') };
+    await expect(stage({ kind: 'join', id: nodeId('n5') })).rejects.toMatchObject(rejected);
     await expect(stage({ kind: 'join', id: n1 })).rejects.toMatchObject({ code: 'conflict' });
   });
 });
@@ -112,19 +112,19 @@ describe('a plan', () => {
 
   it('does not leave fewer members than copies', async () => {
     await stage({ kind: 'leave', id: n3 });
-    const refused = {
+    const rejected = {
       code: 'conflict',
       message: expect.stringContaining('n=2 needs 2 members, and there would be 1 that may hold data:'),
     };
-    await expect(stage({ kind: 'leave', id: n2 })).rejects.toMatchObject(refused);
+    await expect(stage({ kind: 'leave', id: n2 })).rejects.toMatchObject(rejected);
   });
 });
 
 describe('another N', () => {
   it('is refused, with the names of all buckets whose quorums it makes impossible', async () => {
     for (const bucket of ['carts', 'users']) await cluster.settle(api().putBucket(bucket, { w: 2 }, TIMEOUT_MS));
-    const refused = { code: 'conflict', message: expect.stringMatching(/carts.*users/) };
-    await expect(stage({ kind: 'replication', n: 1 }, 'n2')).rejects.toMatchObject(refused);
+    const rejected = { code: 'conflict', message: expect.stringMatching(/carts.*users/) };
+    await expect(stage({ kind: 'replication', n: 1 }, 'n2')).rejects.toMatchObject(rejected);
     expect(api().cluster().staged).toEqual([]);
   });
 

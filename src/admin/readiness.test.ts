@@ -10,15 +10,15 @@ it('a node is ready once the default quorums can be had through it, also where o
   await cluster.until(() => api.notReady()?.startsWith(blind) === true, 'n1 to see that n2 is blind');
   await cluster.pass(2000);
   expect(api.notReady()).toContain(blind);
-  const refusals = async () => {
+  const rejections = async () => {
     const writes = Array.from({ length: 40 }, (_, i) => api.keys.write(put(`k${i}`, 'v', { sloppy: false })));
     const ended = await cluster.settle(Promise.allSettled(writes));
     return ended.flatMap((one) => (one.status === 'rejected' ? one.reason.code : []));
   };
-  expect(await refusals()).toContain('quorum-impossible');
+  expect(await rejections()).toContain('quorum-impossible');
   cluster.loses = () => false;
   await cluster.until(() => api.notReady() === undefined, 'n1 to be ready');
-  expect(await refusals()).toEqual([]);
+  expect(await rejections()).toEqual([]);
 });
 
 it('nodes are ready without one that is down for good, also when both start anew', async () => {

@@ -118,8 +118,8 @@ describe('a node that sends a copy', () => {
     change(partition(0), objectKey('b', 'k'), 10);
     const first = cluster.node('n1').backups.begin().frames[Symbol.asyncIterator]();
     await cluster.settle(first.next());
-    const refusal = await errorOf((async () => cluster.node('n1').backups.begin())());
-    expect(refusal.code).toBe('overloaded');
+    const rejection = await errorOf((async () => cluster.node('n1').backups.begin())());
+    expect(rejection.code).toBe('overloaded');
     await first.return?.();
     expect((await backupOf(cluster, 'n1')).facts.objects).toBe(1);
   });

@@ -153,8 +153,8 @@ describe('a cluster that is restored from backups', () => {
     expect(after?.buckets).toEqual(before?.buckets);
     expect(after?.clusterId).not.toBe(before?.clusterId);
     expect(after?.secret).not.toEqual(before?.secret);
-    const refused = cluster.node('n1').api.keys.write(put('other', 'late', { context }));
-    expect((await errorOf(cluster.settle(refused))).code).toBe('bad-context');
+    const rejected = cluster.node('n1').api.keys.write(put('other', 'late', { context }));
+    expect((await errorOf(cluster.settle(rejected))).code).toBe('bad-context');
   });
 
   it('grants nothing that any of the backups names, also where a later one did not found it', async () => {

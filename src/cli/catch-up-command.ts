@@ -32,7 +32,7 @@ async function catchUp({ except, ...options }: CatchUpOptions): Promise<number> 
  * an error only if all refuse.
  */
 async function stopWaiting(nodes: readonly MeantNode[], name: string): Promise<void> {
-  const refusals: ClientError[] = [];
+  const rejections: ClientError[] = [];
   let isAccepted = false;
   for (const node of nodes) {
     const client = clientOf(node.options);
@@ -45,11 +45,11 @@ async function stopWaiting(nodes: readonly MeantNode[], name: string): Promise<v
         isAccepted = true;
       } catch (error) {
         if (!(error instanceof ClientError) || error.code !== 'conflict') throw error;
-        refusals.push(error);
+        rejections.push(error);
       }
     }
   }
-  if (!isAccepted) throw refusals[0];
+  if (!isAccepted) throw rejections[0];
 }
 
 function describe({ node, partitions, excepted }: CatchUpView): string {

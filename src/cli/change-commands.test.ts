@@ -186,8 +186,8 @@ describe('a change', () => {
   });
 
   it('is refused at once where the node is known', async () => {
-    const refused = problem(400, 'bad-body', 'Bad request body', 'id: n1 is no good');
-    const { code, changes } = await against(['join', 'n1'], { 'POST /plan': refused });
+    const rejected = problem(400, 'bad-body', 'Bad request body', 'id: n1 is no good');
+    const { code, changes } = await against(['join', 'n1'], { 'POST /plan': rejected });
     expect([code, changes.length]).toEqual([1, 1]);
   });
 });

@@ -71,7 +71,7 @@ export function readDumpLine(line: Uint8Array): DumpedKey | undefined {
     throw new Error(`the number ${number} would become ${Number(number)}: write it as text`);
   if (siblings === undefined) return { key, ...contentOf([version]) };
   if (!Array.isArray(siblings) || siblings.length === 0) throw new Error('siblings: expected a list of values');
-  refuseUnknown(version, PASSED_OVER);
+  rejectUnknown(version, PASSED_OVER);
   return { key, ...contentOf(siblings.map(fieldsOf)) };
 }
 
@@ -134,7 +134,7 @@ function fieldsOf(document: unknown): Fields {
 }
 
 function versionOf(fields: Fields): DumpedVersion {
-  refuseUnknown(fields, [...VERSION_FIELDS, ...PASSED_OVER]);
+  rejectUnknown(fields, [...VERSION_FIELDS, ...PASSED_OVER]);
   return {
     value: storedValueOf(fields),
     contentType: textOf(fields, 'contentType'),
@@ -145,7 +145,7 @@ function versionOf(fields: Fields): DumpedVersion {
 
 /** Uses only the operation, since the value itself is redundant. */
 function operationOf(fields: Fields): DumpedCrdt {
-  refuseUnknown(fields, ['type', 'operation', ...VERSION_FIELDS, ...PASSED_OVER]);
+  rejectUnknown(fields, ['type', 'operation', ...VERSION_FIELDS, ...PASSED_OVER]);
   const type = CRDT_TYPES.find((known) => known === fields.type);
   if (type === undefined) throw new Error(`type: expected ${CRDT_TYPES.join(', ')}`);
   const { operation = {} } = fields;
@@ -196,7 +196,7 @@ function textOf(fields: Fields, name: string, path = name): string | undefined {
 }
 
 /** A misspelled field must not be silently dropped. */
-function refuseUnknown(fields: Fields, known: readonly string[]): void {
+function rejectUnknown(fields: Fields, known: readonly string[]): void {
   for (const name in fields) if (!known.includes(name)) throw new Error(`there is no field ${JSON.stringify(name)}`);
 }
 

@@ -363,7 +363,7 @@ describe('a node that cannot be reached', () => {
 });
 
 it('a closed cluster that is asked without its file: the command says how to name it', async () => {
-  const refused = problem(400, 'https-required', 'HTTPS is required', 'the cluster is encrypted');
-  const { code, stderr } = await against(refused, ['ring']);
+  const rejected = problem(400, 'https-required', 'HTTPS is required', 'the cluster is encrypted');
+  const { code, stderr } = await against(rejected, ['ring']);
   expect([code, stderr.split('\n')[1]]).toEqual([1, expect.stringMatching(/cluster\.yaml .* --config$/)]);
 });

@@ -74,19 +74,19 @@ async function backupsIn(folder: string): Promise<readonly string[]> {
 
 /** Errors: FatalError (2), if it is not a complete backup. */
 async function openBackup(folder: string, checksum32: Checksum32): Promise<OpenBackup> {
-  const refusal = (reason: string) =>
+  const rejection = (reason: string) =>
     new FatalError(`${folder} is ${reason}: expected a folder that \`quorate backup\` created`, EXIT.usage);
   await requireFinished(folder);
   // Opening would make one.
-  if (!hasState(folder)) throw refusal('not a backup');
+  if (!hasState(folder)) throw rejection('not a backup');
   // The table of a node that was started on a backup has the mark until its first checkpoint, but lacks all changes.
-  if (await hasLoggedChanges(join(folder, 'log'))) throw refusal(DATA_FOLDER);
+  if (await hasLoggedChanges(join(folder, 'log'))) throw rejection(DATA_FOLDER);
   const state = await openStateFolder(folder);
   const copy = new BackupTable(state, checksum32);
   const found = foundBackup(copy);
   if (found !== undefined) return { state, copy, ...found };
   await state.close();
-  throw refusal(DATA_FOLDER);
+  throw rejection(DATA_FOLDER);
 }
 
 /** Restores one node into `data`, or the processes of a machine into `data`, `data.2` and so on. */

@@ -1,11 +1,11 @@
 import { AIM_FIELDS, type QuorumAim } from '../admin/quorums-view.ts';
-import { refuseUnknown } from './call-options.ts';
+import { rejectUnknown } from './call-options.ts';
 
 /** The query of `GET /v1/cluster/quorums`. Errors: ClientError `bad-parameter` for an unknown part; the server checks the values. */
 export function aimQuery(aim: QuorumAim): Readonly<Record<string, string | undefined>> {
   const parts = Object.entries(AIM_FIELDS);
   const fields = parts.map(([, { field }]) => field);
-  refuseUnknown(aim, fields, []);
+  rejectUnknown(aim, fields, []);
   return Object.fromEntries(
     parts.map(([name, { field }]) => {
       const value = aim[field];

@@ -10,11 +10,11 @@ import { QuorateClient } from './quorate-client.ts';
 /** Records the requests, and refuses some keys. */
 class FussyStore extends MemoryStore {
   readonly log: string[] = [];
-  refusals = 0;
+  rejections = 0;
 
   override async get(request: GetRequest): Promise<GetResult> {
     this.log.push(`get ${request.key} r=${request.r}`);
-    if (request.key === 'flaky' && this.refusals++ === 0) throw new StoreError('quorum-impossible', 'nobody');
+    if (request.key === 'flaky' && this.rejections++ === 0) throw new StoreError('quorum-impossible', 'nobody');
     return super.get(request);
   }
 
@@ -179,7 +179,7 @@ describe('with the option batch, calls of one turn', () => {
     const { gathering, store } = await start();
     const read = await Promise.all([gathering.get('b', 'flaky'), gathering.get('b', 'k')]);
     expect(read).toMatchObject([{ kind: 'missing' }, { kind: 'missing' }]);
-    expect(store.refusals).toBe(2);
+    expect(store.rejections).toBe(2);
   });
 
   it('have the names of their values, in buckets that refuse conflicts', async () => {

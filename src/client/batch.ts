@@ -7,7 +7,7 @@ import {
   type FieldsOf as NamesOf,
   type PutOptions,
   RESULT_FIELDS,
-  refuseUnknown,
+  rejectUnknown,
 } from './call-options.ts';
 import { ClientError } from './client-error.ts';
 import { given } from './given.ts';
@@ -88,7 +88,7 @@ const OPS = Object.keys({ get: true, put: true, delete: true, update: true } sat
 export function checkItems(items: readonly BatchItem[]): void {
   if (!Array.isArray(items)) throw badOption(`expected a list of items, not ${typeof items}`);
   for (const item of items) {
-    refuseUnknown(item, ITEM_FIELDS, RESULT_FIELDS);
+    rejectUnknown(item, ITEM_FIELDS, RESULT_FIELDS);
     if (!OPS.includes(item.op)) throw badOption(`op: expected ${OPS.join(', ')}, not ${String(item.op)}`);
   }
 }

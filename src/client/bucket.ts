@@ -1,6 +1,6 @@
 import type { EffectiveProperties, StoreApi } from '../admin/api.ts';
 import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
-import { refuseUnknown, type SignalOption } from './call-options.ts';
+import { rejectUnknown, type SignalOption } from './call-options.ts';
 import type { ClientCalls } from './client-calls.ts';
 import { given } from './given.ts';
 import { documentOf } from './response.ts';
@@ -28,7 +28,7 @@ export class Bucket {
 
   /** Changes properties: `{ ttl: '12h', r: null }`. Concurrent changes may undo each other. */
   async configure(changes: BucketChanges, options: SignalOption = {}): Promise<void> {
-    refuseUnknown(changes, PROPERTIES, []);
+    rejectUnknown(changes, PROPERTIES, []);
     const response = await this.calls.read('/v1/buckets', options);
     const { buckets } = documentOf<{ readonly buckets: ReturnType<StoreApi['buckets']> }>(response, 'buckets');
     const own = buckets.find(({ bucket }) => bucket === this.name)?.properties;

@@ -53,30 +53,33 @@ it('a batch that is refused is the answer to all of its calls', async () => {
 });
 
 it('calls that a node could not serve are sent again together, and end with its error if nobody can', async () => {
-  const refused: FailedResult = { kind: 'failed', error: failed('quorum-impossible', 503, { outcome: 'not_applied' }) };
+  const batchFailed: FailedResult = {
+    kind: 'failed',
+    error: failed('quorum-impossible', 503, { outcome: 'not_applied' }),
+  };
   const { sizes, put } = gathering(
     (_items, _options, { length }) =>
       ({ key }) =>
-        length > 2 || key === 'k0' ? WRITTEN : refused,
+        length > 2 || key === 'k0' ? WRITTEN : batchFailed,
   );
   expect(await errorsOf(keys(100).map(put))).toEqual([]);
   expect(sizes).toEqual([100, 99, 99]);
-  const never = gathering(() => () => refused);
+  const never = gathering(() => () => batchFailed);
   expect(await errorsOf(keys(100).map(never.put))).toEqual(Array(100).fill('quorum-impossible'));
   expect(never.sizes).toEqual([100, 100, 100, 100]);
 });
 
 it('a wrong call has its own error, the others go on together and in order, and many wrong ones do not make many batches', async () => {
-  const refuseWrong = (items: readonly SentItem[]): NodeResponse => {
+  const rejectWrong = (items: readonly SentItem[]): NodeResponse => {
     const at = items.findIndex(({ key }) => key.startsWith('bad'));
     if (at >= 0) throw failed('bad-body', 400, { detail: `items.${at}.value: the value is over 10 bytes` });
     return serve;
   };
-  const one = gathering(refuseWrong);
+  const one = gathering(rejectWrong);
   expect(await errorsOf(['a', 'b', 'bad', 'c', 'd', 'e'].map(one.put))).toEqual(['value-too-large']);
   expect(one.sizes).toEqual([6, 2, 1, 3]);
   expect(one.order).toEqual(['a', 'b', 'c', 'd', 'e']);
-  const all = gathering(refuseWrong);
+  const all = gathering(rejectWrong);
   expect(await errorsOf(keys(1000).map((key) => all.put(`bad-${key}`)))).toHaveLength(1000);
   expect(all.sizes.filter((size) => size > 1).length).toBeLessThan(11);
 });

@@ -148,13 +148,13 @@ export class CallGatherer {
   }
 
   /** Returns those that can be retried, with their errors. */
-  private async attempt(calls: readonly Waiting[], group: Group, flaws: number): Promise<readonly Refused[]> {
+  private async attempt(calls: readonly Waiting[], group: Group, flaws: number): Promise<readonly Retry[]> {
     let results: readonly (Success | FailedResult)[];
     try {
       const items = calls.map(({ call }) => call.item);
       results = await this.send(group.bucket, items, optionsOf(calls, group));
     } catch (error) {
-      await this.refused(calls, group, flaws, error);
+      await this.batchFailed(calls, group, flaws, error);
       return [];
     }
     const last = new Map(calls.map((waiting) => [waiting.call.item.key, waiting]));
@@ -171,7 +171,7 @@ export class CallGatherer {
   }
 
   /** The whole batch failed. */
-  private async refused(calls: readonly Waiting[], group: Group, flaws: number, error: unknown): Promise<void> {
+  private async batchFailed(calls: readonly Waiting[], group: Group, flaws: number, error: unknown): Promise<void> {
     const { status, outcome, detail } = error instanceof ClientError ? error.problem : NO_PROBLEM;
     // Nothing was applied. The items after the invalid one were not checked: each time, twice as many of them are sent alone.
     const flawed = status === 400 ? /^items\.(\d+)/.exec(detail)?.[1] : undefined;
@@ -191,7 +191,7 @@ export class CallGatherer {
   }
 }
 
-interface Refused {
+interface Retry {
   readonly waiting: Waiting;
   readonly error: ClientError;
 }

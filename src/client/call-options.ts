@@ -228,10 +228,10 @@ const MS_MAX = 2_000_000_000;
 
 /** Errors: {@link ClientError} `bad-parameter` for an unknown option, and for an invalid time or signal. */
 export function checkOptions(options: object, kind: keyof typeof OPTIONS = 'call'): void {
-  refuseUnknown(options, OPTIONS[kind], kind === 'call' ? RESULT_FIELDS : []);
+  rejectUnknown(options, OPTIONS[kind], kind === 'call' ? RESULT_FIELDS : []);
   const { deadlineMs, timeoutMs, signal }: ClientOptions & CallOptions = options;
-  refuseNoTime('deadlineMs', deadlineMs);
-  refuseNoTime('timeoutMs', timeoutMs);
+  checkDuration('deadlineMs', deadlineMs);
+  checkDuration('timeoutMs', timeoutMs);
   // Without its precondition the write would replace anything.
   if (kind === 'call' && 'ifMatch' in options && options.ifMatch === undefined)
     throw badOption('ifMatch: expected an ETag, not undefined');
@@ -239,7 +239,7 @@ export function checkOptions(options: object, kind: keyof typeof OPTIONS = 'call
     throw badOption(`signal: expected an AbortSignal, not ${String(signal)}`);
 }
 
-export function refuseUnknown(options: object, known: readonly string[], passedOver: readonly string[]): void {
+export function rejectUnknown(options: object, known: readonly string[], passedOver: readonly string[]): void {
   if (typeof options !== 'object' || options === null) throw badOption(`expected an object, not ${String(options)}`);
   for (const name of Object.keys(options)) {
     if (known.includes(name) || passedOver.includes(name)) continue;
@@ -250,7 +250,7 @@ export function refuseUnknown(options: object, known: readonly string[], passedO
   }
 }
 
-function refuseNoTime(name: string, ms: number | undefined): void {
+function checkDuration(name: string, ms: number | undefined): void {
   if (ms === undefined || (Number.isInteger(ms) && ms >= 1 && ms <= MS_MAX)) return;
   throw badOption(`${name}: expected whole milliseconds from 1 to ${MS_MAX}, not ${String(ms)}`);
 }

@@ -97,8 +97,8 @@ describe('the changes of a bucket', () => {
   });
 
   it('end with an error if the cursor is too long for every node, or for what is before it', async () => {
-    const refused = problem(413, 'value-too-large', 'Value too large', 'the body');
-    const [first, second] = [await aNode(feed([{ cursor: 'c1' }]), refused), await aNode(refused)];
+    const rejected = problem(413, 'value-too-large', 'Value too large', 'the body');
+    const [first, second] = [await aNode(feed([{ cursor: 'c1' }]), rejected), await aNode(rejected)];
     const seen: string[] = [];
     const follow = async (): Promise<void> => {
       for await (const { kind } of clientOf(first, second).changes('carts')) seen.push(kind);
@@ -164,9 +164,11 @@ describe('a feed fails', () => {
     [401, 'unauthorized'],
     [403, 'forbidden'],
   ])('at once with %i, at the beginning and later', async (status, code) => {
-    const refusal = problem(status, code, 'Refused', 'why');
+    const rejection = problem(status, code, 'Refused', 'why');
     const other = await aNode(feed(END, true));
-    await expect(until('complete', clientOf(await aNode(refusal), other).changes('b'))).rejects.toMatchObject({ code });
+    await expect(until('complete', clientOf(await aNode(rejection), other).changes('b'))).rejects.toMatchObject({
+      code,
+    });
     const inFeed = { error: { status, code, title: 'Refused', detail: 'why' } };
     const node = await aNode(feed([{ cursor: 'c1' }, inFeed], true));
     await expect(until('complete', clientOf(node, other).changes('b'))).rejects.toMatchObject({ code });

@@ -52,7 +52,7 @@ export async function* changeFeed(
   let hasBegun = false;
   let isInterrupted = false;
   let failures = 0;
-  let refusal: ClientError | undefined;
+  let rejection: ClientError | undefined;
   /** How often the cursor was too long since the last event. */
   let tooLong = 0;
   try {
@@ -85,8 +85,8 @@ export async function* changeFeed(
         if (performance.now() - beganMs > STEADY_MS) failures = 0;
         failures++;
         // An unreachable node says less than the response of another one.
-        if (refusal === undefined || error.code !== 'unreachable') refusal = error;
-        if (!hasBegun && failures >= ROUNDS * rotation.count) throw refusal;
+        if (rejection === undefined || error.code !== 'unreachable') rejection = error;
+        if (!hasBegun && failures >= ROUNDS * rotation.count) throw rejection;
         if (hasBegun && !isInterrupted) yield { kind: 'interrupted', error };
         isInterrupted = true;
         const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_MS * 2 ** failures) * (1 - Math.random() / 2);

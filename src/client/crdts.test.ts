@@ -56,8 +56,8 @@ describe('an operation', () => {
   });
 
   it('stays unknown if a later attempt cannot be served at all', async () => {
-    const refused = problem(507, 'disk-full', 'Full', 'no room', { outcome: 'not_applied' });
-    const { client } = await answering('cut', refused);
+    const rejected = problem(507, 'disk-full', 'Full', 'no room', { outcome: 'not_applied' });
+    const { client } = await answering('cut', rejected);
     await expect(client.counter('b', 'k').increment()).rejects.toMatchObject({ outcome: 'unknown' });
   });
 

@@ -24,10 +24,10 @@ const encoded = (key: string): string => encodeURIComponent(key).replaceAll('%2F
 /** Validates a key that is not sent in a path. Errors: as of {@link objectPath}. */
 export function checkBucketAndKey(bucket: string, key: string): void {
   checkBucket(bucket);
-  if (typeof key !== 'string') throw refusal('bad-key', `a key is a string, not ${typeof key}`);
-  if (key === '') throw refusal('bad-key', 'a key has at least one byte');
-  if (!hasUtf8(key)) throw refusal('bad-key', 'the key holds a lone surrogate, which is not valid UTF-8');
-  if (/(?:^|\/)\.\.?(?:\/|$)/.test(key)) throw refusal('bad-key', 'a key has no segment "." or ".."');
+  if (typeof key !== 'string') throw rejection('bad-key', `a key is a string, not ${typeof key}`);
+  if (key === '') throw rejection('bad-key', 'a key has at least one byte');
+  if (!hasUtf8(key)) throw rejection('bad-key', 'the key holds a lone surrogate, which is not valid UTF-8');
+  if (/(?:^|\/)\.\.?(?:\/|$)/.test(key)) throw rejection('bad-key', 'a key has no segment "." or ".."');
 }
 
 /** `/v1/kv/BUCKET`. Errors: {@link ClientError} `bad-bucket`. */
@@ -50,7 +50,7 @@ export function changesPath(bucket: string): string {
 
 function checkBucket(bucket: string): void {
   if (typeof bucket !== 'string' || !/^[A-Za-z0-9._-]{1,64}$/.test(bucket) || bucket === '.' || bucket === '..') {
-    throw refusal('bad-bucket', 'a bucket has 1..64 letters, digits, ".", "_" or "-", and is not "." or ".."');
+    throw rejection('bad-bucket', 'a bucket has 1..64 letters, digits, ".", "_" or "-", and is not "." or ".."');
   }
 }
 
@@ -65,7 +65,7 @@ export function keyOfPath(bucket: string, path: string): string | undefined {
   }
 }
 
-function refusal(code: 'bad-key' | 'bad-bucket', detail: string): ClientError {
+function rejection(code: 'bad-key' | 'bad-bucket', detail: string): ClientError {
   return new ClientError({
     code,
     title: code === 'bad-key' ? 'Bad key' : 'Bad bucket',

@@ -277,11 +277,11 @@ describe('errors', () => {
 });
 
 describe('several nodes', () => {
-  const refuses = (code: string, status = 503) =>
+  const rejects = (code: string, status = 503) =>
     problem(status, code, 'No', 'no', code === 'quorum-not-met' ? { outcome: 'unknown' } : {});
 
   it.each(['not-ready', 'overloaded', 'quorum-impossible'])('the next one is asked when one says %s', async (code) => {
-    const first = await answering(refuses(code));
+    const first = await answering(rejects(code));
     const second = await answering({ status: 204, headers: FACTS });
     const client = new QuorateClient([first.address, `http://${second.address}/`]);
     await client.put('b', 'k', 'v');
@@ -307,7 +307,7 @@ describe('several nodes', () => {
 
   it('a write with a name is sent again while its outcome is unknown', async () => {
     const server = await answering(() =>
-      server.requests.length % 2 === 1 ? refuses('quorum-not-met', 504) : { status: 204, headers: FACTS },
+      server.requests.length % 2 === 1 ? rejects('quorum-not-met', 504) : { status: 204, headers: FACTS },
     );
     const client = new QuorateClient([server.address]);
     await client.put('b', 'k', 'v', { idempotencyKey: 'p' });
@@ -316,7 +316,7 @@ describe('several nodes', () => {
   });
 
   it.each(['quorum-not-met', 'bad-context', 'deadline-exceeded'])('%s is final', async (code) => {
-    const first = await answering(refuses(code, 504));
+    const first = await answering(rejects(code, 504));
     const second = await answering({ status: 204, headers: FACTS });
     expect(await failure(new QuorateClient([first.address, second.address]).put('b', 'k', 'v'))).toMatchObject({
       code,

@@ -206,8 +206,8 @@ export function withoutContent<Result extends SiblingsResult | MissingResult>(re
     result.kind === 'missing'
       ? ['No value', `nothing is stored under ${path}: look at the result's \`kind\` first`]
       : ['Several values', `${path} has ${result.siblings.length} siblings: read each of \`siblings\`, and merge them`];
-  const refuse = (): never => {
+  const reject = (): never => {
     throw new ClientError({ code: result.kind, title, detail });
   };
-  return Object.defineProperties(result, { text: { value: refuse }, json: { value: refuse } });
+  return Object.defineProperties(result, { text: { value: reject }, json: { value: reject } });
 }

@@ -76,7 +76,7 @@ function textBytes(text: string): Uint8Array {
 }
 
 function jsonOf(document: unknown): Uint8Array {
-  return Buffer.from(isPlain(document) ? JSON.stringify(document) : JSON.stringify(document, refuseLoss), 'utf8');
+  return Buffer.from(isPlain(document) ? JSON.stringify(document) : JSON.stringify(document, rejectLossy), 'utf8');
 }
 
 const PLAIN_LEVELS_MAX = 100;
@@ -104,7 +104,7 @@ function isPlain(value: unknown, levels = PLAIN_LEVELS_MAX): boolean {
 }
 
 /** A replacer for JSON.stringify, which refuses cycles and BigInt itself, but writes `null` or `{}` for everything else that JSON lacks. */
-function refuseLoss(this: unknown, field: string, value: unknown): unknown {
+function rejectLossy(this: unknown, field: string, value: unknown): unknown {
   const mayBeLeftOut = field !== '' && !Array.isArray(this);
   if (isLost(value, mayBeLeftOut)) throw new TypeError(`JSON cannot express ${nameOf(value)}`);
   return value;

@@ -111,9 +111,9 @@ describe('when no node takes a request', () => {
     // On a busy machine some time passes before the first one is sent. The pause between two is much longer.
     const ageIn = (node: CannedServer) =>
       node.requests.map(({ headers }) => Number(headers['idempotency-age'] ?? 0) > 80);
-    const refused = await answering(NOT_READY, SERVED);
-    await new QuorateClient([refused.address]).create('b', 'k', 'v');
-    expect(ageIn(refused)).toEqual([false, false]);
+    const rejected = await answering(NOT_READY, SERVED);
+    await new QuorateClient([rejected.address]).create('b', 'k', 'v');
+    expect(ageIn(rejected)).toEqual([false, false]);
     const lost = await answering('cut', NOT_READY, SERVED);
     await new QuorateClient([lost.address]).create('b', 'k', 'v');
     expect(ageIn(lost)).toEqual([false, true, true]);
@@ -139,8 +139,8 @@ describe('when no node takes a request', () => {
 
   it('none is asked again when that would be after the deadline', async () => {
     const node = await answering(overloaded('3600'));
-    const refused = { code: 'overloaded', problem: { retryAfterS: 3600 } };
-    await expect(new QuorateClient([node.address]).put('b', 'k', 'v')).rejects.toMatchObject(refused);
+    const rejected = { code: 'overloaded', problem: { retryAfterS: 3600 } };
+    await expect(new QuorateClient([node.address]).put('b', 'k', 'v')).rejects.toMatchObject(rejected);
     expect(node.requests).toHaveLength(1);
   });
 

@@ -105,7 +105,7 @@ export class Transport {
   private async tryNodes(request: SentRequest, use: KeyUse | undefined, time: CallTime): Promise<Round> {
     const urls = this.urlsFor(use);
     const running = new Map<string, Promise<Attempt>>();
-    let refusal: NodeResponse | ClientError | undefined;
+    let rejection: NodeResponse | ClientError | undefined;
     let pauseMs: number | undefined = PAUSE_MS;
     while (urls.length > 0 || running.size > 0) {
       const url = urls.shift();
@@ -118,7 +118,7 @@ export class Transport {
       if (problem === undefined || !isOfNode(request, problem)) {
         if (isLeaving(result)) this.order.failed(attempt.url);
         else this.order.served(attempt.url, factsIn(result));
-        return { result: together(refusal, result), pauseMs: undefined };
+        return { result: together(rejection, result), pauseMs: undefined };
       }
       this.order.failed(attempt.url);
       if (problem.code === 'overloaded') pauseMs = longer(pauseMs, problem.problem.retryAfterS);
@@ -126,10 +126,10 @@ export class Transport {
       if (problem.outcome === 'unknown' && !request.isRepeatable) return { result, pauseMs: undefined };
       if (time.isOver) urls.length = 0;
       // An unreachable node says less than the response of another one, and that says less than the possibility that a node has applied the write.
-      if (!isUnknown(refusal) && (refusal === undefined || problem.code !== 'unreachable')) refusal = result;
+      if (!isUnknown(rejection) && (rejection === undefined || problem.code !== 'unreachable')) rejection = result;
     }
-    invariant(refusal !== undefined, 'there is a node to ask');
-    return { result: refusal, pauseMs: time.isOver ? undefined : pauseMs };
+    invariant(rejection !== undefined, 'there is a node to ask');
+    return { result: rejection, pauseMs: time.isOver ? undefined : pauseMs };
   }
 
   /** Resolves when the node hangs, and the next one may be asked. */

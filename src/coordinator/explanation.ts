@@ -192,11 +192,11 @@ export class WriteTimeline {
   }
 
   /** Records the result of the node that was asked last. Without a reason, it applied the write or failed to. */
-  ended(refused?: string): void {
+  ended(reason?: string): void {
     const last = this.coordinators.at(-1);
     if (last === undefined || last.endedMs !== undefined) return;
     last.endedMs = this.ms();
-    if (refused !== undefined) last.refused = refused;
+    if (reason !== undefined) last.refused = reason;
   }
 
   explanation({ dot, timings = [], acked = [], failed = [] }: WriteFacts): WriteExplanation {

@@ -6,7 +6,7 @@ import { type ErrorCode, StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { GatheredCalls } from '../rpc/gathered-calls.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
-import { mayHaveBegun, type NoReply, Refusal } from '../rpc/refusal.ts';
+import { mayHaveBegun, type NoReply, Rejection } from '../rpc/rejection.ts';
 import type { GetRequest, OutcomeListener, WriteRequest } from './api.ts';
 import { type ClusterDeps, type RpcDeps, requireView } from './coordinator-deps.ts';
 import type { WriteExplanation, WriteFacts } from './explanation.ts';
@@ -69,7 +69,7 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
 
   /** Called when the node that was asked last has failed. */
   failed(error: unknown): void {
-    if (error instanceof Refusal) this.declined(error.message, error.code);
+    if (error instanceof Rejection) this.declined(error.message, error.code);
     else this.ended(error);
   }
 
@@ -174,14 +174,14 @@ export function coordinatorHandler<Outcome>(
       const forwarded = read(body, requireView(deps), request.from);
       const timeoutMs = request.workMs(deps.clock.monotonicMs());
       // The request may have waited for a later view (`afterLaterView`).
-      if (timeoutMs <= 0) throw new Refusal('not-ready', 'the request timed out before it began');
+      if (timeoutMs <= 0) throw new Rejection('not-ready', 'the request timed out before it began');
       forwarded.begin(timeoutMs, {
         done(outcome) {
           forwarded.writeOutcome(out.reset(), outcome);
           resolve(request.reply(out.view()));
         },
         failed(error) {
-          if (!(error instanceof StoreError) || error instanceof Refusal) return reject(error);
+          if (!(error instanceof StoreError) || error instanceof Rejection) return reject(error);
           writeForwardedError(out.reset(), error);
           resolve(request.reply(out.view()));
         },

@@ -260,8 +260,8 @@ describe('a bucket that refuses conflicts', () => {
   it('cannot be one that is in use, and then nothing changes (L9)', async () => {
     await write(put('k', 'v', { bucket: 'used' }));
     const epoch = api('n1').cluster().epoch;
-    const refused = await cluster.settle(errorOf(api('n1').putBucket('used', { conflict: 'refuse' }, 2000)));
-    expect(refused.code).toBe('conflict');
+    const rejected = await cluster.settle(errorOf(api('n1').putBucket('used', { conflict: 'refuse' }, 2000)));
+    expect(rejected.code).toBe('conflict');
     expect(api('n1').cluster().epoch).toBe(epoch);
   });
 

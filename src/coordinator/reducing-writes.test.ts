@@ -12,7 +12,7 @@ import type { WriteRequest } from './api.ts';
 /** Free space of a test disk, whose reserve is 54 MB. */
 const IN_RESERVE = 40e6;
 const RESERVE_NEARLY_USED = 8e6;
-const REFUSED = { code: 'disk-full', details: { outcome: 'not_applied' } };
+const REJECTED = { code: 'disk-full', details: { outcome: 'not_applied' } };
 
 /** Four nodes, so that one is not an owner of the key. */
 async function start(properties: BucketProperties = {}, older: readonly string[] = []) {
@@ -54,13 +54,13 @@ describe('on full disks', () => {
     await leave(IN_RESERVE);
     let value = 'abcdefgh';
     for (const node of cluster.ids) {
-      expect(await errorOf(write(put('k', `${value}+`), node))).toMatchObject(REFUSED);
+      expect(await errorOf(write(put('k', `${value}+`), node))).toMatchObject(REJECTED);
       value = value.slice(1);
       const { quorum } = await write(put('k', value, { w: 3, idempotencyKey: node }), node);
       expect(quorum.owners).toBe(3);
     }
     expect(valuesOf(await read())).toEqual(['efgh']);
-    expect(await errorOf(write(put('new', '')))).toMatchObject(REFUSED);
+    expect(await errorOf(write(put('new', '')))).toMatchObject(REJECTED);
   });
 
   it('a delete that leaves a tombstone reaches all owners, even without any free space', async () => {
@@ -77,7 +77,7 @@ describe('on full disks', () => {
       const { write, leave } = await start({ conflict }, ['n2', 'n3', 'n4']);
       await write(put('k', 'long', { w: 3 }));
       await leave(IN_RESERVE);
-      expect(await errorOf(write(put('k', 'a')))).toMatchObject(REFUSED);
+      expect(await errorOf(write(put('k', 'a')))).toMatchObject(REJECTED);
     },
   );
 
@@ -94,7 +94,7 @@ describe('on full disks', () => {
     const { cluster, write, read, leave } = await start();
     await write(onSet('add', [...cluster.ids, 'stays'], { w: 3 }));
     await leave(IN_RESERVE);
-    expect(await errorOf(write(onSet('add', ['new'])))).toMatchObject(REFUSED);
+    expect(await errorOf(write(onSet('add', ['new'])))).toMatchObject(REJECTED);
     for (const node of cluster.ids) await write(onSet('remove', [node], { w: 3, idempotencyKey: node }), node);
     expect(valuesOf(await read())).toEqual(['["stays"]']);
   });
@@ -103,10 +103,10 @@ describe('on full disks', () => {
     const { redis, leave } = await start({ conflict: 'refuse' });
     await redis('RPUSH a b c');
     await leave(IN_RESERVE);
-    expect(await errorOf(redis('RPUSH d'))).toMatchObject(REFUSED);
+    expect(await errorOf(redis('RPUSH d'))).toMatchObject(REJECTED);
     expect([await redis('EXPIRE 1000'), await redis('LPOP')]).toEqual([':1', '$1\r\na']);
     await leave(RESERVE_NEARLY_USED);
-    expect(await errorOf(redis('LSET 0 x'))).toMatchObject(REFUSED);
+    expect(await errorOf(redis('LSET 0 x'))).toMatchObject(REJECTED);
     expect([await redis('LPOP'), await redis('LPOP')]).toEqual(['$1\r\nb', '$1\r\nc']);
   });
 
@@ -114,7 +114,7 @@ describe('on full disks', () => {
     const { cluster, second, third, write, read, leave } = await start({ conflict: 'refuse' });
     await write(put('k', 'old', { w: 3 }));
     await leave(IN_RESERVE, [second, third]);
-    for (const node of cluster.ids) expect(await errorOf(write(put('k', 'longer'), node))).toMatchObject(REFUSED);
+    for (const node of cluster.ids) expect(await errorOf(write(put('k', 'longer'), node))).toMatchObject(REJECTED);
     expect(valuesOf(await read())).toEqual(['old']);
   });
 
@@ -125,7 +125,7 @@ describe('on full disks', () => {
     await redis('RPUSH b c d', first);
     await redis('RPUSH e', first);
     await leave(IN_RESERVE);
-    expect(await errorOf(redis('RPUSH f', first))).toMatchObject(REFUSED);
+    expect(await errorOf(redis('RPUSH f', first))).toMatchObject(REJECTED);
     expect([await redis('LPOP', first), await redis('LPOP', second)]).toEqual(['$1\r\na', '$1\r\nb']);
   });
 

@@ -55,8 +55,8 @@ describe('the writes of a batch', () => {
       ...KEYS.map((key) => put(key, 'v')),
     ];
     const [all, madeUp, ...others] = api('n1').keys.writeAll(requests);
-    const refused = Promise.all([all, madeUp].map((one) => errorOf(Promise.resolve(one))));
-    expect((await cluster.settle(refused)).map(({ code }) => code)).toEqual(['quorum-impossible', 'bad-context']);
+    const rejected = Promise.all([all, madeUp].map((one) => errorOf(Promise.resolve(one))));
+    expect((await cluster.settle(rejected)).map(({ code }) => code)).toEqual(['quorum-impossible', 'bad-context']);
     for (const { quorum } of await cluster.settle(Promise.all(others))) expect(quorum.owners).toBe(2);
   });
 

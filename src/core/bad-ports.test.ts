@@ -2,12 +2,12 @@ import { expect, it } from 'vitest';
 import { BAD_PORTS } from './bad-ports.ts';
 
 /** Whether this Node's fetch refuses the port. It does so before it looks up the name, which does not exist. */
-async function isRefused(port: number): Promise<boolean> {
+async function isRejected(port: number): Promise<boolean> {
   const error: unknown = await fetch(`http://no-such-host.invalid:${port}/`).catch((reason: unknown) => reason);
   return error instanceof Error && error.cause instanceof Error && error.cause.message === 'bad port';
 }
 
 it('has only ports that fetch refuses', async () => {
-  const refused = await Promise.all([...BAD_PORTS].map(isRefused));
-  expect([...BAD_PORTS].filter((_port, i) => !refused[i])).toEqual([]);
+  const rejected = await Promise.all([...BAD_PORTS].map(isRejected));
+  expect([...BAD_PORTS].filter((_port, i) => !rejected[i])).toEqual([]);
 });

@@ -216,8 +216,8 @@ describe('a closed cluster', () => {
       outcome: 'not_applied',
     });
     const other = [...bearer(tokenFor('write products')), 'Content-Type: application/json'];
-    const refused = await http.request('POST', '/v1/batch/carts', other, JSON.stringify({ items: items.slice(0, 2) }));
-    expect((refused.json() as { items: { status: number }[] }).items.map(({ status }) => status)).toEqual([403, 403]);
+    const rejected = await http.request('POST', '/v1/batch/carts', other, JSON.stringify({ items: items.slice(0, 2) }));
+    expect((rejected.json() as { items: { status: number }[] }).items.map(({ status }) => status)).toEqual([403, 403]);
   });
 
   test('serves stored pages so that they can do nothing in the name of their reader', async () => {

@@ -20,17 +20,17 @@ import {
 import { batchRoute } from './batch-route.ts';
 import { changesRoutes } from './changes-route.ts';
 import type { HttpContext } from './http-context.ts';
-import { refuseConditionalRead } from './kv-routes.ts';
+import { rejectConditionalRead } from './kv-routes.ts';
 import { pageRoute } from './own-page.ts';
 import { badParameter, changeTimeoutMs, readQuery } from './query-parameters.ts';
 import { JSON_TYPE } from './representations.ts';
 import type { RequestContext } from './request/request-context.ts';
 import { fieldsOnly, readJson } from './request-body.ts';
-import { type Handler, methodNotAllowed, type Route, type Router, refuseBody, run } from './request-runner.ts';
+import { type Handler, methodNotAllowed, type Route, type Router, rejectBody, run } from './request-runner.ts';
 import { decodeBucket, decodeKey } from './request-target.ts';
 import { sendBytes, sendEmpty, sendHead, sendJson } from './response/response.ts';
 import { ResponseChunk, sendStream } from './response/response-stream.ts';
-import { refuseConditionalWrite } from './write-condition.ts';
+import { rejectConditionalWrite } from './write-condition.ts';
 
 /** The exchange is the environment of Hono's context. Hono only finds the handler, which responds through Node's own response. */
 interface Environment {
@@ -78,7 +78,7 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
   /** Responds with a document, and refuses a body. */
   const view = (permission: RoutePermission, read: (ctx: RequestContext) => unknown): Route =>
     document(permission, (ctx) => {
-      refuseBody(ctx);
+      rejectBody(ctx);
       return read(ctx);
     });
   /** The query says what the quorums are to achieve. */
@@ -86,7 +86,7 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
     permission: admin,
     serve: async (ctx) => {
       const aim = aimOf(ctx.query);
-      refuseBody(ctx);
+      rejectBody(ctx);
       const found = await api.quorums(aim);
       http.recheckPermission(ctx);
       sendJson(ctx, http.newHeaders(), found);
@@ -168,7 +168,7 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
         permission: 'token',
         serve: async (ctx) => {
           const given = readQuery(ctx.query, ['bucket', 'key'], 'raw');
-          refuseBody(ctx);
+          rejectBody(ctx);
           const [bucket, key] = [given.get('bucket'), given.get('key')];
           if (bucket === undefined && key === undefined) return sendJson(ctx, http.newHeaders(), api.ring());
           if (bucket === undefined) throw badParameter('bucket', 'goes with key');
@@ -202,7 +202,7 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
         await api.changes.stage(staged, leftMs());
       }),
       DELETE: change(admin, (ctx, leftMs) => {
-        refuseBody(ctx);
+        rejectBody(ctx);
         return api.changes.discard(leftMs());
       }),
     },
@@ -220,7 +220,7 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
     },
     '/v1/cluster/close': {
       POST: change(access, (ctx, leftMs) => {
-        refuseBody(ctx);
+        rejectBody(ctx);
         return api.secureCluster(leftMs());
       }),
     },
@@ -231,7 +231,7 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
     },
     '/v1/tokens/:name': {
       DELETE: change(access, (ctx, leftMs) => {
-        refuseBody(ctx);
+        rejectBody(ctx);
         return api.removeToken(ctx.path.slice('/v1/tokens/'.length), leftMs());
       }),
     },
@@ -259,9 +259,9 @@ const unknownRoute: Router = () => {
 function byMethod(methods: Methods): Router {
   const routes = new Map(
     Object.entries(methods).map(([method, { permission, serve }]) => {
-      const refuse = method === 'GET' ? refuseConditionalRead : refuseConditionalWrite;
+      const reject = method === 'GET' ? rejectConditionalRead : rejectConditionalWrite;
       const checked: Handler = async (ctx) => {
-        refuse(ctx.headers);
+        reject(ctx.headers);
         return serve(ctx);
       };
       return [method, { permission, serve: checked }];
@@ -312,7 +312,7 @@ function backupHandler(http: HttpContext): Handler {
   const { backup } = http.options;
   return async (ctx) => {
     readQuery(ctx.query, []);
-    refuseBody(ctx);
+    rejectBody(ctx);
     requireOneNode(http, ctx);
     if (backup === undefined) throw new StoreError('not-supported', 'this node has no store to copy');
     const headers = [...http.newHeaders(), 'Content-Type', 'application/octet-stream'];

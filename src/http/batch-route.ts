@@ -22,7 +22,7 @@ import type { RequestHeaders } from './request-headers.ts';
 import type { Handler, Route } from './request-runner.ts';
 import { BATCH_PREFIX, decodeBucket } from './request-target.ts';
 import { sendBytes } from './response/response.ts';
-import { refuseConditionalWrite } from './write-condition.ts';
+import { rejectConditionalWrite } from './write-condition.ts';
 
 interface Format {
   readonly type: string;
@@ -43,8 +43,8 @@ export function batchRoute(http: HttpContext): Route {
     const bucket = decodeBucket(ctx.path.slice(BATCH_PREFIX.length));
     const parameters = batchParameters(ctx.query);
     checkQuorums(http, bucket, parameters);
-    refuseItemHeaders(ctx.headers);
-    refuseConditionalWrite(ctx.headers);
+    rejectItemHeaders(ctx.headers);
+    rejectConditionalWrite(ctx.headers);
     const { contentType = '', contentEncoding } = ctx.headers;
     if (contentEncoding !== undefined) {
       throw new StoreError('unsupported-encoding', 'encoded bodies are not supported', { field: 'Content-Encoding' });
@@ -61,13 +61,13 @@ export function batchRoute(http: HttpContext): Route {
 }
 
 /** Ignoring these headers would break retry detection or overwrite values. */
-function refuseItemHeaders({ causalContext, idempotencyKey, meta }: RequestHeaders): void {
-  const refuse = (field: string, itemField: string): never => {
+function rejectItemHeaders({ causalContext, idempotencyKey, meta }: RequestHeaders): void {
+  const reject = (field: string, itemField: string): never => {
     throw new StoreError('bad-header', `in a batch each item has its own ${field}, as \`${itemField}\``, { field });
   };
-  if (causalContext !== undefined) refuse('Causal-Context', 'context');
-  if (idempotencyKey !== undefined) refuse('Idempotency-Key', 'idempotencyKey');
-  if (meta !== undefined) refuse(`Quorate-Meta-${meta[0]?.[0]}`, 'meta');
+  if (causalContext !== undefined) reject('Causal-Context', 'context');
+  if (idempotencyKey !== undefined) reject('Idempotency-Key', 'idempotencyKey');
+  if (meta !== undefined) reject(`Quorate-Meta-${meta[0]?.[0]}`, 'meta');
 }
 
 /** Checks the quorums of the whole request, since a mistyped one must not pass unnoticed if no item uses it. */
@@ -93,8 +93,8 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
   const items = await readItems(http, bucket, itemsOf(format.read(body, batchValuesMax(limits))));
   if (items.some(({ change }) => change !== undefined)) await http.writePace.take(body.length);
   const done = await runAll(runner, items, defaultTimeoutMs(http, body.length), bytesMax);
-  const refusal = http.guard?.refusal(ctx);
-  const outcomes = refusal === undefined ? done : done.map((outcome) => withheld(outcome, refusal));
+  const rejection = http.guard?.rejection(ctx);
+  const outcomes = rejection === undefined ? done : done.map((outcome) => withheld(outcome, rejection));
   const headers = [...http.newHeaders(), 'Content-Type', format.type];
   const epoch = epochOf(outcomes);
   if (epoch > 0) headers.push('Quorate-Epoch', String(epoch));

@@ -150,7 +150,7 @@ class RunningItem implements Work {
   private readonly failed = (thrown: unknown): void => {
     const { http, ctx } = this.runner;
     const error = asStoreError(http, ctx, thrown, this.item.change === undefined);
-    http.metrics.refused(error.code);
+    http.metrics.countError(error.code);
     this.end({ kind: 'failed', error });
   };
 
@@ -217,8 +217,8 @@ export function withoutValues(outcome: ItemOutcome, error: StoreError): ItemOutc
 }
 
 /** Removes what was read for a client that has lost its right since. */
-export function withheld(outcome: ItemOutcome, refusal: StoreError): ItemOutcome {
-  return outcome.kind === 'failed' ? outcome : withoutValues(outcome, refusal);
+export function withheld(outcome: ItemOutcome, rejection: StoreError): ItemOutcome {
+  return outcome.kind === 'failed' ? outcome : withoutValues(outcome, rejection);
 }
 
 /** An item's response, with the status of an equivalent single request. */

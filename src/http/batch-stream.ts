@@ -191,12 +191,12 @@ class LineStream {
     const { outgoing } = ctx;
     if (this.isOver) return;
     if (outgoing.destroyed) return this.end(new ClientGone());
-    const refusal = http.guard?.refusal(ctx);
+    const rejection = http.guard?.rejection(ctx);
     let text = '';
     let responded = 0;
     for (const { outcome, bytes } of this.slots) {
       if (outcome === undefined || text.length > FLUSH_CHARS) break;
-      text += lineOf(refusal === undefined ? outcome : withheld(outcome, refusal));
+      text += lineOf(rejection === undefined ? outcome : withheld(outcome, rejection));
       this.slotBytes -= bytes;
       responded++;
     }

@@ -63,8 +63,8 @@ it('one feed more than a node serves is refused, also while others wait for thei
   };
   for (let i = 0; i < 1000; i++) ask();
   await expect.poll(() => begun, { timeout: 20_000 }).toBe(1000);
-  const refused = await http.request('GET', '/v1/changes/b?since=beginning');
-  expect([refused.status, refused.headers['retry-after']]).toEqual([429, '1']);
+  const rejected = await http.request('GET', '/v1/changes/b?since=beginning');
+  expect([rejected.status, rejected.headers['retry-after']]).toEqual([429, '1']);
 });
 
 it('a plus in the query is a blank', async () => {

@@ -10,7 +10,7 @@ import { badParameter, readQuery, truth } from './query-parameters.ts';
 import { EVENTS_TYPE, feedType, LINES_TYPE, siblingJson } from './representations.ts';
 import type { RequestContext } from './request/request-context.ts';
 import { ClientGone, readJson } from './request-body.ts';
-import { type Route, refuseBody } from './request-runner.ts';
+import { type Route, rejectBody } from './request-runner.ts';
 import { decodeBucket, FEED_PREFIX } from './request-target.ts';
 import { errorEvent, problemText, sendEmpty, sendHead } from './response/response.ts';
 import { ResponseChunk, type ResponseStream, sendStream } from './response/response-stream.ts';
@@ -45,7 +45,7 @@ export function changesRoutes(http: HttpContext): { readonly GET: Route; readonl
     GET: {
       permission,
       serve: async (ctx) => {
-        refuseBody(ctx);
+        rejectBody(ctx);
         await follow(ctx, undefined);
       },
     },

@@ -160,8 +160,8 @@ describe('answers that are not read', () => {
     const { http, store } = await start({ bodyBytes: 40 * MIB });
     const gone = deaf(http, get(32 * MIB));
     await expect.poll(() => heldBytes(http)).toBeGreaterThan(31 * MIB);
-    const refused = await http.request('GET', `/v1/kv/b/${16 * MIB}`);
-    expect([refused.status, refused.headers['retry-after'], refused.json()]).toMatchObject([
+    const rejected = await http.request('GET', `/v1/kv/b/${16 * MIB}`);
+    expect([rejected.status, rejected.headers['retry-after'], rejected.json()]).toMatchObject([
       429,
       '1',
       { code: 'overloaded', retryable: true },

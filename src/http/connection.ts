@@ -180,11 +180,11 @@ export class Connection {
   /** Call it when access rights have changed: ends responses without a right. One that has not begun yet checks that itself. */
   checkPermission(): void {
     const { current } = this;
-    const refusal = current && this.http.guard?.refusal(current);
-    if (current === undefined || refusal === undefined) return;
-    if (current.failBody !== undefined) current.failBody(refusal);
+    const rejection = current && this.http.guard?.rejection(current);
+    if (current === undefined || rejection === undefined) return;
+    if (current.failBody !== undefined) current.failBody(rejection);
     else if (current.outgoing.headersSent && current.outgoing.writableLength > 0) this.socket.destroy();
-    else current.abortStream?.(refusal);
+    else current.abortStream?.(rejection);
   }
 
   /** Prepares for the node's stop: the response to the newest request that was read closes the connection. */

@@ -16,6 +16,6 @@ test('when many requests are served, others for data wait, and those of operator
   }
   for (const path of ['/v1/cluster', '/v1/cluster/settings', '/v1/buckets/b'])
     expect(http.admit(isForData(path))).toBeUndefined();
-  http.concurrency.refused = 4;
+  http.concurrency.rejected = 4;
   expect(await options.metrics.metrics()).toContain('quorate_http_requests_refused_total{reason="late"} 4');
 });

@@ -66,7 +66,7 @@ export class HttpContext implements Service {
   draining = false;
   /** Responses of change feeds, which have no end. */
   readonly feeds = new Set<RequestContext>();
-  private refusedRequests = 0;
+  private rejectedRequests = 0;
   private hasBeenReady = false;
   private creationTag: string | undefined;
 
@@ -84,7 +84,7 @@ export class HttpContext implements Service {
       limit: this.concurrency.limit,
       bodyBytes: this.budget.heldBytes,
       withoutToken: this.guard?.withoutToken ?? 0,
-      refused: { requests: this.refusedRequests, late: this.concurrency.refused, bodies: this.budget.refused },
+      countError: { requests: this.rejectedRequests, late: this.concurrency.rejected, bodies: this.budget.rejected },
     }));
   }
 
@@ -118,8 +118,8 @@ export class HttpContext implements Service {
 
   /** Rechecks the token before sending delayed data. Errors: `unauthorized`, `forbidden`, if its right has ended since. */
   recheckPermission(ctx: RequestContext): void {
-    const refusal = this.guard?.refusal(ctx);
-    if (refusal !== undefined) throw refusal;
+    const rejection = this.guard?.rejection(ctx);
+    if (rejection !== undefined) throw rejection;
   }
 
   get isSecured(): boolean {
@@ -171,7 +171,7 @@ export class HttpContext implements Service {
    */
   admit(isForData: boolean): Promise<void> | undefined {
     if (this.inFlight > this.options.limits.requests) {
-      this.refusedRequests++;
+      this.rejectedRequests++;
       throw new StoreError('overloaded', `${this.options.limits.requests} requests are already being served`);
     }
     return isForData ? this.concurrency.admit() : undefined;

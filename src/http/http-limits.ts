@@ -33,7 +33,7 @@ export const DEFAULT_HTTP_LIMITS: HttpLimits = {
 /** See {@link HttpLimits.progressMs}: by default a client must move 1 KiB a second. */
 export const PROGRESS_BYTES = 10 * 1024;
 /** How many connections over the limit get an error response at a time. Further ones are closed without one. */
-export const REFUSED_MAX = 64;
+export const REJECTED_MAX = 64;
 /** Request line and headers together, in bytes. */
 export const HEAD_BYTES_MAX = 16 * 1024;
 /** An `Idempotency-Key`, in bytes. */
@@ -105,5 +105,5 @@ const SEGMENT_BYTES = 16 * 1024 * 1024;
 /** Two connections with each other node, twice that while they are replaced. */
 function descriptorsKept({ limits, nodes }: ClusterConfig): number {
   const segments = Math.ceil(limits.memtableBytes / SEGMENT_BYTES);
-  return OWN_DESCRIPTORS + REFUSED_MAX + 2 * segments + 4 * nodes.length;
+  return OWN_DESCRIPTORS + REJECTED_MAX + 2 * segments + 4 * nodes.length;
 }

@@ -22,11 +22,11 @@ export interface HttpLoad {
   readonly limit: number;
   readonly bodyBytes: number;
   readonly withoutToken: number;
-  readonly refused: Readonly<Record<'requests' | 'late' | 'bodies', number>>;
+  readonly countError: Readonly<Record<'requests' | 'late' | 'bodies', number>>;
 }
 
 export class HttpMetrics {
-  refusedConnections = 0;
+  rejectedConnections = 0;
   clientsCutOff = 0;
   /** By method, then by status. */
   private readonly requests = new Float64Array(METHODS.length * STATUSES);
@@ -56,7 +56,7 @@ export class HttpMetrics {
       'quorate_http_connections_refused_total',
       'Connections refused because the node had reached its limit.',
       [],
-      () => [[{}, this.refusedConnections]],
+      () => [[{}, this.rejectedConnections]],
     );
     liveCounter(
       registry,
@@ -70,7 +70,7 @@ export class HttpMetrics {
       'quorate_http_requests_refused_total',
       'Requests refused with 429, by reason: requests and bodies for the limits of these names, late for an overload.',
       ['reason'],
-      () => Object.entries(now().refused).map(([reason, count]) => [{ reason }, count]),
+      () => Object.entries(now().countError).map(([reason, count]) => [{ reason }, count]),
     );
     liveCounter(
       registry,
@@ -114,7 +114,7 @@ export class HttpMetrics {
     latency.sumS += tookS;
   }
 
-  refused(code: ErrorCode): void {
+  countError(code: ErrorCode): void {
     this.errors.set(code, (this.errors.get(code) ?? 0) + 1);
   }
 

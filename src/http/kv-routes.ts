@@ -15,7 +15,7 @@ import { DEFAULT_CONTENT_TYPE } from './representations.ts';
 import type { RequestContext } from './request/request-context.ts';
 import { ClientGone, collectBody } from './request-body.ts';
 import { type RequestHeaders, traceparentOf } from './request-headers.ts';
-import { methodNotAllowed, type Route, type Router, refuseBody } from './request-runner.ts';
+import { methodNotAllowed, type Route, type Router, rejectBody } from './request-runner.ts';
 import { decodeBucket, KV_PREFIX, kvAddress, kvPath, namesKey, type ObjectAddress } from './request-target.ts';
 import { writeCondition } from './write-condition.ts';
 
@@ -63,14 +63,14 @@ async function read(http: HttpContext, ctx: RequestContext): Promise<void> {
 export function readRequest(http: HttpContext, ctx: RequestContext, { bucket, key }: ObjectAddress): GetRequest {
   const parameters = readParameters(ctx.query);
   const { r, pr, sloppy, dot, explain, timeoutMs = http.options.limits.requestTimeoutMs } = parameters;
-  refuseConditionalRead(ctx.headers);
-  refuseBody(ctx);
+  rejectConditionalRead(ctx.headers);
+  rejectBody(ctx);
   const traceparent = traceparentOf(ctx.headers);
   return { bucket, key, timeoutMs, r, pr, sloppy, dot, explain, traceparent };
 }
 
 function list(http: HttpContext, ctx: RequestContext): Promise<void> {
-  refuseConditionalRead(ctx.headers);
+  rejectConditionalRead(ctx.headers);
   return serveList(http, ctx);
 }
 
@@ -79,7 +79,7 @@ async function change(http: HttpContext, ctx: RequestContext, method: 'PUT' | 'D
   const parameters = writeParameters(ctx.query, method);
   checkWriteHeaders(ctx.headers);
   const condition = writeCondition(http, address.bucket, ctx.headers);
-  if (method === 'DELETE') refuseBody(ctx);
+  if (method === 'DELETE') rejectBody(ctx);
   const change =
     method === 'PUT' ? putOf(ctx.headers, await collectValue(http, ctx, address.bucket, address.key)) : DELETE;
   const request = writeRequest(http, ctx, address, parameters, change, condition);
@@ -179,7 +179,7 @@ export function defaultTimeoutMs(http: HttpContext, valueBytes: number): number 
  * `If-Modified-Since` is ignored: it means nothing with a write, and a server may ignore it with a read (RFC 9110 13.1.3). Seconds are too coarse to
  * distinguish two writes.
  */
-export function refuseConditionalRead({ ifMatch, ifUnmodifiedSince }: RequestHeaders): void {
+export function rejectConditionalRead({ ifMatch, ifUnmodifiedSince }: RequestHeaders): void {
   if (ifMatch === undefined && ifUnmodifiedSince === undefined) return;
   const field = ifMatch === undefined ? 'If-Unmodified-Since' : 'If-Match';
   throw new StoreError('not-supported', `${field} on a read is not supported`, { field });

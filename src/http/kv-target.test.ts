@@ -43,9 +43,9 @@ describe('a key', () => {
     expect(await keyOf(`http://any:1/v1/kv/b/${raw}`)).toBe(key);
   });
 
-  const refused = ['', '%', '%2', '%zz', 'a%-1', '%ff', '%c3%28', '%ED%A0%80', '.', '..', '%2E', '%2e%2E', '.%2e'];
+  const rejected = ['', '%', '%2', '%zz', 'a%-1', '%ff', '%c3%28', '%ED%A0%80', '.', '..', '%2E', '%2e%2E', '.%2e'];
   const inside = ['a/../b', 'a/./b', 'a%2F..', '../a', 'a/..', '..%2Fa'];
-  test.each([...refused, ...inside])('"%s" is refused', async (raw) => {
+  test.each([...rejected, ...inside])('"%s" is refused', async (raw) => {
     expect(await keyOf(`/v1/kv/b/${raw}`)).toBe('400 bad-key');
   });
 

@@ -99,7 +99,7 @@ describe('a key made by the server', () => {
 });
 
 describe('headers of a write', () => {
-  const refused: readonly (readonly [header: string, status: number, code: string])[] = [
+  const rejected: readonly (readonly [header: string, status: number, code: string])[] = [
     ['If-Match: "x"', 409, 'conditional-unsupported'],
     ['If-None-Match: *', 409, 'conditional-unsupported'],
     ['Content-Range: bytes 0-0/10', 400, 'bad-header'],
@@ -116,7 +116,7 @@ describe('headers of a write', () => {
     [`Quorate-Meta-A: ${'x'.repeat(2048)}`, 400, 'bad-header'],
     ['Quorate-Meta-: x', 400, 'bad-header'],
   ];
-  test.each(refused)('%.40s is refused with %i', async (header, status, code) => {
+  test.each(rejected)('%.40s is refused with %i', async (header, status, code) => {
     for (const method of ['PUT', 'DELETE']) {
       const response = await http.request(method, '/v1/kv/b/refused', [header], method === 'PUT' ? 'x' : undefined);
       expect([response.status, response.json()]).toMatchObject([status, { code }]);

@@ -5,7 +5,7 @@ import type { HttpContext } from './http-context.ts';
 import { LIST_LIMIT_MAX, listParameters } from './query-parameters.ts';
 import { JSON_TYPE, LINES_TYPE, preferredType, siblingJson } from './representations.ts';
 import type { RequestContext } from './request/request-context.ts';
-import { refuseBody } from './request-runner.ts';
+import { rejectBody } from './request-runner.ts';
 import { decodeBucket, KV_PREFIX } from './request-target.ts';
 import { sendBytes, sendEmpty, sendHead } from './response/response.ts';
 import { ResponseChunk, type ResponseStream, sendStream } from './response/response-stream.ts';
@@ -22,7 +22,7 @@ export function listPermission({ path, query }: RequestContext): Permission {
 export async function serveList(http: HttpContext, ctx: RequestContext): Promise<void> {
   const bucket = decodeBucket(ctx.path.slice(KV_PREFIX.length));
   const { limit, timeoutMs = http.options.limits.requestTimeoutMs, ...query } = listParameters(ctx.query);
-  refuseBody(ctx);
+  rejectBody(ctx);
   const type = preferredType(ctx.headers.accept, [JSON_TYPE, LINES_TYPE]);
   if (type === undefined)
     throw new StoreError('not-acceptable', `expected ${JSON_TYPE} or ${LINES_TYPE}`, { field: 'Accept' });

@@ -156,8 +156,8 @@ test('bodies over what the node holds at once are 429, and taken again afterward
     return invited;
   });
   await Promise.all(held);
-  const refused = await http.request('PUT', '/v1/kv/b/k', [], 'x');
-  expect([refused.status, refused.headers['retry-after'], problem(refused)]).toMatchObject([
+  const rejected = await http.request('PUT', '/v1/kv/b/k', [], 'x');
+  expect([rejected.status, rejected.headers['retry-after'], problem(rejected)]).toMatchObject([
     429,
     '1',
     { code: 'overloaded' },

@@ -63,9 +63,9 @@ function receive(
     ctx.failBody = undefined;
     // A body that was complete before was sent earlier.
     if (!wasComplete) ctx.noteArrival();
-    const refusal = http.guard?.refusal(ctx);
-    if (refusal === undefined) resolve(parts.whole());
-    else reject(refusal);
+    const rejection = http.guard?.rejection(ctx);
+    if (rejection === undefined) resolve(parts.whole());
+    else reject(rejection);
   });
   incoming.on('error', gone);
   incoming.on('close', gone);

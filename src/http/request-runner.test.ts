@@ -35,13 +35,13 @@ describe('requests that are refused at once', () => {
     const http = await startHttp(store);
     edges.push(http);
     // So short that thousands of them are parsed before reading stops.
-    const refused = Buffer.from('GET /v1/kv/ HTTP/1.1\r\n\r\n');
+    const rejected = Buffer.from('GET /v1/kv/ HTTP/1.1\r\n\r\n');
     const socket = connectTo(http.port);
     const responses = readResponses(
       socket,
       Buffer.concat([
         requestBytes('GET', '/v1/kv/b/k', ['Connection: keep-alive']),
-        ...Array.from({ length: 3000 }, () => refused),
+        ...Array.from({ length: 3000 }, () => rejected),
         requestBytes('GET', '/healthz'),
       ]),
     );

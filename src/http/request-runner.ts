@@ -88,7 +88,7 @@ function checkHead(http: HttpContext, ctx: RequestContext): void {
   if (contentRange !== undefined) {
     throw new StoreError('bad-header', 'partial bodies are not supported', { field: 'Content-Range' });
   }
-  if (transferEncoding !== undefined && transferEncoding !== 'chunked') refuseCodings(transferEncoding);
+  if (transferEncoding !== undefined && transferEncoding !== 'chunked') rejectCodings(transferEncoding);
 }
 
 function fail(http: HttpContext, ctx: RequestContext, error: unknown): void {
@@ -143,7 +143,7 @@ const CHALLENGES = [
 ];
 
 function respondWithError(http: HttpContext, ctx: RequestContext, error: StoreError): void {
-  http.metrics.refused(error.code);
+  http.metrics.countError(error.code);
   const headers = http.newHeaders();
   if (sendErrorEvent(ctx, error, headers)) return;
   if (error.details.epoch !== undefined) headers.push('Quorate-Epoch', String(error.details.epoch));
@@ -163,7 +163,7 @@ function respondWithError(http: HttpContext, ctx: RequestContext, error: StoreEr
 /** Adds the present value for a client that has asked for it, and may still see it. */
 function withPresent(http: HttpContext, ctx: RequestContext, error: StoreError): StoreError {
   if (!(error instanceof PreconditionFailed) || error.present === undefined || !error.returnsValue) return error;
-  if (http.guard?.refusal(ctx) !== undefined) return error;
+  if (http.guard?.rejection(ctx) !== undefined) return error;
   const { code, message, details, present } = error;
   return new StoreError(code, message, { ...details, present: versionFields(present, jsonValue) });
 }
@@ -203,7 +203,7 @@ export function fateOf(status: number): RequestFate {
  * Refuses transfer codings (RFC 9112 6.1 and 6.3). Errors: `unsupported-transfer-coding`; `bad-header` if the codings leave the end of the body
  * undefined.
  */
-function refuseCodings(transferEncoding: string): void {
+function rejectCodings(transferEncoding: string): void {
   const codings = transferEncoding.toLowerCase().split(/\s*,\s*/);
   const field = 'Transfer-Encoding';
   if (codings.at(-1) !== 'chunked') throw new StoreError('bad-header', `${field} must end with chunked`, { field });
@@ -216,7 +216,7 @@ export function methodNotAllowed(ctx: RequestContext, allow: string): StoreError
 }
 
 /** Call it for methods without a body. Errors: `bad-body`. */
-export function refuseBody(ctx: RequestContext): void {
+export function rejectBody(ctx: RequestContext): void {
   if (ctx.hasBody) throw new StoreError('bad-body', `${ctx.method} takes no body here`);
 }
 

@@ -105,8 +105,8 @@ test('more requests at once than allowed are 429 with Retry-After, while the ope
   const both = store.reads(2);
   const served = [http.request('GET', '/v1/kv/b/k'), http.request('GET', '/v1/kv/b/k')];
   await both;
-  const refused = await http.request('GET', '/v1/kv/b/k');
-  expect([refused.status, refused.headers['retry-after'], refused.json()]).toMatchObject([
+  const rejected = await http.request('GET', '/v1/kv/b/k');
+  expect([rejected.status, rejected.headers['retry-after'], rejected.json()]).toMatchObject([
     429,
     '1',
     { code: 'overloaded', retryable: true },
@@ -197,7 +197,7 @@ describe('readiness', () => {
 test('an address that cannot be had is fatal and named', async () => {
   const http = await start();
   const second = unstartedServer(http.store, {}, []);
-  const refused = await second.listen('127.0.0.1', http.port).catch((error: unknown) => error);
-  expect(refused).toBeInstanceOf(FatalError);
-  expect(String(refused)).toContain(`127.0.0.1:${http.port}`);
+  const rejected = await second.listen('127.0.0.1', http.port).catch((error: unknown) => error);
+  expect(rejected).toBeInstanceOf(FatalError);
+  expect(String(rejected)).toContain(`127.0.0.1:${http.port}`);
 });

@@ -10,7 +10,7 @@ import { Connection, STOPS } from './connection.ts';
 import { type TlsOptions, TlsPort } from './connections/tls-port.ts';
 import { crdtRoutes } from './data/crdt-routes.ts';
 import { HttpContext, type HttpOptions } from './http-context.ts';
-import { HEAD_BYTES_MAX, REFUSED_MAX } from './http-limits.ts';
+import { HEAD_BYTES_MAX, REJECTED_MAX } from './http-limits.ts';
 import { kvRoutes } from './kv-routes.ts';
 import { Incoming, RequestContext } from './request/request-context.ts';
 import { type Router, run } from './request-runner.ts';
@@ -98,12 +98,12 @@ export class HttpServer {
   async listen(host: string, port: number): Promise<{ readonly port: number }> {
     await this.tlsPort?.begin();
     return new Promise((resolve, reject) => {
-      const refuse = (cause: NodeJS.ErrnoException): void => {
+      const onError = (cause: NodeJS.ErrnoException): void => {
         reject(cannotListen(httpUrl(host, port), 'http', cause));
       };
-      this.port.once('error', refuse);
+      this.port.once('error', onError);
       this.port.listen(port, host, () => {
-        this.port.off('error', refuse);
+        this.port.off('error', onError);
         this.port.on('error', (error) => this.http.options.logger.error({ err: error }, 'the HTTP server failed'));
         this.watch();
         const address = this.port.address();
@@ -120,7 +120,7 @@ export class HttpServer {
   /** Serves a connection that was accepted elsewhere as if this server had accepted it. */
   take(socket: Socket): void {
     if (this.sockets >= this.socketsMax) {
-      this.countRefused();
+      this.countRejected();
       return void socket.destroy();
     }
     this.given.add(socket);
@@ -138,7 +138,7 @@ export class HttpServer {
   }
 
   private get socketsMax(): number {
-    return this.http.options.limits.connections + REFUSED_MAX;
+    return this.http.options.limits.connections + REJECTED_MAX;
   }
 
   /** Node counts only the connections that this server accepts itself. Some versions take 0 for no limit. */
@@ -194,7 +194,7 @@ export class HttpServer {
       socket.once('close', () => this.sockets--);
     });
     // There are too many clients to send each an error response: Node has closed the connection.
-    this.port.on('drop', () => this.countRefused());
+    this.port.on('drop', () => this.countRejected());
     server.on('request', (incoming, outgoing) => this.accept(incoming, outgoing, false));
     server.on('checkContinue', (incoming, outgoing) => this.accept(incoming, outgoing, true));
     server.on('checkExpectation', (incoming, outgoing) => this.accept(incoming, outgoing, false));
@@ -223,7 +223,7 @@ export class HttpServer {
       this.http.backlog.closed(connection);
     });
     if (this.connections.size <= this.http.options.limits.connections) return;
-    this.countRefused();
+    this.countRejected();
     connection.fail(new StoreError('overloaded', 'this node has reached its limit of client connections'));
   }
 
@@ -243,9 +243,9 @@ export class HttpServer {
     this.other?.take(socket, first);
   }
 
-  private countRefused(): void {
+  private countRejected(): void {
     const { limits, logger } = this.http.options;
-    if (this.http.metrics.refusedConnections++ > 0) return;
+    if (this.http.metrics.rejectedConnections++ > 0) return;
     logger.warn(
       { connections: limits.connections },
       'clients are refused since too many are connected; quorate_http_connections_refused_total counts them from now on',

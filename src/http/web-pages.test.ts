@@ -13,7 +13,7 @@ beforeAll(async () => {
 afterAll(() => Promise.all([http.server.close(), strict.server.close()]));
 
 /** The code of the error; undefined if the request is served. */
-async function refusal(headers: readonly string[], { raw } = http): Promise<string | undefined> {
+async function rejection(headers: readonly string[], { raw } = http): Promise<string | undefined> {
   const responses = await raw(`GET /v1/cluster HTTP/1.1\r\nConnection: close\r\n${headers.join('\r\n')}\r\n\r\n`);
   const [{ status, code }] = responses.map((response) => response.json()) as [{ status?: number; code?: string }];
   expect([responses[0]?.status, status]).toEqual(code === undefined ? [200, undefined] : [403, 403]);
@@ -32,27 +32,27 @@ const FOREIGN = [
 
 describe('a page whose name is pointed at the node', () => {
   test.each(FOREIGN)('reads nothing at %s', async (host) => {
-    expect(await refusal([`Host: ${host}`, BROWSER])).toBe('forbidden-host');
-    expect(await refusal([`Host: ${host}`, 'Accept-Language: de,en;q=0.5'])).toBe('forbidden-host');
+    expect(await rejection([`Host: ${host}`, BROWSER])).toBe('forbidden-host');
+    expect(await rejection([`Host: ${host}`, 'Accept-Language: de,en;q=0.5'])).toBe('forbidden-host');
   });
 
   test('cannot pass for a page of the node', async () => {
-    expect(await refusal(['Host: evil.example:8081', 'Origin: http://evil.example:8081'])).toBe('forbidden-origin');
-    expect(await refusal(['Host: evil.example:8081', 'Origin: http://evil.example:8081', BROWSER])).toBe(
+    expect(await rejection(['Host: evil.example:8081', 'Origin: http://evil.example:8081'])).toBe('forbidden-origin');
+    expect(await rejection(['Host: evil.example:8081', 'Origin: http://evil.example:8081', BROWSER])).toBe(
       'forbidden-host',
     );
   });
 });
 
 test.each(OWN)('a browser is served at %s, and so are pages that the node has sent', async (host) => {
-  expect(await refusal([`Host: ${host}`, BROWSER, 'Accept-Language: en'])).toBeUndefined();
+  expect(await rejection([`Host: ${host}`, BROWSER, 'Accept-Language: en'])).toBeUndefined();
   for (const scheme of ['http', 'https'])
-    expect(await refusal([`Host: ${host}`, BROWSER, `Origin: ${scheme}://${host}`])).toBeUndefined();
-  expect(await refusal([`Host: ${host}`, BROWSER, 'Origin: http://10.0.0.7:80'])).toBe('forbidden-origin');
+    expect(await rejection([`Host: ${host}`, BROWSER, `Origin: ${scheme}://${host}`])).toBeUndefined();
+  expect(await rejection([`Host: ${host}`, BROWSER, 'Origin: http://10.0.0.7:80'])).toBe('forbidden-origin');
 });
 
 test('a page of an origin that is listed reaches the node at any name', async () => {
-  expect(await refusal(['Host: balancer.example', BROWSER, `Origin: ${APP}`])).toBeUndefined();
+  expect(await rejection(['Host: balancer.example', BROWSER, `Origin: ${APP}`])).toBeUndefined();
 });
 
 describe('behind a proxy that names another Host', () => {
@@ -62,13 +62,13 @@ describe('behind a proxy that names another Host', () => {
 
   test('a page that its browser knows as that of the node is served', async () => {
     for (const host of ['127.0.0.1:8081', 'upstream', 'shop.example'])
-      expect(await refusal(proxied(host, 'same-origin'))).toBeUndefined();
-    expect(await refusal(['Host: upstream', BROWSER, 'Sec-Fetch-Site: none'])).toBeUndefined();
-    expect(await refusal(proxied('upstream', 'same-origin'), strict)).toBe('forbidden-host');
+      expect(await rejection(proxied(host, 'same-origin'))).toBeUndefined();
+    expect(await rejection(['Host: upstream', BROWSER, 'Sec-Fetch-Site: none'])).toBeUndefined();
+    expect(await rejection(proxied('upstream', 'same-origin'), strict)).toBe('forbidden-host');
   });
 
   test.each(['same-site', 'cross-site', 'none', 'same-origin,cross-site'])('no %s page is', async (site) => {
-    expect(await refusal(proxied('127.0.0.1:8081', site))).toBe('forbidden-origin');
+    expect(await rejection(proxied('127.0.0.1:8081', site))).toBe('forbidden-origin');
   });
 
   test('a page without encryption is refused, and says what to set', async () => {
@@ -100,8 +100,8 @@ test.each([
   ['a program that does not say what it is', 'Accept: */*'],
 ])('%s reaches the node at any name, unless the setting is strict', async (_, headers) => {
   for (const host of FOREIGN) {
-    expect(await refusal([`Host: ${host}`, headers])).toBeUndefined();
-    expect(await refusal([`Host: ${host}`, headers], strict)).toBe('forbidden-host');
+    expect(await rejection([`Host: ${host}`, headers])).toBeUndefined();
+    expect(await rejection([`Host: ${host}`, headers], strict)).toBe('forbidden-host');
   }
-  for (const host of OWN) expect(await refusal([`Host: ${host}`, headers], strict)).toBeUndefined();
+  for (const host of OWN) expect(await rejection([`Host: ${host}`, headers], strict)).toBeUndefined();
 });

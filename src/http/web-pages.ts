@@ -43,13 +43,13 @@ export class WebPages {
   check({ path, headers }: Pick<RequestContext, 'path' | 'headers'>, isSecured: boolean): string | undefined {
     const { origin } = headers;
     const isListed = origin !== undefined && this.origins.has(origin);
-    const refusal = this.refusal(headers, isListed, isSecured);
+    const rejection = this.rejection(headers, isListed, isSecured);
     // The web UI itself is not secret. It can explain the problem, instead of a blank page.
-    if (refusal !== undefined && !path.startsWith(PAGE_PATH)) throw refusal;
+    if (rejection !== undefined && !path.startsWith(PAGE_PATH)) throw rejection;
     return isListed ? origin : undefined;
   }
 
-  private refusal(headers: RequestHeaders, isListed: boolean, isSecured: boolean): StoreError | undefined {
+  private rejection(headers: RequestHeaders, isListed: boolean, isSecured: boolean): StoreError | undefined {
     const { host = '', origin, fetchSite } = headers;
     const mayBeRebound = !isSecured && !isListed && fetchSite === undefined && isOfBrowser(headers);
     if ((this.isStrict || mayBeRebound) && !this.isOwn(host))

@@ -12,7 +12,7 @@ import type { RequestHeaders } from './request-headers.ts';
 export function writeCondition(http: HttpContext, bucket: string, headers: RequestHeaders): Condition | undefined {
   const { ifMatch, ifNoneMatch, ifUnmodifiedSince } = headers;
   if (ifMatch === undefined && ifNoneMatch === undefined && ifUnmodifiedSince === undefined) return undefined;
-  if (ifUnmodifiedSince !== undefined || http.api.bucket(bucket).conflict !== 'refuse') refuseConditionalWrite(headers);
+  if (ifUnmodifiedSince !== undefined || http.api.bucket(bucket).conflict !== 'refuse') rejectConditionalWrite(headers);
   if (ifMatch !== undefined && ifNoneMatch !== undefined)
     throw new StoreError('bad-header', 'expected If-Match or If-None-Match, not both', { field: 'If-None-Match' });
   if (ifMatch !== undefined)
@@ -22,7 +22,7 @@ export function writeCondition(http: HttpContext, bucket: string, headers: Reque
 }
 
 /** Errors: conditional-unsupported. */
-export function refuseConditionalWrite({ ifMatch, ifNoneMatch, ifUnmodifiedSince }: RequestHeaders): void {
+export function rejectConditionalWrite({ ifMatch, ifNoneMatch, ifUnmodifiedSince }: RequestHeaders): void {
   const field =
     (ifMatch !== undefined && 'If-Match') ||
     (ifNoneMatch !== undefined && 'If-None-Match') ||

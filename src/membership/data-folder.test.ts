@@ -43,9 +43,9 @@ describe('the identity of a data folder', () => {
   ])('keeps a node from starting with the folder of another %s', async (what, others) => {
     const disk = await openTestStore();
     await claimed(disk, others);
-    const refusal = await claimed(disk).catch((error: unknown) => error);
-    expect(refusal).toBeInstanceOf(FatalError);
-    expect(refusal).toMatchObject({ exitCode: 2, message: expect.stringContaining(what) });
+    const rejection = await claimed(disk).catch((error: unknown) => error);
+    expect(rejection).toBeInstanceOf(FatalError);
+    expect(rejection).toMatchObject({ exitCode: 2, message: expect.stringContaining(what) });
   });
 
   it('keeps a node from starting with a folder of a later format, and says which release it needs', async () => {

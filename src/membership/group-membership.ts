@@ -132,7 +132,7 @@ export class GroupMembership {
     const { self, store, peers, config, security } = this.options;
     const { cluster, partitions, given } = config;
     await this.folder.claim(self, { cluster, partitions: given.has('partitions') ? partitions : undefined });
-    this.refuseEarlierReleases();
+    this.rejectOlderReleases();
     const stored = new RaftStorage(store).load();
     const state = stored && clusterStateIn(stored, stored.hardState.commit);
     if (state !== undefined) {
@@ -278,7 +278,7 @@ export class GroupMembership {
     } else
       invariant(clusterId === state.clusterId, `a folder of ${clusterId} is shown the state of ${state.clusterId}`);
     this.requireSecret(state);
-    if (folder.raiseFormat(state)) this.refuseEarlierReleases();
+    if (folder.raiseFormat(state)) this.rejectOlderReleases();
     const own = state.members.find(({ number }) => number === folder.number);
     if (folder.number !== undefined && isGone(state, self, folder.number)) {
       // A member that an operator has declared lost still has the state `down`.
@@ -296,7 +296,7 @@ export class GroupMembership {
   }
 
   /** Refuses releases that could not read what this node stores and sends. */
-  private refuseEarlierReleases(): void {
+  private rejectOlderReleases(): void {
     const { protocol, readFrom } = this.folder.oldestReader;
     this.options.transport.speakFrom(protocol, readFrom);
   }

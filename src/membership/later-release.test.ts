@@ -76,8 +76,8 @@ it('is proposed by nobody while a member cannot read it', async () => {
 
   const origin = { member: member.id, start: 'earlier', sequence: 1 };
   const command = { kind: 'locate', origin, machine: 'm' } as const;
-  const refused = { code: 'conflict', message: expect.stringContaining(`start ${old} with it first`) };
-  await expect(cluster.settle(metadata.propose(command, 5000))).rejects.toMatchObject(refused);
+  const rejected = { code: 'conflict', message: expect.stringContaining(`start ${old} with it first`) };
+  await expect(cluster.settle(metadata.propose(command, 5000))).rejects.toMatchObject(rejected);
   // A node that does not know of the earlier release yet may propose it: the leader refuses it.
   const [from, term] = [cluster.node(old).membership.metadata?.id, cluster.node(old).membership.raftMetrics?.term];
   cluster.send(

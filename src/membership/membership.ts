@@ -6,7 +6,7 @@ import type { Command, RetireCommand } from '../core/cluster/command.ts';
 import type { Epoch, NodeId, Partition } from '../core/ids.ts';
 import type { OwnershipTable } from '../core/ring/planner.ts';
 import { type ErrorCode, FatalError, messageOf, StoreError } from '../errors.ts';
-import { type Logger, pause, type Rejection } from '../ports.ts';
+import { type Logger, type PeerRejection, pause } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import type { Calls } from '../rpc/calls.ts';
 import type { NoticeHandler, RequestHandler } from '../rpc/incoming.ts';
@@ -181,11 +181,11 @@ export class Membership {
   }
 
   /** The peer refuses to communicate with this node. Stops this process if it is the one at fault. */
-  rejected(peer: NodeId, { grounds, reason, isConfirmed }: Rejection): void {
+  rejected(peer: NodeId, { cause, reason, isConfirmed }: PeerRejection): void {
     const { onFatal, clock } = this.options;
-    if (grounds === 'doubled') return onFatal(new FatalError(`${reason}: this second process of it ends`));
-    if (grounds === 'outdated') return this.groupMembership.replaced();
-    if (grounds === 'too-old') return void this.tooOld.add(peer);
+    if (cause === 'doubled') return onFatal(new FatalError(`${reason}: this second process of it ends`));
+    if (cause === 'outdated') return this.groupMembership.replaced();
+    if (cause === 'too-old') return void this.tooOld.add(peer);
     this.strangers.add(peer);
     // A node whose folder the metadata group has confirmed continues. If neither is confirmed, either folder may be the wrong one.
     if (this.permissions.actor !== undefined || !isConfirmed || this.isAmongStrangers) return;

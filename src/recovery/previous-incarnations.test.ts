@@ -13,7 +13,7 @@ import { hintedDots, PreviousIncarnations, pruneRetired, RetiredHints } from './
 const first = memberNumber(1);
 const p0 = partition(0);
 const key = objectKey('b', 'k');
-const refused = expect.objectContaining({ code: 'conflict' });
+const rejected = expect.objectContaining({ code: 'conflict' });
 const entries = dots('1.3.1', '1.3.2');
 const retirement = (to: number, set: DotSet): Retirement => ({
   ...{ member: first, floor: logIndex(to) },
@@ -48,10 +48,10 @@ describe('after a promise', () => {
     check('1.3.2');
     check('1.4.1');
     check('2.3.3');
-    expect(() => check('1.3.3')).toThrow(refused);
-    expect(() => check('1.1.1')).toThrow(refused);
-    expect(() => check('2.9.1', '1.3.3')).toThrow(refused);
-    expect(previous.refused).toBe(3);
+    expect(() => check('1.3.3')).toThrow(rejected);
+    expect(() => check('1.1.1')).toThrow(rejected);
+    expect(() => check('2.9.1', '1.3.3')).toThrow(rejected);
+    expect(previous.rejected).toBe(3);
   });
 
   it('what the clock has is a repetition, and harmless', () => {
@@ -61,7 +61,7 @@ describe('after a promise', () => {
 
   it('what only a floor of the clock says is none', () => {
     disk.store.applyClock(p0, floor(1, 3));
-    expect(() => check('1.3.3')).toThrow(refused);
+    expect(() => check('1.3.3')).toThrow(rejected);
   });
 
   it('hints still come to their owners', () => {
@@ -70,20 +70,20 @@ describe('after a promise', () => {
 
   it('it holds after a restart too', () => {
     previous = open();
-    expect(() => check('1.3.3')).toThrow(refused);
+    expect(() => check('1.3.3')).toThrow(rejected);
     check('1.3.2');
   });
 
   it('one about fewer actors takes nothing back', () => {
     previous.promise(retirement(2, EMPTY_DOTS));
-    expect(() => check('1.3.3')).toThrow(refused);
+    expect(() => check('1.3.3')).toThrow(rejected);
     check('1.3.2');
   });
 
   it('one about more actors takes its place', () => {
     previous.promise(retirement(5, dots('1.3.1', '1.3.2', '1.5.1')));
     check('1.5.1');
-    expect(() => check('1.5.2')).toThrow(refused);
+    expect(() => check('1.5.2')).toThrow(rejected);
   });
 });
 
@@ -95,10 +95,10 @@ describe('after a retirement', () => {
   it('nothing but its entries comes in, whoever brings it, promise or not', () => {
     check('1.3.2');
     check('1.4.1');
-    expect(() => check('1.3.3')).toThrow(refused);
-    expect(() => previous.check({ ...message('1.3.3'), delivery: true })).toThrow(refused);
+    expect(() => check('1.3.3')).toThrow(rejected);
+    expect(() => previous.check({ ...message('1.3.3'), delivery: true })).toThrow(rejected);
     disk.store.applyClock(p0, floor(1, 3));
-    expect(() => check('1.3.3')).toThrow(refused);
+    expect(() => check('1.3.3')).toThrow(rejected);
   });
 
   it('a late promise with fewer entries changes nothing', () => {

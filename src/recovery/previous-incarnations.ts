@@ -42,7 +42,7 @@ const VERSION = 1;
 export class PreviousIncarnations {
   private readonly promises = new Map<MemberNumber, Retirement>();
   /** Messages refused since the start. */
-  refused = 0;
+  rejected = 0;
 
   /** Loads the promises of earlier starts. Errors: storage-failed. */
   constructor(
@@ -78,7 +78,7 @@ export class PreviousIncarnations {
     const retirement = this.retirements().get(member);
     const isRetiredDot = retirement !== undefined && isStray(retirement, partition, dot);
     if (!isRetiredDot && (isDelivery || !this.breaksPromise(partition, dot, retirement))) return;
-    this.refused++;
+    this.rejected++;
     throw new StoreError('conflict', `the actor of ${formatDot(dot)} has ended`, { outcome: 'not_applied' });
   }
 

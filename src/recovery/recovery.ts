@@ -42,8 +42,8 @@ export class Recovery {
   }
 
   /** Messages refused since the start because they brought a write of an ended actor. */
-  get refused(): number {
-    return this.previous.refused;
+  get rejected(): number {
+    return this.previous.rejected;
   }
 
   /** The total number of clock entries in this node's partitions, which retirement keeps small. */

@@ -160,7 +160,7 @@ describe('a late write of an actor that has ended', () => {
     const outcome = await bring('n2', 'n3', 'key-0', stray(incarnation));
     expect(outcome).toMatchObject({ kind: 'refused', code: 'conflict' });
     expect(await shownOf('key-0')).toEqual(['before']);
-    expect(cluster.node('n2').recovery.refused).toBe(1);
+    expect(cluster.node('n2').recovery.rejected).toBe(1);
   });
 
   it('is refused after a promise that led to nothing, by a later start of the node too', async () => {

@@ -219,10 +219,10 @@ function hasRestarted({ state }: MembershipView, { number, grant: incarnation, s
 export async function handleRetirement(deps: HandlerDeps, request: RetirementRequest): Promise<RetirementReply> {
   const { self, store, hints, previous, permissions } = deps;
   const view = deps.currentView();
-  if (view === undefined) return refused('the cluster state is not known yet');
+  if (view === undefined) return rejected('the cluster state is not known yet');
   const { member, floor, entries } = request;
-  const objection = objectionTo(deps, view, request);
-  if (objection !== undefined || permissions.actor === undefined) return refused(objection ?? 'no grant yet');
+  const problem = retirementProblem(deps, view, request);
+  if (problem !== undefined || permissions.actor === undefined) return rejected(problem ?? 'no grant yet');
   const incarnation = actorIncarnation(permissions.actor);
   if (entries !== undefined) previous.promise({ member, floor, entries });
   const inClocks = view
@@ -231,13 +231,13 @@ export async function handleRetirement(deps: HandlerDeps, request: RetirementReq
     .filter(([, dots]) => dots.length > 0);
   const inHints = hintedDots(hints, member, floor);
   // Hints that remain unreadable are ignored in the end: their writes reach no node, or are refused.
-  if (hints.damaged.mayBeReadLater) return refused('hints that cannot be read now');
+  if (hints.damaged.mayBeReadLater) return rejected('hints that cannot be read now');
   await store.durable(store.lastSequence, 'flush');
   return { kind: 'writes', epoch: view.epoch, incarnation, inClocks: new Map(inClocks), inHints };
 }
 
 /** Why this node cannot answer for these actors now. */
-function objectionTo(
+function retirementProblem(
   { self, hints, permissions, isWhole }: HandlerDeps,
   view: MembershipView,
   { member, floor }: RetirementRequest,
@@ -254,7 +254,7 @@ function objectionTo(
   return view.partitionsOf(self).every(isWhole) ? undefined : 'catching up, or damaged records';
 }
 
-const refused = (reason: string): RetirementReply => ({ kind: 'refused', reason });
+const rejected = (reason: string): RetirementReply => ({ kind: 'refused', reason });
 
 const QUERY = 0;
 const PROMISE = 1;
@@ -278,12 +278,12 @@ export function readRetirementRequest(source: ByteReader): RetirementRequest {
   return request;
 }
 
-const REFUSED = 0;
+const REJECTED = 0;
 const WRITES = 1;
 
 export function writeRetirementReply(out: ByteWriter, reply: RetirementReply): void {
   if (reply.kind === 'refused') {
-    out.u8(REFUSED).string(reply.reason);
+    out.u8(REJECTED).string(reply.reason);
     return;
   }
   out.u8(WRITES).varint(reply.epoch).varint(reply.incarnation);
@@ -295,7 +295,7 @@ export function writeRetirementReply(out: ByteWriter, reply: RetirementReply): v
 export function readRetirementReply(source: ByteReader): RetirementReply {
   const kind = source.u8();
   if (kind > WRITES) throw new DecodeError(`an answer of kind ${kind}`);
-  const reply: RetirementReply = kind === REFUSED ? { kind: 'refused', reason: source.string() } : readWrites(source);
+  const reply: RetirementReply = kind === REJECTED ? { kind: 'refused', reason: source.string() } : readWrites(source);
   source.end();
   return reply;
 }

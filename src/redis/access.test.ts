@@ -8,7 +8,7 @@ import { systemRandom } from '../system/system-random.ts';
 import { encoded, startRedis, TestClient } from './test-redis.ts';
 
 const OPERATOR = 'qt_operator_0123456789012345678901234567890123456789012';
-const REFUSED = '-NOAUTH Authentication required.\r\n';
+const REJECTED = '-NOAUTH Authentication required.\r\n';
 const random = systemRandom();
 let access: ClusterAccess;
 let redis: Awaited<ReturnType<typeof startRedis>>;
@@ -141,7 +141,7 @@ it('strangers get little memory', async () => {
   expect(await client.rest()).toBe('-ERR Protocol error: a command can have at most 10 arguments\r\n');
   client = new TestClient(redis.port);
   client.socket.write(encoded(['SET', 'a', 'x'.repeat(20_000)]) + encoded('GET a'));
-  expect(await client.until(REFUSED)).toBe('-ERR the command has more than 16384 bytes\r\n');
+  expect(await client.until(REJECTED)).toBe('-ERR the command has more than 16384 bytes\r\n');
 });
 
 it('clients may be encrypted', async () => {
@@ -153,16 +153,16 @@ it('clients may be encrypted', async () => {
     undefined,
     {},
     {},
-    { certificate: async () => certificate, refusesPlain: () => isClosed },
+    { certificate: async () => certificate, rejectsPlain: () => isClosed },
   );
   const socket = connect({ port: secured.port, host: '127.0.0.1', ca: authority.cert });
   const encrypted = new TestClient(secured.port, socket);
   const plain = new TestClient(secured.port);
   expect([await encrypted.ask('SET a 1'), await plain.ask('GET a')]).toEqual(['+OK\r\n', '$1\r\n1\r\n']);
   isClosed = true;
-  const refused = new TestClient(secured.port);
-  refused.socket.write(encoded('HELLO 3'));
-  expect(await refused.rest()).toMatch(
+  const rejected = new TestClient(secured.port);
+  rejected.socket.write(encoded('HELLO 3'));
+  expect(await rejected.rest()).toMatch(
     /^-ERR this cluster accepts only encrypted connections: [^\r]*rediss:[^\r]*\r\n$/,
   );
   encrypted.close();

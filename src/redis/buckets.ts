@@ -7,7 +7,7 @@ import { wrongBucket } from './errors.ts';
 /** Poll interval while another node is opening a bucket. */
 const LOOK_MS = 30;
 /** How long the refusal of an unsuitable bucket is cached. */
-const REFUSED_MS = 5000;
+const REJECTED_MS = 5000;
 /** Timeout for creating a bucket, which takes two changes of the cluster state and a request to each node. */
 const CREATE_MS = 10_000;
 
@@ -20,7 +20,7 @@ export class Buckets {
   private readonly ready = new Set<string>();
   private readonly converting = new Map<string, Promise<void>>();
   /** Negative cache of unsuitable buckets, since clients keep retrying. */
-  private readonly refused = new Map<string, { readonly error: StoreError; readonly atMs: number }>();
+  private readonly rejected = new Map<string, { readonly error: StoreError; readonly atMs: number }>();
 
   constructor(
     private readonly api: Pick<StoreApi, 'bucket' | 'buckets' | 'putBucket' | 'keys'>,
@@ -42,18 +42,18 @@ export class Buckets {
    */
   whenReadable(bucket: string): Promise<void> | undefined {
     if (this.ready.has(bucket) || !this.isLinearizable(bucket)) return undefined;
-    return this.awaitServing(bucket, CREATE_MS).then((refusal) => {
-      if (refusal !== undefined) throw refusal;
+    return this.awaitServing(bucket, CREATE_MS).then((rejection) => {
+      if (rejection !== undefined) throw rejection;
       this.ready.add(bucket);
     });
   }
 
   /** Resolves once the bucket accepts writes. Errors: `conflict` if it is used in another way; those of `putBucket`. */
   whenWritable(bucket: string): Promise<void> {
-    const refused = this.refused.get(bucket);
-    if (refused !== undefined && this.clock.monotonicMs() < refused.atMs + REFUSED_MS)
-      return Promise.reject(refused.error);
-    this.refused.delete(bucket);
+    const rejected = this.rejected.get(bucket);
+    if (rejected !== undefined && this.clock.monotonicMs() < rejected.atMs + REJECTED_MS)
+      return Promise.reject(rejected.error);
+    this.rejected.delete(bucket);
     let converting = this.converting.get(bucket);
     if (converting === undefined) {
       converting = this.convert(bucket).finally(() => this.converting.delete(bucket));
@@ -71,8 +71,8 @@ export class Buckets {
       const failure = await api
         .putBucket(bucket, this.linearizableProperties(bucket), CREATE_MS)
         .then(() => undefined, storeError);
-      const refusal = await this.awaitServing(bucket, failure === undefined ? CREATE_MS : 0);
-      if (refusal !== undefined) throw failure ?? refusal;
+      const rejection = await this.awaitServing(bucket, failure === undefined ? CREATE_MS : 0);
+      if (rejection !== undefined) throw failure ?? rejection;
     }
     this.ready.add(bucket);
   }
@@ -83,9 +83,9 @@ export class Buckets {
     const endMs = clock.monotonicMs() + withinMs;
     for (;;) {
       const look = api.keys.get({ bucket, key: 'redis', timeoutMs: CREATE_MS, r: 1 });
-      const refusal = await look.then(() => undefined, storeError);
-      if (refusal !== undefined && refusal.code !== 'not-ready') throw refusal;
-      if (refusal === undefined || clock.monotonicMs() >= endMs) return refusal;
+      const rejection = await look.then(() => undefined, storeError);
+      if (rejection !== undefined && rejection.code !== 'not-ready') throw rejection;
+      if (rejection === undefined || clock.monotonicMs() >= endMs) return rejection;
       await pause(clock, LOOK_MS);
     }
   }
@@ -97,20 +97,20 @@ export class Buckets {
   private async create(bucket: string): Promise<void> {
     const conflict = this.api.buckets().find((one) => one.bucket === bucket)?.properties.conflict;
     if (conflict === 'siblings' || conflict === 'lww')
-      throw this.refuse(bucket, conflict === 'lww' ? 'the last write wins there' : 'it keeps siblings');
+      throw this.reject(bucket, conflict === 'lww' ? 'the last write wins there' : 'it keeps siblings');
     try {
       await this.api.putBucket(bucket, this.linearizableProperties(bucket), CREATE_MS);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       // Two nodes may create it concurrently: the slower one then finds the first keys.
       if (this.api.bucket(bucket).conflict === 'refuse') return;
-      throw error.code === 'conflict' ? this.refuse(bucket, error.message) : error;
+      throw error.code === 'conflict' ? this.reject(bucket, error.message) : error;
     }
   }
 
-  private refuse(bucket: string, why: string): StoreError {
+  private reject(bucket: string, why: string): StoreError {
     const error = wrongBucket(bucket, why);
-    this.refused.set(bucket, { error, atMs: this.clock.monotonicMs() });
+    this.rejected.set(bucket, { error, atMs: this.clock.monotonicMs() });
     return error;
   }
 }

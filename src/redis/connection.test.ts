@@ -275,9 +275,9 @@ describe('a transaction', () => {
       'CLIENT no',
       'EXEC',
     );
-    const refused = ['-ERR MULTI calls can not be nested', '+QUEUED', '-ERR WATCH inside MULTI is not allowed'];
+    const rejected = ['-ERR MULTI calls can not be nested', '+QUEUED', '-ERR WATCH inside MULTI is not allowed'];
     const pending = ['*4', '+PONG', '+OK', ':0', "-ERR unknown subcommand 'no' of CLIENT"];
-    expect(pendingReply).toBe(lines('+OK', '+QUEUED', ...refused, '+QUEUED', '+QUEUED', ...pending));
+    expect(pendingReply).toBe(lines('+OK', '+QUEUED', ...rejected, '+QUEUED', '+QUEUED', ...pending));
     expect(await client.ask('WATCH a', 'SET a 2', 'MULTI', 'UNWATCH', 'EXEC', 'MULTI', 'SELECT 1', 'EXEC')).toMatch(
       /\+QUEUED\r\n\*-1\r\n\+OK\r\n-ERR SELECT is not supported[^\r]*\r\n-EXECABORT/,
     );

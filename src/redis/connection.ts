@@ -222,7 +222,7 @@ export class Connection {
     this.isEnding = true;
     this.hasQuit = true;
     this.hasGone = true;
-    this.queue.refuse(GONE);
+    this.queue.reject(GONE);
     this.send();
     this.stopWaiting();
     this.deps.service.backlog.closed(this);
@@ -336,7 +336,7 @@ export class Connection {
     };
     admission.then(goOn, (error: unknown) => {
       if (!(error instanceof StoreError)) throw error;
-      this.queue.refuse(error);
+      this.queue.reject(error);
       goOn();
     });
   }
@@ -353,7 +353,7 @@ export class Connection {
     if (this.hasQuit) return;
     const done = this.pendingReply(bytesOf(request ?? []));
     if (request === undefined)
-      this.interpreter.refuse(`ERR the command has more than ${this.parser.limits.bytes} bytes`, done);
+      this.interpreter.reject(`ERR the command has more than ${this.parser.limits.bytes} bytes`, done);
     else this.interpreter.take(request, done);
     this.setLimits();
   }

@@ -100,7 +100,7 @@ export class Interpreter {
   }
 
   /** Rejects a command that could not be read. */
-  refuse(problem: string, done: Done): void {
+  reject(problem: string, done: Done): void {
     if (this.transaction !== undefined) this.transaction.isBroken = true;
     done(new Failure(problem));
   }

@@ -8,7 +8,7 @@ import type { Buckets } from './buckets.ts';
 import type { Step } from './commands/command.ts';
 import { failureOf, wrongBucket } from './errors.ts';
 import type { Failure, Reply, RespVersion } from './reply.ts';
-import { applied, areRefusedTogether, decodeReplies, entryOf, summarised, updateOf } from './update.ts';
+import { applied, areRejectedTogether, decodeReplies, entryOf, summarised, updateOf } from './update.ts';
 import { FIRST_WITH_UNCHANGED, type WatchedKey } from './watched-key.ts';
 
 export interface Task extends Step {
@@ -135,7 +135,7 @@ export class KeyGroup implements Work {
     ready.then(run).catch(this.failed);
   }
 
-  refuse(error: StoreError): void {
+  reject(error: StoreError): void {
     this.isBegun = true;
     this.fail(failureOf(error, false));
   }
@@ -168,7 +168,7 @@ export class KeyGroup implements Work {
         this.queue.deps.written(quorum.owners);
         const { reply: encoded, summary = 0 } = updated ?? {};
         const replies = encoded === undefined ? summarised(summary, this.tasks.length) : decodeReplies(encoded);
-        if (this.isDivisible && areRefusedTogether(this.tasks, replies)) this.divide();
+        if (this.isDivisible && areRejectedTogether(this.tasks, replies)) this.divide();
         else this.reply(replies);
       })
       .catch(this.failed);

@@ -35,7 +35,7 @@ interface Stage {
 
 interface Waiting {
   wait(permits: GroupDeps['permits']): void;
-  refuse(error: StoreError): void;
+  reject(error: StoreError): void;
 }
 
 /**
@@ -100,7 +100,7 @@ export class KeyQueue {
       });
     };
     const stage = this.newStage(true);
-    stage.open = stage.waiting.push({ wait, refuse: (error) => done(failureOf(error, false)) });
+    stage.open = stage.waiting.push({ wait, reject: (error) => done(failureOf(error, false)) });
   }
 
   /** Starts waiting groups. Call it once everything that has arrived together is added. */
@@ -118,10 +118,10 @@ export class KeyQueue {
   }
 
   /** Replies with the error to everything that has not started. */
-  refuse(error: StoreError): void {
+  reject(error: StoreError): void {
     for (const stage of this.stages) {
       stage.open -= stage.waiting.length;
-      for (const one of stage.waiting.splice(0)) one.refuse(error);
+      for (const one of stage.waiting.splice(0)) one.reject(error);
     }
   }
 

@@ -32,7 +32,7 @@ const isCommand = (word: string): boolean =>
 
 /** Serves Redis clients on the HTTP port. */
 export class RedisServer implements OtherProtocol {
-  readonly plainRefused = encodeReply(
+  readonly tlsRequiredError = encodeReply(
     new Failure(
       'ERR this cluster accepts only encrypted connections: begin the URL with rediss://, and trust the certificate that `quorate ca` prints',
     ),

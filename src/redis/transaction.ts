@@ -80,10 +80,10 @@ export class Transaction {
    */
   private checks(watches: Watches, done: (reply: Reply) => void): readonly AtomicPart[] {
     let left = watches.size;
-    let refusal: Reply | undefined;
+    let rejection: Reply | undefined;
     const checked = (problem: Failure | typeof NO_LIST | undefined): void => {
-      refusal ??= problem;
-      if (--left <= 0) done(refusal ?? this.joined(new Map()));
+      rejection ??= problem;
+      if (--left <= 0) done(rejection ?? this.joined(new Map()));
     };
     if (left === 0) checked(undefined);
     return Array.from(watches.values(), ({ target, watched }) => ({

@@ -26,7 +26,7 @@ const CHANCES = 2 ** 32;
  * the node.
  */
 const CHECKED_MAX = 8;
-const REFUSED_TOGETHER = ' after all these commands: nothing was changed';
+const REJECTED_TOGETHER = ' after all these commands: nothing was changed';
 /** Maximum size of all replies to one update. They go to the client's node in one message. */
 const REPLY_BYTES_MAX = 16 * 1024 * 1024;
 const TOO_LONG = new Failure('ERR the command was applied, but its reply and those before it are too long');
@@ -106,16 +106,16 @@ class RedisUpdate implements Update {
   }
 
   private readsAlone(entry: Entry | undefined, call: Moment): readonly Reply[] {
-    const refused = new Failure(`${tooLong(call.bytesMax)}${REFUSED_TOGETHER}`);
-    return this.steps.map((step) => (step.command.isWrite ? refused : (applied([step], entry, call)[0][0] ?? null)));
+    const rejected = new Failure(`${tooLong(call.bytesMax)}${REJECTED_TOGETHER}`);
+    return this.steps.map((step) => (step.command.isWrite ? rejected : (applied([step], entry, call)[0][0] ?? null)));
   }
 }
 
 /** Whether all writes were refused because the value would be too large, although some of them may fit alone. */
-export function areRefusedTogether(steps: readonly Step[], replies: readonly Reply[]): boolean {
-  const isRefused = (reply: Reply | undefined): boolean =>
-    reply instanceof Encoded && reply.text.startsWith('-') && reply.text.endsWith(`${REFUSED_TOGETHER}\r\n`);
-  return steps.length > CHECKED_MAX && steps.every(({ command }, at) => !command.isWrite || isRefused(replies[at]));
+export function areRejectedTogether(steps: readonly Step[], replies: readonly Reply[]): boolean {
+  const isRejected = (reply: Reply | undefined): boolean =>
+    reply instanceof Encoded && reply.text.startsWith('-') && reply.text.endsWith(`${REJECTED_TOGETHER}\r\n`);
+  return steps.length > CHECKED_MAX && steps.every(({ command }, at) => !command.isWrite || isRejected(replies[at]));
 }
 
 /** Returns undefined for a hash whose fields have all expired. */

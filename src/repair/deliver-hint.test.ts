@@ -26,9 +26,9 @@ const names = ['n1', 'n2', 'n3'].map(nodeId);
 const away = memberNumber(2);
 
 /** Whether a node is overloaded, and refuses what it is sent now. */
-let refuses = (): boolean => false;
+let rejects = (): boolean => false;
 beforeEach(() => {
-  refuses = () => false;
+  rejects = () => false;
 });
 
 /** Three nodes with these members as owners of the partition; the first one has a hint for the second. */
@@ -90,7 +90,7 @@ async function nodeOf(self: NodeId, network: MemoryNetwork, view: MembershipView
       [
         METHOD.replicate,
         (...message) => {
-          if (refuses()) throw new StoreError('overloaded', 'not now');
+          if (rejects()) throw new StoreError('overloaded', 'not now');
           return replicate(...message);
         },
       ],
@@ -123,9 +123,9 @@ describe('a hint', () => {
     const every = Array.from({ length: 5_000 }, (_, i): Dot => ({ actor: dot('1.5.1').actor, counter: 2 * i + 1 }));
     const { hints, stores, deliver } = await keeping([2, 3], dotSetOf(every));
     let taken = 0;
-    refuses = () => ++taken > 1;
+    rejects = () => ++taken > 1;
     expect([await deliver(), hints.count, taken]).toEqual([false, 1, 2]);
-    refuses = () => false;
+    rejects = () => false;
     expect([await deliver(), hints.count]).toEqual([true, 0]);
     expect(stores[1]?.causalClock(at)).toEqual(dotSetOf(every));
   });

@@ -34,7 +34,7 @@ describe('the clocks of owners for which there are hints', () => {
     const out = new ByteWriter();
     writeSyncReply(out, {
       differing: [{ partition: at, causalClock: held }],
-      refused: [],
+      rejected: [],
       mismatched: [],
       uncompared: [],
     });

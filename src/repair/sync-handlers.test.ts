@@ -158,12 +158,12 @@ describe('an owner that is asked whether the clocks are equal', () => {
 it('tells nothing before it has its grant: its folder may be an older copy (C9)', async () => {
   disk.store.apply(p0, key, undefined, [dot('2.4.1')]);
   hasIncarnation = false;
-  const refused = { code: 'not-ready' };
-  await expect(queryMissing([])).rejects.toMatchObject(refused);
-  await expect(queryCompare(undefined)).rejects.toMatchObject(refused);
+  const rejected = { code: 'not-ready' };
+  await expect(queryMissing([])).rejects.toMatchObject(rejected);
+  await expect(queryCompare(undefined)).rejects.toMatchObject(rejected);
   const digests = [{ partition: p0, digest: digest(dots('2.4.1')), content: undefined }];
   await expect(query(METHOD.sync, (out) => writeSyncRequest(out, { epoch: epoch(1), digests }))).rejects.toMatchObject(
-    refused,
+    rejected,
   );
   expect(replicas.of(p0).peer(peer).theirs).toBeUndefined();
 });

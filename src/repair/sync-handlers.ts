@@ -65,12 +65,12 @@ function syncHandler(deps: SyncHandlerDeps): RequestHandler {
     const { epoch, digests } = readSyncRequest(body);
     if (!hasIncarnation()) throw new StoreError('not-ready', NO_INCARNATION);
     const present = inSync.present();
-    const refused: Partition[] = [];
+    const rejected: Partition[] = [];
     const clocks: OwnedDigest[] = [];
     for (const theirs of digests) {
       const { partition } = theirs;
       if (!mayShareClock(replicas, epoch, partition) || !mayShareWith(replicas, request.from, partition))
-        refused.push(partition);
+        rejected.push(partition);
       else {
         const { causalClock } = replicas.of(partition);
         clocks.push({ ...theirs, causalClock, mine: contents.hashOf(partition) });
@@ -89,7 +89,7 @@ function syncHandler(deps: SyncHandlerDeps): RequestHandler {
       deps.noteInSync(request.from);
     }
     const out = new ByteWriter();
-    writeSyncReply(out, { differing, refused, ...compareContents(deps, request.from, equal) });
+    writeSyncReply(out, { differing, rejected, ...compareContents(deps, request.from, equal) });
     request.reply(out.view());
   };
 }

@@ -51,7 +51,7 @@ describe('an exchange of digests', () => {
         const [first, ...others] = partitions.map(partition);
         const reply = {
           differing: first === undefined ? [] : [{ partition: first, causalClock }],
-          refused: others.slice(0, 3),
+          rejected: others.slice(0, 3),
           mismatched: others.slice(3, 5),
           uncompared: others.slice(5),
         };
@@ -65,7 +65,9 @@ describe('an exchange of digests', () => {
       return { partition: partition(index), digest: 0xffff_ffff_ffff_ffffn, content: 0xffff_ffff };
     });
     const request = written((out) => writeSyncRequest(out, { epoch: epoch(1000), digests }));
-    const reply = written((out) => writeSyncReply(out, { differing: [], refused: [], mismatched: [], uncompared: [] }));
+    const reply = written((out) =>
+      writeSyncReply(out, { differing: [], rejected: [], mismatched: [], uncompared: [] }),
+    );
     expect([request.length, reply.length]).toEqual([835, 4]);
   });
 

@@ -92,7 +92,7 @@ export interface SyncReply {
   /** Partitions whose digests differ, with the clock of the responding owner. */
   readonly differing: readonly { readonly partition: Partition; readonly causalClock: DotSet }[];
   /** Partitions about which the responding owner cannot answer. */
-  readonly refused: readonly Partition[];
+  readonly rejected: readonly Partition[];
   /** Partitions with equal clocks and different contents. */
   readonly mismatched: readonly Partition[];
   /** Partitions with equal clocks, whose contents' hash the responding owner does not know. */
@@ -102,7 +102,7 @@ export interface SyncReply {
 export function writeSyncReply(out: ByteWriter, reply: SyncReply): void {
   out.varint(reply.differing.length);
   for (const { partition, causalClock } of reply.differing) writeDotSet(out.varint(partition), causalClock);
-  for (const partitions of [reply.refused, reply.mismatched, reply.uncompared]) {
+  for (const partitions of [reply.rejected, reply.mismatched, reply.uncompared]) {
     out.varint(partitions.length);
     for (const partition of partitions) out.varint(partition);
   }

@@ -215,7 +215,7 @@ export class SyncSession {
     const differing = new Map(reply.differing.map((one) => [one.partition, one.causalClock]));
     const clocks = new Map<Partition, DotSet>();
     for (const { partition, causalClock } of mine) {
-      if (reply.refused.includes(partition)) continue;
+      if (reply.rejected.includes(partition)) continue;
       const theirs = differing.get(partition) ?? causalClock;
       const other = replicas.of(partition).peer(peer);
       other.compared(causalClock, theirs, clock.monotonicMs());
@@ -228,8 +228,8 @@ export class SyncSession {
   }
 
   private compareContents(peer: NodeId, mine: readonly PartitionState[], reply: SyncReply): void {
-    const { differing, refused, uncompared, mismatched } = reply;
-    const others = new Set([...differing.map(({ partition }) => partition), ...refused, ...uncompared]);
+    const { differing, rejected, uncompared, mismatched } = reply;
+    const others = new Set([...differing.map(({ partition }) => partition), ...rejected, ...uncompared]);
     const different = new Set(mismatched);
     for (const { partition, content } of mine) {
       if (content !== undefined && !others.has(partition))
@@ -278,8 +278,8 @@ export class SyncSession {
   }
 }
 
-function isInSync({ differing, refused, uncompared, mismatched }: SyncReply): boolean {
-  return differing.length + refused.length + uncompared.length + mismatched.length === 0;
+function isInSync({ differing, rejected, uncompared, mismatched }: SyncReply): boolean {
+  return differing.length + rejected.length + uncompared.length + mismatched.length === 0;
 }
 
 /** Runs a task on one partition. A damaged record there is logged, and does not block the other partitions. */

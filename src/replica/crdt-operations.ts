@@ -4,7 +4,7 @@ import { addDots, type DotSet, dotSetOf, hasDot } from '../core/causality/dot-se
 import { type Sibling, siblingsIn } from '../core/causality/sibling-list.ts';
 import { endMs, type Timestamp } from '../core/causality/timestamp.ts';
 import type { ObjectKey } from '../core/ids.ts';
-import { applyOperation, type OperationDelta, OperationRefusal } from '../core/kinds/crdt/apply-operation.ts';
+import { applyOperation, type OperationDelta, OperationRejection } from '../core/kinds/crdt/apply-operation.ts';
 import {
   contextWithout,
   coverable,
@@ -178,7 +178,7 @@ function applyOrReject(
   try {
     return applyOperation(siblings, operation, ctx);
   } catch (error) {
-    if (!(error instanceof OperationRefusal)) throw error;
+    if (!(error instanceof OperationRejection)) throw error;
     const code = error.reason === 'wrong-type' ? 'wrong-type' : 'value-too-large';
     throw new StoreError(code, error.message, { retryable: false });
   }

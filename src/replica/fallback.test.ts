@@ -20,7 +20,7 @@ const [first, second, third] = [1, 2, 3].map(memberNumber);
 const self = nodeId('n3');
 const mine = actor(3, 9);
 const address = { epoch: epoch(1), partition: partition(0), key: objectKey('b', 'k') };
-const refused = (code: string) => expect.objectContaining({ code });
+const rejected = (code: string) => expect.objectContaining({ code });
 
 let disk: TestStore;
 let hints: HintStore;
@@ -69,10 +69,10 @@ describe('a fallback', () => {
     expect(fallback.keep(hintFor(1))).toBeGreaterThan(0);
     expect(hints.totals()).toMatchObject([{ target: 1, count: 1 }]);
     const own = { partition: partition(1) };
-    expect(() => fallback.keep(hintFor(2, own))).toThrow(refused('conflict'));
-    expect(() => fallback.check({ ...address, ...own })).toThrow(refused('conflict'));
-    expect(() => fallback.keep(hintFor(3))).toThrow(refused('conflict'));
-    expect(() => fallback.keep(hintFor(1, { epoch: epoch(0) }))).toThrow(refused('conflict'));
+    expect(() => fallback.keep(hintFor(2, own))).toThrow(rejected('conflict'));
+    expect(() => fallback.check({ ...address, ...own })).toThrow(rejected('conflict'));
+    expect(() => fallback.keep(hintFor(3))).toThrow(rejected('conflict'));
+    expect(() => fallback.keep(hintFor(1, { epoch: epoch(0) }))).toThrow(rejected('conflict'));
     expect(hints.count).toBe(1);
   });
 
@@ -91,8 +91,8 @@ describe('a fallback', () => {
 
   it('refuses what it has no room for, so that the write fails rather than be lost', () => {
     open(100);
-    expect(() => fallback.keep(hintFor(1))).toThrow(refused('overloaded'));
-    expect(() => put('v')).toThrow(refused('overloaded'));
+    expect(() => fallback.keep(hintFor(1))).toThrow(rejected('overloaded'));
+    expect(() => put('v')).toThrow(rejected('overloaded'));
     expect(disk.store.metaWithPrefix('hint')).toEqual([]);
   });
 
@@ -140,7 +140,7 @@ describe('a fallback', () => {
 
   it('bounds the siblings of a key as an owner does', () => {
     for (let i = 0; i < 3; i++) put(`v${i}`, []);
-    expect(() => put('one too many', [])).toThrow(refused('sibling-limit'));
+    expect(() => put('one too many', [])).toThrow(rejected('sibling-limit'));
     expect(held()).toEqual(['3.9.1', '3.9.2', '3.9.3']);
     expect(textsOf([fallback.coordinate(clientWrite(address, undefined), memberNumber(1), mine).dot])).toEqual([
       '3.9.4',

@@ -213,7 +213,7 @@ describe('room for hints', () => {
     expect(kept.length).toBeGreaterThan(5);
     expect(small.count).toBe(kept.length);
     expect(small.bytes).toBeLessThanOrEqual(3000);
-    expect(small.refused).toBe(names.length - kept.length);
+    expect(small.rejected).toBe(names.length - kept.length);
     expect([...small.keysFor(a)]).toEqual(kept.map(key));
     expect(again().count).toBe(kept.length);
   });

@@ -78,7 +78,7 @@ export class HintStore {
   readonly damaged: DamagedHints;
   bytes = 0;
   /** The number of hints that were refused for lack of space, since the start. */
-  refused = 0;
+  rejected = 0;
   /** The number of hints that were delivered and removed, since the start. */
   removed = 0;
 
@@ -140,7 +140,7 @@ export class HintStore {
     if (before !== undefined && before.kind === header.kind && sameHinted(before, merged)) return before.sequence;
     const value = encodeHint({ ...header, writes: merged });
     if (!this.hasRoom(bytesOf(key, value) - (before?.bytes ?? 0), kind)) {
-      this.refused++;
+      this.rejected++;
       return undefined;
     }
     const sequence = this.write(target, key, header, value, also);
@@ -162,11 +162,11 @@ export class HintStore {
   /** Stores an optional hint, unless the node is short of any resource. */
   keepSurplus(target: MemberNumber, address: KeyAddress, writes: HintedWrites): void {
     try {
-      if (this.store.isBehind || !this.store.hasRoomFor(0)) this.refused++;
+      if (this.store.isBehind || !this.store.hasRoomFor(0)) this.rejected++;
       else this.keep(target, address, writes, 'surplus');
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
-      this.refused++;
+      this.rejected++;
     }
   }
 

@@ -104,14 +104,14 @@ describe('a write at its coordinating owner', () => {
   it('is refused, and changes nothing, when the key would have too many siblings or too many bytes of them', async () => {
     for (const text of ['1', '2', '3']) coordinate(address, mine, text, EMPTY_DOTS);
     const before = replicas.read(address);
-    const refusal = expect.objectContaining({
+    const rejection = expect.objectContaining({
       code: 'sibling-limit',
       details: { outcome: 'not_applied', retryable: false },
     });
-    expect(() => coordinate(address, mine, '4', EMPTY_DOTS)).toThrow(refusal);
+    expect(() => coordinate(address, mine, '4', EMPTY_DOTS)).toThrow(rejection);
     expect(replicas.read(address)).toEqual(before);
     coordinate(address, mine, 'x'.repeat(500), undefined);
-    expect(() => coordinate(address, mine, '4', EMPTY_DOTS)).toThrow(refusal);
+    expect(() => coordinate(address, mine, '4', EMPTY_DOTS)).toThrow(rejection);
     expect(siblings()).toEqual(['x'.repeat(500)]);
   });
 

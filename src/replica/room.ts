@@ -26,7 +26,7 @@ export interface ObjectLimits {
 export class Room {
   private readonly currentView: () => Pick<MembershipView, 'state'> | undefined;
   /** The number of changes refused because the disk was full, since the start. */
-  refused = 0;
+  rejected = 0;
 
   constructor(
     private readonly store: Pick<Store, 'hasRoomFor'>,
@@ -64,7 +64,7 @@ export class Room {
     // Deleting a counter leaves a record of its sums.
     if (claim !== undefined && contentBytes(after.siblings) === 0) return;
     if (this.store.hasRoomFor(bytes, claim ?? growth)) return;
-    this.refused++;
+    this.rejected++;
     throw new StoreError('disk-full', 'no space left on the disk', { outcome: 'not_applied', retryable: true });
   }
 

@@ -3,7 +3,7 @@ import { NO_TIMESTAMP, type Timestamp } from '../core/causality/timestamp.ts';
 import type { NodeId } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import type { ErrorCode } from '../errors.ts';
-import type { Clock, Logger, Random, Rejection, SendOutcome, Transport } from '../ports.ts';
+import type { Clock, Logger, PeerRejection, Random, SendOutcome, Transport } from '../ports.ts';
 import { METHODS_OF_SEVERAL } from '../protocol.ts';
 import { ENVELOPE, readFailure, writeDue, writeFailure, writeNotice, writeReply, writeRequest } from './envelope.ts';
 import { FRAME_HEADER_BYTES } from './frame.ts';
@@ -45,7 +45,7 @@ export interface CallsOptions {
   readonly onConnected?: (peer: NodeId) => void;
   /** Called after the calls to the peer have failed. */
   readonly onDisconnected?: (peer: NodeId, reason: string) => void;
-  readonly onRejected?: (peer: NodeId, rejection: Rejection) => void;
+  readonly onRejected?: (peer: NodeId, rejection: PeerRejection) => void;
   /** A call has timed out after `waitedMs`. Called before the call fails. */
   readonly onTimeout?: (peer: NodeId, waitedMs: number) => void;
   /** The maximum number of calls in flight to one peer. */

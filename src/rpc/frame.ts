@@ -74,19 +74,19 @@ export class FrameReader {
     const found = crc32(payload);
     if (found === checksum) this.onMessage(payload);
     else if (complement(found) === checksum) this.handOnEach(payload);
-    else this.refuse();
+    else this.fail();
   }
 
   private handOnEach(payload: Buffer): void {
     for (let at = 0; at < payload.length && !this.isClosed; ) {
       const start = at + LENGTH_BYTES;
       at = start <= payload.length ? start + payload.readUInt32LE(at) : start;
-      if (at > payload.length) this.refuse();
+      if (at > payload.length) this.fail();
       else this.onMessage(payload.subarray(start, at));
     }
   }
 
-  private refuse(): void {
+  private fail(): void {
     this.isBad = true;
     this.close();
   }
@@ -103,7 +103,7 @@ export class FrameReader {
 
   private begin(length: number, checksum: number, chunk: Buffer, start: number): number {
     if (length > this.bytesMax) {
-      this.refuse();
+      this.fail();
       return start;
     }
     this.partial = Buffer.allocUnsafeSlow(length);

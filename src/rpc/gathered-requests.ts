@@ -9,7 +9,7 @@ import { readFailure, writeReason } from './envelope.ts';
 import { IncomingRequest, type ReplySender, type RequestHandler, runHandler } from './incoming.ts';
 
 const REPLY_BYTES_MAX = 16 * 1024 * 1024;
-const REFUSED = 0;
+const REJECTED = 0;
 const REPLIED = 1;
 
 /**
@@ -63,7 +63,7 @@ export function writeReplies(out: ByteWriter, replies: readonly (Uint8Array | St
     const isTooMuch = !(one instanceof StoreError) && out.length > 0 && out.length + one.length > REPLY_BYTES_MAX;
     const reply = isTooMuch ? new StoreError('internal', 'the answers of one message are too large') : one;
     if (reply instanceof StoreError)
-      out.varint(REFUSED).bytes(writeReason(reason.reset(), reply.code, reply.message).view());
+      out.varint(REJECTED).bytes(writeReason(reason.reset(), reply.code, reply.message).view());
     else out.varint(REPLIED + reply.length).raw(reply);
   }
   return out;
@@ -75,6 +75,6 @@ const NOTHING = new ByteReader(new Uint8Array(0));
 /** Reads the next answer of a message: its body, or why the request was refused. Errors: DecodeError. */
 export function readReply(replies: ByteReader): ByteReader | { readonly code: ErrorCode; readonly message: string } {
   const length = replies.varint();
-  if (length === REFUSED) return readFailure(new ByteReader(replies.bytes()));
+  if (length === REJECTED) return readFailure(new ByteReader(replies.bytes()));
   return length === REPLIED ? NOTHING : new ByteReader(replies.raw(length - REPLIED));
 }

@@ -5,12 +5,12 @@ import { PROTOCOL_VERSION } from '../protocol.ts';
 import {
   encodeAcceptance,
   encodeHello,
-  encodeRefusal,
+  encodeRejection,
   HANDSHAKE_BYTES_MAX,
   type Identity,
   judgeAnswer,
   judgeHello,
-  type Refused,
+  type Rejected,
   UNAFFILIATED,
 } from './handshake.ts';
 
@@ -55,9 +55,9 @@ describe('a hello', () => {
     for (const isConfirmed of [true, false]) {
       const host = { ...self, ...of('two'), isConfirmed };
       const verdict = judgeHello(encodeHello(identity(of('one')), B), host, knowsA);
-      const rejection = { grounds: 'foreign', isConfirmed, reason };
+      const rejection = { cause: 'foreign', isConfirmed, reason };
       expect(verdict).toEqual({ kind: 'refused', reason, rejection });
-      expect(judgeAnswer(encodeRefusal(host, verdict as Refused), identity(of('one')), B)).toEqual(verdict);
+      expect(judgeAnswer(encodeRejection(host, verdict as Rejected), identity(of('one')), B)).toEqual(verdict);
     }
   });
 
@@ -76,7 +76,7 @@ describe('a hello', () => {
   it('tells a node of the metadata group that a recovery has replaced, and not one of the recovered group', () => {
     const [before, after] = [of('one'), of('one', 7)];
     const toOld = judgeHello(encodeHello(identity(before), B), { ...self, ...after }, knowsA);
-    expect(toOld).toMatchObject({ kind: 'refused', rejection: { grounds: 'outdated' } });
+    expect(toOld).toMatchObject({ kind: 'refused', rejection: { cause: 'outdated' } });
     const toNew = judgeHello(encodeHello(identity(after), B), { ...self, ...before }, knowsA);
     expect(toNew.kind).toBe('refused');
     expect(toNew).not.toHaveProperty('rejection');
@@ -133,8 +133,8 @@ describe('an answer', () => {
   });
 
   it('that refuses stays within the limit of a handshake, however long the reason', () => {
-    const refusal = encodeRefusal(self, { reason: '\u{1f511}'.repeat(5_000) });
-    expect(refusal.length).toBeLessThanOrEqual(HANDSHAKE_BYTES_MAX);
-    expect(judgeAnswer(refusal, self, A).kind).toBe('refused');
+    const rejection = encodeRejection(self, { reason: '\u{1f511}'.repeat(5_000) });
+    expect(rejection.length).toBeLessThanOrEqual(HANDSHAKE_BYTES_MAX);
+    expect(judgeAnswer(rejection, self, A).kind).toBe('refused');
   });
 });

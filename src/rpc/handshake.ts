@@ -17,7 +17,7 @@
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { type Affiliation, describeAffiliation, kinshipOf } from '../core/cluster/affiliation.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
-import type { PeerAddress, Rejection } from '../ports.ts';
+import type { PeerAddress, PeerRejection } from '../ports.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST, RELEASE_LEAST } from '../protocol.ts';
 
 /** The range of protocol versions that a node speaks, inclusive. */
@@ -104,11 +104,11 @@ export interface Counterpart {
   readonly version: number;
 }
 
-export interface Refused {
+export interface Rejected {
   readonly kind: 'refused';
   readonly reason: string;
   /** Undefined: a retry may succeed. */
-  readonly rejection?: Rejection;
+  readonly rejection?: PeerRejection;
 }
 
 /**
@@ -133,11 +133,11 @@ interface Garbage {
   readonly reason: string;
 }
 
-export type HelloVerdict = Welcome | Refused | Garbage;
-export type ReplyVerdict = ({ readonly kind: 'accepted' } & Counterpart) | Refused | Garbage;
+export type HelloVerdict = Welcome | Rejected | Garbage;
+export type ReplyVerdict = ({ readonly kind: 'accepted' } & Counterpart) | Rejected | Garbage;
 
 /** A refusal contains the index of its grounds in this list. */
-const GROUNDS: readonly (Rejection['grounds'] | undefined)[] = [undefined, 'foreign', 'outdated', 'doubled'];
+const CAUSES: readonly (PeerRejection['cause'] | undefined)[] = [undefined, 'foreign', 'outdated', 'doubled'];
 
 /** `to` undefined asks for any node: every node responds whose cluster has the same name. */
 export function encodeHello(self: Identity, to: NodeId | undefined, purpose: Purpose = 'stay'): Uint8Array {
@@ -161,7 +161,7 @@ export function judgeHello(frame: Uint8Array, self: Identity, isPeer: (node: Nod
     const own = self.versions;
     const theirs = readLeast(reader, readVersion(reader), own);
     const version = commonVersion(own, theirs);
-    if (version === undefined) return refused(noCommonVersion(self, 'the node that dials', theirs));
+    if (version === undefined) return rejected(noCommonVersion(self, 'the node that dials', theirs));
     const cluster = reader.string();
     const affiliation = readAffiliation(reader);
     const from = nodeId(reader.string());
@@ -173,12 +173,12 @@ export function judgeHello(frame: Uint8Array, self: Identity, isPeer: (node: Nod
     if (purpose === undefined) throw new DecodeError('an unknown purpose');
     if (purpose !== 'ask' && !isReachable(address)) throw new DecodeError('a dialer that cannot be dialed');
     const welcome = { kind: 'welcome', from, affiliation, runId, version, purpose, address } as const;
-    if (cluster !== self.cluster) return refused(`${self.node} belongs to cluster ${self.cluster}, not ${cluster}`);
+    if (cluster !== self.cluster) return rejected(`${self.node} belongs to cluster ${self.cluster}, not ${cluster}`);
     if (to === ANYBODY && purpose === 'ask') return welcome;
-    if (to !== self.node) return refused(`this is ${self.node}, not ${to}`);
-    if (from === self.node) return refused(`both sides are ${from}`);
-    if (purpose === 'return' && !isPeer(from)) return refused(`${self.node} does not know a peer ${from}`);
-    return objectionTo(from, affiliation, self) ?? welcome;
+    if (to !== self.node) return rejected(`this is ${self.node}, not ${to}`);
+    if (from === self.node) return rejected(`both sides are ${from}`);
+    if (purpose === 'return' && !isPeer(from)) return rejected(`${self.node} does not know a peer ${from}`);
+    return checkCluster(from, affiliation, self) ?? welcome;
   });
 }
 
@@ -188,13 +188,13 @@ export function encodeAcceptance(self: Identity): Uint8Array {
   return out.string(self.node).raw(self.runId).copy();
 }
 
-export function encodeRefusal(
+export function encodeRejection(
   self: Identity,
-  { reason, rejection }: Pick<Refused, 'reason' | 'rejection'>,
+  { reason, rejection }: Pick<Rejected, 'reason' | 'rejection'>,
 ): Uint8Array {
   const out = begin(self).u8(0).string(reason.slice(0, REASON_CHARS_MAX));
   return out
-    .u8(GROUNDS.indexOf(rejection?.grounds))
+    .u8(CAUSES.indexOf(rejection?.cause))
     .u8(rejection?.isConfirmed === true ? 1 : 0)
     .copy();
 }
@@ -204,34 +204,36 @@ export function judgeAnswer(reply: Uint8Array, self: Identity, to: NodeId | unde
   return orGarbage(() => {
     const reader = new ByteReader(reply);
     const latest = readVersion(reader);
-    const isRefusal = reader.u8() === 0;
+    const isRejection = reader.u8() === 0;
     const own = self.versions;
     // A release that is too old gives no useful reason: this node determines its own.
-    if (isRefusal && !isTooOld({ latest }, own)) return readRefusal(reader);
+    if (isRejection && !isTooOld({ latest }, own)) return readRejection(reader);
     const theirs = readLeast(reader, latest, own);
     const version = commonVersion(own, theirs);
     if (version === undefined) {
       const reason = noCommonVersion(self, to ?? 'the node there', theirs);
-      return isTooOld(theirs, own) ? rejected({ grounds: 'too-old', isConfirmed: false }, reason) : refused(reason);
+      return isTooOld(theirs, own)
+        ? rejectedWithCause({ cause: 'too-old', isConfirmed: false }, reason)
+        : rejected(reason);
     }
     const cluster = reader.string();
     const affiliation = readAffiliation(reader);
     const from = nodeId(reader.string());
     const runId = Uint8Array.from(reader.raw(RUN_ID_BYTES));
     endOf(reader, theirs, self);
-    if (cluster !== self.cluster) return refused(`${from} belongs to cluster ${cluster}, not ${self.cluster}`);
+    if (cluster !== self.cluster) return rejected(`${from} belongs to cluster ${cluster}, not ${self.cluster}`);
     const accepted = { kind: 'accepted', from, affiliation, runId, version } as const;
     if (to === undefined) return accepted;
-    if (from !== to) return refused(`${to} was dialed, but ${from} answered`);
+    if (from !== to) return rejected(`${to} was dialed, but ${from} answered`);
     // The acceptor has compared them too, but this node may have joined a cluster since it dialed.
     if (kinshipOf(self.affiliation, affiliation) !== 'same')
-      return refused(`${self.node} has joined a cluster meanwhile`);
+      return rejected(`${self.node} has joined a cluster meanwhile`);
     return accepted;
   });
 }
 
 /** Why this node must not communicate with a node of that cluster. Undefined if it may. */
-function objectionTo(from: NodeId, theirs: Affiliation, self: Identity): Refused | undefined {
+function checkCluster(from: NodeId, theirs: Affiliation, self: Identity): Rejected | undefined {
   const { affiliation: own, isConfirmed, cluster, node } = self;
   const kinship = kinshipOf(own, theirs);
   const [mine, other] = [own, theirs].map(describeAffiliation);
@@ -239,17 +241,17 @@ function objectionTo(from: NodeId, theirs: Affiliation, self: Identity): Refused
     case 'same':
       return undefined;
     case 'ahead':
-      return refused(
+      return rejected(
         `${node} still belongs to the metadata group that the one of ${from} has replaced (${mine}, ${other})`,
       );
     case 'outdated':
-      return rejected(
-        { grounds: 'outdated', isConfirmed },
+      return rejectedWithCause(
+        { cause: 'outdated', isConfirmed },
         `the metadata group of ${from} was replaced by a recovery (${other}, now ${mine})`,
       );
     case 'foreign':
-      return rejected(
-        { grounds: 'foreign', isConfirmed },
+      return rejectedWithCause(
+        { cause: 'foreign', isConfirmed },
         `the data folders of ${node} and ${from} belong to two clusters, both named ${cluster}: ${mine} and ${other}`,
       );
   }
@@ -270,18 +272,18 @@ export function judgeSecond(
   { from, runId }: Pick<Welcome, 'from' | 'runId'>,
   there: ProbeResult,
   { host, port }: PeerAddress,
-): Refused | undefined {
+): Rejected | undefined {
   if (there === 'silent')
-    return refused(`${from} may run already, at ${host}:${port}, where somebody listens and is silent`);
+    return rejected(`${from} may run already, at ${host}:${port}, where somebody listens and is silent`);
   if (there === undefined || Buffer.compare(there.runId, runId) === 0) return undefined;
-  return rejected({ grounds: 'doubled', isConfirmed: true }, `${from} runs already, at ${host}:${port}`);
+  return rejectedWithCause({ cause: 'doubled', isConfirmed: true }, `${from} runs already, at ${host}:${port}`);
 }
 
-function readRefusal(reader: ByteReader): Refused {
+function readRejection(reader: ByteReader): Rejected {
   const reason = reader.string().slice(0, REASON_CHARS_MAX);
-  const grounds = GROUNDS[reader.u8()];
+  const cause = CAUSES[reader.u8()];
   const isConfirmed = reader.u8() === 1;
-  return grounds === undefined ? refused(reason) : rejected({ grounds, isConfirmed }, reason);
+  return cause === undefined ? rejected(reason) : rejectedWithCause({ cause, isConfirmed }, reason);
 }
 
 function writeAffiliation(out: ByteWriter, { clusterId = '', recoveries }: Affiliation): void {
@@ -311,11 +313,11 @@ function endOf(reader: ByteReader, theirs: ProtocolVersions, self: Identity): vo
   if (theirs.latest <= self.versions.latest) reader.end();
 }
 
-function refused(reason: string): Refused {
+function rejected(reason: string): Rejected {
   return { kind: 'refused', reason };
 }
 
-function rejected(rejection: Omit<Rejection, 'reason'>, reason: string): Refused {
+function rejectedWithCause(rejection: Omit<PeerRejection, 'reason'>, reason: string): Rejected {
   return { kind: 'refused', reason, rejection: { ...rejection, reason } };
 }
 

@@ -21,22 +21,22 @@ export async function identifyPeer(
   node: NodeId | undefined,
   dialer: Dialer,
   withinMs: number,
-  refused: (reason: string) => void = () => {},
+  rejected: (reason: string) => void = () => {},
 ): Promise<Reply> {
   const endMs = dialer.clock.monotonicMs() + withinMs;
   let reason = '';
   for (const dialKey of dialKeysOf(dialer)) {
     const reply = await probe(address, node, dialer, dialKey, endMs - dialer.clock.monotonicMs());
     if (reply === undefined || reply === 'silent' || 'from' in reply) return reply;
-    reason = reply.refusal;
+    reason = reply.rejection;
     if (!reply.mayTryOtherKey) break;
   }
-  refused(reason);
+  rejected(reason);
   return undefined;
 }
 
-interface Refusal {
-  readonly refusal: string;
+interface ProbeRejection {
+  readonly rejection: string;
   /** Whether the node there may accept another kind of connection. */
   readonly mayTryOtherKey: boolean;
 }
@@ -47,22 +47,22 @@ function probe(
   { self, clock }: Dialer,
   dialKey: DialKey,
   withinMs: number,
-): Promise<Reply | Refusal> {
+): Promise<Reply | ProbeRejection> {
   return new Promise((resolve) => {
     const timer = clock.after(withinMs, () => end(socket.connecting ? undefined : 'silent'));
-    const end = (reply: Reply | Refusal): void => {
+    const end = (reply: Reply | ProbeRejection): void => {
       timer.cancel();
       socket.destroy();
       resolve(reply);
     };
     const reader = new FrameReader(HANDSHAKE_BYTES_MAX, (frame) => {
       const verdict = judgeAnswer(frame, self, node);
-      if (verdict.kind === 'refused') end({ refusal: verdict.reason, mayTryOtherKey: false });
+      if (verdict.kind === 'refused') end({ rejection: verdict.reason, mayTryOtherKey: false });
       else end(verdict.kind === 'accepted' ? verdict : undefined);
     });
     const socket = connectToPeer(address, dialKey, {
       ready: () => socket.write(encodeFrame(encodeHello(self, node, 'ask'))),
-      refused: (refusal) => end({ refusal, mayTryOtherKey: true }),
+      rejected: (rejection) => end({ rejection, mayTryOtherKey: true }),
     });
     socket.on('data', (chunk) => reader.push(chunk));
     socket.on('error', () => end(undefined));

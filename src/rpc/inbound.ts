@@ -5,11 +5,11 @@ import type { PeerAddress, Timer } from '../ports.ts';
 import { encodeFrame, FrameReader } from './frame.ts';
 import {
   encodeAcceptance,
-  encodeRefusal,
+  encodeRejection,
   HANDSHAKE_BYTES_MAX,
   judgeHello,
   judgeSecond,
-  type Refused,
+  type Rejected,
   type Welcome,
 } from './handshake.ts';
 import { identifyPeer } from './identify-peer.ts';
@@ -40,7 +40,7 @@ interface PeerConnection {
 export interface Visits {
   isPeer(node: NodeId): boolean;
   /** Why a node that is not a peer cannot be a guest. Undefined if it can. */
-  objectionTo(guest: NodeId): string | undefined;
+  guestProblem(guest: NodeId): string | undefined;
   /** The node's addresses. Undefined if it is neither a peer nor a guest. */
   addressesOf(node: NodeId): readonly PeerAddress[] | undefined;
   began(hello: Welcome, isEncrypted: boolean): void;
@@ -79,7 +79,7 @@ export class Inbound {
       if (connection.hello === undefined) this.greet(connection, frame);
       else this.context.receiver?.received(connection.hello.from, frame);
     });
-    const expired = () => this.reject(connection, `no handshake within ${limits.handshakeMs} ms`);
+    const expired = () => this.drop(connection, `no handshake within ${limits.handshakeMs} ms`);
     const timer = clock.after(limits.handshakeMs, expired);
     const address = socket.remoteAddress;
     const connection: PeerConnection = { socket, isEncrypted: false, address, reader, timer, hello: undefined };
@@ -115,11 +115,11 @@ export class Inbound {
   private take(connection: PeerConnection, chunk: Buffer): void {
     if (connection.reader.push(chunk)) return;
     const isEncrypted = connection.hello === undefined && beginsEncrypted(chunk);
-    this.reject(connection, isEncrypted ? NO_SECRET_HERE : 'a frame is damaged or larger than allowed');
+    this.drop(connection, isEncrypted ? NO_SECRET_HERE : 'a frame is damaged or larger than allowed');
   }
 
   private failed(connection: PeerConnection, error: NodeJS.ErrnoException): void {
-    if (connection.hello === undefined && isAuthError(error)) return this.reject(connection, OTHER_SECRET_HERE);
+    if (connection.hello === undefined && isAuthError(error)) return this.drop(connection, OTHER_SECRET_HERE);
     const peer = connection.hello?.from;
     this.context.logger.debug({ peer, reason: error.message }, 'receiving failed');
     if (peer !== undefined && this.connections.get(peer) === connection && UNREACHABLE.has(error.code))
@@ -154,14 +154,14 @@ export class Inbound {
   private greet(connection: PeerConnection, frame: Uint8Array): void {
     const { self } = this.context;
     const verdict = judgeHello(frame, self, (node) => this.visits.isPeer(node));
-    if (verdict.kind === 'garbage') return this.reject(connection, verdict.reason);
+    if (verdict.kind === 'garbage') return this.drop(connection, verdict.reason);
     if (this.context.isSecured && !connection.isEncrypted)
-      return this.refuse(connection, { kind: 'refused', reason: ONLY_ENCRYPTED });
-    if (verdict.kind === 'refused') return this.refuse(connection, verdict);
+      return this.reject(connection, { kind: 'refused', reason: ONLY_ENCRYPTED });
+    if (verdict.kind === 'refused') return this.reject(connection, verdict);
     const { runId } = this.connections.get(verdict.from)?.hello ?? verdict;
-    const objection = verdict.purpose === 'stay' ? this.visits.objectionTo(verdict.from) : undefined;
+    const problem = verdict.purpose === 'stay' ? this.visits.guestProblem(verdict.from) : undefined;
     if (verdict.purpose === 'ask') connection.socket.end(encodeFrame(encodeAcceptance(self)));
-    else if (objection !== undefined) this.refuse(connection, { kind: 'refused', reason: objection });
+    else if (problem !== undefined) this.reject(connection, { kind: 'refused', reason: problem });
     else if (Buffer.compare(runId, verdict.runId) === 0) this.welcome(connection, verdict);
     else void this.greetSecond(connection, verdict);
   }
@@ -181,9 +181,9 @@ export class Inbound {
     if (!this.strangers.has(connection)) return;
     // This node may have found its cluster meanwhile. Then the dialer must repeat the handshake.
     if (kinshipOf(context.self.affiliation, hello.affiliation) !== 'same') return cut(connection);
-    const refusal = first && judgeSecond(hello, first.there, first.address);
-    if (refusal === undefined) this.welcome(connection, hello);
-    else this.refuse(connection, refusal);
+    const rejection = first && judgeSecond(hello, first.there, first.address);
+    if (rejection === undefined) this.welcome(connection, hello);
+    else this.reject(connection, rejection);
   }
 
   private welcome(connection: PeerConnection, hello: Welcome): void {
@@ -202,19 +202,21 @@ export class Inbound {
   }
 
   /** Sends the peer the reason, and closes the connection. */
-  private refuse(connection: PeerConnection, refusal: Refused): void {
-    this.logRefusal(connection, refusal.reason);
+  private reject(connection: PeerConnection, rejection: Rejected): void {
+    this.logRejection(connection, rejection.reason);
     connection.reader.close();
-    connection.socket.end(encodeFrame(encodeRefusal(this.context.self, refusal)), () => connection.socket.destroy());
+    connection.socket.end(encodeFrame(encodeRejection(this.context.self, rejection)), () =>
+      connection.socket.destroy(),
+    );
   }
 
   /** Closes the connection without a response. */
-  private reject(connection: PeerConnection, reason: string): void {
-    this.logRefusal(connection, reason);
+  private drop(connection: PeerConnection, reason: string): void {
+    this.logRejection(connection, reason);
     cut(connection);
   }
 
-  private logRefusal({ hello, address }: PeerConnection, reason: string): void {
+  private logRejection({ hello, address }: PeerConnection, reason: string): void {
     const fields = { peer: hello?.from, address, reason };
     this.context.logger.warn(fields, 'connection refused');
   }
@@ -223,7 +225,7 @@ export class Inbound {
     this.strangers.add(connection);
     const [oldest] = this.strangers;
     if (oldest === undefined || this.strangers.size <= this.context.limits.strangersMax) return;
-    this.reject(oldest, 'too many connections without a handshake');
+    this.drop(oldest, 'too many connections without a handshake');
     this.strangers.delete(oldest);
   }
 

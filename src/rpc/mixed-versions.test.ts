@@ -47,7 +47,7 @@ async function start(node: string, port: number, versions: OwnVersions) {
     ...silent,
     received: (from, message) => seen.received.push(`${from}: ${Buffer.from(message)}`),
     disconnected: (_peer, reason) => seen.lost.push(reason),
-    rejected: (peer, { grounds }) => grounds === 'too-old' && seen.tooOld.push(peer),
+    rejected: (peer, { cause: grounds }) => grounds === 'too-old' && seen.tooOld.push(peer),
   };
   const logger = memoryLogger();
   const transport = tcpTransport(node, { port, versions, logger });
@@ -169,10 +169,10 @@ describe('release 0.1.0', () => {
   });
 
   it('refuses this one, which says why in its own words', async () => {
-    const refusal = begin().u8(0).string(`protocol version ${PROTOCOL_VERSION} is not supported: b speaks 8`).copy();
+    const rejection = begin().u8(0).string(`protocol version ${PROTOCOL_VERSION} is not supported: b speaks 8`).copy();
     const old = createServer((socket) => {
       sockets.push(socket);
-      socket.end(encodeFrame(refusal));
+      socket.end(encodeFrame(rejection));
     });
     await new Promise<void>((resolve) => old.listen(0, HOST, resolve));
     const listening = old.address();

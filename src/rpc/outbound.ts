@@ -116,7 +116,7 @@ export class Outbound {
     this.isReached = false;
     const socket = connectToPeer(this.localPath === undefined ? address : { path: this.localPath }, this.dialKey, {
       ready: () => socket.write(encodeFrame(encodeHello(this.context.self, this.peer, purpose))),
-      refused: (reason) => {
+      rejected: (reason) => {
         this.isKeyRejected = true;
         this.abandon(reason);
       },

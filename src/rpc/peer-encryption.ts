@@ -34,14 +34,14 @@ export interface DialEvents {
   /** Both sides have proved the key, if there is one. */
   ready(): void;
   /** The node is reachable, but refuses this kind of connection. */
-  refused(reason: string): void;
+  rejected(reason: string): void;
 }
 
 /** `address`: also the `path` of a socket on this machine. */
 export function connectToPeer(
   address: PeerAddress | { readonly path: string },
   dialKey: DialKey,
-  { ready, refused }: DialEvents,
+  { ready, rejected }: DialEvents,
 ): Socket {
   if (dialKey === undefined) {
     const socket = connect({ ...address, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS });
@@ -56,7 +56,7 @@ export function connectToPeer(
   });
   let isHandshaking = false;
   const ended = (error?: NodeJS.ErrnoException): void => {
-    if (isHandshaking) refused(error?.code?.includes('ALERT') === true ? OTHER_SECRET_THERE : NO_SECRET_THERE);
+    if (isHandshaking) rejected(error?.code?.includes('ALERT') === true ? OTHER_SECRET_THERE : NO_SECRET_THERE);
   };
   socket.once('connect', () => {
     isHandshaking = true;

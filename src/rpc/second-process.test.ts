@@ -2,7 +2,7 @@
 import { connect, createServer, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { type NodeId, nodeId } from '../core/ids.ts';
-import type { Rejection, TransportReceiver } from '../ports.ts';
+import type { PeerRejection, TransportReceiver } from '../ports.ts';
 import { encodeFrame } from './frame.ts';
 import { encodeHello, UNAFFILIATED } from './handshake.ts';
 import type { TcpTransport } from './tcp-transport.ts';
@@ -19,7 +19,7 @@ afterEach(async () => {
 });
 
 async function start(node: string, port: number, peers: Readonly<Record<string, number>>, handshakeMs = 2000) {
-  const seen = { up: false, losses: 0, reason: '', received: [] as string[], rejections: [] as Rejection[] };
+  const seen = { up: false, losses: 0, reason: '', received: [] as string[], rejections: [] as PeerRejection[] };
   const receiver: TransportReceiver = {
     ...silent,
     connected: () => {
@@ -74,7 +74,7 @@ describe('a second process of a node', () => {
     const second = await start('b', await freePort(), { a: portA });
     await until(() => second.seen.rejections.length === 2);
     expect(second.seen.rejections[1]).toEqual({
-      grounds: 'doubled',
+      cause: 'doubled',
       reason: `b runs already, at ${HOST}:${portB}`,
       isConfirmed: true,
     });
@@ -93,7 +93,7 @@ describe('a second process of a node', () => {
     const first = await start('b', portB, { a: portA });
     await until(() => first.seen.up && second.seen.rejections.length > 0);
     expect([first.seen.losses, first.seen.rejections]).toEqual([0, []]);
-    expect(second.seen.rejections[0]?.grounds).toBe('doubled');
+    expect(second.seen.rejections[0]?.cause).toBe('doubled');
   });
 });
 

@@ -10,7 +10,7 @@ import { memoryLogger, seededRandom } from './test-ports.ts';
 const A = nodeId('a');
 const B = nodeId('b');
 const ECHO = 1;
-const REFUSES = 2;
+const REJECTS = 2;
 const NOTE = 3;
 /** A reply has neither method nor time. */
 const SHORTER_REPLY_BYTES = 2;
@@ -21,7 +21,7 @@ async function pair() {
   const network = new MemoryNetwork(clock);
   const requests = new Map<number, RequestHandler>([
     [ECHO, (body, request) => request.reply(body.rest())],
-    [REFUSES, () => Promise.reject(new StoreError('not-ready', 'not yet'))],
+    [REJECTS, () => Promise.reject(new StoreError('not-ready', 'not yet'))],
   ]);
   const start = async (seed: number) => {
     const transport = network.transport(seed === 1 ? A : B);
@@ -36,7 +36,7 @@ async function pair() {
   return { clock, a, b };
 }
 
-const sent = ({ sentBytes }: Calls): readonly number[] => [ECHO, REFUSES, NOTE].map((method) => sentBytes[method] ?? 0);
+const sent = ({ sentBytes }: Calls): readonly number[] => [ECHO, REJECTS, NOTE].map((method) => sentBytes[method] ?? 0);
 
 describe('what a node sends', () => {
   it('is counted by method: a question where it is asked, its answer where it is given', async () => {
@@ -53,7 +53,7 @@ describe('what a node sends', () => {
   it('includes refusals and notices', async () => {
     const { clock, a, b } = await pair();
     await new Promise<void>((resolve) => {
-      a.call(B, REFUSES, new Uint8Array(0), 100, () => resolve());
+      a.call(B, REJECTS, new Uint8Array(0), 100, () => resolve());
       a.notify(B, NOTE, new Uint8Array(500));
       clock.advance(0);
       setImmediate(() => clock.advance(0));

@@ -272,8 +272,8 @@ describe('the TCP transport', () => {
     await until(() => events.includes('b connected'));
     const reason = 'refused: b is connected to 0 nodes that it does not know, and takes no more';
     expect(events).toEqual([`b ${reason}`, 'b connected']);
-    const refusals = logger.lines.filter(({ level }) => level === 'warn');
-    expect(refusals.map(({ fields }) => fields.reason)).toEqual([reason]);
+    const rejections = logger.lines.filter(({ level }) => level === 'warn');
+    expect(rejections.map(({ fields }) => fields.reason)).toEqual([reason]);
   });
 
   it('waits longer after every failure, up to 2 s, half of it by chance, and briefly again after a success', async () => {
@@ -372,10 +372,10 @@ describe('the TCP transport', () => {
     a.setPeers(peersAt({ b: port }));
     await until(() => isUp);
     const message = Buffer.alloc(100_000);
-    let refusedInARow = 0;
+    let rejectedInARow = 0;
     await until(() => {
-      refusedInARow = a.send(B, message) === 'full' ? refusedInARow + 1 : 0;
-      return refusedInARow === 1_000;
+      rejectedInARow = a.send(B, message) === 'full' ? rejectedInARow + 1 : 0;
+      return rejectedInARow === 1_000;
     });
     await a.stop();
     deaf.close();

@@ -76,14 +76,14 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
   private readonly guests = new Set<NodeId>();
   private readonly inbound = new Inbound(this, {
     isPeer: (node) => this.outbound.has(node) && !this.guests.has(node),
-    objectionTo: (node) => this.objectionTo(node),
+    guestProblem: (node) => this.guestProblem(node),
     addressesOf: (node) => this.outbound.get(node)?.addresses.all,
     began: (hello, isEncrypted) => this.visited(hello, isEncrypted),
     ended: (node) => this.visitEnded(node),
     lost: (node) => this.outbound.get(node)?.lostTouch(),
   });
   /** Reasons of nodes that refused to identify themselves, by address. Each is logged once. */
-  private readonly refusals = new Map<string, string>();
+  private readonly rejections = new Map<string, string>();
   private isDialing = false;
   private stopped: Promise<void> | undefined;
 
@@ -193,12 +193,12 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
   }
 
   async identify(address: PeerAddress): Promise<NodeId | undefined> {
-    const refused = (reason: string): void => {
+    const rejected = (reason: string): void => {
       const at = `${address.host}:${address.port}`;
-      if (this.refusals.get(at) !== reason) this.logger.warn({ ...address, reason }, 'refused by the node there');
-      this.refusals.set(at, reason);
+      if (this.rejections.get(at) !== reason) this.logger.warn({ ...address, reason }, 'refused by the node there');
+      this.rejections.set(at, reason);
     };
-    const there = await identifyPeer(address, undefined, this, this.limits.handshakeMs, refused);
+    const there = await identifyPeer(address, undefined, this, this.limits.handshakeMs, rejected);
     return there === 'silent' ? undefined : there?.from;
   }
 
@@ -221,7 +221,7 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
     if (this.isDialing) peer.dial();
   }
 
-  private objectionTo(node: NodeId): string | undefined {
+  private guestProblem(node: NodeId): string | undefined {
     if (this.outbound.has(node) || this.guests.size < this.limits.guestsMax) return undefined;
     return `${this.self.node} is connected to ${this.guests.size} nodes that it does not know, and takes no more`;
   }

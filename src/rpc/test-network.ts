@@ -12,7 +12,7 @@ import {
 import {
   encodeAcceptance,
   encodeHello,
-  encodeRefusal,
+  encodeRejection,
   type Identity,
   judgeAnswer,
   judgeHello,
@@ -217,6 +217,6 @@ export class MemoryTransport implements Transport {
 export function greet(dialer: Identity, acceptor: Identity): ReplyVerdict {
   const verdict = judgeHello(encodeHello(dialer, acceptor.node), acceptor, () => true);
   invariant(verdict.kind !== 'garbage', 'a hello is understood');
-  const reply = verdict.kind === 'welcome' ? encodeAcceptance(acceptor) : encodeRefusal(acceptor, verdict);
+  const reply = verdict.kind === 'welcome' ? encodeAcceptance(acceptor) : encodeRejection(acceptor, verdict);
   return judgeAnswer(reply, dialer, acceptor.node);
 }

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type NodeId, nodeId } from '../core/ids.ts';
-import type { PeerAddress, Rejection, Transport, TransportReceiver } from '../ports.ts';
+import type { PeerAddress, PeerRejection, Transport, TransportReceiver } from '../ports.ts';
 
 /** What an implementation provides for the suite. */
 export interface ContractNetwork {
@@ -284,7 +284,7 @@ class Recorder implements TransportReceiver {
     if (this.peers.delete(peer)) this.events.push(`disconnected ${peer}`);
   }
 
-  rejected(peer: NodeId, { grounds, isConfirmed }: Rejection): void {
+  rejected(peer: NodeId, { cause: grounds, isConfirmed }: PeerRejection): void {
     const event = `${isConfirmed ? 'surely ' : ''}${grounds} to ${peer}`;
     if (!this.events.includes(event)) this.events.push(event);
   }

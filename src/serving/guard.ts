@@ -86,7 +86,7 @@ export class Guard {
    * Returns why an admitted request may not continue, if its right has been revoked since. Call it before sending data for which the request has
    * waited, and before applying a change that had to wait. Unless the cluster's tokens have changed, this only compares two references.
    */
-  refusal(bearer: Bearer): StoreError | undefined {
+  rejection(bearer: Bearer): StoreError | undefined {
     const { auth, permissionOf } = bearer;
     if (auth === undefined || auth.state === this.options.state()) return undefined;
     try {

@@ -10,7 +10,7 @@ let lateMs = 0;
 /** Requests that are being served or queued. */
 let inFlight = 0;
 let begun = 0;
-let refused = 0;
+let rejected = 0;
 let clock: ManualClock;
 let limit: ConcurrencyLimit;
 
@@ -18,7 +18,7 @@ beforeEach(() => {
   lateMs = 0;
   inFlight = 0;
   begun = 0;
-  refused = 0;
+  rejected = 0;
   clock = new ManualClock();
   limit = newLimit(MOST);
 });
@@ -35,7 +35,7 @@ function newLimit(most: number): ConcurrencyLimit {
 function ask(requests: number): void {
   const ended = (): void => {
     inFlight--;
-    refused++;
+    rejected++;
   };
   for (let i = 0; i < requests; i++) {
     inFlight++;
@@ -91,9 +91,9 @@ test('while it is late, the others wait, and are refused after a second', async 
   lateMs = 50;
   ask(400);
   await pass(960);
-  expect([begun, refused]).toEqual([32, 0]);
+  expect([begun, rejected]).toEqual([32, 0]);
   await pass(100);
-  expect([begun, refused]).toEqual([32, 368]);
+  expect([begun, rejected]).toEqual([32, 368]);
 });
 
 test('those that wait begin in the order in which they came, as others end', async () => {
@@ -105,7 +105,7 @@ test('those that wait begin in the order in which they came, as others end', asy
     expect(begun).toBe(32 + i);
   }
   await pass(1000);
-  expect(refused).toBe(0);
+  expect(rejected).toBe(0);
 });
 
 test('bursts that are worked off in time are never refused, however many come one after another', async () => {
@@ -116,7 +116,7 @@ test('bursts that are worked off in time are never refused, however many come on
       answer(Math.min(inFlight, 20));
       await pass(20);
     }
-    expect([begun, refused]).toEqual([200 * burst, 0]);
+    expect([begun, rejected]).toEqual([200 * burst, 0]);
     await pass(60);
   }
 });
@@ -129,7 +129,7 @@ test('clients that send one request after another are never refused while each i
     ask(20);
     await pass(20);
   }
-  expect(refused).toBe(0);
+  expect(rejected).toBe(0);
   expect(begun).toBeGreaterThan(19_000);
 });
 
@@ -140,7 +140,7 @@ test('one pause refuses nothing, however long it was', async () => {
   await pass(60_000);
   lateMs = 0;
   await pass(400);
-  expect([begun, refused]).toEqual([400, 0]);
+  expect([begun, rejected]).toEqual([400, 0]);
 });
 
 test('once requests have waited for long, the next are refused within a look or two', async () => {
@@ -170,10 +170,10 @@ test('it is over as soon as nobody waits', async () => {
   answer(inFlight);
   await pass(60);
   expect(limit.limit).toBe(MOST);
-  const before = refused;
+  const before = rejected;
   ask(200);
   await pass(180);
-  expect(refused).toBe(before);
+  expect(rejected).toBe(before);
 });
 
 test('a small limit stays as it is', async () => {

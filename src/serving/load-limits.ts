@@ -35,7 +35,7 @@ interface Waiting {
   /** In working time, which excludes pauses of the process. */
   readonly sinceMs: number;
   begin(): void;
-  refuse(error: StoreError): void;
+  reject(error: StoreError): void;
 }
 
 /**
@@ -47,7 +47,7 @@ interface Waiting {
  */
 export class ConcurrencyLimit {
   /** Requests refused. */
-  refused = 0;
+  rejected = 0;
   /** The current limit, which may be a fraction. */
   private atOnce: number;
   /** In order of arrival. */
@@ -82,7 +82,7 @@ export class ConcurrencyLimit {
     this.hasNewRequests = true;
     if (!this.isLooking) this.lookLater();
     if (this.inFlight() - this.waiting.length <= this.atOnce) return undefined;
-    return new Promise((begin, refuse) => this.waiting.push({ sinceMs: this.workedMs, begin, refuse }));
+    return new Promise((begin, reject) => this.waiting.push({ sinceMs: this.workedMs, begin, reject }));
   }
 
   /** Call it when a request has ended. */
@@ -105,7 +105,7 @@ export class ConcurrencyLimit {
     this.follow(tookMs > LOOK_MS + LATE_MS);
     this.admitWaiting();
     if (this.waiting.length === 0) this.isOverloaded = false;
-    else this.refuseOverdue();
+    else this.rejectOverdue();
     if (this.hasNewRequests || this.waiting.length > 0 || this.isOverloaded) this.lookLater();
     else this.isLooking = false;
   }
@@ -121,12 +121,12 @@ export class ConcurrencyLimit {
     else this.set(Math.max(this.atOnce / GROWTH, this.inFlight()));
   }
 
-  private refuseOverdue(): void {
+  private rejectOverdue(): void {
     const patienceMs = this.isOverloaded ? SHORT_PATIENCE_MS : PATIENCE_MS;
     const found = this.waiting.findIndex(({ sinceMs }) => this.workedMs - sinceMs < patienceMs);
-    for (const { refuse } of this.waiting.splice(0, found < 0 ? this.waiting.length : found)) {
-      this.refused++;
-      refuse(LATE);
+    for (const { reject } of this.waiting.splice(0, found < 0 ? this.waiting.length : found)) {
+      this.rejected++;
+      reject(LATE);
       this.isOverloaded = true;
     }
   }
@@ -236,7 +236,7 @@ const LARGE_SHARE = 15 / 16;
  * When the budget is exhausted, responses to clients that have stopped reading are aborted first, and only then is the new body refused.
  */
 export class BodyBudget {
-  refused = 0;
+  rejected = 0;
   /** Other bytes that connections hold, as last measured: the tails of earlier responses, and bodies of waiting requests. */
   besideBytes = 0;
   /** Aborts the response that has been stalled for longest. False if all clients are reading. */
@@ -253,7 +253,7 @@ export class BodyBudget {
   take(holder: Holder, bytes: number, share = bytes > SMALL_BYTES ? LARGE_SHARE : 1): void {
     while (this.bodyBytes > 0 && this.heldBytes + bytes > share * this.bytesMax) {
       if (this.endSlowest()) continue;
-      this.refused++;
+      this.rejected++;
       throw new StoreError(
         'overloaded',
         'too many bytes of requests, and of answers that are not read, are being held',

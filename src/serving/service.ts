@@ -49,7 +49,7 @@ export interface OtherProtocol {
   isSpokenIn(first: Uint8Array): boolean;
   take(socket: Socket, first: Buffer): void;
   /** The error for a client that connects without TLS where it is required. */
-  readonly plainRefused: string;
+  readonly tlsRequiredError: string;
   /** Closes each connection as soon as its pending requests are answered. Call it repeatedly until all are closed. */
   closeIdle(): void;
   /** Closes all connections immediately. */

@@ -49,9 +49,9 @@ const WRITES: Readonly<Record<string, (key: string, value: string) => Promise<st
 describe('with a limit of 20 bytes', () => {
   it.each(Object.entries(WRITES))('%s writes more only in place of a larger value', async (_, write) => {
     await limitTo(20);
-    const sizeAfter = async (key: string, bytes: number, isRefused = false): Promise<string> => {
+    const sizeAfter = async (key: string, bytes: number, isRejected = false): Promise<string> => {
       const reply = await write(key, text(bytes));
-      if (isRefused) expect(reply).toMatch(/(over|more than) \d+ bytes/);
+      if (isRejected) expect(reply).toMatch(/(over|more than) \d+ bytes/);
       return (await client.ask(`STRLEN ${key}`)).trim();
     };
     expect([await sizeAfter('new', 21, true), await sizeAfter('new', 20)]).toEqual([':0', ':20']);

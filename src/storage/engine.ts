@@ -175,7 +175,7 @@ export class StorageEngine implements Store, WatchedStore {
 
   hasRoomFor(bytes: number, claim: SpaceClaim = 'growing'): boolean {
     if (this.contents.storedBytes + storedBytes(bytes) <= this.room.storedBytesMax[claim]) return true;
-    this.room.refused(storedBytes(bytes));
+    this.room.noteRejected(storedBytes(bytes));
     return false;
   }
 

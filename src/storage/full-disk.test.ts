@@ -237,8 +237,8 @@ describe.skipIf(WHY_NO_SMALL_DISK !== undefined)(`a small disk${why}`, () => {
     await (await open()).close();
     expect(readdirSync(folder, { recursive: true })).toHaveLength(left);
     takeAll(join(disk.folder, 'another'));
-    const refusal = await open().catch((error: unknown) => error);
-    expect(refusal).toMatchObject({ message: `no space left on ${folder}`, exitCode: 1 });
+    const rejection = await open().catch((error: unknown) => error);
+    expect(rejection).toMatchObject({ message: `no space left on ${folder}`, exitCode: 1 });
     expect(readdirSync(folder, { recursive: true })).toHaveLength(left);
     rmSync(join(disk.folder, 'other'));
     store = await open();

@@ -57,7 +57,7 @@ export class RoomWatch {
   }
 
   /** Notes that a change of this size was refused. */
-  refused(bytes: number): void {
+  noteRejected(bytes: number): void {
     this.missing = bytes;
     this.watched?.checkpointNow();
   }

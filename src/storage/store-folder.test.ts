@@ -46,7 +46,7 @@ async function contractStore(folder: string): Promise<ContractStore> {
 
 storeContract('the engine over files and LMDB', () => contractStore(join(base, 'data')));
 
-async function refusal(opening: Promise<StorageEngine>): Promise<FatalError> {
+async function rejection(opening: Promise<StorageEngine>): Promise<FatalError> {
   const reason = await opening.then(
     () => undefined,
     (error: unknown) => error,
@@ -66,7 +66,7 @@ describe('a data folder', () => {
 
   it('serves one store at a time', async () => {
     const store = await openFolder(base);
-    const error = await refusal(openFolder(base));
+    const error = await rejection(openFolder(base));
     expect(error.exitCode).toBe(1);
     expect(error.message).toBe(`data folder ${base}: process ${process.pid} is using it`);
     await store.durable(store.apply(p1, key('a'), bytes('still works'), []), 'flush');
@@ -102,7 +102,7 @@ describe('a data folder', () => {
   it('that cannot be written is refused with its path and the reason', async () => {
     await writeFile(join(base, 'file'), '');
     const folder = join(base, 'file', 'data');
-    const error = await refusal(openFolder(folder));
+    const error = await rejection(openFolder(folder));
     expect(error.exitCode).toBe(1);
     expect(error.message).toContain(`data folder ${folder} cannot be written: ENOTDIR`);
   });
@@ -113,7 +113,7 @@ describe('a data folder', () => {
     await chmod(base, 0o555);
     if (isRoot) process.seteuid?.('nobody');
     try {
-      expect((await refusal(openFolder(base))).message).toContain('EACCES');
+      expect((await rejection(openFolder(base))).message).toContain('EACCES');
     } finally {
       if (isRoot) process.seteuid?.(0);
       await chmod(base, 0o700);
@@ -133,7 +133,7 @@ describe('a data folder', () => {
       whole.subarray(0, 8192),
     ]) {
       await writeFile(path, broken);
-      expect((await refusal(openFolder(base))).message).toBe(`data folder ${base}: ${path} is damaged or cut short`);
+      expect((await rejection(openFolder(base))).message).toBe(`data folder ${base}: ${path} is damaged or cut short`);
       expect((await readdir(base)).sort()).toEqual(['log', 'state']);
     }
     await writeFile(path, whole);
@@ -148,7 +148,7 @@ describe('a data folder', () => {
     await store.close();
     const path = join(base, 'state', 'state.mdb');
     await truncate(path, (await stat(path)).size - 8 * 4096);
-    expect((await refusal(openFolder(base))).message).toMatch(/^data folder .*: Stored data cannot be read/);
+    expect((await rejection(openFolder(base))).message).toMatch(/^data folder .*: Stored data cannot be read/);
   });
 
   it('holds log segments whose blocks are all there from the start', async () => {

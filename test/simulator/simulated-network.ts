@@ -7,7 +7,7 @@ import {
   type Transport,
   type TransportReceiver,
 } from '../../src/ports.ts';
-import { type Identity, judgeSecond, type Refused, RUN_ID_BYTES, UNAFFILIATED } from '../../src/rpc/handshake.ts';
+import { type Identity, judgeSecond, type Rejected, RUN_ID_BYTES, UNAFFILIATED } from '../../src/rpc/handshake.ts';
 import { KEEP_ALIVE_MS } from '../../src/rpc/limits.ts';
 import { greet } from '../../src/rpc/test-network.ts';
 import { roll } from './chance.ts';
@@ -382,7 +382,7 @@ export class SimulatedTransport implements Transport {
   }
 
   /** Another process of this node is connected to the target, which asks who answers at the node's address, and keeps that one. */
-  private refusalBeside(target: SimulatedTransport): Refused | undefined {
+  private refusalBeside(target: SimulatedTransport): Rejected | undefined {
     const other = this.network.otherProcess(this, target);
     if (other === undefined) return undefined;
     const answering = target.find(this.node);

@@ -11,7 +11,7 @@ import { type ErrorDetails, StoreError } from '../../errors.ts';
 import { type ForwardedWrite, readForwardedWrite, writeForwardedWrite } from '../../protocol.ts';
 import type { NewVersions } from '../../replica/new-versions.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
-import type { NoReply } from '../../rpc/refusal.ts';
+import type { NoReply } from '../../rpc/rejection.ts';
 import type { WriteRequest, WriteResult } from '../api.ts';
 import { lifeMsOf, localZone, requireView } from '../coordinator-deps.ts';
 import { explained, type WriteExplanation, type WriteFacts, WriteTimeline } from '../explanation.ts';

@@ -1,7 +1,7 @@
 import { DELETE } from '../../core/key-change.ts';
 import { StoreError } from '../../errors.ts';
 import { acceptsReducingWrites } from '../../replica/room.ts';
-import { notApplied, Refusal } from '../../rpc/refusal.ts';
+import { notApplied, Rejection } from '../../rpc/rejection.ts';
 import { isOwner, NO_ROOM } from '../request-plan.ts';
 import type { WriteDeps, WriteTask } from './write-operation.ts';
 
@@ -24,5 +24,5 @@ export function withFullOwners({ permissions, replicas, store, plans }: WriteDep
     throw error instanceof StoreError ? notApplied(error) : error;
   }
   if (store.hasRoomFor(1)) return task;
-  throw new Refusal('disk-full', NO_ROOM);
+  throw new Rejection('disk-full', NO_ROOM);
 }

@@ -22,7 +22,7 @@ import { messageOf, StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { type ForwardedWrite, readForwardedWrite, writeForwardedWrite } from '../../protocol.ts';
 import { rejectEventualWrite } from '../../replica/admission.ts';
-import { notApplied, Refusal } from '../../rpc/refusal.ts';
+import { notApplied, Rejection } from '../../rpc/rejection.ts';
 import type { OutcomeListener } from '../api.ts';
 import { localZone } from '../coordinator-deps.ts';
 import { demandsOf } from '../request-plan.ts';
@@ -55,9 +55,9 @@ async function readThenWrite(deps: Deps, task: WriteTask, listener: OutcomeListe
   const write = readForwardedWrite(new ByteReader(encoded.view()));
   const endMs = deps.clock.monotonicMs() + task.timeoutMs;
   const replan = (): WriteTask => {
-    if (deps.calls.isStopped) throw new Refusal('not-ready', 'this node is stopping');
+    if (deps.calls.isStopped) throw new Rejection('not-ready', 'this node is stopping');
     const timeoutMs = endMs - deps.clock.monotonicMs();
-    if (timeoutMs <= 0) throw new Refusal('not-ready', 'the write timed out before it began');
+    if (timeoutMs <= 0) throw new Rejection('not-ready', 'the write timed out before it began');
     return { ...task, write, timeoutMs, plan: deps.plans.plan(task.view, write.partition, write.sloppy, write) };
   };
   if (mustCatchUp(deps, task)) await catchUp(deps, task);
@@ -74,7 +74,7 @@ function mustFindFirstAttempt(deps: Deps, task: WriteTask): boolean {
   if (context !== undefined && lwwUntil(view.state, key) !== LWW_FOREVER) return false;
   const r = majorityAwaitedBy(task);
   if (r === undefined || !isAvailable(deps, task, r)) return false;
-  const stored = orRefuse(() => deps.replicas.of(partition).container(key));
+  const stored = orNotApplied(() => deps.replicas.of(partition).container(key));
   return !hasReceiptOf(stored, write);
 }
 
@@ -86,11 +86,11 @@ async function findFirstAttempt(deps: Deps, task: WriteTask): Promise<void> {
   const read = { bucket: bucketOf(key), key: keyOf(key), r: majorityAwaitedBy(task), sloppy: false, timeoutMs };
   const container = await readInternal(deps, read).catch((error: unknown) => {
     if (deps.clock.monotonicMs() - begunMs <= FAST_FAILURE_MS) return EMPTY_CONTAINER;
-    throw new Refusal('not-ready', `the read before the write failed: ${messageOf(error)}`);
+    throw new Rejection('not-ready', `the read before the write failed: ${messageOf(error)}`);
   });
   if (!hasReceiptOf(container, write)) return;
   const found = { epoch: view.epoch, partition, key, dots: [], container };
-  orRefuse(() => {
+  orNotApplied(() => {
     rejectEventualWrite(deps.currentView(), found);
     deps.replicas.ownership.check(found);
     deps.replicas.merge(found);
@@ -113,7 +113,7 @@ function isAvailable(deps: Deps, { view, write, plan }: WriteTask, r: QuorumLeve
 }
 
 /** Takes a step before the write. If it fails on a damaged record or a full disk, another node may coordinate the write. */
-function orRefuse<T>(step: () => T): T {
+function orNotApplied<T>(step: () => T): T {
   try {
     return step();
   } catch (error) {

@@ -28,7 +28,7 @@ import type { LocalRequest } from '../../replica/client-write.ts';
 import type { Fallback } from '../../replica/fallback.ts';
 import type { LocalWrite } from '../../replica/replicas.ts';
 import type { CallOutcome } from '../../rpc/calls.ts';
-import { notApplied, Refusal } from '../../rpc/refusal.ts';
+import { notApplied, Rejection } from '../../rpc/rejection.ts';
 import type { OutcomeListener, QuorumReport } from '../api.ts';
 import type { CoordinatorDeps } from '../coordinator-deps.ts';
 import {
@@ -135,14 +135,14 @@ export class WriteOperation {
     const { write, plan, timeoutMs, view } = this.task;
     const { here } = plan;
     const actor = here !== undefined && isOwner(here) ? permissions.actorOf(write.partition) : permissions.actor;
-    if (actor === undefined) throw new Refusal('not-ready', permissions.whyNot(write.partition));
+    if (actor === undefined) throw new Rejection('not-ready', permissions.whyNot(write.partition));
     if (peerClocks.isAhead && lwwUntil(view.state, write.key) === LWW_FOREVER) {
       const detail = `the clock of this node is ${Math.round(peerClocks.leadMs)} ms ahead of most others`;
-      throw new Refusal('clock-skew', detail);
+      throw new Rejection('clock-skew', detail);
     }
     checkPace(store);
     if (this.tally.outcome === 'failed') return this.failUntouched();
-    if (here === undefined) throw new Refusal('conflict', 'no owner is away for whom this node would stand in');
+    if (here === undefined) throw new Rejection('conflict', 'no owner is away for whom this node would stand in');
     this.written = this.storeHere(here, actor);
     const { sequence } = this.written;
     this.provided = [here.owner];

@@ -18,7 +18,7 @@ import {
   writePrepareRequest,
 } from '../../replica/paxos-messages.ts';
 import { acceptsReducingWrites, isGrowth } from '../../replica/room.ts';
-import { isRefusal, notApplied, Refusal } from '../../rpc/refusal.ts';
+import { isRejection, notApplied, Rejection } from '../../rpc/rejection.ts';
 import { FastRead } from './fast-read.ts';
 import type { QueuedRequest } from './key-queues.ts';
 import { NOBODY, PaxosOperation, type PaxosOperationDeps, type QuorumCallListener } from './paxos-operation.ts';
@@ -37,7 +37,7 @@ const MAYBE_CHANGED = 'the write may have been applied';
  */
 export function withUnknownOutcome(error: StoreError): StoreError {
   const { code, message, details } = error;
-  const impliesNotApplied = code === 'quorum-impossible' || isRefusal(code);
+  const impliesNotApplied = code === 'quorum-impossible' || isRejection(code);
   const { retryAfterS: _, ...others } = details;
   const unknown = { ...others, outcome: 'unknown' } as const;
   const detail = message.replace(UNCHANGED, MAYBE_CHANGED);
@@ -297,7 +297,7 @@ export class PaxosRound extends PaxosOperation {
     if (this.proposer.hasProposed(index))
       return this.errorOf(index, 'before more writes had followed than this node remembers');
     const detail = 'this node has not seen all writes to the key since this one was sent';
-    return new Refusal('not-ready', detail, { retryable: true });
+    return new Rejection('not-ready', detail, { retryable: true });
   }
 
   /** Fails the whole round. Before anything was proposed, another owner may take over. */

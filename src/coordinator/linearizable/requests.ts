@@ -14,7 +14,7 @@ import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { StoreError } from '../../errors.ts';
 import type { NewVersions } from '../../replica/new-versions.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
-import { isRefusal, type NoReply, notApplied } from '../../rpc/refusal.ts';
+import { isRejection, type NoReply, notApplied } from '../../rpc/rejection.ts';
 import type { GetRequest, GetResult, OutcomeListener, SiblingView, WriteRequest, WriteResult } from '../api.ts';
 import { lifeMsOf, requireView } from '../coordinator-deps.ts';
 import { coordinatorHandler, Forwarding } from '../forward.ts';
@@ -213,7 +213,7 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
     new FastRead(deps, task, this.endMs, isOneEnough, {
       onChosen: (present, quorum) => this.done({ verdict: 'shown', present, durable: 'flush', quorum }),
       onUndecided: () => this.tryNext(),
-      failed: (error) => this.failed(isRefusal(error.code) ? notApplied(error) : error),
+      failed: (error) => this.failed(isRejection(error.code) ? notApplied(error) : error),
     }).start();
   }
 

@@ -197,7 +197,7 @@ export class World {
     const message = this.messages[at];
     if (message === undefined) return;
     if (!again) this.messages.splice(at, 1);
-    if (this.isRefused(message)) return;
+    if (this.isRejected(message)) return;
     message.to.merge(message.key, decodeContainer(message.container), message.dots);
     expect(message.dots.every((dot) => hasDot(message.to.causalClock, dot))).toBe(true);
   }
@@ -246,7 +246,7 @@ export class World {
     replica.fold(this.retirements.values());
   }
 
-  private isRefused({ container, dots }: Message): boolean {
+  private isRejected({ container, dots }: Message): boolean {
     const named = [...dots, ...decodeContainer(container).siblings.map(({ dot }) => dot)];
     return named.some((dot) => {
       const retirement = this.retirements.get(actorMember(dot.actor));
@@ -268,7 +268,7 @@ export class World {
     for (const message of this.messages) {
       const { to, key, container, dots } = message;
       // A write that came through its power cut in nothing but this message is news.
-      if (this.isRefused(message) || !dots.every((dot) => hasDot(to.causalClock, dot))) continue;
+      if (this.isRejected(message) || !dots.every((dot) => hasDot(to.causalClock, dot))) continue;
       expect(to.merge(key, decodeContainer(container), dots), 'a late message changes nothing').toBe(false);
     }
   }

@@ -21,7 +21,7 @@ const granted = (newIncarnation: number, previousStart?: string) => ({
   grant: logIndex(newIncarnation),
   previousStart,
 });
-const refused = (reason: string) => expect.objectContaining({ kind: 'refused', reason });
+const rejected = (reason: string) => expect.objectContaining({ kind: 'refused', reason });
 
 /** A cluster whose member n1 has the grant of start `a`. */
 const running = () => new History(createCommand(), incarnationCommand('a', []));
@@ -45,14 +45,14 @@ describe('creation', () => {
   it('takes effect once: a second one changes nothing', () => {
     const history = new History(createCommand());
     const before = history.state;
-    expect(history.apply(createCommand({ clusterId: 'second' }))).toEqual(refused('exists'));
+    expect(history.apply(createCommand({ clusterId: 'second' }))).toEqual(rejected('exists'));
     expect(history.state).toBe(before);
   });
 
   it('comes before everything else', () => {
     for (const command of [incarnationCommand('a', []), settingsCommand(1, { r: 1 }), bucketCommand(1, 'b', {})]) {
       const history = new History(command);
-      expect(history.results).toEqual([refused('no-cluster')]);
+      expect(history.results).toEqual([rejected('no-cluster')]);
       expect(history.state).toBeUndefined();
     }
   });
@@ -72,7 +72,7 @@ describe('creation', () => {
     ['a default above n', { settings: { r: 4, w: 'all', durability: 'flush' } }],
   ])('is refused with %s', (_, more) => {
     const history = new History(createCommand(more));
-    expect(history.results).toEqual([refused('invalid')]);
+    expect(history.results).toEqual([rejected('invalid')]);
     expect(history.state).toBeUndefined();
   });
 });
@@ -108,27 +108,27 @@ describe('a grant', () => {
     const history = running();
     for (let i = 1; i < STARTS_KEPT; i++) history.apply(incarnationCommand(`s${i}`, [i === 1 ? 'a' : `s${i - 1}`]));
     const before = history.state;
-    expect(history.apply(incarnationCommand('a', []))).toEqual(refused('superseded'));
+    expect(history.apply(incarnationCommand('a', []))).toEqual(rejected('superseded'));
     history.apply(incarnationCommand('more', [`s${STARTS_KEPT - 1}`]));
-    expect(history.apply(incarnationCommand('a', []))).toEqual(refused('restored'));
+    expect(history.apply(incarnationCommand('a', []))).toEqual(rejected('restored'));
     expect(before?.epoch).toBe(history.present.epoch);
   });
 
   it('is refused to a folder that does not know the start with the latest one: an older copy', () => {
     const history = new History(createCommand(), incarnationCommand('a', []), incarnationCommand('b', ['a']));
     const before = history.state;
-    expect(history.apply(incarnationCommand('c', ['a']))).toEqual(refused('restored'));
+    expect(history.apply(incarnationCommand('c', ['a']))).toEqual(rejected('restored'));
     expect(history.state).toBe(before);
   });
 
   it('is refused to another folder than the registered one', () => {
     const history = running();
-    expect(history.apply(incarnationCommand('b', ['a'], { store: 'folder 2' }))).toEqual(refused('other-store'));
+    expect(history.apply(incarnationCommand('b', ['a'], { store: 'folder 2' }))).toEqual(rejected('other-store'));
     expect(history.member('n1')).toMatchObject({ store: 'folder 1', grant: 3 });
   });
 
   it('is refused to a stranger', () => {
-    expect(running().apply(incarnationCommand('b', [], { member: nodeId('n9') }))).toEqual(refused('unknown-member'));
+    expect(running().apply(incarnationCommand('b', [], { member: nodeId('n9') }))).toEqual(rejected('unknown-member'));
   });
 
   it('is a new epoch only when the addresses have changed', () => {
@@ -170,7 +170,7 @@ describe('settings and buckets', () => {
     const history = running();
     const buckets = new Map(Array.from({ length: BUCKETS_MAX }, (_, i) => [`b${i}`, { r: 1 }]));
     history.state = { ...history.present, buckets };
-    expect(history.apply(bucketCommand(1, 'one more', { r: 1 }))).toEqual(refused('invalid'));
+    expect(history.apply(bucketCommand(1, 'one more', { r: 1 }))).toEqual(rejected('invalid'));
     expect(history.apply(bucketCommand(2, 'b0', { r: 2 }))).toEqual(done(2));
   });
 });
@@ -193,7 +193,7 @@ describe('a proposal', () => {
   it('that a later one of its start has overtaken is not applied', () => {
     const history = running();
     history.apply(settingsCommand(2, { r: 1 }));
-    expect(history.apply(settingsCommand(1, { r: 2 }))).toEqual(refused('superseded'));
+    expect(history.apply(settingsCommand(1, { r: 2 }))).toEqual(rejected('superseded'));
     expect(history.present.settings.r).toBe(1);
   });
 
@@ -201,15 +201,15 @@ describe('a proposal', () => {
     const history = running();
     history.apply(settingsCommand(7, { r: 1 }));
     history.apply(incarnationCommand('b', ['a']));
-    expect(history.apply(settingsCommand(8, { r: 2 }))).toEqual(refused('superseded'));
+    expect(history.apply(settingsCommand(8, { r: 2 }))).toEqual(rejected('superseded'));
     expect(history.apply(settingsCommand(1, { r: 3 }, 'b'))).toEqual(done(3));
     expect(history.present.settings.r).toBe(3);
   });
 
   it('needs a member with a grant', () => {
     const history = running();
-    expect(history.apply(settingsCommand(1, { r: 1 }, 'a', n2))).toEqual(refused('superseded'));
-    expect(history.apply(settingsCommand(1, { r: 1 }, 'a', nodeId('n9')))).toEqual(refused('unknown-member'));
+    expect(history.apply(settingsCommand(1, { r: 1 }, 'a', n2))).toEqual(rejected('superseded'));
+    expect(history.apply(settingsCommand(1, { r: 1 }, 'a', nodeId('n9')))).toEqual(rejected('unknown-member'));
   });
 });
 

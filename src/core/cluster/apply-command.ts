@@ -20,7 +20,7 @@ import { changedAccess, UNSECURED } from './access.ts';
 import { type BucketProperties, nextRecord } from './bucket-properties.ts';
 import {
   type ClusterState,
-  type CommandRefusal,
+  type CommandRejection,
   type CommandResult,
   firstRaftId,
   type Member,
@@ -61,8 +61,8 @@ interface Applied {
 
 export function applyCommand(state: ClusterState | undefined, command: Command, index: LogIndex): Applied {
   if (command.kind === 'create')
-    return state === undefined ? create(command) : refused(state, 'exists', state.clusterId);
-  if (state === undefined) return refused(state, 'no-cluster', 'the cluster has not been created');
+    return state === undefined ? create(command) : rejected(state, 'exists', state.clusterId);
+  if (state === undefined) return rejected(state, 'no-cluster', 'the cluster has not been created');
   switch (command.kind) {
     case 'grant':
       return newIncarnation(state, command, index);
@@ -97,7 +97,7 @@ export function applyCommand(state: ClusterState | undefined, command: Command, 
 
 function create(command: CreateCommand): Applied {
   const problem = creationProblem(command);
-  if (problem !== undefined) return refused(undefined, 'invalid', problem);
+  if (problem !== undefined) return rejected(undefined, 'invalid', problem);
   const first = epoch(1);
   const { cluster, clusterId, secret, n, settings } = command;
   const members = command.members.map((member) => ({
@@ -134,19 +134,19 @@ function create(command: CreateCommand): Applied {
 
 function newIncarnation(state: ClusterState, command: IncarnationCommand, index: LogIndex): Applied {
   const member = state.members.find(({ id }) => id === command.member);
-  if (member === undefined) return refused(state, 'unknown-member', `${command.member} is not a member`);
-  if (member.state === 'down') return refused(state, 'removed', `${member.id} was removed as lost by an operator`);
+  if (member === undefined) return rejected(state, 'unknown-member', `${command.member} is not a member`);
+  if (member.state === 'down') return rejected(state, 'removed', `${member.id} was removed as lost by an operator`);
   if (member.store !== '' && member.store !== command.store) {
-    return refused(state, 'other-store', `${member.id} is registered with data folder ${member.store}`);
+    return rejected(state, 'other-store', `${member.id} is registered with data folder ${member.store}`);
   }
   const previousStart = member.starts.at(-1);
   if (previousStart === command.start) {
     return { state, result: { kind: 'granted', grant: member.grant, previousStart: member.starts.at(-2) } };
   }
-  if (member.starts.includes(command.start)) return refused(state, 'superseded', 'a later start has the grant');
+  if (member.starts.includes(command.start)) return rejected(state, 'superseded', 'a later start has the grant');
   if (previousStart !== undefined && !command.attempts.includes(previousStart)) {
     const detail = `the latest grant of ${member.id} went to a start that this data folder does not know`;
-    return refused(state, 'restored', detail);
+    return rejected(state, 'restored', detail);
   }
   invariant(index > member.grant, 'grants ascend');
   const starts = [...member.starts, command.start].slice(-STARTS_KEPT);
@@ -160,11 +160,11 @@ function newIncarnation(state: ClusterState, command: IncarnationCommand, index:
 
 function readmit(state: ClusterState, { member: id, replaces, store }: ReadmitCommand, index: LogIndex): Applied {
   const member = state.members.find((other) => other.id === id);
-  if (member === undefined) return refused(state, 'unknown-member', `${id} is not a member`);
-  if (member.state === 'down') return refused(state, 'removed', `${id} was removed as lost by an operator`);
+  if (member === undefined) return rejected(state, 'unknown-member', `${id} is not a member`);
+  if (member.state === 'down') return rejected(state, 'removed', `${id} was removed as lost by an operator`);
   if (member.store === store) return done(state);
   if (member.store !== replaces && member.store !== '') {
-    return refused(state, 'other-store', `${id} is registered with data folder ${member.store}`);
+    return rejected(state, 'other-store', `${id} is registered with data folder ${member.store}`);
   }
   const isFirst = member.store === '' && replaces === '';
   if (isFirst) return done(withMember(state, { ...member, store }));
@@ -174,58 +174,58 @@ function readmit(state: ClusterState, { member: id, replaces, store }: ReadmitCo
 
 function reconfigure(state: ClusterState, { from, to }: ReconfigureCommand): Applied {
   if (!sameConfiguration(state.metadata, from))
-    return refused(state, 'moved', 'the metadata group is another one by now');
+    return rejected(state, 'moved', 'the metadata group is another one by now');
   const problem = stepProblem(from, to);
-  return problem === undefined ? done({ ...state, metadata: to }) : refused(state, 'invalid', problem);
+  return problem === undefined ? done({ ...state, metadata: to }) : rejected(state, 'invalid', problem);
 }
 
 function changeSettings(state: ClusterState, command: SettingsCommand): Applied {
   const settings = { ...state.settings, ...command.settings };
   const problem = levelProblem(settings, leastN(state));
-  if (problem !== undefined) return refused(state, 'invalid', problem);
+  if (problem !== undefined) return rejected(state, 'invalid', problem);
   return done({ ...state, settings, epoch: after(state) });
 }
 
 function changeBucket(state: ClusterState, { bucket, properties, stamp: timestamp, stage }: BucketCommand): Applied {
   const problem = levelProblem(properties, leastN(state));
-  if (problem !== undefined) return refused(state, 'invalid', problem);
+  if (problem !== undefined) return rejected(state, 'invalid', problem);
   const buckets = withEntry(state.buckets, bucket, nextRecord(state.buckets.get(bucket), properties, timestamp, stage));
-  if (buckets.size > BUCKETS_MAX) return refused(state, 'invalid', `at most ${BUCKETS_MAX} buckets have properties`);
+  if (buckets.size > BUCKETS_MAX) return rejected(state, 'invalid', `at most ${BUCKETS_MAX} buckets have properties`);
   return done({ ...state, buckets, epoch: after(state) });
 }
 
 function retire(state: ClusterState, command: RetireCommand): Applied {
   const { member: number, floor, lives } = command;
   const member = state.members.find((candidate) => candidate.number === number);
-  if (member === undefined) return refused(state, 'unknown-member', `${number} is no member's number`);
-  if (floor >= member.grant) return refused(state, 'invalid', `the start with grant ${member.grant} has not ended`);
+  if (member === undefined) return rejected(state, 'unknown-member', `${number} is no member's number`);
+  if (floor >= member.grant) return rejected(state, 'invalid', `the start with grant ${member.grant} has not ended`);
   const earlier = state.retirements.get(number);
   const before = earlier?.floor ?? 0;
-  if (floor <= before) return refused(state, 'invalid', `actors up to grant ${before} are retired already`);
-  if (!isAtRest(state)) return refused(state, 'superseded', 'owners are changing');
-  if (!isValidRetirement(command, state.ownership.length)) return refused(state, 'invalid', 'entries of other actors');
+  if (floor <= before) return rejected(state, 'invalid', `actors up to grant ${before} are retired already`);
+  if (!isAtRest(state)) return rejected(state, 'superseded', 'owners are changing');
+  if (!isValidRetirement(command, state.ownership.length)) return rejected(state, 'invalid', 'entries of other actors');
   const incarnations = new Map(lives.map((entry) => [entry.member, entry.grant]));
   const isLate =
     lives.length !== state.members.length || state.members.some((one) => incarnations.get(one.number) !== one.grant);
-  if (isLate) return refused(state, 'superseded', 'a member has started since the owners agreed');
+  if (isLate) return rejected(state, 'superseded', 'a member has started since the owners agreed');
   const retirements = new Map(state.retirements).set(number, mergeRetirements(earlier, command));
   return done({ ...state, retirements });
 }
 
 /** A node that introduces itself again replaces what it said before. */
 function introduce(state: ClusterState, { node }: IntroduceCommand): Applied {
-  if (state.members.some(({ id }) => id === node.id)) return refused(state, 'exists', `${node.id} is a member`);
+  if (state.members.some(({ id }) => id === node.id)) return rejected(state, 'exists', `${node.id} is a member`);
   const others = state.waiting.filter(({ id }) => id !== node.id);
-  if (others.length >= WAITING_MAX) return refused(state, 'invalid', `${WAITING_MAX} nodes are waiting already`);
+  if (others.length >= WAITING_MAX) return rejected(state, 'invalid', `${WAITING_MAX} nodes are waiting already`);
   return done({ ...state, waiting: [...others, node] });
 }
 
 function stage(state: ClusterState, { change }: StageCommand): Applied {
   const staged = withStaged(state.staged, change);
-  if (staged.length > STAGED_MAX) return refused(state, 'invalid', `at most ${STAGED_MAX} changes at a time`);
+  if (staged.length > STAGED_MAX) return rejected(state, 'invalid', `at most ${STAGED_MAX} changes at a time`);
   const changed = withChanges(state, staged);
   return typeof changed === 'string'
-    ? refused(state, 'invalid', changed)
+    ? rejected(state, 'invalid', changed)
     : done({ ...state, staged, epoch: after(state) });
 }
 
@@ -233,20 +233,20 @@ function stage(state: ClusterState, { change }: StageCommand): Applied {
 function discard(state: ClusterState, { change }: DiscardCommand): Applied {
   const staged = change === undefined ? [] : state.staged.filter((one) => !isSameChange(one, change));
   if (change !== undefined && staged.length === state.staged.length)
-    return refused(state, 'invalid', 'this change is not staged');
+    return rejected(state, 'invalid', 'this change is not staged');
   const left = withChanges(state, staged);
   if (staged.length > 0 && typeof left === 'string' && typeof withChanges(state, state.staged) !== 'string')
-    return refused(state, 'invalid', `another staged change needs this one: without it, ${left}`);
+    return rejected(state, 'invalid', `another staged change needs this one: without it, ${left}`);
   return done({ ...state, staged, epoch: after(state) });
 }
 
 function applyStaged(state: ClusterState, command: ApplyCommand): Applied {
   if (command.epoch !== state.epoch)
-    return refused(state, 'moved', `planned for epoch ${command.epoch}, and it is ${state.epoch} by now`);
+    return rejected(state, 'moved', `planned for epoch ${command.epoch}, and it is ${state.epoch} by now`);
   const changed = withChanges(state, state.staged);
-  if (typeof changed === 'string') return refused(state, 'invalid', changed);
+  if (typeof changed === 'string') return rejected(state, 'invalid', changed);
   const problem = ownershipProblem(state, changed, command.ownership);
-  if (problem !== undefined) return refused(state, 'invalid', problem);
+  if (problem !== undefined) return rejected(state, 'invalid', problem);
   const { members, lastNumber, waiting, n } = changed;
   const target = { n, ownership: command.ownership };
   const present = { ...state, members, lastNumber, waiting, n: Math.max(n, state.n), target, staged: [] };
@@ -255,7 +255,7 @@ function applyStaged(state: ClusterState, command: ApplyCommand): Applied {
 
 function changeAccess(state: ClusterState, { change }: AccessCommand): Applied {
   const access = changedAccess(state.access, change);
-  return typeof access === 'string' ? refused(state, 'invalid', access) : done({ ...state, access });
+  return typeof access === 'string' ? rejected(state, 'invalid', access) : done({ ...state, access });
 }
 
 function locate(state: ClusterState, { origin, machine }: LocateCommand): Applied {
@@ -287,14 +287,14 @@ function ownershipProblem(
 /** Deduplicates proposals: applies one unless it, or one from a later start or with a later number, was applied before. */
 function once(state: ClusterState, origin: Origin, change: () => Applied): Applied {
   const member = state.members.find(({ id }) => id === origin.member);
-  if (member === undefined) return refused(state, 'unknown-member', `${origin.member} is not a member`);
+  if (member === undefined) return rejected(state, 'unknown-member', `${origin.member} is not a member`);
   if (member.starts.at(-1) !== origin.start)
-    return refused(state, 'superseded', 'another start of the member has the grant');
+    return rejected(state, 'superseded', 'another start of the member has the grant');
   const last = state.proposals.get(origin.member);
   if (last !== undefined && last.start === origin.start && last.sequence >= origin.sequence) {
     return last.sequence === origin.sequence
       ? { state, result: last.result }
-      : refused(state, 'superseded', 'a later proposal of the member was applied');
+      : rejected(state, 'superseded', 'a later proposal of the member was applied');
   }
   const applied = change();
   const { start, sequence } = origin;
@@ -332,6 +332,6 @@ const withMember = (state: ClusterState, changed: Member): ClusterState => ({
 });
 const after = (state: ClusterState): Epoch => epoch(state.epoch + 1);
 
-function refused(state: ClusterState | undefined, reason: CommandRefusal, detail: string): Applied {
+function rejected(state: ClusterState | undefined, reason: CommandRejection, detail: string): Applied {
   return { state, result: { kind: 'refused', reason, detail } };
 }

@@ -156,9 +156,9 @@ export interface AppliedProposal extends Omit<Origin, 'member'> {
 export type CommandResult =
   | { readonly kind: 'done'; readonly epoch: Epoch }
   | { readonly kind: 'granted'; readonly grant: LogIndex; readonly previousStart: string | undefined }
-  | { readonly kind: 'refused'; readonly reason: CommandRefusal; readonly detail: string };
+  | { readonly kind: 'refused'; readonly reason: CommandRejection; readonly detail: string };
 
-export type CommandRefusal =
+export type CommandRejection =
   | 'exists'
   | 'no-cluster'
   | 'unknown-member'

@@ -3,7 +3,7 @@ import { dots, floor } from '../causality/causality-builders.ts';
 import { logIndex, memberNumber, partition } from '../ids.ts';
 import { createCommand, done, History, incarnationCommand, n2, retireCommand } from './cluster-builders.ts';
 
-const refused = (reason: string) => expect.objectContaining({ kind: 'refused', reason });
+const rejected = (reason: string) => expect.objectContaining({ kind: 'refused', reason });
 const first = memberNumber(1);
 const entries = dots('1.3.1', '1.3.2');
 
@@ -27,8 +27,8 @@ describe('a retirement', () => {
   });
 
   it('leaves out the actor that writes, and those to come', () => {
-    expect(restarted().apply(retireCommand(1, 4, entries))).toEqual(refused('invalid'));
-    expect(restarted().apply(retireCommand(1, 9, entries))).toEqual(refused('invalid'));
+    expect(restarted().apply(retireCommand(1, 4, entries))).toEqual(rejected('invalid'));
+    expect(restarted().apply(retireCommand(1, 9, entries))).toEqual(rejected('invalid'));
   });
 
   it('does not go back', () => {
@@ -41,30 +41,30 @@ describe('a retirement', () => {
     const retire = (sequence: number, to: number) =>
       history.apply(retireCommand(sequence, to, dots('1.3.1'), { lives, origin: { ...origin, sequence } }));
     expect(retire(1, 4)).toEqual(done(1));
-    expect(retire(2, 3)).toEqual(refused('invalid'));
-    expect(retire(3, 4)).toEqual(refused('invalid'));
+    expect(retire(2, 3)).toEqual(rejected('invalid'));
+    expect(retire(3, 4)).toEqual(rejected('invalid'));
     expect(history.present.retirements.get(first)?.floor).toBe(4);
   });
 
   it('is undone by any start since the owners agreed', () => {
     const history = restarted();
     history.apply(incarnationCommand('x', [], { member: n2, store: 'folder 2' }));
-    expect(history.apply(retireCommand(1, 3, entries))).toEqual(refused('superseded'));
+    expect(history.apply(retireCommand(1, 3, entries))).toEqual(rejected('superseded'));
     expect(history.present.retirements.size).toBe(0);
   });
 
   it('is undone by a member that did not agree', () => {
     const lives = retireCommand(1, 3, entries).lives.slice(0, 2);
-    expect(restarted().apply(retireCommand(1, 3, entries, { lives }))).toEqual(refused('superseded'));
+    expect(restarted().apply(retireCommand(1, 3, entries, { lives }))).toEqual(rejected('superseded'));
   });
 
   it('speaks of one member, of its ended actors, in partitions that there are', () => {
     for (const wrong of [dots('2.3.1'), dots('1.4.1'), floor(1, 3)]) {
-      expect(restarted().apply(retireCommand(1, 3, wrong))).toEqual(refused('invalid'));
+      expect(restarted().apply(retireCommand(1, 3, wrong))).toEqual(rejected('invalid'));
     }
     const elsewhere = { entries: new Map([[partition(4), entries]]) };
-    expect(restarted().apply(retireCommand(1, 3, entries, elsewhere))).toEqual(refused('invalid'));
+    expect(restarted().apply(retireCommand(1, 3, entries, elsewhere))).toEqual(rejected('invalid'));
     const unknown = { member: memberNumber(9) };
-    expect(restarted().apply(retireCommand(1, 3, dots(), unknown))).toEqual(refused('unknown-member'));
+    expect(restarted().apply(retireCommand(1, 3, dots(), unknown))).toEqual(rejected('unknown-member'));
   });
 });

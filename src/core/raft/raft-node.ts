@@ -39,10 +39,10 @@ export type ProposeResult =
   | { readonly kind: 'appended'; readonly index: LogIndex; readonly term: Term }
   /** The proposal was sent to the leader, but may not arrive. */
   | { readonly kind: 'forwarded'; readonly to: RaftId }
-  | RaftRefusal;
+  | RaftRejection;
 
 /** No leader is known, a limit is reached, or leadership is being transferred. Nothing was done, so a retry is safe. */
-type RaftRefusal = { readonly kind: 'refused'; readonly reason: 'no-leader' | 'dropped' };
+type RaftRejection = { readonly kind: 'refused'; readonly reason: 'no-leader' | 'dropped' };
 
 /**
  * A Raft server as a pure state machine (Ongaro and Ousterhout 2014; Ongaro's dissertation). It reads no clock and
@@ -98,10 +98,10 @@ export class RaftNode {
     invariant(data.length > 0, 'only a leader\u2019s first entry is empty');
     const { raft } = this;
     if (raft.role === 'leader') return this.append(data);
-    if (raft.leader === undefined) return refused('no-leader');
+    if (raft.leader === undefined) return rejected('no-leader');
     // Messages wait for the flush. While it is slow, forwarded proposals are limited like a leader's uncommitted ones.
     const bytes = this.forwardedBytes + data.length;
-    if (this.forwardedBytes > 0 && bytes > raft.config.uncommittedBytesMax) return refused('dropped');
+    if (this.forwardedBytes > 0 && bytes > raft.config.uncommittedBytesMax) return rejected('dropped');
     this.forwardedBytes = bytes;
     raft.send(raft.leader, { kind: 'propose', data });
     return { kind: 'forwarded', to: raft.leader };
@@ -109,13 +109,13 @@ export class RaftNode {
 
   /**
    * Proposes an entry that changes the configuration, at the leader only. Call {@link reconfigure} when it is applied.
-   * It may add or remove one voter (dissertation 4.1). RaftRefusal until the previous change is applied and an entry of
+   * It may add or remove one voter (dissertation 4.1). RaftRejection until the previous change is applied and an entry of
    * this leader's term is committed (R5): an earlier leader may have left a change in the log.
    */
   proposeReconfiguration(data: Uint8Array): ProposeResult {
     const { raft } = this;
-    if (raft.role !== 'leader') return refused('no-leader');
-    if (!raft.hasCommittedInTerm || raft.log.applied < raft.lastReconfiguration) return refused('dropped');
+    if (raft.role !== 'leader') return rejected('no-leader');
+    if (!raft.hasCommittedInTerm || raft.log.applied < raft.lastReconfiguration) return rejected('dropped');
     const result = this.append(data);
     if (result.kind === 'appended') raft.lastReconfiguration = result.index;
     return result;
@@ -136,14 +136,14 @@ export class RaftNode {
    * if the leader changes or a message is lost: after a while, ask again with a new token. Tokens must be unique, also
    * across restarts, so that an old reply does not answer a new read.
    */
-  readIndex(token: string): { readonly kind: 'pending' } | RaftRefusal {
+  readIndex(token: string): { readonly kind: 'pending' } | RaftRejection {
     invariant(token.length <= READ_TOKEN_LENGTH_MAX, 'a read\u2019s token is short');
     const { raft } = this;
     if (raft.role === 'leader') {
-      if (!takeRead(raft, { from: raft.id, token })) return refused('dropped');
+      if (!takeRead(raft, { from: raft.id, token })) return rejected('dropped');
     } else {
-      if (raft.leader === undefined) return refused('no-leader');
-      if (raft.forwardedReads.size >= raft.config.pendingReadsMax) return refused('dropped');
+      if (raft.leader === undefined) return rejected('no-leader');
+      if (raft.forwardedReads.size >= raft.config.pendingReadsMax) return rejected('dropped');
       raft.forwardedReads.add(token);
       raft.send(raft.leader, { kind: 'read-index', token });
     }
@@ -237,8 +237,8 @@ export class RaftNode {
 
   private append(data: Uint8Array): ProposeResult {
     const index = appendProposal(this.raft, data);
-    return index === undefined ? refused('dropped') : { kind: 'appended', index, term: this.raft.term };
+    return index === undefined ? rejected('dropped') : { kind: 'appended', index, term: this.raft.term };
   }
 }
 
-const refused = (reason: RaftRefusal['reason']): RaftRefusal => ({ kind: 'refused', reason });
+const rejected = (reason: RaftRejection['reason']): RaftRejection => ({ kind: 'refused', reason });

@@ -107,12 +107,12 @@ describe.skipIf(folder === undefined)('the Raft paper', { tags: 'vectors' }, () 
 
   it.each(rows<[number | null, number, number]>('follower_vote same term (5.2)'))(
     '5.2: having voted for %j, a request of %i in the same term is refused: %i',
-    (voted, from, refused) => {
+    (voted, from, rejected) => {
       const vote: RaftId | undefined = voted === null ? undefined : raftId(voted);
       const disk = stored(voters(1, 2, 3), { index: 0, term: 1 });
       const host = new RaftHost(raftConfig(1), { ...disk, hardState: { ...disk.hardState, vote } });
       host.node.step(message(from, 1, { kind: 'vote', lastIndex: logIndex(0), lastTerm: term(0) }));
-      expect(replies(host)).toEqual([{ kind: 'vote-reply', from: 1, to: from, term: 1, granted: refused === 0 }]);
+      expect(replies(host)).toEqual([{ kind: 'vote-reply', from: 1, to: from, term: 1, granted: rejected === 0 }]);
     },
   );
 
@@ -145,15 +145,15 @@ describe.skipIf(folder === undefined)('the Raft paper', { tags: 'vectors' }, () 
 
   it.each(rows<[number, number, number, number, number, number]>('follower_check_append (5.3)'))(
     '5.3: an append after entry %2$i of term %1$i is answered with %3$i, refused: %4$i, hint %5$i of term %6$i',
-    (previousTerm, previousIndex, index, refused, hintIndex, hintTerm) => {
+    (previousTerm, previousIndex, index, rejected, hintIndex, hintTerm) => {
       const { follower_log: log, commit } = table<{ follower_log: Terms; commit: number }>(
         'follower_check_append (5.3)',
       );
       const host = machine(3, log, { term: 2, commit });
       settle(host);
       host.node.step(append(2, 3, [previousIndex, previousTerm], []));
-      const expected = refused === 0 ? { index } : { rejectedIndex: index, hintIndex, hintTerm };
-      const kind = refused === 0 ? 'append-accepted' : 'append-rejected';
+      const expected = rejected === 0 ? { index } : { rejectedIndex: index, hintIndex, hintTerm };
+      const kind = rejected === 0 ? 'append-accepted' : 'append-rejected';
       expect(replies(host)).toEqual([{ kind, from: 1, to: 2, term: 3, ...expected }]);
     },
   );
@@ -214,11 +214,11 @@ describe.skipIf(folder === undefined)('the Raft paper', { tags: 'vectors' }, () 
 
   it.each(rows<[Terms, number, number, number]>('voter (5.4.1)'))(
     '5.4.1: a voter with the log %j, asked by one that ends with term %i at %i, refuses: %i',
-    (log, lastTerm, lastIndex, refused) => {
+    (log, lastTerm, lastIndex, rejected) => {
       for (const kind of ['vote', 'pre-vote'] as const) {
         const host = machine(2, log);
         host.node.step(message(2, 3, { kind, lastIndex: logIndex(lastIndex), lastTerm: term(lastTerm) }));
-        expect(replies(host)).toMatchObject([{ kind: `${kind}-reply`, granted: refused === 0 }]);
+        expect(replies(host)).toMatchObject([{ kind: `${kind}-reply`, granted: rejected === 0 }]);
       }
     },
   );

@@ -22,7 +22,7 @@ afterEach(async () => {
 
 /** A node with one value, `x` under `b/k`. */
 async function start(isClosed = false): Promise<{ readonly server: HttpServer; readonly port: number }> {
-  const secure = { certificate: async () => first, refusesPlain: () => isClosed };
+  const secure = { certificate: async () => first, rejectsPlain: () => isClosed };
   const server = createHttpServer(httpOptions(new MemoryStore()), secure);
   const { port } = await server.listen('127.0.0.1', 0);
   stops.push(() => server.close());
@@ -59,7 +59,7 @@ describe('a port with a certificate', () => {
   });
 
   it('counts both copies of an answer that nobody takes, the encrypted one as well', async () => {
-    const secure = { certificate: async () => first, refusesPlain: () => false };
+    const secure = { certificate: async () => first, rejectsPlain: () => false };
     const server = createHttpServer(httpOptions(new LargeStore()), secure);
     const { port } = await server.listen('127.0.0.1', 0);
     stops.push(() => server.close());
@@ -89,7 +89,7 @@ describe('a port with a certificate', () => {
 
   it('answers a client that goes on sending while the node stops, as a port without a certificate does', async () => {
     const store = new WaitingStore();
-    const server = createHttpServer(httpOptions(store), { certificate: async () => first, refusesPlain: () => false });
+    const server = createHttpServer(httpOptions(store), { certificate: async () => first, rejectsPlain: () => false });
     const { port } = await server.listen('127.0.0.1', 0);
     const all: ReturnType<typeof readResponses>[] = [];
     for (const connected of [secured, connectTo]) {
@@ -113,7 +113,7 @@ describe('a port with a certificate', () => {
   it('gives new connections the new certificate, while open ones go on', async () => {
     const second = issue();
     let certificate = first;
-    const secure = { certificate: async () => certificate, refusesPlain: () => false };
+    const secure = { certificate: async () => certificate, rejectsPlain: () => false };
     const echo = (socket: Socket): void => void socket.pipe(socket);
     const { limits, logger } = httpOptions(new MemoryStore());
     const port = new TlsPort(secure, limits, logger, echo);

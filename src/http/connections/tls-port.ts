@@ -12,7 +12,7 @@ import { rawProblemResponse } from '../response/response.ts';
 export interface TlsOptions {
   readonly certificate: CertificateSource;
   /** Whether clients must use HTTPS. */
-  readonly refusesPlain: () => boolean;
+  readonly rejectsPlain: () => boolean;
 }
 
 /** The first byte of a TLS connection (RFC 8446, 5.1). HTTP begins with a letter. */
@@ -31,7 +31,7 @@ const SETTINGS: SecureContextOptions = {
   ...(isNode20 && { ecdhCurve: 'X25519:P-256:P-384' }),
 };
 
-const PLAIN_REFUSED = new StoreError(
+const HTTPS_REQUIRED = new StoreError(
   'https-required',
   'this cluster accepts only HTTPS: begin the URL with https://, and trust the certificate that `quorate ca` prints',
   { outcome: 'not_applied' },
@@ -123,8 +123,8 @@ export class TlsPort {
 
   private route(socket: Socket, first: Buffer): void {
     const isTls = first[0] === TLS_HANDSHAKE;
-    const isRefused = !isTls && this.options.refusesPlain();
-    if (isTls || isRefused) {
+    const isRejected = !isTls && this.options.rejectsPlain();
+    if (isTls || isRejected) {
       this.routed.add(socket);
       socket.once('close', () => this.routed.delete(socket));
     }
@@ -133,10 +133,10 @@ export class TlsPort {
       this.handshaking.set(peer, socket);
       socket.once('close', () => this.handshaking.delete(peer));
     }
-    if (isRefused)
-      return refuse(
+    if (isRejected)
+      return reject(
         socket,
-        this.other?.isSpokenIn(first) ? this.other.plainRefused : rawProblemResponse(PLAIN_REFUSED),
+        this.other?.isSpokenIn(first) ? this.other.tlsRequiredError : rawProblemResponse(HTTPS_REQUIRED),
       );
     socket.unshift(first);
     if (isTls) this.tls.emit('connection', socket);
@@ -147,7 +147,7 @@ export class TlsPort {
 /** Identifies a connection before and after the handshake, which wraps its socket in another one. */
 const peerOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress} ${remotePort}`;
 
-function refuse(socket: Socket, response: string): void {
+function reject(socket: Socket, response: string): void {
   socket.on('error', () => socket.destroy());
   socket.end(response);
   socket.resume();

@@ -11,7 +11,7 @@ import type { RequestContext } from '../request/request-context.ts';
 import { badBody, readJson } from '../request-body.ts';
 import { methodNotAllowed, type Route, type Router } from '../request-runner.ts';
 import { addressAt, TYPES_PREFIX } from '../request-target.ts';
-import { refuseConditionalWrite } from '../write-condition.ts';
+import { rejectConditionalWrite } from '../write-condition.ts';
 import { respondToRead, respondToWrite } from './kv-response.ts';
 
 /** Every path below `/v1/types/`. */
@@ -48,7 +48,7 @@ async function change(http: HttpContext, ctx: RequestContext, type: CrdtType, at
   const { headers } = ctx;
   const parameters = writeParameters(ctx.query, 'POST');
   checkWriteHeaders(headers);
-  refuseConditionalWrite(headers);
+  rejectConditionalWrite(headers);
   if (headers.meta !== undefined)
     throw new StoreError('bad-header', `a ${type} has no metadata`, { field: `Quorate-Meta-${headers.meta[0]?.[0]}` });
   const sent = await readJson(http, ctx, z.unknown(), operationBytesMax(http.options.limits));

@@ -67,7 +67,7 @@ export function respondToWrite(
 ): void {
   const headers = http.newHeaders();
   const { quorum } = result;
-  const isShown = result.siblings !== undefined && http.guard?.refusal(ctx) === undefined;
+  const isShown = result.siblings !== undefined && http.guard?.rejection(ctx) === undefined;
   const siblings = (isShown && result.siblings) || [];
   addQuorumHeaders(headers, result.context, `w=${reportedQuorum(quorum)}; durable=${result.durable}`, quorum);
   if (location !== undefined) headers.push('Location', location);

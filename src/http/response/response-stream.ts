@@ -127,8 +127,8 @@ class StreamSender {
     const { ctx, http } = this;
     const { outgoing } = ctx;
     for (let at = 0; at < bytes.length; at += SLICE_BYTES) {
-      const refusal = http.guard?.refusal(ctx);
-      if (refusal !== undefined) throw refusal;
+      const rejection = http.guard?.rejection(ctx);
+      if (rejection !== undefined) throw rejection;
       if (outgoing.destroyed) throw new ClientGone();
       this.isWithinChunk = true;
       if (!outgoing.write(bytes.subarray(at, at + SLICE_BYTES))) await drained(outgoing, http.options.clock);

@@ -67,7 +67,7 @@ export class LuaMachine {
   private host: LuaHost | undefined;
 
   constructor(module: WasmModule) {
-    const refuse = () => {
+    const panic = () => {
       throw new Panic('Lua has nothing outside');
     };
     const known: Readonly<Record<string, (...args: number[]) => unknown>> = {
@@ -92,7 +92,7 @@ export class LuaMachine {
     const imports: Record<string, Record<string, unknown>> = {};
     for (const { module: from, name } of Module.imports(module)) {
       imports[from] ??= {};
-      imports[from][name] = known[name] ?? refuse;
+      imports[from][name] = known[name] ?? panic;
     }
     this.exports = new Instance(module, imports).exports as unknown as Exports;
     const { exports } = this;

@@ -17,15 +17,15 @@ export function bodyOf(text: string): ScriptBody {
   const end = text.indexOf('\n');
   if (end < 0) throw new CommandError('ERR Invalid script shebang');
   const [engine = '', ...options] = text.slice(0, end).trimEnd().split(/\s+/);
-  if (engine !== '#!lua') throw refusal('Unexpected engine in script shebang', engine);
+  if (engine !== '#!lua') throw rejection('Unexpected engine in script shebang', engine);
   const flags = options.flatMap((option) => {
-    if (!option.startsWith(OPTION)) throw refusal('Unknown lua shebang option', option);
+    if (!option.startsWith(OPTION)) throw rejection('Unknown lua shebang option', option);
     return option === OPTION ? [] : option.slice(OPTION.length).split(',');
   });
   const unknown = flags.find((flag) => !FLAGS.includes(flag));
-  if (unknown !== undefined) throw refusal('Unexpected flag in script shebang', unknown);
+  if (unknown !== undefined) throw rejection('Unexpected flag in script shebang', unknown);
   return { code: text.slice(end), flags };
 }
 
-const refusal = (problem: string, word: string): CommandError =>
+const rejection = (problem: string, word: string): CommandError =>
   new CommandError(`ERR ${problem}: ${word.slice(0, 64)}`);

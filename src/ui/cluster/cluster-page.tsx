@@ -103,7 +103,7 @@ function Repair(): VNode {
   );
 }
 
-function hintFacts({ targets, refused, damaged, bytes: used, bytesMax }: HintsView): ComponentChildren {
+function hintFacts({ targets, refused: rejected, damaged, bytes: used, bytesMax }: HintsView): ComponentChildren {
   return (
     <>
       {targets.length === 0 && 'none'}
@@ -117,7 +117,7 @@ function hintFacts({ targets, refused, damaged, bytes: used, bytesMax }: HintsVi
           {bytes(used)} of the {bytes(bytesMax)} that a node keeps
         </div>
       )}
-      {refused > 0 && <div class="trouble">{count(refused, 'write')} found no room since the start</div>}
+      {rejected > 0 && <div class="trouble">{count(rejected, 'write')} found no room since the start</div>}
       {damaged > 0 && <div class="trouble">{count(damaged, 'hint')} cannot be read</div>}
     </>
   );

@@ -191,11 +191,11 @@ const isUnchanged = (before: Seen, found: Seen): boolean =>
 
 /** Reads whenever the key has changed, and after each interruption of the change feed. Ends with the signal. */
 async function follow(address: Address, read: () => Promise<void>, signal: AbortSignal): Promise<void> {
-  let isRefused = false;
+  let isRejected = false;
   while (!signal.aborted) {
-    if (!document.hidden && !isRefused) {
+    if (!document.hidden && !isRejected) {
       await hearOf(address, throttled(read, signal), signal).catch((error: unknown) => {
-        isRefused = error instanceof Problem && error.status < 429;
+        isRejected = error instanceof Problem && error.status < 429;
       });
     }
     await new Promise((resolve) => setTimeout(resolve, document.hidden ? 250 : LOOK_EVERY_MS));

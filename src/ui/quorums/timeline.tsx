@@ -120,13 +120,13 @@ function spanOf({
 
 function toldOfWrite({ coordinators, replicas, required, dot }: WriteExplanation): Told {
   const startedMs = coordinators.at(-1)?.askedMs ?? 0;
-  const asked = coordinators.map(({ node, askedMs, endedMs, refused }) => ({
+  const asked = coordinators.map(({ node, askedMs, endedMs, refused: rejected }) => ({
     node,
     role: 'asked to coordinate',
     fromMs: askedMs,
     toMs: endedMs,
-    outcome: refused ?? (endedMs === undefined ? 'no response yet' : `done after ${ms(endedMs)}`),
-    hasFailed: refused !== undefined,
+    outcome: rejected ?? (endedMs === undefined ? 'no response yet' : `done after ${ms(endedMs)}`),
+    hasFailed: rejected !== undefined,
   }));
   const stored = replicas.map(({ node, fallback, durableMs, acked, failed }) => ({
     node,

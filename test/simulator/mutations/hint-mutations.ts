@@ -25,7 +25,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     name: 'where there is no room the oldest hints go',
     rule: 'H18',
     file: 'replica/hint-store.js',
-    find: `            this.refused++;
+    find: `            this.rejected++;
             return undefined;`,
     replace: `            for (const [other, { entries }] of [...this.targets])
                 for (const [old, { sequence }] of [...entries].slice(0, 2)) this.delivered({ target: other, key: old, sequence });`,

@@ -49,7 +49,7 @@ export interface OperationDelta {
 }
 
 /** The key holds another type, or its new value would not fit into a number. Nothing is changed. */
-export class OperationRefusal extends Error {
+export class OperationRejection extends Error {
   override readonly name = 'OperationRefusal';
 
   constructor(
@@ -60,7 +60,7 @@ export class OperationRefusal extends Error {
   }
 }
 
-/** Applies an operation to a replica's siblings of the key. Errors: OperationRefusal, DecodeError. */
+/** Applies an operation to a replica's siblings of the key. Errors: OperationRejection, DecodeError. */
 export function applyOperation(
   siblings: readonly Sibling[],
   { type, steps }: Operation,
@@ -201,7 +201,7 @@ class DeltaBuilder {
     const sums = this.ofKind(field, 'sum').left;
     const total = sumOf(sums, field) + by;
     if (!Number.isSafeInteger(total) && Math.sign(total) === Math.sign(by))
-      throw new OperationRefusal('too-large', `the counter would be ${total}`);
+      throw new OperationRejection('too-large', `the counter would be ${total}`);
     const mine = sums.filter(({ sibling }) => this.ctx.continues(sibling.dot));
     for (const one of mine) this.cover(one);
     const hash = fieldHash(field);
@@ -225,12 +225,12 @@ class DeltaBuilder {
     return field;
   }
 
-  /** Errors: OperationRefusal, if the field holds something else. */
+  /** Errors: OperationRejection, if the field holds something else. */
   private ofKind(name: string, kind: CrdtEntry['kind']): FieldEntries {
     const field = this.field(name);
     const other = field.kindLeft();
     if (other === undefined || other === kind) return field;
-    throw new OperationRefusal(
+    throw new OperationRejection(
       'wrong-type',
       `the field ${JSON.stringify(name)} holds a ${NAMES[other]}, not a ${NAMES[kind]}`,
     );

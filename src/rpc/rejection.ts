@@ -10,12 +10,12 @@ import type { CallOutcome } from './calls.ts';
  * - `storage-failed`: its record of the key is damaged, or its store has failed;
  * - `overloaded`, `disk-full`: it has no space for more hints or requests, or for more values.
  */
-const REFUSAL_CODES = ['not-ready', 'clock-skew', 'conflict', 'storage-failed', 'overloaded', 'disk-full'] as const;
+const REJECTION_CODES = ['not-ready', 'clock-skew', 'conflict', 'storage-failed', 'overloaded', 'disk-full'] as const;
 
-type RefusalCode = (typeof REFUSAL_CODES)[number];
+type RejectionCode = (typeof REJECTION_CODES)[number];
 
-export function isRefusal(code: ErrorCode): code is RefusalCode {
-  return REFUSAL_CODES.some((refusal) => refusal === code);
+export function isRejection(code: ErrorCode): code is RejectionCode {
+  return REJECTION_CODES.some((rejection) => rejection === code);
 }
 
 /**
@@ -24,8 +24,8 @@ export function isRefusal(code: ErrorCode): code is RefusalCode {
  * Between nodes a refusal is a failed request. Every other outcome is a reply, errors included. So a failure with one of these codes proves that
  * nothing was stored.
  */
-export class Refusal extends StoreError {
-  constructor(code: RefusalCode, message: string, details: ErrorDetails = {}, options?: ErrorOptions) {
+export class Rejection extends StoreError {
+  constructor(code: RejectionCode, message: string, details: ErrorDetails = {}, options?: ErrorOptions) {
     super(code, message, { ...details, outcome: 'not_applied' }, options);
   }
 }
@@ -33,7 +33,7 @@ export class Refusal extends StoreError {
 /** The error of a step that has failed as a whole. It is a refusal if another node may succeed. */
 export function notApplied(error: StoreError): StoreError {
   const { code, message, details } = error;
-  if (isRefusal(code)) return new Refusal(code, message, details, { cause: error });
+  if (isRejection(code)) return new Rejection(code, message, details, { cause: error });
   return new StoreError(code, message, { ...details, outcome: 'not_applied' }, { cause: error });
 }
 
@@ -41,6 +41,6 @@ export type NoReply = Exclude<CallOutcome, { kind: 'reply' }>;
 
 /** Whether the node may have begun the request before the connection was lost. It has not if it refused, or was never sent the request. */
 export function mayHaveBegun(outcome: NoReply): boolean {
-  if (outcome.kind === 'refused') return !isRefusal(outcome.code);
+  if (outcome.kind === 'refused') return !isRejection(outcome.code);
   return outcome.reason === 'timeout' || outcome.reason === 'disconnected' || outcome.reason === 'stopped';
 }
