@@ -111,10 +111,10 @@ function lostQuorums(
   reach: Reach,
 ): { readonly partitions: number; readonly away: readonly NodeId[] } {
   const levels = [...defaultLevels(state)];
-  const present = new Map(state.members.map(byNumber));
+  const current = new Map(state.members.map(byNumber));
   const next = new Map(changed.members.map(byNumber));
   const lost = state.ownership.flatMap(({ owners }, partition) => {
-    const [before, after] = [named(owners, present), named(ownership[partition] ?? owners, next)];
+    const [before, after] = [named(owners, current), named(ownership[partition] ?? owners, next)];
     const isLost = levels.some((one) => hasQuorum(one, before, reach) && !hasQuorum(one, after, reach));
     return isLost ? [after] : [];
   });

@@ -104,16 +104,16 @@ export class RequestHistory {
   }
 
   private endSteps(nowMs: number): void {
-    const present = Math.floor(nowMs / STEP_MS);
+    const current = Math.floor(nowMs / STEP_MS);
     this.reads.end(this.step);
     this.writes.end(this.step);
     // Steps without a request. Those older than an hour are skipped.
-    for (let step = Math.max(this.step + 1, present - STEPS_MAX); step < present; step++) {
+    for (let step = Math.max(this.step + 1, current - STEPS_MAX); step < current; step++) {
       this.reads.end(step);
       this.writes.end(step);
     }
-    this.step = present;
-    this.endMs = (present + 1) * STEP_MS;
+    this.step = current;
+    this.endMs = (current + 1) * STEP_MS;
   }
 }
 

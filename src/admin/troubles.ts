@@ -235,9 +235,9 @@ export function groupTroubles(here: Viewpoint, view: MembershipView): readonly T
 }
 
 export function memberTroubles({ members }: Viewpoint, view: MembershipView): readonly Trouble[] {
-  const present = members.all().filter(({ member }) => member.state !== 'down');
-  const outages = outagesOf(present.filter(hasServed));
-  const others = present.filter(({ member }) => !outages.some(({ nodes }) => nodes.includes(member.id)));
+  const remaining = members.all().filter(({ member }) => member.state !== 'down');
+  const outages = outagesOf(remaining.filter(hasServed));
+  const others = remaining.filter(({ member }) => !outages.some(({ nodes }) => nodes.includes(member.id)));
   return [...outages.map(outageProblem), ...others.flatMap((one) => troubles(MEMBERS, one.member.id, one, view))];
 }
 

@@ -42,7 +42,7 @@ interface Moment {
   readonly causalClock: DotSet;
 }
 
-const present = (partitionId: Partition): Moment => ({
+const objectRecord = (partitionId: Partition): Moment => ({
   objects: store().scan(partitionId, undefined, Number.POSITIVE_INFINITY),
   causalClock: store().causalClock(partitionId),
 });
@@ -68,7 +68,7 @@ describe('a copy of a store that is written to', () => {
       for await (const records of framesIn(cluster.node('n1').backups.begin().frames, checksum32)) {
         if (endOf(records, 'backup') !== undefined) break;
         for (const record of records)
-          if (record.kind === 'new-clock') moments.set(record.partition, present(record.partition));
+          if (record.kind === 'new-clock') moments.set(record.partition, objectRecord(record.partition));
         await copy.take(records);
         for (let i = random(200); i > 0; i--) anyChange();
         const last = records.at(-1);

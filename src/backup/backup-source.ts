@@ -142,7 +142,7 @@ export class BackupSource {
         const records = this.readAgain(partitionId, changed, bytesMax);
         if (!isPassed) {
           const found = store.scan(partitionId, passed, KEYS_PER_STEP, STEP_BYTES);
-          for (const { key, object } of found) records.push(present(partitionId, key, object));
+          for (const { key, object } of found) records.push(objectRecord(partitionId, key, object));
           passed = found.at(-1)?.key ?? passed;
           isPassed = found.length === 0;
         }
@@ -217,7 +217,7 @@ export class BackupSource {
 
 const RETRY_S = 10;
 
-function present(partitionId: Partition, key: ObjectKey, object: Uint8Array | undefined): LogRecord {
+function objectRecord(partitionId: Partition, key: ObjectKey, object: Uint8Array | undefined): LogRecord {
   if (object !== undefined) return { kind: 'object', partition: partitionId, key, object, dots: [] };
   throw new StoreError(
     'storage-failed',

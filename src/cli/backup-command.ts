@@ -41,8 +41,8 @@ export async function backup(folder: string, options: UrlOptions): Promise<numbe
 
 /** `restore` would take anything else in a machine's backup for a part of it. Errors: FatalError (2). */
 async function requireOnly(folder: string, own: readonly string[]): Promise<void> {
-  const present = await namesIn(folder).catch(() => []);
-  if (present.some((name) => !own.includes(join(folder, name))))
+  const existing = await namesIn(folder).catch(() => []);
+  if (existing.some((name) => !own.includes(join(folder, name))))
     throw new FatalError(`${folder} is not empty: expected a new folder, or an empty one`, EXIT.usage);
 }
 

@@ -264,8 +264,8 @@ export class KeyWriter {
   ): Promise<Writes> {
     const { context } = found;
     const isAnew = deletesFirst || found.kind === 'siblings';
-    const present = found.kind === 'value' ? jsonOf(found) : undefined;
-    const operation = isAnew ? merged.operation : CRDT_RULES[merged.type].replace({ ...merged.operation }, present);
+    const current = found.kind === 'value' ? jsonOf(found) : undefined;
+    const operation = isAnew ? merged.operation : CRDT_RULES[merged.type].replace({ ...merged.operation }, current);
     const { ttl, expires } = merged;
     const options = { ...this.options, ttl, expires, context, idempotencyKey: randomUUID() };
     const operate = () => this.client.merged(merged.type, this.bucket, key).operate(operation, options);

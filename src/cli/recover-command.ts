@@ -71,9 +71,9 @@ async function checkMajorityIsLost({ identity, state }: LeftFolder, keys: readon
     return there.affiliation.clusterId === clusterId && there.affiliation.recoveries !== undefined;
   };
   const replies = await Promise.all(voters.map(isThere));
-  const present = voters.filter((_, i) => replies[i]);
-  const running = present.filter(({ id }) => id !== node);
-  if (running.length === 0 || present.length <= voters.length / 2) return;
+  const reachable = voters.filter((_, i) => replies[i]);
+  const running = reachable.filter(({ id }) => id !== node);
+  if (running.length === 0 || reachable.length <= voters.length / 2) return;
   const why = `${names(running)} still run: with ${node} they are a majority of the metadata group`;
   throw new FatalError(`${why}, and there is nothing to recover. Start ${node}`);
 }

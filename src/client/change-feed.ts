@@ -184,7 +184,7 @@ export type FeedEvent =
 /** One connection's events. */
 export class FeedReader {
   /** The keys received so far, of each part whose snapshot is being sent. */
-  private readonly present = new Map<number, Set<string>>();
+  private readonly snapshotKeys = new Map<number, Set<string>>();
 
   constructor(
     private readonly bucket: string,
@@ -194,12 +194,12 @@ export class FeedReader {
   /** Undefined for events of later releases. Errors: {@link ClientError}, the one in the line; `bad-answer`. */
   eventOf(line: Uint8Array): FeedEvent | undefined {
     const event = lineOf(line, this.bucket, this.url);
-    if (event?.kind === 'reset') this.present.set(event.part, new Set());
-    if (event?.kind === 'change' && event.deleted) this.present.get(event.part)?.delete(event.key);
-    else if (event?.kind === 'change') this.present.get(event.part)?.add(event.key);
+    if (event?.kind === 'reset') this.snapshotKeys.set(event.part, new Set());
+    if (event?.kind === 'change' && event.deleted) this.snapshotKeys.get(event.part)?.delete(event.key);
+    else if (event?.kind === 'change') this.snapshotKeys.get(event.part)?.add(event.key);
     if (event?.kind !== 'complete') return event;
-    const keys = this.present.get(event.part);
-    this.present.delete(event.part);
+    const keys = this.snapshotKeys.get(event.part);
+    this.snapshotKeys.delete(event.part);
     return keys && { ...event, keys };
   }
 }

@@ -71,8 +71,8 @@ function itemsOf(text: string): readonly unknown[] {
 }
 
 function withSetting(fields: Fields, [key = '', ...rest]: readonly string[], value: unknown): Fields {
-  const present = fields[key];
-  return { ...fields, [key]: rest.length === 0 ? value : withSetting(isMapping(present) ? present : {}, rest, value) };
+  const current = fields[key];
+  return { ...fields, [key]: rest.length === 0 ? value : withSetting(isMapping(current) ? current : {}, rest, value) };
 }
 
 /**

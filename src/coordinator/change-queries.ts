@@ -88,10 +88,10 @@ export class ChangeQueries {
   }
 
   private queryOf(view: MembershipView, position: PartitionPosition): ChangeQuery {
-    const present = this.deps.plans
+    const reachable = this.deps.plans
       .plan(view, position.partition, false)
       .contacts.filter(({ seen }) => seen !== 'suspect');
-    const owners = present.map(({ node }) => node.id);
+    const owners = reachable.map(({ node }) => node.id);
     return {
       position,
       owners,

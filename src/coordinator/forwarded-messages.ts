@@ -171,7 +171,7 @@ function countIn(source: ByteReader): number {
 export function writeLinearizableOutcome(
   out: ByteWriter,
   view: MembershipView,
-  { verdict, present, durable, quorum, reply }: LinearizableOutcome,
+  { verdict, current, durable, quorum, reply }: LinearizableOutcome,
   withValue: boolean,
 ): void {
   out
@@ -181,10 +181,10 @@ export function writeLinearizableOutcome(
   writeTimings(out.varint(quorum.required).varint(quorum.owners), view, quorum);
   // The answer says everything.
   if (reply !== undefined) out.raw(reply);
-  if (present === undefined || reply !== undefined) return;
-  writeDot(out, present.dot);
+  if (current === undefined || reply !== undefined) return;
+  writeDot(out, current.dot);
   // The latest receipt is that of the version's own write. A retry may need one of the others.
-  const shown = decodeVersion(present.version, verdict === 'repeated' ? undefined : 1);
+  const shown = decodeVersion(current.version, verdict === 'repeated' ? undefined : 1);
   out.raw(encodeVersion(withValue ? shown : { ...shown, value: NO_CONTENT.value }));
 }
 
@@ -198,9 +198,9 @@ export function readLinearizableOutcome(source: ByteReader, view: MembershipView
   const [required, owners] = [source.varint(), source.varint()];
   const quorum = { required, owners, fallbacks: 0, hedged: 0, ...readTimings(source, view) };
   if (kind === DONE_WITH_REPLY)
-    return { verdict, present: undefined, durable, quorum, reply: Uint8Array.from(source.rest()) };
-  const present = source.remaining === 0 ? undefined : { dot: readDot(source), version: Buffer.from(source.rest()) };
-  return { verdict, present, durable, quorum };
+    return { verdict, current: undefined, durable, quorum, reply: Uint8Array.from(source.rest()) };
+  const current = source.remaining === 0 ? undefined : { dot: readDot(source), version: Buffer.from(source.rest()) };
+  return { verdict, current, durable, quorum };
 }
 
 /** Encodes an error, for outcomes of either kind. */

@@ -124,8 +124,8 @@ export class RequestPlan {
     this.owners = write === undefined ? readers : view.allOwnersOf(partition);
     const nowMs = deps.clock.monotonicMs();
     const all = this.owners.map((owner): Contact => ({ node: owner, owner, seen: this.seenAs(owner, write, nowMs) }));
-    const present = all.filter(({ seen }) => seen !== 'down' && seen !== NO_ROOM);
-    const able = present.filter(({ owner, seen }) => seen !== 'suspect' && this.mayServe(owner, write, nowMs));
+    const reachable = all.filter(({ seen }) => seen !== 'down' && seen !== NO_ROOM);
+    const able = reachable.filter(({ owner, seen }) => seen !== 'suspect' && this.mayServe(owner, write, nowMs));
     const steady = able.filter(({ owner }) => this.isSteady(owner, write, nowMs));
     const zone = view.member(deps.self)?.zone;
     const isHere = isHereFirst(deps, view, write);
@@ -137,13 +137,13 @@ export class RequestPlan {
     const nearest = isHere ? steady.toSorted((a, b) => distanceOf(a) - distanceOf(b)) : steady;
     const ableInOrder = [...inOrder(nearest), ...without(able, steady)];
     const fallbacks = inOrder(this.standIns(all.filter(({ seen }) => seen !== 'up')));
-    this.contacts = [...ableInOrder, ...fallbacks, ...without(present, able)];
+    this.contacts = [...ableInOrder, ...fallbacks, ...without(reachable, able)];
     this.here = this.contacts.find(({ node }) => node.id === deps.self);
     const others = write === undefined ? view.otherSideOf(partition) : [];
     const staying = ableInOrder.filter((contact) => steady.includes(contact) && others.includes(contact.owner));
     this.quorumContacts = staying.length === 0 ? this.contacts : [...staying, ...without(this.contacts, staying)];
     this.coordinators = [...ableInOrder, ...fallbacks.filter(isAway)].filter(({ owner }) => readers.includes(owner));
-    this.passedOver = without(all, present);
+    this.passedOver = without(all, reachable);
   }
 
   /** Returns the quorum's demands on the readers, see {@link demandsOf}. Caches the last ones, as most requests have the same quorum. */
@@ -212,9 +212,9 @@ export class RequestPlan {
       return id === self ? !store.stalled : detector.isSteady(id, nowMs);
     });
     const owners = [...list.owners, ...list.otherSide];
-    const present = owners.filter((number) => nameOf(number) === self || detector.isUp(nameOf(number), nowMs));
-    const nearest = othersFirst(steady.length > 0 ? steady : able, present, view.ring);
-    const inOrder = new Set([...nearest.slice(0, owners.length - present.length), ...steady, ...able]);
+    const reachable = owners.filter((number) => nameOf(number) === self || detector.isUp(nameOf(number), nowMs));
+    const nearest = othersFirst(steady.length > 0 ? steady : able, reachable, view.ring);
+    const inOrder = new Set([...nearest.slice(0, owners.length - reachable.length), ...steady, ...able]);
     return Array.from(inOrder, (number) => view.withNumber(number));
   }
 

@@ -103,11 +103,11 @@ export class SlowestRequests {
   }
 
   add(request: SlowRequest): void {
-    const [present = []] = this.periods;
-    present.push(request);
-    present.sort(slowestFirst);
-    if (present.length > KEPT) present.pop();
-    if (present.length === KEPT) this.leastMs = present.at(-1)?.tookMs ?? 0;
+    const [current = []] = this.periods;
+    current.push(request);
+    current.sort(slowestFirst);
+    if (current.length > KEPT) current.pop();
+    if (current.length === KEPT) this.leastMs = current.at(-1)?.tookMs ?? 0;
   }
 
   /** Returns all requests, slowest first. */

@@ -27,13 +27,13 @@ export interface Update {
    * A pure function. `before`: undefined if the key has no value. `ttlMs`: the bucket's default, for a new value whose expiry the update does not
    * set.
    */
-  apply(before: PresentValue | undefined, nowMs: number, ttlMs?: number): Updated;
+  apply(before: CurrentValue | undefined, nowMs: number, ttlMs?: number): Updated;
 }
 
 /** Decodes an update of the key. */
 export type ReadUpdate = (input: Uint8Array, key: ObjectKey) => Update;
 
-export interface PresentValue extends Pick<Version, 'value' | 'contentType' | 'meta'> {
+export interface CurrentValue extends Pick<Version, 'value' | 'contentType' | 'meta'> {
   /** In ms since 1970. */
   readonly expiresMs?: number | undefined;
 }

@@ -45,8 +45,8 @@ export class RecentSymptom {
 
   private stepAt(nowMs: number): Step {
     const number = Math.floor(nowMs / STEP_MS);
-    const [present] = this.steps;
-    if (present?.number === number) return present;
+    const [current] = this.steps;
+    if (current?.number === number) return current;
     const begun: Step = { number, cases: 0, bad: 0, worst: 0 };
     this.steps = [begun, ...this.steps.filter((step) => step.number > number - STEPS)];
     return begun;

@@ -168,7 +168,7 @@ class RunningItem implements Work {
 }
 
 function linearizableValue(outcome: ItemOutcome): SiblingView | undefined {
-  if (outcome.kind === 'failed') return outcome.error instanceof PreconditionFailed ? outcome.error.present : undefined;
+  if (outcome.kind === 'failed') return outcome.error instanceof PreconditionFailed ? outcome.error.current : undefined;
   const [first] = outcome.result.siblings ?? [];
   return outcome.kind === 'written' ? (outcome.result.written ?? first) : first;
 }

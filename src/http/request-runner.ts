@@ -149,10 +149,10 @@ function respondWithError(http: HttpContext, ctx: RequestContext, error: StoreEr
   if (error.details.epoch !== undefined) headers.push('Quorate-Epoch', String(error.details.epoch));
   if (ctx.allow !== undefined) headers.push('Allow', ctx.allow);
   if (error.code === 'unauthorized') headers.push(...CHALLENGES);
-  if (error instanceof PreconditionFailed && error.present !== undefined)
-    headers.push(...fencingHeaders(http, error.present));
+  if (error instanceof PreconditionFailed && error.current !== undefined)
+    headers.push(...fencingHeaders(http, error.current));
   try {
-    sendProblem(ctx, withPresent(http, ctx, error), headers);
+    sendProblem(ctx, withCurrent(http, ctx, error), headers);
   } catch (cause) {
     const traceparent = traceparentOf(ctx.headers);
     http.options.logger.error({ err: cause, code: error.code, traceparent }, 'an error could not be answered');
@@ -161,11 +161,11 @@ function respondWithError(http: HttpContext, ctx: RequestContext, error: StoreEr
 }
 
 /** Adds the present value for a client that has asked for it, and may still see it. */
-function withPresent(http: HttpContext, ctx: RequestContext, error: StoreError): StoreError {
-  if (!(error instanceof PreconditionFailed) || error.present === undefined || !error.returnsValue) return error;
+function withCurrent(http: HttpContext, ctx: RequestContext, error: StoreError): StoreError {
+  if (!(error instanceof PreconditionFailed) || error.current === undefined || !error.returnsValue) return error;
   if (http.guard?.rejection(ctx) !== undefined) return error;
-  const { code, message, details, present } = error;
-  return new StoreError(code, message, { ...details, present: versionFields(present, jsonValue) });
+  const { code, message, details, current } = error;
+  return new StoreError(code, message, { ...details, present: versionFields(current, jsonValue) });
 }
 
 function finish(http: HttpContext, ctx: RequestContext, status: number): void {

@@ -71,17 +71,17 @@ export class Heartbeats {
     const { calls, clock, standstill, peers, condition } = this.deps;
     const nowMs = standstill.look();
     this.lastBeatMs = nowMs;
-    const present = condition();
-    if (present === undefined) return;
+    const current = condition();
+    if (current === undefined) return;
     this.out
       .reset()
-      .u8(FLAGS.reduce((flags, name, bit) => flags | (present[name] === true ? 1 << bit : 0), 0))
+      .u8(FLAGS.reduce((flags, name, bit) => flags | (current[name] === true ? 1 << bit : 0), 0))
       .u32(0)
       .varint(0)
       .varint(Math.max(0, Math.floor(clock.wallMs())))
       .varint(Math.floor(nowMs))
-      .varint(Math.floor(present.slowWritesMs ?? 0))
-      .varint(Math.floor(present.loopDelayMs ?? 0));
+      .varint(Math.floor(current.slowWritesMs ?? 0))
+      .varint(Math.floor(current.loopDelayMs ?? 0));
     for (const peer of peers()) calls.notify(peer, METHOD.heartbeat, this.out.view());
   }
 

@@ -23,7 +23,7 @@ const JUMP_MS = 100;
 export class PeerClocks {
   /** By peer: its wall clock minus this node's, and minus the latency of the heartbeat. */
   private readonly leads = new Map<NodeId, number[]>();
-  private readonly present = new Set<NodeId>();
+  private readonly connected = new Set<NodeId>();
   /** The wall clock minus the monotonic one, at the last heartbeat. */
   private wallAheadMs: number;
   /** This node's clock minus that of most nodes. */
@@ -41,8 +41,8 @@ export class PeerClocks {
     const hasJumped = Math.abs(jumpMs) > JUMP_MS;
     if (hasJumped) this.jumped(jumpMs);
     const known = this.leads.get(peer);
-    const before = this.present.has(peer) ? (known ?? []) : [];
-    this.present.add(peer);
+    const before = this.connected.has(peer) ? (known ?? []) : [];
+    this.connected.add(peer);
     const leads = [...before, theirWallMs - wallMs].slice(-SAMPLES);
     this.leads.set(peer, leads);
     const isSettled = known !== undefined && !hasJumped && this.areOnOneSide(Math.max(...known), Math.max(...leads));
@@ -50,7 +50,7 @@ export class PeerClocks {
   }
 
   disconnected(peer: NodeId): void {
-    this.present.delete(peer);
+    this.connected.delete(peer);
   }
 
   /** Forgets nodes that have left the cluster. */
@@ -66,13 +66,13 @@ export class PeerClocks {
 
   /** The clock of a present peer minus that of most nodes; 0 until its heartbeats have come for a second. */
   leadOf(peer: NodeId): number {
-    const leads = this.present.has(peer) ? (this.leads.get(peer) ?? []) : [];
+    const leads = this.connected.has(peer) ? (this.leads.get(peer) ?? []) : [];
     return leads.length < SAMPLES_MIN ? 0 : Math.max(...leads) + this.ownLeadMs;
   }
 
   /** Whether other nodes should coordinate writes where the last one wins. False while no peer is reachable. */
   get isAhead(): boolean {
-    return this.ownLeadMs > SKEW_MS_MAX && this.present.size > 0;
+    return this.ownLeadMs > SKEW_MS_MAX && this.connected.size > 0;
   }
 
   get agrees(): boolean {

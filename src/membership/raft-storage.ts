@@ -161,10 +161,10 @@ export function latestStartOf(
   commands: readonly { readonly index: LogIndex; readonly command: Command | undefined }[],
   node: NodeId,
 ): KnownStart | undefined {
-  let present = state;
+  let current = state;
   for (const { index, command } of commands)
-    if (command !== undefined) present = applyCommand(present, command, index).state;
-  const member = present?.members.find(({ id }) => id === node);
+    if (command !== undefined) current = applyCommand(current, command, index).state;
+  const member = current?.members.find(({ id }) => id === node);
   return member && { number: member.number, start: member.starts.at(-1) ?? '', grant: member.grant, raft: member.raft };
 }
 

@@ -160,8 +160,8 @@ export class Retirements {
       return logger.info({ member: id }, 'an ended actor was not retired: its entries are too large');
     const { floor, entries } = within;
     for (const promise of [entries, undefined]) {
-      const present = await this.collectAgreement(calls, view, { member, floor, entries: promise });
-      if (present === undefined || !equalPartitionDots(present, entries) || this.isStopped) return;
+      const current = await this.collectAgreement(calls, view, { member, floor, entries: promise });
+      if (current === undefined || !equalPartitionDots(current, entries) || this.isStopped) return;
     }
     const lives = view.state.members.map((one) => ({ member: one.number, grant: one.grant }));
     await this.deps.propose({ member, floor, entries, lives }, CALL_MS);

@@ -216,8 +216,8 @@ export class KeyGroup implements Work {
     if (terms?.unmet === undefined) terms?.watched?.saw(found, readMs);
     else if (terms.watched?.isUnchanged(found, moment.nowMs) === false) return this.failed(CHANGED);
     terms?.seen?.(undefined);
-    const [present] = found.siblings;
-    this.reply(applied(this.tasks, present && entryOf(present, moment.nowMs), moment)[0]);
+    const [current] = found.siblings;
+    this.reply(applied(this.tasks, current && entryOf(current, moment.nowMs), moment)[0]);
   }
 
   private reply(replies: readonly Reply[]): void {

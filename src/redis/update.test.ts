@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { PresentValue, Update } from '../core/key-change.ts';
+import type { CurrentValue, Update } from '../core/key-change.ts';
 import type { Step } from './commands/command.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
 import { encodeReply } from './reply.ts';
@@ -20,7 +20,7 @@ function steps(...lines: readonly string[]): readonly Step[] {
 const update = (...lines: readonly string[]): Update =>
   updateOf(steps(...lines), { version: 2, chance: 0.5 }, VALUE_BYTES_MAX);
 
-const present = (text: string, more: Partial<PresentValue> = {}): PresentValue => ({
+const current = (text: string, more: Partial<CurrentValue> = {}): CurrentValue => ({
   ...{ value: Buffer.from(text), contentType: '', meta: [], expiresMs: undefined },
   ...more,
 });
@@ -30,7 +30,7 @@ const textsOf = (reply: Uint8Array): readonly string[] => decodeReplies(reply).m
 it('carries out all steps as one change, here as at another node', () => {
   const one = update('INCR', 'APPEND x', 'INCR', 'STRLEN', 'EXPIRE 5');
   for (const made of [one, readUpdate(one.input, VALUE_BYTES_MAX)]) {
-    const { change, lifeMs, reply } = made.apply(present('9'), NOW_MS);
+    const { change, lifeMs, reply } = made.apply(current('9'), NOW_MS);
     expect(change).toMatchObject({ kind: 'put', value: Buffer.from('10x') });
     expect(lifeMs).toBe(NOW_MS + 5000);
     expect(textsOf(reply)).toEqual([
@@ -50,9 +50,9 @@ it('draws anew for each step', () => {
 });
 
 it('changes nothing where nothing changes', () => {
-  expect(update('SET a NX', 'GET').apply(present('b'), NOW_MS).change).toBeUndefined();
+  expect(update('SET a NX', 'GET').apply(current('b'), NOW_MS).change).toBeUndefined();
   expect(update('DEL').apply(undefined, NOW_MS).change).toBeUndefined();
-  expect(update('DEL').apply(present('b'), NOW_MS).change).toEqual({ kind: 'delete' });
+  expect(update('DEL').apply(current('b'), NOW_MS).change).toEqual({ kind: 'delete' });
 });
 
 it('knows when a value of the same update ends: by the life that the bucket gives', () => {
@@ -65,7 +65,7 @@ it('knows when a value of the same update ends: by the life that the bucket give
 });
 
 it('keeps what an HTTP client has said of a value whose end alone changes', () => {
-  const before = present('{}', { contentType: 'application/json', meta: [['by', 'ann']] });
+  const before = current('{}', { contentType: 'application/json', meta: [['by', 'ann']] });
   expect(update('EXPIRE 5').apply(before, NOW_MS).change).toEqual({
     ...{ kind: 'put', value: before.value, contentType: 'application/json', meta: [['by', 'ann']] },
   });
@@ -73,14 +73,14 @@ it('keeps what an HTTP client has said of a value whose end alone changes', () =
 });
 
 it('refuses only the step that makes the value too large', () => {
-  const { change, reply } = update('APPEND 123456789', 'APPEND 123456789', 'APPEND x').apply(present('abc'), NOW_MS);
+  const { change, reply } = update('APPEND 123456789', 'APPEND 123456789', 'APPEND x').apply(current('abc'), NOW_MS);
   expect(change).toMatchObject({ value: Buffer.from('abc123456789x') });
   expect(textsOf(reply)).toEqual([':12\r\n', '-ERR the value would have more than 20 bytes\r\n', ':13\r\n']);
 });
 
 it('refuses all of many changes that make the value too large', () => {
   const lines = [...Array.from({ length: 30 }, () => 'APPEND x'), 'GET'];
-  const { change, reply } = update(...lines).apply(present('a'), NOW_MS);
+  const { change, reply } = update(...lines).apply(current('a'), NOW_MS);
   expect(change).toBeUndefined();
   expect([...new Set(textsOf(reply))]).toEqual([
     '-ERR the value would have more than 20 bytes after all these commands: nothing was changed\r\n',
@@ -89,13 +89,13 @@ it('refuses all of many changes that make the value too large', () => {
 });
 
 it('carries out thousands of steps without a copy of all members for each', () => {
-  const present = Array.from({ length: 20_000 }, (_, index) => `m${index}`);
+  const current = Array.from({ length: 20_000 }, (_, index) => `m${index}`);
   for (const [type, value, added] of [
-    ['hash', Object.fromEntries(present.map((name) => [name, ''])), (index: number) => ['HSET', `n${index}`, '']],
-    ['set', present, (index: number) => ['SADD', `n${index}`]],
-    ['list', present, (index: number) => ['RPUSH', `n${index}`]],
-    ['list', present, (index: number) => ['LPUSH', `n${index}`]],
-    ['zset', Object.fromEntries(present.map((name) => [name, 1])), (index: number) => ['ZADD', '1', `n${index}`]],
+    ['hash', Object.fromEntries(current.map((name) => [name, ''])), (index: number) => ['HSET', `n${index}`, '']],
+    ['set', current, (index: number) => ['SADD', `n${index}`]],
+    ['list', current, (index: number) => ['RPUSH', `n${index}`]],
+    ['list', current, (index: number) => ['LPUSH', `n${index}`]],
+    ['zset', Object.fromEntries(current.map((name) => [name, 1])), (index: number) => ['ZADD', '1', `n${index}`]],
   ] as const) {
     const lines = Array.from({ length: 10_000 }, (_, index) => added(index).join(' '));
     const many = updateOf(steps(...lines), { version: 2, chance: 0.5 }, 4 * 1024 * 1024);

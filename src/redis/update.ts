@@ -1,7 +1,7 @@
 /** Commands on one key as one update of the store, and their encoding for the key's coordinator. */
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { UNLIMITED } from '../core/cluster/bucket-properties.ts';
-import { DELETE, type Delete, type PresentValue, type Put, type Update } from '../core/key-change.ts';
+import { type CurrentValue, DELETE, type Delete, type Put, type Update } from '../core/key-change.ts';
 import { messageOf } from '../errors.ts';
 import { TAKE, UNTAKE } from './blocking/take.ts';
 import { type Call, CommandError, chanceAt, type Step, withExpiry } from './commands/command.ts';
@@ -77,7 +77,7 @@ class RedisUpdate implements Update {
     private readonly valueBytesMax: number,
   ) {}
 
-  apply(before: PresentValue | undefined, nowMs: number, ttlMs?: number): ReturnType<Update['apply']> {
+  apply(before: CurrentValue | undefined, nowMs: number, ttlMs?: number): ReturnType<Update['apply']> {
     const entry = before && entryOf(before, nowMs);
     const newEndMs = ttlMs === undefined ? NEVER : Math.floor(nowMs) + ttlMs;
     // A value above a limit that was lowered later may keep its size, or shrink.
@@ -119,8 +119,8 @@ export function areRejectedTogether(steps: readonly Step[], replies: readonly Re
 }
 
 /** Returns undefined for a hash whose fields have all expired. */
-export const entryOf = (present: PresentValue, nowMs: number): Entry | undefined =>
-  entryAt(nowMs, { value: valueIn(present), expiresMs: present.expiresMs ?? NEVER });
+export const entryOf = (current: CurrentValue, nowMs: number): Entry | undefined =>
+  entryAt(nowMs, { value: valueIn(current), expiresMs: current.expiresMs ?? NEVER });
 
 export type Moment = Omit<Call, 'args' | 'drafts'>;
 
@@ -163,14 +163,14 @@ function checkSize({ value }: Entry, bytesMax: number): void {
 export const tooLong = (bytesMax: number): string => `ERR the value would have more than ${bytesMax} bytes`;
 
 function changeTo(
-  present: PresentValue | undefined,
+  current: CurrentValue | undefined,
   before: Entry | undefined,
   after: Entry | undefined,
 ): Put | Delete {
   if (after === undefined) return DELETE;
   // Keeps the metadata that HTTP clients have set.
-  if (present !== undefined && after.value === before?.value && !hasEnds(after.value)) {
-    const { value, contentType, meta } = present;
+  if (current !== undefined && after.value === before?.value && !hasEnds(after.value)) {
+    const { value, contentType, meta } = current;
     return { kind: 'put', value, contentType, meta };
   }
   return { kind: 'put', ...storedValue(toStore(after).value), meta: [] };

@@ -41,14 +41,14 @@ export class WatchedKey {
 export const sameValue = (dot: Dot | undefined): Condition =>
   dot === undefined ? { kind: 'absent' } : { kind: 'written-by', dots: [dot] };
 
-const stateOf = ({ siblings: [present], lastWrite }: GetResult): KeyState => ({
-  hasValue: present !== undefined,
-  lastWrite: present?.dot ?? lastWrite,
+const stateOf = ({ siblings: [current], lastWrite }: GetResult): KeyState => ({
+  hasValue: current !== undefined,
+  lastWrite: current?.dot ?? lastWrite,
 });
 
 /** The expiry of a field changes a hash without a write. */
-function nextFieldExpiryMs({ siblings: [present] }: GetResult, afterMs: number): number | undefined {
-  const value = present !== undefined && typeOf(present.contentType) === 'hash' ? valueIn(present) : undefined;
+function nextFieldExpiryMs({ siblings: [current] }: GetResult, afterMs: number): number | undefined {
+  const value = current !== undefined && typeOf(current.contentType) === 'hash' ? valueIn(current) : undefined;
   if (value?.type !== 'hash') return undefined;
   const later = [...(value.ends?.values() ?? [])].filter((endMs) => endMs > afterMs);
   const nextMs = later.reduce((first, endMs) => Math.min(first, endMs), Number.POSITIVE_INFINITY);

@@ -199,8 +199,8 @@ export class AntiEntropy {
     const view = currentView();
     if (view === undefined) return;
     this.session.endCatchUp(view);
-    const present = inSync.present();
-    if (isSameSyncPoint(this.cleanedAt, present)) return;
+    const current = inSync.current();
+    if (isSameSyncPoint(this.cleanedAt, current)) return;
     let isClean = true;
     for (const replica of replicas.all()) replica.forgetFormerPeers(view, self);
     for (const partition of view.partitionsOf(self)) {
@@ -213,7 +213,7 @@ export class AntiEntropy {
       const known = others.map(({ id }) => replica.peer(id).theirs).filter((theirs) => theirs !== undefined);
       if (known.length === others.length) replica.dotLog.forgetKnown(known);
     }
-    this.cleanedAt = isClean ? present : undefined;
+    this.cleanedAt = isClean ? current : undefined;
   }
 
   /**

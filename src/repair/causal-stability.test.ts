@@ -80,12 +80,12 @@ describe('no older write can arrive any more', () => {
     const beganMs = clock.monotonicMs();
     clock.advance(60_000);
     detector.resumed(beganMs, clock.monotonicMs());
-    const [silent, ...present] = others;
+    const [silent, ...current] = others;
     // Its heartbeats from before it stored the hint have waited here.
     if (silent !== undefined) detector.heard(silent, clock.monotonicMs(), { mayCoordinate: true, hasHints: false });
     for (let ms = 0; ms < 5000; ms += 100) {
       clock.advance(100);
-      for (const peer of present) detector.heard(peer, clock.monotonicMs(), { mayCoordinate: true });
+      for (const peer of current) detector.heard(peer, clock.monotonicMs(), { mayCoordinate: true });
       syncWith(others);
       expect(stability.isStable(place, timestamp)).toBe(false);
     }

@@ -48,11 +48,11 @@ export class CausalStability {
   isStable(partition: Partition, ...[timestamp, known]: Parameters<IsStable>): boolean {
     const { self, clock, nowMs, currentView, replicas } = this.deps;
     const view = currentView();
-    const presentMs = clock.monotonicMs();
-    this.awaitedMs = presentMs;
+    const monotonicMs = clock.monotonicMs();
+    this.awaitedMs = monotonicMs;
     const quietSinceMs = view && this.quietSinceMs(view);
     if (view === undefined || quietSinceMs === undefined) return false;
-    const pastMs = presentMs - (nowMs() - timestampMs(timestamp)) + PAST_MS;
+    const pastMs = monotonicMs - (nowMs() - timestampMs(timestamp)) + PAST_MS;
     const sinceMs = Math.max(pastMs, quietSinceMs);
     const replica = replicas.of(partition);
     const isComplete = ({ completedSync: sync }: PeerReplica): boolean =>

@@ -174,12 +174,12 @@ describe('hints for a node whose disk cannot keep up', () => {
 
 describe('the number of hints on their way at once', () => {
   it('grows while nothing else is under way, up to its limit', () => {
-    let present = 1;
-    for (let i = 0; i < 100; i++) present = nextInFlightMax(present, 0);
-    expect(present).toBe(16);
+    let current = 1;
+    for (let i = 0; i < 100; i++) current = nextInFlightMax(current, 0);
+    expect(current).toBe(16);
   });
 
   it('halves with each look that finds requests under way, and is never 0 (H20)', () => {
-    expect([16, 8, 3, 1].map((present) => nextInFlightMax(present, 1))).toEqual([8, 4, 1, 1]);
+    expect([16, 8, 3, 1].map((current) => nextInFlightMax(current, 1))).toEqual([8, 4, 1, 1]);
   });
 });

@@ -211,8 +211,8 @@ export class HintedHandoff {
  * Congestion control: one more hint in flight if nothing else is, half as many otherwise, but at least one: delivery must make progress under load
  * too.
  */
-export function nextInFlightMax(present: number, foreground: number): number {
-  return foreground > 0 ? Math.max(1, Math.floor(present / 2)) : Math.min(IN_FLIGHT_MAX, present + 1);
+export function nextInFlightMax(current: number, foreground: number): number {
+  return foreground > 0 ? Math.max(1, Math.floor(current / 2)) : Math.min(IN_FLIGHT_MAX, current + 1);
 }
 
 const DELIVERY_MS = 2000;

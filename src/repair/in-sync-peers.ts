@@ -28,7 +28,7 @@ export class InSyncPeers {
   constructor(private readonly deps: InSyncPeersDeps) {}
 
   /** Call it in the same step in which the clocks for an exchange are collected. */
-  present(): SyncPoint {
+  current(): SyncPoint {
     const { store, scan, currentView } = this.deps;
     return { view: currentView(), sequence: store.lastSequence, mismatches: scan.mismatches };
   }
@@ -46,7 +46,7 @@ export class InSyncPeers {
   /** Whether this node still has the same as then. The peer may have changed. */
   isUnchanged(peer: NodeId, epoch: Epoch): boolean {
     const then = this.since.get(peer);
-    return then?.view?.epoch === epoch && isSameSyncPoint(then, this.present());
+    return then?.view?.epoch === epoch && isSameSyncPoint(then, this.current());
   }
 }
 

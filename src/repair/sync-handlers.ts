@@ -64,7 +64,7 @@ function syncHandler(deps: SyncHandlerDeps): RequestHandler {
   return async (body, request) => {
     const { epoch, digests } = readSyncRequest(body);
     if (!hasIncarnation()) throw new StoreError('not-ready', NO_INCARNATION);
-    const present = inSync.present();
+    const current = inSync.current();
     const rejected: Partition[] = [];
     const clocks: OwnedDigest[] = [];
     for (const theirs of digests) {
@@ -85,7 +85,7 @@ function syncHandler(deps: SyncHandlerDeps): RequestHandler {
       replicas.of(partition).peer(request.from).compared(causalClock, causalClock, clock.monotonicMs());
     const isInSync = equal.every(({ content, mine }) => content !== undefined && content === mine);
     if (isInSync && equal.length === digests.length) {
-      if (present.view?.epoch === epoch) inSync.record(request.from, present);
+      if (current.view?.epoch === epoch) inSync.record(request.from, current);
       deps.noteInSync(request.from);
     }
     const out = new ByteWriter();

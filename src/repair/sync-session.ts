@@ -196,7 +196,7 @@ export class SyncSession {
   ): Promise<Map<Partition, DotSet>> {
     const { store, calls, clock, digest, replicas, contents, inSync } = this.options;
     const begunMs = clock.monotonicMs();
-    const present = inSync.present();
+    const current = inSync.current();
     const mine = partitions.map((partition) => {
       return { partition, causalClock: replicas.of(partition).causalClock, content: contents.hashOf(partition) };
     });
@@ -223,7 +223,7 @@ export class SyncSession {
       clocks.set(partition, theirs);
     }
     this.compareContents(peer, mine, reply);
-    if (isInSync(reply) && mine.every(({ content }) => content !== undefined)) inSync.record(peer, present);
+    if (isInSync(reply) && mine.every(({ content }) => content !== undefined)) inSync.record(peer, current);
     return clocks;
   }
 

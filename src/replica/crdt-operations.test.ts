@@ -65,8 +65,8 @@ it('a full set can be made smaller also by a removal that has to wait', () => {
 
 it('a set takes no more than its bucket allows', () => {
   const { stored } = apply(change('set', [add('a'.repeat(100))]), here, 1);
-  const { present } = new History(createCommand({}));
-  const view = { state: { ...present, buckets: new Map([['b', { valueBytes: 100 }]]) } };
+  const { present: current } = new History(createCommand({}));
+  const view = { state: { ...current, buckets: new Map([['b', { valueBytes: 100 }]]) } };
   const room = new Room(
     { hasRoomFor: () => true },
     { siblings: 1, objectBytes: 1000, valueBytes: 1000 },

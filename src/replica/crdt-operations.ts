@@ -184,7 +184,7 @@ function applyOrReject(
   }
 }
 
-function wrongType(present: readonly ValueType[], requested: ValueType): StoreError {
-  const detail = `the key holds a ${present.join(' and a ')}, not a ${requested}: delete it first, or take another key`;
+function wrongType(current: readonly ValueType[], requested: ValueType): StoreError {
+  const detail = `the key holds a ${current.join(' and a ')}, not a ${requested}: delete it first, or take another key`;
   return new StoreError('wrong-type', detail, { retryable: false });
 }

@@ -59,7 +59,7 @@ export class HybridClock {
   /** If all clocks were ahead and have been corrected, nodes continue from their last stamps, and must still accept each other's. */
   observe(timestamp: Timestamp): void {
     if (timestamp <= this.last) return;
-    const presentMs = Math.max(this.nowMs(), timestampMs(this.last));
-    if (timestamp <= timestampAt(presentMs + AHEAD_MS_MAX)) this.last = timestamp;
+    const currentMs = Math.max(this.nowMs(), timestampMs(this.last));
+    if (timestamp <= timestampAt(currentMs + AHEAD_MS_MAX)) this.last = timestamp;
   }
 }

@@ -13,22 +13,22 @@ const [first, second] = [objectKey('b', 'first'), objectKey('b', 'second')];
 
 it('remembers the writes of a limited number, the latest of all keys', () => {
   const histories = new KeyHistories(100);
-  let present: Sibling | undefined;
+  let current: Sibling | undefined;
   const write = (key: typeof first, i: number) => {
-    present = versionBy(put(`w${i}`), ballot(timestampAt(1000 + i)), present);
-    histories.onAccepted(key, present);
-    return histories.historyOf(key, present);
+    current = versionBy(put(`w${i}`), ballot(timestampAt(1000 + i)), current);
+    histories.onAccepted(key, current);
+    return histories.historyOf(key, current);
   };
   for (let i = 0; i < 60; i++) write(first, i);
   expect(write(first, 60).receiptOf('w0')).toBeDefined();
-  const before = present;
-  present = undefined;
+  const before = current;
+  current = undefined;
   for (let i = 0; i < 90; i++) write(second, i);
-  expect(histories.historyOf(second, present).receiptOf('w0')).toBeDefined();
+  expect(histories.historyOf(second, current).receiptOf('w0')).toBeDefined();
   const left = histories.historyOf(first, before);
   expect([left.receiptOf('w0'), left.receiptOf('w60')]).toEqual([undefined, expect.anything()]);
   for (let i = 90; i < 300; i++) write(second, i);
-  expect(histories.historyOf(second, present).size).toBeLessThanOrEqual(100);
+  expect(histories.historyOf(second, current).size).toBeLessThanOrEqual(100);
 });
 
 /** `count` writes of a key, one after the other. */

@@ -94,7 +94,7 @@ type Seeds = ClusterSecret['authoritySeeds'];
  */
 export class Authorities {
   private readonly all: readonly CertificateAuthority[];
-  private present: CertificateAuthority;
+  private current: CertificateAuthority;
 
   /** `readSeeds`: reads the seeds of the secrets that are in the file now. */
   constructor(
@@ -103,8 +103,8 @@ export class Authorities {
     private readonly logger: Pick<Logger, 'info' | 'warn'>,
   ) {
     const [used, ...others] = seeds;
-    this.present = certificateAuthority(used);
-    this.all = [this.present, ...others.map(certificateAuthority)];
+    this.current = certificateAuthority(used);
+    this.all = [this.current, ...others.map(certificateAuthority)];
   }
 
   /** The ids of all CAs, the one in use first. */
@@ -115,13 +115,13 @@ export class Authorities {
 
   /** The CA that signs. A secret that was added to the file after the start is ignored until a restart, because clients cannot trust it yet. */
   used(): CertificateAuthority {
-    if (this.all.length === 1) return this.present;
+    if (this.all.length === 1) return this.current;
     const next = this.inFile();
-    if (next !== undefined && next !== this.present) {
-      this.present = next;
+    if (next !== undefined && next !== this.current) {
+      this.current = next;
       this.logger.info({ authority: next.id }, 'clients get certificates of the other secret from now on');
     }
-    return this.present;
+    return this.current;
   }
 
   private inFile(): CertificateAuthority | undefined {

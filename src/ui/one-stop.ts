@@ -21,11 +21,11 @@ export function useOneStop<E extends HTMLElement>(columns = 1): { readonly curre
     stopAt(stops, stops.find((stop) => stop === document.activeElement) ?? stops.find(isChosen) ?? stops[0]);
     const press = (event: KeyboardEvent): void => {
       // Some may have been added since.
-      const present = stopsIn();
-      const next = nextStop(event, present, columns);
+      const rendered = stopsIn();
+      const next = nextStop(event, rendered, columns);
       if (next === undefined) return;
       event.preventDefault();
-      stopAt(present, next);
+      stopAt(rendered, next);
       next.focus();
     };
     element?.addEventListener('keydown', press);

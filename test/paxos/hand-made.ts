@@ -175,7 +175,7 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
         ['b', answer],
         ['c', answer],
       ] as const);
-      return electorate.highestAccepted(others).present === undefined;
+      return electorate.highestAccepted(others).current === undefined;
     },
   ],
   [

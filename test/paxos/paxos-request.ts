@@ -94,7 +94,7 @@ export class Request {
       const comparison = compareToBaseline(ballotOf(named), answer.accepted);
       const isWhole = by === at.id || comparison === 'later';
       told.set(by, isWhole ? answer : expandReply(named, comparison, answer.promised));
-      const { present, isChosen: isSettled } = electorate.highestAccepted(told);
+      const { current: present, isChosen: isSettled } = electorate.highestAccepted(told);
       if (isSettled && !hasExpired(present, at.wallMs()))
         for (const client of this.clients)
           this.end(client, { kind: 'value', value: world.clients.learned(this.key, present) });
@@ -160,7 +160,7 @@ export class Request {
   private answer({ results: answers }: Extract<Step, { kind: 'answer' }>): void {
     const { world, proposer } = this;
     this.clients.forEach((client, index) => {
-      const { verdict, present, reply: answer } = answers[index] ?? { verdict: 'unknown', present: undefined };
+      const { verdict, current: present, reply: answer } = answers[index] ?? { verdict: 'unknown', current: undefined };
       const value = world.clients.learned(this.key, present);
       if (verdict === 'unknown') world.reached.undecided++;
       if (verdict === 'repeated') world.reached.repeated++;

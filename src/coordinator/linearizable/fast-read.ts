@@ -14,7 +14,7 @@ import { PaxosOperation, type PaxosOperationDeps } from './paxos-operation.ts';
 /** Exactly one of these is called, once. */
 export interface FastReadListener {
   /** The owners agree on this version, which may be a delete. */
-  onChosen(present: Sibling | undefined, quorum: QuorumReport): void;
+  onChosen(current: Sibling | undefined, quorum: QuorumReport): void;
   /** The owners disagree, or cannot tell: a ballot is needed. */
   onUndecided(): void;
   failed(error: StoreError): void;
@@ -59,11 +59,11 @@ export class FastRead extends PaxosOperation {
     const replies = new Map<NodeId, PromiseReply>();
     const evaluate = (): void => {
       if (!isOneEnough && replies.size < electorate.required && call.inFlight > 0) return;
-      const { present, isChosen } = electorate.highestAccepted(replies);
+      const { current, isChosen } = electorate.highestAccepted(replies);
       const hasLocalReply = replies.has(deps.self);
       // If another owner lacks the key, that means nothing: it may have just restarted.
-      const isSingleEnough = isOneEnough && (hasLocalReply || present !== undefined);
-      if ((isChosen && !hasExpired(present, this.nowMs)) || isSingleEnough) return this.onChosen(present);
+      const isSingleEnough = isOneEnough && (hasLocalReply || current !== undefined);
+      if ((isChosen && !hasExpired(current, this.nowMs)) || isSingleEnough) return this.onChosen(current);
       if (!electorate.isQuorum([...replies.keys()]) && (call.inFlight > 0 || !hasLocalReply)) return;
       if (!call.isExhausted) call.sendToRest();
       else if (call.inFlight === 0) this.onNoQuorum();
@@ -87,9 +87,9 @@ export class FastRead extends PaxosOperation {
     });
   }
 
-  private onChosen(present: Sibling | undefined): void {
+  private onChosen(current: Sibling | undefined): void {
     this.end();
-    this.listener.onChosen(present, this.report(this.isOneEnough ? 1 : undefined));
+    this.listener.onChosen(current, this.report(this.isOneEnough ? 1 : undefined));
   }
 
   protected failed(error: StoreError): void {

@@ -95,7 +95,7 @@ export interface LinearizableTask extends LinearizableKey, ProposedRequest {
 export interface LinearizableOutcome {
   readonly verdict: Verdict;
   /** The version after the request, which may be a delete. */
-  readonly present: Sibling | undefined;
+  readonly current: Sibling | undefined;
   readonly durable: Durability;
   /** The reply to an update. Undefined if no node has it any more. */
   readonly reply?: Uint8Array | undefined;

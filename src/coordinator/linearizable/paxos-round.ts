@@ -77,7 +77,7 @@ export class PaxosRound extends PaxosOperation {
   ) {
     const [{ task }] = requests as readonly [QueuedRequest];
     super(deps, task, Math.max(...requests.map(({ deadlineMs }) => deadlineMs)));
-    const historyOf = (present: Sibling | undefined) => deps.histories.historyOf(task.key, present);
+    const historyOf = (current: Sibling | undefined) => deps.histories.historyOf(task.key, current);
     this.proposer = new Proposer(
       deps.self,
       requests.map((request) => request.task),
@@ -130,8 +130,8 @@ export class PaxosRound extends PaxosOperation {
     const { deps, key, deadlineMs } = this;
     const isOneEnough = areReads && this.isOneEnough;
     this.read = new FastRead(deps, key, deadlineMs, isOneEnough, {
-      onChosen: (present, quorum) => {
-        const results = this.proposer.evaluate(present, this.nowMs);
+      onChosen: (current, quorum) => {
+        const results = this.proposer.evaluate(current, this.nowMs);
         if (results.some(isChange)) this.guarded(() => this.prepare(NO_BALLOT));
         else this.finish(results, quorum);
       },
@@ -246,8 +246,8 @@ export class PaxosRound extends PaxosOperation {
     const { owners } = this.electorate;
     let fullOwners = owners.filter((owner) => owner !== self && detector.isFull(owner));
     if (isAbsent(proposed) || (fullOwners.length === 0 && store.hasRoomFor(proposed.version.length))) return NOBODY;
-    const { present } = this.proposer;
-    const before = present === undefined ? [] : [present];
+    const { current } = this.proposer;
+    const before = current === undefined ? [] : [current];
     if (isGrowth(before, [proposed]))
       replicas.room.checkDisk(EMPTY_CONTAINER, { ...EMPTY_CONTAINER, siblings: [proposed] });
     else
@@ -286,8 +286,8 @@ export class PaxosRound extends PaxosOperation {
     if (this.isOver) return;
     this.endRound();
     this.requests.forEach((request, index) => {
-      const { verdict, present, reply } = results[index] ?? { verdict: 'unknown', present: undefined };
-      if (verdict !== 'unknown') request.done({ verdict, present, reply, durable: 'flush', quorum });
+      const { verdict, current, reply } = results[index] ?? { verdict: 'unknown', current: undefined };
+      if (verdict !== 'unknown') request.done({ verdict, current, reply, durable: 'flush', quorum });
       else request.failed(this.unknownOutcomeError(index));
     });
   }

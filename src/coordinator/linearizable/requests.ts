@@ -59,13 +59,13 @@ export async function readLinearizable(
   rejectParameter(request.explain === true, 'explain');
   rejectParameter(request.dot !== undefined, 'dot');
   const { total } = requireQuorum(requireView(deps), 'r', request.bucket, request.r, request.pr);
-  const { present, quorum } = await coordinate(deps, request, total);
-  if (mayBeChosenLater(seen, present))
+  const { current, quorum } = await coordinate(deps, request, total);
+  if (mayBeChosenLater(seen, current))
     throw new StoreError('quorum-impossible', 'the owners have yet to agree on the latest version', {
       retryable: true,
     });
-  const lastWrite = isAbsent(present) ? lastWriteOf(present) : undefined;
-  return { siblings: valueIn(present), context: '', quorum, lastWrite };
+  const lastWrite = isAbsent(current) ? lastWriteOf(current) : undefined;
+  return { siblings: valueIn(current), context: '', quorum, lastWrite };
 }
 
 export async function writeLinearizable(
@@ -96,11 +96,11 @@ export async function writeLinearizable(
     digest: request.idempotencyKey === undefined || change.kind === 'update' ? 0 : deps.versions.digest({ change }),
   };
   const outcome = await coordinate(deps, request, total, write, isOfBatch);
-  const { verdict, present, durable, quorum } = outcome;
-  const [found] = valueIn(present);
+  const { verdict, current, durable, quorum } = outcome;
+  const [found] = valueIn(current);
   if (change.kind === 'update' && verdict !== 'unmet') {
     const { reply } = outcome;
-    const summary = reply === undefined ? (receiptOf(present, write)?.digest ?? 0) : 0;
+    const summary = reply === undefined ? (receiptOf(current, write)?.digest ?? 0) : 0;
     return { context: '', durable, quorum, updated: { reply, summary } };
   }
   if (verdict === 'unmet') throw new PreconditionFailed(write, found, returnValue);
@@ -109,7 +109,7 @@ export async function writeLinearizable(
     const details = { field: 'Idempotency-Key', outcome: 'not_applied', retryable: false } as const;
     throw new StoreError('idempotency-mismatch', detail, details);
   }
-  const returned = verdict === 'repeated' ? valueWrittenBy(write, present) : found;
+  const returned = verdict === 'repeated' ? valueWrittenBy(write, current) : found;
   if (returned === undefined) return { context: '', durable, quorum };
   const result = { context: '', durable, quorum, written: returned };
   return returnValue ? { ...result, siblings: [returned] } : result;
@@ -132,11 +132,11 @@ export class PreconditionFailed extends StoreError {
   constructor(
     { condition }: LinearizableWrite,
     /** The current value. Undefined if there is none. */
-    readonly present: SiblingView | undefined,
+    readonly current: SiblingView | undefined,
     /** Whether the client has asked for it. */
     readonly returnsValue: boolean,
   ) {
-    const found = present === undefined ? 'the key has no value' : 'the key has another value';
+    const found = current === undefined ? 'the key has no value' : 'the key has another value';
     const detail = condition?.kind === 'absent' ? 'the key already has a value' : found;
     super('precondition-failed', detail, { outcome: 'not_applied', retryable: false });
   }
@@ -151,12 +151,12 @@ function rejectParameter(isSet: boolean, field: string): void {
  * Returns the value that the write left when it was applied. Other writes may have followed, or it may have expired: a client that retries must not
  * mistake their result for its own.
  */
-function valueWrittenBy(write: LinearizableWrite, present: Sibling | undefined): SiblingView | undefined {
-  const receipt = receiptOf(present, write);
+function valueWrittenBy(write: LinearizableWrite, current: Sibling | undefined): SiblingView | undefined {
+  const receipt = receiptOf(current, write);
   const { change, ttlMs } = write;
   if (receipt === undefined || change.kind !== 'put') return undefined;
   const { dot, timestamp: fencingToken } = receipt;
-  const [found] = valueIn(present);
+  const [found] = valueIn(current);
   if (found !== undefined && sameDot(found.dot, dot)) return found;
   const { value, contentType, meta } = change;
   const writtenMs = timestampMs(fencingToken);
@@ -164,8 +164,8 @@ function valueWrittenBy(write: LinearizableWrite, present: Sibling | undefined):
   return { dot, value, contentType, meta, timestampMs: writtenMs, expiresMs, fencingToken };
 }
 
-function valueIn(present: Sibling | undefined): readonly SiblingView[] {
-  return present === undefined || isAbsent(present) ? [] : [siblingView(present)];
+function valueIn(current: Sibling | undefined): readonly SiblingView[] {
+  return current === undefined || isAbsent(current) ? [] : [siblingView(current)];
 }
 
 /** The choice of a coordinator only depends on whether the write needs disk space. */
@@ -211,7 +211,7 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
       return this.tryNext();
     const isOneEnough = task.level === 1 || task.level === 'one';
     new FastRead(deps, task, this.endMs, isOneEnough, {
-      onChosen: (present, quorum) => this.done({ verdict: 'shown', present, durable: 'flush', quorum }),
+      onChosen: (current, quorum) => this.done({ verdict: 'shown', current, durable: 'flush', quorum }),
       onUndecided: () => this.tryNext(),
       failed: (error) => this.failed(isRejection(error.code) ? notApplied(error) : error),
     }).start();

@@ -168,8 +168,8 @@ function readmit(state: ClusterState, { member: id, replaces, store }: ReadmitCo
   }
   const isFirst = member.store === '' && replaces === '';
   if (isFirst) return done(withMember(state, { ...member, store }));
-  const present = withoutSteps(state, member.number);
-  return done(withMember(present, { ...member, store, starts: [], raft: laterRaftId(index) }));
+  const next = withoutSteps(state, member.number);
+  return done(withMember(next, { ...member, store, starts: [], raft: laterRaftId(index) }));
 }
 
 function reconfigure(state: ClusterState, { from, to }: ReconfigureCommand): Applied {
@@ -249,8 +249,8 @@ function applyStaged(state: ClusterState, command: ApplyCommand): Applied {
   if (problem !== undefined) return rejected(state, 'invalid', problem);
   const { members, lastNumber, waiting, n } = changed;
   const target = { n, ownership: command.ownership };
-  const present = { ...state, members, lastNumber, waiting, n: Math.max(n, state.n), target, staged: [] };
-  return done({ ...advanceOwnership(present), epoch: after(state) });
+  const next = { ...state, members, lastNumber, waiting, n: Math.max(n, state.n), target, staged: [] };
+  return done({ ...advanceOwnership(next), epoch: after(state) });
 }
 
 function changeAccess(state: ClusterState, { change }: AccessCommand): Applied {

@@ -154,9 +154,9 @@ function withReplaced(changed: ChangedMembers, dead: NodeId, by: NodeId): Change
   const weight = changed.members.find(({ id }) => id === dead)?.weight;
   const without = withMember(changed, dead, { state: 'down' });
   if (typeof without === 'string') return without;
-  const present = without.members.find(({ id }) => id === by);
-  if (present !== undefined)
-    return isStaying(present) ? without : `${by} ${standingOf(present)}, and cannot take the place of ${dead}`;
+  const existing = without.members.find(({ id }) => id === by);
+  if (existing !== undefined)
+    return isStaying(existing) ? without : `${by} ${standingOf(existing)}, and cannot take the place of ${dead}`;
   return withJoined(without, by, weight === undefined ? {} : { weight });
 }
 

@@ -72,28 +72,28 @@ export interface ArrivingWrite {
  */
 export function findMissedWrites(
   arriving: ArrivingWrite,
-  present: Container,
+  current: Container,
   replaced: DotSet,
   latestTimestamp: Timestamp,
 ): MissedWrites | undefined {
   const version = versionOf(arriving.container, arriving.dot);
   const own = version && ownReceipt(rememberingHeadOf(version), arriving.dot);
-  const before = own && firstAttempt(own, present);
-  const first = before && versionOf(present, before);
+  const before = own && firstAttempt(own, current);
+  const first = before && versionOf(current, before);
   if (before !== undefined && first === undefined) {
-    if (replacesValue(arriving, present)) return undefined;
-    return { dots: dotSetOf([arriving.dot]), container: present, isAll: true };
+    if (replacesValue(arriving, current)) return undefined;
+    return { dots: dotSetOf([arriving.dot]), container: current, isAll: true };
   }
   if (arriving.blind.timestamp === NO_TIMESTAMP) return undefined;
   const blind = first === undefined ? arriving.blind : { timestamp: headOf(first).timestamp, sparesLater: true };
   const write = { ...arriving, blind };
-  const beside = present.siblings.filter(({ dot }) => !hasDot(write.container.context, dot));
-  const named = beside.filter((one) => isNamed(one, write, present, latestTimestamp) && !remembers(one.version, own));
+  const beside = current.siblings.filter(({ dot }) => !hasDot(write.container.context, dot));
+  const named = beside.filter((one) => isNamed(one, write, current, latestTimestamp) && !remembers(one.version, own));
   const dots = addDots(
     replaced,
     named.map(({ dot }) => dot),
   );
-  return dots.length === 0 ? undefined : { dots, container: present, isAll: true };
+  return dots.length === 0 ? undefined : { dots, container: current, isAll: true };
 }
 
 /** The dot under which the write was applied first, as far as the node remembers that. */
@@ -118,12 +118,12 @@ function remembers(version: Uint8Array, own: Receipt | undefined): boolean {
   return own !== undefined && !isCrdtEntry(version) && hasReceipt(rememberingHeadOf(version), own);
 }
 
-function isNamed(sibling: Sibling, write: ArrivingWrite, present: Container, latestTimestamp: Timestamp): boolean {
+function isNamed(sibling: Sibling, write: ArrivingWrite, current: Container, latestTimestamp: Timestamp): boolean {
   const { dot, blind, container } = write;
   // Receipts and removals outlive a deleted value.
   if (outlivesValue(sibling)) return false;
   const version = versionOf(container, dot);
-  const isKnown = hasDot(present.context, dot);
+  const isKnown = hasDot(current.context, dot);
   const { timestamp, isOrdered } = headOf(sibling.version);
   if (version === undefined || headOf(version).isDeletion)
     return (!isKnown && !blind.sparesLater) || (timestamp < blind.timestamp && blind.timestamp <= latestTimestamp);

@@ -36,9 +36,9 @@ describe('the present version', () => {
   const found = (...owners: Owners) => electorate('abc').highestAccepted(promises(...owners));
 
   it('is the latest, and settled if a quorum has it', () => {
-    expect(found(['a', old], ['b', later], ['c', later])).toEqual({ present: later, isChosen: true });
-    expect(found(['a', old], ['b', later])).toEqual({ present: later, isChosen: false });
-    expect(found(['a', undefined], ['c', undefined])).toEqual({ present: undefined, isChosen: true });
+    expect(found(['a', old], ['b', later], ['c', later])).toEqual({ current: later, isChosen: true });
+    expect(found(['a', old], ['b', later])).toEqual({ current: later, isChosen: false });
+    expect(found(['a', undefined], ['c', undefined])).toEqual({ current: undefined, isChosen: true });
   });
 
   it('is not settled while one of them has promised a later ballot', () => {

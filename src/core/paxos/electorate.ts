@@ -39,20 +39,20 @@ export class Electorate<N> {
    * attempt finds it, and no version can turn up that was proposed without having seen it.
    */
   highestAccepted(promises: ReadonlyMap<N, PromiseReply>): {
-    readonly present: Sibling | undefined;
+    readonly current: Sibling | undefined;
     readonly isChosen: boolean;
   } {
-    let present: Sibling | undefined;
+    let current: Sibling | undefined;
     let ballot = NO_BALLOT;
     for (const { accepted } of promises.values()) {
       const acceptedBallot = ballotOf(accepted);
       if (compareBallots(acceptedBallot, ballot) <= 0) continue;
-      present = accepted;
+      current = accepted;
       ballot = acceptedBallot;
     }
     const voters: N[] = [];
     for (const [owner, { promised, accepted }] of promises)
-      if (sameVersion(accepted, present) && compareBallots(promised, ballot) <= 0) voters.push(owner);
-    return { present, isChosen: this.isQuorum(voters) };
+      if (sameVersion(accepted, current) && compareBallots(promised, ballot) <= 0) voters.push(owner);
+    return { current, isChosen: this.isQuorum(voters) };
   }
 }

@@ -35,23 +35,23 @@ it('are passed on from version to version, whatever has made the version before'
   });
   fc.assert(
     fc.property(fc.array(step, { minLength: 1, maxLength: 25 }), (steps) => {
-      let present: Sibling | undefined;
+      let current: Sibling | undefined;
       let [timestamp, nowMs] = [1, 10_000];
       for (const { ms, name, writes, again, isBefore050 } of steps) {
         nowMs += Math.abs(ms);
         const by = ballot(Math.max(timestampAt(nowMs + Math.min(0, ms)), timestamp));
         timestamp = by.timestamp + 100;
-        const earlier = inheritedReceipts(receiptLogOf(present));
-        const chain = new VersionChain(present, by, { actor: by.actor, counter: by.timestamp }, nowMs);
+        const earlier = inheritedReceipts(receiptLogOf(current));
+        const chain = new VersionChain(current, by, { actor: by.actor, counter: by.timestamp }, nowMs);
         const names = Array.from({ length: writes }, (_, i) => `${name}-${i}`);
         for (const one of names) chain.write(put(one));
         const next = chain.toProposal();
         const { receipts, roundSize } = receiptLogOf(next);
         expect(receipts.slice(0, writes).map(({ idempotencyKey }) => idempotencyKey)).toEqual(names.toReversed());
         expect([receipts.slice(writes), roundSize]).toEqual([earlier, writes]);
-        present = again ? { ...next, version: reproposedVersion(next, at(nowMs + 1), nowMs) } : next;
-        if (isBefore050) present = { ...present, version: asBefore050(present.version) };
-        expect(receiptLogOf(present)).toMatchObject({ receipts, roundSize });
+        current = again ? { ...next, version: reproposedVersion(next, at(nowMs + 1), nowMs) } : next;
+        if (isBefore050) current = { ...current, version: asBefore050(current.version) };
+        expect(receiptLogOf(current)).toMatchObject({ receipts, roundSize });
       }
     }),
   );

@@ -43,9 +43,9 @@ const inheritedCount = (roundSize: number): number => Math.max(RECEIPTS_KEPT, ro
  * The receipts of a version that follows `present` and was made by one write: the write's own, and the latest before it. These are copied in encoded
  * form: decoding and encoding them takes as long as storing the version.
  */
-export function nextReceipts(own: Receipt, present: Sibling | undefined): readonly Receipt[] | ReceiptBytes {
-  const version = present?.version;
-  if (version === undefined || roundOffset(version) === 0) return [own, ...inheritedReceipts(receiptLogOf(present))];
+export function nextReceipts(own: Receipt, current: Sibling | undefined): readonly Receipt[] | ReceiptBytes {
+  const version = current?.version;
+  if (version === undefined || roundOffset(version) === 0) return [own, ...inheritedReceipts(receiptLogOf(current))];
   const kept = Math.min(receiptCountIn(version), inheritedCount(roundSizeIn(version)));
   const first = firstReceiptIn(version);
   writeReceipt(out.reset(), own).raw(version.subarray(first, afterReceipts(version, first, kept)));

@@ -18,17 +18,17 @@ const first = versionBy(put('a'), ballot(1));
 const second = versionBy(put('b'), ballot(2), first);
 const deleted = versionBy(remove('d'), ballot(3), second);
 const short = versionBy(put('s', { ttlMs: 10 }), ballot(1));
-const again = (present: Sibling | undefined, nowMs = 0): Sibling => {
+const again = (current: Sibling | undefined, nowMs = 0): Sibling => {
   const by = ballot(9, 2);
-  return { dot: { actor: by.actor, counter: 9 }, version: reproposedVersion(present, by, nowMs) };
+  return { dot: { actor: by.actor, counter: 9 }, version: reproposedVersion(current, by, nowMs) };
 };
 
-const verdict = (write: LinearizableWrite, present: Sibling | undefined, nowMs: number) =>
-  verdictOn(write, present, nowMs, receiptOf(present, write));
+const verdict = (write: LinearizableWrite, current: Sibling | undefined, nowMs: number) =>
+  verdictOn(write, current, nowMs, receiptOf(current, write));
 
 describe('the verdict', () => {
-  const judged = (condition: LinearizableWrite['condition'], present: Sibling | undefined, nowMs = 0) =>
-    verdict(put('new', { condition }), present, nowMs);
+  const judged = (condition: LinearizableWrite['condition'], current: Sibling | undefined, nowMs = 0) =>
+    verdict(put('new', { condition }), current, nowMs);
 
   it('is that of the condition', () => {
     expect(judged({ kind: 'absent' }, undefined)).toBe('change');
@@ -67,12 +67,12 @@ describe('a delete is remembered', () => {
   const MINUTE = 60_000;
   /** A key with `count` writes, one each second, of which the first ones came with an `Idempotency-Key`. */
   const written = (count: number, named: number): Sibling | undefined => {
-    let present: Sibling | undefined;
+    let current: Sibling | undefined;
     for (let i = 1; i <= count; i++) {
       const idempotencyKey = i <= named ? `a${i}` : `${GENERATED_PREFIX}${i}`;
-      present = versionBy(put('', { idempotencyKey }), ballot(timestampAt(1000 * i)), present, 1000 * i);
+      current = versionBy(put('', { idempotencyKey }), ballot(timestampAt(1000 * i)), current, 1000 * i);
     }
-    return present;
+    return current;
   };
   const lifeMs = (before: Sibling | undefined, nowMs: number, idempotencyKey = `${GENERATED_PREFIX}d`): number => {
     const one = { ...remove(''), idempotencyKey };

@@ -82,27 +82,27 @@ export const VERDICTS = ['change', 'shown', 'repeated', 'mismatch', 'unmet', 'un
 /** `receipt`: left by the write before, if the key remembers that. */
 export function verdictOn(
   write: LinearizableWrite,
-  present: Sibling | undefined,
+  current: Sibling | undefined,
   nowMs: number,
   receipt: Receipt | undefined,
 ): Verdict {
   // An update has a name of its own, and its receipt another digest: see `Updates.carryOut`.
   const isSame = receipt?.digest === write.digest || write.change.kind === 'update';
   if (receipt !== undefined) return isSame ? 'repeated' : 'mismatch';
-  const value = isLive(present, nowMs) ? present : undefined;
-  if (!conditionHolds(write.condition, present, value, nowMs)) return 'unmet';
+  const value = isLive(current, nowMs) ? current : undefined;
+  if (!conditionHolds(write.condition, current, value, nowMs)) return 'unmet';
   return write.change.kind === 'delete' && value === undefined ? 'unneeded' : 'change';
 }
 
 function conditionHolds(
   condition: Condition | undefined,
-  present: Sibling | undefined,
+  current: Sibling | undefined,
   value: Sibling | undefined,
   nowMs: number,
 ): boolean {
   if (condition === undefined) return true;
   if (condition.kind === 'unchanged') {
-    const lastWrite = value === undefined ? lastWriteOf(present) : writeDotOf(value);
+    const lastWrite = value === undefined ? lastWriteOf(current) : writeDotOf(value);
     return isUnchanged(condition, { hasValue: value !== undefined, lastWrite }, nowMs);
   }
   if (condition.kind === 'absent') return value === undefined;
@@ -112,38 +112,38 @@ function conditionHolds(
 }
 
 /** Whether there is a value: neither deleted nor expired. */
-export function isLive(present: Sibling | undefined, nowMs: number): boolean {
-  return !isAbsent(present) && !hasExpired(present, nowMs);
+export function isLive(current: Sibling | undefined, nowMs: number): boolean {
+  return !isAbsent(current) && !hasExpired(current, nowMs);
 }
 
 /** Whether the version is a value that has expired, without a delete that says so. */
-export function hasExpired(present: Sibling | undefined, nowMs: number): boolean {
-  if (present === undefined || isAbsent(present) || !mayExpire(present.version)) return false;
-  return isExpired(headOf(present.version), nowMs);
+export function hasExpired(current: Sibling | undefined, nowMs: number): boolean {
+  if (current === undefined || isAbsent(current) || !mayExpire(current.version)) return false;
+  return isExpired(headOf(current.version), nowMs);
 }
 
 export const writeDotOf = ({ dot, version }: Sibling): Dot => dotOfWrite(dot, rememberingHeadOf(version, 1));
 
 /** The dot of the last write that a version remembers. A delete that no client has written may remember none. */
-export const lastWriteOf = (present: Sibling | undefined): Dot | undefined => receiptsIn(present)[0]?.dot;
+export const lastWriteOf = (current: Sibling | undefined): Dot | undefined => receiptsIn(current)[0]?.dot;
 
 /** The version that a write puts in place of the present one. */
 export function versionAfterWrite(
   { change, ttlMs, idempotencyKey, digest }: PlainWrite,
-  present: Sibling | undefined,
+  current: Sibling | undefined,
   { timestamp }: Ballot,
   dot: Dot,
   nowMs: number,
 ): Uint8Array {
   const isDeletion = change.kind === 'delete';
   const { value, contentType, meta } = isDeletion ? NO_CONTENT : change;
-  const lifeMs = isDeletion ? tombstoneTtlMs(present, nowMs, idempotencyKey) : ttlMs;
-  const before = present === undefined ? NO_TIMESTAMP : writtenTimestampOf(present.version);
+  const lifeMs = isDeletion ? tombstoneTtlMs(current, nowMs, idempotencyKey) : ttlMs;
+  const before = current === undefined ? NO_TIMESTAMP : writtenTimestampOf(current.version);
   // Ballots that follow each other without a new promise fall behind the clock.
   const written = Math.max(timestamp, timestampAfter(before, nowMs)) as Timestamp;
   const own: Receipt = { idempotencyKey, digest, dot, timestamp: written };
   const expiresMs = lifeMs === undefined ? undefined : endMs(timestamp, nowMs, lifeMs);
-  const receipts = nextReceipts(own, present);
+  const receipts = nextReceipts(own, current);
   return encodeVersion({ timestamp, written, isDeletion, expiresMs, receipts, value, contentType, meta });
 }
 
@@ -151,11 +151,11 @@ export function versionAfterWrite(
  * The present version, proposed again under another ballot. An expired value becomes a delete: whoever finds it expired writes that first, since
  * other nodes' clocks may still show it. So does a key without a version, to void what an earlier ballot may have left somewhere.
  */
-export function reproposedVersion(present: Sibling | undefined, { timestamp }: Ballot, nowMs: number): Uint8Array {
-  if (present !== undefined && !hasExpired(present, nowMs))
-    return encodeVersion({ ...decodeVersion(present.version), timestamp });
-  const expiresMs = endMs(timestamp, nowMs, tombstoneTtlMs(present, nowMs));
-  const receiptLog = receiptLogOf(present);
+export function reproposedVersion(current: Sibling | undefined, { timestamp }: Ballot, nowMs: number): Uint8Array {
+  if (current !== undefined && !hasExpired(current, nowMs))
+    return encodeVersion({ ...decodeVersion(current.version), timestamp });
+  const expiresMs = endMs(timestamp, nowMs, tombstoneTtlMs(current, nowMs));
+  const receiptLog = receiptLogOf(current);
   return encodeVersion({ ...receiptLog, ...NO_CONTENT, timestamp, written: timestamp, isDeletion: true, expiresMs });
 }
 
@@ -191,8 +191,8 @@ export function receiptOf(
 }
 
 /** The version with one more receipt, for the answer to a write that the version itself does not remember. */
-export function withReceipt(present: Sibling, receipt: Receipt): Sibling {
-  if (receiptOf(present, receipt) !== undefined) return present;
-  const version = decodeVersion(present.version);
-  return { ...present, version: encodeVersion({ ...version, receipts: [...version.receipts, receipt] }) };
+export function withReceipt(current: Sibling, receipt: Receipt): Sibling {
+  if (receiptOf(current, receipt) !== undefined) return current;
+  const version = decodeVersion(current.version);
+  return { ...current, version: encodeVersion({ ...version, receipts: [...version.receipts, receipt] }) };
 }

@@ -26,9 +26,9 @@ export const request = (write: LinearizableWrite | undefined): ProposedRequest =
 });
 
 /** The version that the write leaves if it is agreed on under this ballot. Its dot has the same number. */
-export function versionBy(write: PlainWrite, by: Ballot, present?: Sibling, nowMs = 0): Sibling {
+export function versionBy(write: PlainWrite, by: Ballot, current?: Sibling, nowMs = 0): Sibling {
   const dot = { actor: by.actor, counter: by.timestamp };
-  return { dot, version: versionAfterWrite(write, present, by, dot, nowMs) };
+  return { dot, version: versionAfterWrite(write, current, by, dot, nowMs) };
 }
 
 /** Owners with names of one letter. */

@@ -14,7 +14,7 @@ const owners = electorate('abc');
 const create = put('mine', { condition: { kind: 'absent' } });
 const dot = (counter: number) => ({ actor: ballot(1).actor, counter });
 const told = (accepted?: Sibling, promised = NO_BALLOT) => ({ accepted, onPromise: promised });
-const reply = (verdict: Verdict, present: Sibling) => ({ kind: 'answer', results: [{ verdict, present }] });
+const reply = (verdict: Verdict, current: Sibling) => ({ kind: 'answer', results: [{ verdict, current }] });
 
 function begun(write: LinearizableWrite | undefined): Proposer<string> {
   const proposer = new Proposer('a', [request(write)]);
@@ -125,21 +125,21 @@ describe('a round of several requests', () => {
     ]);
     expect(results.map(({ verdict }) => verdict)).toEqual(['shown', 'change', 'shown', 'unmet']);
     expect(
-      results.map(({ present }) => present && Buffer.from(decodeVersion(present.version).value).toString()),
+      results.map(({ current }) => current && Buffer.from(decodeVersion(current.version).value).toString()),
     ).toEqual([undefined, 'x', 'x', 'x']);
   });
 
   it('gives each write a dot of its own, so that a condition on one does not hold for the next', () => {
     const { version, results } = carriedOut([write('x'), write('y')]);
-    expect(results.map(({ present }) => present && writeDotOf(present).counter)).toEqual([1, 2]);
+    expect(results.map(({ current }) => current && writeDotOf(current).counter)).toEqual([1, 2]);
     expect(version.dot).toEqual(dot(2));
   });
 
   it('learns of a version that this node has missed, though nobody asks for earlier writes', () => {
     const learned: (Sibling | undefined)[] = [];
-    const proposer = new Proposer('a', [request(put(`${GENERATED_PREFIX}1`))], (present) => {
-      learned.push(present);
-      return new KeyHistory().advanceTo(present);
+    const proposer = new Proposer('a', [request(put(`${GENERATED_PREFIX}1`))], (current) => {
+      learned.push(current);
+      return new KeyHistory().advanceTo(current);
     });
     proposer.prepare(ballot(10), owners);
     const accepted = versionBy(put('x'), ballot(1));
@@ -160,7 +160,7 @@ describe('a round of several requests', () => {
         accepted = versionBy(by === 'L' ? late : put(`w${i}`), ballot(i + 1, by === 'A' ? 1 : 2), accepted);
         history.advanceTo(accepted);
       }
-      const proposer = new Proposer('a', [request(late)], (present) => history.advanceTo(present));
+      const proposer = new Proposer('a', [request(late)], (current) => history.advanceTo(current));
       proposer.prepare(ballot(100), owners);
       for (const owner of ['a', 'b']) proposer.onPromise(owner, told(accepted), 0);
       expect(receiptsIn(proposer.propose(dot(100)))).toEqual(receiptsIn(accepted));
@@ -223,12 +223,12 @@ it('has proposed nothing if its version could not be stored', () => {
 });
 
 describe('another attempt', () => {
-  function secondOf(present: Sibling | undefined) {
+  function secondOf(current: Sibling | undefined) {
     const proposer = begun(create);
     for (const owner of ['a', 'b']) proposer.onPromise(owner, told(), 0);
     const own = proposer.propose(dot(1));
     proposer.prepare(ballot(30), owners);
-    proposer.onPromise('a', told(present ?? own), 0);
+    proposer.onPromise('a', told(current ?? own), 0);
     return proposer.onPromise('c', told(), 0);
   }
 
@@ -242,12 +242,12 @@ describe('another attempt', () => {
   });
 
   it('reads, however many writes there have been', () => {
-    let present = versionBy(put('0'), ballot(1));
-    for (let i = 2; i < 12; i++) present = versionBy(put(`${i}`), ballot(i), present);
+    let current = versionBy(put('0'), ballot(1));
+    for (let i = 2; i < 12; i++) current = versionBy(put(`${i}`), ballot(i), current);
     const proposer = new Proposer('a', [request(undefined)]);
     proposer.prepare(ballot(40), owners);
-    proposer.onPromise('a', told(present), 0);
-    expect(proposer.onPromise('b', told(present), 0).kind).toBe('answer');
+    proposer.onPromise('a', told(current), 0);
+    expect(proposer.onPromise('b', told(current), 0).kind).toBe('answer');
   });
 
   it('cannot tell the outcome if more writes have followed than are remembered', () => {

@@ -62,14 +62,14 @@ export interface RequestResult {
   /** `unknown`: nobody can tell whether the write was applied before. It is not applied now. */
   readonly verdict: Verdict | 'unknown';
   /** The version after the request, with the receipt of a write that was applied before. */
-  readonly present: Sibling | undefined;
+  readonly current: Sibling | undefined;
   /** The answer of an update. Undefined if another coordinator has applied it. */
   readonly reply?: Uint8Array | undefined;
 }
 
 /** The state that the requests are applied to. */
 interface BaseState {
-  readonly present: Sibling | undefined;
+  readonly current: Sibling | undefined;
   readonly nowMs: number;
 }
 
@@ -94,7 +94,7 @@ export class Proposer<N> {
   private baseState: BaseState | undefined;
   private results: readonly RequestResult[] = [];
   /** For each request of which a version was proposed, the latest that this was to replace. */
-  private proposalBases: readonly (Pick<BaseState, 'present'> | undefined)[] = [];
+  private proposalBases: readonly (Pick<BaseState, 'current'> | undefined)[] = [];
   private previousBases = this.proposalBases;
   private excluded: readonly number[] = [];
   /** Most rounds have none. */
@@ -103,13 +103,13 @@ export class Proposer<N> {
    * The history of the version that was judged last, read only if needed: most writes are new. What the version leads to is proposed in the same
    * step.
    */
-  private history: { readonly present: Sibling | undefined; loaded: KeyHistory | undefined } | undefined;
+  private history: { readonly current: Sibling | undefined; loaded: KeyHistory | undefined } | undefined;
 
   /** `historyOf`: what this node knows of the writes that have led to a version. */
   constructor(
     private readonly self: N,
     private readonly requests: readonly ProposedRequest[],
-    private readonly historyOf = (present: Sibling | undefined) => new KeyHistory().advanceTo(present),
+    private readonly historyOf = (current: Sibling | undefined) => new KeyHistory().advanceTo(current),
   ) {}
 
   /** Whether a version of the request was proposed, so that it may be applied at any later time. */
@@ -118,8 +118,8 @@ export class Proposer<N> {
   }
 
   /** The version that a proposal under the current ballot replaces. */
-  get present(): Sibling | undefined {
-    return this.baseState?.present;
+  get current(): Sibling | undefined {
+    return this.baseState?.current;
   }
 
   /** Excludes a request whose time is over: it is not applied from now on. */
@@ -128,43 +128,43 @@ export class Proposer<N> {
   }
 
   /** What each request would do to the version if it were the first. */
-  evaluate(present: Sibling | undefined, nowMs: number): readonly RequestResult[] {
-    this.history = { present, loaded: undefined };
-    return this.requests.map((_, index) => this.resultOf(index, present, nowMs));
+  evaluate(current: Sibling | undefined, nowMs: number): readonly RequestResult[] {
+    this.history = { current, loaded: undefined };
+    return this.requests.map((_, index) => this.resultOf(index, current, nowMs));
   }
 
   /** The history of the version that the round begins with. */
   private get knownWrites(): KeyHistory {
     const { history } = this;
     invariant(history !== undefined, 'a version is judged');
-    history.loaded ??= this.historyOf(history.present);
+    history.loaded ??= this.historyOf(history.current);
     return history.loaded;
   }
 
   /** `given`: the receipt of the write, if it is known already. */
-  private resultOf(index: number, present: Sibling | undefined, nowMs: number, knownReceipt?: Receipt): RequestResult {
+  private resultOf(index: number, current: Sibling | undefined, nowMs: number, knownReceipt?: Receipt): RequestResult {
     const { write } = this.requests[index] ?? {};
-    if (this.excluded.includes(index)) return { verdict: 'unknown', present };
-    if (write === undefined) return { verdict: 'shown', present };
+    if (this.excluded.includes(index)) return { verdict: 'unknown', current };
+    if (write === undefined) return { verdict: 'shown', current };
     const receipt =
       knownReceipt ?? (this.isFirstAttempt(index) ? undefined : this.knownWrites.receiptOf(write.idempotencyKey));
-    if (receipt === undefined && !this.isHistoryComplete(index, nowMs)) return { verdict: 'unknown', present };
-    const verdict = verdictOn(write, present, nowMs, receipt);
+    if (receipt === undefined && !this.isHistoryComplete(index, nowMs)) return { verdict: 'unknown', current };
+    const verdict = verdictOn(write, current, nowMs, receipt);
     const { change } = write;
     if (receipt !== undefined && verdict === 'repeated') {
       const reply = change.kind === 'update' ? this.updates.replyOf(change, receipt.dot) : undefined;
-      return { verdict, present: present && withReceipt(present, receipt), reply };
+      return { verdict, current: current && withReceipt(current, receipt), reply };
     }
-    if (change.kind !== 'update' || verdict !== 'change') return { verdict, present };
-    const updated = this.updates.of(change, present, nowMs, write.ttlMs);
-    return { verdict: updated.change === undefined ? 'unneeded' : verdict, present, reply: updated.reply };
+    if (change.kind !== 'update' || verdict !== 'change') return { verdict, current };
+    const updated = this.updates.of(change, current, nowMs, write.ttlMs);
+    return { verdict: updated.change === undefined ? 'unneeded' : verdict, current, reply: updated.reply };
   }
 
   /** Whether the write has certainly not been applied if it is not in the history. */
   private isHistoryComplete(index: number, nowMs: number): boolean {
     const base = this.proposalBases[index];
     // All that came before was known when the write was proposed.
-    if (base !== undefined) return this.knownWrites.isCompleteSince(base.present);
+    if (base !== undefined) return this.knownWrites.isCompleteSince(base.current);
     return (
       this.isFirstAttempt(index) ||
       this.knownWrites.isCompleteSinceTime(this.requests[index]?.sent ?? NO_TIMESTAMP, nowMs)
@@ -198,9 +198,9 @@ export class Proposer<N> {
    * Skips phase 1. {@link Proposer.propose} is next. Call it only if this node has proposed the present version, the same owners have accepted it,
    * the ballot is the next one, and a write is to be applied: one of which {@link Proposer.evaluate} says so, or the end of a value that has expired.
    */
-  skipPrepare(ballot: Ballot, electorate: Electorate<N>, present: Sibling, nowMs: number): void {
+  skipPrepare(ballot: Ballot, electorate: Electorate<N>, current: Sibling, nowMs: number): void {
     this.prepare(ballot, electorate);
-    this.baseState = { present, nowMs };
+    this.baseState = { current, nowMs };
   }
 
   /** The owner has promised the ballot. `state` is what it had before. */
@@ -209,12 +209,12 @@ export class Proposer<N> {
     const promises = this.promises ?? new Map<N, PromiseReply>();
     this.promises = promises.set(by, state);
     if (!this.isQuorum([...promises.keys()])) return WAIT;
-    const { present, isChosen } = this.electorate.highestAccepted(promises);
-    this.baseState = { present, nowMs };
-    const results = this.evaluate(present, nowMs);
+    const { current, isChosen } = this.electorate.highestAccepted(promises);
+    this.baseState = { current, nowMs };
+    const results = this.evaluate(current, nowMs);
     // This node may have missed the version, which alone ties what it knows to what follows.
-    if (present !== this.promises.get(this.self)?.accepted) this.historyOf(present);
-    const canSkipAccept = isChosen && !hasExpired(present, nowMs);
+    if (current !== this.promises.get(this.self)?.accepted) this.historyOf(current);
+    const canSkipAccept = isChosen && !hasExpired(current, nowMs);
     const isDone = results.every(({ verdict }) => verdict === 'unknown' || (canSkipAccept && verdict !== 'change'));
     return isDone ? { kind: 'answer', results } : { kind: 'propose' };
   }
@@ -225,8 +225,8 @@ export class Proposer<N> {
    */
   propose(first: Dot): Sibling {
     invariant(this.baseState !== undefined && this.results.length === 0, 'a version is proposed once for each ballot');
-    const { present, nowMs } = this.baseState;
-    const chain = new VersionChain(present, this.ballot, first, nowMs);
+    const { current, nowMs } = this.baseState;
+    const chain = new VersionChain(current, this.ballot, first, nowMs);
     this.previousBases = this.proposalBases;
     this.results = this.applyRequests(chain, this.baseState);
     if (chain.length === 0) {
@@ -238,16 +238,16 @@ export class Proposer<N> {
     return chain.toProposal();
   }
 
-  private applyRequests(chain: VersionChain, { present, nowMs }: BaseState): readonly RequestResult[] {
-    if (this.history === undefined || this.history.present !== present) this.history = { present, loaded: undefined };
+  private applyRequests(chain: VersionChain, { current, nowMs }: BaseState): readonly RequestResult[] {
+    if (this.history === undefined || this.history.current !== current) this.history = { current, loaded: undefined };
     const proposalBases = [...this.proposalBases];
     const results = this.requests.map(({ write }, index) => {
       const knownReceipt = write && (chain.receiptOf(write.idempotencyKey) ?? this.receiptIfTakenOver(index, write));
-      const result = this.resultOf(index, chain.present, nowMs, knownReceipt);
+      const result = this.resultOf(index, chain.current, nowMs, knownReceipt);
       if (write === undefined || result.verdict !== 'change') return result;
-      proposalBases[index] = { present };
-      const plain = isPlainWrite(write) ? write : this.updates.toPlainWrite(write, chain.present, chain.next, nowMs);
-      return { ...result, present: chain.write(plain) };
+      proposalBases[index] = { current };
+      const plain = isPlainWrite(write) ? write : this.updates.toPlainWrite(write, chain.current, chain.next, nowMs);
+      return { ...result, current: chain.write(plain) };
     });
     this.proposalBases = proposalBases;
     return results;
@@ -292,9 +292,9 @@ export class Proposer<N> {
   }
 
   private stepAfterFailure(): Step {
-    const present = (this.electorate?.owners ?? []).filter((owner) => !this.unreachable.includes(owner));
-    if (!this.isQuorum(present)) return { kind: 'fail' };
-    const notNacked = present.filter((owner) => !this.nackedBy.includes(owner));
+    const reachable = (this.electorate?.owners ?? []).filter((owner) => !this.unreachable.includes(owner));
+    if (!this.isQuorum(reachable)) return { kind: 'fail' };
+    const notNacked = reachable.filter((owner) => !this.nackedBy.includes(owner));
     return this.isQuorum(notNacked) ? WAIT : { kind: 'begin', after: this.highestNack };
   }
 

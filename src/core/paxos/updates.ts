@@ -14,24 +14,24 @@ import { isLive, type LinearizableWrite, type PlainWrite } from './linearizable-
  *    the answer is the original one, not what the present version would give.
  */
 export class Updates {
-  private readonly latest = new Map<Update, { readonly present: Sibling | undefined; readonly updated: Updated }>();
+  private readonly latest = new Map<Update, { readonly current: Sibling | undefined; readonly updated: Updated }>();
   private readonly applied: { readonly update: Update; readonly dot: Dot; readonly reply: Uint8Array }[] = [];
 
   /** The result of the update on this version. */
-  of(update: Update, present: Sibling | undefined, nowMs: number, ttlMs?: number): Updated {
+  of(update: Update, current: Sibling | undefined, nowMs: number, ttlMs?: number): Updated {
     const latest = this.latest.get(update);
-    if (latest !== undefined && latest.present === present) return latest.updated;
-    const value = isLive(present, nowMs) && present !== undefined ? decodeVersion(present.version, 0) : undefined;
+    if (latest !== undefined && latest.current === current) return latest.updated;
+    const value = isLive(current, nowMs) && current !== undefined ? decodeVersion(current.version, 0) : undefined;
     const updated = update.apply(value, nowMs, ttlMs);
-    this.latest.set(update, { present, updated });
+    this.latest.set(update, { current, updated });
     return updated;
   }
 
   /** Turns the update into a write that replaces this version, as `dot`. Its receipt keeps the summary of the answer. */
-  toPlainWrite(write: LinearizableWrite, present: Sibling | undefined, dot: Dot, nowMs: number): PlainWrite {
+  toPlainWrite(write: LinearizableWrite, current: Sibling | undefined, dot: Dot, nowMs: number): PlainWrite {
     const { change: update } = write;
     invariant(update.kind === 'update', 'all other writes are carried out as they are');
-    const { change, lifeMs = write.ttlMs, summary, reply } = this.of(update, present, nowMs, write.ttlMs);
+    const { change, lifeMs = write.ttlMs, summary, reply } = this.of(update, current, nowMs, write.ttlMs);
     invariant(change !== undefined, 'an update that changes nothing makes no version');
     this.applied.push({ update, dot, reply });
     return { ...write, change, ttlMs: lifeMs === UNLIMITED ? undefined : lifeMs, digest: summary };

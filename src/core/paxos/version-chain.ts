@@ -20,13 +20,13 @@ export class VersionChain {
 
   /** `present` is what the next request finds. `first`: the dot of the first new version. The counters of the others follow. */
   constructor(
-    public present: Sibling | undefined,
+    public current: Sibling | undefined,
     private readonly ballot: Ballot,
     private readonly first: Dot,
     private readonly nowMs: number,
   ) {
-    this.before = present;
-    if (hasExpired(present, nowMs)) this.repropose();
+    this.before = current;
+    if (hasExpired(current, nowMs)) this.repropose();
   }
 
   /** The number of new versions. */
@@ -36,7 +36,7 @@ export class VersionChain {
 
   /** Proposes the present version again, under this ballot. An expired value becomes a delete. */
   repropose(): void {
-    this.present = { dot: this.first, version: reproposedVersion(this.present, this.ballot, this.nowMs) };
+    this.current = { dot: this.first, version: reproposedVersion(this.current, this.ballot, this.nowMs) };
   }
 
   /** The receipt of a write of this round. */
@@ -50,23 +50,23 @@ export class VersionChain {
   }
 
   write(write: PlainWrite): Sibling {
-    const { present, ballot, nowMs, next: dot } = this;
+    const { current, ballot, nowMs, next: dot } = this;
     const { idempotencyKey, digest } = write;
-    const version = versionAfterWrite(write, present, ballot, dot, nowMs);
+    const version = versionAfterWrite(write, current, ballot, dot, nowMs);
     this.receipts = [{ idempotencyKey, digest, dot, timestamp: writtenTimestampOf(version) }, ...this.receipts];
-    this.present = { dot, version };
-    return this.present;
+    this.current = { dot, version };
+    return this.current;
   }
 
   /** The last version, with the receipts of all. */
   toProposal(): Sibling {
-    const { present, length } = this;
-    invariant(present !== undefined, 'there is a version of this ballot');
-    if (length < 2) return present;
+    const { current, length } = this;
+    invariant(current !== undefined, 'there is a version of this ballot');
+    if (length < 2) return current;
     const receipts = [...this.receipts, ...inheritedReceipts(receiptLogOf(this.before))];
     return {
-      ...present,
-      version: encodeVersion({ ...decodeVersion(present.version, 0), receipts, roundSize: length }),
+      ...current,
+      version: encodeVersion({ ...decodeVersion(current.version, 0), receipts, roundSize: length }),
     };
   }
 }

@@ -145,14 +145,14 @@ export class OwnerNetwork {
   private addMissing(): boolean {
     const distances = this.placement.members.map((_, member) => this.network.distanceTo(member));
     const groups = new Map<readonly number[], Distances>();
-    const present = this.edges.size;
+    const edgeCount = this.edges.size;
     // New edges may add origins, whose turn comes after the next search.
     for (const { partition, members, node } of [...this.origins]) {
       const candidates = groups.get(members) ?? new Distances(distances, members);
       groups.set(members, candidates);
       this.addShortcuts(partition, candidates.beyond(this.network.distanceTo(node) + 1));
     }
-    return this.edges.size > present;
+    return this.edges.size > edgeCount;
   }
 
   /**

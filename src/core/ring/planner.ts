@@ -68,8 +68,8 @@ function orderOwners(owners: OwnershipTable, before: OwnershipTable): OwnershipT
   const ordered: MemberNumber[][] = owners.map(() => []);
   let left = owners;
   for (let rank = 0; rank < (owners[0]?.length ?? 0); rank++) {
-    const present = before.map((all) => all[rank]);
-    const chosen = chooseOne(left, present);
+    const current = before.map((all) => all[rank]);
+    const chosen = chooseOne(left, current);
     for (const [partition, member] of chosen.entries()) ordered[partition]?.push(member);
     left = left.map((members, partition) => members.filter((member) => member !== chosen[partition]));
   }
@@ -77,7 +77,7 @@ function orderOwners(owners: OwnershipTable, before: OwnershipTable): OwnershipT
 }
 
 /** Chooses one of each partition's members, evenly, and keeps the present one where possible. */
-function chooseOne(table: OwnershipTable, present: readonly (MemberNumber | undefined)[]): readonly MemberNumber[] {
+function chooseOne(table: OwnershipTable, current: readonly (MemberNumber | undefined)[]): readonly MemberNumber[] {
   const held = [...holdings(table)];
   const nodes = new Map(held.map(([member], index) => [member, index]));
   const sink = held.length;
@@ -91,7 +91,7 @@ function chooseOne(table: OwnershipTable, present: readonly (MemberNumber | unde
     const node = sink + 1 + partition;
     network.supply(node, 1);
     return members.map((member) => {
-      const cost = present[partition] === member ? 0 : 1;
+      const cost = current[partition] === member ? 0 : 1;
       return network.edge(node, nodes.get(member) ?? 0, { lower: 0, upper: 1, cost });
     });
   });
@@ -129,14 +129,14 @@ function withReachable(
 ): readonly Owners[] {
   if (away.size === 0) return planned;
   return planned.map((owners, partition) => {
-    const present = before[partition] ?? [];
-    const excludesNewcomers = owners.length < present.length && present.some((member) => away.has(member));
+    const current = before[partition] ?? [];
+    const excludesNewcomers = owners.length < current.length && current.some((member) => away.has(member));
     const isThere = (member: MemberNumber): boolean =>
-      !away.has(member) && (!excludesNewcomers || present.includes(member));
-    const kept = present.filter((member) => locations.has(member) && isThere(member));
+      !away.has(member) && (!excludesNewcomers || current.includes(member));
+    const kept = current.filter((member) => locations.has(member) && isThere(member));
     let next = owners;
     while (next.filter(isThere).length < Math.min(kept.length, next.length))
-      next = swaps(next, present, kept, isThere).reduce((best, one) =>
+      next = swaps(next, current, kept, isThere).reduce((best, one) =>
         compareSpread(one, best, locations) > 0 ? one : best,
       );
     return next;
@@ -146,11 +146,11 @@ function withReachable(
 /** Every way to replace an unreachable owner by one of `kept`. Those that have yet to fetch their copy go first. */
 function swaps(
   owners: Owners,
-  present: Owners,
+  current: Owners,
   kept: Owners,
   isThere: (member: MemberNumber) => boolean,
 ): readonly Owners[] {
-  const hasReplica = (member: MemberNumber): number => Number(present.includes(member));
+  const hasReplica = (member: MemberNumber): number => Number(current.includes(member));
   const gone = owners.filter((member) => !isThere(member)).toSorted((a, b) => hasReplica(a) - hasReplica(b));
   const missing = kept.filter((member) => !owners.includes(member));
   return gone.flatMap((one) => missing.map((other) => owners.map((owner) => (owner === one ? other : owner))));

@@ -57,11 +57,11 @@ describe('a plan while owners are away', () => {
         const request = { members: staying, partitions: 16, n: to, before };
         const [plan, even] = [planOwnership({ ...request, away }), planOwnership(request)];
         for (const [partition, owners] of plan.entries()) {
-          const present = before[partition] ?? [];
+          const current = before[partition] ?? [];
           // A newcomer, which has yet to fetch its copy, counts only if the partition needs more owners, or has lost none.
-          const hasEnough = owners.length < present.length && present.some((one) => away.has(one));
-          const serves = (one: MemberNumber) => !away.has(one) && (!hasEnough || present.includes(one));
-          const kept = present.filter((one) => serves(one) && staying.some((m) => m.number === one));
+          const hasEnough = owners.length < current.length && current.some((one) => away.has(one));
+          const serves = (one: MemberNumber) => !away.has(one) && (!hasEnough || current.includes(one));
+          const kept = current.filter((one) => serves(one) && staying.some((m) => m.number === one));
           expect(owners.filter(serves).length).toBeGreaterThanOrEqual(Math.min(kept.length, owners.length));
           expect(new Set(owners).size).toBe(Math.min(to, staying.length));
           const stillEven = even[partition]?.filter(serves) ?? [];

@@ -142,7 +142,18 @@ export type ProblemFacts = Pick<StoreError, 'code' | 'message' | 'details'>;
 /** The problem document (RFC 9457) as text. `instance` is the request's path, undefined when it could not be read. */
 export function problemText(error: ProblemFacts, instance: string | undefined): string {
   const kind = PROBLEMS[error.code];
-  const { required, acked, failed, pending, outcome, retryable, epoch, field, present, explain } = error.details;
+  const {
+    required,
+    acked,
+    failed,
+    pending,
+    outcome,
+    retryable,
+    epoch,
+    field,
+    present: current,
+    explain,
+  } = error.details;
   return JSON.stringify({
     type: 'about:blank',
     title: kind.title,
@@ -158,7 +169,7 @@ export function problemText(error: ProblemFacts, instance: string | undefined): 
     outcome,
     retryable: retryable ?? kind.retryable,
     epoch,
-    present,
+    present: current,
     explain,
   });
 }

@@ -31,31 +31,31 @@ it('what is missing then is what the answer names, in its order', () => {
   fc.assert(
     fc.property(few, few, ends, fc.integer({ min: 1, max: 4 }), (now, before, end, most) => {
       const entryOf = end === 'LEFT' || end === 'RIGHT' ? listOf : scoresOf;
-      const present = entryOf(now);
-      const { taken, after } = take(present, end, most, 'first', itemsFrom(entryOf(before), end, 10));
+      const current = entryOf(now);
+      const { taken, after } = take(current, end, most, 'first', itemsFrom(entryOf(before), end, 10));
       expect(taken.length).toBeLessThanOrEqual(most);
-      expect([...taken.map(({ text }) => text), ...textsOf(after, end)]).toEqual(textsOf(present, end));
+      expect([...taken.map(({ text }) => text), ...textsOf(after, end)]).toEqual(textsOf(current, end));
     }),
     { numRuns: runs(5000) },
   );
 });
 
 it('all is taken that was seen, as far as it was asked for, and can be put back', () => {
-  const present = listOf(['a', LONG, 'b', 'c']);
-  const { taken, after } = take(present, 'RIGHT', 3, 'first', itemsFrom(present, 'RIGHT', 10));
+  const current = listOf(['a', LONG, 'b', 'c']);
+  const { taken, after } = take(current, 'RIGHT', 3, 'first', itemsFrom(current, 'RIGHT', 10));
   expect(taken.map(({ text }) => text)).toEqual(['c', 'b', LONG]);
   expect([textsOf(after, 'LEFT'), putBack('RIGHT', taken)]).toEqual([['a'], { name: 'RPUSH', args: [LONG, 'b', 'c'] }]);
 });
 
 it('what others have pushed before it does not keep it from being taken in the end', () => {
   const seen = itemsFrom(listOf(['b', 'c']), 'LEFT', 10);
-  const present = listOf(['new', 'c', 'd']);
-  expect(take(present, 'LEFT', 1, 'first', seen)).toEqual({ taken: [], after: present });
-  const { taken, after } = take(present, 'LEFT', 1, 'any', seen);
+  const current = listOf(['new', 'c', 'd']);
+  expect(take(current, 'LEFT', 1, 'first', seen)).toEqual({ taken: [], after: current });
+  const { taken, after } = take(current, 'LEFT', 1, 'any', seen);
   expect([taken, textsOf(after, 'LEFT')]).toEqual([[{ text: 'c' }], ['new', 'd']]);
 });
 
 it('nothing is taken from a key that has got another type', () => {
-  const present = scoresOf(['a']);
-  expect(take(present, 'LEFT', 1, 'any', [{ text: 'a' }])).toEqual({ taken: [], after: present });
+  const current = scoresOf(['a']);
+  expect(take(current, 'LEFT', 1, 'any', [{ text: 'a' }])).toEqual({ taken: [], after: current });
 });

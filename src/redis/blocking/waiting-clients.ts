@@ -48,8 +48,8 @@ export class WaitingClients {
 
   private lineAt(target: Target): KeyLine {
     const name = keyIdOf(target);
-    const present = this.lines.get(name);
-    if (present !== undefined) return present;
+    const current = this.lines.get(name);
+    if (current !== undefined) return current;
     const { bucket, key } = target;
     const line = new KeyLine(this.deps, { bucket, key }, () => this.lines.delete(name));
     this.lines.set(name, line);

@@ -147,12 +147,12 @@ function bitField(before: Entry | undefined, { args, bytesMax }: Call): Outcome 
   const bytes = Buffer.alloc(length);
   bytes.write(text, 'latin1');
   const replies = steps.map((step) => {
-    const present = fieldIn(bytes, step);
-    if (step.word === 'GET') return present;
-    const next = fitted(step.word === 'SET' ? givenTo(step) : present + step.value, step);
+    const current = fieldIn(bytes, step);
+    if (step.word === 'GET') return current;
+    const next = fitted(step.word === 'SET' ? givenTo(step) : current + step.value, step);
     if (next === undefined) return null;
     setField(bytes, step, next);
-    return step.word === 'SET' ? present : next;
+    return step.word === 'SET' ? current : next;
   });
   const next = bytes.toString('latin1');
   return [replies, next === text ? before : withText(before, next)];

@@ -52,7 +52,7 @@ function expire(unit: TimeUnit, command: string): Apply {
 }
 
 /** Parses a condition: `NX` requires that there is no expiry yet, `XX` that there is one, `GT` and `LT` that the new one is later or earlier. */
-export function conditionOf(options: readonly string[]): (present: number, next: number) => boolean {
+export function conditionOf(options: readonly string[]): (current: number, next: number) => boolean {
   const all = new Set(options.map((option) => option.toUpperCase()));
   for (const option of all)
     if (!['NX', 'XX', 'GT', 'LT'].includes(option)) throw new CommandError(`ERR Unsupported option ${option}`);
@@ -60,12 +60,12 @@ export function conditionOf(options: readonly string[]): (present: number, next:
     throw new CommandError('ERR NX and XX, GT or LT options at the same time are not compatible');
   if (all.has('GT') && all.has('LT'))
     throw new CommandError('ERR GT and LT options at the same time are not compatible');
-  return (present, next) =>
+  return (current, next) =>
     !(
-      (all.has('NX') && present !== NEVER) ||
-      (all.has('XX') && present === NEVER) ||
-      (all.has('GT') && next <= present) ||
-      (all.has('LT') && next >= present)
+      (all.has('NX') && current !== NEVER) ||
+      (all.has('XX') && current === NEVER) ||
+      (all.has('GT') && next <= current) ||
+      (all.has('LT') && next >= current)
     );
 }
 

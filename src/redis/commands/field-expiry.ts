@@ -81,11 +81,11 @@ function expire(unit: TimeUnit, command: string): Apply {
     const isAllowed = conditionOf(isFirst ? [] : rest.slice(0, 1));
     const names = namesIn(isFirst ? rest : rest.slice(1));
     const ends = new Map(endsOf(before));
-    const present = fieldsOf(before);
+    const current = fieldsOf(before);
     const isOver = endMs <= call.nowMs;
     const done = new Set<string>();
     const replies = names.map((name) => {
-      if (!present.has(name) || (isOver && done.has(name))) return -2;
+      if (!current.has(name) || (isOver && done.has(name))) return -2;
       if (!isAllowed(ends.get(name) ?? NEVER, endMs)) return 0;
       done.add(name);
       ends.set(name, endMs);
@@ -138,9 +138,9 @@ function setAndExpire(before: Entry | undefined, call: Call): ReturnType<Apply> 
   }
   const pairs = namesIn(rest, 2);
   const names = pairs.filter((_, at) => at % 2 === 0);
-  const present = fieldsOf(before);
-  if (condition !== '' && !names.every((name) => present.has(name) === (condition === 'FXX'))) return [0, before];
-  const fields = draftOf(present, call);
+  const current = fieldsOf(before);
+  if (condition !== '' && !names.every((name) => current.has(name) === (condition === 'FXX'))) return [0, before];
+  const fields = draftOf(current, call);
   for (const [index, name] of names.entries()) fields.set(name, pairs[2 * index + 1] ?? '');
   const after = withFields(before, fields, endsOf(before));
   return [1, unit === 'KEEPTTL' ? after : withEnd(after, call, names, endMs)];

@@ -71,8 +71,8 @@ export const HASH_COMMANDS: KeyCommands = {
   }),
   HINCRBY: write(2, 2, (before, call) => {
     const [field = '', by] = call.args;
-    const present = integerIn(fieldsOf(before).get(field) ?? '0', 'ERR hash value is not an integer');
-    const sum = inRange(present + integerIn(by), 'ERR increment or decrement would overflow');
+    const current = integerIn(fieldsOf(before).get(field) ?? '0', 'ERR hash value is not an integer');
+    const sum = inRange(current + integerIn(by), 'ERR increment or decrement would overflow');
     return [sum, withFields(before, draftOf(fieldsOf(before), call).set(field, String(sum)), endsOf(before))];
   }),
   HINCRBYFLOAT: write(2, 2, (before, call) => {
@@ -86,9 +86,9 @@ export const HASH_COMMANDS: KeyCommands = {
 function set(before: Entry | undefined, call: Call, command: string): ReturnType<Apply> {
   const { args } = call;
   if (args.length % 2 !== 0) throw new CommandError(`ERR wrong number of arguments for '${command}' command`);
-  const present = fieldsOf(before);
-  const { size } = present;
-  const fields = draftOf(present, call);
+  const current = fieldsOf(before);
+  const { size } = current;
+  const fields = draftOf(current, call);
   for (let at = 0; at < args.length; at += 2) fields.set(args[at] ?? '', args[at + 1] ?? '');
   const ends = endsWithout(
     before,

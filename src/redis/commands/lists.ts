@@ -80,9 +80,9 @@ function addLast(items: string[], added: readonly string[]): void {
 
 function push(add: typeof addLast, isOnlyIfThere = false): Apply {
   return (before, call) => {
-    const present = itemsOf(before);
+    const current = itemsOf(before);
     if (isOnlyIfThere && before === undefined) return [0, before];
-    const items = draftOf(present, call);
+    const items = draftOf(current, call);
     add(items, call.args);
     return [items.length, withItems(before, items)];
   };
@@ -100,12 +100,12 @@ function takeLast(items: string[], count: number): readonly string[] {
 function pop(take: typeof takeFirst): Apply {
   return (before, call) => {
     const [count] = call.args;
-    const present = itemsOf(before);
+    const current = itemsOf(before);
     const most = count === undefined ? 1 : numberIn(count);
     if (most < 0) throw new CommandError('ERR value is out of range, must be positive');
     if (before === undefined) return [count === undefined ? null : NO_LIST, before];
     if (most === 0) return [[], before];
-    const items = draftOf(present, call);
+    const items = draftOf(current, call);
     const taken = take(items, Math.min(most, items.length));
     return [count === undefined ? (taken[0] ?? null) : taken, withItems(before, items)];
   };
@@ -113,9 +113,9 @@ function pop(take: typeof takeFirst): Apply {
 
 function popNamed(take: typeof takeFirst): Apply {
   return (before, call) => {
-    const present = itemsOf(before);
+    const current = itemsOf(before);
     if (before === undefined) return [NO_LIST, before];
-    const items = draftOf(present, call);
+    const items = draftOf(current, call);
     return [[...call.args, ...take(items, 1)], withItems(before, items)];
   };
 }
@@ -124,9 +124,9 @@ function multiPop(before: Entry | undefined, call: Call): ReturnType<Apply> {
   const [key = '', side, ...options] = call.args;
   const take = isLeft(side) ? takeFirst : takeLast;
   const count = countIn(options);
-  const present = itemsOf(before);
+  const current = itemsOf(before);
   if (before === undefined) return [NO_LIST, before];
-  const items = draftOf(present, call);
+  const items = draftOf(current, call);
   const taken = take(items, Math.min(count, items.length));
   return [[key, taken], withItems(before, items)];
 }
@@ -139,10 +139,10 @@ function isLeft(side = ''): boolean {
 
 function rotate(before: Entry | undefined, call: Call): ReturnType<Apply> {
   const [from, to] = call.args.map(isLeft);
-  const present = itemsOf(before);
+  const current = itemsOf(before);
   if (before === undefined) return [null, before];
-  if (from === to || present.length === 1) return [present.at(from ? 0 : -1) ?? null, before, true];
-  const items = draftOf(present, call);
+  if (from === to || current.length === 1) return [current.at(from ? 0 : -1) ?? null, before, true];
+  const items = draftOf(current, call);
   const [item = ''] = from ? takeFirst(items, 1) : takeLast(items, 1);
   if (to) items.unshift(item);
   else items.push(item);

@@ -24,9 +24,9 @@ const withMembers = (before: Entry | undefined, members: ReadonlySet<string>): E
 
 export const SET_COMMANDS: KeyCommands = {
   SADD: put(1, ANY_NUMBER, (before, call) => {
-    const present = membersOf(before);
-    const { size } = present;
-    const members = draftOf(present, call);
+    const current = membersOf(before);
+    const { size } = current;
+    const members = draftOf(current, call);
     for (const member of call.args) members.add(member);
     const added = members.size - size;
     return [added, added === 0 ? before : withMembers(before, members)];

@@ -137,12 +137,12 @@ function add(before: Entry | undefined, call: Call): ReturnType<Apply> {
   let [added, updated]: [number, number] = [0, 0];
   let sum: number | undefined;
   for (const [score, member] of given) {
-    const present = scores.get(member);
-    const next = isSum ? sumOf(present ?? 0, score) : score;
-    if (present === undefined ? options.has('XX') : isOutdone(options, present, next)) continue;
+    const current = scores.get(member);
+    const next = isSum ? sumOf(current ?? 0, score) : score;
+    if (current === undefined ? options.has('XX') : isOutdone(options, current, next)) continue;
     sum = next;
-    if (present === undefined) added++;
-    else if (present !== next) updated++;
+    if (current === undefined) added++;
+    else if (current !== next) updated++;
     scores.set(member, next);
   }
   const after = added + updated === 0 ? before : withScores(before, scores);
@@ -150,8 +150,8 @@ function add(before: Entry | undefined, call: Call): ReturnType<Apply> {
   return [options.has('CH') ? added + updated : added, after];
 }
 
-const isOutdone = (options: ReadonlySet<string>, present: number, next: number): boolean =>
-  options.has('NX') || (options.has('GT') && next <= present) || (options.has('LT') && next >= present);
+const isOutdone = (options: ReadonlySet<string>, current: number, next: number): boolean =>
+  options.has('NX') || (options.has('GT') && next <= current) || (options.has('LT') && next >= current);
 
 function without(before: Entry | undefined, call: Call, members: readonly string[]): ReturnType<Apply> {
   const scores = draftOf(scoresOf(before), call);

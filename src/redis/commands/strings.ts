@@ -75,11 +75,11 @@ function set(before: Entry | undefined, { args, nowMs }: Call): ReturnType<Apply
       condition = CONDITIONS[option]?.(options);
     } else throw new CommandError(SYNTAX);
   }
-  const present = isGet ? (textOf(before) ?? null) : OK;
-  if (condition?.(before) === false) return [isGet ? present : null, before];
+  const current = isGet ? (textOf(before) ?? null) : OK;
+  if (condition?.(before) === false) return [isGet ? current : null, before];
   // An absolute time may lie in the past.
-  if (expiresMs !== undefined && expiresMs <= nowMs) return [present, undefined];
-  return [present, entryOf(text, isKept ? before?.expiresMs : expiresMs)];
+  if (expiresMs !== undefined && expiresMs <= nowMs) return [current, undefined];
+  return [current, entryOf(text, isKept ? before?.expiresMs : expiresMs)];
 }
 
 /** Conditions under which `SET` writes. */

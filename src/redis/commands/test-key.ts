@@ -38,8 +38,8 @@ export class TestKey {
     if (command === undefined) throw new Error(`there is no ${name}`);
     if (args.length < command.least || args.length > command.most) throw new Error(`${name} with ${args.length}`);
     const { stored } = this;
-    const isPresent = stored !== undefined && (stored.expiresMs ?? NEVER) > this.nowMs;
-    this.entry = isPresent ? entryAt(this.nowMs, { ...stored, value: valueIn(storedValue(stored.value)) }) : undefined;
+    const isCurrent = stored !== undefined && (stored.expiresMs ?? NEVER) > this.nowMs;
+    this.entry = isCurrent ? entryAt(this.nowMs, { ...stored, value: valueIn(storedValue(stored.value)) }) : undefined;
     try {
       const [reply, after] = command.apply(this.entry, {
         args,

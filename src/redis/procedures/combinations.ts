@@ -105,8 +105,8 @@ function combined(operation: Operation, all: readonly Scores[], { weights, aggre
     for (const member of first.keys()) if (!others.every((other) => other.has(member))) result.delete(member);
   for (const other of others)
     for (const [member, score] of other) {
-      const present = result.get(member);
-      if (present !== undefined) result.set(member, orZero(aggregate(present, score)));
+      const current = result.get(member);
+      if (current !== undefined) result.set(member, orZero(aggregate(current, score)));
       else if (operation === 'UNION') result.set(member, score);
     }
   return result;

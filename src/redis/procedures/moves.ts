@@ -61,38 +61,38 @@ async function move(
   keys: KeyAccess,
   [from, to]: Both,
   done: Reply,
-  next: (source: Found, present: Found) => Moved,
+  next: (source: Found, current: Found) => Moved,
 ): Promise<Reply> {
   let copied: Dot | undefined;
   let replaced: Found;
   for (;;) {
-    const [source, present] = await keys.readAll([from, to]);
-    const isOwn = copied !== undefined && present !== undefined && sameDot(present.dot, copied);
-    if (!isOwn) replaced = present;
+    const [source, current] = await keys.readAll([from, to]);
+    const isOwn = copied !== undefined && current !== undefined && sameDot(current.dot, copied);
+    if (!isOwn) replaced = current;
     const moved = next(source, replaced);
     if ('reply' in moved) {
-      if (isOwn) await keys.write(to, replaced && contentOf(replaced), isStill(present));
+      if (isOwn) await keys.write(to, replaced && contentOf(replaced), isStill(current));
       return moved.reply;
     }
-    copied = (await keys.write(to, moved.target, isStill(present)))?.written?.dot;
+    copied = (await keys.write(to, moved.target, isStill(current)))?.written?.dot;
     if (copied !== undefined && (await keys.write(from, moved.source, isStill(source))) !== undefined) return done;
   }
 }
 
 function renamed([from, to]: Both, isNew: boolean) {
-  return (source: Found, present: Found): Moved => {
+  return (source: Found, current: Found): Moved => {
     if (source === undefined) return { reply: new Failure('ERR no such key') };
-    if (isNew && present !== undefined) return { reply: 0 };
+    if (isNew && current !== undefined) return { reply: 0 };
     return from === to ? { reply: OK } : { source: undefined, target: contentOf(source) };
   };
 }
 
 function withMember([from, to]: Both, member: string) {
-  return (source: Found, present: Found): Moved => {
-    const [rest, members] = [membersOf(source), source && membersOf(present)];
+  return (source: Found, current: Found): Moved => {
+    const [rest, members] = [membersOf(source), source && membersOf(current)];
     if (members === undefined || !rest.delete(member)) return { reply: 0 };
     if (from === to) return { reply: 1 };
-    const target = contentWith(present, members.add(member));
+    const target = contentWith(current, members.add(member));
     return { source: rest.size === 0 ? undefined : contentWith(source, rest), target };
   };
 }

@@ -24,7 +24,7 @@ interface PartProps extends Pick<CrdtValueProps, 'made'> {
   readonly draftId: string;
   readonly action: Action;
   /** `check` throws to refuse the operation if the state just before is not the one that the user saw. `done` is called once it is stored. */
-  readonly apply: (operation: Operation, done?: () => void, check?: (present: Operation) => void) => void;
+  readonly apply: (operation: Operation, done?: () => void, check?: (current: Operation) => void) => void;
 }
 
 /** A counter, set or map (CRDT). Each click is one operation, which the store merges with concurrent ones. */
@@ -132,8 +132,8 @@ function Fields({ draftId, made, action, apply }: PartProps): VNode {
   const [field = NO_FIELD, keep] = useUnsaved<typeof NO_FIELD>(`${draftId} field`);
   const { name, text } = field;
   const add = (): void => {
-    const isNew = (present: Operation): void => {
-      if (Object.hasOwn(fieldsIn(present), name))
+    const isNew = (current: Operation): void => {
+      if (Object.hasOwn(fieldsIn(current), name))
         throw new Error(`The field ${name} is there already: change it in the list above.`);
     };
     apply({ update: { [name]: { assign: valueOfField(text) } } }, () => keep(undefined), isNew);
@@ -148,7 +148,7 @@ function Fields({ draftId, made, action, apply }: PartProps): VNode {
               made: part,
               action,
               apply: (operation, done, check) =>
-                apply({ update: { [field]: operation } }, done, (present) => check?.(fieldsIn(present)[field] ?? {})),
+                apply({ update: { [field]: operation } }, done, (current) => check?.(fieldsIn(current)[field] ?? {})),
             };
             return (
               <tr key={field}>
@@ -207,10 +207,10 @@ interface Typed {
 }
 
 function Register({ draftId, made, action, apply }: PartProps): VNode {
-  const present = textOfField(made.assign);
+  const current = textOfField(made.assign);
   const [typed, keep] = useUnsaved<Typed>(draftId);
-  const { text, from } = typed ?? { text: present, from: present };
-  const isLate = from !== present;
+  const { text, from } = typed ?? { text: current, from: current };
+  const isLate = from !== current;
   const save = (): void =>
     apply(
       { assign: valueOfField(text) },
@@ -242,12 +242,12 @@ function Register({ draftId, made, action, apply }: PartProps): VNode {
       {isLate && (
         <div class="question" role="alert">
           <p>Somebody else has changed it to:</p>
-          <pre>{present}</pre>
+          <pre>{current}</pre>
           <div class="row">
             <button type="button" onClick={() => keep(undefined)}>
               Take theirs
             </button>
-            <button type="button" onClick={() => keep({ text, from: present })}>
+            <button type="button" onClick={() => keep({ text, from: current })}>
               Go on with mine
             </button>
           </div>

@@ -40,14 +40,14 @@ export async function change(
   name: string,
 ): Promise<Seen | undefined> {
   // With a quorum, since reads from a single replica may miss the latest write.
-  const present = await readKey(bucket, key, '?r=quorum');
-  if (!areSame(present.versions, seen.versions)) return isDone(present, draft) ? undefined : present;
+  const current = await readKey(bucket, key, '?r=quorum');
+  if (!areSame(current.versions, seen.versions)) return isDone(current, draft) ? undefined : current;
   const item = {
     op: draft === undefined ? 'delete' : 'put',
     key,
     idempotencyKey: name,
     ...(draft !== undefined && fieldsOf(draft)),
-    ...conditionOf(present),
+    ...conditionOf(current),
   };
   const result = await operate(bucket, item, [412]);
   return result.status === 412 ? readKey(bucket, key) : undefined;
@@ -81,16 +81,16 @@ export async function update(
   type: CrdtType,
   operation: Operation,
   seen: Seen,
-  check: (present: Operation) => void = () => undefined,
+  check: (current: Operation) => void = () => undefined,
 ): Promise<void> {
   const { versions } = await readKey(bucket, key, '?r=quorum');
-  const present = versions.find((one) => one.type === type);
-  if (present === undefined && seen.versions.length > 0)
+  const current = versions.find((one) => one.type === type);
+  if (current === undefined && seen.versions.length > 0)
     throw new Error('Meanwhile it has expired, or somebody else has deleted it. Nothing was changed.');
-  check(present?.operation ?? {});
+  check(current?.operation ?? {});
   const { context } = seen;
   const item = { op: 'update', key, type, operation, idempotencyKey: newName(), ...(context && { context }) };
-  await operate(bucket, { ...item, ...(present && { expires: present.expires ?? 'never' }) }, []);
+  await operate(bucket, { ...item, ...(current && { expires: current.expires ?? 'never' }) }, []);
 }
 
 /** `crypto.randomUUID` exists only in a secure context: over HTTPS, or from this machine. */

@@ -105,8 +105,8 @@ class DeltaBuilder {
   ) {
     const { nowMs } = ctx;
     const all = valuesOf(before.entries);
-    const present = all.filter((value) => !isValueExpired(value, nowMs)).flat();
-    for (const one of present) {
+    const current = all.filter((value) => !isValueExpired(value, nowMs)).flat();
+    for (const one of current) {
       if (one.entry.kind === 'expiry') this.expiries.push(one);
       else this.field(one.entry.field).entries.push(one);
     }
@@ -115,8 +115,8 @@ class DeltaBuilder {
     const expired = all.filter((value) => isValueExpired(value, nowMs - EXPIRY_GRACE_MS)).flat();
     const last = latestOf(expired)?.sibling;
     for (const { sibling } of expired) if (sibling !== last) this.covered.push(sibling.dot);
-    this.expiresMs = expiryOf(present);
-    this.sinceMs = present.some(({ expiresMs }) => expiresMs !== undefined) ? present[0]?.sinceMs : undefined;
+    this.expiresMs = expiryOf(current);
+    this.sinceMs = current.some(({ expiresMs }) => expiresMs !== undefined) ? current[0]?.sinceMs : undefined;
   }
 
   applyStep(step: Step): void {
@@ -174,10 +174,10 @@ class DeltaBuilder {
 
   private remove(field: string, member: string | undefined): void {
     const { context, causalClock } = this.ctx;
-    const present = this.field(field);
-    for (const one of member === undefined ? present.entries : present.withMember(member))
+    const current = this.field(field);
+    for (const one of member === undefined ? current.entries : current.withMember(member))
       if (context === undefined || hasDot(context, one.sibling.dot)) this.cover(one);
-    if (member === undefined) this.noteStates(field, present.entries);
+    if (member === undefined) this.noteStates(field, current.entries);
     const seen = context === undefined ? EMPTY_DOTS : subtract(context, causalClock);
     if (seen.length > 0) this.add({ kind: 'removal', field, member, seen });
   }

@@ -14,16 +14,16 @@ describe('receipts that have expired', () => {
     decodeEntries(copy.siblings).receipts.reduce((all, { list }) => all + list.length, 0);
 
   it('stay while an owner is away that may have carried out the same operation', () => {
-    const [away, present] = [new TypedCopy(actor(1)), new TypedCopy(actor(2))];
+    const [away, current] = [new TypedCopy(actor(1)), new TypedCopy(actor(2))];
     away.operate(by(1), receiptFor(away, 7));
-    present.operate(by(1), receiptFor(present, 7));
-    for (const copy of [away, present]) {
+    current.operate(by(1), receiptFor(current, 7));
+    for (const copy of [away, current]) {
       copy.nowMs = 10 * LIFE_MS;
       copy.dropEnded(() => false);
     }
     for (const [copy, other] of [
-      [away, present],
-      [present, away],
+      [away, current],
+      [current, away],
     ] as const) {
       copy.takeAllFrom(other);
       copy.dropEnded();

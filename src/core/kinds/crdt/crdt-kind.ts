@@ -58,11 +58,11 @@ function withoutRemoved(siblings: Siblings): Siblings {
 export function visibleEntries(siblings: Siblings, nowMs: number): Siblings {
   if (figuresOf(siblings).ending.length === 0) return siblings;
   const { entries, receipts } = decodeEntries(withoutRemoved(siblings));
-  const present = valuesOf(entries).flatMap((value) =>
+  const current = valuesOf(entries).flatMap((value) =>
     isValueExpired(value, nowMs) || value.every(({ entry }) => entry.kind === 'expiry') ? [] : value,
   );
   const removed = entries.filter(({ entry }) => entry.kind === 'removed sums');
-  return present.length === 0 ? [] : [...new Set([...present, ...removed, ...receipts].map(({ sibling }) => sibling))];
+  return current.length === 0 ? [] : [...new Set([...current, ...removed, ...receipts].map(({ sibling }) => sibling))];
 }
 
 function lasting(siblings: Siblings): Siblings {

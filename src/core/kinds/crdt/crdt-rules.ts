@@ -17,7 +17,7 @@ export interface CrdtRules {
     duplicates: readonly DuplicateIncrement[],
   ) => Rendered;
   /** Returns an operation that replaces the `present` value, in one step, by what `operation` would create from nothing. */
-  readonly replace: (operation: Fields, present: unknown) => object;
+  readonly replace: (operation: Fields, current: unknown) => object;
 }
 
 /** The value, and the operation that creates it from nothing, both in JSON. */
@@ -67,18 +67,18 @@ function renderFields(
   return [`{${values.join()}}`, `{"update":{${updates.join()}}}`];
 }
 
-function replaceNumber({ increment }: Fields, present: unknown): object {
-  return { increment: Number(increment) - (typeof present === 'number' ? present : 0) };
+function replaceNumber({ increment }: Fields, current: unknown): object {
+  return { increment: Number(increment) - (typeof current === 'number' ? current : 0) };
 }
 
-function replaceMembers(operation: Fields, present: unknown): object {
+function replaceMembers(operation: Fields, current: unknown): object {
   const members = new Set(Array.isArray(operation.add) ? operation.add : []);
-  return { ...operation, remove: Array.isArray(present) ? present.filter((member) => !members.has(member)) : [] };
+  return { ...operation, remove: Array.isArray(current) ? current.filter((member) => !members.has(member)) : [] };
 }
 
-function replaceFields(operation: Fields, present: unknown): object {
+function replaceFields(operation: Fields, current: unknown): object {
   const fields = new Map(Object.entries(operation.update ?? {}));
-  return { ...operation, remove: Object.keys(present ?? {}).filter((name) => !isAssigned(fields.get(name))) };
+  return { ...operation, remove: Object.keys(current ?? {}).filter((name) => !isAssigned(fields.get(name))) };
 }
 
 /** Whether the field's new value replaces the present one. To counters and sets it would be added. */

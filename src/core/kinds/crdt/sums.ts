@@ -166,7 +166,7 @@ export function statesRemoved(
   isTargeted: (state: SumState) => boolean,
 ): readonly SumState[] {
   const seen = new LatestStates(sums.filter(isTargeted));
-  const present = new LatestStates(entries.flatMap(({ state = [] }) => state));
+  const current = new LatestStates(entries.flatMap(({ state = [] }) => state));
   const known = entries.flatMap(({ state, removed, sibling: { dot } }) => {
     if (state === undefined) return [];
     const isCovered = context === undefined || hasDot(context, dot);
@@ -177,7 +177,7 @@ export function statesRemoved(
     return taken === undefined || isAgain || hasGone ? [] : taken;
   });
   const unknown = seen.all.filter(
-    (state) => present.of(state) === undefined && !hasDot(causalClock, { actor: state.actor, counter: state.upTo }),
+    (state) => current.of(state) === undefined && !hasDot(causalClock, { actor: state.actor, counter: state.upTo }),
   );
   return [...known, ...unknown];
 }
