@@ -95,7 +95,7 @@ const forwarded: fc.Arbitrary<ForwardedWrite> = fc
       }),
       fc.record({ kind: fc.constant('operate' as const), operation }),
     ),
-    shown: fc.option(
+    facts: fc.option(
       fc
         .record({
           receipts: fc.array(fc.record({ idempotencyKey: text, digest: fc.nat(), dot, timestamp: anyTimestamp }), {
@@ -107,7 +107,7 @@ const forwarded: fc.Arbitrary<ForwardedWrite> = fc
       { nil: undefined },
     ),
   })
-  .map(({ address, shown, ...rest }) => ({ ...address, ...rest, ...shown }));
+  .map(({ address, facts, ...rest }) => ({ ...address, ...rest, ...facts }));
 
 interface Form<T> {
   readonly value: fc.Arbitrary<T>;

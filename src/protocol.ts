@@ -363,12 +363,12 @@ const SLOPPY = 8;
 const HAS_TTL = 16;
 const HAS_IDEMPOTENCY_KEY = 32;
 const HAS_TYPE = 64;
-const HAS_SHOWN = 128;
+const HAS_FACTS = 128;
 
 export function writeForwardedWrite(out: ByteWriter, request: ForwardedWrite): void {
   const { context, change, ttlMs, idempotencyKey } = request;
   const { receipts = NO_FACTS.receipts, sums = NO_FACTS.sums } = request;
-  const hasShown = receipts.length + sums.length > 0;
+  const hasFacts = receipts.length + sums.length > 0;
   writeAddress(out, request);
   writeLevel(out, request.w);
   writeLevel(out, request.pw);
@@ -380,13 +380,13 @@ export function writeForwardedWrite(out: ByteWriter, request: ForwardedWrite): v
       (ttlMs === undefined ? 0 : HAS_TTL) |
       (idempotencyKey === undefined ? 0 : HAS_IDEMPOTENCY_KEY) |
       (change.kind === 'operate' ? HAS_TYPE : 0) |
-      (hasShown ? HAS_SHOWN : 0),
+      (hasFacts ? HAS_FACTS : 0),
   );
   if (context !== undefined) writeDotSet(out, context);
   if (ttlMs !== undefined) out.varint(ttlMs);
   if (idempotencyKey !== undefined) out.string(idempotencyKey);
   if (change.kind === 'operate') out.u8(CRDT_TYPES.indexOf(change.operation.type));
-  if (hasShown) writeFacts(out, { receipts, sums });
+  if (hasFacts) writeFacts(out, { receipts, sums });
   if (change.kind === 'put') {
     out.string(change.contentType).varint(change.meta.length);
     for (const [name, text] of change.meta) out.string(name).string(text);
@@ -418,12 +418,12 @@ export function readForwardedWrite(source: ByteReader): ForwardedWrite {
   const ttlMs = (flags & HAS_TTL) === 0 ? undefined : source.varint();
   const idempotencyKey = (flags & HAS_IDEMPOTENCY_KEY) === 0 ? undefined : source.string();
   const type = (flags & HAS_TYPE) === 0 ? undefined : CRDT_TYPES[source.u8()];
-  const shown = (flags & HAS_SHOWN) === 0 ? undefined : readFacts(source);
+  const facts = (flags & HAS_FACTS) === 0 ? undefined : readFacts(source);
   const put = (flags & HAS_VALUE) === 0 ? undefined : readPut(source);
   source.end();
   const change = (flags & HAS_TYPE) === 0 ? (put ?? DELETE) : operationIn(put, type);
   const [sloppy, returnValue] = [(flags & SLOPPY) !== 0, (flags & RETURNS_VALUE) !== 0];
-  return { epoch, partition, key, w, pw, sloppy, returnValue, context, change, ttlMs, idempotencyKey, ...shown };
+  return { epoch, partition, key, w, pw, sloppy, returnValue, context, change, ttlMs, idempotencyKey, ...facts };
 }
 
 function operationIn(put: Put | undefined, type: CrdtType | undefined): Operate {

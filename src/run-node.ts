@@ -117,7 +117,7 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
   const hosts = [own.host, own.bind, ...config.hosts];
   const { standstill } = node.membership;
   const page = readPageFiles(new URL('./ui/', import.meta.url));
-  const shown = { metrics, version, backup, page, origins, hosts, strictHosts };
+  const httpOptions = { metrics, version, backup, page, origins, hosts, strictHosts };
   const writeRate = () => store.writeRate;
   const { permissions } = node.membership;
   const known = () => node.membership.view?.state.access;
@@ -147,7 +147,7 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
       node: id,
       ...ports,
       limits,
-      ...shown,
+      ...httpOptions,
       ...access,
       standstill,
       writeRate,

@@ -116,7 +116,7 @@ function workIn(state: ClusterState, members: Viewpoint['members']): string {
   if (target !== undefined || ownership.some(({ change }) => change !== undefined))
     return ', and copies are on their way to other owners';
   if (staged.length > 0) return ', and staged changes wait for `quorate apply`';
-  const newcomer = waiting.find(({ id }) => members.shownAs(id) !== 'down');
+  const newcomer = waiting.find(({ id }) => members.statusOf(id) !== 'down');
   if (newcomer !== undefined) return `, and ${newcomer.id} waits to be admitted: \`quorate join ${newcomer.id}\``;
   const older = olderMember(state, PROTOCOL_VERSION);
   return older === undefined ? '' : `, and ${older.id} has yet to be upgraded`;

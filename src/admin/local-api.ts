@@ -114,7 +114,7 @@ export class LocalApi implements StoreApi {
         rpc,
         state,
         // A node that waits for admission sends no heartbeats.
-        seenAs: state === 'waiting' && this.members.shownAs(id) !== 'down' ? 'up' : this.members.shownAs(id),
+        seenAs: state === 'waiting' && this.members.statusOf(id) !== 'down' ? 'up' : this.members.statusOf(id),
       })),
       staged: staged.map(asStaged),
       ...(shared && { sharedMachines: shared }),
@@ -259,7 +259,7 @@ export class LocalApi implements StoreApi {
     const others = state.members.filter(({ id, state }) => {
       return id !== this.deps.self && state !== 'down' && !security.isEncrypted(id);
     });
-    const why = (id: NodeId): string => (members.shownAs(id) === 'down' ? 'is down' : 'does not use the secret');
+    const why = (id: NodeId): string => (members.statusOf(id) === 'down' ? 'is down' : 'does not use the secret');
     return { closed: false, waitsFor: others.map(({ id }) => `${id}, which ${why(id)}`) };
   }
 

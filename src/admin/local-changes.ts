@@ -156,7 +156,7 @@ export class LocalChanges implements ClusterChanges {
   private planned(state: ClusterState): PlannedCluster | string {
     // An unreachable member that an earlier plan admitted must not block this one.
     const isMissing = ({ id, grant: incarnation }: Member): boolean =>
-      incarnation === 0 && this.members.shownAs(id) === 'down';
+      incarnation === 0 && this.members.statusOf(id) === 'down';
     const away = state.members
       .filter((member) => this.members.isAway(member) || isMissing(member))
       .map(({ number }) => number);

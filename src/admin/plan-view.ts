@@ -88,7 +88,7 @@ function ownerWarnings(
   const stays = ({ number }: Member): boolean =>
     changed.members.some((member) => member.number === number && isStaying(member));
   return state.members
-    .filter((member) => stays(member) && seen.shownAs(member.id) === 'down')
+    .filter((member) => stays(member) && seen.statusOf(member.id) === 'down')
     .flatMap(({ id, number }) => {
       const count = moving.filter(({ owners }) => owners.includes(number)).length;
       return count === 0 ? [] : [ownerIsDown(id, count)];
@@ -123,7 +123,7 @@ function lostQuorums(
 }
 
 function nodeWarnings(change: StagedChange, seen: SeenMembers): readonly PlanWarning[] {
-  const isDown = (id: NodeId): boolean => seen.shownAs(id) === 'down';
+  const isDown = (id: NodeId): boolean => seen.statusOf(id) === 'down';
   switch (change.kind) {
     case 'join':
       return isDown(change.id) ? [joiningIsDown(change.id)] : [];
@@ -131,7 +131,7 @@ function nodeWarnings(change: StagedChange, seen: SeenMembers): readonly PlanWar
       return isDown(change.id) ? [leavingIsDown(change.id)] : [];
     case 'replace':
       return [
-        ...(isDown(change.dead) ? [] : [deadIsUp(change.dead, seen.shownAs(change.dead))]),
+        ...(isDown(change.dead) ? [] : [deadIsUp(change.dead, seen.statusOf(change.dead))]),
         ...(isDown(change.with) ? [joiningIsDown(change.with)] : []),
       ];
     default:

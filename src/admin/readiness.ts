@@ -109,7 +109,7 @@ export class Readiness {
       const detail = 'this node is not catching up, and no record of it is damaged';
       throw new StoreError('conflict', detail, { retryable: false });
     }
-    if (members.shownAs(member.id) !== 'down')
+    if (members.statusOf(member.id) !== 'down')
       throw new StoreError('conflict', `${owner} is connected, so this node resyncs with it`, { retryable: false });
     membership.logger.warn(
       { owner },
@@ -128,7 +128,7 @@ export class Readiness {
     const isLeader = membership.leader === self && state.metadata.voters.length > 1;
     const { waitsFor, withoutQuorum } = costsOfStop(self, this.drainingProcesses(state), state, members);
     const hints = targets.map(({ target, count }) => {
-      const why = members.shownAs(target) === 'down' ? ', which is down' : '';
+      const why = members.statusOf(target) === 'down' ? ', which is down' : '';
       return `${target}${why}, to accept ${count} ${count === 1 ? 'hint' : 'hints'}`;
     });
     return {

@@ -72,7 +72,7 @@ export class SeenMembers implements Reach {
   }
 
   /** `seenAs` in `/v1/cluster`. It is stricter than {@link SeenMember.seen}: a node that is up, but stalled or flapping, is shown as suspect. */
-  shownAs(id: NodeId): SeenAs {
+  statusOf(id: NodeId): SeenAs {
     const { self, detector, clock } = this.deps;
     const nowMs = clock.monotonicMs();
     if (id === self || detector.isSteady(id, nowMs)) return 'up';

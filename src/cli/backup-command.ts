@@ -8,7 +8,7 @@ import { namesIn } from '../storage/disk.ts';
 import { makeStateFolders } from '../storage/state-folders.ts';
 import { loadHashes } from '../system/hash.ts';
 import { EXIT } from './exit-codes.ts';
-import { interruptible, type Shown } from './interruptible.ts';
+import { interruptible, type TrackProgress } from './interruptible.ts';
 import { readableCount } from './progress.ts';
 import { nodesMeant, type UrlOptions } from './remote-command.ts';
 import { print, say } from './terminal.ts';
@@ -22,11 +22,11 @@ export async function backup(folder: string, options: UrlOptions): Promise<numbe
   const folders = nodes.map(({ id }) => (id === undefined ? folder : join(folder, id)));
   if (!folders.includes(folder)) await requireOnly(folder, folders);
   const { checksum32 } = await loadHashes();
-  const backups = await interruptible((signal, shown) =>
+  const backups = await interruptible((signal, track) =>
     makeStateFolders(folders, async (states) => {
       const received: Received[] = [];
       for (const [index, state] of states.entries())
-        received.push(await receive(nodes[index]?.options ?? options, state, checksum32, signal, shown));
+        received.push(await receive(nodes[index]?.options ?? options, state, checksum32, signal, track));
       return received;
     }),
   );
@@ -56,14 +56,14 @@ async function receive(
   state: StateTable,
   checksum32: Checksum32,
   signal: AbortSignal,
-  shown: Shown,
+  track: TrackProgress,
 ): Promise<Received> {
   const [node = ''] = url.urls;
   const { body, headers } = await openStream(node, '/v1/backup', signal, credentialsOf(url));
   const expected = Number(headers.get('quorate-objects') ?? 0);
   const steps = {
-    received: shown('objects received', expected),
-    readBack: shown('objects read back', expected),
+    received: track('objects received', expected),
+    readBack: track('objects read back', expected),
   };
   const facts = await receiveBackup(chunksOf(node, body, signal), state, checksum32, steps);
   return { facts, bytes: state.room().bytes };

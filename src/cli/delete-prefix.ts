@@ -38,8 +38,8 @@ export async function deletePrefix(bucket: string, prefix: string, options: Dele
     return EXIT.error;
   }
   const writer = await KeyWriter.of(client, bucket, { w, pw, sloppy });
-  const shown = new LiveLines(true);
-  const { isTerminal } = shown;
+  const status = new LiveLines(true);
+  const { isTerminal } = status;
   const beganMs = performance.now();
   try {
     for await (const page of client.scan(bucket, wanted)) {
@@ -47,11 +47,11 @@ export async function deletePrefix(bucket: string, prefix: string, options: Dele
       await writer.write(page.keys.map((key) => ({ name: forTerminal(key, isTerminal), key, bytes: 0, versions: [] })));
       const perSecond = writer.written / ((performance.now() - beganMs) / 1000);
       const progress = { done: writer.written, total: Math.max(total, writer.written), perSecond };
-      shown.show([`deleting: ${progressText(progress, isTerminal, readableCount)}`]);
+      status.show([`deleting: ${progressText(progress, isTerminal, readableCount)}`]);
     }
     await writer.end();
   } finally {
-    shown.show([]);
+    status.show([]);
   }
   await print(`deleted ${keysWith(writer.written, bucket, prefix)}\n`);
   return writer.errors === 0 ? EXIT.ok : EXIT.error;

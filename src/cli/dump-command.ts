@@ -42,7 +42,7 @@ const LINE_END = '}\n';
 async function dumpLines(bucket: string, { url, prefix, output }: DumpOptions, write: Write): Promise<number> {
   const isTerminal = output === undefined && process.stdout.isTTY;
   const client = clientOf({ url }, { ringAware: 'checked' });
-  const shown = new LiveLines(true);
+  const status = new LiveLines(true);
   const beganMs = performance.now();
   let keys = 0;
   let isComplete = true;
@@ -60,11 +60,11 @@ async function dumpLines(bucket: string, { url, prefix, output }: DumpOptions, w
       keys += count;
       isComplete &&= complete;
       // On a terminal it would be mixed with the lines.
-      if (!isTerminal) shown.show([`dumping ${bucket}: ${rateText(keys, (performance.now() - beganMs) / 1000)}`]);
+      if (!isTerminal) status.show([`dumping ${bucket}: ${rateText(keys, (performance.now() - beganMs) / 1000)}`]);
     }
     await write(heldBack);
   } finally {
-    shown.show([]);
+    status.show([]);
   }
   return exitCodeOf(isComplete);
 }

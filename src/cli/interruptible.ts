@@ -6,16 +6,16 @@ import { progressText, readableCount } from './progress.ts';
 import { LiveLines } from './terminal.ts';
 
 /** Returns a step that shows the progress of a copy. `total`: the approximate number of objects. */
-export type Shown = (what: string, total: number) => Step;
+export type TrackProgress = (what: string, total: number) => Step;
 
 /** Runs work that can be cancelled with Ctrl-C: `signal` is aborted, the next step ends the work, and the work removes what it has created. */
-export async function interruptible<T>(work: (signal: AbortSignal, shown: Shown) => Promise<T>): Promise<T> {
+export async function interruptible<T>(work: (signal: AbortSignal, track: TrackProgress) => Promise<T>): Promise<T> {
   const controller = new AbortController();
   const { signal } = controller;
   const stop = (): void => controller.abort(new FatalError('interrupted: what was begun has been removed'));
   for (const name of SIGNALS) process.on(name, stop);
   const lines = new LiveLines(true);
-  const shown: Shown = (what, total) => {
+  const track: TrackProgress = (what, total) => {
     let beganMs: number | undefined;
     return async (done) => {
       beganMs ??= performance.now();
@@ -29,7 +29,7 @@ export async function interruptible<T>(work: (signal: AbortSignal, shown: Shown)
     };
   };
   try {
-    return await work(signal, shown);
+    return await work(signal, track);
   } finally {
     for (const name of SIGNALS) process.off(name, stop);
     lines.show([]);

@@ -182,11 +182,11 @@ describe('quorate dump', () => {
     const { text } = await run(['dump', 'b']);
     for (const _ of ['once', 'twice']) expect(await run(['load', 'copy'], text)).toMatchObject({ code: 0 });
     const [original, copy] = await Promise.all(['b', 'copy'].map((bucket) => client.get(bucket, 'a')));
-    const shown = (read: typeof original) =>
+    const status = (read: typeof original) =>
       read?.kind === 'siblings' &&
       read.siblings.map(({ value, contentType, meta, expires }) => [[...value], contentType, meta, expires]);
-    expect(shown(copy)).toEqual(shown(original));
-    expect(shown(copy)).toMatchObject([[[...Buffer.from('one')], 'text/plain', { by: 'änn' }, expires], {}]);
+    expect(status(copy)).toEqual(status(original));
+    expect(status(copy)).toMatchObject([[[...Buffer.from('one')], 'text/plain', { by: 'änn' }, expires], {}]);
   });
 
   it('prints a table that load stores again', async () => {

@@ -36,12 +36,12 @@ export async function load(bucket: string, file: string | undefined, options: Lo
   const client = clientOf({ url }, { ringAware: 'checked', batch: true });
   await client.cluster();
   const writer = await KeyWriter.of(client, bucket, { w });
-  const shown = new LiveLines(true);
+  const status = new LiveLines(true);
   try {
-    await loadAll(source, writer, options, (text) => shown.show([`loading ${bucket}: ${text}`]), shown.isTerminal);
+    await loadAll(source, writer, options, (text) => status.show([`loading ${bucket}: ${text}`]), status.isTerminal);
   } finally {
     await writer.close();
-    shown.show([]);
+    status.show([]);
   }
   const { written, errors } = writer;
   const failed = errors === 0 ? '' : `, ${countOf(errors, 'line')} failed`;

@@ -13,7 +13,7 @@ import { isUnfinished, makeStateFolders, openStateFolder, requireFinished } from
 import { loadHashes } from '../system/hash.ts';
 import { systemRandom } from '../system/system-random.ts';
 import { EXIT } from './exit-codes.ts';
-import { interruptible, type Shown } from './interruptible.ts';
+import { interruptible, type TrackProgress } from './interruptible.ts';
 import { readableCount } from './progress.ts';
 import { returningTokens } from './returning-tokens.ts';
 import { print, say } from './terminal.ts';
@@ -51,10 +51,10 @@ export async function restore(
   try {
     for (const folder of folders)
       for (const inner of await backupsIn(folder)) backups.push(await openBackup(inner, checksum32));
-    await interruptible((_, shown) =>
+    await interruptible((_, track) =>
       newCluster === undefined
-        ? restoreNode(backups, data ?? '', checksum32, shown)
-        : restoreCluster(backups, newCluster, hashes, shown, { partitions, withoutTokens }),
+        ? restoreNode(backups, data ?? '', checksum32, track)
+        : restoreCluster(backups, newCluster, hashes, track, { partitions, withoutTokens }),
     );
     return EXIT.ok;
   } finally {
@@ -94,7 +94,7 @@ async function restoreNode(
   backups: readonly OpenBackup[],
   data: string,
   checksum32: Checksum32,
-  shown: Shown,
+  track: TrackProgress,
 ): Promise<void> {
   const [first] = backups;
   if (first === undefined) return;
@@ -112,7 +112,7 @@ async function restoreNode(
   const folderOf = ({ identity }: OpenBackup): string => join(data, '.') + identity.node.slice(node.length);
   await makeStateFolders(backups.map(folderOf), async (states) => {
     for (const [index, backup] of backups.entries()) {
-      const [state, step] = [states[index], shown(`${folderOf(backup)}: objects restored`, backup.facts.objects)];
+      const [state, step] = [states[index], track(`${folderOf(backup)}: objects restored`, backup.facts.objects)];
       if (state !== undefined) await restoreBackup(backup.copy, backup, state, checksum32, step);
     }
   });
@@ -126,14 +126,14 @@ async function restoreCluster(
   backups: readonly OpenBackup[],
   parent: string,
   hashes: RestoreHashes,
-  shown: Shown,
+  track: TrackProgress,
   { partitions, withoutTokens }: Pick<RestoreOptions, 'partitions' | 'withoutTokens'>,
 ): Promise<void> {
   const plan = restoredCluster(backups, systemRandom(), partitions, withoutTokens);
   const { founder, members, missing, changes, access } = plan;
   const folders = backups.map(({ identity }) => join(parent, identity.node));
   const total = Math.max(...backups.map(({ facts }) => facts.objects));
-  const step = shown(`${parent}: objects restored`, total);
+  const step = track(`${parent}: objects restored`, total);
   await makeStateFolders(folders, (states) => {
     const copies = backups.flatMap(({ copy, identity, facts }, i) => {
       const target = states[i];

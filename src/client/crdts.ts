@@ -75,25 +75,26 @@ export class Counter extends CrdtHandle {
 
 /** A set of strings. An element that one client adds while another one removes it stays (add wins). */
 export class TextSet extends CrdtHandle {
-  private readonly shown = new Shown();
+  private readonly observed = new Observed();
 
   async add(members: string | Iterable<string>, options: OperationOptions = {}): Promise<void> {
     const add = listOf(members);
-    if (add.length > 0) await this.shown.change(add, () => this.key.operate({ add }, options));
+    if (add.length > 0) await this.observed.change(add, () => this.key.operate({ add }, options));
   }
 
   /** Removes elements. If the latest `get` of this object has returned them all, those that others have added again since stay. */
   async remove(members: string | Iterable<string>, options: OperationOptions = {}): Promise<void> {
     const remove = listOf(members);
-    const context = this.shown.contextFor(remove);
-    if (remove.length > 0) await this.shown.change(remove, () => this.key.operate({ remove }, { ...options, context }));
+    const context = this.observed.contextFor(remove);
+    if (remove.length > 0)
+      await this.observed.change(remove, () => this.key.operate({ remove }, { ...options, context }));
   }
 
   /** Empty if the key has no value. */
   async get(options: MergedReadOptions = {}): Promise<Set<string>> {
     const read = await this.key.get(options);
     const members = jsonIn<string[]>(read) ?? [];
-    this.shown.took(read.context, members);
+    this.observed.record(read.context, members);
     return new Set(members);
   }
 }
@@ -127,7 +128,7 @@ type MembersOf<Held> = Held extends readonly (infer Member extends string)[]
 
 /** Named fields, each merged on its own. `Fields`: their types, if a program knows them; a set is a list there. */
 export class FieldMap<Fields extends object = Record<string, unknown>> extends CrdtHandle {
-  private readonly shown = new Shown();
+  private readonly observed = new Observed();
 
   /** Changes fields: `{ name: 'Ada', visits: { increment: 1 }, tags: { add: ['x'], remove: ['y'] } }`. Removes as {@link TextSet.remove}. */
   async update(
@@ -140,9 +141,9 @@ export class FieldMap<Fields extends object = Record<string, unknown>> extends C
     const members = (part: 'add' | 'remove') =>
       updates.flatMap(([field, update]) => memberNames(field, fieldsOf(update)[part]));
     const removed = members('remove');
-    const context = this.shown.contextFor(removed);
+    const context = this.observed.contextFor(removed);
     const changed = [...updates.map(([field]) => nameOf(field)), ...members('add'), ...removed];
-    await this.shown.change(changed, () => this.key.operate({ update: fields }, { ...options, context }));
+    await this.observed.change(changed, () => this.key.operate({ update: fields }, { ...options, context }));
   }
 
   /** Removes fields. If the latest `get` of this object has returned them all, what others have written to them since stays. */
@@ -152,8 +153,9 @@ export class FieldMap<Fields extends object = Record<string, unknown>> extends C
   ): Promise<void> {
     const remove = listOf(fields);
     const names = remove.map((field) => nameOf(field));
-    const context = this.shown.contextFor(names);
-    if (remove.length > 0) await this.shown.change(names, () => this.key.operate({ remove }, { ...options, context }));
+    const context = this.observed.contextFor(names);
+    if (remove.length > 0)
+      await this.observed.change(names, () => this.key.operate({ remove }, { ...options, context }));
   }
 
   /** The map's fields; empty if the key has no value. */
@@ -161,7 +163,7 @@ export class FieldMap<Fields extends object = Record<string, unknown>> extends C
     const read = await this.key.get(options);
     const value = jsonIn<Partial<Fields>>(read) ?? {};
     const names = Object.entries(value).flatMap(([field, held]) => [nameOf(field), ...memberNames(field, held)]);
-    this.shown.took(read.context, names);
+    this.observed.record(read.context, names);
     return value;
   }
 }
@@ -170,11 +172,11 @@ export class FieldMap<Fields extends object = Record<string, unknown>> extends C
  * The names that the latest read has returned and this object has not changed since. The context of that read covers nothing else: with it, a removal
  * of what was added later would have no effect.
  */
-class Shown {
+class Observed {
   private context = '';
   private names = new Set<string>();
 
-  took(context: string, names: Iterable<string>): void {
+  record(context: string, names: Iterable<string>): void {
     this.context = context;
     this.names = new Set(names);
   }

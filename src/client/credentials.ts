@@ -22,7 +22,7 @@ function trusting(ca: string | Uint8Array): Omit<Credentials, 'headers'> {
     const isAmongThem = (raw: Buffer): boolean => text.replace(/\s/g, '').includes(raw.toString('base64'));
     return {
       secureContext: createSecureContext({ ca: text, allowPartialTrustChain: true }),
-      checkServerIdentity: (host, shown) => (isAmongThem(shown.raw) ? undefined : checkServerIdentity(host, shown)),
+      checkServerIdentity: (host, cert) => (isAmongThem(cert.raw) ? undefined : checkServerIdentity(host, cert)),
     };
   } catch {
     throw badOption('ca: expected certificates as PEM, such as `quorate ca` prints, and not the name of their file');

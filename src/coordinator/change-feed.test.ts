@@ -9,13 +9,13 @@ const all = (since: string, more: Partial<FeedRequest> = {}): FeedRequest => ({
 });
 
 /** Abbreviates the events. */
-const shown = (events: readonly FeedEvent[]): readonly string[] =>
+const changed = (events: readonly FeedEvent[]): readonly string[] =>
   events.map((event) => {
     if (event.kind !== 'change') return event.kind;
     const values = event.entry.found === undefined ? [] : valuesOf(event.entry.found);
     return `${event.entry.key}=${values.join('|')}`;
   });
-const changes = (events: readonly FeedEvent[]) => shown(events).filter((one) => one.includes('='));
+const changes = (events: readonly FeedEvent[]) => changed(events).filter((one) => one.includes('='));
 
 /** Restarts the node without its memory of earlier writes. After the first restart, the log no longer has any of them. */
 async function forget(cluster: InProcessCluster, node: string): Promise<void> {
@@ -56,8 +56,8 @@ describe('a feed', () => {
   it('begins with all present keys, part by part', async () => {
     const { events } = await until('n4', all('beginning'));
     expect(changes(events).toSorted()).toEqual(['one=one', 'three=three', 'two=two']);
-    expect(shown(events).filter((one) => one === 'reset')).toHaveLength(4);
-    expect(shown(events).filter((one) => one === 'complete')).toHaveLength(4);
+    expect(changed(events).filter((one) => one === 'reset')).toHaveLength(4);
+    expect(changed(events).filter((one) => one === 'complete')).toHaveLength(4);
   });
 
   it('tells of changes and deletes since a cursor, at any node', async () => {
@@ -67,7 +67,7 @@ describe('a feed', () => {
     await write('two', 'elsewhere', 'other');
     for (const node of cluster.ids) {
       const { events } = await until(node, all(cursor));
-      expect(shown(events).toSorted()).toEqual(['three=', 'two=new']);
+      expect(changed(events).toSorted()).toEqual(['three=', 'two=new']);
     }
   });
 
@@ -79,7 +79,7 @@ describe('a feed', () => {
     await write('four', 'four');
     const [a, b] = await cluster.settle(Promise.all(steps));
     expect(cluster.clock.monotonicMs() - startMs).toBeLessThan(1000);
-    expect(shown(a?.events ?? [])).toEqual(['four=four']);
+    expect(changed(a?.events ?? [])).toEqual(['four=four']);
     expect(b).toBe(a);
   });
 
@@ -98,7 +98,7 @@ describe('a feed', () => {
     await cluster.crash('n1');
     await cluster.start(['n1']);
     for (const node of cluster.ids)
-      expect([node, shown((await until(node, all(cursor))).events)]).toEqual([node, ['one=once']]);
+      expect([node, changed((await until(node, all(cursor))).events)]).toEqual([node, ['one=once']]);
   });
 
   it('does not wait for an owner that hangs while another one remembers', async () => {
@@ -110,7 +110,7 @@ describe('a feed', () => {
     const startMs = cluster.clock.monotonicMs();
     const { events } = await next('n1', all(cursor), api('n1').feeds.begin(all(cursor)));
     expect(cluster.clock.monotonicMs() - startMs).toBeLessThan(2000);
-    expect(shown(events)).toEqual(['one=twice']);
+    expect(changed(events)).toEqual(['one=twice']);
     cluster.resume('n2');
   });
 
@@ -123,7 +123,7 @@ describe('a feed', () => {
       await cluster[end](node);
       await cluster.start([node]);
     }
-    expect(shown((await until('n1', all(cursor))).events).toSorted()).toEqual(['four=', `one=before the ${end}`]);
+    expect(changed((await until('n1', all(cursor))).events).toSorted()).toEqual(['four=', `one=before the ${end}`]);
   });
 
   it('sends anew what nobody remembers, so that no change is missed', async () => {
@@ -132,8 +132,8 @@ describe('a feed', () => {
     for (const node of cluster.ids) await forget(cluster, node);
     const { events } = await until('n1', all(cursor));
     expect(changes(events)).toContain('one=at last');
-    expect(shown(events).filter((one) => one === 'reset')).toHaveLength(1);
-    expect(shown((await until('n1', all(cursor))).events)).toEqual(shown(events));
+    expect(changed(events).filter((one) => one === 'reset')).toHaveLength(1);
+    expect(changed((await until('n1', all(cursor))).events)).toEqual(changed(events));
   });
 
   it('tells only of what was agreed on, in buckets that refuse conflicts', async () => {
@@ -164,5 +164,5 @@ it('a feed does not wait for ever for an owner that may remember, also where the
   await cluster.crash('n3');
   const again = cluster.node('n1').api.feeds;
   const { events } = await cluster.settle(again.next(all(cursor), again.begin(all(cursor))), 10_000);
-  expect(shown(events)).toEqual(['reset', 'k=new', 'complete']);
+  expect(changed(events)).toEqual(['reset', 'k=new', 'complete']);
 });

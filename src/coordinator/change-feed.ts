@@ -193,11 +193,11 @@ export class ChangeFeeds {
       if (position.kind === 'anew') snapshots.set(partition, position);
       if (reply === undefined) continue;
       const { changes } = reply;
-      const shown = changes && (await this.changeEvents(request.bucket, view, partition, changes.entries));
-      if (changes !== undefined && shown !== undefined) {
+      const changed = changes && (await this.changeEvents(request.bucket, view, partition, changes.entries));
+      if (changes !== undefined && changed !== undefined) {
         next[index] = { kind: 'at', clock: changes.clock };
-        events.push(...shown);
-        isMore ||= shown.length > 0;
+        events.push(...changed);
+        isMore ||= changed.length > 0;
         continue;
       }
       const waiting = changes === undefined && position.kind === 'at' ? this.waiting(position, reply) : position;
@@ -275,9 +275,9 @@ export class ChangeFeeds {
     partition: Partition,
     entries: readonly ListedKey[],
   ): Promise<readonly FeedEvent[] | undefined> {
-    const shown = (entry: ListedEntry): FeedEvent => ({ kind: 'change', partition, entry });
+    const toEvent = (entry: ListedEntry): FeedEvent => ({ kind: 'change', partition, entry });
     if (consistencyOf(view.state, bucket) === 'none')
-      return entries.map((entry) => shown(listedEntry(this.deps, view, entry)));
+      return entries.map((entry) => toEvent(listedEntry(this.deps, view, entry)));
     // A single owner may have a version that was not agreed on. It may still be, under the same dot. Until then, the reader must not count as having
     // seen it.
     const events: FeedEvent[] = [];
@@ -285,7 +285,7 @@ export class ChangeFeeds {
       const reads = entries.slice(at, at + READS_MAX).map(async ({ key: stored, container }) => {
         const request = { bucket, key: keyOf(stored), timeoutMs: CALL_MS, r: 'quorum' } as const;
         const found = await readLinearizable(this.deps, request, container?.siblings[0]);
-        return shown({ key: request.key, found });
+        return toEvent({ key: request.key, found });
       });
       try {
         events.push(...(await Promise.all(reads)));

@@ -184,8 +184,8 @@ export function writeLinearizableOutcome(
   if (current === undefined || reply !== undefined) return;
   writeDot(out, current.dot);
   // The latest receipt is that of the version's own write. A retry may need one of the others.
-  const shown = decodeVersion(current.version, verdict === 'repeated' ? undefined : 1);
-  out.raw(encodeVersion(withValue ? shown : { ...shown, value: NO_CONTENT.value }));
+  const returned = decodeVersion(current.version, verdict === 'repeated' ? undefined : 1);
+  out.raw(encodeVersion(withValue ? returned : { ...returned, value: NO_CONTENT.value }));
 }
 
 /** Errors: the StoreError that the coordinator has sent; DecodeError. */

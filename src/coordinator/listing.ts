@@ -33,7 +33,7 @@ import { fetchChanges } from './change-queries.ts';
 import { type ClusterDeps, type CoordinatorDeps, requireView, type StorageDeps } from './coordinator-deps.ts';
 import { openListCursor, sealListCursor } from './cursors.ts';
 import { callOwner, type PartitionQuery, queryOwners } from './query-owners.ts';
-import { contextOfRead, shownSiblings } from './shown-siblings.ts';
+import { contextOfRead, visibleSiblings } from './visible-siblings.ts';
 
 /** Maximum number of buckets without properties that are listed. */
 const BUCKETS_MAX = 1000;
@@ -105,7 +105,7 @@ function partitionsOf({ state: { ownership } }: MembershipView, only: number | u
 
 export function listedEntry(deps: CoordinatorDeps, view: MembershipView, { key, container }: ListedKey): ListedEntry {
   if (container === undefined) return { key: keyOf(key) };
-  const siblings = shownSiblings(deps, key, container.siblings);
+  const siblings = visibleSiblings(deps, key, container.siblings);
   // Writes to linearizable buckets have no context.
   const hasFencingToken = siblings[0]?.fencingToken !== undefined;
   const token = hasFencingToken ? '' : contextOfRead(deps, view, key, container, siblings);

@@ -116,22 +116,22 @@ export function aimOf(query: string | undefined): QuorumAim {
 }
 
 /** A token without its digest. */
-export function shownToken({ name, id, rules }: AccessToken): TokenView {
-  return { name, id, ...shownRights(rules) };
+export function tokenView({ name, id, rules }: AccessToken): TokenView {
+  return { name, id, ...rightsView(rules) };
 }
 
 /** What the request's token allows. Empty if that is everything. */
 export function rightsOf(auth: AuthState | undefined): { readonly rights?: TokenRights } {
   const { rules = 'anybody' } = auth ?? {};
-  return typeof rules === 'string' ? {} : { rights: shownRights(rules) };
+  return typeof rules === 'string' ? {} : { rights: rightsView(rules) };
 }
 
-function shownRights({ read, write, metrics, admin }: AccessRules): TokenRights {
+function rightsView({ read, write, metrics, admin }: AccessRules): TokenRights {
   return { read: read.map(formatScope), write: write.map(formatScope), metrics, admin };
 }
 
 /** The requests of the last hour, and the slowest ones. */
-export function shownRequests({ api, options }: HttpContext): RequestsView {
+export function requestsView({ api, options }: HttpContext): RequestsView {
   const { fromMs, ...steps } = api.requests.lastHour();
   const slow = api.slowest().map(({ atMs, kind, bucket, key, tookMs, code, explain }) => ({
     at: new Date(atMs).toISOString(),

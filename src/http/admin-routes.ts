@@ -10,12 +10,12 @@ import {
   aimOf,
   PLANNED,
   propertiesSchema,
+  requestsView,
   rightsOf,
   STAGED_CHANGE,
   settingsSchema,
-  shownRequests,
-  shownToken,
   TOKEN,
+  tokenView,
 } from './admin-documents.ts';
 import { batchRoute } from './batch-route.ts';
 import { changesRoutes } from './changes-route.ts';
@@ -155,7 +155,7 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
     },
     '/v1/cluster/health': { GET: view('token', () => api.health()) },
     '/v1/cluster/nodes': { GET: view(admin, () => api.nodes()) },
-    '/v1/cluster/requests': { GET: view(admin, () => shownRequests(http)) },
+    '/v1/cluster/requests': { GET: view(admin, () => requestsView(http)) },
     '/v1/cluster/settings': {
       PUT: change(admin, async (ctx, leftMs) => {
         const schema = settingsSchema(api.cluster().n);
@@ -226,7 +226,7 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
     },
     '/v1/cluster/transfers': { GET: view(admin, () => api.changes.transfers()) },
     '/v1/tokens': {
-      GET: view(access, () => ({ tokens: api.tokens().map(shownToken) })),
+      GET: view(access, () => ({ tokens: api.tokens().map(tokenView) })),
       POST: { permission: access, serve: addToken(http) },
     },
     '/v1/tokens/:name': {
@@ -301,7 +301,7 @@ function addToken(http: HttpContext): Handler {
     await api.addToken(added, http.timeLeft(ctx, timeoutMs));
     // Otherwise a token that was revoked meanwhile could leave another one.
     http.recheckPermission(ctx);
-    const document: NewToken = { ...shownToken(added), token };
+    const document: NewToken = { ...tokenView(added), token };
     const headers = [...http.newHeaders(), 'Content-Type', JSON_TYPE];
     sendBytes(ctx, 201, headers, Buffer.from(JSON.stringify(document)));
   };

@@ -6,8 +6,8 @@ import {
   batchJson,
   batchMessagePack,
   type ItemOutcome,
+  redacted,
   valueBytesOf,
-  withheld,
   withoutValues,
 } from './batch-runner.ts';
 import { streamLines } from './batch-stream.ts';
@@ -94,7 +94,7 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
   if (items.some(({ change }) => change !== undefined)) await http.writePace.take(body.length);
   const done = await runAll(runner, items, defaultTimeoutMs(http, body.length), bytesMax);
   const rejection = http.guard?.rejection(ctx);
-  const outcomes = rejection === undefined ? done : done.map((outcome) => withheld(outcome, rejection));
+  const outcomes = rejection === undefined ? done : done.map((outcome) => redacted(outcome, rejection));
   const headers = [...http.newHeaders(), 'Content-Type', format.type];
   const epoch = epochOf(outcomes);
   if (epoch > 0) headers.push('Quorate-Epoch', String(epoch));

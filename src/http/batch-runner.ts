@@ -217,7 +217,7 @@ export function withoutValues(outcome: ItemOutcome, error: StoreError): ItemOutc
 }
 
 /** Removes what was read for a client that has lost its right since. */
-export function withheld(outcome: ItemOutcome, rejection: StoreError): ItemOutcome {
+export function redacted(outcome: ItemOutcome, rejection: StoreError): ItemOutcome {
   return outcome.kind === 'failed' ? outcome : withoutValues(outcome, rejection);
 }
 

@@ -1,7 +1,7 @@
 import { LineSplitter } from '../core/line-splitter.ts';
 import { StoreError } from '../errors.ts';
 import { type BatchItem, type ItemLimits, itemLimits, lineError, readItem } from './batch-items.ts';
-import { type BatchRunner, type ItemOutcome, lineOf, valueBytesOf, withheld, withoutValues } from './batch-runner.ts';
+import { type BatchRunner, type ItemOutcome, lineOf, redacted, valueBytesOf, withoutValues } from './batch-runner.ts';
 import { BATCH_BYTES_MAX, BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from './http-limits.ts';
 import { defaultTimeoutMs } from './kv-routes.ts';
 import { LINES_TYPE } from './representations.ts';
@@ -196,7 +196,7 @@ class LineStream {
     let responded = 0;
     for (const { outcome, bytes } of this.slots) {
       if (outcome === undefined || text.length > FLUSH_CHARS) break;
-      text += lineOf(rejection === undefined ? outcome : withheld(outcome, rejection));
+      text += lineOf(rejection === undefined ? outcome : redacted(outcome, rejection));
       this.slotBytes -= bytes;
       responded++;
     }

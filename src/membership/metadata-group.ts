@@ -57,7 +57,7 @@ export class MetadataGroup {
   private readonly raft: RaftNode;
   private state: ClusterState | undefined;
   /** The latest that {@link MetadataGroupOptions.onState} was called with. */
-  private shown: ClusterState | undefined;
+  private published: ClusterState | undefined;
   private appliedIndex: LogIndex;
   private compactedIndex: LogIndex;
   private readonly proposals: ProposalQueue;
@@ -141,7 +141,7 @@ export class MetadataGroup {
   }
 
   start(): void {
-    this.show();
+    this.publish();
     this.time.start();
     this.pump();
   }
@@ -276,7 +276,7 @@ export class MetadataGroup {
       for (const message of ready.messages) this.send(message);
       if (ready.snapshot !== undefined) this.install(ready.snapshot);
       for (const entry of ready.committed) this.apply(entry);
-      this.show();
+      this.publish();
       this.proposeDue();
       this.reads.confirmed(ready.reads, this.appliedIndex);
       this.compact();
@@ -321,9 +321,9 @@ export class MetadataGroup {
     if (state.metadata !== before) this.raft.reconfigure({ ...state.metadata, outgoing: [] });
   }
 
-  private show(): void {
-    if (this.state === undefined || this.state === this.shown) return;
-    this.shown = this.state;
+  private publish(): void {
+    if (this.state === undefined || this.state === this.published) return;
+    this.published = this.state;
     this.options.onState(this.state);
   }
 

@@ -204,12 +204,12 @@ export class KeyGroup implements Work {
       .get({ bucket, key, timeoutMs: Math.max(1, this.timeoutMs), r })
       .then((found) => {
         if (isEventual && found.siblings.length > 0) throw wrongBucket(bucket, 'it is used over HTTP already');
-        this.show(found, readMs);
+        this.replyToReads(found, readMs);
       })
       .catch(this.failed);
   }
 
-  private show(found: GetResult, readMs: number): void {
+  private replyToReads(found: GetResult, readMs: number): void {
     const { clock, random, limits } = this.queue.deps.service.options;
     const moment = { nowMs: clock.wallMs(), chance: random.next(), bytesMax: limits.valueBytes };
     const { terms } = this;

@@ -25,7 +25,7 @@ export interface NewWrite extends CoordinatedWrite {
   /** The write's own dot, and those that follow it if it has several siblings. */
   readonly dots: readonly Dot[];
   /** The dots that the client is told, and may cover with a later write. */
-  readonly shownDots: readonly Dot[];
+  readonly visibleDots: readonly Dot[];
   /** The states of sums that the client knows now. */
   readonly sums: readonly SumState[];
   /** What an operation has changed: its new siblings, and as context their dots and those that it has replaced. */

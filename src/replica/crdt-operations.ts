@@ -98,7 +98,7 @@ export class CrdtOperations {
       stored: replaceCovered(container, causalClock, covered, added),
       covered: context ?? coverable(covered, replaced),
       dots,
-      shownDots: added.length === 0 ? dots : added.filter(isCoverable).map((sibling) => sibling.dot),
+      visibleDots: added.length === 0 ? dots : added.filter(isCoverable).map((sibling) => sibling.dot),
       sums,
       change: { siblings: added, context: addDots(covered, dots) },
     };

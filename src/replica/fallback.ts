@@ -119,7 +119,16 @@ export class Fallback {
     const sequence = versions.reserveTimestamps(this.addHint(target, write, filled, dots, [counter]));
     replicas.of(partition).ownDots.lastAsFallback = last;
     if (write.change.kind === 'operate') this.remember(key, { last, firstCounter });
-    return { dot, dots: newWrite.shownDots, sums: newWrite.sums, filled, change: undefined, blind, covered, sequence };
+    return {
+      dot,
+      dots: newWrite.visibleDots,
+      sums: newWrite.sums,
+      filled,
+      change: undefined,
+      blind,
+      covered,
+      sequence,
+    };
   }
 
   /**

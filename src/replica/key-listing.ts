@@ -104,9 +104,9 @@ export async function listOwned(deps: ListDeps, request: ListRequest, withinMs: 
     walks,
     limit,
   );
-  const shown = listed === 'values' ? withContainers(deps, page) : page;
+  const result = listed === 'values' ? withContainers(deps, page) : page;
   await store.durable(store.lastSequence, replicas.ownership.durability(epoch));
-  return { ...shown, partitions: [...served] };
+  return { ...result, partitions: [...served] };
 }
 
 interface ScannedKey {

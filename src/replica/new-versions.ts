@@ -49,7 +49,7 @@ export class NewVersions {
       stored,
       covered,
       dots: [dot],
-      shownDots: [dot],
+      visibleDots: [dot],
       sums: NO_STATES,
       blind: this.blind(write, timestamp, false),
     };

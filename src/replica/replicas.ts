@@ -144,7 +144,7 @@ export class Replicas {
     const sequence = versions.reserveTimestamps(replica.apply(key, before, stored, dots));
     if (write.change.kind === 'operate') replica.ownDots.lastOperationAsOwner = dot.counter;
     const filled = fill(stored, replica.causalClock);
-    return { dot, dots: newWrite.shownDots, sums: newWrite.sums, filled, change, blind, covered, sequence };
+    return { dot, dots: newWrite.visibleDots, sums: newWrite.sums, filled, change, blind, covered, sequence };
   }
 
   /** Whether the write would add data to this node's copy of the key. Stores nothing. Errors: as `coordinate`. */

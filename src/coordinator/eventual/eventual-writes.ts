@@ -18,7 +18,7 @@ import { explained, type WriteExplanation, type WriteFacts, WriteTimeline } from
 import { coordinatorHandler, type Decline, Forwarding } from '../forward.ts';
 import { readForwardedOutcome, writeForwardedOutcome } from '../forwarded-messages.ts';
 import { demandsOf, isOwner, NO_ROOM, type RequestPlan, requireKnownQuorum, requireQuorum } from '../request-plan.ts';
-import { shownSiblings } from '../shown-siblings.ts';
+import { visibleSiblings } from '../visible-siblings.ts';
 import { beginWrite } from './read-before-write.ts';
 import type { ReadDeps } from './read-operation.ts';
 import type { AppliedWrite, WriteDeps } from './write-operation.ts';
@@ -152,16 +152,16 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
     const { view, planned: write, request } = this;
     const { context, durable, quorum, container, sums } = outcome;
     const { hlc, tokenMac } = this.deps;
-    const shown = { receipts: this.receiptsAfter(outcome), sums };
+    const facts = { receipts: this.receiptsAfter(outcome), sums };
     const result: WriteResult = {
-      context: sealContext(write.key, context, hlc.last, [outcome], tokenMac(view), shown),
+      context: sealContext(write.key, context, hlc.last, [outcome], tokenMac(view), facts),
       durable,
       quorum,
     };
     if (request.explain === true)
       return { ...result, explanation: this.explanation({ dot: outcome.dot, timings: quorum.timings }) };
     if (!write.returnValue) return result;
-    return { ...result, siblings: shownSiblings(this.deps, write.key, container.siblings) };
+    return { ...result, siblings: visibleSiblings(this.deps, write.key, container.siblings) };
   }
 
   /** Returns the receipts in the client's context and that of this write: the next one may be coordinated by an owner that does not have it yet. */

@@ -25,7 +25,7 @@ import {
   requireQuorum,
   shortfall,
 } from '../request-plan.ts';
-import { contextOfRead, shownSiblings } from '../shown-siblings.ts';
+import { contextOfRead, visibleSiblings } from '../visible-siblings.ts';
 import { type ReadRepairs, type WriteBackTask, writeBack } from './read-repairs.ts';
 import { NO_HINT, type ReadListener, readFromPeer, readFromSelf } from './replica-read.ts';
 
@@ -384,9 +384,9 @@ class ReadOperation implements ReadListener {
     const { dot } = this.request;
     const { tally, hedged, view } = this;
     const { key } = this.address;
-    const all = shownSiblings(this.deps, key, container.siblings);
+    const all = visibleSiblings(this.deps, key, container.siblings);
     const siblings = dot === undefined ? all : all.filter((one) => sameDot(one.dot, dot));
-    const seen = dot === undefined ? container : { ...container, context: seenAlone(siblings, container) };
+    const seen = dot === undefined ? container : { ...container, context: contextOfSibling(siblings, container) };
     const result: GetResult = {
       siblings,
       context: contextOfRead(this.deps, view, key, seen, siblings),
@@ -458,7 +458,7 @@ class ReadOperation implements ReadListener {
  * Returns the context of a read of one sibling: its dot, or those of its parts. If the sibling no longer exists, it covers everything but the
  * siblings that are not shown.
  */
-function seenAlone(shown: readonly SiblingView[], container: Container): DotSet {
-  if (shown.length === 0) return without(container.context, dotsOf(container));
-  return dotSetOf(shown.flatMap(({ dot, merged }) => merged?.dots ?? [dot]));
+function contextOfSibling(returned: readonly SiblingView[], container: Container): DotSet {
+  if (returned.length === 0) return without(container.context, dotsOf(container));
+  return dotSetOf(returned.flatMap(({ dot, merged }) => merged?.dots ?? [dot]));
 }

@@ -25,7 +25,7 @@ import {
   writeLinearizableOutcome,
 } from '../forwarded-messages.ts';
 import { type PlannedWrite, type RequestPlan, requireKnownQuorum, requireQuorum } from '../request-plan.ts';
-import { siblingView } from '../shown-siblings.ts';
+import { siblingView } from '../visible-siblings.ts';
 import { FastRead } from './fast-read.ts';
 import { type KeyQueues, type LinearizableOutcome, type LinearizableTask, QueuedRequest } from './key-queues.ts';
 import { PaxosRound, type PaxosRoundDeps, withUnknownOutcome } from './paxos-round.ts';

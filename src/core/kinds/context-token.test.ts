@@ -8,11 +8,11 @@ import { timestampAt } from '../causality/timestamp.ts';
 import { objectKey } from '../ids.ts';
 import {
   openContext,
-  receiptsShown,
   sealContext,
   TOKEN_CHARACTERS_MAX,
   TOKEN_MAC_BYTES,
   type TokenMac,
+  visibleReceipts,
 } from './context-token.ts';
 
 /** Four lanes of FNV-1a over secret and body: no cryptography, but any two inputs of these tests differ in it. */
@@ -77,7 +77,7 @@ describe('context token', () => {
     const opened = (context: DotSet) =>
       openContext(
         key,
-        sealContext(key, context, timestampAt(1), [sibling], mac, { receipts: receiptsShown([sibling]), sums: [] }),
+        sealContext(key, context, timestampAt(1), [sibling], mac, { receipts: visibleReceipts([sibling]), sums: [] }),
         mac,
       );
     expect(opened(dots('1.1.1'))).toEqual({

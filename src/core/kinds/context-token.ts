@@ -65,7 +65,7 @@ export function sealContext(
 }
 
 /** The receipts of what was read, the latest first. */
-export function receiptsShown(siblings: readonly MaybeVersion[]): readonly Receipt[] {
+export function visibleReceipts(siblings: readonly MaybeVersion[]): readonly Receipt[] {
   const values = siblings.flatMap(({ dot, version }) =>
     version === undefined || isPlain(version) || isCrdtEntry(version) ? [] : { dot, version },
   );

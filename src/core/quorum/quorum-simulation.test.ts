@@ -29,15 +29,15 @@ class WarsModel implements LatencyModel {
     const { write, ack, read, answer } = this.latencies;
     run.hedgeMs = Number.POSITIVE_INFINITY;
     for (let i = 0; i < this.n; i++) {
-      const shownMs = write();
+      const visibleMs = write();
       const reachedMs = read();
       const repliedMs = reachedMs + answer();
-      run.ackedMs[i] = shownMs + ack();
+      run.ackedMs[i] = visibleMs + ack();
       let place = i;
       for (; place > 0 && (run.repliedMs[place - 1] ?? 0) > repliedMs; place--) {
-        for (const times of [run.shownMs, run.reachedMs, run.repliedMs]) times.copyWithin(place, place - 1, place);
+        for (const times of [run.visibleMs, run.reachedMs, run.repliedMs]) times.copyWithin(place, place - 1, place);
       }
-      run.shownMs[place] = shownMs;
+      run.visibleMs[place] = visibleMs;
       run.reachedMs[place] = reachedMs;
       run.repliedMs[place] = repliedMs;
     }
@@ -112,7 +112,7 @@ describe('the simulation, beside the tables of the paper', () => {
     ],
   } as const;
 
-  const shownAfter = (simulation: QuorumSimulation, ms: number) => 1 - simulation.readsAfter(1, 1, ms).stale;
+  const visibleAfter = (simulation: QuorumSimulation, ms: number) => 1 - simulation.readsAfter(1, 1, ms).stale;
   const expectShare = (share: number, publishedShare: number) =>
     expect(Math.abs(share - publishedShare)).toBeLessThan(0.02);
 
@@ -136,8 +136,8 @@ describe('the simulation, beside the tables of the paper', () => {
     ['YMMR', 0.893, 0.939],
   ] as const)('shows as many writes at once as %s', (name, atOnce, after10Ms) => {
     const simulation = simulated(new WarsModel(3, fits[name]), 20_000);
-    expectShare(shownAfter(simulation, 0), atOnce);
-    expectShare(shownAfter(simulation, 10), after10Ms);
+    expectShare(visibleAfter(simulation, 0), atOnce);
+    expectShare(visibleAfter(simulation, 10), after10Ms);
   });
 
   /** Section "Latency tail effects": mean latency of writes, with 1 ms for all others. */
@@ -147,8 +147,8 @@ describe('the simulation, beside the tables of the paper', () => {
   ])('has the staleness of exponential latencies with writes of %f ms', (meanMs, atOnce, visibleMs) => {
     const model = new WarsModel(3, latencies(exponential(1 / meanMs), exponential(1)));
     const simulation = simulated(model, 20_000);
-    expectShare(shownAfter(simulation, 0), atOnce);
-    expectShare(shownAfter(simulation, visibleMs), 0.999);
+    expectShare(visibleAfter(simulation, 0), atOnce);
+    expectShare(visibleAfter(simulation, visibleMs), 0.999);
   });
 });
 
@@ -160,13 +160,13 @@ describe('the simulation', () => {
     }
   });
 
-  const fixed = (times: { readonly shown: number[]; readonly replied: number[]; readonly hedgeMs: number }) =>
+  const fixed = (times: { readonly visible: number[]; readonly replied: number[]; readonly hedgeMs: number }) =>
     simulated(
       {
-        n: times.shown.length,
+        n: times.visible.length,
         draw: (run) => {
-          run.shownMs.set(times.shown);
-          run.ackedMs.set(times.shown);
+          run.visibleMs.set(times.visible);
+          run.ackedMs.set(times.visible);
           run.reachedMs.set(times.replied.map((ms) => ms / 2));
           run.repliedMs.set(times.replied);
           run.hedgeMs = times.hedgeMs;
@@ -176,7 +176,7 @@ describe('the simulation', () => {
     );
 
   it('asks one owner more after the hedging delay, and takes the first answers', () => {
-    const slowFirst = { shown: [0, 20, 20], replied: [10, 2, 4] };
+    const slowFirst = { visible: [0, 20, 20], replied: [10, 2, 4] };
     const patient = fixed({ ...slowFirst, hedgeMs: 50 });
     const hasty = fixed({ ...slowFirst, hedgeMs: 3 });
     expect([1, 2, 3].map((r) => patient.readMs(r, 0.5)[0])).toEqual([10, 10, 10]);
@@ -187,7 +187,7 @@ describe('the simulation', () => {
   });
 
   it('tells which reads find the write at too few owners', () => {
-    const simulation = fixed({ shown: [0, 20, 40], replied: [0, 0, 0], hedgeMs: 50 });
+    const simulation = fixed({ visible: [0, 20, 40], replied: [0, 0, 0], hedgeMs: 50 });
     expect([0, 19, 20].map((ms) => simulation.readsAfter(2, 1, ms).writtenBack)).toEqual([1, 1, 0]);
     expect(simulation.readsAfter(1, 1, 0)).toEqual({ stale: 0, writtenBack: 0 });
   });

@@ -4,7 +4,7 @@
  */
 export interface Run {
   /** When each owner shows the write, since the write began. */
-  readonly shownMs: Float64Array;
+  readonly visibleMs: Float64Array;
   /** When the client could know that this owner has the write on disk, since the write began. */
   readonly ackedMs: Float64Array;
   /** When the request reaches each owner, if it is sent immediately, since the read began. */
@@ -34,8 +34,8 @@ export interface ReadsAfter {
  * Staleness and latency for each r and w, by Monte Carlo simulation (probabilistically bounded staleness, PBS).
  *
  * With `w` the write is acknowledged at `a`, the w-th smallest of `ackedMs`. A read that begins `t` later sees the write at owner i if
- * `a + t + reachedMs[i] >= shownMs[i]`. It is stale if none of the r owners sees it whose answers come first. So with
- * `missed = min(shownMs[i] - reachedMs[i])` over these owners, the read is stale iff `a + t < missed`.
+ * `a + t + reachedMs[i] >= visibleMs[i]`. It is stale if none of the r owners sees it whose answers come first. So with
+ * `missed = min(visibleMs[i] - reachedMs[i])` over these owners, the read is stale iff `a + t < missed`.
  *
  * One simulation answers for every r, w and t, because `a` depends on w alone, and `missed` on r alone.
  *
@@ -50,8 +50,8 @@ export class QuorumSimulation {
   private readonly acked: readonly Float64Array[];
   private readonly replied: readonly Float64Array[];
   /** When a read must begin so that one of its r owners shows it the write, and so that all do; since the write began. */
-  private readonly firstShown: readonly Float64Array[];
-  private readonly allShown: readonly Float64Array[];
+  private readonly firstVisible: readonly Float64Array[];
+  private readonly allVisible: readonly Float64Array[];
 
   constructor(
     private readonly model: LatencyModel,
@@ -61,11 +61,11 @@ export class QuorumSimulation {
     const times = () => new Float64Array(n);
     const byCount = () => Array.from({ length: n }, () => new Float64Array(runsMax));
     this.n = n;
-    this.run = { shownMs: times(), ackedMs: times(), reachedMs: times(), repliedMs: times(), hedgeMs: 0 };
+    this.run = { visibleMs: times(), ackedMs: times(), reachedMs: times(), repliedMs: times(), hedgeMs: 0 };
     this.acked = byCount();
     this.replied = byCount();
-    this.firstShown = byCount();
-    this.allShown = byCount();
+    this.firstVisible = byCount();
+    this.allVisible = byCount();
   }
 
   /** Simulates up to `count` more runs. False once `runsMax` is reached. */
@@ -83,7 +83,7 @@ export class QuorumSimulation {
   }
 
   private read(r: number): void {
-    const { shownMs, reachedMs, repliedMs, hedgeMs } = this.run;
+    const { visibleMs, reachedMs, repliedMs, hedgeMs } = this.run;
     const late = this.lateOf(r);
     let tookMs = 0;
     let first = Number.POSITIVE_INFINITY;
@@ -92,13 +92,13 @@ export class QuorumSimulation {
       if (i === late) continue;
       const sentMs = i < r ? 0 : hedgeMs;
       tookMs = Math.max(tookMs, sentMs + at(repliedMs, i));
-      const sinceMs = at(shownMs, i) - at(reachedMs, i) - sentMs;
+      const sinceMs = at(visibleMs, i) - at(reachedMs, i) - sentMs;
       first = Math.min(first, sinceMs);
       all = Math.max(all, sinceMs);
     }
     put(this.replied[r - 1], this.runs, tookMs);
-    put(this.firstShown[r - 1], this.runs, first);
-    put(this.allShown[r - 1], this.runs, all);
+    put(this.firstVisible[r - 1], this.runs, first);
+    put(this.allVisible[r - 1], this.runs, all);
   }
 
   /** The owner whose answer is not awaited: the hedge, or the slowest of the others if the hedge answers first. */
@@ -112,8 +112,8 @@ export class QuorumSimulation {
   /** Reads with `r` that begin `afterMs` after a write with `w` was acknowledged. */
   readsAfter(r: number, w: number, afterMs: number): ReadsAfter {
     const acked = this.acked[w - 1];
-    const first = this.firstShown[r - 1];
-    const all = this.allShown[r - 1];
+    const first = this.firstVisible[r - 1];
+    const all = this.allVisible[r - 1];
     if (acked === undefined || first === undefined || all === undefined) throw new RangeError(`r=${r}, w=${w}`);
     let stale = 0;
     let writtenBack = 0;

@@ -76,7 +76,7 @@ export class StoreModel implements LatencyModel {
         if (index === this.n || this.distance(reader, owner) !== distance) continue;
         const storedMs = this.sample('writes', coordinator, owner);
         const wayMs = owner === coordinator ? 0 : Math.min(storedMs, this.sample('reads', coordinator, owner)) / 2;
-        run.shownMs[index] = forwardMs / 2 + wayMs;
+        run.visibleMs[index] = forwardMs / 2 + wayMs;
         run.ackedMs[index] = forwardMs + storedMs;
         firstAckMs = Math.min(firstAckMs, forwardMs + storedMs);
         if (owner === writer) writerIndex = index;
@@ -86,8 +86,8 @@ export class StoreModel implements LatencyModel {
         index++;
       }
     }
-    const shownMs = run.shownMs[writerIndex];
-    if (shownMs !== undefined) run.shownMs[writerIndex] = Math.min(shownMs, firstAckMs);
+    const visibleMs = run.visibleMs[writerIndex];
+    if (visibleMs !== undefined) run.visibleMs[writerIndex] = Math.min(visibleMs, firstAckMs);
   }
 
   private distance(reader: number, owner: number): number {

@@ -67,8 +67,8 @@ export function respondToWrite(
 ): void {
   const headers = http.newHeaders();
   const { quorum } = result;
-  const isShown = result.siblings !== undefined && http.guard?.rejection(ctx) === undefined;
-  const siblings = (isShown && result.siblings) || [];
+  const isVisible = result.siblings !== undefined && http.guard?.rejection(ctx) === undefined;
+  const siblings = (isVisible && result.siblings) || [];
   addQuorumHeaders(headers, result.context, `w=${reportedQuorum(quorum)}; durable=${result.durable}`, quorum);
   if (location !== undefined) headers.push('Location', location);
   if (result.written !== undefined && siblings.length === 0) headers.push(...fencingHeaders(http, result.written));

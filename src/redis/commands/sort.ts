@@ -24,7 +24,7 @@ const NOT_A_NUMBER = "ERR One or more scores can't be converted into double";
 /** Returns the items, and null for each `GET` pattern that matches nothing. */
 export function sort(before: Entry | undefined, args: readonly string[]): readonly (string | null)[] {
   const options = new Options(args);
-  const shown: string[] = [];
+  const patterns: string[] = [];
   let [isReversed, isAlpha, isSorted, offset, count] = [false, false, true, 0, -1];
   for (let option = options.next(); option !== undefined; option = options.next()) {
     if (option === 'ASC' || option === 'DESC') isReversed = option === 'DESC';
@@ -33,7 +33,7 @@ export function sort(before: Entry | undefined, args: readonly string[]): readon
     else if (option === 'BY') {
       ownPattern(options.value());
       isSorted = false;
-    } else if (option === 'GET') shown.push(ownPattern(options.value()));
+    } else if (option === 'GET') patterns.push(ownPattern(options.value()));
     else throw new CommandError(SYNTAX);
   }
   const items = [...membersOf(before, !isSorted && isReversed)];
@@ -45,10 +45,15 @@ export function sort(before: Entry | undefined, args: readonly string[]): readon
   }
   const from = Math.max(0, offset);
   const found = items.slice(from, count < 0 ? undefined : from + count);
-  if (shown.length > 1 && shown.length * found.reduce((bytes, item) => bytes + item.length + 1, 0) > REPEATED_BYTES_MAX)
+  if (
+    patterns.length > 1 &&
+    patterns.length * found.reduce((bytes, item) => bytes + item.length + 1, 0) > REPEATED_BYTES_MAX
+  )
     throw new CommandError('ERR SORT has too many GET patterns for so many items');
   // A pattern without `*` matches nothing, as in Redis.
-  return shown.length === 0 ? found : found.flatMap((item) => shown.map((pattern) => (pattern === '#' ? item : null)));
+  return patterns.length === 0
+    ? found
+    : found.flatMap((item) => patterns.map((pattern) => (pattern === '#' ? item : null)));
 }
 
 /** Errors: `ERR` if the pattern refers to other keys, as it contains `*`. */

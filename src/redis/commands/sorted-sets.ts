@@ -93,7 +93,7 @@ export const SORTED_SET_COMMANDS: KeyCommands = {
   ZRANDMEMBER: read(0, 2, (before, { args: [count, option], chance }) => {
     if (option !== undefined && option.toUpperCase() !== 'WITHSCORES') throw new CommandError(SYNTAX);
     const found = drawn(ranked(before), count, chance);
-    return count === undefined ? (found[0]?.[0] ?? null) : shown(found, option !== undefined);
+    return count === undefined ? (found[0]?.[0] ?? null) : rankedReply(found, option !== undefined);
   }),
   ZSCAN: read(1, ANY_NUMBER, (before, call) =>
     // Clients expect these scores as strings, in both protocol versions.
@@ -106,7 +106,7 @@ function scoreOf(entry: Entry | undefined, member: string): Reply {
   return score === undefined ? null : new Double(score);
 }
 
-export const shown = (found: readonly Ranked[], hasScores: boolean): Reply =>
+export const rankedReply = (found: readonly Ranked[], hasScores: boolean): Reply =>
   hasScores ? withDoubles(found) : found.map(([member]) => member);
 
 const withDoubles = (found: readonly Ranked[]): Rows =>
@@ -236,7 +236,7 @@ function rangeAs(...words: readonly string[]) {
 
 function range(before: Entry | undefined, args: readonly string[], given: readonly string[] = []): Reply {
   const { found, hasScores } = inRange(before, args, given);
-  return shown(found, hasScores);
+  return rankedReply(found, hasScores);
 }
 
 /** Applies `ZRANGE` with its options. In reverse, the greater bound comes first. */

@@ -2,7 +2,7 @@
 import type { SiblingView } from '../../coordinator/api.ts';
 import { asType, CommandError, floatIn, numberIn, Options, SYNTAX, wrongNumber } from '../commands/command.ts';
 import { sort } from '../commands/sort.ts';
-import { inRange, ranked, shown } from '../commands/sorted-sets.ts';
+import { inRange, ranked, rankedReply } from '../commands/sorted-sets.ts';
 import type { Reply } from '../reply.ts';
 import { entryOf } from '../update.ts';
 import { type Entry, NEVER, sizeOf, storedValue, type Value } from '../value.ts';
@@ -17,9 +17,9 @@ export const COMBINATIONS: Readonly<Record<string, ProcedureOf>> = {
   SDIFFSTORE: storeSets('DIFF'),
   SINTERCARD: countCommon(setOf),
   ZINTERCARD: countCommon(scoresOf),
-  ZINTER: showScores('INTER'),
-  ZUNION: showScores('UNION'),
-  ZDIFF: showScores('DIFF'),
+  ZINTER: returnScores('INTER'),
+  ZUNION: returnScores('UNION'),
+  ZDIFF: returnScores('DIFF'),
   ZINTERSTORE: storeScores('INTER'),
   ZUNIONSTORE: storeScores('UNION'),
   ZDIFFSTORE: storeScores('DIFF'),
@@ -134,13 +134,13 @@ function storeScores(operation: Operation): ProcedureOf {
   };
 }
 
-function showScores(operation: Operation): ProcedureOf {
+function returnScores(operation: Operation): ProcedureOf {
   return (words, name) => {
     const { keys, options } = countedKeys(words, name);
     const { terms, hasScores } = termsIn(options, keys.length, operation, true);
     return returning(keys, (entries) => {
       const scores = combined(operation, entries.map(scoresOf), terms);
-      return shown(ranked({ value: { type: 'zset', scores }, expiresMs: NEVER }), hasScores);
+      return rankedReply(ranked({ value: { type: 'zset', scores }, expiresMs: NEVER }), hasScores);
     });
   };
 }
@@ -175,11 +175,11 @@ const AGGREGATES: ReadonlyMap<string, Terms['aggregate']> = new Map([
   ['MAX', Math.max],
 ]);
 
-function termsIn(words: readonly string[], keys: number, operation: Operation, isShown: boolean) {
+function termsIn(words: readonly string[], keys: number, operation: Operation, isReturned: boolean) {
   const options = new Options(words);
   let [{ weights, aggregate }, hasScores] = [PLAIN, false];
   for (let option = options.next(); option !== undefined; option = options.next()) {
-    if (option === 'WITHSCORES' && isShown) hasScores = true;
+    if (option === 'WITHSCORES' && isReturned) hasScores = true;
     else if (option === 'WEIGHTS' && operation !== 'DIFF')
       weights = Array.from({ length: keys }, () => floatIn(options.value(), 'ERR weight value is not a float'));
     else if (option === 'AGGREGATE' && operation !== 'DIFF') {

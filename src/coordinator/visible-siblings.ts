@@ -3,7 +3,7 @@ import type { Container } from '../core/causality/container.ts';
 import type { Sibling } from '../core/causality/sibling-list.ts';
 import { timestampMs } from '../core/causality/timestamp.ts';
 import type { ObjectKey } from '../core/ids.ts';
-import { receiptsShown, sealContext } from '../core/kinds/context-token.ts';
+import { sealContext, visibleReceipts } from '../core/kinds/context-token.ts';
 import { type MergedValue, mergedValues } from '../core/kinds/crdt/merged-value.ts';
 import { NO_STATES } from '../core/kinds/crdt/sum-states.ts';
 import { valuesIn } from '../core/kinds/figures.ts';
@@ -18,15 +18,15 @@ export function contextOfRead(
   view: MembershipView,
   key: ObjectKey,
   { siblings, context }: Container,
-  shown: readonly SiblingView[],
+  returned: readonly SiblingView[],
 ): string {
-  const sums = shown.some(isMerged) ? shown.flatMap(({ merged }) => merged?.sums ?? []) : NO_STATES;
-  const facts = { receipts: receiptsShown(siblings), sums };
+  const sums = returned.some(isMerged) ? returned.flatMap(({ merged }) => merged?.sums ?? []) : NO_STATES;
+  const facts = { receipts: visibleReceipts(siblings), sums };
   return sealContext(key, context, hlc.last, siblings, tokenMac(view), facts);
 }
 
 /** Returns the siblings that are visible now. */
-export function shownSiblings(
+export function visibleSiblings(
   { replicas }: StorageDeps,
   key: ObjectKey,
   siblings: readonly Sibling[],
