@@ -288,19 +288,19 @@ export function readLackingWrites(source: ByteReader): DotSet {
 }
 
 /** The answer to a blind write that is durable, but still has to replace these siblings. Rare, so it has its own writer. */
-export function ackWithMissed({ dots, container, isAll }: MissedWrites): Uint8Array {
-  const out = new ByteWriter().u8(isAll ? 1 : 0);
+export function ackWithMissed({ dots, container, isComplete }: MissedWrites): Uint8Array {
+  const out = new ByteWriter().u8(isComplete ? 1 : 0);
   writeDotSet(out, dots);
   writeContainer(out, container);
   return out.view();
 }
 
 export function readMissedWrites(source: ByteReader): MissedWrites {
-  const isAll = source.u8() === 1;
+  const isComplete = source.u8() === 1;
   const dots = readDotSet(source);
   const container = readContainer(source);
   source.end();
-  return { dots, container, isAll };
+  return { dots, container, isComplete };
 }
 
 /**

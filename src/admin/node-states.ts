@@ -94,7 +94,7 @@ export function ownState({ node, membership, requestsPerS, startedMs, program }:
     diskBytes,
     hints: hints.count,
     divergentPartitions: new Set(syncView(node).partitions.map(({ partition }) => partition)).size,
-    catchingUp: owned.filter((partition) => membership.catchUp.isOpen(partition)).length,
+    catchingUp: owned.filter((partition) => membership.catchUp.isPending(partition)).length,
     uptimeS: Math.floor((clock.monotonicMs() - startedMs) / 1000),
     version: program?.version ?? 'unknown',
     ...(secrets && { secrets }),

@@ -37,7 +37,7 @@ export class Readiness {
     const view = node.currentView();
     if (view === undefined) return membership.whyNoView;
     if (!membership.permissions.mayRead) return NO_INCARNATION;
-    if (view.partitionsOf(node.self).some((partition) => membership.catchUp.isOpen(partition)))
+    if (view.partitionsOf(node.self).some((partition) => membership.catchUp.isPending(partition)))
       return `this node ${COMPARES}`;
     const index = this.partitionWithoutQuorum(view);
     if (index !== undefined) return `the default quorum of partition ${index} has not been reachable yet`;
@@ -86,7 +86,7 @@ export class Readiness {
     const { self } = node;
     const partitions = view
       .partitionsOf(self)
-      .filter((partition) => catchUp.isOpen(partition))
+      .filter((partition) => catchUp.isPending(partition))
       .map((partition) => ({
         partition,
         waitsFor: membership.waitsFor(view, partition).map(({ id }) => id),
@@ -105,7 +105,7 @@ export class Readiness {
     const member = requireView(node).state.members.find(({ id }) => id === owner);
     if (member === undefined || member.id === node.self)
       throw new StoreError('bad-body', `except: expected another member's id, got ${owner}`, { field: 'except' });
-    if (catchUp.isOver && damaged.count === 0) {
+    if (catchUp.isDone && damaged.count === 0) {
       const detail = 'this node is not catching up, and no record of it is damaged';
       throw new StoreError('conflict', detail, { retryable: false });
     }
@@ -116,7 +116,7 @@ export class Readiness {
       'an operator excepts an owner: writes that it alone holds may be missed by reads',
     );
     if (damaged.count > 0) damaged.excepted.add(member.number);
-    if (!catchUp.isOver) await node.store.durable(catchUp.except(member.number), 'flush');
+    if (!catchUp.isDone) await node.store.durable(catchUp.except(member.number), 'flush');
     return this.catchUp();
   }
 

@@ -193,7 +193,7 @@ export class BackupSource {
   private gaps(self: NodeId): readonly string[] {
     const { catchUp, hints } = this.deps;
     const owned = this.view.partitionsOf(self);
-    const open = owned.filter((partitionId) => catchUp.isOpen(partitionId)).length;
+    const open = owned.filter((partitionId) => catchUp.isPending(partitionId)).length;
     const gaps: string[] = [];
     if (open > 0) gaps.push(`${open} of ${owned.length} partitions were catching up: other owners may have more`);
     if (hints.damaged.count > 0) gaps.push(`${hints.damaged.count} writes kept for other nodes could not be read`);

@@ -41,8 +41,8 @@ async function drain({ timeout, cancel, ...options }: DrainOptions): Promise<num
   for (;;) {
     const views = await Promise.all(nodes.map(drainNode));
     const waiting = views.flatMap(({ node, waitsFor }) => waitsFor.map((reason) => ({ node, reason })));
-    const isOver = waiting.length === 0 || performance.now() >= endMs;
-    lines.show(isOver ? [] : waiting.map(({ node, reason }) => `${node} waits for ${reason}`));
+    const isDone = waiting.length === 0 || performance.now() >= endMs;
+    lines.show(isDone ? [] : waiting.map(({ node, reason }) => `${node} waits for ${reason}`));
     if (waiting.length === 0) {
       const name = views.length === 1 ? views[0]?.node : `the machine of ${views[0]?.node}`;
       const withoutQuorum = views.reduce((sum, view) => sum + (view.withoutQuorum ?? 0), 0);
@@ -51,7 +51,7 @@ async function drain({ timeout, cancel, ...options }: DrainOptions): Promise<num
       say(`${name} has handed over everything: stop it now, or \`${cancelling}\``);
       return EXIT.ok;
     }
-    if (isOver) {
+    if (isDone) {
       for (const { node, reason } of waiting) say(`${node} still waits for ${reason}`);
       say(`it keeps its hints if you stop it now. If you do not stop it, run \`${cancelling}\``);
       return EXIT.error;

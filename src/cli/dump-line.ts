@@ -49,7 +49,7 @@ type Fields = Readonly<Record<string, unknown>>;
 
 const VERSION_FIELDS = ['value', 'valueBase64', 'json', 'contentType', 'meta', 'ttl', 'expires'];
 /** Fields of a listing that refer to writes of the listed bucket. They have no meaning in another one, and are ignored. */
-const PASSED_OVER = ['dot', 'lastModified', 'context'];
+const IGNORED_FIELDS = ['dot', 'lastModified', 'context'];
 
 const WITH_YEAR_AND_DAY = /\d{4}\D+\d|\d\D+\d{4}/;
 
@@ -71,7 +71,7 @@ export function readDumpLine(line: Uint8Array): DumpedKey | undefined {
     throw new Error(`the number ${number} would become ${Number(number)}: write it as text`);
   if (siblings === undefined) return { key, ...contentOf([version]) };
   if (!Array.isArray(siblings) || siblings.length === 0) throw new Error('siblings: expected a list of values');
-  rejectUnknown(version, PASSED_OVER);
+  rejectUnknown(version, IGNORED_FIELDS);
   return { key, ...contentOf(siblings.map(fieldsOf)) };
 }
 
@@ -134,7 +134,7 @@ function fieldsOf(document: unknown): Fields {
 }
 
 function versionOf(fields: Fields): DumpedVersion {
-  rejectUnknown(fields, [...VERSION_FIELDS, ...PASSED_OVER]);
+  rejectUnknown(fields, [...VERSION_FIELDS, ...IGNORED_FIELDS]);
   return {
     value: storedValueOf(fields),
     contentType: textOf(fields, 'contentType'),
@@ -145,7 +145,7 @@ function versionOf(fields: Fields): DumpedVersion {
 
 /** Uses only the operation, since the value itself is redundant. */
 function operationOf(fields: Fields): DumpedCrdt {
-  rejectUnknown(fields, ['type', 'operation', ...VERSION_FIELDS, ...PASSED_OVER]);
+  rejectUnknown(fields, ['type', 'operation', ...VERSION_FIELDS, ...IGNORED_FIELDS]);
   const type = CRDT_TYPES.find((known) => known === fields.type);
   if (type === undefined) throw new Error(`type: expected ${CRDT_TYPES.join(', ')}`);
   const { operation = {} } = fields;

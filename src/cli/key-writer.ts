@@ -127,11 +127,11 @@ export class KeyWriter {
   }
 
   private async until(isSo: () => boolean): Promise<void> {
-    const isOver = (): boolean => isSo() || this.errors >= ERRORS_MAX;
-    if (!isOver()) {
+    const isDone = (): boolean => isSo() || this.errors >= ERRORS_MAX;
+    if (!isDone()) {
       await new Promise<void>((resolve) => {
         this.ended = () => {
-          if (isOver()) resolve();
+          if (isDone()) resolve();
         };
       });
     }

@@ -57,7 +57,7 @@ export class SavedTable implements TextReader {
     if (this.beginning !== undefined) await this.begin(this.beginning);
     this.check(NO_TEXT, false);
     do {
-      await this.passBrokenRows(true);
+      await this.skipBrokenRows(true);
       this.parser?.end();
       if (this.parser !== undefined) await finished(this.parser).catch(this.fail);
     } while (this.error !== undefined);
@@ -78,7 +78,7 @@ export class SavedTable implements TextReader {
     this.rest = this.rest.length === 0 ? text : Buffer.concat([this.rest, text]);
     // A malformed row needs the text after it.
     if (this.error === undefined) await this.parse(text, before);
-    await this.passBrokenRows(false);
+    await this.skipBrokenRows(false);
   }
 
   private async parse(text: Buffer, before: number): Promise<void> {
@@ -96,7 +96,7 @@ export class SavedTable implements TextReader {
   };
 
   /** Resumes after each malformed row, once there is enough text to find its end. `isAll`: no more text follows. */
-  private async passBrokenRows(isAll: boolean): Promise<void> {
+  private async skipBrokenRows(isAll: boolean): Promise<void> {
     while (this.error !== undefined) {
       const { error, rest, nextLine } = this;
       if (!(error instanceof CsvError)) throw error;

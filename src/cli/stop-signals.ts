@@ -44,10 +44,10 @@ export function stopRequest(again: () => void): Promise<string> {
     process.on('SIGINT', request);
     // A terminal that closes signals the supervisor as well, which decides.
     let outlivesTerminal = false;
-    const passOver = () => {
+    const ignore = () => {
       outlivesTerminal = true;
     };
-    process.on('SIGHUP', isSupervised() || !SIGNALS.includes('SIGHUP') ? passOver : request);
+    process.on('SIGHUP', isSupervised() || !SIGNALS.includes('SIGHUP') ? ignore : request);
     endWithoutTerminal();
     // `connected` exists only if there is an IPC channel to the parent. It may have been closed while modules were loading.
     if (process.connected === false) request('disconnect');

@@ -60,9 +60,9 @@ export async function supervise(config: ClusterConfig, options: SuperviseOptions
     setTimeout(() => supervisor.signalAll('SIGKILL'), config.timeouts.drainMs + KILL_MARGIN_MS).unref();
   });
   const codes = await Promise.all(config.nodes.map((node) => supervisor.run(node)));
-  const isOver = !supervisor.isStopping && config.nodes.every(({ group }) => group !== undefined);
+  const isDone = !supervisor.isStopping && config.nodes.every(({ group }) => group !== undefined);
   if (supervisor.hasFailed) return EXIT.error;
-  if (isOver) return codes.every((code) => code === EXIT.ok) ? EXIT.ok : EXIT.usage;
+  if (isDone) return codes.every((code) => code === EXIT.ok) ? EXIT.ok : EXIT.usage;
   return supervisor.isStopping && codes.every((code) => code === EXIT.ok) ? EXIT.ok : EXIT.error;
 }
 

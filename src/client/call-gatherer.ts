@@ -51,7 +51,7 @@ interface Group {
   bytes: number;
   /** Groups that must complete first, since they share a key with this one. */
   readonly after: Set<Promise<void>>;
-  readonly over: Promise<void>;
+  readonly done: Promise<void>;
   readonly end: () => void;
 }
 
@@ -85,7 +85,7 @@ export class CallGatherer {
     const mayTake = (one: Group): boolean =>
       one.number >= (before?.number ?? 0) && one.node === node && hasRoom(one, bytes) && fits(one, call);
     const group = this.open.findLast(mayTake) ?? this.openGroup(call.bucket, node);
-    if (before !== undefined && before !== group) group.after.add(before.over);
+    if (before !== undefined && before !== group) group.after.add(before.done);
     this.latest.set(keyId, group);
     Object.assign(group.options, call.options);
     group.bytes += bytes;
@@ -94,7 +94,7 @@ export class CallGatherer {
 
   private openGroup(bucket: string, node: string | undefined): Group {
     let end = (): void => {};
-    const over = new Promise<void>((resolve) => {
+    const done = new Promise<void>((resolve) => {
       end = resolve;
     });
     const group = {
@@ -105,7 +105,7 @@ export class CallGatherer {
       calls: [],
       bytes: 0,
       after: new Set<Promise<void>>(),
-      over,
+      done,
       end,
     };
     // Runs after this event-loop tick and all of its microtasks.

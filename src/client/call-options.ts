@@ -239,10 +239,10 @@ export function checkOptions(options: object, kind: keyof typeof OPTIONS = 'call
     throw badOption(`signal: expected an AbortSignal, not ${String(signal)}`);
 }
 
-export function rejectUnknown(options: object, known: readonly string[], passedOver: readonly string[]): void {
+export function rejectUnknown(options: object, known: readonly string[], ignored: readonly string[]): void {
   if (typeof options !== 'object' || options === null) throw badOption(`expected an object, not ${String(options)}`);
   for (const name of Object.keys(options)) {
-    if (known.includes(name) || passedOver.includes(name)) continue;
+    if (known.includes(name) || ignored.includes(name)) continue;
     if ((options as Readonly<Record<string, unknown>>)[name] === undefined) continue;
     const guess = nearestWord(name, known);
     const advice = guess === undefined ? `expected ${known.join(', ')}` : `did you mean "${guess}"?`;

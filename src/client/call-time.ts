@@ -12,7 +12,7 @@ export function whenAborted(signal: AbortSignal | undefined, listener: () => voi
 
 /** The timeout of one call, including all attempts. It also ends when the program aborts the call. */
 export class CallTime {
-  isOver = false;
+  isExpired = false;
   private readonly endMs: number;
   private readonly signal: AbortSignal | undefined;
   private readonly ignoreSignal: () => void;
@@ -31,7 +31,7 @@ export class CallTime {
   }
 
   get leftMs(): number {
-    return this.isOver ? 0 : this.endMs - performance.now();
+    return this.isExpired ? 0 : this.endMs - performance.now();
   }
 
   get isAborted(): boolean {
@@ -44,15 +44,15 @@ export class CallTime {
 
   /** Also call it when the call has its response: it ends what is still in flight elsewhere. */
   readonly end = (): void => {
-    if (this.isOver) return;
-    this.isOver = true;
+    if (this.isExpired) return;
+    this.isExpired = true;
     clearTimeout(this.timer);
     this.ignoreSignal?.();
     for (const listener of this.listeners) listener();
   };
 
   /** `listener` is called once, when the time is up, unless {@link forget} is called before. */
-  whenOver(listener: () => void): void {
+  onExpiry(listener: () => void): void {
     this.listeners.add(listener);
   }
 
@@ -67,10 +67,10 @@ export class CallTime {
       const wake = (): void => {
         clearTimeout(timer);
         this.forget(wake);
-        resolve(!this.isOver);
+        resolve(!this.isExpired);
       };
       const timer = setTimeout(wake, ms);
-      this.whenOver(wake);
+      this.onExpiry(wake);
     });
   }
 }

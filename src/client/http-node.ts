@@ -78,11 +78,11 @@ export class HttpNode {
     const hasBody = body !== undefined && body.length > 0;
     const mustShow = hasNext && !isRepeatable && !life.isTrusted;
     const isAwake = !mustShow || hasBody || (await life.shown(withinMs));
-    if (!isAwake || time.isOver) return this.failure(request, time, false, 'the node hangs');
+    if (!isAwake || time.isExpired) return this.failure(request, time, false, 'the node hangs');
     const message = { ...request, target: targetOf(request, time) };
     const sent = new HttpRequest(this.connections, message, life, mustShow && hasBody);
     const cancel = (): void => sent.cancel(new Error('the node hangs'));
-    time.whenOver(cancel);
+    time.onExpiry(cancel);
     const busyMs = (): number => (sent.isSent ? (body?.length ?? 0) * MS_PER_BYTE : 0);
     const unwatch = life.watch(withinMs, busyMs, (silentMs) => {
       if (isRepeatable) standsStill();
@@ -108,8 +108,8 @@ export class HttpNode {
     cause?: unknown,
   ): ClientError {
     if (time.isAborted) return abortedError(time, isRead, isSent);
-    const detail = time.isOver ? `${this.url} within ${time.limitMs} ms` : `${this.url} (${reason})`;
-    const title = time.isOver ? 'Not sent' : 'Cannot connect';
+    const detail = time.isExpired ? `${this.url} within ${time.limitMs} ms` : `${this.url} (${reason})`;
+    const title = time.isExpired ? 'Not sent' : 'Cannot connect';
     const kind = isSent ? { code: 'no-answer', title: 'No answer' } : { code: 'unreachable', title };
     return new ClientError({ ...kind, detail, ...outcomeOf(isRead, isSent) }, { cause });
   }
@@ -152,7 +152,7 @@ export class RequestSemaphore {
    * the node hangs and the caller can ask another one.
    */
   acquire(time: CallTime, canFailOver: boolean): Promise<boolean> | boolean {
-    if (time.isOver) return false;
+    if (time.isExpired) return false;
     if (this.free > 0) {
       this.free--;
       return true;
@@ -168,7 +168,7 @@ export class RequestSemaphore {
         },
       };
       this.waiting.add(waiting);
-      time.whenOver(leave);
+      time.onExpiry(leave);
     });
   }
 

@@ -64,7 +64,7 @@ export async function openStream(
   const isMute = (): void => giveUp('the node stopped responding');
   const timed: Timed = async (next) => {
     const time = waitMsMax === undefined ? undefined : new CallTime(waitMsMax);
-    time?.whenOver(isMute);
+    time?.onExpiry(isMute);
     try {
       return await next;
     } catch (error) {

@@ -71,17 +71,17 @@ export class SignOfLife implements NodeListener {
    */
   watch(withinMs: number, busyMs: () => number, missed: (silentMs: number) => void): () => void {
     const beganMs = performance.now();
-    let isOver = false;
+    let isDone = false;
     const look = async (): Promise<void> => {
       await setImmediate();
       const silentMs = performance.now() - Math.max(beganMs, this.heardMs);
       const isSilent = silentMs >= withinMs + busyMs();
-      if (isSilent && !isOver && !(await this.shown(withinMs)) && !isOver) missed(silentMs);
-      if (!isOver) timer = setTimeout(look, withinMs);
+      if (isSilent && !isDone && !(await this.shown(withinMs)) && !isDone) missed(silentMs);
+      if (!isDone) timer = setTimeout(look, withinMs);
     };
     let timer = setTimeout(look, withinMs);
     return () => {
-      isOver = true;
+      isDone = true;
       clearTimeout(timer);
     };
   }

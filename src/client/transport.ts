@@ -124,12 +124,12 @@ export class Transport {
       if (problem.code === 'overloaded') pauseMs = longer(pauseMs, problem.problem.retryAfterS);
       // A write that may have been applied is treated as applied.
       if (problem.outcome === 'unknown' && !request.isRepeatable) return { result, pauseMs: undefined };
-      if (time.isOver) urls.length = 0;
+      if (time.isExpired) urls.length = 0;
       // An unreachable node says less than the response of another one, and that says less than the possibility that a node has applied the write.
       if (!isUnknown(rejection) && (rejection === undefined || problem.code !== 'unreachable')) rejection = result;
     }
     invariant(rejection !== undefined, 'there is a node to ask');
-    return { result: rejection, pauseMs: time.isOver ? undefined : pauseMs };
+    return { result: rejection, pauseMs: time.isExpired ? undefined : pauseMs };
   }
 
   /** Resolves when the node hangs, and the next one may be asked. */

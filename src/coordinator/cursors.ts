@@ -19,8 +19,8 @@ function seal(bucket: string, body: Uint8Array, macOf: TokenMac): string {
 function unseal(bucket: string, cursor: string, kind: number, macOf: TokenMac): Buffer | undefined {
   const bytes = Buffer.from(cursor, 'base64url');
   const body = bytes.subarray(0, -TOKEN_MAC_BYTES);
-  const isWhole = body[0] === kind && bytes.toString('base64url') === cursor;
-  return isWhole && macFor(bucket, body, macOf).equals(bytes.subarray(-TOKEN_MAC_BYTES)) ? body : undefined;
+  const isWellFormed = body[0] === kind && bytes.toString('base64url') === cursor;
+  return isWellFormed && macFor(bucket, body, macOf).equals(bytes.subarray(-TOKEN_MAC_BYTES)) ? body : undefined;
 }
 
 const macFor = (bucket: string, body: Uint8Array, macOf: TokenMac): Buffer =>

@@ -109,7 +109,7 @@ export class ReadTimeline {
     this.told = { kind: 'read', ...head, replicas: this.replicas, writtenBack: this.writtenBack, repaired: [] };
   }
 
-  passedOver(node: NodeId, failed: string): void {
+  skipped(node: NodeId, failed: string): void {
     this.replicas.push({ node, askedAs: 'owner', failed });
   }
 

@@ -139,10 +139,10 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
   }
 
   /** A loop instead of `find`: every write runs this, and the callback would take 100 bytes. */
-  private candidateOf({ coordinators, passedOver }: RequestPlan, besides?: Member): Member | undefined {
+  private candidateOf({ coordinators, skipped }: RequestPlan, besides?: Member): Member | undefined {
     for (const { node } of coordinators) if (node !== besides && !this.hasDeclined(node)) return node;
     const readers = this.view.readersOf(this.planned.partition);
-    for (const { node, seen } of passedOver)
+    for (const { node, seen } of skipped)
       if (seen === NO_ROOM && readers.includes(node) && node !== besides && !this.hasDeclined(node)) return node;
     return undefined;
   }

@@ -111,7 +111,7 @@ describe('the plan of a request', () => {
   it('is another one as soon as an owner is away or silent, and the shared one when it is back', () => {
     const calm = plan();
     detector.disconnected(nodeId('n3'), nowMs);
-    expect([named(plan().contacts), named(plan().passedOver)]).toEqual(['n2, n1, n4 for n3', 'n3']);
+    expect([named(plan().contacts), named(plan().skipped)]).toEqual(['n2, n1, n4 for n3', 'n3']);
     detector.connected(nodeId('n3'));
     hear('n3');
     expect(plan()).toBe(calm);
@@ -136,7 +136,7 @@ describe('the plan of a request', () => {
 
   it('asks a full disk for no value, but for removals and reads', () => {
     hear('n1', { isFull: true });
-    expect([named(plan(blind).contacts), named(plan(blind).passedOver)]).toEqual(['n2, n3, n4 for n1', 'n1']);
+    expect([named(plan(blind).contacts), named(plan(blind).skipped)]).toEqual(['n2, n3, n4 for n1', 'n1']);
     expect([removal, undefined].map((write) => named(plan(write).contacts))).toEqual(['n1, n2, n3', 'n2, n1, n3']);
   });
 

@@ -110,7 +110,7 @@ export class RequestPlan {
   /** Candidates to coordinate a write, best first. A fallback is one only if its owner is unreachable. */
   readonly coordinators: readonly Contact[];
   /** Owners that are not asked: down, or without room for the value. */
-  readonly passedOver: readonly Contact[];
+  readonly skipped: readonly Contact[];
 
   constructor(
     private readonly deps: PlanDeps,
@@ -143,7 +143,7 @@ export class RequestPlan {
     const staying = ableInOrder.filter((contact) => steady.includes(contact) && others.includes(contact.owner));
     this.quorumContacts = staying.length === 0 ? this.contacts : [...staying, ...without(this.contacts, staying)];
     this.coordinators = [...ableInOrder, ...fallbacks.filter(isAway)].filter(({ owner }) => readers.includes(owner));
-    this.passedOver = without(all, reachable);
+    this.skipped = without(all, reachable);
   }
 
   /** Returns the quorum's demands on the readers, see {@link demandsOf}. Caches the last ones, as most requests have the same quorum. */

@@ -45,8 +45,8 @@ class LineStream {
   private isHeld = false;
   private isPaused = false;
   /** Whether no more lines will be read. */
-  private isEnded = false;
-  private isOver = false;
+  private isInputDone = false;
+  private isDone = false;
   private isFlushDue = false;
   private isDraining = false;
 
@@ -76,7 +76,7 @@ class LineStream {
     ctx.abortStream = (reason) => (reason.code === 'not-ready' ? this.endReading() : this.broken(reason));
     incoming.on('data', this.read);
     incoming.on('end', () => {
-      if (this.isEnded) return;
+      if (this.isInputDone) return;
       this.splitter.end();
       this.endReading();
     });
@@ -86,7 +86,7 @@ class LineStream {
 
   private readonly read = (chunk: Buffer): void => {
     const { http, ctx } = this.runner;
-    if (this.isEnded) return;
+    if (this.isInputDone) return;
     if (http.draining) return this.endReading();
     ctx.noteArrival();
     try {
@@ -114,21 +114,21 @@ class LineStream {
 
   /** Ends the stream with this error as its last line. */
   private readonly broken = (error: StoreError): void => {
-    if (this.isEnded) return;
+    if (this.isInputDone) return;
     this.add(0).outcome = { kind: 'failed', error };
     this.endReading();
   };
 
   private readonly gone = (): void => {
-    if (this.isEnded) return;
-    this.isEnded = true;
+    if (this.isInputDone) return;
+    this.isInputDone = true;
     this.end(new ClientGone());
   };
 
   private endReading(): void {
     const { ctx } = this.runner;
-    if (this.isEnded) return;
-    this.isEnded = true;
+    if (this.isInputDone) return;
+    this.isInputDone = true;
     ctx.failBody = undefined;
     ctx.incoming.off('data', this.read);
     this.flushSoon();
@@ -164,7 +164,7 @@ class LineStream {
   private held(slot: Slot, outcome: ItemOutcome): ItemOutcome {
     const { http, ctx } = this.runner;
     const bytes = valueBytesOf(outcome);
-    if (bytes === 0 || this.isOver) return outcome;
+    if (bytes === 0 || this.isDone) return outcome;
     try {
       http.budget.take(ctx, bytes);
     } catch (error) {
@@ -189,7 +189,7 @@ class LineStream {
   private flush(): void {
     const { http, ctx } = this.runner;
     const { outgoing } = ctx;
-    if (this.isOver) return;
+    if (this.isDone) return;
     if (outgoing.destroyed) return this.end(new ClientGone());
     const rejection = http.guard?.rejection(ctx);
     let text = '';
@@ -211,7 +211,7 @@ class LineStream {
       });
     }
     if (!this.isDraining && this.slots[0]?.outcome !== undefined) this.flushSoon();
-    if (this.isEnded && this.slots.length === 0 && !this.isDraining) {
+    if (this.isInputDone && this.slots.length === 0 && !this.isDraining) {
       outgoing.end();
       this.end();
     }
@@ -220,7 +220,7 @@ class LineStream {
 
   /** Pauses or resumes reading. A client that must wait is not expected to send anything, so its connection may be idle. */
   private pace(): void {
-    if (this.isEnded) return;
+    if (this.isInputDone) return;
     const { ctx } = this.runner;
     const isFull = this.slots.length >= BATCH_ITEMS_MAX || this.slotBytes > BATCH_BYTES_MAX;
     const mustWait = this.isDraining || this.isHeld || isFull;
@@ -232,9 +232,9 @@ class LineStream {
   }
 
   private end(error?: ClientGone): void {
-    if (this.isOver) return;
-    this.isOver = true;
-    this.isEnded = true;
+    if (this.isDone) return;
+    this.isDone = true;
+    this.isInputDone = true;
     this.runner.ctx.failBody = undefined;
     this.runner.ctx.abortStream = undefined;
     if (error === undefined) this.resolve();

@@ -45,7 +45,7 @@ export class Connection {
   private last: RequestContext | undefined;
   private failure: StoreError | undefined;
   /** Whether the last response is complete. */
-  private isOver = false;
+  private isDone = false;
   /** Whether requests have arrived before the responses to earlier ones: more may be in flight. */
   private isPipelined = false;
   /** Whether reading is paused. */
@@ -98,7 +98,7 @@ export class Connection {
   }
 
   add(ctx: RequestContext): void {
-    if (this.isOver) return;
+    if (this.isDone) return;
     if (this.current === undefined) this.start(ctx);
     else this.wait(ctx, this.current);
   }
@@ -107,7 +107,7 @@ export class Connection {
   next(): void {
     const { current, socket } = this;
     invariant(current !== undefined, 'an exchange ends after it was begun, once');
-    this.isOver = !current.outgoing.shouldKeepAlive;
+    this.isDone = !current.outgoing.shouldKeepAlive;
     this.countUnsent(current.outgoing);
     if (this.unsentBytes <= UNSENT_BYTES_MAX || socket.destroyed) {
       this.advance(current);
@@ -117,7 +117,7 @@ export class Connection {
     this.http.budget.hold(current, this.isEncrypted ? 2 * this.unsentBytes : this.unsentBytes);
     this.http.budget.keepLimit();
     this.isSending = true;
-    if (this.isOver) this.stopReading();
+    if (this.isDone) this.stopReading();
     current.outgoing.once('finish', () => this.sent());
   }
 
@@ -134,7 +134,7 @@ export class Connection {
    * is none, it becomes the connection's last response, after those that are due.
    */
   fail(problem: StoreError): void {
-    if (this.failure !== undefined || this.isOver) return;
+    if (this.failure !== undefined || this.isDone) return;
     this.failure = problem;
     if (this.current === undefined) this.endAfterLast(problem);
     else if (!this.isSending) failIncomplete(this.current, problem);
@@ -170,7 +170,7 @@ export class Connection {
 
   /** Disconnects a client whose requests or responses take too much memory. */
   cut(): void {
-    this.isOver = true;
+    this.isDone = true;
     this.socket.destroy();
     this.countBeside();
     this.forget();
@@ -229,7 +229,7 @@ export class Connection {
 
   private awaited(): Awaited {
     if (this.isSending) return 'sending';
-    if (this.isOver) return this.socket.writableFinished ? 'end' : 'sending';
+    if (this.isDone) return this.socket.writableFinished ? 'end' : 'sending';
     if (this.current !== undefined) return this.current.failBody === undefined ? 'answer' : 'body';
     return this.socket.bytesRead === this.restBytes ? 'next request' : 'head';
   }
@@ -275,7 +275,7 @@ export class Connection {
   private advance(ended: RequestContext): void {
     this.http.budget.release(ended);
     this.current = undefined;
-    if (this.socket.destroyed || this.isOver) return this.forget();
+    if (this.socket.destroyed || this.isDone) return this.forget();
     const ctx = this.waiting.shift();
     if (ctx !== undefined) {
       this.waitingBytes = this.waiting.length === 0 ? 0 : this.waitingBytes - ctx.incoming.readableLength;
@@ -310,7 +310,7 @@ export class Connection {
       last.outgoing.once('finish', () => this.endAfterLast(problem));
       return;
     }
-    this.isOver = true;
+    this.isDone = true;
     // If the last response came before its whole request did, the client expects no other.
     if (socket.writable && (last === undefined || last.incoming.complete)) socket.write(rawProblemResponse(problem));
     this.end();
@@ -327,7 +327,7 @@ export class Connection {
       Socket.prototype.destroySoon.call(socket);
       return;
     }
-    this.isOver = true;
+    this.isDone = true;
     this.isStopped = false;
     socket.end();
     // Node reads again only through its own listener for `resume`, which it removes together with the one for `data`: first resume, then remove.

@@ -167,7 +167,7 @@ describe('a process that has forgotten a write of its own', () => {
     const before = actorOf('n2');
     const { replicas: replica } = cluster.node('n2');
     replica.of(partitionOf('k')).mergeClock(dotSetOf([{ actor: before, counter: 1000 }]));
-    expect(membershipOf('n2').catchUp.isOpen(partitionOf('k'))).toBe(true);
+    expect(membershipOf('n2').catchUp.isPending(partitionOf('k'))).toBe(true);
     await whole('n2');
     await cluster.until(() => actorOf('n2') > before, 'another grant');
   });

@@ -54,12 +54,12 @@ export class CatchUp {
   }
 
   /** Whether the partition has to catch up. */
-  isOpen(partition: Partition): boolean {
+  isPending(partition: Partition): boolean {
     const { all, closed, lost } = this.stored;
     return (all && !closed.includes(partition)) || lost.includes(partition);
   }
 
-  get isOver(): boolean {
+  get isDone(): boolean {
     return this.stored === NOTHING;
   }
 
@@ -69,12 +69,12 @@ export class CatchUp {
   }
 
   /** Call it when the cluster knows a later folder of this node than the one that {@link CatchUp.ofRestoredCluster} was written for. */
-  outdated(): Sequence {
-    return this.isOver || this.stored.all ? 0 : this.keep({ ...NOTHING, all: true, unexamined: true });
+  markOutdated(): Sequence {
+    return this.isDone || this.stored.all ? 0 : this.save({ ...NOTHING, all: true, unexamined: true });
   }
 
-  examined(): Sequence {
-    return this.keep({ ...this.stored, unexamined: false });
+  markExamined(): Sequence {
+    return this.save({ ...this.stored, unexamined: false });
   }
 
   /** Owners that an operator has declared lost. */
@@ -91,13 +91,13 @@ export class CatchUp {
     const lacking = partitions.filter((partition) => !this.hasSynced(partition, owner));
     if (lacking.length === 0) return 0;
     const more = lacking.map((partition) => [partition, [...this.syncedWith(partition), owner]] as const);
-    return this.keep({ ...this.stored, done: [...this.doneExcept(lacking), ...more] });
+    return this.save({ ...this.stored, done: [...this.doneExcept(lacking), ...more] });
   }
 
   /** Notes that the partitions have caught up. */
-  close(partitions: readonly Partition[]): Sequence {
+  complete(partitions: readonly Partition[]): Sequence {
     const { all, closed, lost } = this.stored;
-    return this.keep({
+    return this.save({
       ...this.stored,
       closed: all ? [...closed, ...partitions] : [],
       lost: lost.filter((one) => !partitions.includes(one)),
@@ -106,20 +106,20 @@ export class CatchUp {
   }
 
   /** Ends the catch-up if all partitions that this node owns have caught up. */
-  endIfClosed(owned: readonly Partition[]): void {
-    if (!this.isOver && !owned.some((partition) => this.isOpen(partition))) this.keep(NOTHING);
+  endIfComplete(owned: readonly Partition[]): void {
+    if (!this.isDone && !owned.some((partition) => this.isPending(partition))) this.save(NOTHING);
   }
 
   /** An operator declares the owner lost: reads may miss writes that only it has beside this node. */
   except(owner: MemberNumber): Sequence {
     const { excepted } = this.stored;
-    return excepted.includes(owner) ? 0 : this.keep({ ...this.stored, excepted: [...excepted, owner] });
+    return excepted.includes(owner) ? 0 : this.save({ ...this.stored, excepted: [...excepted, owner] });
   }
 
   /** Notes that the partition has lost data, and must catch up. */
-  lose(partition: Partition): Sequence {
+  markLost(partition: Partition): Sequence {
     const { closed, lost } = this.stored;
-    return this.keep({
+    return this.save({
       ...this.stored,
       closed: closed.filter((one) => one !== partition),
       lost: lost.includes(partition) ? lost : [...lost, partition],
@@ -135,7 +135,7 @@ export class CatchUp {
     return this.stored.done.filter(([one]) => !partitions.includes(one));
   }
 
-  private keep(stored: CatchUpRecord): Sequence {
+  private save(stored: CatchUpRecord): Sequence {
     this.stored = stored;
     const value = stored === NOTHING ? undefined : pack(stored);
     return this.store.applyMeta([{ key: CATCH_UP, value }]);

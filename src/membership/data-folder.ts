@@ -204,7 +204,7 @@ export class DataFolder {
     const { attempts: earlier } = this.starts;
     // The first attempt is the last start that is known to have got a grant: it must be kept.
     const attempts = [...earlier.slice(0, 1), ...earlier.slice(1).slice(2 - ATTEMPTS_MAX), start];
-    await this.keepStarts({ ...this.starts, attempts });
+    await this.saveStarts({ ...this.starts, attempts });
     return { start, attempts: earlier };
   }
 
@@ -212,7 +212,7 @@ export class DataFolder {
   async recordIncarnation(start: string, incarnation: LogIndex): Promise<void> {
     const { attempts, former = [] } = this.starts;
     const ended = [...former, ...attempts.filter((attempt) => attempt !== start)];
-    await this.keepStarts({ grant: incarnation, attempts: [start], former: ended.slice(-ATTEMPTS_MAX) });
+    await this.saveStarts({ grant: incarnation, attempts: [start], former: ended.slice(-ATTEMPTS_MAX) });
   }
 
   /** Whether this folder is an older copy, given the latest grant of its node and the start that got it. */
@@ -221,7 +221,7 @@ export class DataFolder {
     return incarnation > known && !attempts.includes(start) && !former.includes(start);
   }
 
-  private async keepStarts(starts: Starts): Promise<void> {
+  private async saveStarts(starts: Starts): Promise<void> {
     const { store } = this.deps;
     this.starts = starts;
     await store.durable(store.applyMeta([{ key: STARTS, value: pack(starts) }]), 'flush');

@@ -227,7 +227,7 @@ export class GroupMembership {
     const configuration = foundingConfiguration(members.map(({ raft }) => raft));
     const state = isNew ? foundingState({ ...configuration, outgoing: [] }, new Uint8Array(0)) : joiningState();
     const isReadmitted = members.some(({ id, number, raft }) => id === self && raft !== firstRaftId(number));
-    const behind = isReadmitted && catchUp.isOver ? [CatchUp.ofWholeFolder(true)] : [];
+    const behind = isReadmitted && catchUp.isDone ? [CatchUp.ofWholeFolder(true)] : [];
     const sequence = storage.create(state, [...this.folder.join(cluster), ...behind]);
     catchUp.reload();
     await store.durable(sequence, 'flush');
@@ -335,15 +335,15 @@ export class GroupMembership {
     latest: LatestFolder,
   ): Promise<Incarnation | undefined> {
     const { catchUp, examine, store, onFatal } = this.options;
-    let isOver = false;
-    latest.stopIfOlder(() => isOver).catch(onFatal);
+    let isDone = false;
+    latest.stopIfOlder(() => isDone).catch(onFatal);
     try {
       const incarnation = await requestIncarnation(deps, group);
       if (incarnation === undefined || !(catchUp.isUnexamined || store.vanished.length > 0)) return incarnation;
       await examine(incarnation.state);
       return group.isStopped ? undefined : incarnation;
     } finally {
-      isOver = true;
+      isDone = true;
     }
   }
 

@@ -95,7 +95,7 @@ export async function joinCluster(deps: JoinDeps): Promise<JoinedCluster | undef
   const voters = listed.slice(0, VOTERS_MAX);
   const own = introductionOf(deps);
   // A folder that has data of a cluster must not create another one.
-  const mayCreate = catchUp.isOver && config.join.length === 0;
+  const mayCreate = catchUp.isDone && config.join.length === 0;
   /** The folders of this node, and of the voters that are new too. */
   const newFolders = new Map([[self, own.store]]);
   /** Each node may have its zone and weight from its own environment. */
@@ -217,7 +217,7 @@ async function findCluster(
     'the cluster knows another data folder of this node: it takes part with this one from now on, and catches up with the other owners',
   );
   // Durable before the cluster accepts this folder in place of the one that it knows: after a crash it must not be served as it is.
-  await deps.store.durable(deps.catchUp.outdated(), 'flush');
+  await deps.store.durable(deps.catchUp.markOutdated(), 'flush');
   const reply = await introduce(deps, best.node, { ...own, replaces });
   return reply?.kind === 'member' && reply.store === '' ? joinedCluster(reply) : undefined;
 }

@@ -86,13 +86,13 @@ export class LatestFolder {
   }
 
   /**
-   * Stops the metadata group if a peer reports a later folder before `isOver`. The node cannot rely on its grant being refused: if another
+   * Stops the metadata group if a peer reports a later folder before `isDone`. The node cannot rely on its grant being refused: if another
    * folder was readmitted in place of this one, the group no longer speaks to this node. Errors: FatalError (2) if it has left the cluster.
    */
-  async stopIfOlder(isOver: () => boolean): Promise<void> {
-    while (await this.isWatching(isOver)) {
+  async stopIfOlder(isDone: () => boolean): Promise<void> {
+    while (await this.isWatching(isDone)) {
       const replies = await this.query(this.deps.peers.ids, WAIT_MS);
-      if (replies.some((known) => this.isLater(known)) && !isOver()) this.group.stop();
+      if (replies.some((known) => this.isLater(known)) && !isDone()) this.group.stop();
     }
   }
 
@@ -115,9 +115,9 @@ export class LatestFolder {
   }
 
   /** Resolves when the next poll is due; false if there is no need for one. */
-  private async isWatching(isOver = () => false): Promise<boolean> {
+  private async isWatching(isDone = () => false): Promise<boolean> {
     await pause(this.deps.clock, WATCH_MS);
-    return !isOver() && !this.group.isStopped;
+    return !isDone() && !this.group.isStopped;
   }
 
   /** A lower Raft id than this node's proves nothing: the peer itself lags behind. */

@@ -58,7 +58,7 @@ describe('a member whose folder was emptied', () => {
     await loseFolder('n2');
     await whole('n2');
     for (let i = 0; i < 50; i++) expect(stored('n2', `k${i}`)).toEqual(stored('n1', `k${i}`));
-    expect(membershipOf('n2').catchUp.isOver).toBe(true);
+    expect(membershipOf('n2').catchUp.isDone).toBe(true);
   });
 
   it('gets another folder and another Raft id, and its vote back (H24)', async () => {
@@ -401,7 +401,7 @@ describe('a process that hears of a write of its own that it has forgotten', () 
     await cluster.crash('n3');
     await cluster.start(['n3']);
     await cluster.pass(3000);
-    for (const id of cluster.ids) expect(membershipOf(id).catchUp.isOver).toBe(true);
+    for (const id of cluster.ids) expect(membershipOf(id).catchUp.isDone).toBe(true);
   });
 });
 

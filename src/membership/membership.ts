@@ -143,7 +143,7 @@ export class Membership {
     await this.groupMembership.claimFolder();
     for (const partition of this.options.store.vanished) {
       this.logger.error({ partition }, OBJECTS_VANISHED);
-      this.catchUp.lose(partition);
+      this.catchUp.markLost(partition);
     }
   }
 
@@ -233,7 +233,7 @@ export class Membership {
       isStalled: store.stalled,
       isFull: !store.hasRoomFor(1),
       hasHints: hasHints(),
-      isCatchingUp: !this.catchUp.isOver,
+      isCatchingUp: !this.catchUp.isDone,
       awaitsIncarnation: !this.permissions.mayRead,
       lacksQuorums: !this.hasSeenQuorums,
       slowWritesMs: store.slowWritesMs,
@@ -320,12 +320,12 @@ export class Membership {
    * need a new grant, since they could otherwise get the name of the lost one (H1).
    */
   onLostWrite(partition: Partition): void {
-    if (this.catchUp.isOpen(partition)) return;
+    if (this.catchUp.isPending(partition)) return;
     this.logger.error(
       { partition },
       'a write of this process is known to others and not here: the partition catches up',
     );
-    this.catchUp.lose(partition);
+    this.catchUp.markLost(partition);
     this.permissions.noteLostWrite();
     this.heartbeats?.beat();
     this.groupMembership.renewIncarnation().catch(this.options.onFatal);

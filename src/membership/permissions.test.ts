@@ -6,7 +6,7 @@ import { Permissions } from './permissions.ts';
 
 const first = partition(0);
 const second = partition(1);
-const whole = { isOpen: () => false, isOver: true };
+const whole = { isPending: () => false, isDone: true };
 const actor = (incarnation: number) => actorOf(memberNumber(1), logIndex(incarnation));
 
 describe('the permissions of a node', () => {
@@ -49,7 +49,7 @@ describe('the permissions of a node', () => {
   });
 
   it('neither reads nor coordinates where it is catching up, and does elsewhere', () => {
-    const permissions = new Permissions({ isOpen: (one) => one === first, isOver: false });
+    const permissions = new Permissions({ isPending: (one) => one === first, isDone: false });
     permissions.setActor(actor(5));
     expect([permissions.isReadable(first), permissions.actorOf(first)]).toEqual([false, undefined]);
     expect(() => permissions.whenReadable(first, () => {})).toThrow('this node compares its data with other owners');
@@ -58,7 +58,7 @@ describe('the permissions of a node', () => {
   });
 
   it('ends no catch-up under a grant that is doubted, nor without one', () => {
-    const permissions = new Permissions({ isOpen: () => true, isOver: false });
+    const permissions = new Permissions({ isPending: () => true, isDone: false });
     expect(permissions.mayEndCatchUp).toBe(false);
     permissions.setActor(actor(5));
     expect(permissions.mayEndCatchUp).toBe(true);
@@ -72,7 +72,7 @@ describe('the permissions of a node', () => {
 
   it('shows nothing to a read that waited for the grant, when the partition turns out to be catching up', () => {
     let isOpen = false;
-    const permissions = new Permissions({ isOpen: () => isOpen, isOver: false });
+    const permissions = new Permissions({ isPending: () => isOpen, isDone: false });
     let runs = 0;
     permissions.whenReadable(first, () => runs++);
     isOpen = true;

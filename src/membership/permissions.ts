@@ -23,7 +23,7 @@ export class Permissions {
   /** Reads that wait for the grant. */
   private waiting = new Map<() => void, Partition>();
 
-  constructor(private readonly catchUp: Pick<CatchUp, 'isOpen' | 'isOver'>) {}
+  constructor(private readonly catchUp: Pick<CatchUp, 'isPending' | 'isDone'>) {}
 
   /** The actor of this node's writes; undefined while it has no grant. */
   get actor(): Actor | undefined {
@@ -32,25 +32,25 @@ export class Permissions {
 
   /** The actor of writes to a partition that this node owns. Also undefined while the partition is catching up. */
   actorOf(partition: Partition): Actor | undefined {
-    return this.catchUp.isOpen(partition) ? undefined : this.ownActor;
+    return this.catchUp.isPending(partition) ? undefined : this.ownActor;
   }
 
   /** Whether it has a grant and all of its data, so that other nodes may choose it as a coordinator. */
   get isWhole(): boolean {
-    return this.ownActor !== undefined && this.catchUp.isOver;
+    return this.ownActor !== undefined && this.catchUp.isDone;
   }
 
   isReadable(partition: Partition): boolean {
-    return this.mayRead && !this.catchUp.isOpen(partition);
+    return this.mayRead && !this.catchUp.isPending(partition);
   }
 
   isCatchingUp(partition: Partition): boolean {
-    return this.catchUp.isOpen(partition);
+    return this.catchUp.isPending(partition);
   }
 
   /** Whether writes of other nodes are applied. A folder that lacks data must be examined first, under its first grant. */
   takesIn(partition: Partition): boolean {
-    return this.ownActor !== undefined || !this.catchUp.isOpen(partition);
+    return this.ownActor !== undefined || !this.catchUp.isPending(partition);
   }
 
   /** Whether reads are served without a grant. */
@@ -94,7 +94,7 @@ export class Permissions {
    * out must not pile up. Errors: not-ready if the partition is catching up.
    */
   whenReadable(partition: Partition, task: () => void): () => boolean {
-    if (this.catchUp.isOpen(partition)) {
+    if (this.catchUp.isPending(partition)) {
       throw new StoreError('not-ready', this.whyNot(partition), { retryable: true, retryAfterS: 1 });
     }
     if (this.mayRead) task();
@@ -104,7 +104,7 @@ export class Permissions {
 
   /** Why this node does not serve the partition, in human-readable form. */
   whyNot(partition: Partition): string {
-    return this.catchUp.isOpen(partition) ? `this node ${COMPARES}` : NO_INCARNATION;
+    return this.catchUp.isPending(partition) ? `this node ${COMPARES}` : NO_INCARNATION;
   }
 
   get mayRead(): boolean {
@@ -115,6 +115,6 @@ export class Permissions {
     const tasks = this.waiting;
     this.waiting = new Map();
     // If the partition turned out to lack data, the read is dropped, and times out.
-    for (const [task, partition] of tasks) if (!this.catchUp.isOpen(partition)) task();
+    for (const [task, partition] of tasks) if (!this.catchUp.isPending(partition)) task();
   }
 }

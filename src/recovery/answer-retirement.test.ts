@@ -25,7 +25,7 @@ let hints: HintStore;
 
 /** The second node's answer about the ended actors of the first one. */
 function query(): Promise<RetirementReply> {
-  const permissions = new Permissions({ isOpen: () => false, isOver: true });
+  const permissions = new Permissions({ isPending: () => false, isDone: true });
   permissions.setActor(actorOf(memberNumber(2), history.member('n2').grant));
   const { store } = disk;
   const view = new MembershipView(history.present);

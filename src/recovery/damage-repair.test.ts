@@ -303,9 +303,9 @@ describe('with an owner that will never come back', () => {
     await cluster.until(() => permissions.actor !== undefined, 'the lost one to be granted');
     await except(setting, lost, dead);
     await cluster.pass(5000);
-    expect(catchUp.isOver).toBe(false);
+    expect(catchUp.isDone).toBe(false);
     await except(setting, first, dead);
-    await cluster.until(() => catchUp.isOver, 'the lost one to have caught up', 90_000);
+    await cluster.until(() => catchUp.isDone, 'the lost one to have caught up', 90_000);
     expect(damagedAt(setting)).toBe(0);
   });
 });

@@ -74,7 +74,7 @@ describe('a folder that is put back', () => {
     await again();
     expect([keysOf(p0), test.store.causalClock(p0)]).toEqual([0, EMPTY_DOTS]);
     expect([keysOf(p1), test.store.causalClock(p1)]).toEqual([1, dots('1.3.1')]);
-    expect([catchUp.isOpen(p0), catchUp.isOpen(p1), catchUp.isUnexamined]).toEqual([true, true, false]);
+    expect([catchUp.isPending(p0), catchUp.isPending(p1), catchUp.isUnexamined]).toEqual([true, true, false]);
   });
 
   it('drops the partitions that other nodes own by now, and goes on without them', async () => {

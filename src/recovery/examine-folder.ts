@@ -75,12 +75,12 @@ async function dropStrayWrites(deps: FolderDeps, view: MembershipView): Promise<
       { partition },
       'this older data folder has writes of the partition that are lost to the cluster: it is emptied, and fetched from the other owners',
     );
-    if (!catchUp.isOpen(partition)) catchUp.lose(partition);
+    if (!catchUp.isPending(partition)) catchUp.markLost(partition);
     if (!(await emptied(deps, partition))) return;
   }
   // Hints are read by other nodes as well.
   for (const _ of discardStray(hints, retirements)) if (!(await paused(deps))) return;
-  await store.durable(catchUp.examined(), 'flush');
+  await store.durable(catchUp.markExamined(), 'flush');
 }
 
 /** Removes all objects, and the clock last. False if the node stops. */

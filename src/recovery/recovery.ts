@@ -101,6 +101,6 @@ export class Recovery {
   }
 
   private isWhole(partition: Partition): boolean {
-    return !this.deps.catchUp.isOpen(partition) && this.deps.replicas.of(partition).hasAllData;
+    return !this.deps.catchUp.isPending(partition) && this.deps.replicas.of(partition).hasAllData;
   }
 }

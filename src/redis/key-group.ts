@@ -77,7 +77,7 @@ export class KeyGroup implements Work {
   private reads = 0;
   private isBegun = false;
   private permits: Semaphore | undefined;
-  private isOver = false;
+  private isDone = false;
   private readonly addedMs: number;
   private startedMs = 0;
 
@@ -226,7 +226,7 @@ export class KeyGroup implements Work {
   }
 
   private readonly failed = (error: unknown): void => {
-    if (this.isOver) throw error;
+    if (this.isDone) throw error;
     if (error instanceof StoreError && error.code === 'precondition-failed') {
       this.terms?.unmet?.();
       return this.end('served');
@@ -252,7 +252,7 @@ export class KeyGroup implements Work {
     for (const { command } of this.tasks)
       service.api.requests.count(command.isWrite ? 'writes' : 'reads', fate, nowMs - this.startedMs, nowMs);
     if (this.startNext()) return;
-    this.isOver = true;
+    this.isDone = true;
     this.permits?.release();
     this.queue.ended(this, fate === 'served');
   }

@@ -51,7 +51,7 @@ export class RequestParser {
   /** The length of the current argument, once its length line has been read. */
   private length: number | undefined;
   /** Remaining bytes of a command that is being skipped. */
-  private passedOver = 0;
+  private bytesToSkip = 0;
 
   constructor(public limits: RequestLimits) {}
 
@@ -64,9 +64,9 @@ export class RequestParser {
 
   /** Calls `take` with each complete command. Errors: {@link ProtocolError}, after the commands before it were passed on. */
   push(chunk: Buffer, take: (request: Request) => void): void {
-    const passed = Math.min(this.passedOver, chunk.length);
-    this.passedOver -= passed;
-    const fresh = passed === 0 ? chunk : chunk.subarray(passed);
+    const skipped = Math.min(this.bytesToSkip, chunk.length);
+    this.bytesToSkip -= skipped;
+    const fresh = skipped === 0 ? chunk : chunk.subarray(skipped);
     const isEnough = this.waitingBytes + fresh.length >= this.neededBytes;
     // Most commands arrive whole, and are parsed in place.
     const all = isEnough && this.waitingBytes === 0 ? fresh : this.hold(fresh);
@@ -114,7 +114,7 @@ export class RequestParser {
       if (this.length !== undefined) {
         const next = at + this.length + 2;
         if (this.isTooLong) {
-          this.passedOver = Math.max(0, next - all.length);
+          this.bytesToSkip = Math.max(0, next - all.length);
           at = Math.min(next, all.length);
         } else if (next > all.length) {
           this.neededBytes = next - at;

@@ -102,7 +102,7 @@ export class AntiEntropy {
 
   /** Whether partitions wait for exchanges: after a loss of data, or because they change their owners. */
   private get isUrgent(): boolean {
-    return !this.options.catchUp.isOver || this.options.steps.isDue;
+    return !this.options.catchUp.isDone || this.options.steps.isDue;
   }
 
   private schedule(): void {
@@ -145,7 +145,7 @@ export class AntiEntropy {
   private duePeers(): readonly NodeId[] {
     const { partners } = this;
     const due = this.peers.take(partners, this.isUrgent ? CATCH_UP_ROUND_MS : ROUND_MS);
-    return this.options.catchUp.isOver ? due : [...new Set([...partners, ...due])];
+    return this.options.catchUp.isDone ? due : [...new Set([...partners, ...due])];
   }
 
   private get partners(): readonly NodeId[] {
@@ -155,7 +155,7 @@ export class AntiEntropy {
 
   /** The owners that came back, or got their grant, while this node fetches what it has lost. */
   private readonly latePeers = (replied: readonly NodeId[]): readonly NodeId[] => {
-    if (this.options.catchUp.isOver) return [];
+    if (this.options.catchUp.isDone) return [];
     return this.peers.takeDue(
       this.partners.filter((peer) => !replied.includes(peer)),
       CATCH_UP_ROUND_MS,

@@ -78,7 +78,7 @@ async function nodeOf(self: NodeId, network: MemoryNetwork, view: MembershipView
     ...{ self, store, limits: { siblings: 10, objectBytes: 1000, valueBytes: 1000 }, currentView: () => view },
     ...{ hashOf: () => 0, ownActor: () => undefined, onOwnWriteLost: () => {} },
   });
-  const permissions = new Permissions({ isOpen: () => false, isOver: true });
+  const permissions = new Permissions({ isPending: () => false, isDone: true });
   const transport = network.transport(self);
   transport.setPeers(peersInMemory(...names.filter((id) => id !== self)));
   const takeIn = writeIngester({ replicas, store, admit: () => {}, permissions });

@@ -58,7 +58,7 @@ it.each([false, true])(
     if (isLost)
       cluster.loses = (from, to, message) =>
         from === fallback && to === second && requestMethod(message) === METHOD.sync;
-    await cluster.until(() => cluster.node(second).membership.catchUp.isOver, 'the second to have caught up');
+    await cluster.until(() => cluster.node(second).membership.catchUp.isDone, 'the second to have caught up');
     await cluster.pass(1500);
     cluster.loses = () => false;
     await cluster.pass(10_000);

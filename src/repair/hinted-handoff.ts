@@ -164,15 +164,15 @@ export class HintedHandoff {
     target.inFlight++;
     this.inFlight++;
     deliverHint(this.deps, number, key).then(
-      (isDelivered) => this.ended(number, target, key, isDelivered),
+      (isDelivered) => this.onDone(number, target, key, isDelivered),
       (error: unknown) => {
         if (!(error instanceof StoreError)) throw error;
-        this.ended(number, target, key, false);
+        this.onDone(number, target, key, false);
       },
     );
   }
 
-  private ended(number: MemberNumber, target: Target, key: ObjectKey, isDelivered: boolean): void {
+  private onDone(number: MemberNumber, target: Target, key: ObjectKey, isDelivered: boolean): void {
     target.inFlight--;
     this.inFlight--;
     if (isDelivered) {

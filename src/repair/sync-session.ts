@@ -93,7 +93,7 @@ export class SyncSession {
     const { currentView, self, catchUp, contents } = this.options;
     const view = currentView();
     if (view === undefined) return;
-    const lost = new Set(view.partitionsHeldBy(self).filter((partition) => catchUp.isOpen(partition)));
+    const lost = new Set(view.partitionsHeldBy(self).filter((partition) => catchUp.isPending(partition)));
     const round: Round = { view, lost, peerClocks: new Map() };
     const { peerClocks } = round;
     await this.requestClocks(round, peers);
@@ -178,7 +178,7 @@ export class SyncSession {
     const { inSync, catchUp, steps, calls, detector, clock, isAwaited } = this.options;
     if (
       !inSync.isUnchanged(peer, view.epoch) ||
-      !catchUp.isOver ||
+      !catchUp.isDone ||
       steps.isDue ||
       isAwaited() ||
       !detector.isUp(peer, clock.monotonicMs())
@@ -249,7 +249,7 @@ export class SyncSession {
       const other = replica.peer(peer);
       if (other.latestSync === undefined || !isSubset(other.latestSync.causalClock, replica.causalClock)) return false;
       other.completedSync = other.latestSync;
-      return catchUp.isOpen(partition) && lost.has(partition);
+      return catchUp.isPending(partition) && lost.has(partition);
     });
     if (open.length === 0 || owner === undefined) return;
     catchUp.synced(open, owner.number);
@@ -261,20 +261,21 @@ export class SyncSession {
     const { catchUp, permissions, caughtUp, waitsFor, self } = this.options;
     if (!permissions.mayEndCatchUp) return;
     const ready = partitions.filter(
-      (partition) => view.owns(self, partition) && catchUp.isOpen(partition) && waitsFor(view, partition).length === 0,
+      (partition) =>
+        view.owns(self, partition) && catchUp.isPending(partition) && waitsFor(view, partition).length === 0,
     );
     for (const partition of ready) caughtUp(partition);
-    if (ready.length > 0) catchUp.close(ready);
+    if (ready.length > 0) catchUp.complete(ready);
   }
 
   /** Call it periodically: a partition may also stop waiting because an owner was declared lost. */
   endCatchUp(view: MembershipView): void {
     const { catchUp, permissions, self, logger } = this.options;
-    if (catchUp.isOver || !permissions.mayEndCatchUp) return;
+    if (catchUp.isDone || !permissions.mayEndCatchUp) return;
     const owned = view.partitionsOf(self);
     this.serve(view, owned);
-    catchUp.endIfClosed(owned);
-    if (catchUp.isOver) logger.info({ partitions: owned.length }, 'caught up with the other owners');
+    catchUp.endIfComplete(owned);
+    if (catchUp.isDone) logger.info({ partitions: owned.length }, 'caught up with the other owners');
   }
 }
 

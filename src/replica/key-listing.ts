@@ -121,7 +121,7 @@ class PartitionWalk {
   private readonly end: ObjectKey;
   /** Everything up to this key has been scanned. */
   private passed: ObjectKey;
-  private isOver = false;
+  private isDone = false;
   private found: ScannedKey[] = [];
 
   constructor(
@@ -138,7 +138,7 @@ class PartitionWalk {
   }
 
   get next(): ObjectKey | undefined {
-    return this.isOver ? undefined : behindKey(this.passed);
+    return this.isDone ? undefined : behindKey(this.passed);
   }
 
   /** The keys found since the last call. */
@@ -152,7 +152,7 @@ class PartitionWalk {
   proceed(count: number): number {
     if (this.listed !== 'buckets') return this.look(count);
     let looked = 0;
-    for (let i = 0; i < count && !this.isOver; i++) looked += this.look(1);
+    for (let i = 0; i < count && !this.isDone; i++) looked += this.look(1);
     return looked;
   }
 
@@ -160,11 +160,11 @@ class PartitionWalk {
     const { store, replicas } = this.deps;
     const { causalClock } = replicas.of(this.partition);
     const found = store.scanValues(this.partition, this.passed, count, LOOK_BYTES);
-    if (found.length === 0) this.isOver = true;
+    if (found.length === 0) this.isDone = true;
     let bytes = 0;
     for (const { key, object } of found) {
       bytes += object?.length ?? 0;
-      if (!this.isOver) this.take(key, causalClock, () => decodeStored(this.partition, object));
+      if (!this.isDone) this.take(key, causalClock, () => decodeStored(this.partition, object));
     }
     return 1 + found.length + bytes / ENTRY_BYTES;
   }
@@ -172,7 +172,7 @@ class PartitionWalk {
   /** `causalClock`: as of the moment in which the container was read. With a later one, writes in between would pass for deleted. */
   private take(key: ObjectKey, causalClock: DotSet, read: () => Container): void {
     if (compareKeys(key, this.end) >= 0) {
-      this.isOver = true;
+      this.isDone = true;
       return;
     }
     const { partition, listed } = this;

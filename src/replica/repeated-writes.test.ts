@@ -190,7 +190,7 @@ describe.each([
     readonly by: Owner;
     readonly write: LocalWrite;
     missed?: MissedWrites | undefined;
-    isOver?: boolean;
+    isDone?: boolean;
   }
   const anyEvent = fc.record({
     kind: fc.constantFrom('attempt', 'arrives', 'arrives', 'repairs', 'ends'),
@@ -209,8 +209,8 @@ describe.each([
         else if (one === undefined || one.by === owner) continue;
         else if (event.kind === 'repairs') owner.take(one.write);
         else if (event.kind === 'arrives') one.missed = owner.acknowledge(one.write, one.missed);
-        else if (!one.isOver) {
-          one.isOver = true;
+        else if (!one.isDone) {
+          one.isDone = true;
           attempts.push(...one.by.cover(one.write, one.missed).map((write) => ({ by: one.by, write })));
         }
       }

@@ -42,7 +42,7 @@ export function writeIngester({ replicas, store, admit, permissions }: IngestDep
     const replacesMore = tell !== undefined && write.blind?.timestamp !== NO_TIMESTAMP;
     const hasAllData = !replacesMore || !permissions.isCatchingUp(write.partition);
     if (!hasAllData) tell?.(MAYBE_MISSED);
-    const sequence = replicas.merge(write, hasAllData ? tell : (missed) => tell?.({ ...missed, isAll: false }));
+    const sequence = replicas.merge(write, hasAllData ? tell : (missed) => tell?.({ ...missed, isComplete: false }));
     if (sequence === 0) return undefined;
     // The sender deletes a delivered hint after this, so the write must be on disk, whatever the durability setting (H17).
     return store.durable(sequence, write.delivery === true ? 'flush' : replicas.ownership.durability(write.epoch));

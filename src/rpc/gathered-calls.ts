@@ -25,7 +25,7 @@ export class GatheredCalls {
 
   /** Whether the next request to this peer shares its message with others. */
   isGatheringFor(to: NodeId): boolean {
-    return (this.gathered.get(to)?.dones.length ?? 0) > 0;
+    return (this.gathered.get(to)?.callbacks.length ?? 0) > 0;
   }
 
   /** See {@link Calls.call}. */
@@ -59,13 +59,13 @@ export class GatheredCalls {
   };
 
   private send(to: NodeId, gathered: Gathered): void {
-    const { dones, timeoutMs } = gathered;
-    const [first] = dones;
+    const { callbacks, timeoutMs } = gathered;
+    const [first] = callbacks;
     if (first === undefined) return;
-    if (dones.length === 1) this.callAlone(to, gathered.only(), timeoutMs, first);
+    if (callbacks.length === 1) this.callAlone(to, gathered.only(), timeoutMs, first);
     else
       this.calls.call(to, METHODS_OF_SEVERAL[this.method], gathered.all(), timeoutMs, (outcome) =>
-        tellEach(dones, outcome),
+        tellEach(callbacks, outcome),
       );
     gathered.restart();
   }
@@ -88,7 +88,7 @@ export function gatheredCalls(calls: Pick<Calls, 'call'>) {
 
 /** The requests to one peer since the last message. */
 class Gathered {
-  dones: CallDone[] = [];
+  callbacks: CallDone[] = [];
   /** The longest timeout of the requests. */
   timeoutMs = 0;
   private firstBytes = 0;
@@ -96,15 +96,15 @@ class Gathered {
 
   /** Only requests with similar timeouts share a message, so that none waits much longer than it should. */
   hasRoomFor(body: Uint8Array, timeoutMs: number): boolean {
-    if (this.dones.length === 0) return true;
+    if (this.callbacks.length === 0) return true;
     const isAsPatient = Math.abs(timeoutMs - this.timeoutMs) <= 1 + this.timeoutMs / 100;
-    return isAsPatient && this.dones.length < REQUESTS_MAX && this.out.length + body.length <= BYTES_MAX;
+    return isAsPatient && this.callbacks.length < REQUESTS_MAX && this.out.length + body.length <= BYTES_MAX;
   }
 
   add(body: Uint8Array, timeoutMs: number, done: CallDone): void {
     this.out.bytes(body);
-    if (this.dones.length === 0) this.firstBytes = body.length;
-    this.dones.push(done);
+    if (this.callbacks.length === 0) this.firstBytes = body.length;
+    this.callbacks.push(done);
     this.timeoutMs = Math.max(this.timeoutMs, timeoutMs);
   }
 
@@ -117,7 +117,7 @@ class Gathered {
   }
 
   restart(): void {
-    this.dones = [];
+    this.callbacks = [];
     this.timeoutMs = 0;
     this.out.reset();
   }
@@ -125,9 +125,9 @@ class Gathered {
 
 const UNREADABLE: CallOutcome = { kind: 'failed', reason: 'disconnected' };
 
-function tellEach(dones: readonly CallDone[], outcome: CallOutcome): void {
-  if (outcome.kind !== 'reply') for (const done of dones) done(outcome);
-  else for (const done of dones) done(nextOutcome(outcome.body));
+function tellEach(callbacks: readonly CallDone[], outcome: CallOutcome): void {
+  if (outcome.kind !== 'reply') for (const done of callbacks) done(outcome);
+  else for (const done of callbacks) done(nextOutcome(outcome.body));
 }
 
 /** If its answer is unreadable, the peer may have done the work. */

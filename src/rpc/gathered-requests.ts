@@ -38,13 +38,13 @@ export function serveEach(handler: RequestHandler, logger: Logger): RequestHandl
       const { from, nonce, method, deadlineMs } = batch;
       for (const [index, body] of requests.entries()) {
         const request = new IncomingRequest(sender, from, nonce, index, method, deadlineMs, flushes);
-        runHandler(handler, request, body, logger, ended);
+        runHandler(handler, request, body, logger, onDone);
       }
     });
 }
 
 const out = new ByteWriter();
-const ended = (): void => {};
+const onDone = (): void => {};
 
 /** Parses the requests of a message, in order. They are views of it. */
 export function requestsOf(message: ByteReader): readonly ByteReader[] {

@@ -76,13 +76,13 @@ export function runHandler(
   request: IncomingRequest,
   body: ByteReader,
   logger: Logger,
-  ended: () => void,
+  onDone: () => void,
 ): boolean {
   try {
     const rest = handler(body, request);
     // `catch` and `finally` would make six more promises.
-    rest?.then(ended, (error: unknown) => {
-      ended();
+    rest?.then(onDone, (error: unknown) => {
+      onDone();
       handlerFailed(error, request, logger);
     });
     return rest !== undefined;

@@ -175,11 +175,11 @@ const PERMIT_MS_MAX = 500;
 /** Acquires a permit, and resolves with the function that releases it. */
 export async function acquirePermit(semaphore: Semaphore, clock: Clock): Promise<() => void> {
   await new Promise<void>((start) => semaphore.acquire({ start }));
-  let isOver = false;
+  let isDone = false;
   const release = (): void => {
     timer.cancel();
-    if (!isOver) semaphore.release();
-    isOver = true;
+    if (!isDone) semaphore.release();
+    isDone = true;
   };
   const timer = clock.after(PERMIT_MS_MAX, release);
   return release;

@@ -19,7 +19,7 @@ describe('the pace of a checkpoint', () => {
   function slice(): number {
     const fromMs = clock.monotonicMs();
     do clock.advance(ENTRY_MS);
-    while (!pace.isOverAfterNext());
+    while (!pace.shouldYield());
     return clock.monotonicMs() - fromMs;
   }
 
@@ -52,7 +52,7 @@ describe('the pace of a checkpoint', () => {
   });
 
   it('lets it rest while it empties its memtable faster than the next one fills', async () => {
-    for (let i = 0; i < 500; i++) pace.isOverAfterNext();
+    for (let i = 0; i < 500; i++) pace.shouldYield();
     contents.activeBytes = 200;
     expect([pace.chunks, await rest()]).toEqual([1, 6]);
   });

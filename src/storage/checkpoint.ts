@@ -82,7 +82,7 @@ export class Checkpointer {
         batch.push(write);
         batchBytes += bytesOf(write);
       }
-      if (pace.isOverAfterNext()) await pace.leaveFor(pause(clock, 0));
+      if (pace.shouldYield()) await pace.leaveFor(pause(clock, 0));
       if (batch.length < limits.batchEntries && batchBytes < limits.batchBytes) continue;
       chunks.push([...batch, ...contents.counts.writes([], vanished)]);
       chunksBytes += batchBytes;
@@ -194,7 +194,7 @@ export class CheckpointPace {
   }
 
   /** Counts an entry. Returns true if it is time to yield to requests. */
-  isOverAfterNext(): boolean {
+  shouldYield(): boolean {
     return ++this.encoded % ENTRIES_PER_LOOK === 0 && this.clock.monotonicMs() - this.sliceFromMs >= this.sliceMs;
   }
 

@@ -184,10 +184,8 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
   }
 
   /** Reports a full disk, overload or clock skew if a node refused for that reason: then a retry may succeed soon. */
-  protected noCoordinator({ contacts, passedOver }: RequestPlan): StoreError {
-    const untried = [...passedOver, ...contacts].filter(
-      (contact) => isOwner(contact) && !this.hasDeclined(contact.node),
-    );
+  protected noCoordinator({ contacts, skipped }: RequestPlan): StoreError {
+    const untried = [...skipped, ...contacts].filter((contact) => isOwner(contact) && !this.hasDeclined(contact.node));
     const declines: readonly Decline[] = [
       ...this.declines,
       ...untried.map(({ node, seen }) => ({

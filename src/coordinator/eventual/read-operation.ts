@@ -92,7 +92,7 @@ class ReadOperation implements ReadListener {
   private isSeeking = false;
   /** Nodes that reported a version but could not supply it. */
   private lostHolders: readonly Contact[] = [];
-  private isOver = false;
+  private isDone = false;
 
   constructor(
     private readonly deps: ReadDeps,
@@ -109,22 +109,22 @@ class ReadOperation implements ReadListener {
     this.quorum = requireQuorum(view, 'r', request.bucket, request.r, request.pr);
     this.startedMs = deps.clock.monotonicMs();
     this.plan = deps.plans.plan(view, partition, request.sloppy ?? true);
-    const { owners, passedOver } = this.plan;
+    const { owners, skipped } = this.plan;
     this.demands = this.plan.demandsOf(this.quorum, localZone(deps, view));
     const contacts = requiredBy(this.demands) > 1 ? this.plan.quorumContacts : this.plan.contacts;
     this.contacts = contacts;
     this.tally = new ReplyTally(owners, this.demands, 'unasked');
     for (const contact of contacts) if (!isOwner(contact)) this.tally.standIn(contact.node, contact.owner, 'unasked');
-    for (const { owner, seen } of passedOver) this.tally.failed(owner, seen);
+    for (const { owner, seen } of skipped) this.tally.failed(owner, seen);
     if (request.explain === true) this.record();
   }
 
   start(): void {
     const { clock, hedge } = this.deps;
     if (this.tally.outcome === 'failed') return this.fail('quorum-impossible', 'too few owners are reachable');
-    while (!this.isMet && !this.isOver && this.queryNext('owner'));
+    while (!this.isMet && !this.isDone && this.queryNext('owner'));
     // One timer serves the hedge first and then the deadline, because most reads need neither.
-    if (!this.isMet && !this.isOver)
+    if (!this.isMet && !this.isDone)
       this.timer = clock.after(Math.min(hedge.delayMs, this.request.timeoutMs), () => this.hedge());
   }
 
@@ -139,7 +139,7 @@ class ReadOperation implements ReadListener {
     if (isOwner(contact) && contact.node.id === self) latencies.took('reads', self, ms, nowMs);
     this.replies.add(contact, container, hidden);
     this.timeline?.replied(contact.node.id, container);
-    if (this.isMet || this.isOver) return this.onLateReply();
+    if (this.isMet || this.isDone) return this.onLateReply();
     if (this.tally.acked(contact.node) === 'met') this.met();
   }
 
@@ -147,7 +147,7 @@ class ReadOperation implements ReadListener {
     this.open--;
     this.slowed();
     this.timeline?.failed(contact.node.id, reason);
-    if (this.isMet || this.isOver) return this.onLateReply();
+    if (this.isMet || this.isDone) return this.onLateReply();
     const fallback = reason === NO_HINT ? undefined : this.plan.replacement(contact, this.tally);
     if (fallback !== undefined) this.contacts = [...this.contacts, fallback];
     if (this.tally.failed(contact.node, reason) === 'failed')
@@ -159,7 +159,7 @@ class ReadOperation implements ReadListener {
   onTimeout(contact: Contact): void {
     this.open--;
     this.timeline?.failed(contact.node.id, 'timeout');
-    if (this.isOver) this.repairWhenQuiet();
+    if (this.isDone) this.repairWhenQuiet();
     else this.failLate();
   }
 
@@ -205,8 +205,8 @@ class ReadOperation implements ReadListener {
     this.slowed();
     if (this.leftMs() <= 0) return this.failLate();
     if (this.queryNext('hedge')) this.hedged++;
-    while (this.isInternal && !this.isOver && this.queryNext('hedge'));
-    if (!this.isOver) this.awaitDeadline();
+    while (this.isInternal && !this.isDone && this.queryNext('hedge'));
+    if (!this.isDone) this.awaitDeadline();
   }
 
   private awaitDeadline(): void {
@@ -221,7 +221,7 @@ class ReadOperation implements ReadListener {
   private met(): void {
     this.isMet = true;
     this.timeline?.met();
-    if (this.replies.isWhole) return this.conclude();
+    if (this.replies.isComplete) return this.conclude();
     this.slowed();
     this.awaitDeadline();
     this.completeVersions();
@@ -230,7 +230,7 @@ class ReadOperation implements ReadListener {
   private completeVersions(): void {
     this.isSeeking = false;
     this.fetchVersions((outcome) => {
-      if (this.isOver) return;
+      if (this.isDone) return;
       this.isSeeking = outcome === 'failed';
       if (outcome === 'whole') this.conclude();
       else if (outcome === 'timeout') this.failLate();
@@ -245,7 +245,7 @@ class ReadOperation implements ReadListener {
    * The full response may be newer than the digest. It replaces the digest, and covers siblings that were overwritten since.
    */
   private fetchVersions(done: (outcome: FetchOutcome) => void): void {
-    if (this.replies.isWhole) return done('whole');
+    if (this.replies.isComplete) return done('whole');
     const holder = this.replies.holderOfOmitted(this.lostHolders);
     if (holder === undefined) return done('failed');
     readFromPeer(this.deps, holder, this.address, false, this.leftMs(), {
@@ -263,7 +263,7 @@ class ReadOperation implements ReadListener {
   }
 
   private onLateReply(): void {
-    if (this.isSeeking && !this.isOver) this.completeVersions();
+    if (this.isSeeking && !this.isDone) this.completeVersions();
     else this.repairWhenQuiet();
   }
 
@@ -329,7 +329,7 @@ class ReadOperation implements ReadListener {
       spare: this.unqueriedOwners().map(({ node }) => node.id),
     };
     const settled = (isEnough: boolean): void => {
-      if (this.isOver) return;
+      if (this.isDone) return;
       if (isEnough) this.finish(container);
       else if (this.leftMs() < 1) this.failLate();
       else this.fail('quorum-impossible', 'too few owners could store the value that the read found');
@@ -350,15 +350,15 @@ class ReadOperation implements ReadListener {
 
   /** Creates the update for these owners, which count as up to date from now on. */
   private updateFor(behind: readonly Contact[]): ReplicateRequest {
-    const { container, keyDots, isWhole } = this.replies;
-    invariant(isWhole, 'only what is known is sent on');
+    const { container, keyDots, isComplete } = this.replies;
+    invariant(isComplete, 'only what is known is sent on');
     for (const contact of behind) this.replies.markRepaired(contact);
     const { epoch, partition, key } = this.address;
     return { epoch, partition, key, dots: keyDots, container };
   }
 
   private repairWhenQuiet(): void {
-    if (!this.isOver || this.open > 0) return;
+    if (!this.isDone || this.open > 0) return;
     if (this.ownersBehind().length > 0) this.fetchVersions((outcome) => outcome === 'whole' && this.repair());
   }
 
@@ -410,7 +410,7 @@ class ReadOperation implements ReadListener {
   }
 
   private fail(code: ErrorCode, message: string): void {
-    if (this.isOver) return;
+    if (this.isDone) return;
     const details = quorumDetails(this.view, requiredBy(this.demands), this.tally);
     this.end(code);
     const error = new StoreError(code, message, { ...details, retryable: true });
@@ -418,7 +418,7 @@ class ReadOperation implements ReadListener {
   }
 
   private end(code: ErrorCode | undefined): void {
-    this.isOver = true;
+    this.isDone = true;
     this.timer?.cancel();
     if (this.callOffOwn?.()) this.open--;
     this.repairWhenQuiet();
@@ -430,7 +430,7 @@ class ReadOperation implements ReadListener {
 
   /** Call this before each step that fast reads do not have, so that the log line of a slow read includes the step. */
   private slowed(): void {
-    if (!this.isOver && this.deps.slowLog.isOn) this.record();
+    if (!this.isDone && this.deps.slowLog.isOn) this.record();
   }
 
   /** Starts recording all steps. The earlier ones are known: nodes were asked at the very beginning, and some have responded. */
@@ -439,7 +439,7 @@ class ReadOperation implements ReadListener {
     const { deps, view, replies, timings } = this;
     const head = { coordinator: deps.self, epoch: view.epoch, required: requiredBy(this.demands) };
     const timeline = new ReadTimeline(deps.clock, this.startedMs, head);
-    for (const { owner, seen } of this.plan.passedOver) timeline.passedOver(owner.id, seen);
+    for (const { owner, seen } of this.plan.skipped) timeline.skipped(owner.id, seen);
     for (const contact of this.contacts) {
       if (this.tally.isUnqueried(contact.node)) continue;
       if (isOwner(contact)) timeline.queried(contact.node.id, 'owner', undefined, 0);
@@ -448,7 +448,7 @@ class ReadOperation implements ReadListener {
     for (const [index, { by, container }] of replies.all.entries())
       timeline.replied(by.node.id, container, timings[index]?.ms);
     if (this.isMet) timeline.met();
-    if (this.isMet && replies.isWhole) timeline.decided(replies.container);
+    if (this.isMet && replies.isComplete) timeline.decided(replies.container);
     this.timeline = timeline;
     return timeline;
   }

@@ -86,10 +86,10 @@ export function writeBack({ needed, behind, spare, bring }: WriteBackTask, done:
   const next = spare.values();
   let missing = needed;
   let running = 0;
-  let isOver = false;
+  let isDone = false;
   const settle = (): void => {
-    if (isOver || (missing > 0 && running >= missing)) return;
-    isOver = true;
+    if (isDone || (missing > 0 && running >= missing)) return;
+    isDone = true;
     done(missing <= 0);
   };
   const send = (owner: NodeId): void => {
@@ -97,7 +97,7 @@ export function writeBack({ needed, behind, spare, bring }: WriteBackTask, done:
     bring(owner, (failure) => {
       running--;
       if (failure === undefined) missing--;
-      else if (!isOver) replace();
+      else if (!isDone) replace();
       settle();
     });
   };

@@ -98,7 +98,7 @@ export class WriteOperation {
   private open = 0;
   private timer: Timer | undefined;
   private patience: Timer | undefined;
-  private isOver = false;
+  private isDone = false;
   private isDurableHere = false;
   private written: LocalWrite | undefined;
   private missed: MissedWrites | undefined;
@@ -119,7 +119,7 @@ export class WriteOperation {
     const all = others.length === 0 ? demands : [...demands, ...demandsOf(quorum, others, zone)];
     this.tally = new ReplyTally(plan.owners, all, 'asked', readers.length);
     for (const contact of plan.contacts) if (!isOwner(contact)) this.tally.standIn(contact.node, contact.owner);
-    for (const { owner, seen } of plan.passedOver) this.tally.failed(owner, seen);
+    for (const { owner, seen } of plan.skipped) this.tally.failed(owner, seen);
     // A suspected owner is sent the write too, but counts as lost. A stalled one counts if it responds.
     for (const { owner, seen } of plan.contacts) if (seen === 'suspect') this.tally.failed(owner, seen);
   }
@@ -262,7 +262,7 @@ export class WriteOperation {
     const ms = nowMs - this.startedMs;
     // Continues after the quorum is met, to include the slow nodes.
     if (isOwner(contact)) latencies.took('writes', node.id, ms, nowMs);
-    if (this.isOver) return;
+    if (this.isDone) return;
     this.timings = appended(this.timings, { node: node.id, ms });
     if (node.id === this.deps.self) this.isDurableHere = true;
     this.tally.acked(node);
@@ -274,13 +274,13 @@ export class WriteOperation {
    * longer than half of the remaining time.
    */
   private conclude(): void {
-    if (this.isOver || this.tally.outcome !== 'met' || !(this.isDurableHere || !this.task.write.returnValue)) return;
-    if (this.missed?.isAll !== false || this.open === 0) return this.finish();
+    if (this.isDone || this.tally.outcome !== 'met' || !(this.isDurableHere || !this.task.write.returnValue)) return;
+    if (this.missed?.isComplete !== false || this.open === 0) return this.finish();
     this.patience ??= this.deps.clock.after(this.leftMs / 2, () => this.finish());
   }
 
   private onFailure(contact: Contact, reason: string): void {
-    if (this.isOver) return;
+    if (this.isDone) return;
     const standIn = this.task.plan.replacement(contact, this.tally);
     if (this.tally.failed(contact.node, reason) === 'failed') this.failUnknown('lost');
     else if (standIn !== undefined) this.sendHint(standIn);
@@ -355,7 +355,7 @@ export class WriteOperation {
   }
 
   private end(): void {
-    this.isOver = true;
+    this.isDone = true;
     this.timer?.cancel();
     this.patience?.cancel();
   }
@@ -372,7 +372,7 @@ export class WriteOperation {
   }
 
   private fail(code: ErrorCode, message: string, outcome: NonNullable<ErrorDetails['outcome']>): void {
-    if (this.isOver) return;
+    if (this.isDone) return;
     this.end();
     const { pending = [], ...details } = quorumDetails(this.task.view, this.required, this.tally);
     const open = outcome === 'unknown' ? pending : [];

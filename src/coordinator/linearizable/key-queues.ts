@@ -45,20 +45,20 @@ export class KeyQueues {
   /** Starts the next round. Rounds that end before `begin` returns are followed by the next one in this loop, without recursion. */
   private run(key: ObjectKey, begin: BeginRound): void {
     let isBeginning = true;
-    let isOver = true;
+    let isDone = true;
     const onEnd = (retryAlone: readonly QueuedRequest[]): void => {
       for (const request of retryAlone) request.isAlone = true;
       this.waiting.get(key)?.unshift(...retryAlone);
-      if (isBeginning) isOver = true;
+      if (isBeginning) isDone = true;
       else this.run(key, begin);
     };
-    while (isOver) {
+    while (isDone) {
       const requests = this.takeBatch(key, this.clock.monotonicMs());
       if (requests.length === 0) {
         this.waiting.delete(key);
         return;
       }
-      isOver = false;
+      isDone = false;
       begin(requests, onEnd);
     }
     isBeginning = false;
@@ -73,9 +73,9 @@ export class KeyQueues {
       if (next.deadlineMs <= nowMs) next.expire();
       const [first = next] = takeBatch;
       const canShareRound = next.task.level === first.task.level && !(first.isAlone || next.isAlone);
-      if (!next.isOver && takeBatch.length > 0 && (!canShareRound || takeBatch.length === ROUND_MAX)) break;
+      if (!next.isDone && takeBatch.length > 0 && (!canShareRound || takeBatch.length === ROUND_MAX)) break;
       waiting.shift();
-      if (!next.isOver) takeBatch.push(next);
+      if (!next.isDone) takeBatch.push(next);
     }
     return takeBatch;
   }
@@ -105,7 +105,7 @@ export interface LinearizableOutcome {
 /** A request at its coordinator, from its arrival to its response. */
 export class QueuedRequest {
   readonly deadlineMs: number;
-  isOver = false;
+  isDone = false;
   /** The request must not share its round. */
   isAlone = false;
   round: { onTimeout(request: QueuedRequest): StoreError } | undefined;
@@ -129,7 +129,7 @@ export class QueuedRequest {
   }
 
   expire(): void {
-    if (this.isOver) return;
+    if (this.isDone) return;
     this.failed(this.round?.onTimeout(this) ?? this.queueTimeoutError());
   }
 
@@ -140,8 +140,8 @@ export class QueuedRequest {
   }
 
   private end(): boolean {
-    if (this.isOver) return false;
-    this.isOver = true;
+    if (this.isDone) return false;
+    this.isDone = true;
     this.timer.cancel();
     return true;
   }

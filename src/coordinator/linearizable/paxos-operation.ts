@@ -26,7 +26,7 @@ export const NOBODY: readonly NodeId[] = [];
 export abstract class PaxosOperation {
   protected view: MembershipView;
   protected electorate: Electorate<NodeId>;
-  protected isOver = false;
+  protected isDone = false;
   private readonly startedMs: number;
   private call: QuorumCall | undefined;
   /** Incremented with each question, to ignore flushes for earlier ones. */
@@ -52,7 +52,7 @@ export abstract class PaxosOperation {
       step();
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
-      if (!this.isOver) this.failed(error);
+      if (!this.isDone) this.failed(error);
     }
   }
 
@@ -103,20 +103,20 @@ export abstract class PaxosOperation {
   protected newPhase(): () => boolean {
     this.call?.stop();
     const phase = ++this.phase;
-    return () => phase !== this.phase || this.isOver;
+    return () => phase !== this.phase || this.isDone;
   }
 
   /** Waits until this node's own answer is durable. */
   protected awaitLocalReply<T>({ reply, sequence }: ReplyAfterFlush<T>, done: (reply: T) => void): void {
     const { phase, deps } = this;
     const onDurable = (): void => {
-      if (phase !== this.phase || this.isOver) return;
+      if (phase !== this.phase || this.isDone) return;
       this.recordTiming(deps.self);
       this.guarded(() => done(reply));
     };
     if (sequence === 0) return onDurable();
     deps.store.durable(sequence, 'flush').then(onDurable, (error: unknown) => {
-      if (!this.isOver) this.onNoQuorum(`because ${messageOf(error)}`);
+      if (!this.isDone) this.onNoQuorum(`because ${messageOf(error)}`);
     });
   }
 
@@ -124,7 +124,7 @@ export abstract class PaxosOperation {
   protected abstract onNoQuorum(reason: string): void;
 
   protected end(): void {
-    this.isOver = true;
+    this.isDone = true;
     this.call?.stop();
   }
 
@@ -179,7 +179,7 @@ class QuorumCall {
   inFlight = 0;
   private next = 0;
   private hedge: Timer | undefined;
-  private isOver = false;
+  private isDone = false;
 
   /** `others`: the other owners, best first. `write` encodes the question. */
   constructor(
@@ -212,7 +212,7 @@ class QuorumCall {
         else this.onOutcome(owner, outcome);
       });
     this.hedge?.cancel();
-    this.hedge = mayHedge && !this.isOver ? clock.after(hedge.delayMs, () => this.sendToRestNextTick()) : undefined;
+    this.hedge = mayHedge && !this.isDone ? clock.after(hedge.delayMs, () => this.sendToRestNextTick()) : undefined;
   }
 
   sendToRest(): void {
@@ -226,20 +226,20 @@ class QuorumCall {
 
   /** Drops later answers. */
   stop(): void {
-    this.isOver = true;
+    this.isDone = true;
     this.hedge?.cancel();
   }
 
   /** Retries a question alone: the answers to all questions of a message may have been too large together. */
   private resendAlone(owner: NodeId): void {
-    if (this.isOver) return;
+    if (this.isDone) return;
     this.write(request.reset());
     const leftMs = this.deadlineMs - this.deps.clock.monotonicMs();
     this.calls.callAlone(owner, request.view(), leftMs, (outcome) => this.onOutcome(owner, outcome));
   }
 
   private onOutcome(owner: NodeId, outcome: CallOutcome): void {
-    if (this.isOver) return;
+    if (this.isDone) return;
     this.inFlight--;
     this.done(owner, outcome);
   }

@@ -269,8 +269,8 @@ export class PaxosRound extends PaxosOperation {
   /** Expires late requests: none may be applied after its deadline (H33), even if its timer is late. */
   private expireOverdue(): boolean {
     const nowMs = this.deps.clock.monotonicMs();
-    for (const request of this.requests) if (!request.isOver && request.deadlineMs < nowMs) request.expire();
-    return this.isOver;
+    for (const request of this.requests) if (!request.isDone && request.deadlineMs < nowMs) request.expire();
+    return this.isDone;
   }
 
   /** Returns the error of a request that has timed out. The others continue. */
@@ -278,12 +278,12 @@ export class PaxosRound extends PaxosOperation {
     const index = this.requests.indexOf(request);
     const error = this.errorOf(index, 'in time');
     this.proposer.exclude(index);
-    if (this.requests.every((one) => one === request || one.isOver)) this.endRound();
+    if (this.requests.every((one) => one === request || one.isDone)) this.endRound();
     return error;
   }
 
   private finish(results: readonly RequestResult[], quorum = this.report()): void {
-    if (this.isOver) return;
+    if (this.isDone) return;
     this.endRound();
     this.requests.forEach((request, index) => {
       const { verdict, current, reply } = results[index] ?? { verdict: 'unknown', current: undefined };
@@ -302,7 +302,7 @@ export class PaxosRound extends PaxosOperation {
 
   /** Fails the whole round. Before anything was proposed, another owner may take over. */
   protected failed(error: StoreError): void {
-    const pending = this.requests.filter(({ isOver }) => !isOver);
+    const pending = this.requests.filter(({ isDone }) => !isDone);
     const hasProposed = this.requests.some((_, index) => this.proposer.hasProposed(index));
     // A single request may be the cause: a full disk still accepts writes that add no data.
     if (pending.length > 1 && !hasProposed) return this.endRound(pending);
@@ -329,7 +329,7 @@ export class PaxosRound extends PaxosOperation {
   }
 
   private endRound(retryAlone: readonly QueuedRequest[] = []): void {
-    if (this.isOver) return;
+    if (this.isDone) return;
     this.end();
     this.read?.stop();
     this.onEnd(retryAlone);

@@ -104,7 +104,7 @@ export function addDot(set: DotSet, dot: Dot): DotSet {
   const at = seek(set, dot.actor, 0);
   const entry = set[at];
   if (entry === undefined || entry.actor !== dot.actor) {
-    if (entry !== undefined && isFloorOver(entry, dot.actor)) return set;
+    if (entry !== undefined && isFloorOf(entry, dot.actor)) return set;
     return set.toSpliced(at, 0, { actor: dot.actor, runs: [dot.counter, dot.counter] });
   }
   const runs = addCounter(entry.runs, dot.counter);
@@ -162,29 +162,29 @@ export function union(a: DotSet, b: DotSet): DotSet {
 export function subtract(a: DotSet, b: DotSet): DotSet {
   if (a === b) return EMPTY_DOTS;
   const rest: ActorDots[] = [];
-  let isWhole = true;
+  let isUnchanged = true;
   let at = 0;
   for (const entry of a) {
     const { actor, runs } = entry;
     at = seek(b, actor, at);
     const other = b[at];
-    if (other === undefined || (other.actor !== actor && !isFloorOver(other, actor))) {
+    if (other === undefined || (other.actor !== actor && !isFloorOf(other, actor))) {
       rest.push(entry);
       continue;
     }
     const left = other.actor === actor ? subtractRuns(runs, other.runs) : [];
     if (left.length > 0) rest.push(left === runs ? entry : { actor, runs: left });
-    isWhole &&= left === runs;
+    isUnchanged &&= left === runs;
   }
-  return isWhole ? a : rest;
+  return isUnchanged ? a : rest;
 }
 
 /** Removes dots. A floor that covers one of them is removed as a whole: a context that covers too little is always safe. */
 export function without(set: DotSet, dots: DotSet): DotSet {
-  const isOver = ({ actor: of, runs }: ActorDots): boolean =>
+  const isCoveringFloor = ({ actor: of, runs }: ActorDots): boolean =>
     isAll(runs) && dots.some(({ actor }) => actor <= of && sameMember(actor, of));
   return subtract(
-    set.filter((entry) => !isOver(entry)),
+    set.filter((entry) => !isCoveringFloor(entry)),
     dots,
   );
 }
@@ -196,7 +196,7 @@ export function isSubset(a: DotSet, b: DotSet): boolean {
     at = seek(b, actor, at);
     const other = b[at];
     if (other === undefined) return false;
-    if (other.actor === actor ? !includesRuns(other.runs, runs) : !isFloorOver(other, actor)) return false;
+    if (other.actor === actor ? !includesRuns(other.runs, runs) : !isFloorOf(other, actor)) return false;
   }
   return true;
 }
@@ -259,11 +259,11 @@ export function readDotSet(source: ByteReader): DotSet {
 function runsOf(set: DotSet, actor: Actor): Runs | undefined {
   const entry = set[seek(set, actor, 0)];
   if (entry === undefined) return undefined;
-  return entry.actor === actor || isFloorOver(entry, actor) ? entry.runs : undefined;
+  return entry.actor === actor || isFloorOf(entry, actor) ? entry.runs : undefined;
 }
 
 /** Whether the entry is the floor of the actor. It must not be an entry below the actor's. */
-function isFloorOver(entry: ActorDots, actor: Actor): boolean {
+function isFloorOf(entry: ActorDots, actor: Actor): boolean {
   return isAll(entry.runs) && sameMember(entry.actor, actor);
 }
 

@@ -82,7 +82,7 @@ describe('merged answers', () => {
       fc.property(mixed, (containers) => {
         const replies = new MergedReplies<number>();
         for (const [i, [each, digest]] of containers.entries()) replies.add(i, digest ? digestOf(each) : each);
-        for (let known = 0; !replies.isWhole; known++) {
+        for (let known = 0; !replies.isComplete; known++) {
           expect(known).toBeLessThanOrEqual(containers.length);
           const holder = replies.holderOfOmitted() ?? -1;
           expect(containers[holder]?.[1]).toBe(true);
@@ -98,9 +98,9 @@ describe('merged answers', () => {
   it('law 4: know no version of what its only holder has overwritten meanwhile, and show it no more', () => {
     const replies = repliesOf([containerOf([])]);
     replies.add(1, digestOf(containerOf([one])));
-    expect([replies.isWhole, replies.holderOfOmitted(), replies.stale()]).toEqual([false, 1, [0]]);
+    expect([replies.isComplete, replies.holderOfOmitted(), replies.stale()]).toEqual([false, 1, [0]]);
     replies.replace(1, containerOf([two], dots('1.1.1')));
-    expect([replies.isWhole, replies.stale()]).toEqual([true, [0]]);
+    expect([replies.isComplete, replies.stale()]).toEqual([true, [0]]);
     expect(replies.container).toEqual(containerOf([two], dots('1.1.1')));
   });
 

@@ -83,7 +83,7 @@ export class MergedReplies<N> {
   }
 
   /** Whether {@link container} may be shown and sent on: every version in it is known. */
-  get isWhole(): boolean {
+  get isComplete(): boolean {
     return omittedDot(this.merged) === undefined;
   }
 

@@ -38,10 +38,10 @@ function insertCounter(runs: Runs, counter: number): Runs {
   const at = boundAt(runs, counter);
   if (at % 2 === 1 || runs[at] === counter) return runs;
   const joinsBefore = runs[at - 1] === counter - 1;
-  const joinsBehind = runs[at] === counter + 1;
-  if (joinsBefore && joinsBehind) return runs.toSpliced(at - 1, 2);
+  const joinsAfter = runs[at] === counter + 1;
+  if (joinsBefore && joinsAfter) return runs.toSpliced(at - 1, 2);
   if (joinsBefore) return runs.with(at - 1, counter);
-  return joinsBehind ? runs.with(at, counter) : runs.toSpliced(at, 0, counter, counter);
+  return joinsAfter ? runs.with(at, counter) : runs.toSpliced(at, 0, counter, counter);
 }
 
 /** Returns `a` or `b` itself if it includes the other. */
@@ -67,20 +67,20 @@ export function subtractRuns(a: Runs, b: Runs): Runs {
   if (includesRuns(b, a)) return NO_COUNTERS;
   if (isAll(a)) return a;
   const rest: number[] = [];
-  let isWhole = true;
+  let isUnchanged = true;
   let j = 0;
   for (let i = 0; i < a.length; i += 2) {
     let first = a[i] ?? 0;
     const last = a[i + 1] ?? 0;
     while (j < b.length && (b[j + 1] ?? 0) < first) j += 2;
     for (let k = j; k < b.length && (b[k] ?? 0) <= last && first <= last; k += 2) {
-      isWhole = false;
+      isUnchanged = false;
       if ((b[k] ?? 0) > first) rest.push(first, (b[k] ?? 0) - 1);
       first = Math.max(first, (b[k + 1] ?? 0) + 1);
     }
     if (first <= last) rest.push(first, last);
   }
-  return isWhole ? a : rest;
+  return isUnchanged ? a : rest;
 }
 
 export function includesRuns(outer: Runs, inner: Runs): boolean {

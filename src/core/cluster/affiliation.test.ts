@@ -28,7 +28,7 @@ describe('the kinship of two nodes', () => {
   });
 
   it('is the same from both sides', () => {
-    const reverse = { same: 'same', foreign: 'foreign', outdated: 'ahead', ahead: 'outdated' };
+    const reverse = { same: 'same', foreign: 'foreign', markOutdated: 'ahead', ahead: 'outdated' };
     fc.assert(
       fc.property(affiliations, affiliations, (a, b) => {
         expect(kinshipOf(b, a)).toBe(reverse[kinshipOf(a, b)]);

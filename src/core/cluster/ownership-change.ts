@@ -114,11 +114,11 @@ function completed(
   const left = former.filter((member) => !givenUp.has(member));
   if (change === undefined) return left.length === former.length ? partition : withFormer(partition, left);
   const { stage, others, done } = change;
-  const isOver =
+  const isDone =
     stage === 'joint'
       ? !sameMembers(wanted, others)
       : [...owners, ...others].every((member) => done.includes(member) || givenUp.has(member));
-  if (isOver) {
+  if (isDone) {
     const leaving = others.filter((member) => !owners.includes(member) && !givenUp.has(member));
     return withFormer({ owners, since }, [...left, ...leaving]);
   }

@@ -52,11 +52,11 @@ export interface MissedWrites {
   /** All that the node holds of the key, including later writes that may have replaced some of these. */
   readonly container: Container;
   /** False if there may be more, because the node has lost data and has not recovered it yet. */
-  readonly isAll: boolean;
+  readonly isComplete: boolean;
 }
 
 /** The answer of a node that knows of no older writes, but has lost data. */
-export const MAYBE_MISSED: MissedWrites = { dots: EMPTY_DOTS, container: EMPTY_CONTAINER, isAll: false };
+export const MAYBE_MISSED: MissedWrites = { dots: EMPTY_DOTS, container: EMPTY_CONTAINER, isComplete: false };
 
 /** A blind write as it arrives at another node. */
 export interface ArrivingWrite {
@@ -82,7 +82,7 @@ export function findMissedWrites(
   const first = before && versionOf(current, before);
   if (before !== undefined && first === undefined) {
     if (replacesValue(arriving, current)) return undefined;
-    return { dots: dotSetOf([arriving.dot]), container: current, isAll: true };
+    return { dots: dotSetOf([arriving.dot]), container: current, isComplete: true };
   }
   if (arriving.blind.timestamp === NO_TIMESTAMP) return undefined;
   const blind = first === undefined ? arriving.blind : { timestamp: headOf(first).timestamp, sparesLater: true };
@@ -93,7 +93,7 @@ export function findMissedWrites(
     replaced,
     named.map(({ dot }) => dot),
   );
-  return dots.length === 0 ? undefined : { dots, container: current, isAll: true };
+  return dots.length === 0 ? undefined : { dots, container: current, isComplete: true };
 }
 
 /** The dot under which the write was applied first, as far as the node remembers that. */
@@ -139,11 +139,11 @@ function isNamed(sibling: Sibling, write: ArrivingWrite, current: Container, lat
  * which is named itself if it is a duplicate.
  */
 export function addMissed(all: MissedWrites | undefined, told: MissedWrites, by: Dot): MissedWrites {
-  const { dots, container, isAll } = told;
+  const { dots, container, isComplete } = told;
   const later = [{ actor: by.actor, runs: [by.counter + 1, Number.MAX_SAFE_INTEGER] }];
   const named = union(all?.dots ?? EMPTY_DOTS, subtract(dots, later));
-  if (all === undefined) return { dots: named, container, isAll };
-  return { dots: named, container: merge(all.container, container), isAll: all.isAll && isAll };
+  if (all === undefined) return { dots: named, container, isComplete };
+  return { dots: named, container: merge(all.container, container), isComplete: all.isComplete && isComplete };
 }
 
 /**

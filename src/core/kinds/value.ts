@@ -94,8 +94,8 @@ function withoutEnded(siblings: Siblings, lwwUntil: Timestamp, nowMs: number, is
   const willBeAlone = all.slice(0, -1).every(({ isOrdered }) => isOrdered);
   const kept = siblings.flatMap((sibling) => {
     const head = rememberingHeadOf(sibling.version);
-    const isOver = head.expiresMs === undefined ? head.isDeletion : isExpired(head, nowMs);
-    if (!isOver) return [sibling];
+    const isDead = head.expiresMs === undefined ? head.isDeletion : isExpired(head, nowMs);
+    if (!isDead) return [sibling];
     if (head.expiresMs !== undefined && !head.isDeletion && head.receipts.length > 0)
       return [{ ...sibling, version: traceOf(sibling.version, head.expiresMs + RECEIPTS_MS) }];
     if (sibling !== hiding && isNeedless(head, lwwUntil, isStable)) return [];

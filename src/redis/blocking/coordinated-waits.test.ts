@@ -89,12 +89,12 @@ it('a client is given what came even if nobody has told its node', async () => {
   expect(await cluster.settle(onReply, 5000)).toBe(`*2 $${key.length} ${key} $1 a`);
 });
 
-/** Runs workers on these nodes that take items until `isOver`. Returns the items and the errors. */
-async function workAll(line: string, each: number, isOver: () => boolean, ids = cluster.ids) {
+/** Runs workers on these nodes that take items until `isDone`. Returns the items and the errors. */
+async function workAll(line: string, each: number, isDone: () => boolean, ids = cluster.ids) {
   const got: string[] = [];
   const errors: string[] = [];
   const work = async (id: string): Promise<void> => {
-    while (!isOver()) {
+    while (!isDone()) {
       const reply = await replyTo(begin(id, line));
       if (reply.startsWith('-')) errors.push(reply);
       else if (reply !== '*-1') got.push(reply.split(' ').at(-1) ?? '');
@@ -106,8 +106,8 @@ async function workAll(line: string, each: number, isOver: () => boolean, ids = 
 
 it.each([1, 2, 3])('each item is given once, whichever answers between nodes are lost (%i)', async (first) => {
   let seed = first;
-  let isOver = false;
-  const work = workAll(`BLPOP shared${first} 0.5`, 3, () => isOver);
+  let isDone = false;
+  const work = workAll(`BLPOP shared${first} 0.5`, 3, () => isDone);
   cluster.loses = (_from, _to, message) => {
     seed = (seed * 48_271) % 2_147_483_647;
     return isReply(message) && seed % 30 === 0;
@@ -124,7 +124,7 @@ it.each([1, 2, 3])('each item is given once, whichever answers between nodes are
   }
   cluster.loses = () => false;
   await cluster.pass(3000);
-  isOver = true;
+  isDone = true;
   const { got, errors } = await cluster.settle(work);
   expect(errors.filter((error) => !/^-TRYAGAIN /.test(error))).toEqual([]);
   expect(new Set(got).size).toBe(got.length);
@@ -156,10 +156,10 @@ it('a client that goes away takes nothing with it, whenever that is', async () =
 });
 
 it('no item is lost or given twice when owners crash', async () => {
-  let isOver = false;
+  let isDone = false;
   // No client uses the node that crashes.
   const asked = cluster.ids.slice(0, 3);
-  const work = workAll('BRPOP crashing other 0.3', 2, () => isOver, asked);
+  const work = workAll('BRPOP crashing other 0.3', 2, () => isDone, asked);
   const pushed: string[] = [];
   for (let index = 0; index < 120; index++) {
     if (index % 40 === 10) await cluster.crash('n4');
@@ -173,7 +173,7 @@ it('no item is lost or given twice when owners crash', async () => {
     );
   }
   await cluster.pass(3000);
-  isOver = true;
+  isDone = true;
   const { got } = await cluster.settle(work);
   expect(new Set(got).size).toBe(got.length);
   expect(got).toEqual(expect.arrayContaining(pushed));

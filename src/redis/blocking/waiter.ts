@@ -15,7 +15,7 @@ export interface WaiterOptions {
   readonly clock: Pick<Clock, 'after'>;
   /** Errors: StoreError if the client's rights have been revoked. */
   readonly check: () => void;
-  readonly over: () => void;
+  readonly onDone: () => void;
 }
 
 const isSomething = (reply: Reply): boolean => reply !== null && reply !== NO_LIST && !(reply instanceof Failure);
@@ -34,7 +34,7 @@ export class Waiter {
   private isServed = false;
   /** That item was there when the client arrived. If taking it fails, all keys must report again. */
   private isFirst = false;
-  private isOver = false;
+  private isDone = false;
   /** The timeout has expired, and the client only waits for operations in flight. */
   isLate = false;
   private isGone = false;
@@ -60,7 +60,7 @@ export class Waiter {
 
   /** Returns whether the client accepts what the queue offers. If so, call {@link serve}, {@link release} or {@link end} next. */
   offer(line: Line, reply: Reply): boolean {
-    if (this.isOver || this.isServed) return false;
+    if (this.isDone || this.isServed) return false;
     if (this.chosen !== undefined) return line === this.chosen && this.offerChosen(reply);
     if (this.first === undefined) {
       if (isSomething(reply)) return this.accept();
@@ -109,7 +109,7 @@ export class Waiter {
 
   /** Replies without having taken an item. */
   end(reply: Reply): void {
-    if (this.isOver) return;
+    if (this.isDone) return;
     this.leaveLines();
     this.resolve(reply);
   }
@@ -118,7 +118,7 @@ export class Waiter {
    * Stops waiting. `left` is called unless the client still gets a reply that is in flight. `isGone`: it has disconnected, and would not receive one.
    */
   leave(isGone: boolean, left: () => void): void {
-    if (this.isOver) return;
+    if (this.isDone) return;
     this.isGone ||= isGone;
     this.left = left;
     if (!this.isServed) this.goAway(left);
@@ -147,10 +147,10 @@ export class Waiter {
   }
 
   private leaveLines(): void {
-    if (this.isOver) return;
-    this.isOver = true;
+    if (this.isDone) return;
+    this.isDone = true;
     this.timer?.cancel();
     for (const line of this.lines) line.leave(this);
-    this.options.over();
+    this.options.onDone();
   }
 }

@@ -32,11 +32,11 @@ export class WaitingClients {
       throw new CommandError(`TRYAGAIN the clients of this node can block on at most ${WAITS_MAX} keys`);
     this.waits += keys.length;
     this.count++;
-    const over = (): void => {
+    const onDone = (): void => {
       this.count--;
       this.waits -= keys.length;
     };
-    const waiter = new Waiter({ timeoutMs, clock: this.deps.service.options.clock, check, over });
+    const waiter = new Waiter({ timeoutMs, clock: this.deps.service.options.clock, check, onDone });
     const lines = keys.map(({ target, name, args }) => {
       const line = this.lineAt(target);
       line.join(waiter, { name, args });

@@ -82,23 +82,23 @@ function expire(unit: TimeUnit, command: string): Apply {
     const names = namesIn(isFirst ? rest : rest.slice(1));
     const ends = new Map(endsOf(before));
     const current = fieldsOf(before);
-    const isOver = endMs <= call.nowMs;
+    const isExpired = endMs <= call.nowMs;
     const done = new Set<string>();
     const replies = names.map((name) => {
-      if (!current.has(name) || (isOver && done.has(name))) return -2;
+      if (!current.has(name) || (isExpired && done.has(name))) return -2;
       if (!isAllowed(ends.get(name) ?? NEVER, endMs)) return 0;
       done.add(name);
       ends.set(name, endMs);
-      return isOver ? 2 : 1;
+      return isExpired ? 2 : 1;
     });
-    return [replies, done.size === 0 ? before : ended(before, call, ends, isOver ? done : [])];
+    return [replies, done.size === 0 ? before : ended(before, call, ends, isExpired ? done : [])];
   };
 }
 
 /** Returns the hash with these expiry times, without the expired fields. */
-function ended(before: Entry | undefined, call: Call, ends: Map<string, number>, over: Iterable<string>) {
+function ended(before: Entry | undefined, call: Call, ends: Map<string, number>, expired: Iterable<string>) {
   const fields = draftOf(fieldsOf(before), call);
-  for (const name of over) {
+  for (const name of expired) {
     fields.delete(name);
     ends.delete(name);
   }

@@ -234,7 +234,7 @@ export function checkLostFolders(simulation: Simulation): void {
  */
 export function watchLostFolders(simulation: Simulation): void {
   for (const { id, node, forsworn, losses } of simulation.machines) {
-    if (losses === 0 && node?.membership.catchUp.isOver === false)
+    if (losses === 0 && node?.membership.catchUp.isDone === false)
       simulation.violated('lost folders', `${id} has given up its data folder, which is the latest`);
     if (forsworn.size === 0) continue;
     const voice = node?.membership.metadata?.id;

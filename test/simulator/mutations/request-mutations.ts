@@ -69,10 +69,10 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     name: 'a batch is answered by its first key',
     rule: 'W',
     file: 'rpc/gathered-calls.js',
-    find: 'for (const done of dones)\n            done(nextOutcome(outcome.body));',
+    find: 'for (const done of callbacks)\n            done(nextOutcome(outcome.body));',
     replace: `{
             const first = outcome.body.rest();
-            for (const done of dones) done(nextOutcome(new ByteReader(first)));
+            for (const done of callbacks) done(nextOutcome(new ByteReader(first)));
         }`,
     checkers: ['contexts', 'quorums', 'strict quorum', 'acknowledged writes', 'shown values', 'convergence'],
     seedsMax: 1,
