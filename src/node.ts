@@ -38,9 +38,9 @@ import {
   type Logger,
   type PeerSecurity,
   type ProgramPort,
-  pause,
   type Random,
   type Store,
+  sleep,
   type Transport,
 } from './ports.ts';
 import { METHOD, PROTOCOL_VERSION, type ReplicateRequest } from './protocol.ts';
@@ -237,7 +237,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     isStopped: () => isStopped,
     isLeader: () => membership.raftMetrics?.isLeader ?? false,
     propose: (...args) => membership.retire(...args),
-    lookMs: ports.retirementMs,
+    pollMs: ports.retirementMs,
   });
   const checkStart = (write: ReplicateRequest): void => recovery.check(write);
   const admit = admission({
@@ -377,7 +377,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     lwwUntil: lwwUntilOf,
     nowMs: () => (peerClocks.agrees && permissions.actor !== undefined ? nowMs() : undefined),
     isStable: (...write) => stability.isStable(...write),
-    waits: (partition, key) => linearizableExpiry.onExpired(partition, key),
+    onBlocked: (partition, key) => linearizableExpiry.onExpired(partition, key),
   });
   const steps = new OwnershipSteps({
     self,
@@ -483,7 +483,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
       // Nodes that do not know about the draining yet still forward writes.
       let idleMs = 0;
       while (idleMs < HEARD_OF_MS && clock.monotonicMs() < endMs) {
-        await pause(clock, SETTLE_CHECK_MS);
+        await sleep(clock, SETTLE_CHECK_MS);
         idleMs = calls.servingDue === 0 && !isLeader() ? idleMs + SETTLE_CHECK_MS : 0;
       }
     },

@@ -21,7 +21,7 @@ export interface Timer {
 }
 
 /** Resolves after `ms`. */
-export function pause(clock: Pick<Clock, 'after'>, ms: number): Promise<void> {
+export function sleep(clock: Pick<Clock, 'after'>, ms: number): Promise<void> {
   return new Promise((resolve) => {
     clock.after(ms, resolve);
   });

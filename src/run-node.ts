@@ -115,7 +115,7 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
   const backup = () => node.backups.begin();
   const { origins, strictHosts } = config;
   const hosts = [own.host, own.bind, ...config.hosts];
-  const { standstill } = node.membership;
+  const { pauseDetector } = node.membership;
   const page = readPageFiles(new URL('./ui/', import.meta.url));
   const httpOptions = { metrics, version, backup, page, origins, hosts, strictHosts };
   const writeRate = () => store.writeRate;
@@ -149,7 +149,7 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
       limits,
       ...httpOptions,
       ...access,
-      standstill,
+      standstill: pauseDetector,
       writeRate,
       ...(machine && { machine }),
     },

@@ -10,7 +10,7 @@ import { type NodeLatencies, SAMPLES_MIN, StoreModel } from '../core/quorum/stor
 import { unpackAs } from '../membership/command-codec.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { type CallFailure, queryMembers } from '../membership/query-members.ts';
-import { pause } from '../ports.ts';
+import { sleep } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import {
@@ -90,7 +90,7 @@ export class QuorumPredictions {
     const head = { node: deps.self, n, model: 'store', samples } as const;
     if (!model.isKnowing)
       return { facts: { ...head, runs: 0, rows: [], waitsFor: lacking(view, reports) }, simulation };
-    while (simulation.proceed(Math.ceil(OUTCOMES_AT_ONCE / model.n ** 2))) await pause(deps.clock, 0);
+    while (simulation.proceed(Math.ceil(OUTCOMES_AT_ONCE / model.n ** 2))) await sleep(deps.clock, 0);
     return { facts: { ...head, runs: simulation.runs, rows: await this.rowsOf(simulation), waitsFor: [] }, simulation };
   }
 
@@ -100,9 +100,9 @@ export class QuorumPredictions {
     const writes: Percentiles[] = [];
     for (let count = 1; count <= n; count++) {
       reads.push(percentiles(simulation.readMs(count, 0.5, 0.99)));
-      await pause(this.deps.clock, 0);
+      await sleep(this.deps.clock, 0);
       writes.push(percentiles(simulation.writeMs(count, 0.5, 0.99)));
-      await pause(this.deps.clock, 0);
+      await sleep(this.deps.clock, 0);
     }
     const rows: QuorumRow[] = [];
     for (const [i, read] of reads.entries()) {
@@ -111,7 +111,7 @@ export class QuorumPredictions {
         const survives = { reads: n - setting.r, writes: n - setting.w };
         const stale = AFTER_MS.map((afterMs) => readsAfter(simulation, setting, afterMs));
         rows.push({ ...setting, read, write, survives, stale });
-        await pause(this.deps.clock, 0);
+        await sleep(this.deps.clock, 0);
       }
     }
     return rows;
@@ -221,7 +221,7 @@ async function measureReads(deps: ClusterDeps & RpcDeps, view: MembershipView, i
   if (id === self || partition === undefined || !detector.isUp(id, clock.monotonicMs())) return;
   const body = probeRequest(view, partition);
   const read = async (_: unknown, index: number): Promise<void> => {
-    await pause(clock, index * READ_EVERY_MS);
+    await sleep(clock, index * READ_EVERY_MS);
     const sentMs = clock.monotonicMs();
     const outcome = await calls.request(id, METHOD.read, body, READ_WITHIN_MS);
     const nowMs = clock.monotonicMs();

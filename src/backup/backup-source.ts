@@ -4,7 +4,7 @@ import { CatchUp } from '../membership/catch-up.ts';
 import { BACKUP, foundersRecord, identityRecord, storedIdentity } from '../membership/data-folder.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Permissions } from '../membership/permissions.ts';
-import { type Clock, type Logger, type MetaChange, pause, type Store } from '../ports.ts';
+import { type Clock, type Logger, type MetaChange, type Store, sleep } from '../ports.ts';
 import { hintKey } from '../replica/hint-records.ts';
 import type { HintStore } from '../replica/hint-store.ts';
 import type { Checksum32 } from '../storage/devices.ts';
@@ -81,7 +81,7 @@ export class BackupSource {
         const frame = writer.frame(records);
         const tookMs = clock.monotonicMs() - beganMs;
         yield frame;
-        await pause(clock, Math.max(RESTS_FOR_WORK * tookMs, frame.length / BYTES_PER_MS));
+        await sleep(clock, Math.max(RESTS_FOR_WORK * tookMs, frame.length / BYTES_PER_MS));
         if (this.isStopped) throw new StoreError('not-ready', 'the node stops');
         beganMs = clock.monotonicMs();
       }

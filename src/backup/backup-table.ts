@@ -144,7 +144,7 @@ export class BackupVerifier implements Contents {
    */
   take({ key, value }: BackupEntry): boolean {
     try {
-      return this.look(key, value);
+      return this.verify(key, value);
     } catch (error) {
       if (error instanceof DecodeError) throw damagedBackup(error.message);
       throw error;
@@ -156,7 +156,7 @@ export class BackupVerifier implements Contents {
     return this.clocks.get(partition) ?? EMPTY_DOTS;
   }
 
-  private look(key: Uint8Array, value: Uint8Array): boolean {
+  private verify(key: Uint8Array, value: Uint8Array): boolean {
     const parsed = parseStateKey(key);
     if (parsed.kind === 'clock') {
       const causalClock = readClock(value);

@@ -89,12 +89,12 @@ function openCell(line: string, separator: string): number {
   return -1;
 }
 
-const LINES_LOOKED_AT = 10;
+const SAMPLE_LINES = 10;
 
 /** Whether each of the first lines has as many cells as the previous row. */
 function hasRows(text: string, { separator, width }: BrokenRow): boolean {
   const lines = text.slice(0, BEGINNING).split(/\r\n?|\n/);
-  const filled = lines.filter((line) => line.trim() !== '').slice(0, LINES_LOOKED_AT);
+  const filled = lines.filter((line) => line.trim() !== '').slice(0, SAMPLE_LINES);
   return width > 1 && filled.length > 0 && filled.every((line) => line.split(separator).length === width);
 }
 

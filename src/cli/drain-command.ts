@@ -14,7 +14,7 @@ interface DrainOptions extends UrlOptions {
 }
 
 const TIMEOUT_MS = 60_000;
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
 export function addDrain(program: Command, exitWith: ExitWith): void {
   remote(program, 'drain', 'prepare a node for a stop: deliver its hints, and transfer its leadership')
@@ -36,7 +36,7 @@ async function drain({ timeout, cancel, ...options }: DrainOptions): Promise<num
   if (nodes.length > 1) {
     // What a process reports depends on which others are draining, so they must have heard from each other.
     await Promise.all(nodes.map(drainNode));
-    await setTimeout(LOOK_MS);
+    await setTimeout(POLL_MS);
   }
   for (;;) {
     const views = await Promise.all(nodes.map(drainNode));
@@ -56,7 +56,7 @@ async function drain({ timeout, cancel, ...options }: DrainOptions): Promise<num
       say(`it keeps its hints if you stop it now. If you do not stop it, run \`${cancelling}\``);
       return EXIT.error;
     }
-    await setTimeout(LOOK_MS);
+    await setTimeout(POLL_MS);
   }
 }
 

@@ -185,7 +185,7 @@ function separatorOf(beginning: string): string {
     .replace(QUOTED_CELL, 'cell')
     .split(/\r\n?|\n/)
     .filter((line) => line.trim() !== '')
-    .slice(0, LINES_LOOKED_AT);
+    .slice(0, SAMPLE_LINES);
   const scores = SEPARATORS.map((separator) => {
     const counts = lines.map((line) => line.split(separator).length - 1).filter((count) => count > 0);
     const usual = counts.toSorted((a, b) => a - b)[counts.length >> 1] ?? 0;
@@ -205,6 +205,6 @@ const SEPARATORS = [',', ';', '\t'];
 const ROW_CHARACTERS_MAX = 64 * 1024 * 1024;
 /** Enough for most rows. */
 const USUAL_BYTES = 8 * 1024;
-const LINES_LOOKED_AT = 50;
+const SAMPLE_LINES = 50;
 const BEGINNING_BYTES = 16 * 1024;
 const NEWLINE = 0x0a;

@@ -84,7 +84,7 @@ async function withSuccessors(options: UrlOptions): Promise<UrlOptions> {
   return { ...options, url: { ...url, urls: [...url.urls, ...staying] } };
 }
 
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 /** The node may be starting, or may restart meanwhile. */
 const SILENCE_MS_MAX = 60_000;
 
@@ -108,7 +108,7 @@ async function awaitTransfers(client: QuorateClient, limitMs: number): Promise<b
       if (!(error instanceof ClientError) || nowMs - heardMs > SILENCE_MS_MAX || nowMs >= endMs) throw error;
       lines.show([error.message]);
     }
-    await setTimeout(Math.min(LOOK_MS, Math.max(0, endMs - performance.now())));
+    await setTimeout(Math.min(POLL_MS, Math.max(0, endMs - performance.now())));
   }
 }
 

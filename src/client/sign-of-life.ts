@@ -72,14 +72,14 @@ export class SignOfLife implements NodeListener {
   watch(withinMs: number, busyMs: () => number, missed: (silentMs: number) => void): () => void {
     const beganMs = performance.now();
     let isDone = false;
-    const look = async (): Promise<void> => {
+    const poll = async (): Promise<void> => {
       await setImmediate();
       const silentMs = performance.now() - Math.max(beganMs, this.heardMs);
       const isSilent = silentMs >= withinMs + busyMs();
       if (isSilent && !isDone && !(await this.shown(withinMs)) && !isDone) missed(silentMs);
-      if (!isDone) timer = setTimeout(look, withinMs);
+      if (!isDone) timer = setTimeout(poll, withinMs);
     };
-    let timer = setTimeout(look, withinMs);
+    let timer = setTimeout(poll, withinMs);
     return () => {
       isDone = true;
       clearTimeout(timer);

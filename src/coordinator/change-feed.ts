@@ -14,7 +14,7 @@ import { keyOf, type ObjectKey, type Partition, partition as partitionAt } from 
 import { type KeyRange, keyRange } from '../core/key-range.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import { pause } from '../ports.ts';
+import { sleep } from '../ports.ts';
 import type { ChangeSignal } from '../replica/change-signal.ts';
 import type { PartitionPosition } from '../replica/changed-keys.ts';
 import type { ListedKey, ListRequest } from '../replica/key-listing.ts';
@@ -65,12 +65,12 @@ export interface FeedStep {
 }
 
 /** Batching interval for changes. */
-const GATHER_MS = 10;
+const BATCH_MS = 10;
 /** Heartbeat interval: a step without events follows after this time. */
 const IDLE_MS = 5000;
 const RETRY_MS = 100;
 /** How long to wait for owners that lack what the reader has seen. They get it from each other within this time, or not soon. */
-const BEHIND_MS = 2000;
+const LAG_WAIT_MS = 2000;
 const CALL_MS = 5000;
 const PAGE_KEYS = 500;
 const READS_MAX = 16;
@@ -142,23 +142,23 @@ export class ChangeFeeds {
       };
       const cancel = this.signal.next(request.bucket, () => wake());
       try {
-        const look = await this.look(request, positions);
-        positions = look.positions;
+        const polled = await this.poll(request, positions);
+        positions = polled.positions;
         const leftMs = endMs - clock.monotonicMs();
-        const isBegun = !positions.some(({ kind }) => kind === 'now');
-        if (isBegun && (look.events.length > 0 || leftMs <= 0 || isFirst))
-          return this.stepOf(request.bucket, look.events, positions);
+        const hasStarted = !positions.some(({ kind }) => kind === 'now');
+        if (hasStarted && (polled.events.length > 0 || leftMs <= 0 || isFirst))
+          return this.stepOf(request.bucket, polled.events, positions);
         if (leftMs <= 0) throw new StoreError('quorum-impossible', 'some keys currently have no readable owner');
-        if (look.isMore) continue;
+        if (polled.hasMore) continue;
         if (!woken)
           await new Promise<void>((resolve) => {
-            const timer = clock.after(look.isBehind ? Math.min(RETRY_MS, leftMs) : leftMs, resolve);
+            const timer = clock.after(polled.isBehind ? Math.min(RETRY_MS, leftMs) : leftMs, resolve);
             wake = () => {
               timer.cancel();
               resolve();
             };
           });
-        await pause(clock, GATHER_MS);
+        await sleep(clock, BATCH_MS);
       } finally {
         cancel();
       }
@@ -172,12 +172,12 @@ export class ChangeFeeds {
   }
 
   /** Polls the owners once. */
-  private async look(request: FeedRequest, positions: readonly FeedPosition[]): Promise<Look> {
+  private async poll(request: FeedRequest, positions: readonly FeedPosition[]): Promise<PollResult> {
     const view = requireView(this.deps);
     const range = keyRange(request.bucket, { prefix: request.prefix });
     const next = [...positions];
     const events: FeedEvent[] = [];
-    let isMore = false;
+    let hasMore = false;
     let isBehind = false;
     const known = positions.flatMap((position, index): PartitionPosition[] =>
       position.kind === 'anew'
@@ -197,7 +197,7 @@ export class ChangeFeeds {
       if (changes !== undefined && changed !== undefined) {
         next[index] = { kind: 'at', clock: changes.clock };
         events.push(...changed);
-        isMore ||= changed.length > 0;
+        hasMore ||= changed.length > 0;
         continue;
       }
       const waiting = changes === undefined && position.kind === 'at' ? this.waiting(position, reply) : position;
@@ -216,10 +216,10 @@ export class ChangeFeeds {
       }
       next[partition] = sent.position;
       events.push(...sent.events);
-      isMore = true;
+      hasMore = true;
       break;
     }
-    return { events, positions: next, isMore, isBehind };
+    return { events, positions: next, hasMore, isBehind };
   }
 
   /**
@@ -230,7 +230,7 @@ export class ChangeFeeds {
     if (!result.hasReply) return position;
     const nowMs = this.deps.clock.monotonicMs();
     const { waitsSinceMs = nowMs } = position;
-    return result.allForgot || nowMs - waitsSinceMs >= BEHIND_MS ? undefined : { ...position, waitsSinceMs };
+    return result.allForgot || nowMs - waitsSinceMs >= LAG_WAIT_MS ? undefined : { ...position, waitsSinceMs };
   }
 
   /** Returns the next keys of a snapshot. Undefined if no owner can send them at present. */
@@ -298,9 +298,9 @@ export class ChangeFeeds {
   }
 }
 
-interface Look extends Pick<FeedStep, 'events' | 'places'> {
+interface PollResult extends Pick<FeedStep, 'events' | 'places'> {
   /** More events may be available immediately. */
-  readonly isMore: boolean;
+  readonly hasMore: boolean;
   /** Some partition currently has no owner that can serve the reader. */
   readonly isBehind: boolean;
 }

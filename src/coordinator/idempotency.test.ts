@@ -169,7 +169,7 @@ describe('a write with an Idempotency-Key', () => {
       await large.pass(3000);
       if (away === 'was stopped') await large.start([first]);
       else large.resume(first);
-      large.node(first).membership.standstill.look();
+      large.node(first).membership.pauseDetector.check();
       await large.pass(1000);
       const { quorum } = await settle(large.node(asked).api.keys.write(once));
       expect(quorum.timings.map(({ node }) => node)).toContain(first);

@@ -12,7 +12,7 @@ const [n1, n2, n3] = ['n1', 'n2', 'n3'].map(nodeId) as [
   ReturnType<typeof nodeId>,
 ];
 const view = new MembershipView(new History(createCommand()).present);
-const LOOK_MS = 2000;
+const POLL_MS = 2000;
 
 let clock: ManualClock;
 let latencies: RequestLatencies;
@@ -36,16 +36,16 @@ beforeEach(() => {
 /** Records reads with these latencies, and waits for the next poll. */
 function reads(node: typeof n1, ...tookMs: number[]): void {
   for (const ms of tookMs) latencies.took('reads', node, ms, clock.monotonicMs());
-  clock.advance(LOOK_MS);
+  clock.advance(POLL_MS);
 }
 
 it('goes by the fastest answers: a busy node in the same place is near, a fast one in another place is not', () => {
   reads(n2, 30, 1, 25);
   reads(n3, 41, 90);
   expect([distances.of(n2), distances.of(n3), changes]).toEqual([0, 2, 1]);
-  for (let look = 0; look < 30; look++) reads(n2, 30, 40);
+  for (let poll = 0; poll < 30; poll++) reads(n2, 30, 40);
   expect(distances.of(n2)).toBe(0);
-  for (let look = 0; look < 40; look++) reads(n2, 30, 40);
+  for (let poll = 0; poll < 40; poll++) reads(n2, 30, 40);
   expect(distances.of(n2)).toBeGreaterThan(0);
   reads(n2, 1);
   expect(distances.of(n2)).toBe(0);

@@ -18,7 +18,7 @@ const FARTHEST = 4;
 const MARGIN = 1.5;
 /** Decay of an earlier minimum: it takes two minutes until a node in the same data centre counts as far, however slow it is. */
 const GROWTH = 1.05;
-const LOOK_MS = 2000;
+const POLL_MS = 2000;
 /** While some node is far, each other one is probed after this time without a read. */
 const SILENT_MS = 30_000;
 const PROBE_MS = 1000;
@@ -60,8 +60,8 @@ export class NodeDistances {
   }
 
   start(): void {
-    this.timer = this.deps.clock.after(LOOK_MS, () => {
-      this.look();
+    this.timer = this.deps.clock.after(POLL_MS, () => {
+      this.poll();
       this.start();
     });
   }
@@ -70,7 +70,7 @@ export class NodeDistances {
     this.timer?.cancel();
   }
 
-  private look(): void {
+  private poll(): void {
     const { self, clock, latencies, currentView, onChange } = this.deps;
     const view = currentView();
     if (view === undefined) return;

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import type { FeedEvent, FeedRequest, FeedStep } from '../coordinator/change-feed.ts';
 import { KEY_BYTES_MAX } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
-import { pause } from '../ports.ts';
+import { sleep } from '../ports.ts';
 import { acquirePermit } from '../serving/load-limits.ts';
 import type { HttpContext } from './http-context.ts';
 import { badParameter, readQuery, truth } from './query-parameters.ts';
@@ -134,7 +134,7 @@ class Feed implements ResponseStream {
     const isSnapshot = this.first === undefined && this.position.positions.some(({ kind }) => kind === 'anew');
     if (!isSnapshot) return this.made();
     this.permit ??= this.acquire();
-    const end = await Promise.race([this.permit, pause(this.http.options.clock, SIGN_MS)]);
+    const end = await Promise.race([this.permit, sleep(this.http.options.clock, SIGN_MS)]);
     if (this.isLeft) throw new ClientGone();
     if (typeof end !== 'function') return this.encode(this.position);
     this.permit = undefined;
@@ -184,7 +184,7 @@ class Feed implements ResponseStream {
       if (!(error instanceof StoreError) || error.code === 'bad-parameter') throw error;
       this.failingMs ??= clock.monotonicMs();
       if (clock.monotonicMs() - this.failingMs > FAILING_MS) throw error;
-      await pause(clock, RETRY_MS);
+      await sleep(clock, RETRY_MS);
       return position;
     }
   }

@@ -24,14 +24,14 @@ async function connection() {
   ends.push(socket, client);
   const pace = new ClientPace(socket, DEFAULT_HTTP_LIMITS);
   const request = {};
-  const look = (awaited: Awaited, about: object = request): boolean => pace.look(awaited, about, 1000);
+  const tick = (awaited: Awaited, about: object = request): boolean => pace.tick(awaited, about, 1000);
   /** Seconds until the client is disconnected, at most `most`. */
   const secondsLeft = (awaited: Awaited, most = 1000): number => {
     let seconds = 0;
-    while (seconds < most && look(awaited)) seconds++;
+    while (seconds < most && tick(awaited)) seconds++;
     return seconds;
   };
-  return { socket, client, look, secondsLeft };
+  return { socket, client, tick, secondsLeft };
 }
 
 /** Resolves once all bytes have arrived at the other end. */
@@ -44,24 +44,24 @@ async function move(from: Socket, to: Socket, bytes: number): Promise<void> {
 
 describe('an upload', () => {
   test('may take as long as it likes at 1 KiB a second', async () => {
-    const { socket, client, look } = await connection();
+    const { socket, client, tick } = await connection();
     for (let second = 0; second < 200; second++) {
-      expect(look('body')).toBe(true);
+      expect(tick('body')).toBe(true);
       await move(client, socket, 1024);
     }
   });
 
   test('at half of that is given up, but not at once', async () => {
-    const { socket, client, look } = await connection();
+    const { socket, client, tick } = await connection();
     let seconds = 0;
-    for (; seconds < 100 && look('body'); seconds++) await move(client, socket, 512);
+    for (; seconds < 100 && tick('body'); seconds++) await move(client, socket, 512);
     expect(seconds).toBe(20);
   });
 
   test('that stands still is given up after 10 s, and the next request begins anew', async () => {
-    const { look, secondsLeft } = await connection();
+    const { tick, secondsLeft } = await connection();
     expect(secondsLeft('body', 9)).toBe(9);
-    expect(look('body', {})).toBe(true);
+    expect(tick('body', {})).toBe(true);
     expect(secondsLeft('body')).toBe(10);
   });
 });
@@ -114,6 +114,6 @@ test('a client that takes a large answer slowly is seen to do so over TLS, too',
       if (chunk === null) await once(client, 'readable');
       else taken += chunk.length;
     }
-    expect(pace.look('sending', request, 1000)).toBe(true);
+    expect(pace.tick('sending', request, 1000)).toBe(true);
   }
 });

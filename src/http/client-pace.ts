@@ -35,7 +35,7 @@ export class ClientPace {
   ) {}
 
   /** Call it every `everyMs`. Returns false once the client has used up its time for what is awaited with this request. */
-  look(awaited: Awaited, request: object | undefined, everyMs: number): boolean {
+  tick(awaited: Awaited, request: object | undefined, everyMs: number): boolean {
     const stockMs = stockFor(awaited, this.limits);
     const sentBytes = bytesSent(this.socket);
     const movedBytes = this.socket.bytesRead + sentBytes;

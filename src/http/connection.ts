@@ -141,11 +141,11 @@ export class Connection {
   }
 
   /** Closes the connection of a client that is too slow, or silent for too long. Call it every `everyMs`. */
-  watch(everyMs: number): void {
+  tick(everyMs: number): void {
     const isResting = this.current === undefined && this.last?.incoming.complete !== false;
     if (isResting && this.last !== this.lastAtRest) this.rest();
     const awaited = this.awaited();
-    if (this.pace.look(awaited, this.last, everyMs)) return;
+    if (this.pace.tick(awaited, this.last, everyMs)) return;
     if (awaited === 'head' || awaited === 'body') {
       this.fail(new StoreError('request-timeout', 'the client stopped sending the request, or sent it too slowly'));
     } else {

@@ -3,7 +3,7 @@ import type { StoreApi } from '../admin/api.ts';
 import type { BackupStream } from '../backup/backup-source.ts';
 import type { NodeId } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
-import type { Standstill } from '../membership/heartbeats.ts';
+import type { PauseDetector } from '../membership/heartbeats.ts';
 import type { Clock, Logger, Random } from '../ports.ts';
 import { type AccessOptions, Guard } from '../serving/guard.ts';
 import { BodyBudget, ConcurrencyLimit, Semaphore, WritePace } from '../serving/load-limits.ts';
@@ -36,7 +36,7 @@ export interface HttpOptions extends WebPageOptions {
   /** As `Store.writeRate`. Default: batches are never throttled. */
   readonly writeRate?: () => number;
   /** Default: this process is never paused. */
-  readonly standstill?: Standstill;
+  readonly standstill?: PauseDetector;
   /** Default: the node does not share its machine's address. */
   readonly machine?: Pick<MachineProcess, 'isSharedPort' | 'isReady' | 'processes' | 'allMetrics'>;
   /** Default: the node has no web UI. */

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Standstill } from '../membership/heartbeats.ts';
+import { PauseDetector } from '../membership/heartbeats.ts';
 import { ManualClock } from '../system/manual-clock.ts';
 import { DEFAULT_HTTP_LIMITS } from './http-limits.ts';
 import { createHttpServer, type HttpServer } from './server.ts';
@@ -22,7 +22,7 @@ let socket: Socket;
 beforeEach(async () => {
   clock = new ManualClock();
   store = new WaitingStore();
-  server = createHttpServer({ ...httpOptions(store), clock, standstill: new Standstill(clock) });
+  server = createHttpServer({ ...httpOptions(store), clock, standstill: new PauseDetector(clock) });
   ({ port } = await server.listen('127.0.0.1', 0));
   socket = connectTo(port);
   await once(socket, 'connect');

@@ -27,8 +27,8 @@ export function createHttpServer(
 }
 
 /** Interval of the checks for slow and silent clients. Tests, with limits under a second, check more often. */
-const WATCH_MS = 1000;
-const WATCHES_MIN = 5;
+const POLL_MS = 1000;
+const POLLS_MIN = 5;
 const DRAIN_CHECK_MS = 20;
 /**
  * Skips the stream for a request without a body, such as every read: 3 % less processor time for a GET. Node supports this option from 24.12 on
@@ -51,7 +51,7 @@ export class HttpServer {
   private readonly kv: Router;
   private readonly crdts: Router;
   private readonly admin: (incoming: Incoming, outgoing: ServerResponse) => Promise<void>;
-  private watching: NodeJS.Timeout | undefined;
+  private pollTimer: NodeJS.Timeout | undefined;
   /** The access rights at the last check. */
   private rights: unknown;
   /** Whether there may be stalled clients. False once none was found, until the next check. */
@@ -105,7 +105,7 @@ export class HttpServer {
       this.port.listen(port, host, () => {
         this.port.off('error', onError);
         this.port.on('error', (error) => this.http.options.logger.error({ err: error }, 'the HTTP server failed'));
-        this.watch();
+        this.startPolling();
         const address = this.port.address();
         resolve({ port: typeof address === 'object' && address !== null ? address.port : port });
       });
@@ -178,7 +178,7 @@ export class HttpServer {
     this.tlsPort?.end();
     clearInterval(closing);
     clearTimeout(end);
-    clearInterval(this.watching);
+    clearInterval(this.pollTimer);
   }
 
   /** Closes everything immediately. */
@@ -256,20 +256,20 @@ export class HttpServer {
     for (const connection of this.connections.values()) act(connection);
   }
 
-  private watch(): void {
+  private startPolling(): void {
     const { progressMs, silenceMs } = this.http.options.limits;
-    const everyMs = Math.min(WATCH_MS, progressMs / WATCHES_MIN, silenceMs / WATCHES_MIN);
-    this.watching = setInterval(() => this.look(everyMs), everyMs);
+    const everyMs = Math.min(POLL_MS, progressMs / POLLS_MIN, silenceMs / POLLS_MIN);
+    this.pollTimer = setInterval(() => this.poll(everyMs), everyMs);
   }
 
-  private look(everyMs: number): void {
+  private poll(everyMs: number): void {
     const { budget, guard } = this.http;
     const rights = guard?.version;
     const haveChanged = rights !== this.rights;
     this.rights = rights;
     this.mayBeStalled = true;
     this.forEachConnection((connection) => {
-      connection.watch(everyMs);
+      connection.tick(everyMs);
       if (haveChanged) connection.checkPermission();
       connection.countBeside();
     });

@@ -17,7 +17,7 @@ import {
   STEADY_MS,
   SUSPECT_AFTER_MS,
 } from './failure-detector.ts';
-import { Heartbeats, Standstill } from './heartbeats.ts';
+import { Heartbeats, PauseDetector } from './heartbeats.ts';
 import { PeerClocks } from './peer-clocks.ts';
 
 const peer = nodeId('n2');
@@ -274,7 +274,7 @@ describe('heartbeats', () => {
     detector.heard(peer, 0, { mayCoordinate: false });
     heartbeats = new Heartbeats({
       ...{ calls, clock, detector, peers: () => [peer], peerClocks: new PeerClocks(clock) },
-      standstill: new Standstill(clock),
+      pauseDetector: new PauseDetector(clock),
       condition: () => condition,
       leader: () => leader,
     });

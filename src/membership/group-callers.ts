@@ -7,7 +7,7 @@ import { StoreError } from '../errors.ts';
 import type { Clock, Random } from '../ports.ts';
 import { encodeCommand } from './command-codec.ts';
 
-const PROPOSE_AGAIN_MS = 1000;
+const PROPOSE_RETRY_MS = 1000;
 
 interface Waiter {
   readonly command: Command;
@@ -53,7 +53,7 @@ export class ProposalQueue {
   proposeDue(propose: (bytes: Uint8Array) => boolean): void {
     const [first] = this.waiters;
     const nowMs = this.clock.monotonicMs();
-    if (first === undefined || nowMs >= first.deadlineMs || nowMs - first.proposedMs < PROPOSE_AGAIN_MS) return;
+    if (first === undefined || nowMs >= first.deadlineMs || nowMs - first.proposedMs < PROPOSE_RETRY_MS) return;
     if (propose(first.bytes)) first.proposedMs = nowMs;
   }
 

@@ -11,9 +11,9 @@ import {
   type Clock,
   type Logger,
   type PeerSecurity,
-  pause,
   type Random,
   type Store,
+  sleep,
   type Transport,
 } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
@@ -32,7 +32,7 @@ import { clusterStateIn, type MetadataLogLimits, RaftStorage } from './raft-stor
 
 /** A new member waits at most this long for heartbeats of the others. */
 const MEET_MS = 5000;
-const LOOK_MS = 50;
+const POLL_MS = 50;
 
 export interface MembershipOptions {
   readonly self: NodeId;
@@ -322,7 +322,7 @@ export class GroupMembership {
     const { clock, mayLead } = this.options;
     const endMs = clock.monotonicMs() + MEET_MS;
     const hasMet = () => group.currentState?.members.every(({ id, state }) => state !== 'active' || mayLead(id));
-    while (!group.isStopped && clock.monotonicMs() < endMs && hasMet() !== true) await pause(clock, LOOK_MS);
+    while (!group.isStopped && clock.monotonicMs() < endMs && hasMet() !== true) await sleep(clock, POLL_MS);
   }
 
   /**

@@ -1,20 +1,20 @@
 import { expect, it } from 'vitest';
 import { ManualClock } from '../system/manual-clock.ts';
 import { HEARTBEAT_MS } from './failure-detector.ts';
-import { Standstill } from './heartbeats.ts';
+import { PauseDetector } from './heartbeats.ts';
 
 it('is told of once, with its times, by whoever looks first', () => {
   const clock = new ManualClock();
-  const standstill = new Standstill(clock);
-  const ended: (readonly number[])[] = [];
-  standstill.onEnd((...times) => ended.push(times));
+  const pauseDetector = new PauseDetector(clock);
+  const listener: (readonly number[])[] = [];
+  pauseDetector.onEnd((...times) => listener.push(times));
   for (let i = 0; i < 5; i++) {
     clock.advance(HEARTBEAT_MS);
-    standstill.look();
+    pauseDetector.check();
   }
-  expect(ended).toEqual([]);
+  expect(listener).toEqual([]);
   clock.advance(7000);
-  standstill.look();
-  standstill.look();
-  expect(ended).toEqual([[5 * HEARTBEAT_MS, 5 * HEARTBEAT_MS + 7000]]);
+  pauseDetector.check();
+  pauseDetector.check();
+  expect(listener).toEqual([[5 * HEARTBEAT_MS, 5 * HEARTBEAT_MS + 7000]]);
 });

@@ -10,7 +10,7 @@ export interface HeartbeatDeps {
   readonly calls: Calls;
   readonly clock: Clock;
   readonly detector: FailureDetector;
-  readonly standstill: Standstill;
+  readonly pauseDetector: PauseDetector;
   readonly peerClocks: PeerClocks;
   readonly peers: () => readonly NodeId[];
   /** Undefined while this node does not know the cluster state: until then it is of no use to others, and sends no heartbeats. */
@@ -52,7 +52,7 @@ export class Heartbeats {
 
   constructor(private readonly deps: HeartbeatDeps) {
     this.lastBeatMs = deps.clock.monotonicMs();
-    deps.standstill.onEnd((beganMs, endedMs) => deps.detector.resumed(beganMs, endedMs));
+    deps.pauseDetector.onEnd((beganMs, endedMs) => deps.detector.resumed(beganMs, endedMs));
   }
 
   start(): void {
@@ -68,8 +68,8 @@ export class Heartbeats {
 
   /** Sends a heartbeat immediately. Call it when the node's condition has changed, too. */
   beat(): void {
-    const { calls, clock, standstill, peers, condition } = this.deps;
-    const nowMs = standstill.look();
+    const { calls, clock, pauseDetector, peers, condition } = this.deps;
+    const nowMs = pauseDetector.check();
     this.lastBeatMs = nowMs;
     const current = condition();
     if (current === undefined) return;
@@ -86,7 +86,7 @@ export class Heartbeats {
   }
 
   received(from: NodeId, body: ByteReader): void {
-    const { calls, detector, peerClocks, peers, standstill, leader } = this.deps;
+    const { calls, detector, peerClocks, peers, pauseDetector, leader } = this.deps;
     const flags = body.u8();
     const has = (name: (typeof FLAGS)[number]): boolean => (flags & (1 << FLAGS.indexOf(name))) !== 0;
     body.u32();
@@ -94,7 +94,7 @@ export class Heartbeats {
     const wallMs = body.varint();
     // A node that has left the cluster may still run.
     if (peers().includes(from)) peerClocks.heard(from, wallMs);
-    const nowMs = standstill.look();
+    const nowMs = pauseDetector.check();
     calls.times.heard(from, body.varint(), nowMs);
     const [slowWritesMs, loopDelayMs] = [body.varint(), body.varint()];
     detector.heard(from, nowMs, {
@@ -126,30 +126,30 @@ export class Heartbeats {
 /** Heartbeats, which check for pauses, are due every 350 ms at the latest. A busy process may be somewhat later. */
 const STANDSTILL_MS = 500;
 
-export type StandstillEnded = (beganMs: number, endedMs: number) => void;
+export type PauseListener = (beganMs: number, endedMs: number) => void;
 
 /**
  * Detects that this process was paused: by a signal, with its whole machine, or by a disk. Messages that it reads afterwards may have waited in its
  * sockets meanwhile (H33), and the silence of others proves nothing (R11).
  */
-export class Standstill {
-  private readonly listeners: StandstillEnded[] = [];
-  private lookedMs: number;
+export class PauseDetector {
+  private readonly listeners: PauseListener[] = [];
+  private checkedMs: number;
 
   constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {
-    this.lookedMs = clock.monotonicMs();
+    this.checkedMs = clock.monotonicMs();
   }
 
   /** Calls `ended` with the beginning and the end of each pause, before any message that has arrived since is judged. */
-  onEnd(ended: StandstillEnded): void {
-    this.listeners.push(ended);
+  onEnd(listener: PauseListener): void {
+    this.listeners.push(listener);
   }
 
   /** Call it at every heartbeat, and before a message from outside is judged. Returns the time. */
-  look(nowMs = this.clock.monotonicMs()): number {
-    const beganMs = this.lookedMs;
-    this.lookedMs = nowMs;
-    if (nowMs - beganMs > STANDSTILL_MS) for (const ended of this.listeners) ended(beganMs, nowMs);
+  check(nowMs = this.clock.monotonicMs()): number {
+    const beganMs = this.checkedMs;
+    this.checkedMs = nowMs;
+    if (nowMs - beganMs > STANDSTILL_MS) for (const listener of this.listeners) listener(beganMs, nowMs);
     return nowMs;
   }
 }

@@ -2,7 +2,7 @@ import { type Actor, actorOf } from '../core/causality/dot.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import { invariant } from '../core/invariant.ts';
 import { FatalError, StoreError } from '../errors.ts';
-import { pause } from '../ports.ts';
+import { sleep } from '../ports.ts';
 import type { JoinDeps } from './join-cluster.ts';
 import type { MetadataGroup } from './metadata-group.ts';
 import { endangeredAction, endangeredMember, endangeredProblem } from './skipped-release.ts';
@@ -16,7 +16,7 @@ export interface Incarnation {
 }
 
 const PROPOSE_MS = 5000;
-const AGAIN_MS = 100;
+const RETRY_MS = 100;
 
 /**
  * Requests the right to write for this start from the metadata group, until it is granted or refused for good (H1).
@@ -57,7 +57,7 @@ export async function requestIncarnation(
       if (!(error instanceof StoreError && error.code === 'no-leader')) throw error;
       if (!group.isStopped) logger.warn({ reason: error.message }, 'no grant to coordinate writes yet');
     }
-    await pause(clock, AGAIN_MS);
+    await sleep(clock, RETRY_MS);
   }
   return undefined;
 }
@@ -74,5 +74,5 @@ async function waitForUpgrades(
   const first = endangered();
   if (first === undefined) return;
   logger.warn({ action: endangeredAction(first) }, `this node coordinates no writes yet: ${endangeredProblem(first)}`);
-  while (!group.isStopped && endangered() !== undefined) await pause(clock, AGAIN_MS);
+  while (!group.isStopped && endangered() !== undefined) await sleep(clock, RETRY_MS);
 }

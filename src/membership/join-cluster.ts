@@ -24,7 +24,7 @@ import { VOTERS_MAX } from '../core/cluster/metadata-configuration.ts';
 import { memberNumber, type NodeId } from '../core/ids.ts';
 import { planOwnership } from '../core/ring/planner.ts';
 import { FatalError } from '../errors.ts';
-import { type Clock, type Logger, pause, type Random, type Store } from '../ports.ts';
+import { type Clock, type Logger, type Random, type Store, sleep } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import type { Calls } from '../rpc/calls.ts';
 import type { CatchUp } from './catch-up.ts';
@@ -129,7 +129,7 @@ export async function joinCluster(deps: JoinDeps): Promise<JoinedCluster | undef
     const obstacle = host === undefined ? obstacleIn(deps, replies, waitingFor) : undefined;
     onObstacle(obstacle);
     if (round % COMPLAIN_AFTER_ROUNDS === 0 && host === undefined) complain(deps, waitingFor, knowACluster, obstacle);
-    await pause(clock, host === undefined ? RETRY_MS : WAITING_RETRY_MS);
+    await sleep(clock, host === undefined ? RETRY_MS : WAITING_RETRY_MS);
   }
   return undefined;
 }

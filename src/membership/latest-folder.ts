@@ -7,7 +7,7 @@ import { logIndex, memberNumber, type NodeId, nodeId } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import { raftId } from '../core/raft/types.ts';
 import { FatalError } from '../errors.ts';
-import { pause } from '../ports.ts';
+import { sleep } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import { unpackAs } from './command-codec.ts';
@@ -18,9 +18,9 @@ import type { KnownStart } from './raft-storage.ts';
 
 /** How long a starting node waits for peers that do not respond. */
 const WAIT_MS = 1000;
-const AGAIN_MS = 50;
+const RETRY_MS = 50;
 /** Poll interval once the node takes part in the metadata group. */
-const WATCH_MS = 500;
+const POLL_MS = 500;
 /** A node that has a grant only asks after this time without a leader. */
 const SILENCE_MS = 3000;
 
@@ -80,7 +80,7 @@ export class LatestFolder {
       const replies = await this.query(queried, endMs - clock.monotonicMs());
       if (replies.some((known) => this.isLater(known))) return false;
       for (const [i, id] of queried.entries()) if (replies[i] !== undefined) replied.add(id);
-      if (silent().length > 0) await pause(clock, AGAIN_MS);
+      if (silent().length > 0) await sleep(clock, RETRY_MS);
     }
     return true;
   }
@@ -90,7 +90,7 @@ export class LatestFolder {
    * folder was readmitted in place of this one, the group no longer speaks to this node. Errors: FatalError (2) if it has left the cluster.
    */
   async stopIfOlder(isDone: () => boolean): Promise<void> {
-    while (await this.isWatching(isDone)) {
+    while (await this.nextPoll(isDone)) {
       const replies = await this.query(this.deps.peers.ids, WAIT_MS);
       if (replies.some((known) => this.isLater(known)) && !isDone()) this.group.stop();
     }
@@ -105,7 +105,7 @@ export class LatestFolder {
     const { group } = this;
     const { self, clock, peers } = this.deps;
     let ledMs = clock.monotonicMs();
-    while (await this.isWatching()) {
+    while (await this.nextPoll()) {
       if (group.leader !== undefined) ledMs = clock.monotonicMs();
       if (clock.monotonicMs() - ledMs <= SILENCE_MS) continue;
       const replies = await this.query(peers.ids, WAIT_MS);
@@ -115,8 +115,8 @@ export class LatestFolder {
   }
 
   /** Resolves when the next poll is due; false if there is no need for one. */
-  private async isWatching(isDone = () => false): Promise<boolean> {
-    await pause(this.deps.clock, WATCH_MS);
+  private async nextPoll(isDone = () => false): Promise<boolean> {
+    await sleep(this.deps.clock, POLL_MS);
     return !isDone() && !this.group.isStopped;
   }
 

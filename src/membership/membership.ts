@@ -6,14 +6,14 @@ import type { Command, RetireCommand } from '../core/cluster/command.ts';
 import type { Epoch, NodeId, Partition } from '../core/ids.ts';
 import type { OwnershipTable } from '../core/ring/planner.ts';
 import { type ErrorCode, FatalError, messageOf, StoreError } from '../errors.ts';
-import { type Logger, type PeerRejection, pause } from '../ports.ts';
+import { type Logger, type PeerRejection, sleep } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import type { Calls } from '../rpc/calls.ts';
 import type { NoticeHandler, RequestHandler } from '../rpc/incoming.ts';
 import { CatchUp } from './catch-up.ts';
 import { type Condition, FailureDetector } from './failure-detector.ts';
 import { GroupMembership, type MembershipOptions } from './group-membership.ts';
-import { Heartbeats, Standstill } from './heartbeats.ts';
+import { Heartbeats, PauseDetector } from './heartbeats.ts';
 import type { Incarnation } from './incarnation.ts';
 import type { Obstacle } from './join-cluster.ts';
 import { leaderAdvice } from './lost-folders.ts';
@@ -25,7 +25,7 @@ import { NO_INCARNATION, Permissions } from './permissions.ts';
 
 /** How long reads wait for a metadata leader. Then a data folder that is not empty serves them provisionally. */
 const PROVISIONAL_AFTER_MS = 5000;
-const PROVISIONAL_AGAIN_MS = 500;
+const PROVISIONAL_RETRY_MS = 500;
 /**
  * How long a node that has reached another cluster searches for its own. Shorter than a start waits for silent peers: it must not get a grant before
  * that.
@@ -33,7 +33,7 @@ const PROVISIONAL_AGAIN_MS = 500;
 const FIND_OWN_MS = 500;
 /** A step that takes longer is proposed again. */
 const STEP_MS = 2000;
-const LOCATE_AGAIN_MS = 1000;
+const LOCATE_RETRY_MS = 1000;
 
 /** Logged for each partition that has fewer objects on disk than were written. */
 export const OBJECTS_VANISHED =
@@ -48,7 +48,7 @@ export class Membership {
   readonly catchUp: CatchUp;
   readonly permissions: Permissions;
   readonly peerClocks: PeerClocks;
-  readonly standstill: Standstill;
+  readonly pauseDetector: PauseDetector;
   private readonly groupMembership: GroupMembership;
   private readonly peers: Peers;
   private heartbeats: Heartbeats | undefined;
@@ -76,7 +76,7 @@ export class Membership {
     this.permissions = new Permissions(this.catchUp);
     this.peers = new Peers(options);
     this.peerClocks = new PeerClocks(options.clock);
-    this.standstill = new Standstill(options.clock);
+    this.pauseDetector = new PauseDetector(options.clock);
     this.groupMembership = new GroupMembership({
       ...options,
       catchUp: this.catchUp,
@@ -157,8 +157,8 @@ export class Membership {
       METHOD.heartbeat,
       (from, body) => {
         this.heartbeats?.received(from, body);
-        this.lookAtClock();
-        this.lookForQuorums();
+        this.checkClock();
+        this.checkQuorums();
       },
     ],
   ]);
@@ -208,7 +208,7 @@ export class Membership {
     this.detector.timedOut(peer, this.options.clock.monotonicMs(), waitedMs);
   }
 
-  private lookAtClock(): void {
+  private checkClock(): void {
     const { agrees, leadMs } = this.peerClocks;
     if (agrees === this.isClockRight) return;
     this.isClockRight = agrees;
@@ -219,7 +219,7 @@ export class Membership {
   }
 
   /** Sends a heartbeat as soon as this node sees the default quorums: the others may wait for that to become ready. */
-  private lookForQuorums(): void {
+  private checkQuorums(): void {
     if (this.hasSeenQuorums || !this.options.seesQuorums()) return;
     this.hasSeenQuorums = true;
     this.heartbeats?.beat();
@@ -248,14 +248,14 @@ export class Membership {
       calls,
       clock,
       detector: this.detector,
-      standstill: this.standstill,
+      pauseDetector: this.pauseDetector,
       peerClocks: this.peerClocks,
       peers: () => this.peers.ids,
       condition: () => (this.current === undefined ? undefined : this.condition),
       leader: () => this.leader,
       onBeat: () => {
         this.metadata?.time.beat();
-        this.lookForQuorums();
+        this.checkQuorums();
       },
     });
     this.heartbeats.start();
@@ -381,7 +381,7 @@ export class Membership {
       await this.propose((origin) => ({ ...command, origin }), STEP_MS).catch((error: unknown) => {
         this.logger.warn({ reason: messageOf(error) }, 'the cluster has yet to hear on which machine this node runs');
       });
-      if (isDue()) await pause(clock, LOCATE_AGAIN_MS);
+      if (isDue()) await sleep(clock, LOCATE_RETRY_MS);
     }
     this.isLocating = false;
   }
@@ -460,7 +460,7 @@ export class Membership {
     if (this.permissions.mayRead || this.isStopped || this.current === undefined) return;
     // A leader will soon decide whether this folder is the latest. If a peer belongs to another cluster, this folder may be the wrong one.
     if (this.leader !== undefined || this.strangers.size > 0)
-      return void clock.after(PROVISIONAL_AGAIN_MS, () => this.readProvisionally());
+      return void clock.after(PROVISIONAL_RETRY_MS, () => this.readProvisionally());
     logger.warn({}, 'no metadata leader: reads are answered from this data folder, be it the latest or not');
     this.permissions.readProvisionally();
   }

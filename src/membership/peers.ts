@@ -1,7 +1,7 @@
 import type { ClusterConfig } from '../config/cluster-config.ts';
 import type { Addresses, ClusterState } from '../core/cluster/cluster-state.ts';
 import type { NodeId } from '../core/ids.ts';
-import { type Clock, isSameAddress, type PeerAddress, pause, type Transport } from '../ports.ts';
+import { type Clock, isSameAddress, type PeerAddress, sleep, type Transport } from '../ports.ts';
 
 export interface PeersDeps {
   readonly self: NodeId;
@@ -77,7 +77,7 @@ export class Peers {
     const { config, clock } = this.deps;
     while (config.join.length > 0 && !isStopped()) {
       if (isLost()) await Promise.all(config.join.map((address) => this.probe(address)));
-      await pause(clock, SEARCH_MS);
+      await sleep(clock, SEARCH_MS);
     }
   }
 

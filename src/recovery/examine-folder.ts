@@ -7,7 +7,7 @@ import { type NodeId, type ObjectKey, type Partition, partition as partitionAt }
 import { StoreError } from '../errors.ts';
 import type { CatchUp } from '../membership/catch-up.ts';
 import { MembershipView } from '../membership/membership-view.ts';
-import { type Clock, type Logger, pause, type Store, type StoredObject } from '../ports.ts';
+import { type Clock, type Logger, type Store, type StoredObject, sleep } from '../ports.ts';
 import { decodeStored } from '../replica/damaged-records.ts';
 import type { HintStore } from '../replica/hint-store.ts';
 import { discardStray } from './previous-incarnations.ts';
@@ -154,7 +154,7 @@ function givenContext(
 
 /** Waits for the next step, and for a disk that is behind. False if the node stops. */
 async function paused({ store, clock, isStopped }: FolderDeps): Promise<boolean> {
-  do await pause(clock, PAUSE_MS);
+  do await sleep(clock, PAUSE_MS);
   while (store.isBehind && !isStopped());
   return !isStopped();
 }

@@ -14,7 +14,7 @@ import { readRetirementRequest } from './retirements.ts';
 
 const PARTITIONS = 4;
 const KEYS = Array.from({ length: 12 }, (_, i) => `key-${i}`);
-const LOOK_MS = 400;
+const POLL_MS = 400;
 
 let cluster: InProcessCluster;
 const api = (node: string) => cluster.node(node).api;
@@ -67,7 +67,7 @@ function bring(to: string, from: string, key: string, dot: Dot): Promise<CallOut
 }
 
 beforeEach(async () => {
-  cluster = new InProcessCluster({ partitions: PARTITIONS, retirementMs: LOOK_MS });
+  cluster = new InProcessCluster({ partitions: PARTITIONS, retirementMs: POLL_MS });
   await cluster.start();
   await writeAll('before');
 });
@@ -206,7 +206,7 @@ describe('a late write of an actor that has ended, and that a fallback was to ke
   }
 
   it('is not lost when it passes on to its owner between what the two of them promise', async () => {
-    cluster = new InProcessCluster({ nodes: 4, n: 3, partitions: PARTITIONS, retirementMs: LOOK_MS });
+    cluster = new InProcessCluster({ nodes: 4, n: 3, partitions: PARTITIONS, retirementMs: POLL_MS });
     await cluster.start();
     expect(cluster.node('n1').membership.leader).toBe('n1');
     const ownersOf = (each: string) => api('n1').ringOf('b', each).owners;

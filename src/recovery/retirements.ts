@@ -88,12 +88,12 @@ export interface RetirementsDeps extends HandlerDeps {
     retirement: Retirement & { readonly lives: readonly MemberIncarnation[] },
     timeoutMs: number,
   ) => Promise<void>;
-  /** The interval between two attempts, with ±50 % jitter. Default: {@link LOOK_MS}. */
-  readonly lookMs?: number | undefined;
+  /** The interval between two attempts, with ±50 % jitter. Default: {@link POLL_MS}. */
+  readonly pollMs?: number | undefined;
 }
 
 /** Long, since clocks grow only by an entry per partition and restart. */
-const LOOK_MS = 30_000;
+const POLL_MS = 30_000;
 const CALL_MS = 5000;
 /** Half of the maximum size of a command. Beyond it, the older actors are retired first. */
 const ENTRIES_BYTES_MAX = COMMAND_BYTES_MAX / 2;
@@ -108,8 +108,8 @@ export class Retirements {
   constructor(private readonly deps: RetirementsDeps) {}
 
   start(calls: Calls): void {
-    const { clock, random, lookMs = LOOK_MS } = this.deps;
-    this.timer = clock.after(lookMs * (0.5 + random.next()), () => void this.look(calls));
+    const { clock, random, pollMs = POLL_MS } = this.deps;
+    this.timer = clock.after(pollMs * (0.5 + random.next()), () => void this.poll(calls));
   }
 
   stop(): void {
@@ -121,7 +121,7 @@ export class Retirements {
     return handleRetirement(this.deps, request);
   }
 
-  private async look(calls: Calls): Promise<void> {
+  private async poll(calls: Calls): Promise<void> {
     try {
       const view = this.deps.currentView();
       if (view !== undefined && this.deps.isLeader() && this.areAllUp(view)) {

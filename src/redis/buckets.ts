@@ -1,11 +1,11 @@
 import type { StoreApi } from '../admin/api.ts';
 import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
 import { StoreError } from '../errors.ts';
-import { type Clock, pause } from '../ports.ts';
+import { type Clock, sleep } from '../ports.ts';
 import { wrongBucket } from './errors.ts';
 
 /** Poll interval while another node is opening a bucket. */
-const LOOK_MS = 30;
+const POLL_MS = 30;
 /** How long the refusal of an unsuitable bucket is cached. */
 const REJECTED_MS = 5000;
 /** Timeout for creating a bucket, which takes two changes of the cluster state and a request to each node. */
@@ -82,11 +82,11 @@ export class Buckets {
     const { api, clock } = this;
     const endMs = clock.monotonicMs() + withinMs;
     for (;;) {
-      const look = api.keys.get({ bucket, key: 'redis', timeoutMs: CREATE_MS, r: 1 });
-      const rejection = await look.then(() => undefined, storeError);
+      const probe = api.keys.get({ bucket, key: 'redis', timeoutMs: CREATE_MS, r: 1 });
+      const rejection = await probe.then(() => undefined, storeError);
       if (rejection !== undefined && rejection.code !== 'not-ready') throw rejection;
       if (rejection === undefined || clock.monotonicMs() >= endMs) return rejection;
-      await pause(clock, LOOK_MS);
+      await sleep(clock, POLL_MS);
     }
   }
 

@@ -162,7 +162,7 @@ export class Connection {
   }
 
   /** Closes a connection that holds memory without making progress. Call it every `everyMs`. */
-  look(everyMs: number): void {
+  tick(everyMs: number): void {
     const { socket, parser, deps } = this;
     const { progressMs, silenceMs } = deps.service.options.limits;
     const takenBytes = socket.bytesWritten - socket.writableLength;

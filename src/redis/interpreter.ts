@@ -1,5 +1,5 @@
 import { StoreError } from '../errors.ts';
-import { pause } from '../ports.ts';
+import { sleep } from '../ports.ts';
 import type { Service } from '../serving/service.ts';
 import type { Waiter } from './blocking/waiter.ts';
 import type { WaitingClients } from './blocking/waiting-clients.ts';
@@ -206,7 +206,7 @@ export class Interpreter {
   private runWithoutKey(compute: () => Reply, done: Done): void {
     const { clock } = this.deps.service.options;
     const work = () =>
-      pause(clock, 0)
+      sleep(clock, 0)
         .then(compute)
         .catch((error) => this.failureOf(error));
     this.queue.addAlone(work, done);

@@ -13,7 +13,7 @@ import { Scripts } from './scripts/scripts.ts';
 import { describeClient, SESSION_COMMANDS } from './session-commands.ts';
 
 /** Interval of the checks for stalled clients. */
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 /** TCP keep-alive delay. */
 const ALIVE_MS = 60_000;
 /** Maximum number of keys that are read concurrently, and of keys that are written. More would take longer, until all of them time out. */
@@ -42,7 +42,7 @@ export class RedisServer implements OtherProtocol {
   private readonly deps: ConnectionDeps;
   /** Connections whose replies are sent at the end of this event-loop tick. */
   private unsent = new Set<Connection>();
-  private looking: NodeJS.Timeout | undefined;
+  private pollTimer: NodeJS.Timeout | undefined;
   private lastId = 0;
 
   constructor(service: Service) {
@@ -69,12 +69,12 @@ export class RedisServer implements OtherProtocol {
     socket.setKeepAlive(true, ALIVE_MS);
     const connection = new Connection(socket, this.deps, ++this.lastId);
     this.connections.add(connection);
-    this.looking ??= setInterval(() => this.look(), LOOK_MS).unref();
+    this.pollTimer ??= setInterval(() => this.poll(), POLL_MS).unref();
     socket.once('close', () => {
       this.connections.delete(connection);
       if (this.connections.size > 0) return;
-      clearInterval(this.looking);
-      this.looking = undefined;
+      clearInterval(this.pollTimer);
+      this.pollTimer = undefined;
     });
     connection.read(first);
   }
@@ -87,8 +87,8 @@ export class RedisServer implements OtherProtocol {
     for (const connection of this.connections) connection.destroy();
   }
 
-  private look(): void {
-    for (const connection of this.connections) connection.look(LOOK_MS);
+  private poll(): void {
+    for (const connection of this.connections) connection.tick(POLL_MS);
   }
 
   /** Batches replies to everything that has arrived together, to save writes. */

@@ -87,7 +87,7 @@ const SETTINGS: readonly (readonly [name: string, value: string])[] = [
 ];
 
 /** Libraries that detect clusters by themselves, by the names that they report. */
-const LOOK_FOR_CLUSTERS: readonly string[] = ['rueidis', 'valkey'];
+const CLUSTER_AWARE_LIBRARIES: readonly string[] = ['rueidis', 'valkey'];
 
 const unknownPart = (name: string, word: string | undefined): CommandError =>
   new CommandError(`ERR unknown subcommand '${word}' of ${name}`);
@@ -174,7 +174,7 @@ function client({ service, session, clients }: SessionContext, [word, ...args]: 
     case 'LIST':
       return mayAdminister(service, session) ? clients().join('\n') : describeClient(session);
     case 'SETINFO':
-      if (LOOK_FOR_CLUSTERS.includes(args[1]?.toLowerCase() ?? '')) session.isForOneServer = true;
+      if (CLUSTER_AWARE_LIBRARIES.includes(args[1]?.toLowerCase() ?? '')) session.isForOneServer = true;
       return OK;
     case 'NO-EVICT':
     case 'NO-TOUCH':

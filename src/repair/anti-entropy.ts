@@ -1,6 +1,6 @@
 import type { NodeId, Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
-import { type Clock, pause, type Random, type Timer } from '../ports.ts';
+import { type Clock, type Random, sleep, type Timer } from '../ports.ts';
 import type { CausalStability } from './causal-stability.ts';
 import { isSameSyncPoint, type SyncPoint } from './in-sync-peers.ts';
 import { runOrLog, SyncSession, type SyncSessionDeps } from './sync-session.ts';
@@ -174,7 +174,7 @@ export class AntiEntropy {
     for (const peer of peers) {
       if (!this.slow.has(peer)) this.slow.set(peer, this.syncInBackground(peer));
     }
-    await Promise.race([Promise.all(this.slow.values()), pause(this.options.clock, SLOW_MS)]);
+    await Promise.race([Promise.all(this.slow.values()), sleep(this.options.clock, SLOW_MS)]);
   }
 
   private async syncInBackground(peer: NodeId): Promise<void> {
@@ -225,7 +225,7 @@ export class AntiEntropy {
     if (replicas.of(partition).pull !== undefined) return;
     for (let keys = 0; keys < STRIPPED_PER_ROUND && !this.isStopped; keys += STRIPPED_PER_STEP) {
       if (replicas.of(partition).strip(STRIPPED_PER_STEP) < STRIPPED_PER_STEP) return;
-      await pause(clock, STRIP_PAUSE_MS);
+      await sleep(clock, STRIP_PAUSE_MS);
     }
   }
 }

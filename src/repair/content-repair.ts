@@ -12,7 +12,7 @@ import { equalDotSets } from '../core/causality/dot-set.ts';
 import { keyOf, type NodeId, type ObjectKey, type Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import { type Clock, type Logger, pause } from '../ports.ts';
+import { type Clock, type Logger, sleep } from '../ports.ts';
 import type { PartitionReplica } from '../replica/partition-replica.ts';
 import type { Mismatch } from '../replica/peer-replica.ts';
 import type { Replicas } from '../replica/replicas.ts';
@@ -37,8 +37,8 @@ const CHECKS_MIN = 2;
 /** After this many unsuccessful repairs it counts as corruption. By then the peer has repaired its own copy as well. */
 const REPAIRS_MIN = 2;
 /** Exponential backoff: the pause between the first two repairs. Each further one is four times as long. */
-const AGAIN_MS = 10_000;
-const AGAIN_MS_MAX = 3_600_000;
+const RETRY_MS = 10_000;
+const RETRY_MS_MAX = 3_600_000;
 /** The pause after an interrupted repair. */
 const POSTPONE_MS = 5000;
 
@@ -101,10 +101,10 @@ export class ContentChecks {
     this.counts.repairs++;
     const { mismatch } = this.options.replicas.of(partition).peer(peer);
     if (mismatch === undefined) return;
-    const againMs = Math.min(AGAIN_MS_MAX, AGAIN_MS * 4 ** mismatch.repairs);
+    const retryMs = Math.min(RETRY_MS_MAX, RETRY_MS * 4 ** mismatch.repairs);
     mismatch.repairs++;
     mismatch.detectionsSinceRepair = 0;
-    mismatch.dueMs = this.options.clock.monotonicMs() + againMs;
+    mismatch.dueMs = this.options.clock.monotonicMs() + retryMs;
   }
 
   /** Postpones a repair that could not begin, or was interrupted. */
@@ -206,7 +206,7 @@ export class ContentRepair {
     await scan.rehash(partition);
     let outcome = await this.attempt();
     for (let attempts = 1; outcome === 'clocks differ' && attempts < ATTEMPTS; attempts++) {
-      await pause(clock, ATTEMPT_MS);
+      await sleep(clock, ATTEMPT_MS);
       outcome = await this.attempt();
     }
     if (outcome === 'contents agree') return contents.compared(peer, partition, true);

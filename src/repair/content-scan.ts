@@ -1,6 +1,6 @@
 import { keyOf, type ObjectKey, type Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
-import { type Clock, type Logger, pause, type Store } from '../ports.ts';
+import { type Clock, type Logger, type Store, sleep } from '../ports.ts';
 import type { Replicas } from '../replica/replicas.ts';
 
 export interface ContentScanOptions {
@@ -112,7 +112,7 @@ export class ContentScan {
       if (found.length === 0) break;
       for (const { key, object } of found) pass.isIntact = this.note(partition, key, object) && pass.isIntact;
       pass.lastKey = found.at(-1)?.key;
-      await pause(clock, PAUSE_MS);
+      await sleep(clock, PAUSE_MS);
       if (this.isStopped) {
         replicas.of(partition).content.abortScan();
         return true;

@@ -28,8 +28,8 @@ export interface HintedHandoffDeps extends DeliverDeps {
 }
 
 /** Poll interval for the targets of hints; and for new hints, while there are none. */
-const LOOK_MS = 250;
-const IDLE_LOOK_MS = 1000;
+const POLL_MS = 250;
+const IDLE_POLL_MS = 1000;
 /** Jitter: nodes that see another one come back do not all start together. */
 const START_SPREAD_MS = 500;
 const BACK_OFF_MIN_MS = 100;
@@ -70,7 +70,7 @@ export class HintedHandoff {
   }
 
   start(): void {
-    this.timer = this.deps.clock.after(LOOK_MS * this.deps.random.next(), () => this.look());
+    this.timer = this.deps.clock.after(POLL_MS * this.deps.random.next(), () => this.poll());
   }
 
   stop(): void {
@@ -78,20 +78,20 @@ export class HintedHandoff {
     this.timer?.cancel();
   }
 
-  private look(): void {
+  private poll(): void {
     if (this.isStopped) return;
     const { clock, hints, currentView } = this.deps;
-    this.timer = clock.after(hints.totals().length > 0 ? LOOK_MS : IDLE_LOOK_MS, () => this.look());
+    this.timer = clock.after(hints.totals().length > 0 ? POLL_MS : IDLE_POLL_MS, () => this.poll());
     const view = currentView();
     if (view === undefined) return;
     hints.recheck();
     const totals = hints.totals();
-    for (const { target } of totals) this.lookAt(view, target);
+    for (const { target } of totals) this.pollTarget(view, target);
     for (const target of this.targets.keys())
       if (!totals.some((kept) => kept.target === target)) this.done(view, target);
   }
 
-  private lookAt(view: MembershipView, number: MemberNumber): void {
+  private pollTarget(view: MembershipView, number: MemberNumber): void {
     const { clock, random, self } = this.deps;
     const nowMs = clock.monotonicMs();
     const target = this.targetOf(number);

@@ -4,7 +4,7 @@ import { isAtRest, isNeeded } from '../core/cluster/ownership-change.ts';
 import type { Epoch, NodeId, Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import { type Clock, type Logger, pause, type Store } from '../ports.ts';
+import { type Clock, type Logger, type Store, sleep } from '../ports.ts';
 import type { HintStore } from '../replica/hint-store.ts';
 import type { Replicas } from '../replica/replicas.ts';
 
@@ -156,7 +156,7 @@ export class OwnershipSteps {
       const found = store.scan(partition, replica.droppedThrough, KEYS_PER_STEP);
       if (found.length === 0) return true;
       for (const { key } of found) replica.discard(key);
-      do await pause(clock, PAUSE_MS);
+      do await sleep(clock, PAUSE_MS);
       while (store.isBehind && !this.isStopped);
       if (this.isStopped || clock.monotonicMs() >= endMs) return false;
     }

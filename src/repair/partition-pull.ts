@@ -5,7 +5,7 @@ import { MissingVersions, omittedDot, restoreVersions } from '../core/causality/
 import { compareKeys, type NodeId, type ObjectKey, type Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import { type Clock, type Logger, pause, type Store, type StoredObject } from '../ports.ts';
+import { type Clock, type Logger, type Store, type StoredObject, sleep } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import type { FullComparison, PartitionReplica, Pull } from '../replica/partition-replica.ts';
 import type { Replicas } from '../replica/replicas.ts';
@@ -286,5 +286,5 @@ export function pauseAfter(
 ): Promise<void> {
   const bytes = keys.reduce((sum, one) => sum + one.bytes, 0);
   const pauseMs = throttle.pauseAfter(bytes, calls.stats().pending + calls.serving);
-  return pause(clock, pauseMs);
+  return sleep(clock, pauseMs);
 }

@@ -4,16 +4,16 @@ import { type Container, EMPTY_CONTAINER } from '../core/causality/container.ts'
 import { EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../core/causality/timestamp.ts';
 import { key, openTestStore, p1 } from '../storage/storage-builders.ts';
-import { DueKeys } from './due-keys.ts';
 import { Expiry } from './expiry.ts';
+import { ExpiryIndex } from './expiry-index.ts';
 
 it('looks ever more rarely at what has to stay, as deletes do while an owner is away', async () => {
   const { store, clock } = await openTestStore();
-  const due = new DueKeys(store);
+  const expiryIndex = new ExpiryIndex(store);
   const looks: number[] = [];
   const expiry = new Expiry({
     replicas: {
-      due,
+      expiryIndex,
       of: () => ({
         dropEnded: (_, nowMs) => {
           looks.push(nowMs);
@@ -24,7 +24,7 @@ it('looks ever more rarely at what has to stay, as deletes do while an owner is 
     ...{ clock, nowMs: () => clock.monotonicMs(), isStable: () => false, lwwUntil: () => NO_TIMESTAMP },
     hints: { hintsOf: () => [], reduce: () => {} },
   });
-  due.add(p1, key('k'), 0);
+  expiryIndex.add(p1, key('k'), 0);
   expiry.start();
   clock.advance(24 * 3_600_000);
   expiry.stop();
@@ -34,11 +34,11 @@ it('looks ever more rarely at what has to stay, as deletes do while an owner is 
 
 it('looks once at a key that is due many times, as a set is whose members were added one after the other', async () => {
   const { store, clock } = await openTestStore();
-  const due = new DueKeys(store);
+  const expiryIndex = new ExpiryIndex(store);
   const looks: string[] = [];
   const expiry = new Expiry({
     replicas: {
-      due,
+      expiryIndex,
       of: () => ({
         dropEnded: (key) => {
           looks.push(key);
@@ -49,23 +49,23 @@ it('looks once at a key that is due many times, as a set is whose members were a
     ...{ clock, nowMs: () => clock.monotonicMs(), isStable: () => true, lwwUntil: () => NO_TIMESTAMP },
     hints: { hintsOf: () => [], reduce: () => {} },
   });
-  for (let ms = 0; ms < 20; ms++) due.add(p1, key('set'), ms);
-  due.add(p1, key('other'), 5);
+  for (let ms = 0; ms < 20; ms++) expiryIndex.add(p1, key('set'), ms);
+  expiryIndex.add(p1, key('other'), 5);
   expiry.start();
   clock.advance(1000);
   expiry.stop();
   expect(looks.toSorted()).toEqual([key('other'), key('set')]);
-  expect(due.next(due.firstLook, 1000, 100)).toEqual([]);
+  expect(expiryIndex.next(expiryIndex.dueCursor, 1000, 100)).toEqual([]);
 });
 
 /** How many of 10,000 due keys are looked at in 5 s of pauses, if each takes 0.2 ms. */
 async function looksAtBacklog(waitsSinceMs: number | undefined): Promise<number> {
   const { store, clock } = await openTestStore();
-  const due = new DueKeys(store);
+  const expiryIndex = new ExpiryIndex(store);
   let looks = 0;
   const expiry = new Expiry({
     replicas: {
-      due,
+      expiryIndex,
       of: () => ({
         dropEnded: () => {
           looks++;
@@ -77,7 +77,7 @@ async function looksAtBacklog(waitsSinceMs: number | undefined): Promise<number>
     ...{ nowMs: () => 0, isStable: () => true, lwwUntil: () => NO_TIMESTAMP },
     hints: { hintsOf: () => [], reduce: () => {} },
   });
-  for (let i = 0; i < 10_000; i++) due.add(p1, key(`k${i}`), 0);
+  for (let i = 0; i < 10_000; i++) expiryIndex.add(p1, key(`k${i}`), 0);
   expiry.start();
   clock.advance(5000);
   expiry.stop();
@@ -95,14 +95,14 @@ it('is not slowed down by keys that it can drop', async () => {
 
 it('remembers one time for a value that is prolonged again and again', async () => {
   const { store } = await openTestStore();
-  const due = new DueKeys(store);
+  const expiryIndex = new ExpiryIndex(store);
   const lasting = (expiresMs: number): Container => ({
     siblings: [{ dot: dot(`1.1.${expiresMs}`), version: versionOf('v', { expiresMs }) }],
     context: EMPTY_DOTS,
   });
-  due.changed(p1, key('session'), EMPTY_CONTAINER, lasting(1));
-  for (let ms = 1; ms < 20; ms++) due.changed(p1, key('session'), lasting(ms), lasting(ms + 1));
-  expect(due.next(due.firstLook, 100, 100).map(({ dueMs }) => dueMs)).toEqual([20]);
-  due.changed(p1, key('session'), lasting(20), EMPTY_CONTAINER);
-  expect(due.next(due.firstLook, 100, 100)).toEqual([]);
+  expiryIndex.changed(p1, key('session'), EMPTY_CONTAINER, lasting(1));
+  for (let ms = 1; ms < 20; ms++) expiryIndex.changed(p1, key('session'), lasting(ms), lasting(ms + 1));
+  expect(expiryIndex.next(expiryIndex.dueCursor, 100, 100).map(({ dueMs }) => dueMs)).toEqual([20]);
+  expiryIndex.changed(p1, key('session'), lasting(20), EMPTY_CONTAINER);
+  expect(expiryIndex.next(expiryIndex.dueCursor, 100, 100)).toEqual([]);
 });

@@ -4,12 +4,15 @@ import type { IsStable } from '../core/kinds/kind.ts';
 import { withoutEnded } from '../core/kinds/reduction.ts';
 import { StoreError } from '../errors.ts';
 import type { Clock, Timer } from '../ports.ts';
-import type { DueKey, DueKeys } from './due-keys.ts';
+import type { DueKey, ExpiryIndex } from './expiry-index.ts';
 import type { HintStore } from './hint-store.ts';
 import type { PartitionReplica } from './partition-replica.ts';
 
 export interface ExpiryDeps {
-  readonly replicas: { readonly due: DueKeys; of(partition: Partition): Pick<PartitionReplica, 'dropEnded'> };
+  readonly replicas: {
+    readonly expiryIndex: ExpiryIndex;
+    of(partition: Partition): Pick<PartitionReplica, 'dropEnded'>;
+  };
   readonly hints: Pick<HintStore, 'hintsOf' | 'reduce'>;
   /** The stamp up to which the last write wins in the key's bucket. */
   readonly lwwUntil: (key: ObjectKey) => Timestamp;
@@ -17,11 +20,11 @@ export interface ExpiryDeps {
   /** The wall clock that most nodes agree on. Undefined while this node's own disagrees with them: then nothing expires here. */
   readonly nowMs: () => number | undefined;
   /** Called for keys in which something has ended, but had to stay. */
-  readonly waits?: (partition: Partition, key: ObjectKey) => void;
+  readonly onBlocked?: (partition: Partition, key: ObjectKey) => void;
   readonly isStable: (partition: Partition, ...write: Parameters<IsStable>) => boolean;
 }
 
-const LOOK_MS = 500;
+const POLL_MS = 500;
 const NEXT_BATCH_MS = 5;
 /**
  * Keys per ms since the last batch: this takes a fifth of the time, even under load, when timers fire late. With a fixed number, keys would fall due
@@ -34,51 +37,51 @@ const BATCH_KEYS_MAX = 256;
  * The pause for each ms spent on keys that had to stay, so that these take a tenth of the time. Expired values of a linearizable bucket
  * stay until their owners have agreed on the delete: with a large backlog, looking at them again would leave no time for that, nor for clients.
  */
-const PAUSE_PER_MS_IN_VAIN = 9;
+const PAUSE_PER_WASTED_MS = 9;
 /** A batch also takes long if the process is paused during it. */
 const PAUSE_MS_MAX = 2000;
 /**
  * Exponential backoff: what cannot be dropped yet is retried after the shorter time, and then after half the time that it has waited, up to the
  * longer one. An owner may be unreachable for days, while there are millions of deletes.
  */
-const AGAIN_MS_MIN = 5000;
-const AGAIN_MS_MAX = 3_600_000;
+const RETRY_MS_MIN = 5000;
+const RETRY_MS_MAX = 3_600_000;
 
 /** Drops expired values, and deletes that need not be remembered any more. Every replica does so by itself. */
 export class Expiry {
-  private readonly due: DueKeys;
+  private readonly expiryIndex: ExpiryIndex;
   private timer: Timer | undefined;
   /** The number of keys from which something was dropped, since the start. */
   dropped = 0;
   /** Time of this batch that was spent on keys that had to stay. */
-  private inVainMs = 0;
+  private wastedMs = 0;
 
   constructor(private readonly deps: ExpiryDeps) {
-    this.due = deps.replicas.due;
+    this.expiryIndex = deps.replicas.expiryIndex;
   }
 
   start(): void {
-    this.lookAfter(LOOK_MS);
+    this.schedulePoll(POLL_MS);
   }
 
   stop(): void {
     this.timer?.cancel();
   }
 
-  private lookAfter(ms: number): void {
+  private schedulePoll(ms: number): void {
     const { clock } = this.deps;
     const fromMs = clock.monotonicMs();
     this.timer = clock.after(ms, () => {
       const keys = Math.ceil((clock.monotonicMs() - fromMs) * KEYS_PER_MS);
-      this.inVainMs = 0;
-      const nextMs = this.hasMore(Math.min(BATCH_KEYS_MAX, keys)) ? NEXT_BATCH_MS : LOOK_MS;
-      this.lookAfter(Math.max(nextMs, Math.min(PAUSE_MS_MAX, PAUSE_PER_MS_IN_VAIN * this.inVainMs)));
+      this.wastedMs = 0;
+      const nextMs = this.tryPoll(Math.min(BATCH_KEYS_MAX, keys)) ? NEXT_BATCH_MS : POLL_MS;
+      this.schedulePoll(Math.max(nextMs, Math.min(PAUSE_MS_MAX, PAUSE_PER_WASTED_MS * this.wastedMs)));
     });
   }
 
-  private hasMore(keysMax: number): boolean {
+  private tryPoll(keysMax: number): boolean {
     try {
-      return this.look(keysMax);
+      return this.poll(keysMax);
     } catch (error) {
       // The disk cannot be read at the moment.
       if (!(error instanceof StoreError)) throw error;
@@ -87,19 +90,19 @@ export class Expiry {
   }
 
   /** Returns true if more than `keysMax` keys may be due. */
-  private look(keysMax: number): boolean {
+  private poll(keysMax: number): boolean {
     const nowMs = this.deps.nowMs();
     if (nowMs === undefined) return false;
-    const { due } = this;
-    const first = due.next(due.firstLook, nowMs, keysMax);
+    const { expiryIndex } = this;
+    const first = expiryIndex.next(expiryIndex.dueCursor, nowMs, keysMax);
     this.dropAll(first, nowMs, true);
-    const again = due.next(due.secondLook, nowMs - AGAIN_MS_MIN, keysMax);
-    this.dropAll(again, nowMs, false);
-    return Math.max(first.length, again.length) === keysMax;
+    const retries = expiryIndex.next(expiryIndex.retryCursor, nowMs - RETRY_MS_MIN, keysMax);
+    this.dropAll(retries, nowMs, false);
+    return Math.max(first.length, retries.length) === keysMax;
   }
 
-  /** `isSoonAgain`: what has ended just now, and had to stay, is retried soon, without a new entry in the index. */
-  private dropAll(keys: readonly DueKey[], nowMs: number, isSoonAgain: boolean): void {
+  /** `isFirstTry`: what has ended just now, and had to stay, is retried soon, without a new entry in the index. */
+  private dropAll(keys: readonly DueKey[], nowMs: number, isFirstTry: boolean): void {
     const { clock } = this.deps;
     const left = new Set<ObjectKey>();
     // A large set may be due once for each member, and each check takes milliseconds.
@@ -107,23 +110,23 @@ export class Expiry {
       const begunMs = clock.monotonicMs();
       const sinceMs = this.drop(one, nowMs);
       if (sinceMs === undefined) continue;
-      const againMs = Math.min(AGAIN_MS_MAX, Math.max(AGAIN_MS_MIN, (nowMs - sinceMs) / 2));
-      if (isSoonAgain && nowMs - sinceMs < AGAIN_MS_MIN) left.add(one.key);
-      else this.due.add(one.partition, one.key, Math.floor(nowMs + againMs));
-      this.inVainMs += clock.monotonicMs() - begunMs;
+      const retryMs = Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, (nowMs - sinceMs) / 2));
+      if (isFirstTry && nowMs - sinceMs < RETRY_MS_MIN) left.add(one.key);
+      else this.expiryIndex.add(one.partition, one.key, Math.floor(nowMs + retryMs));
+      this.wastedMs += clock.monotonicMs() - begunMs;
     }
-    this.due.remove(keys.filter(({ key }) => !left.has(key)));
+    this.expiryIndex.remove(keys.filter(({ key }) => !left.has(key)));
   }
 
   /** Returns when the oldest sibling that must stay expired or was deleted. */
   private drop({ partition, key }: DueKey, nowMs: number): number | undefined {
     const { replicas, isStable } = this.deps;
     try {
-      const isPast: IsStable = (...write) => isStable(partition, ...write);
-      const { isChanged, waitsSinceMs } = replicas.of(partition).dropEnded(key, nowMs, isPast);
+      const isStableHere: IsStable = (...write) => isStable(partition, ...write);
+      const { isChanged, waitsSinceMs } = replicas.of(partition).dropEnded(key, nowMs, isStableHere);
       if (isChanged) this.dropped++;
       this.reduceHints(key, nowMs);
-      if (waitsSinceMs !== undefined) this.deps.waits?.(partition, key);
+      if (waitsSinceMs !== undefined) this.deps.onBlocked?.(partition, key);
       return waitsSinceMs;
     } catch (error) {
       // A damaged record: it is restored from the other owners, and checked again after that.

@@ -141,7 +141,7 @@ export class Fallback {
     try {
       const others = hints.hintsOf(key, target).map(({ container }) => container);
       const held = [replicas.of(partition).container(key), ...others];
-      replicas.due.changed(partition, key, allOf([...held, before]), allOf([...held, after]));
+      replicas.expiryIndex.changed(partition, key, allOf([...held, before]), allOf([...held, after]));
     } catch (error) {
       // A missing or stale entry is harmless.
       if (!(error instanceof StoreError)) throw error;

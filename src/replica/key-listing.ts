@@ -16,7 +16,7 @@ import { cutPage, inKeyOrder, type KeyPage, sourcesBehind } from '../core/key-pa
 import { behindKey, behindPrefix, type KeyRange } from '../core/key-range.ts';
 import { StoreError } from '../errors.ts';
 import type { Permissions } from '../membership/permissions.ts';
-import { type Clock, pause, type Store } from '../ports.ts';
+import { type Clock, type Store, sleep } from '../ports.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import type { Admit } from './admission.ts';
 import { decodeStored } from './damaged-records.ts';
@@ -60,7 +60,7 @@ const YIELD_ENTRIES = 500;
 /** This many bytes count as one entry. */
 const ENTRY_BYTES = 4096;
 /** The maximum size of one read from the store; one object at least. */
-const LOOK_BYTES = 64 * 1024;
+const SCAN_BYTES = 64 * 1024;
 /** The maximum size of the values in one page; one at least. */
 const PAGE_BYTES = 1024 * 1024;
 /** Larger objects are read again for the page: some of those that were found will not be listed. */
@@ -81,27 +81,27 @@ export async function listOwned(deps: ListDeps, request: ListRequest, withinMs: 
     return permissions.isReadable(partition) && replicas.of(partition).damaged.size === 0;
   };
   const endMs = clock.monotonicMs() + withinMs / 2;
-  let walks = request.partitions.map((partition) => new PartitionWalk(deps, partition, range, listed)).filter(isServed);
-  const count = Math.ceil((SPREAD * limit) / Math.max(1, walks.length));
-  let found = inKeyOrder(walks.map((walk) => walk.taken()));
-  let looked = 0;
+  let scans = request.partitions.map((partition) => new PartitionScan(deps, partition, range, listed)).filter(isServed);
+  const count = Math.ceil((SPREAD * limit) / Math.max(1, scans.length));
+  let found = inKeyOrder(scans.map((partitionScan) => partitionScan.drain()));
+  let work = 0;
   for (;;) {
-    const behind = sourcesBehind(walks, found, limit);
-    if (behind.length === 0 || clock.monotonicMs() >= endMs) break;
-    for (const walk of behind) {
+    const lagging = sourcesBehind(scans, found, limit);
+    if (lagging.length === 0 || clock.monotonicMs() >= endMs) break;
+    for (const partitionScan of lagging) {
       // With a single partition, the page needs exactly as many keys as are left.
-      looked += walk.proceed(request.partitions.length === 1 ? limit - found.length : count);
-      if (looked < YIELD_ENTRIES) continue;
-      looked = 0;
-      await pause(clock, 0);
+      work += partitionScan.advance(request.partitions.length === 1 ? limit - found.length : count);
+      if (work < YIELD_ENTRIES) continue;
+      work = 0;
+      await sleep(clock, 0);
     }
-    found = inKeyOrder([found, ...behind.map((walk) => walk.taken())]);
-    walks = walks.filter(isServed);
+    found = inKeyOrder([found, ...lagging.map((partitionScan) => partitionScan.drain())]);
+    scans = scans.filter(isServed);
   }
-  const served = new Set(walks.map(({ partition }) => partition));
+  const served = new Set(scans.map(({ partition }) => partition));
   const page = cutPage(
     found.filter(({ partition }) => served.has(partition)),
-    walks,
+    scans,
     limit,
   );
   const result = listed === 'values' ? withContainers(deps, page) : page;
@@ -117,10 +117,10 @@ interface ScannedKey {
 }
 
 /** A scan of one partition in a range. */
-class PartitionWalk {
+class PartitionScan {
   private readonly end: ObjectKey;
   /** Everything up to this key has been scanned. */
-  private passed: ObjectKey;
+  private lastKey: ObjectKey;
   private isDone = false;
   private found: ScannedKey[] = [];
 
@@ -131,58 +131,58 @@ class PartitionWalk {
     private readonly listed: Listed,
   ) {
     this.end = to;
-    this.passed = from;
+    this.lastKey = from;
     // The store scans from after a key.
     const replica = deps.replicas.of(partition);
-    this.take(from, replica.causalClock, () => replica.container(from));
+    this.visit(from, replica.causalClock, () => replica.container(from));
   }
 
   get next(): ObjectKey | undefined {
-    return this.isDone ? undefined : behindKey(this.passed);
+    return this.isDone ? undefined : behindKey(this.lastKey);
   }
 
   /** The keys found since the last call. */
-  taken(): readonly ScannedKey[] {
+  drain(): readonly ScannedKey[] {
     const { found } = this;
     this.found = [];
     return found;
   }
 
   /** Scans the next `count` keys or buckets. Returns the work that this took, in entries. */
-  proceed(count: number): number {
-    if (this.listed !== 'buckets') return this.look(count);
-    let looked = 0;
-    for (let i = 0; i < count && !this.isDone; i++) looked += this.look(1);
-    return looked;
+  advance(count: number): number {
+    if (this.listed !== 'buckets') return this.scan(count);
+    let work = 0;
+    for (let i = 0; i < count && !this.isDone; i++) work += this.scan(1);
+    return work;
   }
 
-  private look(count: number): number {
+  private scan(count: number): number {
     const { store, replicas } = this.deps;
     const { causalClock } = replicas.of(this.partition);
-    const found = store.scanValues(this.partition, this.passed, count, LOOK_BYTES);
+    const found = store.scanValues(this.partition, this.lastKey, count, SCAN_BYTES);
     if (found.length === 0) this.isDone = true;
     let bytes = 0;
     for (const { key, object } of found) {
       bytes += object?.length ?? 0;
-      if (!this.isDone) this.take(key, causalClock, () => decodeStored(this.partition, object));
+      if (!this.isDone) this.visit(key, causalClock, () => decodeStored(this.partition, object));
     }
     return 1 + found.length + bytes / ENTRY_BYTES;
   }
 
   /** `causalClock`: as of the moment in which the container was read. With a later one, writes in between would pass for deleted. */
-  private take(key: ObjectKey, causalClock: DotSet, read: () => Container): void {
+  private visit(key: ObjectKey, causalClock: DotSet, read: () => Container): void {
     if (compareKeys(key, this.end) >= 0) {
       this.isDone = true;
       return;
     }
     const { partition, listed } = this;
-    this.passed = key;
+    this.lastKey = key;
     const stored = this.visible(key, read);
     if (stored === undefined) return;
     if (listed === 'buckets') {
       const bucket = objectKey(bucketOf(key), '');
       this.found.push({ partition, key: bucket });
-      this.passed = behindPrefix(bucket);
+      this.lastKey = behindPrefix(bucket);
       return;
     }
     const isKept = listed === 'values' && versionBytes(stored.siblings) <= KEPT_BYTES;

@@ -26,7 +26,7 @@ import type { Clock, Sequence, Store } from '../ports.ts';
 import { ContentHash, hasScanned, type SiblingHash } from './content-hash.ts';
 import { DamagedKeys, type DamageTotals, decodeStored } from './damaged-records.ts';
 import type { DotLog, DotLogs } from './dot-log.ts';
-import type { DueKeys } from './due-keys.ts';
+import type { ExpiryIndex } from './expiry-index.ts';
 import { PeerReplica } from './peer-replica.ts';
 import type { Room } from './room.ts';
 import type { StoredContainers } from './stored-containers.ts';
@@ -35,7 +35,7 @@ export interface PartitionReplicaDeps {
   readonly store: Store;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly containers: StoredContainers;
-  readonly due: DueKeys;
+  readonly expiryIndex: ExpiryIndex;
   readonly room: Room;
   readonly dotLogs: DotLogs;
   readonly damaged: DamageTotals;
@@ -198,14 +198,14 @@ export class PartitionReplica {
   }
 
   private replace(key: ObjectKey, before: Container, after: Container, added: readonly Dot[]): Sequence {
-    const { containers, due } = this.deps;
+    const { containers, expiryIndex } = this.deps;
     const [gone] = before.siblings;
     const floor = gone !== undefined && after.siblings.length === 0 ? floorAfterDrop(gone) : NO_TIMESTAMP;
     if (floor !== NO_TIMESTAMP) this.deps.beforeTombstoneDrop?.(this.partition, floor);
     const sequence = containers.replace(this.partition, key, before, after, added);
     const changed = difference(before.siblings, after.siblings);
     moveIndex(before.siblings, after.siblings, changed);
-    due.changed(this.partition, key, before, after, changed);
+    expiryIndex.changed(this.partition, key, before, after, changed);
     this.content.changed(key, before, after, changed);
     this.changedKeys?.add(key);
     if (this.damaged.size > 0) this.markRepaired(key);
@@ -306,7 +306,7 @@ export class PartitionReplica {
     const stored = this.trackingDamage(key, () => decodeStored(this.partition, object));
     this.noteContext(key, stored);
     this.noteUndecided(key, stored);
-    this.deps.due.found(this.partition, key, stored);
+    this.deps.expiryIndex.onScanned(this.partition, key, stored);
     this.content.addScanned(key, stored);
   }
 

@@ -24,7 +24,7 @@ import type { KeyAddress, ReplicateRequest } from '../protocol.ts';
 import type { LocalRequest } from './client-write.ts';
 import { DamageTotals } from './damaged-records.ts';
 import { type DotLog, DotLogs, restoreDotLog, storeDotLogs } from './dot-log.ts';
-import { DueKeys } from './due-keys.ts';
+import { ExpiryIndex } from './expiry-index.ts';
 import type { NewVersions } from './new-versions.ts';
 import { Ownership } from './ownership.ts';
 import { PartitionReplica, type PartitionReplicaDeps } from './partition-replica.ts';
@@ -81,7 +81,7 @@ const DOTS_LOOKED_UP_MAX = 1000;
 export class Replicas {
   readonly ownership: Ownership;
   readonly room: Room;
-  readonly due: DueKeys;
+  readonly expiryIndex: ExpiryIndex;
   readonly damaged = new DamageTotals();
   private readonly partitionDeps: PartitionReplicaDeps;
   private readonly byPartition = new Map<Partition, PartitionReplica>();
@@ -90,10 +90,10 @@ export class Replicas {
     const { store, currentView } = deps;
     this.ownership = new Ownership(deps.self, currentView, deps.clock);
     this.room = new Room(store, deps.limits, currentView, deps.nowMs);
-    this.due = new DueKeys(store);
-    const { due, room, damaged } = this;
+    this.expiryIndex = new ExpiryIndex(store);
+    const { expiryIndex, room, damaged } = this;
     const containers = new StoredContainers(store);
-    this.partitionDeps = { ...deps, containers, due, room, damaged, dotLogs: new DotLogs(deps.dotLogMax) };
+    this.partitionDeps = { ...deps, containers, expiryIndex, room, damaged, dotLogs: new DotLogs(deps.dotLogMax) };
   }
 
   /** This node's copy of the partition, whether it owns it or not. Get it again after each `await`: the copy may have been dropped. */

@@ -94,10 +94,10 @@ export class Inbound {
   private receiveEither(connection: PeerConnection): void {
     const { socket } = connection;
     let first = Buffer.alloc(0);
-    const look = (chunk: Buffer): void => {
+    const sniff = (chunk: Buffer): void => {
       first = Buffer.concat([first, chunk]);
       if (first.length < SNIFF_BYTES) return;
-      socket.off('data', look);
+      socket.off('data', sniff);
       connection.isEncrypted = beginsEncrypted(first);
       if (connection.isEncrypted) {
         connection.socket = acceptEncrypted(socket, first, this.context.keys);
@@ -105,7 +105,7 @@ export class Inbound {
       } else this.take(connection, first);
       this.receive(connection);
     };
-    socket.on('data', look);
+    socket.on('data', sniff);
   }
 
   private receive(connection: PeerConnection): void {

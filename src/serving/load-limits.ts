@@ -10,10 +10,10 @@
  * `Edge#admit` refuses requests over `limits.requests`, and changes-route.ts has a limit for change feeds.
  */
 import { StoreError } from '../errors.ts';
-import { type Clock, pause } from '../ports.ts';
+import { type Clock, sleep } from '../ports.ts';
 
 /** The interval of checking the delay of the event loop, and the queue. */
-const LOOK_MS = 10;
+const POLL_MS = 10;
 /** A request waits for the event loop about five times, so its latency is a few times this delay. */
 const LATE_MS = 25;
 /** A longer interval between two checks does not count in full: the process was paused. */
@@ -52,9 +52,9 @@ export class ConcurrencyLimit {
   private atOnce: number;
   /** In order of arrival. */
   private readonly waiting: Waiting[] = [];
-  private isLooking = false;
+  private isPolling = false;
   private hasNewRequests = false;
-  private lookedMs = 0;
+  private polledMs = 0;
   /** The working time so far, without pauses of the process. */
   private workedMs = 0;
   private lateMs = Number.NEGATIVE_INFINITY;
@@ -80,7 +80,7 @@ export class ConcurrencyLimit {
   /** Undefined if the request may start immediately; otherwise resolves when it may. Rejects with `overloaded`. */
   admit(): Promise<void> | undefined {
     this.hasNewRequests = true;
-    if (!this.isLooking) this.lookLater();
+    if (!this.isPolling) this.schedulePoll();
     if (this.inFlight() - this.waiting.length <= this.atOnce) return undefined;
     return new Promise((begin, reject) => this.waiting.push({ sinceMs: this.workedMs, begin, reject }));
   }
@@ -92,22 +92,22 @@ export class ConcurrencyLimit {
     }
   }
 
-  private lookLater(): void {
-    this.isLooking = true;
+  private schedulePoll(): void {
+    this.isPolling = true;
     this.hasNewRequests = false;
-    this.lookedMs = this.clock.monotonicMs();
-    this.clock.after(LOOK_MS, () => this.look());
+    this.polledMs = this.clock.monotonicMs();
+    this.clock.after(POLL_MS, () => this.poll());
   }
 
-  private look(): void {
-    const tookMs = this.clock.monotonicMs() - this.lookedMs;
+  private poll(): void {
+    const tookMs = this.clock.monotonicMs() - this.polledMs;
     this.workedMs += Math.min(tookMs, WORK_MS_MAX);
-    this.follow(tookMs > LOOK_MS + LATE_MS);
+    this.follow(tookMs > POLL_MS + LATE_MS);
     this.admitWaiting();
     if (this.waiting.length === 0) this.isOverloaded = false;
     else this.rejectOverdue();
-    if (this.hasNewRequests || this.waiting.length > 0 || this.isOverloaded) this.lookLater();
-    else this.isLooking = false;
+    if (this.hasNewRequests || this.waiting.length > 0 || this.isOverloaded) this.schedulePoll();
+    else this.isPolling = false;
   }
 
   private follow(isLate: boolean): void {
@@ -213,7 +213,7 @@ export class WritePace {
       throw new StoreError('overloaded', 'batches outpace the disk', details);
     }
     this.nextMs = nowMs + waitMs + Math.min(BATCH_MS_MAX, (1000 * bytes) / this.rate());
-    return waitMs === 0 ? undefined : pause(this.clock, waitMs);
+    return waitMs === 0 ? undefined : sleep(this.clock, waitMs);
   }
 }
 

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import { Standstill } from '../membership/heartbeats.ts';
+import { PauseDetector } from '../membership/heartbeats.ts';
 import { ManualClock } from '../system/manual-clock.ts';
 import { SocketBacklog } from './socket-backlog.ts';
 
 function start() {
   const clock = new ManualClock();
-  const backlog = new SocketBacklog(new Standstill(clock));
+  const backlog = new SocketBacklog(new PauseDetector(clock));
   const source = { bytesRead: 0, isReading: true };
   const sentMs = (): number => backlog.sentMs(source, clock.monotonicMs());
   return { clock, backlog, source, sentMs };

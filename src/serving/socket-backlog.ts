@@ -1,5 +1,5 @@
 import { StoreError } from '../errors.ts';
-import type { Standstill } from '../membership/heartbeats.ts';
+import type { PauseDetector } from '../membership/heartbeats.ts';
 
 /** A client's connection. */
 export interface Source {
@@ -29,7 +29,7 @@ const UNACCEPTED_MAX = 511;
 /** Node accepts one connection per event-loop tick. After this many ticks without one, none was waiting. */
 const QUIET_TICKS = 2;
 /** The interval of checking sockets that take longer to drain. */
-const LOOK_MS = 20;
+const POLL_MS = 20;
 
 /**
  * Determines since when a request may have been waiting in its socket's buffer (H33). Normally it has just arrived. But after a pause of this
@@ -42,20 +42,20 @@ export class SocketBacklog {
   private readonly marks = new Map<Source, Mark>();
   /** The length of the pause whose buffered requests are still being read. */
   private stoodMs = 0;
-  private isLooking = false;
+  private isPolling = false;
   /** The maximum number of connections that may have been opened during the pause and are not accepted yet. */
   private unaccepted = 0;
   private quietTicks = 0;
 
-  /** `standstill`: undefined if pauses are not detected. */
-  constructor(private readonly standstill: Standstill | undefined) {
+  /** `pauseDetector`: undefined if pauses are not detected. */
+  constructor(private readonly standstill: PauseDetector | undefined) {
     standstill?.onEnd((beganMs, endedMs) => {
       // Requests of an earlier pause may still be buffered.
       this.stoodMs = Math.max(endedMs - beganMs, this.marks.size > 0 ? this.stoodMs : 0);
       for (const source of this.sources) this.mark(source);
       this.unaccepted = UNACCEPTED_MAX;
       this.quietTicks = 0;
-      if (!this.isLooking) this.lookLater();
+      if (!this.isPolling) this.schedulePoll();
     });
   }
 
@@ -64,7 +64,7 @@ export class SocketBacklog {
    * client sends faster than it can process, does not count.
    */
   sentMs(source: Source, nowMs: number): number {
-    this.standstill?.look(nowMs);
+    this.standstill?.check(nowMs);
     return this.marks.has(source) ? nowMs - this.stoodMs : nowMs;
   }
 
@@ -86,13 +86,13 @@ export class SocketBacklog {
   }
 
   /** Schedules the next check, so that sockets are read between any two. */
-  private lookLater(): void {
-    this.isLooking = true;
-    if (this.unaccepted > 0) setImmediate(() => this.look());
-    else setTimeout(() => setImmediate(() => this.look()), LOOK_MS);
+  private schedulePoll(): void {
+    this.isPolling = true;
+    if (this.unaccepted > 0) setImmediate(() => this.poll());
+    else setTimeout(() => setImmediate(() => this.poll()), POLL_MS);
   }
 
-  private look(): void {
+  private poll(): void {
     if (++this.quietTicks > QUIET_TICKS) this.unaccepted = 0;
     for (const [source, mark] of this.marks) {
       const { bytesRead, isReading, isEncrypted } = source;
@@ -100,8 +100,8 @@ export class SocketBacklog {
       if (isEmptied || bytesRead - mark.firstBytes > KEPT_BYTES_MAX) this.marks.delete(source);
       mark.lastBytes = bytesRead;
     }
-    if (this.unaccepted > 0 || this.marks.size > 0) this.lookLater();
-    else this.isLooking = false;
+    if (this.unaccepted > 0 || this.marks.size > 0) this.schedulePoll();
+    else this.isPolling = false;
   }
 }
 

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { pause } from '../ports.ts';
+import { sleep } from '../ports.ts';
 import { ManualClock } from '../system/manual-clock.ts';
 import { CheckpointPace } from './checkpoint.ts';
 
@@ -24,7 +24,7 @@ describe('the pace of a checkpoint', () => {
   }
 
   async function leaveFor(ms: number): Promise<void> {
-    const left = pace.leaveFor(pause(clock, ms));
+    const left = pace.leaveFor(sleep(clock, ms));
     clock.advance(ms);
     await left;
   }

@@ -1,7 +1,7 @@
 import type { DotSet } from '../core/causality/dot-set.ts';
 import type { ObjectKey, Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
-import { type Clock, endsWithin, pause, type Sequence } from '../ports.ts';
+import { type Clock, endsWithin, type Sequence, sleep } from '../ports.ts';
 import type { Contents } from './contents.ts';
 import type { StateWrite } from './devices.ts';
 import { isNoSpace, NO_SPACE_MS } from './disk.ts';
@@ -82,7 +82,7 @@ export class Checkpointer {
         batch.push(write);
         batchBytes += bytesOf(write);
       }
-      if (pace.shouldYield()) await pace.leaveFor(pause(clock, 0));
+      if (pace.shouldYield()) await pace.leaveFor(sleep(clock, 0));
       if (batch.length < limits.batchEntries && batchBytes < limits.batchBytes) continue;
       chunks.push([...batch, ...contents.counts.writes([], vanished)]);
       chunksBytes += batchBytes;
@@ -156,7 +156,7 @@ export class Checkpointer {
         return;
       }
       await this.makeRoom();
-      await pause(clock, NO_SPACE_MS);
+      await sleep(clock, NO_SPACE_MS);
     }
   }
 }
@@ -195,7 +195,7 @@ export class CheckpointPace {
 
   /** Counts an entry. Returns true if it is time to yield to requests. */
   shouldYield(): boolean {
-    return ++this.encoded % ENTRIES_PER_LOOK === 0 && this.clock.monotonicMs() - this.sliceFromMs >= this.sliceMs;
+    return ++this.encoded % ENTRIES_PER_CHECK === 0 && this.clock.monotonicMs() - this.sliceFromMs >= this.sliceMs;
   }
 
   /** How many parts the next transaction should have. */
@@ -214,7 +214,7 @@ export class CheckpointPace {
   /** Call it between two transactions. */
   async rest(): Promise<void> {
     const workedMs = this.clock.monotonicMs() - this.restedMs;
-    if (this.lateness === 0) await this.leaveFor(pause(this.clock, Math.min(RESTS_FOR_WORK * workedMs, REST_MS_MAX)));
+    if (this.lateness === 0) await this.leaveFor(sleep(this.clock, Math.min(RESTS_FOR_WORK * workedMs, REST_MS_MAX)));
     this.restedMs = this.clock.monotonicMs();
   }
 
@@ -226,7 +226,7 @@ export class CheckpointPace {
 }
 
 /** Encoding this many entries takes 0.05 ms. */
-const ENTRIES_PER_LOOK = 32;
+const ENTRIES_PER_CHECK = 32;
 const SLICE_MS_MIN = 1;
 const SLICE_MS_MAX = 5;
 /** The length of a slice, relative to the time that requests had before. Writing an entry takes a tenth of the time of the request that brought it. */

@@ -278,7 +278,7 @@ export class StorageEngine implements Store, WatchedStore {
     try {
       const flushed = (): Promise<void> => log.durable(through, 'flush');
       if (await checkpointer.run(through, flushed, () => this.closing === undefined)) await log.recycle(through);
-      void room.look();
+      void room.poll();
     } catch (error) {
       if (!isNoSpace(error)) this.fail(error);
     }

@@ -22,7 +22,7 @@ export class RoomWatch {
   private timer: Timer | undefined;
   /** The size of the latest change that was refused. 0 once there is space for it. */
   private missing = 0;
-  private isLooking = false;
+  private isPolling = false;
   private isFull = false;
   private hasFailed = false;
 
@@ -37,14 +37,14 @@ export class RoomWatch {
   /** Resolves after the first check. */
   async start(watched: WatchedStore): Promise<void> {
     this.watched = watched;
-    await this.look();
+    await this.poll();
   }
 
   /** Checks the disk, never twice concurrently: if the disk hangs, checks must not block all threads. */
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     const { disk, clock, logger } = this.settings;
-    if (disk === undefined || this.watched === undefined || this.isLooking) return;
-    this.isLooking = true;
+    if (disk === undefined || this.watched === undefined || this.isPolling) return;
+    this.isPolling = true;
     this.timer?.cancel();
     try {
       this.decide(disk, await disk.space());
@@ -52,8 +52,8 @@ export class RoomWatch {
       if (!this.hasFailed) logger.warn({ err: error }, 'the room on the disk cannot be told');
       this.hasFailed = true;
     }
-    this.isLooking = false;
-    if (this.watched !== undefined) this.timer = clock.after(LOOK_MS, () => void this.look());
+    this.isPolling = false;
+    if (this.watched !== undefined) this.timer = clock.after(POLL_MS, () => void this.poll());
   }
 
   /** Notes that a change of this size was refused. */
@@ -111,7 +111,7 @@ export interface WatchedStore {
   checkpointNow(): void;
 }
 
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 const END_ABOVE = 1.25;
 const NO_LIMITS = { growing: Infinity, awaited: Infinity, replacing: Infinity, shrinking: Infinity };
 

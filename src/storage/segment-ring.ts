@@ -1,4 +1,4 @@
-import { pause, type Sequence } from '../ports.ts';
+import { type Sequence, sleep } from '../ports.ts';
 import type { LogDevice, LogSegment } from './devices.ts';
 import { isNoSpace, NO_SPACE_MS } from './disk.ts';
 import type { LogRoom, RoomWatch } from './room-watch.ts';
@@ -146,7 +146,7 @@ export class SegmentRing {
     } catch (error) {
       if (!isNoSpace(error) || this.isClosing) throw error;
     }
-    await pause(this.settings.clock, NO_SPACE_MS);
+    await sleep(this.settings.clock, NO_SPACE_MS);
     return false;
   }
 
@@ -163,7 +163,7 @@ export class SegmentRing {
     );
     this.making = made.then(() => {
       this.making = undefined;
-      void this.disk.look();
+      void this.disk.poll();
     });
   }
 }

@@ -4,7 +4,7 @@ import type { ProcessUsage } from '../ports.ts';
 
 const USAGE_EVERY_MS = 5000;
 
-interface Look {
+interface Sample {
   readonly atMs: number;
   /** Processor time since the start of the process. */
   readonly cpuMs: number;
@@ -12,30 +12,30 @@ interface Look {
 
 /** Samples the usage periodically, so that a reading covers the last 5 to 10 s, independent of earlier ones. A sample takes a microsecond. */
 export class UsageWatch {
-  private looks: readonly Look[] = [look()];
+  private samples: readonly Sample[] = [sample()];
 
   constructor() {
     setInterval(() => {
-      this.looks = [...this.looks.slice(-1), look()];
+      this.samples = [...this.samples.slice(-1), sample()];
     }, USAGE_EVERY_MS).unref();
   }
 
   read(): ProcessUsage {
-    const [since = look()] = this.looks;
-    const now = look();
+    const [since = sample()] = this.samples;
+    const now = sample();
     const cpu = (now.cpuMs - since.cpuMs) / Math.max(1, now.atMs - since.atMs);
     return { cpu: Math.round(cpu * 1000) / 1000, memoryBytes: process.memoryUsage.rss() };
   }
 }
 
-function look(): Look {
+function sample(): Sample {
   const { user, system } = process.cpuUsage();
   return { atMs: performance.now(), cpuMs: (user + system) / 1000 };
 }
 
 /** The sampling interval. Each sample wakes the process: with a shorter interval, an idle node would wake up mostly for this. */
 const DELAY_EVERY_MS = 1000;
-const LOOKS_KEPT = 60;
+const SAMPLES_KEPT = 60;
 /** A request waits for the event loop several times, so with this delay it takes seconds. */
 const LATE_MS = 500;
 
@@ -43,20 +43,20 @@ const LATE_MS = 500;
 export class EventLoopDelay {
   private readonly delaysMs: number[] = [];
   private readonly lateness = new RecentSymptom(LATE_MS);
-  private lookedMs = performance.now();
+  private sampledMs = performance.now();
 
   constructor() {
     setInterval(() => {
       const nowMs = performance.now();
-      this.add(nowMs - this.lookedMs - DELAY_EVERY_MS, nowMs);
-      this.lookedMs = nowMs;
+      this.add(nowMs - this.sampledMs - DELAY_EVERY_MS, nowMs);
+      this.sampledMs = nowMs;
     }, DELAY_EVERY_MS).unref();
   }
 
   /** Adds a sample. It may be slightly negative, because timers count in whole milliseconds. */
   add(delayMs: number, nowMs = performance.now()): void {
     this.delaysMs.push(Math.max(0, delayMs));
-    if (this.delaysMs.length > LOOKS_KEPT) this.delaysMs.shift();
+    if (this.delaysMs.length > SAMPLES_KEPT) this.delaysMs.shift();
     this.lateness.note(delayMs, nowMs);
   }
 

@@ -62,13 +62,13 @@ export function usePoll<T>(
       if (waitMs < Number.POSITIVE_INFINITY && !isFinal(result.error)) timer = setTimeout(poll, waitMs);
     };
     again.current = () => void poll();
-    const look = (): void => void poll();
-    document.addEventListener('visibilitychange', look);
+    const pollNow = (): void => void poll();
+    document.addEventListener('visibilitychange', pollNow);
     void poll();
     return () => {
       ended.abort();
       clearTimeout(timer);
-      document.removeEventListener('visibilitychange', look);
+      document.removeEventListener('visibilitychange', pollNow);
     };
   }, [path, everyMs]);
   const refresh = useCallback(() => again.current(), []);

@@ -122,7 +122,7 @@ export class Machine {
 
   /** As the HTTP server does it. All that has waited in sockets is read at the moment at which the process goes on. */
   private timeLeft({ membership }: Node, timeoutMs: number): number {
-    const nowMs = membership.standstill.look();
+    const nowMs = membership.pauseDetector.check();
     const { beganMs, endedMs } = this.standstill;
     return timeLeft(timeoutMs, endedMs === nowMs ? Math.floor(nowMs - beganMs) : 0);
   }
@@ -254,7 +254,7 @@ export class Machine {
       ...(this.options.metadataLog && { metadataLog: this.options.metadataLog }),
       ...(this.options.exchange && { exchange: this.options.exchange }),
     });
-    node.membership.standstill.onEnd((beganMs, endedMs) => {
+    node.membership.pauseDetector.onEnd((beganMs, endedMs) => {
       this.standstill = { beganMs, endedMs };
     });
     this.current = { node, store };

@@ -14,9 +14,9 @@ import type { PromiseStore } from '../../replica/promise-store.ts';
 import { type LinearizableDeps, readLinearizable } from './requests.ts';
 
 /** Poll interval. It starts short, since promises may be in doubt after a crash, and doubles each time. */
-const LOOK_MS_MIN = 1000;
-const LOOK_MS_MAX = 10_000;
-const KEYS_PER_LOOK = 100;
+const POLL_MS_MIN = 1000;
+const POLL_MS_MAX = 10_000;
+const KEYS_PER_POLL = 100;
 const READ_MS = 5000;
 const CALL_MS = 5000;
 
@@ -36,10 +36,10 @@ export class PromiseResolver {
     this.recovery = new AcceptorRecovery(deps, promises);
   }
 
-  start(ms = LOOK_MS_MIN): void {
+  start(ms = POLL_MS_MIN): void {
     this.timer = this.deps.clock.after(ms, () => {
-      this.look();
-      this.start(Math.min(LOOK_MS_MAX, 2 * ms));
+      this.poll();
+      this.start(Math.min(POLL_MS_MAX, 2 * ms));
     });
   }
 
@@ -47,14 +47,14 @@ export class PromiseResolver {
     this.timer?.cancel();
   }
 
-  private look(): void {
+  private poll(): void {
     const { peerClocks, currentView, self, replicas, permissions } = this.deps;
     const view = currentView();
     if (view === undefined) return;
     // All changes of owners before the grant have arrived with it.
     if (permissions.actor !== undefined) this.promises.onRestart(view.partitionsOf(self));
-    this.recovery.look(view);
-    for (const { partition, key } of this.promises.olderThan(peerClocks.nowMs() - REQUEST_MS_MAX, KEYS_PER_LOOK)) {
+    this.recovery.poll(view);
+    for (const { partition, key } of this.promises.olderThan(peerClocks.nowMs() - REQUEST_MS_MAX, KEYS_PER_POLL)) {
       const [accepted] = replicas.of(partition).container(key).siblings;
       // A repair may have brought the promised version, or a later one.
       const isFulfilled = compareBallots(this.promises.of(partition, key), ballotOf(accepted)) <= 0;
@@ -98,7 +98,7 @@ class AcceptorRecovery {
   ) {}
 
   /** Call this periodically. */
-  look(view: MembershipView): void {
+  poll(view: MembershipView): void {
     if (![...view.state.buckets.values()].some(({ conflict }) => conflict === 'refuse')) return;
     const { self, hlc, permissions } = this.deps;
     for (const [partition, inDoubtUntil] of this.promises.partitionsInDoubt()) {

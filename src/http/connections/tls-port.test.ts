@@ -117,7 +117,7 @@ describe('a port with a certificate', () => {
     const echo = (socket: Socket): void => void socket.pipe(socket);
     const { limits, logger } = httpOptions(new MemoryStore());
     const port = new TlsPort(secure, limits, logger, echo);
-    await port.look();
+    await port.reloadCertificate();
     await new Promise<void>((resolve) => port.server.listen(0, '127.0.0.1', resolve));
     const address = port.server.address();
     const number = typeof address === 'object' ? (address?.port ?? 0) : 0;
@@ -132,7 +132,7 @@ describe('a port with a certificate', () => {
     const old = secured(number);
     expect(await shown(old)).toBe(first.cert);
     certificate = second;
-    await port.look();
+    await port.reloadCertificate();
     expect(await shown(secured(number))).toBe(second.cert);
     expect(await response(old)).toBe('x');
     port.cut();

@@ -18,7 +18,7 @@ export interface TlsOptions {
 /** The first byte of a TLS connection (RFC 8446, 5.1). HTTP begins with a letter. */
 const TLS_HANDSHAKE = 0x16;
 /** Poll interval for a new certificate. */
-const LOOK_MS = 2000;
+const POLL_MS = 2000;
 /** Handshake timeout. */
 const HANDSHAKE_MS = 10_000;
 /** How long a refused client may continue to send, so that its system does not discard the response. */
@@ -43,7 +43,7 @@ export class TlsPort {
   readonly server: Server = createServer({ allowHalfOpen: true, noDelay: true });
   private readonly tls: TlsServer;
   private certificate: Certificate | undefined;
-  private looking: NodeJS.Timeout | undefined;
+  private pollTimer: NodeJS.Timeout | undefined;
   /** Connections that have not sent anything yet. */
   private readonly silent = new Set<Socket>();
   /** Connections during the handshake, by {@link peerOf}. */
@@ -72,8 +72,8 @@ export class TlsPort {
 
   /** Call it before the server listens. Errors: those of the certificate. */
   async begin(): Promise<void> {
-    await this.look();
-    this.looking = setInterval(() => this.look().catch((err) => this.failed(err)), LOOK_MS).unref();
+    await this.reloadCertificate();
+    this.pollTimer = setInterval(() => this.reloadCertificate().catch((err) => this.failed(err)), POLL_MS).unref();
   }
 
   /** Closes connections without a request. */
@@ -87,11 +87,11 @@ export class TlsPort {
   }
 
   end(): void {
-    clearInterval(this.looking);
+    clearInterval(this.pollTimer);
   }
 
   /** Loads a new certificate. Open connections keep the one that they began with. */
-  async look(): Promise<void> {
+  async reloadCertificate(): Promise<void> {
     const certificate = await this.options.certificate();
     if (certificate === this.certificate) return;
     this.tls.setSecureContext({ ...SETTINGS, ...certificate });

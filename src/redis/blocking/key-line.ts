@@ -1,6 +1,6 @@
 import type { WriteRequest } from '../../coordinator/api.ts';
 import { StoreError } from '../../errors.ts';
-import { pause, type Timer } from '../../ports.ts';
+import { sleep, type Timer } from '../../ports.ts';
 import { acquirePermit } from '../../serving/load-limits.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
 import type { KeyCommand, Step } from '../commands/command.ts';
@@ -133,7 +133,7 @@ export class KeyLine implements Line {
     this.known = undefined;
     let [found, batch] = [known, this.offer(known, true)];
     if (batch.size === 0) {
-      found = await this.look();
+      found = await this.read();
       batch = this.offer(found, false);
     }
     const [first] = batch.values();
@@ -185,7 +185,7 @@ export class KeyLine implements Line {
     }
   }
 
-  private async look(): Promise<Entry | undefined> {
+  private async read(): Promise<Entry | undefined> {
     const { service, buckets } = this.deps;
     const { clock, limits } = service.options;
     if (!buckets.isReady(this.target.bucket)) await buckets.whenWritable(this.target.bucket);
@@ -249,7 +249,7 @@ export class KeyLine implements Line {
         if (unknown === undefined && error.details.outcome === 'not_applied') throw error;
         unknown ??= error;
         if (ageMs > REPEAT_MS) throw unknown;
-        await pause(clock, RETRY_MS);
+        await sleep(clock, RETRY_MS);
       }
     }
   }
@@ -264,7 +264,7 @@ export class KeyLine implements Line {
       for (let pauseMs = RETRY_MS; !(await this.tryToPutBack(back)); pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
         if (held.bytes > HELD_BYTES_MAX) throw new StoreError('overloaded', 'too many items wait to be put back');
         if (pauseMs === RETRY_MS) logger.warn(this.target, 'items of a disconnected client wait to be put back');
-        await pause(clock, pauseMs);
+        await sleep(clock, pauseMs);
       }
     } catch (error) {
       logger.error({ err: error, ...this.target }, 'what was taken for a client that has gone could not be put back');

@@ -185,7 +185,7 @@ function positionsOf(before: Entry | undefined, { args: [item, ...options] }: Ca
   const items = itemsOf(before);
   const positions = Array.from(items.keys());
   if (rank < 0) positions.reverse();
-  const looked = compared === 0 ? positions : positions.slice(0, compared);
-  const found = looked.filter((position) => items[position] === item).slice(Math.abs(rank) - 1);
+  const searched = compared === 0 ? positions : positions.slice(0, compared);
+  const found = searched.filter((position) => items[position] === item).slice(Math.abs(rank) - 1);
   return count === undefined ? (found[0] ?? null) : found.slice(0, count === 0 ? undefined : count);
 }

@@ -145,7 +145,7 @@ export interface KeyState {
 /** An owner reports a write before the others have it. So an immediate read may miss it, and is followed by a second one. */
 const SECOND_READ_MS = 1000;
 /** The polling interval if the node has no change feed. */
-const LOOK_EVERY_MS = 4000;
+const POLL_MS = 4000;
 /** A change feed sends a line at least every 10 s. */
 const SILENT_MS = 15_000;
 const TIMER_MS_MAX = 2 ** 31 - 1;
@@ -198,7 +198,7 @@ async function follow(address: Address, read: () => Promise<void>, signal: Abort
         isRejected = error instanceof Problem && error.status < 429;
       });
     }
-    await new Promise((resolve) => setTimeout(resolve, document.hidden ? 250 : LOOK_EVERY_MS));
+    await new Promise((resolve) => setTimeout(resolve, document.hidden ? 250 : POLL_MS));
     if (!signal.aborted && !document.hidden) await read();
   }
 }

@@ -14,7 +14,7 @@ import { hasCrdtEntries } from '../../../src/core/kinds/encoded-version.ts';
 import { visible } from '../../../src/core/kinds/reduction.ts';
 import { headOf } from '../../../src/core/kinds/version.ts';
 import type { Store } from '../../../src/ports.ts';
-import { type DueKey, DueKeys } from '../../../src/replica/due-keys.ts';
+import { type DueKey, ExpiryIndex } from '../../../src/replica/expiry-index.ts';
 import { HINTS } from '../../../src/replica/hint-records.ts';
 import { isOfLinearizableBucket } from '../agreed-keys.ts';
 import { isChurned } from '../churn.ts';
@@ -93,8 +93,8 @@ function rememberedBy(simulation: Simulation, id: NodeId, store: Store, nowMs: n
   const ends = new Set(objects.flatMap(({ key, siblings }) => siblings.map((one) => `${endOf(one)} ${key}`)));
   const isNeeded = ({ key, dueMs }: DueKey): boolean =>
     isTyped(key) || ends.has(`${dueMs} ${key}`) || (dueMs > nowMs && dueMs < nowMs + AGAIN_MS);
-  const index = new DueKeys(store);
-  const [left] = index.next(index.firstLook, Number.POSITIVE_INFINITY, ALL).filter((one) => !isNeeded(one));
+  const index = new ExpiryIndex(store);
+  const [left] = index.next(index.dueCursor, Number.POSITIVE_INFINITY, ALL).filter((one) => !isNeeded(one));
   return left && `${named(left.key)} is due in ${Math.round(left.dueMs - nowMs)} ms, and has no value that ends then`;
 }
 

@@ -27,7 +27,7 @@ export const CHURN_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the time at which a value would have ended outlives the value',
     rule: 'I5',
-    file: 'replica/due-keys.js',
+    file: 'replica/expiry-index.js',
     find: '...[...past].map((dueMs) => ({ dueMs, value: undefined })),',
     replace: '',
     checkers: ['remains'],

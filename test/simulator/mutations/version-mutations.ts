@@ -14,7 +14,7 @@ export const VERSION_MUTATIONS: readonly Mutation[] = [
   {
     name: 'expired values stay on the disk',
     rule: 'H28',
-    file: 'replica/due-keys.js',
+    file: 'replica/expiry-index.js',
     find: '...duesOf(changed.added).map((dueMs) => ({ dueMs, value: NOTHING })),',
     replace: '',
     checkers: ['expiry', 'last write'],

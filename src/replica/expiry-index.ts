@@ -23,8 +23,8 @@ const DUE = 'due/';
 const MS_DIGITS = 10;
 
 /** A cursor in the index. Everything up to the record `passed` has been returned. */
-interface Walk {
-  passed: string;
+interface IndexCursor {
+  lastRecord: string;
   /** There is nothing after `passed` before this time. */
   nextMs: number;
 }
@@ -34,11 +34,11 @@ interface Walk {
  *
  * A cursor continues after the last returned entry: thousands may have been removed since the last checkpoint, and must not be scanned again.
  */
-export class DueKeys {
+export class ExpiryIndex {
   /** Keys that are due. */
-  readonly firstLook: Walk = { passed: DUE, nextMs: 0 };
+  readonly dueCursor: IndexCursor = { lastRecord: DUE, nextMs: 0 };
   /** Keys that were due, and had to stay then. */
-  readonly secondLook: Walk = { passed: DUE, nextMs: 0 };
+  readonly retryCursor: IndexCursor = { lastRecord: DUE, nextMs: 0 };
 
   /** Entries of the latest returned keys that still exist. */
   private returned = new Set<string>();
@@ -46,7 +46,7 @@ export class DueKeys {
   constructor(private readonly store: Pick<Store, 'meta' | 'applyMeta' | 'metaBehind'>) {}
 
   /**
-   * Updates the index with each change of a key. {@link DueKeys.found} adds entries that were lost in a crash. Entries of replaced values are
+   * Updates the index with each change of a key. {@link ExpiryIndex.found} adds entries that were lost in a crash. Entries of replaced values are
    * removed: a session that lives for a month may be prolonged with every request.
    */
   changed(
@@ -58,41 +58,41 @@ export class DueKeys {
   ): void {
     if (areLasting(changed.gone) && areLasting(changed.added)) return;
     const past = new Set(duesOf(changed.gone));
-    const left = past.size === 0 ? NOTHING_ENDS : figuresOf(after.siblings).ending;
+    const left = past.size === 0 ? NO_SIBLINGS : figuresOf(after.siblings).ending;
     for (const one of left) if (past.delete(dueMsOf(one) ?? 0) && past.size === 0) break;
     const changes = [
       ...[...past].map((dueMs) => ({ dueMs, value: undefined })),
       ...duesOf(changed.added).map((dueMs) => ({ dueMs, value: NOTHING })),
     ];
     if (changes.length === 0) return;
-    for (const { dueMs, value } of changes) if (value !== undefined) this.returnTo(dueMs);
+    for (const { dueMs, value } of changes) if (value !== undefined) this.rewindTo(dueMs);
     const records = changes.map(({ dueMs, value }) => ({ key: recordOf(partition, key, dueMs), value }));
     for (const record of records) if (record.value === undefined) this.returned.delete(record.key);
     this.store.applyMeta(records);
   }
 
   /** Adds missing entries of a stored key, when all are scanned after a start. */
-  found(partition: Partition, key: ObjectKey, { siblings }: Container): void {
+  onScanned(partition: Partition, key: ObjectKey, { siblings }: Container): void {
     for (const dueMs of duesOf(siblings)) {
       if (this.store.meta(recordOf(partition, key, dueMs)) === undefined) this.add(partition, key, dueMs);
     }
   }
 
   add(partition: Partition, key: ObjectKey, dueMs: number): void {
-    this.returnTo(dueMs);
+    this.rewindTo(dueMs);
     this.store.applyMeta([{ key: recordOf(partition, key, dueMs), value: NOTHING }]);
   }
 
   /** The next keys that were due by `untilMs`: at most `limit`, the earliest first. Errors: storage-failed. */
-  next(walk: Walk, untilMs: number, limit: number): readonly DueKey[] {
-    if (untilMs < walk.nextMs) return [];
-    const behind = this.store.metaBehind(DUE, walk.passed, limit).map(parse);
-    const found = behind.filter(({ dueMs }) => dueMs <= untilMs);
-    walk.passed = found.at(-1)?.record ?? walk.passed;
-    if (behind.length < limit || found.length < behind.length)
-      walk.nextMs = behind[found.length]?.dueMs ?? Number.POSITIVE_INFINITY;
-    this.returned = new Set(found.map(({ record }) => record));
-    return found;
+  next(cursor: IndexCursor, untilMs: number, limit: number): readonly DueKey[] {
+    if (untilMs < cursor.nextMs) return [];
+    const following = this.store.metaBehind(DUE, cursor.lastRecord, limit).map(parse);
+    const due = following.filter(({ dueMs }) => dueMs <= untilMs);
+    cursor.lastRecord = due.at(-1)?.record ?? cursor.lastRecord;
+    if (following.length < limit || due.length < following.length)
+      cursor.nextMs = following[due.length]?.dueMs ?? Number.POSITIVE_INFINITY;
+    this.returned = new Set(due.map(({ record }) => record));
+    return due;
   }
 
   /** Removes some of the keys that were returned last. If a key was changed since, its entry was removed then. */
@@ -102,11 +102,11 @@ export class DueKeys {
   }
 
   /** Moves the cursors back. A write may arrive whose value has expired already: clocks differ, and a TTL may be as short as 1 ms. */
-  private returnTo(dueMs: number): void {
+  private rewindTo(dueMs: number): void {
     const before = DUE + timeOf(dueMs);
-    for (const walk of [this.firstLook, this.secondLook]) {
-      walk.nextMs = Math.min(walk.nextMs, dueMs);
-      if (compareKeys(before, walk.passed) < 0) walk.passed = before;
+    for (const cursor of [this.dueCursor, this.retryCursor]) {
+      cursor.nextMs = Math.min(cursor.nextMs, dueMs);
+      if (compareKeys(before, cursor.lastRecord) < 0) cursor.lastRecord = before;
     }
   }
 }
@@ -119,7 +119,7 @@ function duesOf(siblings: readonly Sibling[]): readonly number[] {
 }
 
 const NO_DUES: readonly number[] = [];
-const NOTHING_ENDS: readonly Sibling[] = [];
+const NO_SIBLINGS: readonly Sibling[] = [];
 
 const NOTHING = new Uint8Array(0);
 
