@@ -104,11 +104,13 @@ export function registerNodeMetrics(
     'Free bytes on the disk of the data folder.',
     () => store.stats().diskFreeBytes ?? Number.NaN,
   );
-  gauge('disk_full', '1 while writes are refused because the disk is nearly full.', () => Number(!store.hasRoomFor(1)));
+  gauge('disk_full', '1 while writes are refused because the disk is nearly full.', () =>
+    Number(!store.hasSpaceFor(1)),
+  );
   total(
     'disk_full_refusals',
     'Writes refused because the disk is nearly full, from clients and from other nodes',
-    () => replicas.room.rejected,
+    () => replicas.capacity.rejected,
   );
   total('log_lines_lost', 'Log lines that could not be written', () => log.lost);
   gauge('rpc_pending', 'Calls to other nodes that wait for a response.', () => calls.stats().pending);

@@ -241,7 +241,7 @@ export interface Store {
    * Whether the disk has space for a change that adds this many bytes. If not, the change must be refused. Changes that only delete need not ask.
    * `claim` defaults to `growing`.
    */
-  hasRoomFor(bytes: number, claim?: SpaceClaim): boolean;
+  hasSpaceFor(bytes: number, claim?: SpaceClaim): boolean;
   /** Whether the disk hangs: it has not completed the last write within a second. */
   readonly stalled: boolean;
   /** The longest time that changes have waited for the disk in the last minute; 0 unless many of them have waited for half a second. */

@@ -31,7 +31,7 @@ export interface IncomingTransfer {
 export interface IncomingTransfersDeps {
   readonly self: NodeId;
   readonly clock: Clock;
-  readonly store: Pick<Store, 'partitionBytes' | 'hasRoomFor'>;
+  readonly store: Pick<Store, 'partitionBytes' | 'hasSpaceFor'>;
   readonly replicas: Replicas;
   readonly detector: FailureDetector;
   readonly currentView: () => MembershipView | undefined;
@@ -58,7 +58,7 @@ function progressHere(
   view: MembershipView,
   partition: Partition,
 ): Pick<IncomingTransfer, 'from' | 'bytesPerSecond' | 'waitsFor'> {
-  if (!store.hasRoomFor(1)) return { from: null, bytesPerSecond: 0, waitsFor: `room on the disk of ${self}` };
+  if (!store.hasSpaceFor(1)) return { from: null, bytesPerSecond: 0, waitsFor: `room on the disk of ${self}` };
   const nowMs = clock.monotonicMs();
   const { pull } = replicas.of(partition);
   if (pull !== undefined) {

@@ -66,7 +66,7 @@ async function receive(
     readBack: track('objects read back', expected),
   };
   const facts = await receiveBackup(chunksOf(node, body, signal), state, checksum32, steps);
-  return { facts, bytes: state.room().bytes };
+  return { facts, bytes: state.space().bytes };
 }
 
 async function* chunksOf(

@@ -96,7 +96,7 @@ export class KeyWriter {
   async write(keys: Iterable<KeyToWrite>): Promise<void> {
     for (const key of keys) {
       if (this.open.has(key.key)) await this.until(() => !this.open.has(key.key));
-      if (this.room <= 0) await this.until(() => this.room >= TOGETHER);
+      if (this.capacity <= 0) await this.until(() => this.capacity >= TOGETHER);
       void this.patiently(key);
     }
   }
@@ -117,7 +117,7 @@ export class KeyWriter {
   }
 
   /** The free share of the limits. */
-  private get room(): number {
+  private get capacity(): number {
     return 1 - Math.max(this.open.size / KEYS_MAX, this.openBytes / BYTES_MAX);
   }
 

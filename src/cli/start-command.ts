@@ -43,7 +43,7 @@ export async function start(
   const [only, ...others] = here;
   if (isService && only !== undefined && others.length === 0) return runOne(config, only, logLevel, runNode);
   const nodes = here.length === 0 ? config.nodes : here;
-  for (const { id, data, group } of nodes) if (group?.id === id) requireRoomBeside(data);
+  for (const { id, data, group } of nodes) if (group?.id === id) requireSameDisk(data);
   return supervise({ ...config, nodes }, { file, logLevel: logLevel ?? (isService ? 'info' : 'warn') });
 }
 
@@ -68,7 +68,7 @@ function nodesNamed(config: ClusterConfig, name: string): readonly NodeConfig[] 
 }
 
 /** The folders of an entry's other processes are next to this one. Errors: {@link FatalError} (2) if they would be on another disk. */
-function requireRoomBeside(data: string): void {
+function requireSameDisk(data: string): void {
   const disk = statSync(data, { throwIfNoEntry: false })?.dev;
   if (disk === undefined || disk === statSync(dirname(data)).dev) return;
   throw new FatalError(

@@ -83,7 +83,7 @@ export class CallGatherer {
     const bytes = value?.length ?? (op === 'put' ? Number.POSITIVE_INFINITY : 0);
     const node = this.nodeOf(call.bucket, call.item.key);
     const mayTake = (one: Group): boolean =>
-      one.number >= (before?.number ?? 0) && one.node === node && hasRoom(one, bytes) && fits(one, call);
+      one.number >= (before?.number ?? 0) && one.node === node && hasCapacity(one, bytes) && fits(one, call);
     const group = this.open.findLast(mayTake) ?? this.openGroup(call.bucket, node);
     if (before !== undefined && before !== group) group.after.add(before.done);
     this.latest.set(keyId, group);
@@ -220,7 +220,7 @@ function mayRepeat({ item }: GatheredCall, { code, outcome }: ClientError): bool
   return NODE_FAILED.has(code) && (item.op === 'get' || outcome === 'not_applied');
 }
 
-const hasRoom = ({ calls, bytes }: Group, more: number): boolean =>
+const hasCapacity = ({ calls, bytes }: Group, more: number): boolean =>
   calls.length < CALLS_MAX && bytes + more <= BYTES_MAX;
 
 /** Whether the group has the options of the call. Those that apply only to the other kind of call do not matter. */

@@ -136,7 +136,7 @@ class Pages {
     this.seen = { lines: count, bytes: lines.length };
   }
 
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     return this.heldBytes <= this.heldBytesMax;
   }
 
@@ -200,7 +200,7 @@ class PartitionLines {
   }
 
   private fetchAhead(): void {
-    if (this.position === undefined || !this.pages.hasRoom) return;
+    if (this.position === undefined || !this.pages.hasCapacity) return;
     this.ahead = this.pages.fetch(this.position);
     // Its error is thrown when the page is due.
     this.ahead.catch(() => {});
@@ -218,7 +218,7 @@ class PartitionLines {
       this.page = bufferOf(lines);
       if (!this.hasLine) continue;
       this.key = keyAt(this.page, 0);
-      if (isNext || this.pages.hasRoom) return;
+      if (isNext || this.pages.hasCapacity) return;
       this.drop();
       this.position = { partition, start: Buffer.from(this.key, 'latin1').toString('utf8') };
       return;

@@ -10,7 +10,7 @@ import { type NodeId, nodeId } from '../core/ids.ts';
 import { isWithin } from '../core/quorum/quorum-spec.ts';
 import { CONFIG_SCHEMA, LIMITS_SCHEMA, NODE_SCHEMA, NODES_MAX, REPLICATION_SCHEMA } from './cluster-config.ts';
 import { expandProcesses } from './processes.ts';
-import { DEPENDENT_LIMITS, formatSetting, LIMIT_SETTINGS, withRoom } from './settings.ts';
+import { DEPENDENT_LIMITS, formatSetting, LIMIT_SETTINGS, withRaisedDefaults } from './settings.ts';
 
 /** A path into the file and what is wrong there: `nodes[1].http: expected a port 1..65535`. */
 export type Problem = string;
@@ -204,7 +204,7 @@ function limitProblems(given: Fields): Problem[] {
       valid(schema, given[name]) === undefined ? undefined : given[name],
     ]),
   );
-  const limits = withRoom(LIMITS_SCHEMA.parse(wellFormed), (name) => wellFormed[name] !== undefined);
+  const limits = withRaisedDefaults(LIMITS_SCHEMA.parse(wellFormed), (name) => wellFormed[name] !== undefined);
   return DEPENDENT_LIMITS.flatMap(([smaller, larger]) => {
     const [least, value] = [limits[smaller], limits[larger]];
     if (least <= value) return [];

@@ -15,7 +15,7 @@ import { dataFolder, disagreements, type Problem, usualData, usualOwners } from 
 import type { Environment } from './environment.ts';
 import { withEnvironment } from './merged-settings.ts';
 import { expandProcesses, interleaved } from './processes.ts';
-import { withRoom } from './settings.ts';
+import { withRaisedDefaults } from './settings.ts';
 import { parseYaml } from './yaml-text.ts';
 
 export type ParsedConfig =
@@ -73,7 +73,7 @@ function complete(file: z.infer<typeof CONFIG_SCHEMA>, raw: unknown, folder: str
       typeof file.tls === 'object'
         ? { cert: dataFolder(file.tls.cert, folder), key: dataFolder(file.tls.key, folder) }
         : file.tls,
-    limits: withRoom(file.limits, (name) => isGiven(raw, `limits.${name}`)),
+    limits: withRaisedDefaults(file.limits, (name) => isGiven(raw, `limits.${name}`)),
     nodes: interleaved(file.nodes.map((entry) => nodesOf(entry, folder))),
     given: new Set(RECORDED_SETTINGS.filter((setting) => isGiven(raw, setting))),
     timeouts: {

@@ -52,7 +52,7 @@ export const DEPENDENT_LIMITS = [
 export const SHARED_LIMITS = ['bodyBytes', 'peerQueueBytes', 'memtableBytes', 'hintBytes'] as const;
 
 /** Raises defaulted limits that are too small for the configured ones, to twice the required size. */
-export function withRoom(
+export function withRaisedDefaults(
   limits: Readonly<Record<LimitName, number>>,
   isGiven: (name: LimitName) => boolean,
 ): Record<LimitName, number> {

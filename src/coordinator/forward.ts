@@ -11,7 +11,7 @@ import type { GetRequest, OutcomeListener, WriteRequest } from './api.ts';
 import { type ClusterDeps, type RpcDeps, requireView } from './coordinator-deps.ts';
 import type { WriteExplanation, WriteFacts } from './explanation.ts';
 import { writeForwardedError } from './forwarded-messages.ts';
-import { NO_ROOM, type PlannedWrite, type RequestPlan } from './request-plan.ts';
+import { NO_SPACE, type PlannedWrite, type RequestPlan } from './request-plan.ts';
 
 /** A node that does not coordinate the request, and has not begun it. */
 export interface Decline {
@@ -143,7 +143,7 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
     for (const { node } of coordinators) if (node !== besides && !this.hasDeclined(node)) return node;
     const readers = this.view.readersOf(this.planned.partition);
     for (const { node, seen } of skipped)
-      if (seen === NO_ROOM && readers.includes(node) && node !== besides && !this.hasDeclined(node)) return node;
+      if (seen === NO_SPACE && readers.includes(node) && node !== besides && !this.hasDeclined(node)) return node;
     return undefined;
   }
 

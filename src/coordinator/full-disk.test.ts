@@ -93,7 +93,7 @@ describe('an owner with a full disk', () => {
     disk.isFull = false;
     disk.freeBytes = 40e6;
     await cluster.pass(1100);
-    expect(cluster.store(owner(0)).hasRoomFor(1)).toBe(false);
+    expect(cluster.store(owner(0)).hasSpaceFor(1)).toBe(false);
     expect(await read(owner(0), 3)).toEqual(['new']);
   });
 

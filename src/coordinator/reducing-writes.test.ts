@@ -135,7 +135,7 @@ describe('on full disks', () => {
     // There is space for small values, so nobody knows that these owners are nearly full.
     let freeBytes = 54e6;
     await leave(freeBytes, [second, third]);
-    while (!cluster.store(second).hasRoomFor(100_000) || !cluster.store(third).hasRoomFor(100_000)) {
+    while (!cluster.store(second).hasSpaceFor(100_000) || !cluster.store(third).hasSpaceFor(100_000)) {
       freeBytes += 200_000;
       await leave(freeBytes, [second, third]);
     }

@@ -14,7 +14,7 @@ import type { ForwardedWrite } from '../protocol.ts';
 import type { NodeDistances } from './node-distances.ts';
 
 /** The reason why a full owner is not sent a value. */
-export const NO_ROOM = 'no space left on the disk';
+export const NO_SPACE = 'no space left on the disk';
 /** The reason for considering a node lost that has sent a malformed response. */
 export const MALFORMED = 'malformed answer';
 
@@ -27,7 +27,7 @@ export interface Contact {
   /** The node itself, or the owner that it replaces. */
   readonly owner: Member;
   /** The state of the owner. Unless it is `up`, a fallback replaces it from the beginning, if there is one. */
-  readonly seen: PeerState | typeof NO_ROOM;
+  readonly seen: PeerState | typeof NO_SPACE;
 }
 
 export const isOwner = ({ node, owner }: Contact): boolean => node === owner;
@@ -124,7 +124,7 @@ export class RequestPlan {
     this.owners = write === undefined ? readers : view.allOwnersOf(partition);
     const nowMs = deps.clock.monotonicMs();
     const all = this.owners.map((owner): Contact => ({ node: owner, owner, seen: this.seenAs(owner, write, nowMs) }));
-    const reachable = all.filter(({ seen }) => seen !== 'down' && seen !== NO_ROOM);
+    const reachable = all.filter(({ seen }) => seen !== 'down' && seen !== NO_SPACE);
     const able = reachable.filter(({ owner, seen }) => seen !== 'suspect' && this.mayServe(owner, write, nowMs));
     const steady = able.filter(({ owner }) => this.isSteady(owner, write, nowMs));
     const zone = view.member(deps.self)?.zone;
@@ -226,7 +226,7 @@ export class RequestPlan {
     // A joining member has just started, and its first heartbeat may be in flight. Writes need it already, and it counts if it responds.
     const seen = found === 'suspect' && state === 'joining' ? 'stalled' : found;
     return seen !== 'down' && write !== undefined && write.change.kind !== 'delete' && detector.isFull(id)
-      ? NO_ROOM
+      ? NO_SPACE
       : seen;
   }
 

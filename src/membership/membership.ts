@@ -231,7 +231,7 @@ export class Membership {
     return {
       mayCoordinate: this.permissions.isWhole && !this.isDraining,
       isStalled: store.stalled,
-      isFull: !store.hasRoomFor(1),
+      isFull: !store.hasSpaceFor(1),
       hasHints: hasHints(),
       isCatchingUp: !this.catchUp.isDone,
       awaitsIncarnation: !this.permissions.mayRead,

@@ -40,7 +40,7 @@ async function start(older: readonly string[] = []) {
     turns: permits,
     buckets: new Buckets(api, cluster.clock),
     written: () => {},
-    hasRoom: () => true,
+    hasCapacity: () => true,
   };
 
   /** Sends the commands on a connection of their own. Returns their replies, and of errors only the code. */

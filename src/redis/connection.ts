@@ -88,7 +88,13 @@ export class Connection {
     const written = (owners: number): void => {
       this.session.owners = owners;
     };
-    this.queue = new KeyQueue({ service, buckets, permits, written, hasRoom: (isFirst) => this.hasRoom(isFirst) });
+    this.queue = new KeyQueue({
+      service,
+      buckets,
+      permits,
+      written,
+      hasCapacity: (isFirst) => this.hasCapacity(isFirst),
+    });
     const origin = {
       waitedMs: () => this.waitedMs,
       quit: () => this.quit(),
@@ -253,7 +259,7 @@ export class Connection {
     this.parser.limits = { arguments: ARGUMENTS_MAX, bytes: Math.max(REQUEST_BYTES_MIN, 2 * valueBytes) };
   }
 
-  private hasRoom(isFirst: boolean): boolean {
+  private hasCapacity(isFirst: boolean): boolean {
     const { socket, pending } = this;
     const heldBack = isFirst && pending[0]?.text === undefined ? 0 : this.replyBytes;
     return socket.destroyed || heldBack + socket.writableLength < UNSENT_BYTES_MAX;

@@ -10,7 +10,7 @@ export interface QueueDeps extends GroupDeps {
    * Backpressure: false while too many reply bytes are unsent. `isFirst`: for the oldest command, for which the other replies may be waiting, so that
    * only the client can delay it.
    */
-  readonly hasRoom: (isFirst: boolean) => boolean;
+  readonly hasCapacity: (isFirst: boolean) => boolean;
 }
 
 /** The commands of a transaction on one key, applied atomically, and only if a watched key is unchanged. */
@@ -109,10 +109,10 @@ export class KeyQueue {
     while (this.stages[0]?.open === 0) this.stages.shift();
     const waiting = this.stages[0]?.waiting ?? [];
     if (waiting.length === 0 || this.running >= GROUPS_MAX) return;
-    const hasRoom = deps.hasRoom(false);
+    const hasCapacity = deps.hasCapacity(false);
     // All unsent replies may be waiting for the oldest command, so they must not delay it.
-    if (!hasRoom && !(this.running === 0 && deps.hasRoom(true))) return;
-    const next = waiting.splice(0, hasRoom ? GROUPS_MAX - this.running : 1);
+    if (!hasCapacity && !(this.running === 0 && deps.hasCapacity(true))) return;
+    const next = waiting.splice(0, hasCapacity ? GROUPS_MAX - this.running : 1);
     this.running += next.length;
     for (const one of next) one.wait(deps.permits);
   }

@@ -146,7 +146,7 @@ export class SyncSession {
   private pullOrder({ peerClocks }: Round): readonly Partition[] {
     const { store, steps } = this.options;
     const partitions = [...new Set([...peerClocks.values()].flatMap((clocks) => [...clocks.keys()]))];
-    const first = store.hasRoomFor(1) && !steps.isDue ? 0 : this.count % partitions.length;
+    const first = store.hasSpaceFor(1) && !steps.isDue ? 0 : this.count % partitions.length;
     return [...partitions.slice(first), ...partitions.slice(0, first)];
   }
 
@@ -166,7 +166,7 @@ export class SyncSession {
       if (this.isStopped) return false;
       // What one owner has sent may be everything that others have shown.
       for (const other of peerClocks.keys()) this.completeCovered(round, other, [partition]);
-      if (!store.hasRoomFor(1)) return false;
+      if (!store.hasSpaceFor(1)) return false;
       // A silent peer must not cost a timeout for each partition.
       if (pull.hasTimedOut) clocks.clear();
     }

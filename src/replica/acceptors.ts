@@ -131,7 +131,7 @@ export class Acceptors {
     dots: readonly Dot[],
   ): Sequence {
     const after = { siblings: [version], context: before.context };
-    this.deps.replicas.room.checkDisk(before, after, this.spaceClaimOf(before, version));
+    this.deps.replicas.capacity.checkDisk(before, after, this.spaceClaimOf(before, version));
     return replica.apply(key, before, after, dots);
   }
 
@@ -140,7 +140,7 @@ export class Acceptors {
    * value. If it refused, a key whose last write only a minority had space for could be neither read nor shrunk.
    */
   private spaceClaimOf({ siblings: [accepted] }: Container, version: Sibling): 'growing' | 'awaited' {
-    return this.deps.store.hasRoomFor(version.version.length) || isSuccessorOf(version, accepted)
+    return this.deps.store.hasSpaceFor(version.version.length) || isSuccessorOf(version, accepted)
       ? 'growing'
       : 'awaited';
   }

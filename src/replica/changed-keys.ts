@@ -66,10 +66,10 @@ const BYTES_MAX = 1024 * 1024;
 export async function changedKeys(deps: ChangesDeps, request: ChangesRequest): Promise<readonly PartitionChanges[]> {
   const { store } = deps;
   const retirements = [...(deps.currentView()?.state.retirements.values() ?? [])];
-  const room = { keys: KEYS_MAX, bytes: BYTES_MAX };
+  const budget = { keys: KEYS_MAX, bytes: BYTES_MAX };
   const found = request.positions.flatMap((position) => {
     try {
-      return partitionChanges(deps, request, position, retirements, room) ?? [];
+      return partitionChanges(deps, request, position, retirements, budget) ?? [];
     } catch (error) {
       // Another owner has the record that is damaged here.
       if (error instanceof StoreError && error.code === 'storage-failed') return [];
@@ -85,7 +85,7 @@ function partitionChanges(
   { epoch, range }: ChangesRequest,
   { partition, clock }: PartitionPosition,
   retirements: readonly Retirement[],
-  room: { keys: number; bytes: number },
+  budget: { keys: number; bytes: number },
 ): PartitionChanges | undefined {
   const stored = readableClock(deps, epoch, partition);
   if (stored === undefined) return undefined;
@@ -104,11 +104,11 @@ function partitionChanges(
   for (const [key, dots] of keys) {
     const isInRange = compareKeys(key, range.from) >= 0 && compareKeys(key, range.to) < 0;
     if (isInRange) {
-      if (room.keys <= 0 || room.bytes <= 0) break;
+      if (budget.keys <= 0 || budget.bytes <= 0) break;
       const container = fill(replica.container(key), stored);
       entries.push({ key, container });
-      room.keys--;
-      room.bytes -= versionBytes(container.siblings);
+      budget.keys--;
+      budget.bytes -= versionBytes(container.siblings);
     }
     // A key that is written constantly has too many dots for arguments.
     for (const dot of dots) taken.push(dot);

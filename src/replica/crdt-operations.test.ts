@@ -11,8 +11,8 @@ import type { Step } from '../core/kinds/crdt/operation.ts';
 import { reduce, visible } from '../core/kinds/reduction.ts';
 import { headOf } from '../core/kinds/version.ts';
 import type { ForwardedWrite } from '../protocol.ts';
+import { CapacityGuard } from './capacity-guard.ts';
 import { clientWrite, plainVersions } from './replica-builders.ts';
-import { Room } from './room.ts';
 
 const address = { epoch: epoch(1), partition: partition(0), key: objectKey('b', 'k') };
 const [here, there] = [actor(1, 1), actor(2, 1)];
@@ -54,8 +54,8 @@ it('a full set can be made smaller also by a removal that has to wait', () => {
   const seen = dotSetOf([...full.siblings.map(({ dot }) => dot), ...unseen]);
   const smaller = apply(change('set', [remove('a')], seen), here, 3, full).stored;
   const limits = { siblings: 1, objectBytes: 10_000, valueBytes: 900 };
-  const room = new Room(
-    { hasRoomFor: () => true },
+  const room = new CapacityGuard(
+    { hasSpaceFor: () => true },
     limits,
     () => undefined,
     () => 0,
@@ -67,8 +67,8 @@ it('a set takes no more than its bucket allows', () => {
   const { stored } = apply(change('set', [add('a'.repeat(100))]), here, 1);
   const { present: current } = new History(createCommand({}));
   const view = { state: { ...current, buckets: new Map([['b', { valueBytes: 100 }]]) } };
-  const room = new Room(
-    { hasRoomFor: () => true },
+  const room = new CapacityGuard(
+    { hasSpaceFor: () => true },
     { siblings: 1, objectBytes: 1000, valueBytes: 1000 },
     () => view,
     () => 0,
@@ -80,8 +80,8 @@ it('plain values have their own limits where a deleted counter has left receipts
   const counted = apply({ ...change('counter', [increment(1)]), idempotencyKey: 'a' }, here, 1);
   let { stored } = apply(deletion(), here, 3, counted.stored);
   const limits = { siblings: 2, objectBytes: 1000, valueBytes: 100 };
-  const room = new Room(
-    { hasRoomFor: () => true },
+  const room = new CapacityGuard(
+    { hasSpaceFor: () => true },
     limits,
     () => undefined,
     () => 0,

@@ -178,7 +178,7 @@ const recordOf = (partition: Partition): string => `dot-log/${partition}`;
  * write-ahead log.
  */
 export function storeDotLogs(
-  store: Pick<Store, 'applyMeta' | 'hasRoomFor'>,
+  store: Pick<Store, 'applyMeta' | 'hasSpaceFor'>,
   replicas: readonly { readonly partition: Partition; readonly dotLog: DotLog }[],
 ): void {
   const changes = replicas.map(({ partition, dotLog }): MetaChange => {
@@ -186,7 +186,7 @@ export function storeDotLogs(
     return { key: recordOf(partition), value };
   });
   const bytes = changes.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
-  if (changes.length === 0 || !store.hasRoomFor(bytes)) return;
+  if (changes.length === 0 || !store.hasSpaceFor(bytes)) return;
   try {
     store.applyMeta(changes);
   } catch (error) {

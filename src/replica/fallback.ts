@@ -63,9 +63,9 @@ export class Fallback {
   keep(request: HintRequest): Sequence {
     this.check(request);
     const { target, container, dots } = request;
-    const { ownership, room } = this.deps.replicas;
+    const { ownership, capacity } = this.deps.replicas;
     ownership.checkOwner(request, target);
-    room.checkDisk(EMPTY_CONTAINER, container);
+    capacity.checkDisk(EMPTY_CONTAINER, container);
     return this.addHint(target, request, container, dots);
   }
 
@@ -113,7 +113,7 @@ export class Fallback {
     const newWrite = versions.make(write, dot, before, EMPTY_DOTS, mayContinue);
     const { covered, dots, blind } = newWrite;
     const filled = fill(newWrite.stored, dotSetOf(dots));
-    if (write.change.kind !== 'delete') replicas.room.checkWrite(key, before, filled);
+    if (write.change.kind !== 'delete') replicas.capacity.checkWrite(key, before, filled);
     const last = dots.at(-1) ?? dot;
     const counter = { key: counterKey(partition), value: encodeCounter(last) };
     const sequence = versions.reserveTimestamps(this.addHint(target, write, filled, dots, [counter]));

@@ -139,7 +139,7 @@ export class HintStore {
     };
     if (before !== undefined && before.kind === header.kind && sameHinted(before, merged)) return before.sequence;
     const value = encodeHint({ ...header, writes: merged });
-    if (!this.hasRoom(bytesOf(key, value) - (before?.bytes ?? 0), kind)) {
+    if (!this.hasSpace(bytesOf(key, value) - (before?.bytes ?? 0), kind)) {
       this.rejected++;
       return undefined;
     }
@@ -162,7 +162,7 @@ export class HintStore {
   /** Stores an optional hint, unless the node is short of any resource. */
   keepSurplus(target: MemberNumber, address: KeyAddress, writes: HintedWrites): void {
     try {
-      if (this.store.isBehind || !this.store.hasRoomFor(0)) this.rejected++;
+      if (this.store.isBehind || !this.store.hasSpaceFor(0)) this.rejected++;
       else this.keep(target, address, writes, 'surplus');
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
@@ -257,9 +257,9 @@ export class HintStore {
     return orDamage(() => measured(key, this.store.meta(hintKey(target, key)), decodeHint));
   }
 
-  private hasRoom(growth: number, kind: HintKind): boolean {
-    const room = kind === 'counted' ? this.bytesMax : this.bytesMax * SURPLUS_SHARE;
-    return growth <= 0 || this.bytes + growth <= room;
+  private hasSpace(growth: number, kind: HintKind): boolean {
+    const limit = kind === 'counted' ? this.bytesMax : this.bytesMax * SURPLUS_SHARE;
+    return growth <= 0 || this.bytes + growth <= limit;
   }
 
   private index(target: MemberNumber, key: ObjectKey, entry: HintEntry): void {

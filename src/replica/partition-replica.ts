@@ -23,12 +23,12 @@ import { floorAfterDrop } from '../core/paxos/acceptor.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Clock, Sequence, Store } from '../ports.ts';
+import type { CapacityGuard } from './capacity-guard.ts';
 import { ContentHash, hasScanned, type SiblingHash } from './content-hash.ts';
 import { DamagedKeys, type DamageTotals, decodeStored } from './damaged-records.ts';
 import type { DotLog, DotLogs } from './dot-log.ts';
 import type { ExpiryIndex } from './expiry-index.ts';
 import { PeerReplica } from './peer-replica.ts';
-import type { Room } from './room.ts';
 import type { StoredContainers } from './stored-containers.ts';
 
 export interface PartitionReplicaDeps {
@@ -36,7 +36,7 @@ export interface PartitionReplicaDeps {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly containers: StoredContainers;
   readonly expiryIndex: ExpiryIndex;
-  readonly room: Room;
+  readonly capacity: CapacityGuard;
   readonly dotLogs: DotLogs;
   readonly damaged: DamageTotals;
   readonly hashOf: SiblingHash;
@@ -225,7 +225,7 @@ export class PartitionReplica {
     mine: Container,
     remote: Container,
     dots: readonly Dot[],
-    room: 'growing' | 'awaited' | 'unlimited' = 'growing',
+    claim: 'growing' | 'awaited' | 'unlimited' = 'growing',
   ): Sequence {
     for (const dot of dots) this.checkOwnDot(dot);
     for (const { dot } of remote.siblings) this.checkOwnDot(dot);
@@ -235,7 +235,7 @@ export class PartitionReplica {
     const merged = mergeRemote(this.reduced(key, mine), this.causalClock, arriving, dots);
     if (merged === undefined) return this.deps.store.unflushed(this.partition, key);
     const stored = this.reduced(key, merged.stored);
-    if (room !== 'unlimited') this.deps.room.checkDisk(mine, stored, room);
+    if (claim !== 'unlimited') this.deps.capacity.checkDisk(mine, stored, claim);
     return this.apply(key, mine, stored, merged.added);
   }
 

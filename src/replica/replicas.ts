@@ -21,6 +21,7 @@ import { visible } from '../core/kinds/reduction.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Clock, Sequence, Store } from '../ports.ts';
 import type { KeyAddress, ReplicateRequest } from '../protocol.ts';
+import { CapacityGuard, isGrowth, type ObjectLimits } from './capacity-guard.ts';
 import type { LocalRequest } from './client-write.ts';
 import { DamageTotals } from './damaged-records.ts';
 import { type DotLog, DotLogs, restoreDotLog, storeDotLogs } from './dot-log.ts';
@@ -28,7 +29,6 @@ import { ExpiryIndex } from './expiry-index.ts';
 import type { NewVersions } from './new-versions.ts';
 import { Ownership } from './ownership.ts';
 import { PartitionReplica, type PartitionReplicaDeps } from './partition-replica.ts';
-import { isGrowth, type ObjectLimits, Room } from './room.ts';
 import { StoredContainers } from './stored-containers.ts';
 
 /** One key of this replica. It may be shown once `sequence` is durable (rule C7); 0 means that it already is. */
@@ -80,7 +80,7 @@ const DOTS_LOOKED_UP_MAX = 1000;
 /** Serves requests about keys from this node's copies of partitions. Each change is one synchronous step. */
 export class Replicas {
   readonly ownership: Ownership;
-  readonly room: Room;
+  readonly capacity: CapacityGuard;
   readonly expiryIndex: ExpiryIndex;
   readonly damaged = new DamageTotals();
   private readonly partitionDeps: PartitionReplicaDeps;
@@ -89,11 +89,11 @@ export class Replicas {
   constructor(private readonly deps: ReplicasDeps) {
     const { store, currentView } = deps;
     this.ownership = new Ownership(deps.self, currentView, deps.clock);
-    this.room = new Room(store, deps.limits, currentView, deps.nowMs);
+    this.capacity = new CapacityGuard(store, deps.limits, currentView, deps.nowMs);
     this.expiryIndex = new ExpiryIndex(store);
-    const { expiryIndex, room, damaged } = this;
+    const { expiryIndex, capacity, damaged } = this;
     const containers = new StoredContainers(store);
-    this.partitionDeps = { ...deps, containers, expiryIndex, room, damaged, dotLogs: new DotLogs(deps.dotLogMax) };
+    this.partitionDeps = { ...deps, containers, expiryIndex, capacity, damaged, dotLogs: new DotLogs(deps.dotLogMax) };
   }
 
   /** This node's copy of the partition, whether it owns it or not. Get it again after each `await`: the copy may have been dropped. */
@@ -140,7 +140,7 @@ export class Replicas {
     const newWrite = versions.make(write, dot, current, causalClock, mayContinue);
     const { covered, dots, blind, change } = newWrite;
     const stored = replica.reduced(key, newWrite.stored);
-    if (write.change.kind !== 'delete') this.room.checkWrite(key, before, stored);
+    if (write.change.kind !== 'delete') this.capacity.checkWrite(key, before, stored);
     const sequence = versions.reserveTimestamps(replica.apply(key, before, stored, dots));
     if (write.change.kind === 'operate') replica.ownDots.lastOperationAsOwner = dot.counter;
     const filled = fill(stored, replica.causalClock);

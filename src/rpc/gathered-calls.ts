@@ -35,7 +35,7 @@ export class GatheredCalls {
       gathered = new Gathered();
       this.gathered.set(to, gathered);
     }
-    if (!gathered.hasRoomFor(body, timeoutMs)) this.send(to, gathered);
+    if (!gathered.fits(body, timeoutMs)) this.send(to, gathered);
     if (body.length > BYTES_MAX) return this.callAlone(to, body, timeoutMs, done);
     gathered.add(body, timeoutMs, done);
     if (this.isDue) return;
@@ -95,7 +95,7 @@ class Gathered {
   private readonly out = new ByteWriter();
 
   /** Only requests with similar timeouts share a message, so that none waits much longer than it should. */
-  hasRoomFor(body: Uint8Array, timeoutMs: number): boolean {
+  fits(body: Uint8Array, timeoutMs: number): boolean {
     if (this.callbacks.length === 0) return true;
     const isAsPatient = Math.abs(timeoutMs - this.timeoutMs) <= 1 + this.timeoutMs / 100;
     return isAsPatient && this.callbacks.length < REQUESTS_MAX && this.out.length + body.length <= BYTES_MAX;

@@ -34,18 +34,18 @@ export class Checkpointer {
   /** The part of the memtables that is already in the state table, in bytes on disk. */
   private moved = 0;
 
-  /** `makeRoom` is called when the disk is full. It frees the disk space that the log can do without. */
+  /** `freeSpace` is called when the disk is full. It frees the disk space that the log can do without. */
   constructor(
     /** The state table holds every change up to here. */
     public completed: Sequence,
     private readonly settings: StoreSettings,
     private readonly contents: Contents,
     private readonly table: CheckedTable,
-    private readonly makeRoom: () => Promise<void>,
+    private readonly freeSpace: () => Promise<void>,
   ) {}
 
   /** The part of the memtables that is not in the state table yet. An estimate in bytes on disk. */
-  get owed(): number {
+  get unwrittenBytes(): number {
     return Math.max(0, this.contents.storedBytes - this.moved);
   }
 
@@ -155,7 +155,7 @@ export class Checkpointer {
         for (const chunk of chunks) await this.commit([chunk], mayWait);
         return;
       }
-      await this.makeRoom();
+      await this.freeSpace();
       await sleep(clock, NO_SPACE_MS);
     }
   }

@@ -52,12 +52,12 @@ export interface StateTable {
   count(start: Uint8Array, end: Uint8Array): number;
   /** Keys and values must not change before this resolves. */
   write(batch: readonly StateWrite[]): Promise<void>;
-  room(): StateRoom;
+  space(): StateSpace;
   close(): Promise<void>;
 }
 
 /** The table's file, in bytes. */
-export interface StateRoom {
+export interface StateSpace {
   /** The size up to the last page that was ever used. */
   readonly bytes: number;
   /** The free pages within that. A large value may not fit between the used pages. */

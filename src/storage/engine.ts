@@ -20,7 +20,7 @@ import type { Contents } from './contents.ts';
 import { isNoSpace } from './disk.ts';
 import { storedBytes } from './lmdb-file.ts';
 import type { LogRecord } from './log-format.ts';
-import type { LogRoom, RoomWatch, WatchedStore } from './room-watch.ts';
+import type { LogSpace, SpaceMonitor, WatchedStore } from './space-monitor.ts';
 import { damaged } from './state-format.ts';
 import type { StoreSettings } from './store-options.ts';
 import type { WriteAheadLog } from './write-ahead-log.ts';
@@ -42,7 +42,7 @@ export class StorageEngine implements Store, WatchedStore {
     private readonly contents: Contents,
     private readonly log: WriteAheadLog,
     private readonly checkpointer: Checkpointer,
-    private readonly room: RoomWatch,
+    private readonly spaceMonitor: SpaceMonitor,
     /** What {@link takeLogged} returns. */
     private logged: readonly LoggedWrite[],
   ) {}
@@ -163,19 +163,19 @@ export class StorageEngine implements Store, WatchedStore {
   }
 
   get isBehind(): boolean {
-    return this.contents.bytes > this.room.bytesMax;
+    return this.contents.bytes > this.spaceMonitor.bytesMax;
   }
 
   /** Backpressure: falls with the space that is left, so that this space is never used up at that rate, even if the disk writes nothing. */
   get writeRate(): number {
-    const { bytesMax } = this.room;
+    const { bytesMax } = this.spaceMonitor;
     const left = bytesMax - this.contents.bytes;
-    return left > bytesMax / 2 ? Number.POSITIVE_INFINITY : Math.max(0, left) / ROOM_LASTS_S;
+    return left > bytesMax / 2 ? Number.POSITIVE_INFINITY : Math.max(0, left) / SPACE_LASTS_S;
   }
 
-  hasRoomFor(bytes: number, claim: SpaceClaim = 'growing'): boolean {
-    if (this.contents.storedBytes + storedBytes(bytes) <= this.room.storedBytesMax[claim]) return true;
-    this.room.noteRejected(storedBytes(bytes));
+  hasSpaceFor(bytes: number, claim: SpaceClaim = 'growing'): boolean {
+    if (this.contents.storedBytes + storedBytes(bytes) <= this.spaceMonitor.storedBytesMax[claim]) return true;
+    this.spaceMonitor.noteRejected(storedBytes(bytes));
     return false;
   }
 
@@ -187,12 +187,12 @@ export class StorageEngine implements Store, WatchedStore {
     return this.log.slowWritesMs;
   }
 
-  get logRoom(): LogRoom {
-    return this.log.room;
+  get logSpace(): LogSpace {
+    return this.log.space;
   }
 
   stats(): StoreStats {
-    const { log, contents, checkpointer, room } = this;
+    const { log, contents, checkpointer, spaceMonitor } = this;
     return {
       objects: contents.objects,
       flushes: log.flushes,
@@ -201,14 +201,14 @@ export class StorageEngine implements Store, WatchedStore {
       checkpointBytes: checkpointer.bytes,
       memtableBytes: contents.bytes,
       memtableEntries: contents.entries,
-      stateBytes: this.settings.state.room().bytes,
-      diskFreeBytes: room.free,
-      diskBytes: room.total,
+      stateBytes: this.settings.state.space().bytes,
+      diskFreeBytes: spaceMonitor.free,
+      diskBytes: spaceMonitor.total,
     };
   }
 
   partitionBytes(): ReadonlyMap<Partition, number> {
-    const { bytes, reusable } = this.settings.state.room();
+    const { bytes, reusable } = this.settings.state.space();
     return this.contents.counts.portions(Math.max(0, bytes - reusable));
   }
 
@@ -230,7 +230,7 @@ export class StorageEngine implements Store, WatchedStore {
   private async shutDown(): Promise<void> {
     const { state, clock, release } = this.settings;
     this.timer?.cancel();
-    this.room.stop();
+    this.spaceMonitor.stop();
     this.log.hurry();
     try {
       await this.checkpointing;
@@ -273,12 +273,12 @@ export class StorageEngine implements Store, WatchedStore {
   }
 
   private async checkpoint(): Promise<void> {
-    const { checkpointer, log, room } = this;
+    const { checkpointer, log, spaceMonitor } = this;
     const through = log.lastSequence;
     try {
       const flushed = (): Promise<void> => log.durable(through, 'flush');
       if (await checkpointer.run(through, flushed, () => this.closing === undefined)) await log.recycle(through);
-      void room.poll();
+      void spaceMonitor.poll();
     } catch (error) {
       if (!isNoSpace(error)) this.fail(error);
     }
@@ -287,7 +287,7 @@ export class StorageEngine implements Store, WatchedStore {
 
 const CLOSE_AFTER_FAILURE_MS = 2000;
 /** Several nodes send their clients' writes here, each at the rate of its own store. */
-const ROOM_LASTS_S = 2;
+const SPACE_LASTS_S = 2;
 
 /** LMDB's limit is 1978 bytes, including the few that we add. Callers check keys: a longer one would fail a checkpoint, long after its write. */
 const KEY_BYTES_MAX = 1900;

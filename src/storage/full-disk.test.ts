@@ -175,7 +175,7 @@ describe.skipIf(WHY_NO_SMALL_DISK !== undefined)(`a small disk${why}`, () => {
   async function fill(): Promise<number> {
     const before = names.length;
     for (;;) {
-      if (store.hasRoomFor(VALUE_BYTES) && !store.isBehind) {
+      if (store.hasSpaceFor(VALUE_BYTES) && !store.isBehind) {
         const name = randomBytes(8).toString('hex');
         await store.durable(store.apply(p1, key(name), Buffer.alloc(VALUE_BYTES, name), []), 'flush');
         names.push(name);
@@ -183,7 +183,7 @@ describe.skipIf(WHY_NO_SMALL_DISK !== undefined)(`a small disk${why}`, () => {
       }
       await emptied();
       await new Promise((resolve) => setImmediate(resolve));
-      if (!store.hasRoomFor(VALUE_BYTES)) return names.length - before;
+      if (!store.hasSpaceFor(VALUE_BYTES)) return names.length - before;
     }
   }
 
@@ -203,7 +203,7 @@ describe.skipIf(WHY_NO_SMALL_DISK !== undefined)(`a small disk${why}`, () => {
     for (let round = 0; round < 3; round++) {
       const removed = Math.floor(names.length / 2);
       await removeHalf();
-      await vi.waitFor(() => expect(store.hasRoomFor(VALUE_BYTES)).toBe(true), WAIT);
+      await vi.waitFor(() => expect(store.hasSpaceFor(VALUE_BYTES)).toBe(true), WAIT);
       // The log's spare segments may take up to a fifth of such a small disk.
       expect(await fill()).toBeGreaterThan(removed * 0.3);
       expectAll();
@@ -219,12 +219,12 @@ describe.skipIf(WHY_NO_SMALL_DISK !== undefined)(`a small disk${why}`, () => {
     await emptied();
     const other = join(disk.folder, 'other');
     takeAll(other);
-    await vi.waitFor(() => expect(store.hasRoomFor(1)).toBe(false), WAIT);
+    await vi.waitFor(() => expect(store.hasSpaceFor(1)).toBe(false), WAIT);
     for (let i = 0; i < 20; i++) await store.durable(store.apply(p1, key(`${i}`), undefined, []), 'flush');
     await emptied();
     expect(store.stats().objects).toBe(0);
     rmSync(other);
-    await vi.waitFor(() => expect(store.hasRoomFor(VALUE_BYTES)).toBe(true), WAIT);
+    await vi.waitFor(() => expect(store.hasSpaceFor(VALUE_BYTES)).toBe(true), WAIT);
   }, 60_000);
 
   it('without any room refuses a start with the reason, unless what was half created makes some', async () => {

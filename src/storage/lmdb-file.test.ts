@@ -23,10 +23,10 @@ it('a transaction adds no more to the file than there was room for ahead of it',
           key: Buffer.from(`key ${key}`),
           value: isRemoved ? undefined : Buffer.alloc(bytes),
         }));
-        const before = table.room().bytes;
+        const before = table.space().bytes;
         const most = table.addedBytesMax(batch);
         await table.write(batch);
-        expect(table.room().bytes - before).toBeLessThanOrEqual(most);
+        expect(table.space().bytes - before).toBeLessThanOrEqual(most);
       }),
       { numRuns: 60 },
     );

@@ -1,7 +1,7 @@
 import { mkdir, open as openFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { open, type RootDatabase } from 'lmdb';
-import type { StateEntry, StateRoom, StateTable, StateWrite } from './devices.ts';
+import type { StateEntry, StateSpace, StateTable, StateWrite } from './devices.ts';
 import {
   type CopyOnWrite,
   checkSpace,
@@ -85,7 +85,7 @@ export class LmdbStateTable implements StateTable {
   }
 
   async write(batch: readonly StateWrite[]): Promise<void> {
-    await this.makeRoom(batch);
+    await this.preallocate(batch);
     try {
       await this.database.batch(() => {
         for (const { key, value, isLast } of batch) {
@@ -99,7 +99,7 @@ export class LmdbStateTable implements StateTable {
     }
   }
 
-  room(): StateRoom {
+  space(): StateSpace {
     const { total, free, pageBytes } = this.pages();
     const bytes = total * pageBytes;
     const ahead = this.copyOnWrite === 'no' ? Math.max(0, this.fileBytes - bytes) : 0;
@@ -125,7 +125,7 @@ export class LmdbStateTable implements StateTable {
    * the disk is nearly full, this first writes the blocks that the batch may need, and then those that a batch of
    * removals may need after others have filled the disk.
    */
-  private async makeRoom(batch: readonly StateWrite[]): Promise<void> {
+  private async preallocate(batch: readonly StateWrite[]): Promise<void> {
     const pages = this.pages();
     if (this.copyOnWrite !== 'no') {
       await checkSpace(this.path, writtenPagesMax(pages, batch) * pages.pageBytes + COPIED_BYTES);

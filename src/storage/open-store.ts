@@ -6,8 +6,8 @@ import { Contents } from './contents.ts';
 import type { Checksum32, LogSegment } from './devices.ts';
 import { StorageEngine } from './engine.ts';
 import { GROUP_MAGIC, groupAt, groupStartsAt, type LogGroup, type LogRecord, recordsOf } from './log-format.ts';
-import { RoomWatch } from './room-watch.ts';
 import { SegmentRing } from './segment-ring.ts';
+import { SpaceMonitor } from './space-monitor.ts';
 import { CheckedTable, completedOf, STORE_KEY, storeRecord } from './state-format.ts';
 import { type StoreOptions, type StoreSettings, settingsOf } from './store-options.ts';
 import { WriteAheadLog } from './write-ahead-log.ts';
@@ -42,12 +42,12 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
   // The log is about to be reused. A process that was killed during its last commit may have left that only in the page cache.
   if (!hasWritten && completed !== undefined) await state.write([table.entry(STORE_KEY, storeRecord(last))]);
 
-  const room = new RoomWatch(settings, contents, checkpointer);
-  const segmentRing = await SegmentRing.adopt(settings, room, segments);
+  const spaceMonitor = new SpaceMonitor(settings, contents, checkpointer);
+  const segmentRing = await SegmentRing.adopt(settings, spaceMonitor, segments);
   if (completed === undefined) await state.write([table.entry(STORE_KEY, storeRecord(0))]);
   const log = new WriteAheadLog(settings, segmentRing, last, (error) => engine.fail(error));
-  const engine = new StorageEngine(settings, contents, log, checkpointer, room, logged.latest);
-  await room.start(engine);
+  const engine = new StorageEngine(settings, contents, log, checkpointer, spaceMonitor, logged.latest);
+  await spaceMonitor.start(engine);
   return engine;
 }
 

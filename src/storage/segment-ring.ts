@@ -1,7 +1,7 @@
 import { type Sequence, sleep } from '../ports.ts';
 import type { LogDevice, LogSegment } from './devices.ts';
 import { isNoSpace, NO_SPACE_MS } from './disk.ts';
-import type { LogRoom, RoomWatch } from './room-watch.ts';
+import type { LogSpace, SpaceMonitor } from './space-monitor.ts';
 import type { StoreSettings } from './store-options.ts';
 
 /**
@@ -25,7 +25,7 @@ export class SegmentRing {
 
   private constructor(
     private readonly settings: StoreSettings,
-    private readonly disk: RoomWatch,
+    private readonly spaceMonitor: SpaceMonitor,
     private readonly spares: LogSegment[],
     first: LogSegment,
   ) {
@@ -39,7 +39,11 @@ export class SegmentRing {
    * Adopts the segments of the last process; all their changes are in the state by now. They get new numbers immediately: after a torn end there may
    * be complete groups that were never flushed, which the next start must not find among new changes.
    */
-  static async adopt(settings: StoreSettings, disk: RoomWatch, old: readonly LogSegment[]): Promise<SegmentRing> {
+  static async adopt(
+    settings: StoreSettings,
+    spaceMonitor: SpaceMonitor,
+    old: readonly LogSegment[],
+  ): Promise<SegmentRing> {
     const { log: device, limits } = settings;
     let number = Math.max(0, ...old.map((segment) => segment.number));
     const kept: LogSegment[] = [];
@@ -53,7 +57,7 @@ export class SegmentRing {
     const first = kept.shift() ?? (await device.create(++number, device.segmentBytes));
     // Removed last, since a log that was ever used always has a segment: that reveals its loss.
     await last?.remove();
-    return new SegmentRing(settings, disk, kept, first);
+    return new SegmentRing(settings, spaceMonitor, kept, first);
   }
 
   /** The segment for the next `bytes`: another one begins if they do not fit. */
@@ -64,7 +68,7 @@ export class SegmentRing {
 
   /** Writes a group to the segment that {@link segmentFor} has returned. If that allocates new blocks, it waits for space on a full disk. */
   async append(group: Uint8Array, last: Sequence): Promise<void> {
-    while (!(await this.hasRoomFor(() => this.current.write(this.offset, group)))) await this.dropSpares();
+    while (!(await this.tryWrite(() => this.current.write(this.offset, group)))) await this.dropSpares();
     this.offset += group.length;
     this.written += group.length;
     this.last = last;
@@ -74,14 +78,14 @@ export class SegmentRing {
     return this.current.sync();
   }
 
-  get room(): LogRoom {
+  get space(): LogSpace {
     const { segmentBytes } = this.device;
     const fullBytes = this.full.reduce((sum, { segment }) => sum + segment.bytes, 0);
     const kept = segmentBytes * (this.settings.limits.spareSegments - this.spares.length);
     return {
       ready: (this.spares.length - METADATA_SHARE) * segmentBytes + this.current.bytes - this.offset,
       segmentBytes,
-      returning: Math.max(0, fullBytes - kept),
+      reclaimable: Math.max(0, fullBytes - kept),
     };
   }
 
@@ -134,12 +138,12 @@ export class SegmentRing {
       const create = async (): Promise<void> => {
         created = await this.device.create(this.nextNumber++, Math.max(bytes, this.device.segmentBytes));
       };
-      if ((await this.hasRoomFor(create)) && created !== undefined) return created;
+      if ((await this.tryWrite(create)) && created !== undefined) return created;
     }
   }
 
   /** Returns false, after a pause, if the disk was too full. Once the store closes, that is an error. */
-  private async hasRoomFor(work: () => Promise<void>): Promise<boolean> {
+  private async tryWrite(work: () => Promise<void>): Promise<boolean> {
     try {
       await work();
       return true;
@@ -156,14 +160,14 @@ export class SegmentRing {
   private prepareSpare(): void {
     const { segmentBytes } = this.device;
     const isWanted = this.spares.length === 0 && this.settings.limits.spareSegments > 0;
-    if (!isWanted || this.making !== undefined || !this.disk.leaves(segmentBytes)) return;
+    if (!isWanted || this.making !== undefined || !this.spaceMonitor.canSpare(segmentBytes)) return;
     const made = this.device.create(this.nextNumber++, segmentBytes).then(
       (segment) => void this.spares.push(segment),
       () => {},
     );
     this.making = made.then(() => {
       this.making = undefined;
-      void this.disk.poll();
+      void this.spaceMonitor.poll();
     });
   }
 }

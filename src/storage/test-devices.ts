@@ -1,5 +1,5 @@
 /** The store's devices in memory: they simulate power cuts, and a test or simulator controls when operations take effect. */
-import type { LogDevice, LogSegment, StateEntry, StateRoom, StateTable, StateWrite } from './devices.ts';
+import type { LogDevice, LogSegment, StateEntry, StateSpace, StateTable, StateWrite } from './devices.ts';
 
 /**
  * A log in memory that knows which of its bytes would survive a power cut.
@@ -207,7 +207,7 @@ export class MemoryStateTable implements StateTable {
     else this.entries.set(textOf(key), Uint8Array.from(value));
   }
 
-  room(): StateRoom {
+  space(): StateSpace {
     const bytes = [...this.entries].reduce((sum, [key, value]) => sum + key.length + value.length, 0);
     return { bytes, reusable: 0, ahead: 0 };
   }

@@ -1,8 +1,8 @@
 import { RecentSymptom } from '../core/recent-symptom.ts';
 import type { Durability, Sequence, Timer } from '../ports.ts';
 import { GroupBuffer, type LogRecord } from './log-format.ts';
-import type { LogRoom } from './room-watch.ts';
 import type { SegmentRing } from './segment-ring.ts';
+import type { LogSpace } from './space-monitor.ts';
 import type { StoreSettings } from './store-options.ts';
 
 /**
@@ -67,9 +67,9 @@ export class WriteAheadLog {
     return this.segments.written;
   }
 
-  get room(): LogRoom {
-    const { ready, ...room } = this.segments.room;
-    return { ...room, ready: this.pending.reduce((left, group) => left - group.length, ready) };
+  get space(): LogSpace {
+    const { ready, ...space } = this.segments.space;
+    return { ...space, ready: this.pending.reduce((left, group) => left - group.length, ready) };
   }
 
   append(record: LogRecord): Sequence {

@@ -57,8 +57,8 @@ export class ObservedStore implements Store {
     return this.inner.slowWritesMs;
   }
 
-  hasRoomFor(...change: Parameters<Store['hasRoomFor']>): boolean {
-    return this.inner.hasRoomFor(...change);
+  hasSpaceFor(...change: Parameters<Store['hasSpaceFor']>): boolean {
+    return this.inner.hasSpaceFor(...change);
   }
 
   takeLogged(): ReturnType<Store['takeLogged']> {

@@ -1,5 +1,5 @@
 import type { Sequence } from '../../src/ports.ts';
-import type { StateEntry, StateRoom, StateTable, StateWrite } from '../../src/storage/devices.ts';
+import type { StateEntry, StateSpace, StateTable, StateWrite } from '../../src/storage/devices.ts';
 import type { DiskSpace } from '../../src/storage/disk.ts';
 import { ALL_OBJECTS, completedOf, STORE_KEY } from '../../src/storage/state-format.ts';
 import {
@@ -232,8 +232,8 @@ class FaultyReads implements StateTable {
     return this.inner.write(batch);
   }
 
-  room(): StateRoom {
-    return this.inner.room();
+  space(): StateSpace {
+    return this.inner.space();
   }
 
   close(): Promise<void> {

@@ -17,7 +17,7 @@ import { lifeMsOf, localZone, requireView } from '../coordinator-deps.ts';
 import { explained, type WriteExplanation, type WriteFacts, WriteTimeline } from '../explanation.ts';
 import { coordinatorHandler, type Decline, Forwarding } from '../forward.ts';
 import { readForwardedOutcome, writeForwardedOutcome } from '../forwarded-messages.ts';
-import { demandsOf, isOwner, NO_ROOM, type RequestPlan, requireKnownQuorum, requireQuorum } from '../request-plan.ts';
+import { demandsOf, isOwner, NO_SPACE, type RequestPlan, requireKnownQuorum, requireQuorum } from '../request-plan.ts';
 import { visibleSiblings } from '../visible-siblings.ts';
 import { beginWrite } from './read-before-write.ts';
 import type { ReadDeps } from './read-operation.ts';
@@ -191,7 +191,7 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
       ...untried.map(({ node, seen }) => ({
         node: node.id,
         reason: seen === 'up' || seen === 'stalled' ? 'no grant' : seen,
-        code: seen === NO_ROOM ? ('disk-full' as const) : undefined,
+        code: seen === NO_SPACE ? ('disk-full' as const) : undefined,
       })),
     ];
     const full = declines.find(({ code }) => code === 'overloaded' || code === 'disk-full' || code === 'clock-skew');

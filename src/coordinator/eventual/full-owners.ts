@@ -1,8 +1,8 @@
 import { DELETE } from '../../core/key-change.ts';
 import { StoreError } from '../../errors.ts';
-import { acceptsReducingWrites } from '../../replica/room.ts';
+import { acceptsReducingWrites } from '../../replica/capacity-guard.ts';
 import { notApplied, Rejection } from '../../rpc/rejection.ts';
-import { isOwner, NO_ROOM } from '../request-plan.ts';
+import { isOwner, NO_SPACE } from '../request-plan.ts';
 import type { WriteDeps, WriteTask } from './write-operation.ts';
 
 /**
@@ -12,10 +12,10 @@ import type { WriteDeps, WriteTask } from './write-operation.ts';
  */
 export function withFullOwners({ permissions, replicas, store, plans }: WriteDeps, task: WriteTask): WriteTask {
   const { view, write, plan } = task;
-  if (!plan.skipped.some(({ seen }) => seen === NO_ROOM)) return task;
+  if (!plan.skipped.some(({ seen }) => seen === NO_SPACE)) return task;
   const actor = permissions.actorOf(write.partition);
   if (plan.here === undefined || !isOwner(plan.here) || actor === undefined) return task;
-  const wouldAccept = plan.skipped.every(({ seen, owner }) => seen !== NO_ROOM || acceptsReducingWrites(owner));
+  const wouldAccept = plan.skipped.every(({ seen, owner }) => seen !== NO_SPACE || acceptsReducingWrites(owner));
   try {
     replicas.ownership.check({ epoch: view.epoch, partition: write.partition });
     if (wouldAccept && !replicas.wouldGrow(write, actor))
@@ -23,6 +23,6 @@ export function withFullOwners({ permissions, replicas, store, plans }: WriteDep
   } catch (error) {
     throw error instanceof StoreError ? notApplied(error) : error;
   }
-  if (store.hasRoomFor(1)) return task;
-  throw new Rejection('disk-full', NO_ROOM);
+  if (store.hasSpaceFor(1)) return task;
+  throw new Rejection('disk-full', NO_SPACE);
 }

@@ -36,7 +36,7 @@ import {
   demandsOf,
   isOwner,
   MALFORMED,
-  NO_ROOM,
+  NO_SPACE,
   quorumDetails,
   type RequestPlan,
   shortfall,
@@ -361,7 +361,7 @@ export class WriteOperation {
   }
 
   private failUntouched(): void {
-    if (this.tally.report().failed.some(({ reason }) => reason === NO_ROOM))
+    if (this.tally.report().failed.some(({ reason }) => reason === NO_SPACE))
       this.fail('disk-full', 'too few owners have free disk space; nothing was stored', 'not_applied');
     else this.fail('quorum-impossible', 'too few owners are reachable; nothing was stored', 'not_applied');
   }

@@ -12,7 +12,7 @@ import type { CallOutcome } from '../../rpc/calls.ts';
 import type { GatheredCalls } from '../../rpc/gathered-calls.ts';
 import type { QuorumReport } from '../api.ts';
 import { type CoordinatorDeps, requireView } from '../coordinator-deps.ts';
-import { MALFORMED, NO_ROOM } from '../request-plan.ts';
+import { MALFORMED, NO_SPACE } from '../request-plan.ts';
 import type { LinearizableKey } from './key-queues.ts';
 
 export interface PaxosOperationDeps extends CoordinatorDeps {
@@ -85,7 +85,7 @@ export abstract class PaxosOperation {
       this.failures = [...this.failures.filter(({ node }) => node !== by), { node: by, reason }];
       this.guarded(() => listener.onFailure(by));
     };
-    for (const owner of full) onFailure(owner, NO_ROOM);
+    for (const owner of full) onFailure(owner, NO_SPACE);
     this.call = new QuorumCall(this.deps, inOrder, calls, write, this.deadlineMs, (by, outcome) => {
       if (outcome.kind !== 'reply') return onFailure(by, outcome.kind === 'failed' ? outcome.reason : outcome.message);
       this.recordTiming(by);

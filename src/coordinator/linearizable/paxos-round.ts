@@ -10,6 +10,7 @@ import { Proposer, type RequestResult, type Step } from '../../core/paxos/propos
 import { type ErrorDetails, StoreError } from '../../errors.ts';
 import type { ReplyAfterFlush } from '../../replica/acceptors.ts';
 import { checkPace } from '../../replica/admission.ts';
+import { acceptsReducingWrites, isGrowth } from '../../replica/capacity-guard.ts';
 import type { KeyHistories } from '../../replica/key-histories.ts';
 import {
   readAcceptReply,
@@ -17,7 +18,6 @@ import {
   writeAcceptRequest,
   writePrepareRequest,
 } from '../../replica/paxos-messages.ts';
-import { acceptsReducingWrites, isGrowth } from '../../replica/room.ts';
 import { isRejection, notApplied, Rejection } from '../../rpc/rejection.ts';
 import { FastRead } from './fast-read.ts';
 import type { QueuedRequest } from './key-queues.ts';
@@ -245,11 +245,11 @@ export class PaxosRound extends PaxosOperation {
     const { self, detector, store, replicas } = this.deps;
     const { owners } = this.electorate;
     let fullOwners = owners.filter((owner) => owner !== self && detector.isFull(owner));
-    if (isAbsent(proposed) || (fullOwners.length === 0 && store.hasRoomFor(proposed.version.length))) return NOBODY;
+    if (isAbsent(proposed) || (fullOwners.length === 0 && store.hasSpaceFor(proposed.version.length))) return NOBODY;
     const { current } = this.proposer;
     const before = current === undefined ? [] : [current];
     if (isGrowth(before, [proposed]))
-      replicas.room.checkDisk(EMPTY_CONTAINER, { ...EMPTY_CONTAINER, siblings: [proposed] });
+      replicas.capacity.checkDisk(EMPTY_CONTAINER, { ...EMPTY_CONTAINER, siblings: [proposed] });
     else
       fullOwners = fullOwners.filter(
         (id) => !this.view.state.members.some((one) => one.id === id && acceptsReducingWrites(one)),

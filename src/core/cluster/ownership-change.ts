@@ -44,14 +44,14 @@ export function advanceOwnership(state: ClusterState): ClusterState {
   );
   const absent = state.members.filter(({ state, grant: incarnation }) => state === 'joining' && incarnation === 0);
   const unable = new Set(absent.map(({ number }) => number));
-  let room = changingMax(state) - stepped.filter(({ change }) => change !== undefined).length;
+  let slots = changingMax(state) - stepped.filter(({ change }) => change !== undefined).length;
   const ownership = stepped.map((partition, index): PartitionOwners => {
     const { owners, change, former = [] } = partition;
     const wanted = target?.ownership[index];
     if (wanted === undefined || change !== undefined || String(wanted) === String(owners)) return partition;
     if (sameMembers(wanted, owners)) return { ...partition, owners: wanted };
-    if (room <= 0 || wanted.some((member) => former.includes(member) || unable.has(member))) return partition;
-    room--;
+    if (slots <= 0 || wanted.some((member) => former.includes(member) || unable.has(member))) return partition;
+    slots--;
     return { ...partition, since: next, change: { stage: 'joint', others: wanted, done: [] } };
   });
   const isMoved = ownership.some((partition, index) => partition !== state.ownership[index]);

@@ -28,7 +28,7 @@ export class FlowNetwork {
   // Edge e leads to head[e], and e ^ 1 is its reverse; `room` is what may still flow. Flat arrays, because 16,384
   // partitions need some 10^6 edges.
   private readonly head: number[] = [];
-  private readonly room: number[] = [];
+  private readonly residual: number[] = [];
   private readonly cost: number[] = [];
   private readonly lower: number[] = [];
   /** The edge that leaves the same node after this one, or NONE. */
@@ -103,7 +103,7 @@ export class FlowNetwork {
 
   /** Units on the edge in the flow that {@link solve} has found. */
   flow(edge: number): number {
-    return at(this.lower, edge >> 1) + at(this.room, edge ^ 1);
+    return at(this.lower, edge >> 1) + at(this.residual, edge ^ 1);
   }
 
   /** The least cost of a path to the node over edges with room, but no more than to the end of the flow. Infinite if there is none. */
@@ -127,9 +127,9 @@ export class FlowNetwork {
     return units;
   }
 
-  private connect(from: number, to: number, room: number, cost: number, lower = 0): number {
+  private connect(from: number, to: number, residual: number, cost: number, lower = 0): number {
     const edge = this.head.push(to, from) - 2;
-    this.room.push(room, 0);
+    this.residual.push(residual, 0);
     this.cost.push(cost, -cost);
     this.lower.push(lower);
     this.after.push(NONE, NONE);
@@ -172,7 +172,7 @@ export class FlowNetwork {
 
   private relax(node: number, length: number, buckets: number[][]): void {
     for (let edge = at(this.first, node); edge !== NONE; edge = at(this.after, edge)) {
-      if (at(this.room, edge) === 0) continue;
+      if (at(this.residual, edge) === 0) continue;
       const to = at(this.head, edge);
       const through = length + this.reducedCost(node, edge);
       if (through >= at(this.distance, to)) continue;
@@ -209,10 +209,10 @@ export class FlowNetwork {
       this.next[node] = edge;
       const to = at(this.head, edge);
       if (at(this.level, to) !== at(this.level, node) + 1 || !this.isShortest(node, edge)) continue;
-      const part = this.push(to, Math.min(limit - sent, at(this.room, edge)));
-      this.room[edge] = at(this.room, edge) - part;
-      this.room[edge ^ 1] = at(this.room, edge ^ 1) + part;
-      sent += part;
+      const pushed = this.push(to, Math.min(limit - sent, at(this.residual, edge)));
+      this.residual[edge] = at(this.residual, edge) - pushed;
+      this.residual[edge ^ 1] = at(this.residual, edge ^ 1) + pushed;
+      sent += pushed;
       if (sent === limit) return sent;
     }
     this.next[node] = NONE;
@@ -221,7 +221,7 @@ export class FlowNetwork {
 
   /** Whether the edge has room and lies on a shortest path. */
   private isShortest(from: number, edge: number): boolean {
-    return at(this.room, edge) > 0 && this.reducedCost(from, edge) === 0;
+    return at(this.residual, edge) > 0 && this.reducedCost(from, edge) === 0;
   }
 
   private reducedCost(from: number, edge: number): number {

@@ -1,7 +1,7 @@
 import type { SpaceClaim, Timer } from '../ports.ts';
 import type { Checkpointer } from './checkpoint.ts';
 import type { Contents } from './contents.ts';
-import type { StateRoom } from './devices.ts';
+import type { StateSpace } from './devices.ts';
 import type { DiskSpace } from './disk.ts';
 import type { DiskOptions, StoreSettings } from './store-options.ts';
 
@@ -9,7 +9,7 @@ import type { DiskOptions, StoreSettings } from './store-options.ts';
  * Admission control by disk space: decides how many more bytes the store may accept. It checks the disk once a second, and whenever the log or the
  * state has grown, and sets a limit for the memtables until the next check. So a write costs one comparison.
  */
-export class RoomWatch {
+export class SpaceMonitor {
   /** The limit of the memtables, in memory. */
   bytesMax: number;
   /** The limit of the memtables' size in the state table, for each kind of change. */
@@ -68,9 +68,9 @@ export class RoomWatch {
   }
 
   /** Whether the log may take this many bytes of the disk: the content of the memtables must still fit into the state. */
-  leaves(bytes: number): boolean {
+  canSpare(bytes: number): boolean {
     if (this.free === undefined) return true;
-    return this.free + this.settings.state.room().ahead - this.checkpointer.owed > bytes;
+    return this.free + this.settings.state.space().ahead - this.checkpointer.unwrittenBytes > bytes;
   }
 
   private decide({ name, keptBytes }: DiskOptions, disk: DiskSpace): void {
@@ -78,27 +78,32 @@ export class RoomWatch {
     this.free = disk.free;
     this.total = disk.total;
     const { contents, settings, watched } = this;
-    const kept = keptBytes === 0 ? keptFree(disk.total) : keptBytes;
+    const reserve = keptBytes === 0 ? defaultReserve(disk.total) : keptBytes;
     // Hysteresis: a full disk must have some more free space before writes continue, or the result would change with every checkpoint.
-    const wanted = this.isFull ? kept * END_ABOVE : kept;
-    const room = { disk, state: settings.state.room(), log: watched.logRoom, owed: this.checkpointer.owed };
-    const { added, logged, addedLater } = admission(room, wanted);
+    const wanted = this.isFull ? reserve * END_ABOVE : reserve;
+    const space = {
+      disk,
+      state: settings.state.space(),
+      log: watched.logSpace,
+      unwrittenBytes: this.checkpointer.unwrittenBytes,
+    };
+    const { added, logged, addedLater } = spaceBudget(space, wanted);
     const isFull = addedLater < this.missing;
     if (!isFull) this.missing = 0;
-    const leaving = (bytes: number): number => contents.storedBytes + admission(room, bytes).added;
+    const leaving = (bytes: number): number => contents.storedBytes + spaceBudget(space, bytes).added;
     // A large reserve may be more than was ever free. That must not block the changes that free space.
-    const least = Math.min(kept, keptFree(disk.total));
+    const least = Math.min(reserve, defaultReserve(disk.total));
     this.storedBytesMax = {
       growing: contents.storedBytes + added,
-      awaited: leaving(kept / 2),
+      awaited: leaving(reserve / 2),
       replacing: leaving(least / 4),
       shrinking: leaving(least / 16),
     };
     this.bytesMax = Math.min(settings.limits.memtableBytesMax, contents.bytes + logged);
-    if (isFull || added < room.owed) watched.checkpointNow();
+    if (isFull || added < space.unwrittenBytes) watched.checkpointNow();
     if (isFull === this.isFull) return;
     this.isFull = isFull;
-    const fields = { folder: name, freeBytes: disk.free, keptBytes: kept };
+    const fields = { folder: name, freeBytes: disk.free, keptBytes: reserve };
     if (isFull)
       settings.logger.error(fields, `no space left on ${name}: writes are refused, reads and deletes continue`);
     else settings.logger.info(fields, `there is space on ${name} again: writes continue`);
@@ -106,7 +111,7 @@ export class RoomWatch {
 }
 
 export interface WatchedStore {
-  readonly logRoom: LogRoom;
+  readonly logSpace: LogSpace;
   /** Called when there is too little space: all changes must get into the state before others fill the disk, and removals free space there. */
   checkpointNow(): void;
 }
@@ -116,24 +121,24 @@ const END_ABOVE = 1.25;
 const NO_LIMITS = { growing: Infinity, awaited: Infinity, replacing: Infinity, shrinking: Infinity };
 
 /** The figures that decide how many more bytes the store can accept. */
-export interface RoomFigures {
+export interface SpaceFigures {
   readonly disk: DiskSpace;
-  readonly state: StateRoom;
-  readonly log: LogRoom;
+  readonly state: StateSpace;
+  readonly log: LogSpace;
   /** The part of the memtables that is not in the state yet. */
-  readonly owed: number;
+  readonly unwrittenBytes: number;
 }
 
-export interface LogRoom {
+export interface LogSpace {
   /** How much can be appended before another segment is needed. */
   readonly ready: number;
   /** How much disk space the next checkpoint frees. */
-  readonly returning: number;
+  readonly reclaimable: number;
   readonly segmentBytes: number;
 }
 
 /** How many bytes the store may accept until the next check. */
-export interface Admission {
+export interface SpaceBudget {
   /** For changes that add data. */
   readonly added: number;
   /** For all changes. */
@@ -149,25 +154,25 @@ export interface Admission {
  *    removals free space again, however much of the state large values have taken.
  * 4. Removals only need space in the log: the state reserves some for them.
  */
-export function admission({ disk, state, log, owed }: RoomFigures, kept: number): Admission {
-  const outside = (kept / 2) * Math.max(0, 1 - (2 * state.reusable) / state.bytes);
+export function spaceBudget({ disk, state, log, unwrittenBytes }: SpaceFigures, reserve: number): SpaceBudget {
+  const outside = (reserve / 2) * Math.max(0, 1 - (2 * state.reusable) / state.bytes);
   const free = disk.free + state.ahead;
-  const left = free - owed - outside;
-  const spare = free - owed + log.returning + state.reusable - kept;
+  const left = free - unwrittenBytes - outside;
+  const spare = free - unwrittenBytes + log.reclaimable + state.reusable - reserve;
   // Changes beyond the present segments take twice the disk space: in a new segment, then in the state.
   const fits = Math.min(left, Math.max(log.ready, (left + log.ready - log.segmentBytes) / 2));
   return {
     added: Math.min(fits, spare),
     logged: Math.max(fits, log.ready),
     // By then the content of the memtables may have gone to free pages of the state.
-    addedLater: Math.min(free + log.returning - outside, spare),
+    addedLater: Math.min(free + log.reclaimable - outside, spare),
   };
 }
 
 /** The default reserve of free disk space. */
-export function keptFree(total: number): number {
-  return Math.min(KEPT_MAX, total * KEPT_SHARE);
+export function defaultReserve(total: number): number {
+  return Math.min(RESERVE_MAX, total * RESERVE_SHARE);
 }
 
-const KEPT_MAX = 512 << 20;
-const KEPT_SHARE = 0.05;
+const RESERVE_MAX = 512 << 20;
+const RESERVE_SHARE = 0.05;

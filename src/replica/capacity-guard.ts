@@ -23,15 +23,15 @@ export interface ObjectLimits {
  * Refuses changes that exceed the limits of a key, or the space on the disk. A change is judged by its effect: a key
  * that is above a limit may stay as large as it is, or shrink.
  */
-export class Room {
+export class CapacityGuard {
   private readonly currentView: () => Pick<MembershipView, 'state'> | undefined;
   /** The number of changes refused because the disk was full, since the start. */
   rejected = 0;
 
   constructor(
-    private readonly store: Pick<Store, 'hasRoomFor'>,
+    private readonly store: Pick<Store, 'hasSpaceFor'>,
     private readonly limits: ObjectLimits,
-    currentView: Room['currentView'],
+    currentView: CapacityGuard['currentView'],
     private readonly nowMs: () => number,
   ) {
     this.currentView = currentView;
@@ -59,11 +59,11 @@ export class Room {
     let bytes = 0;
     for (const { dot, version } of difference(before.siblings, after.siblings).added)
       if ((!isDelete(version) || isRemoval(version)) && !hasSibling(before, dot)) bytes += version.length;
-    if (bytes === 0 || this.store.hasRoomFor(bytes)) return;
+    if (bytes === 0 || this.store.hasSpaceFor(bytes)) return;
     const claim = reducingClaim(before.siblings, after.siblings);
     // Deleting a counter leaves a record of its sums.
     if (claim !== undefined && contentBytes(after.siblings) === 0) return;
-    if (this.store.hasRoomFor(bytes, claim ?? growth)) return;
+    if (this.store.hasSpaceFor(bytes, claim ?? growth)) return;
     this.rejected++;
     throw new StoreError('disk-full', 'no space left on the disk', { outcome: 'not_applied', retryable: true });
   }

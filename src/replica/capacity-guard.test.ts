@@ -4,7 +4,7 @@ import type { Actor } from '../core/causality/dot.ts';
 import { NO_TIMESTAMP } from '../core/causality/timestamp.ts';
 import { objectKey } from '../core/ids.ts';
 import { encodeVersion, NO_CONTENT } from '../core/kinds/version.ts';
-import { Room } from './room.ts';
+import { CapacityGuard } from './capacity-guard.ts';
 
 const HEAD = { timestamp: NO_TIMESTAMP, expiresMs: undefined, isDeletion: false, receipts: [] };
 
@@ -18,8 +18,8 @@ function withValues(sizes: readonly number[]): Container {
 
 describe('a key with limits of 2 siblings and 1,000 bytes', () => {
   const limits = { siblings: 2, objectBytes: 1000, valueBytes: 1000 };
-  const room = new Room(
-    { hasRoomFor: () => true },
+  const room = new CapacityGuard(
+    { hasSpaceFor: () => true },
     limits,
     () => undefined,
     () => 0,
