@@ -1,6 +1,6 @@
 /** Which members are reachable, and which quorums that yields. */
 import { type ClusterDeps, localZone, requireView, type StorageDeps } from '../coordinator/coordinator-deps.ts';
-import { demandsOf } from '../coordinator/request-plan.ts';
+import { requirementsOf } from '../coordinator/request-plan.ts';
 import type { ClusterState, Member } from '../core/cluster/cluster-state.ts';
 import type { MemberNumber, NodeId } from '../core/ids.ts';
 import type { QuorumLevel } from '../core/quorum/quorum-spec.ts';
@@ -101,8 +101,8 @@ export class SeenMembers implements Reach {
 
 /** Whether enough of the owners are available for a read or write with this level. */
 export function hasQuorum(total: QuorumLevel, owners: readonly Member[], { isAway, zone }: Reach): boolean {
-  return demandsOf({ total, owners: 0 }, owners, zone).every(
-    (demand) => demand.of.filter((owner) => !isAway(owner)).length >= demand.total,
+  return requirementsOf({ total, owners: 0 }, owners, zone).every(
+    (requirement) => requirement.of.filter((owner) => !isAway(owner)).length >= requirement.total,
   );
 }
 

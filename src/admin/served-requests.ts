@@ -1,5 +1,5 @@
 /** Which requests with the default quorums can be served with the nodes that are reachable, and which could be after one more loss. */
-import { demandsOf } from '../coordinator/request-plan.ts';
+import { requirementsOf } from '../coordinator/request-plan.ts';
 import type { BucketRecord } from '../core/cluster/bucket-properties.ts';
 import type { ClusterState, Member } from '../core/cluster/cluster-state.ts';
 import { type NodeId, type Partition, partition } from '../core/ids.ts';
@@ -87,7 +87,7 @@ export class ServedRequests {
     return this.view.fallbackPlacementOf(partitionId).assign(missing, able);
   }
 
-  /** `isHopeful`: assumes that members which lack the data of some partitions have that of these. */
+  /** `isAckedOrPending`: assumes that members which lack the data of some partitions have that of these. */
   private isServed(
     { kind, level, isLinearizable }: DefaultQuorum,
     group: Group,
@@ -116,7 +116,7 @@ export class ServedRequests {
       // A fallback can answer only for keys that were written while it replaced the owner.
       if (!has(level, readers, reads)) return false;
       // A read from a single owner needs no write-back to the other side.
-      const isOfOne = requiredBy(demandsOf({ total: level, owners: 0 }, others, zone)) < 2;
+      const isOfOne = requiredBy(requirementsOf({ total: level, owners: 0 }, others, zone)) < 2;
       return others.length === 0 || isOfOne || has(level, others, (owner) => can(owner, 'stores'));
     }
     const replaced = this.substitutions(group, lost).map(({ owner }) => owner);

@@ -2,7 +2,13 @@ import { lwwUntil } from '../core/cluster/bucket-properties.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
 import type { MemberNumber, NodeId, Partition } from '../core/ids.ts';
 import { LWW_FOREVER } from '../core/kinds/kind.ts';
-import { type Demand, demandsOn, type Quorum, type QuorumLevel, quorumProblem } from '../core/quorum/quorum-spec.ts';
+import {
+  type Quorum,
+  type QuorumLevel,
+  type QuorumRequirement,
+  quorumProblem,
+  requirementsOn,
+} from '../core/quorum/quorum-spec.ts';
 import type { ReplyTally } from '../core/quorum/reply-tally.ts';
 import { othersFirst } from '../core/ring/preference-list.ts';
 import { type ErrorDetails, StoreError } from '../errors.ts';
@@ -64,8 +70,12 @@ export function requireKnownQuorum({ state }: MembershipView, quorum: Quorum): v
 }
 
 /** Returns the demands of the quorum on a partition's owners. `zone` is that of the node that received the client's request. */
-export function demandsOf(quorum: Quorum, owners: readonly Member[], zone: string): readonly Demand<Member>[] {
-  return demandsOn(quorum, owners, zoneOf, zone);
+export function requirementsOf(
+  quorum: Quorum,
+  owners: readonly Member[],
+  zone: string,
+): readonly QuorumRequirement<Member>[] {
+  return requirementsOn(quorum, owners, zoneOf, zone);
 }
 
 const zoneOf = ({ zone }: Member): string => zone;
@@ -98,7 +108,9 @@ export class RequestPlan {
   readonly owners: readonly Member[];
   /** The owners that serve reads. */
   private readonly readers: readonly Member[];
-  private lastDemands: { quorum: Quorum; zone: string; demands: readonly Demand<Member>[] } | undefined;
+  private lastRequirements:
+    | { quorum: Quorum; zone: string; requirements: readonly QuorumRequirement<Member>[] }
+    | undefined;
   readonly contacts: readonly Contact[];
   /** This node's own role, if it has one. */
   readonly here: Contact | undefined;
@@ -146,14 +158,14 @@ export class RequestPlan {
     this.skipped = without(all, reachable);
   }
 
-  /** Returns the quorum's demands on the readers, see {@link demandsOf}. Caches the last ones, as most requests have the same quorum. */
-  demandsOf(quorum: Quorum, zone: string): readonly Demand<Member>[] {
-    const last = this.lastDemands;
+  /** Returns the quorum's demands on the readers, see {@link requirementsOf}. Caches the last ones, as most requests have the same quorum. */
+  requirementsOf(quorum: Quorum, zone: string): readonly QuorumRequirement<Member>[] {
+    const last = this.lastRequirements;
     if (last?.zone === zone && last.quorum.total === quorum.total && last.quorum.owners === quorum.owners)
-      return last.demands;
-    const demands = demandsOf(quorum, this.readers, zone);
-    this.lastDemands = { quorum, zone, demands };
-    return demands;
+      return last.requirements;
+    const requirements = requirementsOf(quorum, this.readers, zone);
+    this.lastRequirements = { quorum, zone, requirements };
+    return requirements;
   }
 
   /** Whether all owners are up, steady and ready, so that this plan is valid for any request. `partition` may be another one with the same owners. */

@@ -15,7 +15,7 @@ import type { Permissions } from '../membership/permissions.ts';
 import type { Sequence, Store } from '../ports.ts';
 import type { KeyAddress } from '../protocol.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
-import { type Admit, checkPace } from './admission.ts';
+import { type Admit, checkBackpressure } from './admission.ts';
 import type { HybridClock } from './hybrid-clock.ts';
 import type { KeyHistories } from './key-histories.ts';
 import type { PartitionReplica } from './partition-replica.ts';
@@ -71,7 +71,7 @@ export class Acceptors {
     const unflushed = store.unflushed(partition, key);
     const nack = prepareNack(acceptorState, ballot);
     if (nack !== undefined) return { reply: nack, sequence: unflushed };
-    checkPace(store);
+    checkBackpressure(store);
     return { reply: acceptorState, sequence: Math.max(unflushed, promises.add(partition, key, ballot)) };
   }
 

@@ -8,7 +8,7 @@ import type { Store } from '../ports.ts';
 import type { KeyAddress, ReplicateRequest } from '../protocol.ts';
 import type { Ownership, PartitionRole } from './ownership.ts';
 
-interface Demand {
+interface Precondition {
   /** This node's role for the partition, by the view on which the message was sent. */
   readonly role: PartitionRole;
   /**
@@ -21,7 +21,7 @@ interface Demand {
 }
 
 /** Preconditions for handling a partition message. A refusal changes nothing. */
-const DEMANDS = {
+const PRECONDITIONS = {
   read: { role: 'owner' },
   readPartly: { role: 'holder' },
   list: { role: 'owner' },
@@ -31,7 +31,7 @@ const DEMANDS = {
   readHint: { role: 'fallback', data: 'readable' },
   missing: { role: 'holder', data: 'granted' },
   compare: { role: 'holder', data: 'granted' },
-} as const satisfies Record<string, Demand>;
+} as const satisfies Record<string, Precondition>;
 
 export interface AdmissionDeps {
   readonly ownership: Ownership;
@@ -43,9 +43,9 @@ export interface AdmissionDeps {
 }
 
 /** Errors: conflict (see {@link Ownership.check}), not-ready, overloaded. */
-export type Admit = <K extends keyof typeof DEMANDS>(
+export type Admit = <K extends keyof typeof PRECONDITIONS>(
   message: K,
-  address: (typeof DEMANDS)[K] extends { isWrite: true } ? ReplicateRequest : Omit<KeyAddress, 'key'>,
+  address: (typeof PRECONDITIONS)[K] extends { isWrite: true } ? ReplicateRequest : Omit<KeyAddress, 'key'>,
 ) => void;
 
 export function admission({ ownership, permissions, store, checkIncarnation, currentView }: AdmissionDeps): Admit {
@@ -55,13 +55,13 @@ export function admission({ ownership, permissions, store, checkIncarnation, cur
     readable: () => permissions.mayRead,
   };
   return (message, address) => {
-    const { role, data, isWrite }: Demand = DEMANDS[message];
+    const { role, data, isWrite }: Precondition = PRECONDITIONS[message];
     ownership.check(address, role);
     if (data !== undefined && !isReady[data](address.partition)) throw new StoreError('not-ready', NO_INCARNATION);
     if (isWrite !== true) return;
     rejectEventualWrite(currentView(), address as ReplicateRequest);
     checkIncarnation(address as ReplicateRequest);
-    checkPace(store);
+    checkBackpressure(store);
   };
 }
 
@@ -76,7 +76,7 @@ export function rejectEventualWrite(
 }
 
 /** Backpressure. Errors: overloaded, if writes outpace the disk. */
-export function checkPace(store: Pick<Store, 'isBehind'>): void {
+export function checkBackpressure(store: Pick<Store, 'isBehind'>): void {
   if (!store.isBehind) return;
   const details = { outcome: 'not_applied', retryable: true, retryAfterS: 1 } as const;
   throw new StoreError('overloaded', 'writes outpace the disk', details);

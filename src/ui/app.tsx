@@ -14,7 +14,7 @@ import { rights } from './rights.ts';
 import { hrefTo, parse, route } from './route.ts';
 import { Prose } from './shared.tsx';
 import { useSignal } from './signal.ts';
-import { demand, token } from './token.ts';
+import { token, tokenPrompt } from './token.ts';
 import { TokenForm } from './token-form.tsx';
 import { placeOf, unsavedAt } from './unsaved.ts';
 import { OFTEN_MS, usePoll } from './use-poll.ts';
@@ -30,7 +30,7 @@ const VIEWS = [
 const SELDOM_MS = 4000;
 
 export function App(): VNode {
-  const wanted = useSignal(demand);
+  const wanted = useSignal(tokenPrompt);
   const { view, given } = useSignal(route);
   const node = useSignal(servedBy);
   const shown = VIEWS.find((one) => one.view === view) ?? VIEWS[0];

@@ -5,7 +5,7 @@ import { forgetUnsaved } from './unsaved.ts';
 const STORAGE_KEY = 'quorate-token';
 
 /** Why the node requires a token, or another one. Undefined while it requires none. */
-export const demand = signal<string | undefined>(undefined);
+export const tokenPrompt = signal<string | undefined>(undefined);
 
 export const token = {
   get value(): string | undefined {
@@ -13,14 +13,14 @@ export const token = {
   },
   give(text: string): void {
     sessionStorage.setItem(STORAGE_KEY, text);
-    demand.set(undefined);
+    tokenPrompt.set(undefined);
   },
   forget(): void {
     sessionStorage.removeItem(STORAGE_KEY);
     forgetUnsaved();
-    demand.set('You have signed out.');
+    tokenPrompt.set('You have signed out.');
   },
   refused(reason: string): void {
-    demand.set(reason);
+    tokenPrompt.set(reason);
   },
 };

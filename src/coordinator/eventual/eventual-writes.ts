@@ -17,7 +17,14 @@ import { lifeMsOf, localZone, requireView } from '../coordinator-deps.ts';
 import { explained, type WriteExplanation, type WriteFacts, WriteTimeline } from '../explanation.ts';
 import { coordinatorHandler, type Decline, Forwarding } from '../forward.ts';
 import { readForwardedOutcome, writeForwardedOutcome } from '../forwarded-messages.ts';
-import { demandsOf, isOwner, NO_SPACE, type RequestPlan, requireKnownQuorum, requireQuorum } from '../request-plan.ts';
+import {
+  isOwner,
+  NO_SPACE,
+  type RequestPlan,
+  requireKnownQuorum,
+  requirementsOf,
+  requireQuorum,
+} from '../request-plan.ts';
 import { visibleSiblings } from '../visible-siblings.ts';
 import { beginWrite } from './read-before-write.ts';
 import type { ReadDeps } from './read-operation.ts';
@@ -206,7 +213,7 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
   private get required(): number {
     const { deps, view, planned: write } = this;
     const quorum = { total: write.w, owners: write.pw };
-    return requiredBy(demandsOf(quorum, view.readersOf(write.partition), localZone(deps, view)));
+    return requiredBy(requirementsOf(quorum, view.readersOf(write.partition), localZone(deps, view)));
   }
 
   private details(

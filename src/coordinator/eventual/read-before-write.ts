@@ -25,7 +25,7 @@ import { rejectEventualWrite } from '../../replica/admission.ts';
 import { notApplied, Rejection } from '../../rpc/rejection.ts';
 import type { OutcomeListener } from '../api.ts';
 import { localZone } from '../coordinator-deps.ts';
-import { demandsOf } from '../request-plan.ts';
+import { requirementsOf } from '../request-plan.ts';
 import { withFullOwners } from './full-owners.ts';
 import { type ReadDeps, readEventual, readInternal } from './read-operation.ts';
 import { type AppliedWrite, type WriteDeps, WriteOperation, type WriteTask } from './write-operation.ts';
@@ -100,7 +100,7 @@ async function findFirstAttempt(deps: Deps, task: WriteTask): Promise<void> {
 /** The majority that the write waits for, if any. A client that asks for less does not want to wait for one in a read either. */
 function majorityAwaitedBy({ view, write, plan, zone }: WriteTask): QuorumLevel | undefined {
   if (write.w === 'local_quorum') return write.w;
-  const required = requiredBy(plan.demandsOf({ total: write.w, owners: write.pw }, zone));
+  const required = requiredBy(plan.requirementsOf({ total: write.w, owners: write.pw }, zone));
   return 2 * required > view.readersOf(write.partition).length ? 'quorum' : undefined;
 }
 
@@ -108,8 +108,8 @@ function majorityAwaitedBy({ view, write, plan, zone }: WriteTask): QuorumLevel 
 function isAvailable(deps: Deps, { view, write, plan }: WriteTask, r: QuorumLevel): boolean {
   const isReady = (owner: Member): boolean =>
     plan.coordinators.some(({ node, seen }) => node === owner && seen === 'up');
-  const demands = demandsOf({ total: r, owners: 0 }, view.readersOf(write.partition), localZone(deps, view));
-  return demands.every(({ of, total }) => of.filter(isReady).length >= total);
+  const requirements = requirementsOf({ total: r, owners: 0 }, view.readersOf(write.partition), localZone(deps, view));
+  return requirements.every(({ of, total }) => of.filter(isReady).length >= total);
 }
 
 /** Takes a step before the write. If it fails on a damaged record or a full disk, another node may coordinate the write. */

@@ -6,7 +6,7 @@ import { type HiddenWrites, MergedReplies } from '../../core/causality/merged-re
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import { type NodeId, objectKey } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
-import { type Demand, type Quorum, requiredBy } from '../../core/quorum/quorum-spec.ts';
+import { type Quorum, type QuorumRequirement, requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { ReplyTally } from '../../core/quorum/reply-tally.ts';
 import { type ErrorCode, StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
@@ -18,10 +18,10 @@ import { type CoordinatorDeps, localZone, requireView } from '../coordinator-dep
 import { type AskedAs, explained, ReadTimeline } from '../explanation.ts';
 import {
   type Contact,
-  demandsOf,
   isOwner,
   quorumDetails,
   type RequestPlan,
+  requirementsOf,
   requireQuorum,
   shortfall,
 } from '../request-plan.ts';
@@ -69,7 +69,7 @@ class ReadOperation implements ReadListener {
   private readonly view: MembershipView;
   private readonly address: KeyAddress;
   private readonly quorum: Quorum;
-  private readonly demands: readonly Demand<Member>[];
+  private readonly requirements: readonly QuorumRequirement<Member>[];
   private readonly startedMs: number;
   /** Set for reads that are slow or need an explanation: see {@link record}. */
   private timeline: ReadTimeline | undefined;
@@ -110,10 +110,10 @@ class ReadOperation implements ReadListener {
     this.startedMs = deps.clock.monotonicMs();
     this.plan = deps.plans.plan(view, partition, request.sloppy ?? true);
     const { owners, skipped } = this.plan;
-    this.demands = this.plan.demandsOf(this.quorum, localZone(deps, view));
-    const contacts = requiredBy(this.demands) > 1 ? this.plan.quorumContacts : this.plan.contacts;
+    this.requirements = this.plan.requirementsOf(this.quorum, localZone(deps, view));
+    const contacts = requiredBy(this.requirements) > 1 ? this.plan.quorumContacts : this.plan.contacts;
     this.contacts = contacts;
-    this.tally = new ReplyTally(owners, this.demands, 'unasked');
+    this.tally = new ReplyTally(owners, this.requirements, 'unasked');
     for (const contact of contacts) if (!isOwner(contact)) this.tally.standIn(contact.node, contact.owner, 'unasked');
     for (const { owner, seen } of skipped) this.tally.failed(owner, seen);
     if (request.explain === true) this.record();
@@ -189,7 +189,7 @@ class ReadOperation implements ReadListener {
     let next: Contact | undefined;
     let spare: Contact | undefined;
     for (const contact of this.contacts) {
-      const use = this.tally.useOf(contact.node);
+      const use = this.tally.benefitOf(contact.node);
       if (use === 'owner') return contact;
       if (use === 'seat') next ??= contact;
       else if (use === 'spare') spare ??= contact;
@@ -273,20 +273,20 @@ class ReadOperation implements ReadListener {
     this.timeline?.decided(container);
     if (this.isInternal) return this.finish(container);
     const behind = this.ownersBehind();
-    const needed = this.ownersDemanded - (this.ownersReplied - behind.length);
+    const needed = this.ownersRequired - (this.ownersReplied - behind.length);
     const others = this.othersToBring(behind);
     if (needed <= 0 && others === undefined) this.finish(container);
     else this.writeBack(container, behind, needed, others);
   }
 
   /** How many owners must have the result before it is returned: a quorum, or `pr` owners if the quorum needed a fallback. */
-  private get ownersDemanded(): number {
-    return this.ownersDemandedBy(this.demands);
+  private get ownersRequired(): number {
+    return this.ownersRequiredBy(this.requirements);
   }
 
-  private ownersDemandedBy(demands: readonly Demand<Member>[]): number {
-    if (this.tally.owners >= requiredBy(this.demands)) return requiredBy(demands);
-    return demands.reduce((sum, { owners }) => sum + owners, 0);
+  private ownersRequiredBy(requirements: readonly QuorumRequirement<Member>[]): number {
+    if (this.tally.owners >= requiredBy(this.requirements)) return requiredBy(requirements);
+    return requirements.reduce((sum, { owners }) => sum + owners, 0);
   }
 
   /**
@@ -298,8 +298,8 @@ class ReadOperation implements ReadListener {
     const others = this.view.otherSideOf(partition);
     const { container, keyDots } = this.replies;
     if (others.length === 0 || (container.siblings.length === 0 && keyDots.length === 0)) return undefined;
-    if (this.ownersDemanded < 2 && this.view.readersOf(partition).length > 1) return undefined;
-    const total = this.ownersDemandedBy(demandsOf(this.quorum, others, localZone(this.deps, this.view)));
+    if (this.ownersRequired < 2 && this.view.readersOf(partition).length > 1) return undefined;
+    const total = this.ownersRequiredBy(requirementsOf(this.quorum, others, localZone(this.deps, this.view)));
     const hasReplied = ({ id }: Member): boolean => this.timings.some(({ node }) => node === id);
     const lacking = others.filter((owner) => !hasReplied(owner) || behind.some(({ node }) => node === owner));
     const needed = total - (others.length - lacking.length);
@@ -391,7 +391,7 @@ class ReadOperation implements ReadListener {
       siblings,
       context: contextOfRead(this.deps, view, key, seen, siblings),
       quorum: {
-        required: requiredBy(this.demands),
+        required: requiredBy(this.requirements),
         owners: tally.owners,
         fallbacks: tally.fallbacks,
         hedged,
@@ -404,14 +404,14 @@ class ReadOperation implements ReadListener {
 
   private failLate(): void {
     const detail = this.isMet
-      ? `could not store the value on ${this.ownersDemanded} owners in time`
-      : `${shortfall(this.tally, requiredBy(this.demands), 'responses')} in time`;
+      ? `could not store the value on ${this.ownersRequired} owners in time`
+      : `${shortfall(this.tally, requiredBy(this.requirements), 'responses')} in time`;
     this.fail('deadline-exceeded', detail);
   }
 
   private fail(code: ErrorCode, message: string): void {
     if (this.isDone) return;
-    const details = quorumDetails(this.view, requiredBy(this.demands), this.tally);
+    const details = quorumDetails(this.view, requiredBy(this.requirements), this.tally);
     this.end(code);
     const error = new StoreError(code, message, { ...details, retryable: true });
     this.reject(this.request.explain === true ? explained(error, this.record().explanation()) : error);
@@ -437,7 +437,7 @@ class ReadOperation implements ReadListener {
   private record(): ReadTimeline {
     if (this.timeline !== undefined) return this.timeline;
     const { deps, view, replies, timings } = this;
-    const head = { coordinator: deps.self, epoch: view.epoch, required: requiredBy(this.demands) };
+    const head = { coordinator: deps.self, epoch: view.epoch, required: requiredBy(this.requirements) };
     const timeline = new ReadTimeline(deps.clock, this.startedMs, head);
     for (const { owner, seen } of this.plan.skipped) timeline.skipped(owner.id, seen);
     for (const contact of this.contacts) {

@@ -23,7 +23,7 @@ import {
   writeHintRequest,
   writeReplicateRequest,
 } from '../../protocol.ts';
-import { checkPace, rejectEventualWrite } from '../../replica/admission.ts';
+import { checkBackpressure, rejectEventualWrite } from '../../replica/admission.ts';
 import type { LocalRequest } from '../../replica/client-write.ts';
 import type { Fallback } from '../../replica/fallback.ts';
 import type { LocalWrite } from '../../replica/replicas.ts';
@@ -33,12 +33,12 @@ import type { OutcomeListener, QuorumReport } from '../api.ts';
 import type { CoordinatorDeps } from '../coordinator-deps.ts';
 import {
   type Contact,
-  demandsOf,
   isOwner,
   MALFORMED,
   NO_SPACE,
   quorumDetails,
   type RequestPlan,
+  requirementsOf,
   shortfall,
 } from '../request-plan.ts';
 
@@ -113,10 +113,10 @@ export class WriteOperation {
     this.startedMs = deps.clock.monotonicMs();
     const quorum = { total: write.w, owners: write.pw };
     const readers = view.readersOf(write.partition);
-    const demands = plan.demandsOf(quorum, zone);
-    this.required = requiredBy(demands);
+    const requirements = plan.requirementsOf(quorum, zone);
+    this.required = requiredBy(requirements);
     const others = view.otherSideOf(write.partition);
-    const all = others.length === 0 ? demands : [...demands, ...demandsOf(quorum, others, zone)];
+    const all = others.length === 0 ? requirements : [...requirements, ...requirementsOf(quorum, others, zone)];
     this.tally = new ReplyTally(plan.owners, all, 'asked', readers.length);
     for (const contact of plan.contacts) if (!isOwner(contact)) this.tally.standIn(contact.node, contact.owner);
     for (const { owner, seen } of plan.skipped) this.tally.failed(owner, seen);
@@ -140,7 +140,7 @@ export class WriteOperation {
       const detail = `the clock of this node is ${Math.round(peerClocks.leadMs)} ms ahead of most others`;
       throw new Rejection('clock-skew', detail);
     }
-    checkPace(store);
+    checkBackpressure(store);
     if (this.tally.outcome === 'failed') return this.failUntouched();
     if (here === undefined) throw new Rejection('conflict', 'no owner is away for whom this node would stand in');
     this.written = this.storeHere(here, actor);

@@ -9,7 +9,7 @@ import { hasExpired } from '../../core/paxos/linearizable-write.ts';
 import { Proposer, type RequestResult, type Step } from '../../core/paxos/proposer.ts';
 import { type ErrorDetails, StoreError } from '../../errors.ts';
 import type { ReplyAfterFlush } from '../../replica/acceptors.ts';
-import { checkPace } from '../../replica/admission.ts';
+import { checkBackpressure } from '../../replica/admission.ts';
 import { acceptsReducingWrites, isGrowth } from '../../replica/capacity-guard.ts';
 import type { KeyHistories } from '../../replica/key-histories.ts';
 import {
@@ -107,7 +107,7 @@ export class PaxosRound extends PaxosOperation {
 
   private proposeWithoutPrepare(accepted: Sibling): void {
     const { store, hlc } = this.deps;
-    checkPace(store);
+    checkBackpressure(store);
     const ballot = nextBallot(accepted);
     hlc.observe(ballot.timestamp);
     this.proposer.skipPrepare(ballot, this.electorate, accepted, this.nowMs);

@@ -1,5 +1,5 @@
 import type { Sibling } from '../causality/sibling-list.ts';
-import { type Demand, demandsOn, type Quorum } from '../quorum/quorum-spec.ts';
+import { type Quorum, type QuorumRequirement, requirementsOn } from '../quorum/quorum-spec.ts';
 import { type PromiseReply, sameVersion } from './acceptor.ts';
 import { ballotOf, compareBallots, NO_BALLOT } from './ballot.ts';
 
@@ -12,7 +12,7 @@ export class Electorate<N> {
   readonly owners: readonly N[];
   /** How many owners must vote at least. */
   readonly required: number;
-  private readonly demands: readonly Demand<N>[];
+  private readonly requirements: readonly QuorumRequirement<N>[];
 
   /** `sides`: the owners; while they change, also the next or the previous ones. */
   constructor(sides: readonly (readonly N[])[], { total }: Quorum, zoneOf: (owner: N) => string, localZone: string) {
@@ -21,12 +21,14 @@ export class Electorate<N> {
       { total: 0, owners: 'quorum' },
       { total: 0, owners: total },
     ];
-    this.demands = sides.flatMap((side) => quorums.flatMap((quorum) => demandsOn(quorum, side, zoneOf, localZone)));
-    this.required = Math.max(...this.demands.map(({ owners }) => owners));
+    this.requirements = sides.flatMap((side) =>
+      quorums.flatMap((quorum) => requirementsOn(quorum, side, zoneOf, localZone)),
+    );
+    this.required = Math.max(...this.requirements.map(({ owners }) => owners));
   }
 
   isQuorum(voters: readonly N[]): boolean {
-    for (const { of, owners } of this.demands) {
+    for (const { of, owners } of this.requirements) {
       let count = 0;
       for (const owner of of) if (voters.includes(owner)) count++;
       if (count < owners) return false;

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { demandsOn, parseLevel, quorumProblem, requiredBy, resolveLevel } from './quorum-spec.ts';
+import { parseLevel, quorumProblem, requiredBy, requirementsOn, resolveLevel } from './quorum-spec.ts';
 
 describe('parseLevel', () => {
   it.each(['one', 'quorum', 'all', 'local_quorum', 'each_quorum'] as const)('reads %s', (word) => {
@@ -82,28 +82,28 @@ describe('a quorum that cannot be met', () => {
 
 describe('what a quorum demands', () => {
   const owners = ['a1', 'a2', 'a3', 'b1', 'c1'];
-  const demands = (total: Parameters<typeof parseLevel>[0], of = owners, local = 'a') =>
-    demandsOn({ total: parseLevel(total, 1) ?? 0, owners: 0 }, of, (owner) => owner.charAt(0), local);
+  const requirements = (total: Parameters<typeof parseLevel>[0], of = owners, local = 'a') =>
+    requirementsOn({ total: parseLevel(total, 1) ?? 0, owners: 0 }, of, (owner) => owner.charAt(0), local);
 
   it('is a number of all owners', () => {
-    expect(demands('quorum')).toEqual([{ of: owners, total: 3, owners: 0 }]);
-    expect(demandsOn({ total: 'all', owners: 'one' }, owners, () => '', '')).toEqual([
+    expect(requirements('quorum')).toEqual([{ of: owners, total: 3, owners: 0 }]);
+    expect(requirementsOn({ total: 'all', owners: 'one' }, owners, () => '', '')).toEqual([
       { of: owners, total: 5, owners: 1 },
     ]);
-    expect(demands('4', ['a1', 'b1', 'c1'])).toMatchObject([{ total: 3 }]);
+    expect(requirements('4', ['a1', 'b1', 'c1'])).toMatchObject([{ total: 3 }]);
   });
 
   it('is a majority of those in the coordinator’s zone, or of all where there is none', () => {
-    expect(demands('local_quorum')).toEqual([{ of: ['a1', 'a2', 'a3'], total: 2, owners: 0 }]);
-    expect(demands('local_quorum', owners, 'd')).toEqual([{ of: owners, total: 3, owners: 0 }]);
+    expect(requirements('local_quorum')).toEqual([{ of: ['a1', 'a2', 'a3'], total: 2, owners: 0 }]);
+    expect(requirements('local_quorum', owners, 'd')).toEqual([{ of: owners, total: 3, owners: 0 }]);
   });
 
   it('is a majority in each zone', () => {
-    expect(demands('each_quorum').map(({ of, total }) => [of.length, total])).toEqual([
+    expect(requirements('each_quorum').map(({ of, total }) => [of.length, total])).toEqual([
       [3, 2],
       [1, 1],
       [1, 1],
     ]);
-    expect(requiredBy(demands('each_quorum'))).toBe(4);
+    expect(requiredBy(requirements('each_quorum'))).toBe(4);
   });
 });

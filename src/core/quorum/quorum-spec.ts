@@ -13,7 +13,7 @@ export interface Quorum {
 }
 
 /** How many of the owners `of` must answer. `total` counts their fallbacks too (sloppy quorum), `owners` does not. */
-export interface Demand<N> {
+export interface QuorumRequirement<N> {
   readonly of: readonly N[];
   readonly total: number;
   readonly owners: number;
@@ -68,17 +68,17 @@ export function quorumProblem({ total, owners }: Quorum, n: number): QuorumProbl
  * The quorum as demands on the owners `of`. A number above that of the owners means all of them. While a partition changes its owners, writes have
  * such demands on either side.
  */
-export function demandsOn<N>(
+export function requirementsOn<N>(
   { total, owners }: Quorum,
   of: readonly N[],
   zoneOf: (owner: N) => string,
   localZone: string,
-): readonly Demand<N>[] {
-  if (!isByZone(total) && !isByZone(owners)) return [demandOn(of, total, owners)];
-  const demands: Demand<N>[] = [];
-  for (const group of groupsOf(total, of, zoneOf, localZone)) demands.push(demandOn(group, total, 0));
-  for (const group of groupsOf(owners, of, zoneOf, localZone)) demands.push(demandOn(group, 0, owners));
-  return demands;
+): readonly QuorumRequirement<N>[] {
+  if (!isByZone(total) && !isByZone(owners)) return [requirementOn(of, total, owners)];
+  const requirements: QuorumRequirement<N>[] = [];
+  for (const group of groupsOf(total, of, zoneOf, localZone)) requirements.push(requirementOn(group, total, 0));
+  for (const group of groupsOf(owners, of, zoneOf, localZone)) requirements.push(requirementOn(group, 0, owners));
+  return requirements;
 }
 
 /** The groups of owners from each of which the level demands answers. */
@@ -97,7 +97,7 @@ function groupsOf<N>(
   return [local.length === 0 ? of : local];
 }
 
-function demandOn<N>(of: readonly N[], total: QuorumLevel, owners: QuorumLevel): Demand<N> {
+function requirementOn<N>(of: readonly N[], total: QuorumLevel, owners: QuorumLevel): QuorumRequirement<N> {
   return { of, total: countOf(total, of.length), owners: countOf(owners, of.length) };
 }
 
@@ -107,9 +107,9 @@ function countOf(level: QuorumLevel, n: number): number {
 }
 
 /** The sum of all demands, reported to the client as required. */
-export function requiredBy(demands: readonly Demand<unknown>[]): number {
+export function requiredBy(requirements: readonly QuorumRequirement<unknown>[]): number {
   let sum = 0;
-  for (const { total } of demands) sum += total;
+  for (const { total } of requirements) sum += total;
   return sum;
 }
 

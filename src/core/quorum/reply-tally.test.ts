@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Demand } from './quorum-spec.ts';
+import type { QuorumRequirement } from './quorum-spec.ts';
 import { type QuorumOutcome, ReplyTally } from './reply-tally.ts';
 
 /** The laws in ReplyTally's comment, each checked by a naive count of the replies. */
@@ -8,7 +8,7 @@ describe('ReplyTally', () => {
   it('is met exactly when enough seats are taken, enough of them by owners (law 1)', () => {
     forAllRuns((run) => {
       eachStep(run, (tally, heard) => {
-        const met = demandIsMet(run, (node) => heard.get(node) === true);
+        const met = requirementIsMet(run, (node) => heard.get(node) === true);
         expect(tally.outcome === 'met').toBe(met);
       });
     });
@@ -17,7 +17,7 @@ describe('ReplyTally', () => {
   it('has failed exactly when what is still out could not meet the quorum any more (law 2)', () => {
     forAllRuns((run) => {
       eachStep(run, (tally, heard) => {
-        const hope = demandIsMet(run, (node) => heard.get(node) !== false);
+        const hope = requirementIsMet(run, (node) => heard.get(node) !== false);
         expect(tally.outcome === 'failed').toBe(!hope);
       });
     });
@@ -221,19 +221,19 @@ describe('the tally of a read', () => {
 describe('whom a read should ask next', () => {
   it('is whoever a demand lacks, and then anybody who could take the place of another', () => {
     const tally = new ReplyTally(range(3), [{ of: range(3), total: 1, owners: 0 }], 'unasked');
-    expect(tally.useOf(1)).toBe('seat');
+    expect(tally.benefitOf(1)).toBe('seat');
     tally.markQueried(1);
-    expect([1, 2].map((node) => tally.useOf(node))).toEqual([undefined, 'spare']);
+    expect([1, 2].map((node) => tally.benefitOf(node))).toEqual([undefined, 'spare']);
     tally.failed(1, 'down');
-    expect(tally.useOf(2)).toBe('seat');
+    expect(tally.benefitOf(2)).toBe('seat');
   });
 
   it('is an owner as long as owners are demanded, and nobody who counts for nothing', () => {
     const tally = new ReplyTally(range(3), [{ of: [1, 2], total: 1, owners: 1 }], 'unasked');
     tally.standIn(9, 1, 'unasked');
-    expect([9, 2, 3].map((node) => tally.useOf(node))).toEqual(['seat', 'owner', undefined]);
+    expect([9, 2, 3].map((node) => tally.benefitOf(node))).toEqual(['seat', 'owner', undefined]);
     tally.markQueried(9);
-    expect([1, 2].map((node) => tally.useOf(node))).toEqual(['owner', 'owner']);
+    expect([1, 2].map((node) => tally.benefitOf(node))).toEqual(['owner', 'owner']);
   });
 });
 
@@ -245,7 +245,7 @@ interface Reply {
 interface Run {
   readonly owners: readonly number[];
   /** One of all owners, and sometimes one of some of them. */
-  readonly demands: readonly Demand<number>[];
+  readonly requirements: readonly QuorumRequirement<number>[];
   readonly standIns: readonly { readonly fallback: number; readonly owner: number }[];
   /** At most one of each node. */
   readonly replies: readonly Reply[];
@@ -259,7 +259,7 @@ const shapes = fc.record({
 const runs: fc.Arbitrary<Run> = shapes.chain(({ n, total, owned, part }) => {
   const owners = range(n);
   const all = { of: owners, total, owners: Math.min(total, owned) };
-  const demands = part === undefined ? [all] : [all, { ...part, of: owners.slice(part.from) }];
+  const requirements = part === undefined ? [all] : [all, { ...part, of: owners.slice(part.from) }];
   const standIn = fc.record({ owner: fc.nat(), used: fc.boolean() });
   return fc.tuple(standIn, standIn, standIn).chain((drawn) => {
     const standIns = drawn.flatMap(({ owner, used }, index) =>
@@ -267,7 +267,7 @@ const runs: fc.Arbitrary<Run> = shapes.chain(({ n, total, owned, part }) => {
     );
     const nodes = [...owners, ...standIns.map(({ fallback }) => fallback)];
     const replies = fc.shuffledSubarray(nodes).chain((order) => fc.tuple(...order.map((node) => replyOf(node))));
-    return replies.map((all) => ({ owners, demands, standIns, replies: all }));
+    return replies.map((all) => ({ owners, requirements, standIns, replies: all }));
   });
 });
 
@@ -288,7 +288,7 @@ function nodesOf(run: Run): number[] {
 }
 
 function tallyOf(run: Run): ReplyTally<number> {
-  const tally = new ReplyTally(run.owners, run.demands, 'asked');
+  const tally = new ReplyTally(run.owners, run.requirements, 'asked');
   for (const { fallback, owner } of run.standIns) tally.standIn(fallback, owner);
   return tally;
 }
@@ -319,12 +319,12 @@ function eachStep(run: Run, check: (tally: ReplyTally<number>, heard: ReadonlyMa
   }
 }
 
-function demandIsMet({ demands, standIns }: Run, counts: (node: number) => boolean): boolean {
-  return demands.every(({ of, total, owners }) => {
-    const seats = of.filter(
+function requirementIsMet({ requirements, standIns }: Run, counts: (node: number) => boolean): boolean {
+  return requirements.every(({ of, total, owners }) => {
+    const slots = of.filter(
       (owner) => counts(owner) || standIns.some((standIn) => standIn.owner === owner && counts(standIn.fallback)),
     );
-    return of.filter(counts).length >= owners && seats.length >= total;
+    return of.filter(counts).length >= owners && slots.length >= total;
   });
 }
 

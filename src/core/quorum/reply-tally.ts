@@ -1,5 +1,5 @@
 import { invariant } from '../invariant.ts';
-import type { Demand } from './quorum-spec.ts';
+import type { QuorumRequirement } from './quorum-spec.ts';
 
 export type QuorumOutcome = 'pending' | 'met' | 'failed';
 
@@ -48,7 +48,7 @@ export class ReplyTally<N> {
    */
   constructor(
     owners: readonly N[],
-    private readonly demands: readonly Demand<N>[],
+    private readonly requirements: readonly QuorumRequirement<N>[],
     state: 'unasked' | 'asked',
     private readonly counted: number = owners.length,
   ) {
@@ -83,22 +83,23 @@ export class ReplyTally<N> {
   }
 
   /**
-   * What asking this node too would contribute. `owner`: a demand needs one more owner than were asked. `seat`: it needs another seat. `spare`: the
+   * What asking this node too would contribute. `owner`: a demand needs one more owner than were asked. `slot`: it needs another seat. `spare`: the
    * node can only replace another one. Undefined if it was asked, or counts for no demand.
    */
-  useOf(node: N): 'owner' | 'seat' | 'spare' | undefined {
+  benefitOf(node: N): 'owner' | 'seat' | 'spare' | undefined {
     const index = this.indexOf(node);
     if (this.states[index] !== 'unasked') return undefined;
     const isOwner = index < this.ownerCount;
-    const seat = isOwner ? index : this.nodes.indexOf(this.replaced[index - this.ownerCount] ?? node);
-    let use: 'seat' | 'spare' | undefined;
-    for (const demand of this.demands) {
-      if (!this.isIn(demand, seat)) continue;
-      if (isOwner && this.ownersOf(demand, isHopeful) < demand.owners) return 'owner';
-      if (this.seatsOf(demand, isHopeful) < demand.total && !this.isTaken(seat, isHopeful)) use = 'seat';
-      else use ??= 'spare';
+    const slot = isOwner ? index : this.nodes.indexOf(this.replaced[index - this.ownerCount] ?? node);
+    let benefit: 'seat' | 'spare' | undefined;
+    for (const requirement of this.requirements) {
+      if (!this.isIn(requirement, slot)) continue;
+      if (isOwner && this.ownersOf(requirement, isAckedOrPending) < requirement.owners) return 'owner';
+      if (this.slotsOf(requirement, isAckedOrPending) < requirement.total && !this.isTaken(slot, isAckedOrPending))
+        benefit = 'seat';
+      else benefit ??= 'spare';
     }
-    return use;
+    return benefit;
   }
 
   acked(node: N): QuorumOutcome {
@@ -119,8 +120,8 @@ export class ReplyTally<N> {
   }
 
   /** The first demand that is not met. */
-  get unmet(): Demand<N> | undefined {
-    return this.demands.find((demand) => !this.isMet(demand));
+  get unmet(): QuorumRequirement<N> | undefined {
+    return this.requirements.find((requirement) => !this.isMet(requirement));
   }
 
   private settle(node: N, state: ReplyState): QuorumOutcome {
@@ -136,49 +137,54 @@ export class ReplyTally<N> {
   private evaluate(): QuorumOutcome {
     this.owners = 0;
     this.fallbacks = 0;
-    for (let seat = 0; seat < this.counted; seat++) {
-      if (this.states[seat] === 'acked') this.owners++;
-      else if (this.isTaken(seat, isAcked)) this.fallbacks++;
+    for (let slot = 0; slot < this.counted; slot++) {
+      if (this.states[slot] === 'acked') this.owners++;
+      else if (this.isTaken(slot, isAcked)) this.fallbacks++;
     }
     let outcome: QuorumOutcome = 'met';
-    for (const demand of this.demands) {
-      const { total, owners } = demand;
-      if (this.seatsOf(demand, isLeft) < total || this.ownersOf(demand, isLeft) < owners) return 'failed';
-      if (!this.isMet(demand)) outcome = 'pending';
+    for (const requirement of this.requirements) {
+      const { total, owners } = requirement;
+      if (this.slotsOf(requirement, isNotFailed) < total || this.ownersOf(requirement, isNotFailed) < owners)
+        return 'failed';
+      if (!this.isMet(requirement)) outcome = 'pending';
     }
     return outcome;
   }
 
-  private isMet(demand: Demand<N>): boolean {
-    return this.seatsOf(demand, isAcked) >= demand.total && this.ownersOf(demand, isAcked) >= demand.owners;
+  private isMet(requirement: QuorumRequirement<N>): boolean {
+    return (
+      this.slotsOf(requirement, isAcked) >= requirement.total &&
+      this.ownersOf(requirement, isAcked) >= requirement.owners
+    );
   }
 
   /** How many of the demand's seats have an owner or a fallback in such a state. */
-  private seatsOf(demand: Demand<N>, is: (state: ReplyState) => boolean): number {
+  private slotsOf(requirement: QuorumRequirement<N>, is: (state: ReplyState) => boolean): number {
     let count = 0;
-    for (let seat = 0; seat < this.ownerCount; seat++) if (this.isIn(demand, seat) && this.isTaken(seat, is)) count++;
+    for (let slot = 0; slot < this.ownerCount; slot++)
+      if (this.isIn(requirement, slot) && this.isTaken(slot, is)) count++;
     return count;
   }
 
-  private ownersOf(demand: Demand<N>, is: (state: ReplyState) => boolean): number {
-    if (demand.owners === 0) return 0;
+  private ownersOf(requirement: QuorumRequirement<N>, is: (state: ReplyState) => boolean): number {
+    if (requirement.owners === 0) return 0;
     let count = 0;
-    for (let seat = 0; seat < this.ownerCount; seat++)
-      if (this.isIn(demand, seat) && is(this.states[seat] ?? 'unasked')) count++;
+    for (let slot = 0; slot < this.ownerCount; slot++)
+      if (this.isIn(requirement, slot) && is(this.states[slot] ?? 'unasked')) count++;
     return count;
   }
 
-  private isTaken(seat: number, is: (state: ReplyState) => boolean): boolean {
-    if (is(this.states[seat] ?? 'unasked')) return true;
+  private isTaken(slot: number, is: (state: ReplyState) => boolean): boolean {
+    if (is(this.states[slot] ?? 'unasked')) return true;
     for (let i = 0; i < this.replaced.length; i++)
-      if (this.replaced[i] === this.nodes[seat] && is(this.states[this.ownerCount + i] ?? 'unasked')) return true;
+      if (this.replaced[i] === this.nodes[slot] && is(this.states[this.ownerCount + i] ?? 'unasked')) return true;
     return false;
   }
 
   /** Whether the seat belongs to the demand. Most demands have all owners, in the same order, so that index is tried first. */
-  private isIn({ of }: Demand<N>, seat: number): boolean {
-    const owner = this.nodes[seat];
-    return of[seat] === owner || (owner !== undefined && of.includes(owner));
+  private isIn({ of }: QuorumRequirement<N>, slot: number): boolean {
+    const owner = this.nodes[slot];
+    return of[slot] === owner || (owner !== undefined && of.includes(owner));
   }
 
   private indexOf(node: N): number {
@@ -189,7 +195,7 @@ export class ReplyTally<N> {
 }
 
 const isAcked = (state: ReplyState): boolean => state === 'acked';
-const isHopeful = (state: ReplyState): boolean => state === 'acked' || state === 'asked';
-const isLeft = (state: ReplyState): boolean => typeof state !== 'object';
+const isAckedOrPending = (state: ReplyState): boolean => state === 'acked' || state === 'asked';
+const isNotFailed = (state: ReplyState): boolean => typeof state !== 'object';
 
 const NOBODY: readonly never[] = [];

@@ -6,7 +6,7 @@ import { withLineEnds, withPlainEnds } from '../text-diff.ts';
 import { useAction } from '../use-poll.ts';
 import { type Draft, type Edited, storedFrom } from './draft.ts';
 import { newName } from './key-client.ts';
-import { demandsJson, isJson, toBase64 } from './value-text.ts';
+import { isJson, requiresJson, toBase64 } from './value-text.ts';
 
 export interface ValueFormProps {
   readonly draft: Edited;
@@ -25,7 +25,7 @@ export function ValueForm({ draft, edit, verb, isReady = true, write, cancel }: 
   const [isAsked, setAsked] = useState(false);
   const attempt = useRef<{ readonly draft: Edited; readonly name: string } | undefined>(undefined);
   const { value, valueBase64 = '', contentType, ttl, expires } = draft;
-  const isWrong = isReady && value !== undefined && demandsJson(contentType) && !isJson(value);
+  const isWrong = isReady && value !== undefined && requiresJson(contentType) && !isJson(value);
   const change = (changes: Partial<Edited>): void => {
     setAsked(false);
     edit({ ...draft, ...changes });

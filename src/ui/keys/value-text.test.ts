@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import {
-  demandsJson,
   fileName,
   indented,
   inOneLine,
   longNumber,
   noteOn,
   partsOf,
+  requiresJson,
   textOfField,
   valueOfField,
 } from './value-text.ts';
@@ -85,7 +85,7 @@ it('knows which types have to be JSON', () => {
     'application/x-ndjson',
     'text/plain',
   ];
-  expect(types.map(demandsJson)).toEqual([true, true, true, false, false]);
+  expect(types.map(requiresJson)).toEqual([true, true, true, false, false]);
 });
 
 it('gives every value back that it has shown', () => {

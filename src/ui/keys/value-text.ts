@@ -46,7 +46,7 @@ export function isJson(text: string): boolean {
 export const isDocument = (text: string): boolean => /^\s*[[{]/.test(text) && isJson(text);
 
 /** Whether a value of this content type must be JSON. */
-export const demandsJson = (contentType: string): boolean =>
+export const requiresJson = (contentType: string): boolean =>
   /^\s*(application|text)\/([^;\s]+\+)?json\s*(;|$)/i.test(contentType);
 
 /** Puts JSON on a single line again, with the whitespace that it had `before`. New tokens get that of the first similar place. */

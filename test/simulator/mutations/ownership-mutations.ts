@@ -49,7 +49,7 @@ export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
     name: 'old and new owners count as one set',
     rule: 'H23',
     file: 'coordinator/eventual/write-operation.js',
-    find: 'others.length === 0 ? demands : [...demands, ...demandsOf(quorum, others, zone)]',
+    find: 'others.length === 0 ? requirements : [...requirements, ...requirementsOf(quorum, others, zone)]',
     replace: 'demandsOf(quorum, plan.owners, zone)',
     checkers: LOSSES,
     seedsMax: 1,

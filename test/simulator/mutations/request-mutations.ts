@@ -15,9 +15,9 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     name: 'a read is answered by r - 1 owners',
     rule: 'I6',
     file: 'coordinator/eventual/read-operation.js',
-    find: 'this.demands = this.plan.demandsOf(this.quorum, localZone(deps, view));',
+    find: 'this.requirements = this.plan.requirementsOf(this.quorum, localZone(deps, view));',
     replace:
-      'this.demands = this.plan.demandsOf(this.quorum, localZone(deps, view)).map(({ of, total }) => ({ of, total: Math.max(1, total - 1), owners: 0 }));',
+      'this.requirements = this.plan.requirementsOf(this.quorum, localZone(deps, view)).map(({ of, total }) => ({ of, total: Math.max(1, total - 1), owners: 0 }));',
     checkers: ['quorums', 'strict quorum', 'convergence'],
     seedsMax: 5,
   },
