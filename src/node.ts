@@ -72,8 +72,8 @@ import { PromiseStore } from './replica/promise-store.ts';
 import { readHandler } from './replica/read-handler.ts';
 import { Replicas } from './replica/replicas.ts';
 import { replicateHandler, writeIngester } from './replica/replicate.ts';
+import { callBatchers } from './rpc/call-batcher.ts';
 import { Calls } from './rpc/calls.ts';
-import { gatheredCalls } from './rpc/gathered-calls.ts';
 import { afterLaterView, type RequestHandler } from './rpc/incoming.ts';
 
 /** The ports of a node: its only dependencies on the outside world. */
@@ -343,7 +343,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     partitionOf: partitionerOfView({ currentView, noViewReason: whyNoView }, ports),
     tokenMac: tokenMacOfView(ports),
     calls,
-    gathered: gatheredCalls(calls),
+    batched: callBatchers(calls),
     hedge,
     latencies,
     slowLog: new SlowLog(config.timeouts.slowMs, logger, clock),

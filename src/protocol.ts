@@ -47,7 +47,7 @@ export const METHOD = {
   read: 4,
   replicate: 5,
   write: 6,
-  /** Batches of requests of one kind, see {@link METHODS_OF_SEVERAL}. */
+  /** Batches of requests of one kind, see {@link BATCH_METHODS}. */
   replicateAll: 7,
   writeAll: 8,
   hintAll: 9,
@@ -88,7 +88,7 @@ export const METHOD = {
 } as const;
 
 /** Requests that can be batched, and the method of the batch. */
-export const METHODS_OF_SEVERAL = {
+export const BATCH_METHODS = {
   [METHOD.write]: METHOD.writeAll,
   [METHOD.replicate]: METHOD.replicateAll,
   [METHOD.hint]: METHOD.hintAll,

@@ -81,7 +81,7 @@ type Fields = Readonly<Record<string, unknown>>;
 
 const MARK = '\ufeff';
 /** Rows that are printed together. */
-const ROWS_TOGETHER = 1000;
+const ROWS_PER_WRITE = 1000;
 /** Further ones are only counted. */
 const NAMED_MAX = 100;
 
@@ -120,7 +120,7 @@ async function dumpTable(bucket: string, { url, prefix }: DumpOptions, write: Wr
         names.map((name) => cellOf(fields[name])),
       ),
     );
-    if (rows.length < ROWS_TOGETHER) continue;
+    if (rows.length < ROWS_PER_WRITE) continue;
     if (!(await write(rows.join('')))) return EXIT.ok;
     rows = [];
   }

@@ -26,7 +26,7 @@ const BYTES_MAX = 8 * 1024 * 1024;
  * New writes are started when this share of the limit is free, so that the client sends them as one batch. Larger batches would not be cheaper per
  * key, and a node serves others between them.
  */
-const TOGETHER = 1 / 3;
+const BATCH_SHARE = 1 / 3;
 /** After this many errors, the whole input is probably wrong. */
 const ERRORS_MAX = 100;
 /** The minimum number of attempts, and the minimum time to retry: as long as a node may take to restart. */
@@ -96,7 +96,7 @@ export class KeyWriter {
   async write(keys: Iterable<KeyToWrite>): Promise<void> {
     for (const key of keys) {
       if (this.open.has(key.key)) await this.until(() => !this.open.has(key.key));
-      if (this.capacity <= 0) await this.until(() => this.capacity >= TOGETHER);
+      if (this.capacity <= 0) await this.until(() => this.capacity >= BATCH_SHARE);
       void this.patiently(key);
     }
   }

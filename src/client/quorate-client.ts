@@ -31,7 +31,7 @@ import {
   updateItem,
 } from './batch.ts';
 import { Bucket } from './bucket.ts';
-import { CallGatherer } from './call-gatherer.ts';
+import { CallBatcher } from './call-batcher.ts';
 import {
   type ApplyOptions,
   type BatchOptions,
@@ -109,7 +109,7 @@ export type AskedRights = { readonly [Name in keyof TokenRights]?: TokenRights[N
 export class QuorateClient {
   private readonly transport: Transport;
   private readonly calls: ClientCalls;
-  private readonly gatherer: CallGatherer | undefined;
+  private readonly batcher: CallBatcher | undefined;
   private readonly router: RingRouter | undefined;
   private readonly order: NodeOrder;
   private readonly credentials: Credentials;
@@ -131,7 +131,7 @@ export class QuorateClient {
     this.transport = new Transport(this.order, credentials);
     this.calls = new ClientCalls(this.transport, deadlineMs);
     if (batch)
-      this.gatherer = new CallGatherer(
+      this.batcher = new CallBatcher(
         (...together) => this.sendBatch(...together),
         deadlineMs,
         (...target) => this.nodeOf(...target),
@@ -142,10 +142,10 @@ export class QuorateClient {
     checkOptions(options);
     const { r, pr, sloppy, timeoutMs, signal } = options;
     const alone = (): Promise<ReadResult> => this.getAlone(targetOf(bucket, key), options);
-    if (this.gatherer === undefined || options.dot !== undefined) return alone();
+    if (this.batcher === undefined || options.dot !== undefined) return alone();
     checkBucketAndKey(bucket, key);
     const item = { op: 'get', key } as const;
-    const result = await this.gatherer.add({ bucket, item, options: { r, pr, sloppy, timeoutMs, signal }, alone });
+    const result = await this.batcher.add({ bucket, item, options: { r, pr, sloppy, timeoutMs, signal }, alone });
     if (result.kind === 'written') throw new TypeError('a read was answered as a write');
     return result;
   }
@@ -165,9 +165,9 @@ export class QuorateClient {
     return this.named(options, (call) => {
       const alone = async (): Promise<WriteResult> =>
         writeResult(await this.calls.write('PUT', targetOf(bucket, key), call, encoded));
-      if (this.gatherer === undefined || isAlone(call)) return alone();
+      if (this.batcher === undefined || isAlone(call)) return alone();
       const item = hasBytes(encoded) ? putItem(key, encoded, options) : ({ op: 'put', key } as const);
-      return this.gatherWrite(bucket, item, options, alone);
+      return this.batchWrite(bucket, item, options, alone);
     });
   }
 
@@ -195,7 +195,7 @@ export class QuorateClient {
     return this.named(options, (call) => {
       const alone = async (): Promise<WriteResult> =>
         writeResult(await this.calls.write('DELETE', targetOf(bucket, key), call));
-      return isAlone(call) ? alone() : this.gatherWrite(bucket, deleteItem(key, options), options, alone);
+      return isAlone(call) ? alone() : this.batchWrite(bucket, deleteItem(key, options), options, alone);
     });
   }
 
@@ -271,11 +271,11 @@ export class QuorateClient {
           readResult(await this.calls.write('POST', target, { ...callOptions, ...name }, encoded, returnsValue), path);
         const send = async (name: WriteName): Promise<ReadResult> => {
           // Writes in a batch return no value, and none of them can have an age of its own.
-          if (this.gatherer === undefined || returnsValue || name.firstSentMs !== undefined) return alone(name);
+          if (this.batcher === undefined || returnsValue || name.firstSentMs !== undefined) return alone(name);
           // The same as in a single request, whose operation is JSON.
           const sent = { type, operation: JSON.parse(JSON.stringify(operation)) };
           const item = updateItem(key, sent, { ...options, ...name });
-          const written = await this.gatherWrite(bucket, item, options, () => alone(name));
+          const written = await this.batchWrite(bucket, item, options, () => alone(name));
           return withoutContent({ kind: 'missing', ...written }, path);
         };
         return writeOnce(send, options.idempotencyKey);
@@ -289,17 +289,17 @@ export class QuorateClient {
     return writeOnce((name) => send({ ...options, ...name }), options.idempotencyKey);
   }
 
-  private async gatherWrite(
+  private async batchWrite(
     bucket: string,
     item: SentItem,
     { w, pw, sloppy, timeoutMs, signal }: DeleteOptions,
     alone: () => Promise<WriteResult>,
   ): Promise<WriteResult> {
-    if (this.gatherer === undefined) return alone();
+    if (this.batcher === undefined) return alone();
     checkBucketAndKey(bucket, item.key);
     const options = { w, pw, sloppy, timeoutMs, signal };
     const written = async () => ({ kind: 'written', ...(await alone()) }) as const;
-    const { kind: _, ...result } = await this.gatherer.add({ bucket, item, options, alone: written });
+    const { kind: _, ...result } = await this.batcher.add({ bucket, item, options, alone: written });
     return result;
   }
 

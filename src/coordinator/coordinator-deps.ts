@@ -12,8 +12,8 @@ import type { Admit } from '../replica/admission.ts';
 import type { HintStore } from '../replica/hint-store.ts';
 import type { HybridClock } from '../replica/hybrid-clock.ts';
 import type { Replicas } from '../replica/replicas.ts';
+import type { callBatchers } from '../rpc/call-batcher.ts';
 import type { Calls } from '../rpc/calls.ts';
-import type { gatheredCalls } from '../rpc/gathered-calls.ts';
 import type { WriteRequest } from './api.ts';
 import type { RequestLatencies } from './request-latencies.ts';
 import type { RequestPlans } from './request-plan.ts';
@@ -40,7 +40,7 @@ export interface ClusterDeps {
 /** Calls to other nodes, and their latencies. */
 export interface RpcDeps {
   readonly calls: Calls;
-  readonly gathered: ReturnType<typeof gatheredCalls>;
+  readonly batched: ReturnType<typeof callBatchers>;
   readonly hedge: HedgeDelay;
   readonly latencies: RequestLatencies;
   readonly slowLog: SlowLog;

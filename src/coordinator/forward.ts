@@ -4,7 +4,7 @@ import type { Member } from '../core/cluster/cluster-state.ts';
 import type { NodeId } from '../core/ids.ts';
 import { type ErrorCode, StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import type { GatheredCalls } from '../rpc/gathered-calls.ts';
+import type { CallBatcher } from '../rpc/call-batcher.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import { mayHaveBegun, type NoReply, Rejection } from '../rpc/rejection.ts';
 import type { GetRequest, OutcomeListener, WriteRequest } from './api.ts';
@@ -45,9 +45,9 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
     protected readonly deps: ClusterDeps & RpcDeps,
     protected readonly view: MembershipView,
     protected readonly request: GetRequest | WriteRequest,
-    private readonly calls: GatheredCalls,
+    private readonly calls: CallBatcher,
     /** Whether the request may share its messages with others of a batch. */
-    private readonly isGathered: boolean,
+    private readonly isBatched: boolean,
   ) {
     this.startedMs = deps.clock.monotonicMs();
   }
@@ -119,7 +119,7 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
   private forward(to: Member, nowMs: number, timeoutMs: number): void {
     this.writeRequest(message.reset());
     const untilMs = nowMs + timeoutMs;
-    const call = this.isGathered ? 'call' : 'callAlone';
+    const call = this.isBatched ? 'call' : 'callAlone';
     this.calls[call](to.id, message.view(), timeoutMs, (reply) => {
       if (reply.kind !== 'reply') return this.onNoReply(reply, untilMs);
       let outcome: Outcome;

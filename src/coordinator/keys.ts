@@ -27,17 +27,17 @@ export class Keys implements KeyApi {
       : readEventual(this.eventual, request);
   }
 
-  write(request: WriteRequest, isOfBatch = false): Promise<WriteResult> {
+  write(request: WriteRequest, isInBatch = false): Promise<WriteResult> {
     return this.isLinearizable(request.bucket)
-      ? writeLinearizable(this.linearizable, request, isOfBatch)
-      : writeEventual(this.eventual, request, isOfBatch);
+      ? writeLinearizable(this.linearizable, request, isInBatch)
+      : writeEventual(this.eventual, request, isInBatch);
   }
 
   /** Each write has its own outcome, but all of them share messages between nodes, flushes and acknowledgements. */
   writeAll(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[] {
     const results = requests.map((request) => this.write(request, true));
-    this.eventual.gathered.write.sendAll();
-    this.linearizable.gathered.linearizableWrite.sendAll();
+    this.eventual.batched.write.sendAll();
+    this.linearizable.batched.linearizableWrite.sendAll();
     return results;
   }
 

@@ -4,10 +4,10 @@ import type { NodeId } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import type { ErrorCode } from '../errors.ts';
 import type { Clock, Logger, PeerRejection, Random, SendOutcome, Transport } from '../ports.ts';
-import { METHODS_OF_SEVERAL } from '../protocol.ts';
+import { BATCH_METHODS } from '../protocol.ts';
+import { batchHandler } from './batch-handler.ts';
 import { ENVELOPE, readFailure, writeDue, writeFailure, writeNotice, writeReply, writeRequest } from './envelope.ts';
 import { FRAME_HEADER_BYTES } from './frame.ts';
-import { serveEach } from './gathered-requests.ts';
 import { IncomingRequest, type NoticeHandler, type ReplySender, type RequestHandler, runHandler } from './incoming.ts';
 import { PeerTimes } from './peer-times.ts';
 import { PendingCalls } from './pending-calls.ts';
@@ -37,7 +37,7 @@ export interface CallsOptions {
   readonly logger: Logger;
   /** This node's hybrid logical clock, which every message carries (rule C11). Default: none. */
   readonly hlc?: MessageClock;
-  /** By method, 0..255. They also serve batched requests: see `METHODS_OF_SEVERAL`. */
+  /** By method, 0..255. They also serve batched requests: see `BATCH_METHODS`. */
   readonly requests: ReadonlyMap<number, RequestHandler>;
   readonly notices: ReadonlyMap<number, NoticeHandler>;
   /** Methods whose requests begin something that must not begin late. Default: none. */
@@ -71,7 +71,7 @@ export interface CallsStats {
 
 const NO_HLC: MessageClock = { last: NO_TIMESTAMP, heard() {} };
 const METHODS = 256;
-const SEVERAL = Object.entries(METHODS_OF_SEVERAL).map(([one, all]) => [Number(one), all] as const);
+const SEVERAL = Object.entries(BATCH_METHODS).map(([one, all]) => [Number(one), all] as const);
 const PENDING_MAX = 16_384;
 /** Larger messages get a writer of their own, so that the shared one stays small. */
 const SHARED_WRITER_BYTES = 1024 * 1024;
@@ -111,13 +111,16 @@ export class Calls implements ReplySender {
   constructor(private readonly options: CallsOptions) {
     this.hlc = options.hlc ?? NO_HLC;
     const { requests, dueMethods = [], logger } = options;
-    const several = SEVERAL.filter(([one]) => requests.has(one));
-    const together = several.map(
-      ([one, all]) => [all, serveEach(requests.get(one) as RequestHandler, logger)] as const,
+    const batchMethods = SEVERAL.filter(([one]) => requests.has(one));
+    const batchHandlers = batchMethods.map(
+      ([one, all]) => [all, batchHandler(requests.get(one) as RequestHandler, logger)] as const,
     );
-    this.requests = byMethod(new Map([...requests, ...together]));
+    this.requests = byMethod(new Map([...requests, ...batchHandlers]));
     this.notices = byMethod(options.notices);
-    this.dueMethods = [...dueMethods, ...several.filter(([one]) => dueMethods.includes(one)).map(([, all]) => all)];
+    this.dueMethods = [
+      ...dueMethods,
+      ...batchMethods.filter(([one]) => dueMethods.includes(one)).map(([, all]) => all),
+    ];
     this.nonce = new ByteReader(options.random.bytes(4)).u32();
     const { clock, pendingMax = PENDING_MAX, onTimeout = () => {} } = options;
     this.pending = new PendingCalls<CallOutcome>(clock, pendingMax, failed('timeout'), onTimeout);

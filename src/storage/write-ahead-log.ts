@@ -26,9 +26,9 @@ export class WriteAheadLog {
   private lazySync: Timer | undefined;
   private isHurried = false;
   /** Ends the wait for a larger group. */
-  private endGathering = (): void => {};
+  private endGroupWait = (): void => {};
   /** With the change of this sequence, the group is large enough. */
-  private gatherThrough = Number.POSITIVE_INFINITY;
+  private groupFullAt = Number.POSITIVE_INFINITY;
   private broken = false;
 
   /** `last` is the sequence of the latest change before the log was opened. `failed` is called if a write or a flush fails. */
@@ -76,7 +76,7 @@ export class WriteAheadLog {
     if (this.pending.length === 0) this.pendingMs = this.settings.clock.monotonicMs();
     this.group().add(record);
     this.last++;
-    if (this.last >= this.gatherThrough) this.endGathering();
+    if (this.last >= this.groupFullAt) this.endGroupWait();
     this.step();
     return this.last;
   }
@@ -97,7 +97,7 @@ export class WriteAheadLog {
   hurry(): void {
     this.isHurried = true;
     this.segments.hurry();
-    this.endGathering();
+    this.endGroupWait();
   }
 
   /** Fails all waits: nothing further becomes durable. */
@@ -138,7 +138,7 @@ export class WriteAheadLog {
         await this.oneStep();
         const changes = this.os.through - before;
         if (changes > 0) this.noteWait(pendingMs, changes);
-        if (changes >= BUSY_CHANGES && !this.isHurried) await this.gather(changes);
+        if (changes >= BUSY_CHANGES && !this.isHurried) await this.awaitGroup(changes);
       }
     } catch (error) {
       this.failed(error);
@@ -157,7 +157,7 @@ export class WriteAheadLog {
    * With many writers, a short delay makes the next group larger: a flush takes about 80 us of processor time, whatever its size. The delay ends early
    * once most of the writers are back: those of the last step, which had `changes`, and those that came during it.
    */
-  private gather(changes: number): Promise<void> {
+  private awaitGroup(changes: number): Promise<void> {
     const written = this.os.through;
     const writers = changes + this.last - written;
     const enough = written + Math.ceil(writers * MOST);
@@ -165,12 +165,12 @@ export class WriteAheadLog {
     return new Promise((resolve) => {
       const end = (): void => {
         timer.cancel();
-        this.gatherThrough = Number.POSITIVE_INFINITY;
+        this.groupFullAt = Number.POSITIVE_INFINITY;
         resolve();
       };
-      const timer = this.settings.clock.after(GATHER_MS, end);
-      this.gatherThrough = enough;
-      this.endGathering = end;
+      const timer = this.settings.clock.after(GROUP_WAIT_MS, end);
+      this.groupFullAt = enough;
+      this.endGroupWait = end;
     });
   }
 
@@ -215,7 +215,7 @@ const STALLED_AFTER_MS = 1000;
 const LONG_WAIT_MS = 500;
 /** With this many changes in one step there are several writers. */
 const BUSY_CHANGES = 4;
-const GATHER_MS = 1;
+const GROUP_WAIT_MS = 1;
 const MOST = 0.75;
 
 /**

@@ -36,8 +36,8 @@ export interface EventualDeps extends ReadDeps, WriteDeps {
 }
 
 /** Writes or deletes a key for a client of this node. This node or another one coordinates the write: see {@link Forwarding}. */
-export function writeEventual(deps: EventualDeps, request: WriteRequest, isOfBatch: boolean): Promise<WriteResult> {
-  return new Promise((resolve, reject) => new EventualForwarding(deps, request, isOfBatch, resolve, reject).tryNext());
+export function writeEventual(deps: EventualDeps, request: WriteRequest, isInBatch: boolean): Promise<WriteResult> {
+  return new Promise((resolve, reject) => new EventualForwarding(deps, request, isInBatch, resolve, reject).tryNext());
 }
 
 class EventualForwarding extends Forwarding<AppliedWrite> {
@@ -50,12 +50,12 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
   constructor(
     deps: EventualDeps,
     request: WriteRequest,
-    isOfBatch: boolean,
+    isInBatch: boolean,
     private readonly resolve: (result: WriteResult) => void,
     private readonly reject: (error: unknown) => void,
   ) {
     // Returned values may be large: each has a message of its own.
-    super(deps, requireView(deps), request, deps.gathered.write, isOfBatch && !request.returnValue);
+    super(deps, requireView(deps), request, deps.batched.write, isInBatch && !request.returnValue);
     const { view } = this;
     const { change } = request;
     if (change.kind === 'update') {

@@ -220,7 +220,7 @@ export class WriteOperation {
   private sendRequest(contact: Contact, method: 'replicate' | 'hint'): void {
     this.open++;
     const { id } = contact.node;
-    this.deps.gathered[method].call(id, request.view(), this.leftMs, (outcome) => this.onOutcome(contact, outcome));
+    this.deps.batched[method].call(id, request.view(), this.leftMs, (outcome) => this.onOutcome(contact, outcome));
   }
 
   private get leftMs(): number {

@@ -69,7 +69,7 @@ export class FastRead extends PaxosOperation {
       else if (call.inFlight === 0) this.onNoQuorum();
     };
     const call = this.newCall(
-      deps.gathered.query,
+      deps.batched.query,
       (out) => writePrepareRequest(out, address, NO_BALLOT, ballotOf(baseline)),
       {
         onReply: (by, body) => {

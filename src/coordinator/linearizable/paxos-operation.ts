@@ -8,8 +8,8 @@ import type { MembershipView } from '../../membership/membership-view.ts';
 import type { Timer } from '../../ports.ts';
 import type { KeyAddress } from '../../protocol.ts';
 import type { Acceptors, ReplyAfterFlush } from '../../replica/acceptors.ts';
+import type { CallBatcher } from '../../rpc/call-batcher.ts';
 import type { CallOutcome } from '../../rpc/calls.ts';
-import type { GatheredCalls } from '../../rpc/gathered-calls.ts';
 import type { QuorumReport } from '../api.ts';
 import { type CoordinatorDeps, requireView } from '../coordinator-deps.ts';
 import { MALFORMED, NO_SPACE } from '../request-plan.ts';
@@ -67,7 +67,7 @@ export abstract class PaxosOperation {
    * anyway: so the reads of a pipeline share a message, and get their answers together. Owners that are `full` are not asked.
    */
   protected newCall(
-    calls: GatheredCalls,
+    calls: CallBatcher,
     write: (out: ByteWriter) => void,
     listener: QuorumCallListener,
     full = NOBODY,
@@ -77,7 +77,7 @@ export abstract class PaxosOperation {
     const { self, detector, clock } = this.deps;
     const nowMs = clock.monotonicMs();
     const rankOf = (owner: NodeId): number =>
-      detector.isSteady(owner, nowMs) ? Number(!calls.isGatheringFor(owner)) : 2;
+      detector.isSteady(owner, nowMs) ? Number(!calls.isBatchingFor(owner)) : 2;
     const inOrder = this.electorate.owners
       .filter((owner) => owner !== self && !full.includes(owner))
       .sort((one, other) => rankOf(one) - rankOf(other));
@@ -185,7 +185,7 @@ class QuorumCall {
   constructor(
     private readonly deps: Pick<PaxosOperationDeps, 'clock' | 'hedge'>,
     private readonly others: readonly NodeId[],
-    private readonly calls: GatheredCalls,
+    private readonly calls: CallBatcher,
     private readonly write: (out: ByteWriter) => void,
     private readonly deadlineMs: number,
     private readonly done: (owner: NodeId, outcome: CallOutcome) => void,

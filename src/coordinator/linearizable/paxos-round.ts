@@ -155,22 +155,18 @@ export class PaxosRound extends PaxosOperation {
     const { accepted } = own.reply;
     const baseline = ballotOf(accepted);
     proposer.prepare(ballot, this.electorate);
-    const call = this.newCall(
-      this.deps.gathered.prepare,
-      (out) => writePrepareRequest(out, address, ballot, baseline),
-      {
-        onReply: (by, body) => {
-          const reply = readPromiseReply(body, accepted);
-          if (isNack(reply)) call.sendToRest();
-          const step = isNack(reply) ? proposer.onNack(by, reply) : proposer.onPromise(by, reply, this.nowMs);
-          this.takeStep(step, ballot);
-        },
-        onFailure: (by) => {
-          call.sendToRest();
-          this.takeStep(proposer.onUnreachable(by), ballot);
-        },
+    const call = this.newCall(this.deps.batched.prepare, (out) => writePrepareRequest(out, address, ballot, baseline), {
+      onReply: (by, body) => {
+        const reply = readPromiseReply(body, accepted);
+        if (isNack(reply)) call.sendToRest();
+        const step = isNack(reply) ? proposer.onNack(by, reply) : proposer.onPromise(by, reply, this.nowMs);
+        this.takeStep(step, ballot);
       },
-    );
+      onFailure: (by) => {
+        call.sendToRest();
+        this.takeStep(proposer.onUnreachable(by), ballot);
+      },
+    });
     call.send(this.othersNeeded);
     this.awaitLocalReply({ reply: own.reply, sequence: own.sequence }, (promise) =>
       this.takeStep(proposer.onPromise(this.deps.self, promise, this.nowMs), ballot),
@@ -215,7 +211,7 @@ export class PaxosRound extends PaxosOperation {
       onFailure: (by) => this.takeStep(proposer.onUnreachable(by), ballot),
     };
     const write = (out: ByteWriter): void => writeAcceptRequest(out, address, version);
-    const call = this.newCall(deps.gathered.accept, write, listener, this.fullOwners);
+    const call = this.newCall(deps.batched.accept, write, listener, this.fullOwners);
     this.awaitLocalReply(own, () => accepted(deps.self));
     call.sendToRest();
   }

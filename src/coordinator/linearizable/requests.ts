@@ -71,7 +71,7 @@ export async function readLinearizable(
 export async function writeLinearizable(
   deps: LinearizableDeps,
   request: WriteRequest,
-  isOfBatch: boolean,
+  isInBatch: boolean,
 ): Promise<WriteResult> {
   requireNotConverting(deps, request.bucket);
   rejectParameter(request.explain === true, 'explain');
@@ -95,7 +95,7 @@ export async function writeLinearizable(
     // No other write has a name that this node has generated.
     digest: request.idempotencyKey === undefined || change.kind === 'update' ? 0 : deps.versions.digest({ change }),
   };
-  const outcome = await coordinate(deps, request, total, write, isOfBatch);
+  const outcome = await coordinate(deps, request, total, write, isInBatch);
   const { verdict, current, durable, quorum } = outcome;
   const [found] = valueIn(current);
   if (change.kind === 'update' && verdict !== 'unmet') {
@@ -120,10 +120,10 @@ function coordinate(
   request: GetRequest | WriteRequest,
   level: QuorumLevel,
   write?: LinearizableWrite,
-  isOfBatch = false,
+  isInBatch = false,
 ): Promise<LinearizableOutcome> {
   return new Promise((resolve, reject) =>
-    new LinearizableForwarding(deps, request, level, write, isOfBatch, resolve, reject).start(),
+    new LinearizableForwarding(deps, request, level, write, isInBatch, resolve, reject).start(),
   );
 }
 
@@ -189,12 +189,12 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
     request: GetRequest | WriteRequest,
     level: QuorumLevel,
     private readonly written: LinearizableWrite | undefined,
-    isOfBatch: boolean,
+    isInBatch: boolean,
     private readonly resolve: (outcome: LinearizableOutcome) => void,
     private readonly reject: (error: unknown) => void,
   ) {
     const withValue = !('change' in request) || request.returnValue;
-    super(deps, requireView(deps), request, deps.gathered.linearizableWrite, isOfBatch && !withValue);
+    super(deps, requireView(deps), request, deps.batched.linearizableWrite, isInBatch && !withValue);
     this.withValue = withValue;
     const key = objectKey(request.bucket, request.key);
     const partition = deps.partitionOf(key);

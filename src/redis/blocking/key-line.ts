@@ -36,7 +36,7 @@ export interface WaitQueueDeps extends Omit<GroupDeps, 'written'> {
 }
 
 /** Maximum number of clients in a batch. */
-const TOGETHER_MAX = 64;
+const BATCH_MAX = 64;
 const RETRY_MS = 300;
 /** How long a write with an unknown outcome is retried. Its idempotency key is remembered for longer. */
 const REPEAT_MS = 30_000;
@@ -204,7 +204,7 @@ export class KeyLine implements Line {
     for (const [waiter, taking] of this.waiting) {
       if (entry === undefined && (isOld || !waiter.wantsReports)) continue;
       const own = endOf(taking);
-      if (batch.size === TOGETHER_MAX || (batch.size > 0 && (own === undefined || own !== end))) {
+      if (batch.size === BATCH_MAX || (batch.size > 0 && (own === undefined || own !== end))) {
         this.isStale = true;
         break;
       }

@@ -68,7 +68,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a batch is answered by its first key',
     rule: 'W',
-    file: 'rpc/gathered-calls.js',
+    file: 'rpc/call-batcher.js',
     find: 'for (const done of callbacks)\n            done(nextOutcome(outcome.body));',
     replace: `{
             const first = outcome.body.rest();

@@ -2,7 +2,7 @@ import { beforeEach, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { epoch, nodeId } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
-import { readReply, serveEach } from './gathered-requests.ts';
+import { batchHandler, readReply } from './batch-handler.ts';
 import { afterLaterView, IncomingRequest, type RequestHandler } from './incoming.ts';
 import { memoryLogger } from './test-ports.ts';
 
@@ -28,7 +28,7 @@ async function serve(handler: RequestHandler, ...requests: readonly (readonly [e
     },
     ...([nodeId('n2'), 1, 1, 1, 1000] as const),
   );
-  await serveEach(handler, memoryLogger())(new ByteReader(message.copy()), batch);
+  await batchHandler(handler, memoryLogger())(new ByteReader(message.copy()), batch);
 }
 
 const textIn = (body: ByteReader): string => {

@@ -9,7 +9,7 @@ import { NODE_FAILED } from './transport.ts';
 type Success = ReadResult | WrittenResult;
 
 /** A call that can be sent in a batch, or alone. */
-export interface GatheredCall {
+export interface BatchedCall {
   readonly bucket: string;
   readonly item: SentItem;
   /** The options of a read, with `r` and `pr`, or of a write, with `w` and `pw`. */
@@ -32,7 +32,7 @@ const ATTEMPTS_MAX = 4;
 const PAUSE_MS = 400;
 
 interface Waiting {
-  readonly call: GatheredCall;
+  readonly call: BatchedCall;
   /** Bucket and key. */
   readonly keyId: string;
   readonly resolve: (result: Success) => void;
@@ -62,7 +62,7 @@ interface Group {
  * Each call ends as it would have ended alone. Those that a node could not serve are retried together, and only invalid ones are sent alone:
  * otherwise an overloaded cluster would get a thousand requests for one that it has refused.
  */
-export class CallGatherer {
+export class CallBatcher {
   private open: Group[] = [];
   private groups = 0;
   /** By bucket and key: the latest group with an incomplete call for it. */
@@ -75,7 +75,7 @@ export class CallGatherer {
     private readonly nodeOf: (bucket: string, key: string) => string | undefined = () => undefined,
   ) {}
 
-  add(call: GatheredCall): Promise<Success> {
+  add(call: BatchedCall): Promise<Success> {
     const keyId = `${call.bucket}/${call.item.key}`;
     const before = this.latest.get(keyId);
     // A put whose bytes are read later is sent alone.
@@ -127,34 +127,34 @@ export class CallGatherer {
         .then(() => resolve())
         .finally(ignoreSignal);
     });
-    await this.sendTogether(group.calls, group);
+    await this.sendBatched(group.calls, group);
     for (const { keyId } of group.calls) if (this.latest.get(keyId) === group) this.latest.delete(keyId);
     group.end();
   }
 
-  /** Never rejects. `flaws`: how often something in the batch was invalid. */
-  private async sendTogether(calls: readonly Waiting[], group: Group, flaws = 0): Promise<void> {
+  /** Never rejects. `invalidCount`: how often something in the batch was invalid. */
+  private async sendBatched(calls: readonly Waiting[], group: Group, invalidCount = 0): Promise<void> {
     const endMs = performance.now() + (group.options.timeoutMs ?? this.deadlineMs);
     let left = calls;
-    for (let futile = 0; left.length > 1; ) {
-      const again = await this.attempt(left, group, flaws);
-      futile = again.length < left.length ? 0 : futile + 1;
-      const isLast = futile === ATTEMPTS_MAX || performance.now() > endMs;
+    for (let failures = 0; left.length > 1; ) {
+      const again = await this.attempt(left, group, invalidCount);
+      failures = again.length < left.length ? 0 : failures + 1;
+      const isLast = failures === ATTEMPTS_MAX || performance.now() > endMs;
       for (const { waiting, error } of again) if (isLast) waiting.reject(error);
       left = isLast ? [] : again.map(({ waiting }) => waiting);
-      if (futile > 1 && !isLast) await setTimeout(PAUSE_MS);
+      if (failures > 1 && !isLast) await setTimeout(PAUSE_MS);
     }
     await sendAlone(left);
   }
 
   /** Returns those that can be retried, with their errors. */
-  private async attempt(calls: readonly Waiting[], group: Group, flaws: number): Promise<readonly Retry[]> {
+  private async attempt(calls: readonly Waiting[], group: Group, invalidCount: number): Promise<readonly Retry[]> {
     let results: readonly (Success | FailedResult)[];
     try {
       const items = calls.map(({ call }) => call.item);
       results = await this.send(group.bucket, items, optionsOf(calls, group));
     } catch (error) {
-      await this.batchFailed(calls, group, flaws, error);
+      await this.batchFailed(calls, group, invalidCount, error);
       return [];
     }
     const last = new Map(calls.map((waiting) => [waiting.call.item.key, waiting]));
@@ -163,7 +163,7 @@ export class CallGatherer {
       if (result === undefined) return [];
       if (result.kind !== 'failed') waiting.resolve(result);
       // A retry after a later write of the same key would undo that.
-      else if (last.get(waiting.call.item.key) !== waiting || !mayRepeat(waiting.call, result.error))
+      else if (last.get(waiting.call.item.key) !== waiting || !mayRetry(waiting.call, result.error))
         waiting.reject(result.error);
       else return [{ waiting, error: result.error }];
       return [];
@@ -171,23 +171,30 @@ export class CallGatherer {
   }
 
   /** The whole batch failed. */
-  private async batchFailed(calls: readonly Waiting[], group: Group, flaws: number, error: unknown): Promise<void> {
+  private async batchFailed(
+    calls: readonly Waiting[],
+    group: Group,
+    invalidCount: number,
+    error: unknown,
+  ): Promise<void> {
     const { status, outcome, detail } = error instanceof ClientError ? error.problem : NO_PROBLEM;
     // Nothing was applied. The items after the invalid one were not checked: each time, twice as many of them are sent alone.
-    const flawed = status === 400 ? /^items\.(\d+)/.exec(detail)?.[1] : undefined;
+    const invalid = status === 400 ? /^items\.(\d+)/.exec(detail)?.[1] : undefined;
     const [from, to] =
-      flawed === undefined ? [calls.length >> 1, calls.length >> 1] : [Number(flawed), Number(flawed) + 2 ** flaws];
-    if (flawed !== undefined || status === 413) {
-      await this.sendTogether(calls.slice(0, from), group, flaws);
+      invalid === undefined
+        ? [calls.length >> 1, calls.length >> 1]
+        : [Number(invalid), Number(invalid) + 2 ** invalidCount];
+    if (invalid !== undefined || status === 413) {
+      await this.sendBatched(calls.slice(0, from), group, invalidCount);
       await sendAlone(calls.slice(from, to));
-      return this.sendTogether(calls.slice(to), group, flaws + 1);
+      return this.sendBatched(calls.slice(to), group, invalidCount + 1);
     }
     // The parameters of reads do not affect writes, and the reverse. And reads can be retried after a lost response.
     const wrong = status === 400 ? /^p?([rw]): /.exec(detail)?.[1] : undefined;
-    const isOpen = ({ call }: Waiting): boolean =>
+    const isRetried = ({ call }: Waiting): boolean =>
       call.item.op === 'get' ? wrong === 'w' || outcome === 'unknown' : wrong === 'r';
-    for (const waiting of calls) if (!isOpen(waiting)) waiting.reject(error);
-    await this.sendTogether(calls.filter(isOpen), group);
+    for (const waiting of calls) if (!isRetried(waiting)) waiting.reject(error);
+    await this.sendBatched(calls.filter(isRetried), group);
   }
 }
 
@@ -216,7 +223,7 @@ function optionsOf(calls: readonly Waiting[], { options }: Group): BatchOptions 
   return { ...others, ...(reads > 0 ? { r, pr } : {}), ...(reads < calls.length ? { w, pw } : {}) };
 }
 
-function mayRepeat({ item }: GatheredCall, { code, outcome }: ClientError): boolean {
+function mayRetry({ item }: BatchedCall, { code, outcome }: ClientError): boolean {
   return NODE_FAILED.has(code) && (item.op === 'get' || outcome === 'not_applied');
 }
 
@@ -224,7 +231,7 @@ const hasCapacity = ({ calls, bytes }: Group, more: number): boolean =>
   calls.length < CALLS_MAX && bytes + more <= BYTES_MAX;
 
 /** Whether the group has the options of the call. Those that apply only to the other kind of call do not matter. */
-function fits(group: Group, { bucket, options }: GatheredCall): boolean {
+function fits(group: Group, { bucket, options }: BatchedCall): boolean {
   if (group.bucket !== bucket) return false;
   const names = Object.keys(options) as (keyof BatchOptions)[];
   return names.every((name) => !(name in group.options) || group.options[name] === options[name]);

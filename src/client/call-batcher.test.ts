@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { FailedResult, SentItem } from './batch.ts';
-import { CallGatherer } from './call-gatherer.ts';
+import { CallBatcher } from './call-batcher.ts';
 import type { BatchOptions } from './call-options.ts';
 import { ClientError, type ProblemFields } from './client-error.ts';
 
@@ -18,7 +18,7 @@ function gathering(
 ) {
   const sizes: number[] = [];
   const order: string[] = [];
-  const gatherer = new CallGatherer(async (_bucket, items, options) => {
+  const batcher = new CallBatcher(async (_bucket, items, options) => {
     sizes.push(items.length);
     const results = items.map(response(items, options, sizes));
     for (const [i, { key }] of items.entries()) if (results[i]?.kind !== 'failed') order.push(key);
@@ -31,10 +31,10 @@ function gathering(
     return WRITTEN;
   };
   const call = (op: 'get' | 'put', key: string, options: BatchOptions = {}) =>
-    gatherer.add({ bucket: 'b', item: { op, key }, options, alone: () => alone(key) });
+    batcher.add({ bucket: 'b', item: { op, key }, options, alone: () => alone(key) });
   const put = (key: string) => {
     const item = { op: 'put', key, value: new Uint8Array(1) } as const;
-    return gatherer.add({ bucket: 'b', item, options: {}, alone: () => alone(key) });
+    return batcher.add({ bucket: 'b', item, options: {}, alone: () => alone(key) });
   };
   return { sizes, order, call, put };
 }
@@ -118,9 +118,9 @@ it('calls whose keys have different nodes go out in different batches, and those
     batches.push(items.map(({ key }) => key));
     return items.map(() => WRITTEN);
   };
-  const gatherer = new CallGatherer(send, 60_000, (_, key) => `n${key.length}`);
+  const batcher = new CallBatcher(send, 60_000, (_, key) => `n${key.length}`);
   const put = (key: string) =>
-    gatherer.add({ bucket: 'b', item: { op: 'delete', key }, options: {}, alone: async () => WRITTEN });
+    batcher.add({ bucket: 'b', item: { op: 'delete', key }, options: {}, alone: async () => WRITTEN });
   await Promise.all(['a', 'bb', 'c', 'dd', 'a'].map(put));
   expect(batches).toEqual([
     ['a', 'c', 'a'],

@@ -3,9 +3,9 @@ import { ByteReader, ByteWriter } from '../core/bytes.ts';
 import { nodeId } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import { METHOD } from '../protocol.ts';
+import { requestsOf, writeReplies } from './batch-handler.ts';
+import { CallBatcher } from './call-batcher.ts';
 import type { CallDone, CallOutcome } from './calls.ts';
-import { GatheredCalls } from './gathered-calls.ts';
-import { requestsOf, writeReplies } from './gathered-requests.ts';
 
 const ONE = METHOD.replicate;
 const SEVERAL = METHOD.replicateAll;
@@ -15,7 +15,7 @@ const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 /** Calls without a network: records what was sent, and lets the test respond. */
 function sending() {
   const sent: { to: string; method: number; texts: string[]; timeoutMs: number; done: CallDone }[] = [];
-  const gathered = new GatheredCalls(
+  const batched = new CallBatcher(
     {
       call: (to, method, body, timeoutMs, done) => {
         const texts = method === ONE ? [text(body)] : requestsOf(new ByteReader(body)).map((one) => text(one.rest()));
@@ -30,8 +30,8 @@ function sending() {
     else outcomes.push(`${name}: ${outcome.kind === 'refused' ? outcome.code : outcome.reason}`);
   };
   const ask = (to: typeof n1, name: string, timeoutMs = 100) =>
-    gathered.call(to, Buffer.from(name), timeoutMs, (outcome) => tell(name, outcome));
-  return { sent, outcomes, ask, gathered, turn: () => Promise.resolve() };
+    batched.call(to, Buffer.from(name), timeoutMs, (outcome) => tell(name, outcome));
+  return { sent, outcomes, ask, batches: batched, turn: () => Promise.resolve() };
 }
 
 const reply = (...replies: readonly (Uint8Array | StoreError)[]): CallOutcome => ({
@@ -96,13 +96,13 @@ describe('requests that are made in one turn', () => {
   });
 
   it('are no larger together than a message may be', async () => {
-    const { sent, ask, gathered, turn } = sending();
+    const { sent, ask, batches: batched, turn } = sending();
     for (let i = 0; i < 300; i++) ask(n1, `${i}`);
     await turn();
     expect(sent.map(({ texts }) => texts.length)).toEqual([256, 44]);
     const large = Buffer.alloc(200 * 1024);
-    for (let i = 0; i < 2; i++) gathered.call(n1, large, 100, () => {});
-    gathered.call(n1, Buffer.alloc(300 * 1024), 100, () => {});
+    for (let i = 0; i < 2; i++) batched.call(n1, large, 100, () => {});
+    batched.call(n1, Buffer.alloc(300 * 1024), 100, () => {});
     await turn();
     expect(sent.slice(2).map(({ method }) => method)).toEqual([ONE, ONE, ONE]);
   });

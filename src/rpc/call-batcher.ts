@@ -1,8 +1,8 @@
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import type { NodeId } from '../core/ids.ts';
-import { METHOD, METHODS_OF_SEVERAL } from '../protocol.ts';
+import { BATCH_METHODS, METHOD } from '../protocol.ts';
+import { readReply } from './batch-handler.ts';
 import type { CallDone, CallOutcome, Calls } from './calls.ts';
-import { readReply } from './gathered-requests.ts';
 
 /** The maximum number of requests in a message, and of their bytes. More would block its receiver for long. */
 const REQUESTS_MAX = 256;
@@ -14,30 +14,30 @@ const BYTES_MAX = 256 * 1024;
  *
  * The reply waits for the last request, so only those that take about the same time may share one object.
  */
-export class GatheredCalls {
-  private readonly gathered = new Map<NodeId, Gathered>();
+export class CallBatcher {
+  private readonly batches = new Map<NodeId, Batch>();
   private isDue = false;
 
   constructor(
     private readonly calls: Pick<Calls, 'call'>,
-    private readonly method: keyof typeof METHODS_OF_SEVERAL,
+    private readonly method: keyof typeof BATCH_METHODS,
   ) {}
 
   /** Whether the next request to this peer shares its message with others. */
-  isGatheringFor(to: NodeId): boolean {
-    return (this.gathered.get(to)?.callbacks.length ?? 0) > 0;
+  isBatchingFor(to: NodeId): boolean {
+    return (this.batches.get(to)?.callbacks.length ?? 0) > 0;
   }
 
   /** See {@link Calls.call}. */
   call(to: NodeId, body: Uint8Array, timeoutMs: number, done: CallDone): void {
-    let gathered = this.gathered.get(to);
-    if (gathered === undefined) {
-      gathered = new Gathered();
-      this.gathered.set(to, gathered);
+    let batch = this.batches.get(to);
+    if (batch === undefined) {
+      batch = new Batch();
+      this.batches.set(to, batch);
     }
-    if (!gathered.fits(body, timeoutMs)) this.send(to, gathered);
+    if (!batch.fits(body, timeoutMs)) this.send(to, batch);
     if (body.length > BYTES_MAX) return this.callAlone(to, body, timeoutMs, done);
-    gathered.add(body, timeoutMs, done);
+    batch.add(body, timeoutMs, done);
     if (this.isDue) return;
     this.isDue = true;
     queueMicrotask(this.flush);
@@ -50,7 +50,7 @@ export class GatheredCalls {
 
   /** Sends all batches before the tick ends. */
   sendAll(): void {
-    for (const [to, gathered] of this.gathered) this.send(to, gathered);
+    for (const [to, batch] of this.batches) this.send(to, batch);
   }
 
   private readonly flush = (): void => {
@@ -58,36 +58,36 @@ export class GatheredCalls {
     this.sendAll();
   };
 
-  private send(to: NodeId, gathered: Gathered): void {
-    const { callbacks, timeoutMs } = gathered;
+  private send(to: NodeId, batch: Batch): void {
+    const { callbacks, timeoutMs } = batch;
     const [first] = callbacks;
     if (first === undefined) return;
-    if (callbacks.length === 1) this.callAlone(to, gathered.only(), timeoutMs, first);
+    if (callbacks.length === 1) this.callAlone(to, batch.only(), timeoutMs, first);
     else
-      this.calls.call(to, METHODS_OF_SEVERAL[this.method], gathered.all(), timeoutMs, (outcome) =>
-        tellEach(callbacks, outcome),
+      this.calls.call(to, BATCH_METHODS[this.method], batch.all(), timeoutMs, (outcome) =>
+        completeEach(callbacks, outcome),
       );
-    gathered.restart();
+    batch.restart();
   }
 }
 
 /** One for each kind of request. */
-export function gatheredCalls(calls: Pick<Calls, 'call'>) {
+export function callBatchers(calls: Pick<Calls, 'call'>) {
   return {
     /** To a coordinator. Only the writes of one batch may share a message, since they get one reply. */
-    write: new GatheredCalls(calls, METHOD.write),
-    linearizableWrite: new GatheredCalls(calls, METHOD.agree),
-    replicate: new GatheredCalls(calls, METHOD.replicate),
-    hint: new GatheredCalls(calls, METHOD.hint),
+    write: new CallBatcher(calls, METHOD.write),
+    linearizableWrite: new CallBatcher(calls, METHOD.agree),
+    replicate: new CallBatcher(calls, METHOD.replicate),
+    hint: new CallBatcher(calls, METHOD.hint),
     /** Requests no promise, so no flush delays the reply. */
-    query: new GatheredCalls(calls, METHOD.promise),
-    prepare: new GatheredCalls(calls, METHOD.promise),
-    accept: new GatheredCalls(calls, METHOD.accept),
+    query: new CallBatcher(calls, METHOD.promise),
+    prepare: new CallBatcher(calls, METHOD.promise),
+    accept: new CallBatcher(calls, METHOD.accept),
   };
 }
 
 /** The requests to one peer since the last message. */
-class Gathered {
+class Batch {
   callbacks: CallDone[] = [];
   /** The longest timeout of the requests. */
   timeoutMs = 0;
@@ -97,8 +97,8 @@ class Gathered {
   /** Only requests with similar timeouts share a message, so that none waits much longer than it should. */
   fits(body: Uint8Array, timeoutMs: number): boolean {
     if (this.callbacks.length === 0) return true;
-    const isAsPatient = Math.abs(timeoutMs - this.timeoutMs) <= 1 + this.timeoutMs / 100;
-    return isAsPatient && this.callbacks.length < REQUESTS_MAX && this.out.length + body.length <= BYTES_MAX;
+    const isSameTimeout = Math.abs(timeoutMs - this.timeoutMs) <= 1 + this.timeoutMs / 100;
+    return isSameTimeout && this.callbacks.length < REQUESTS_MAX && this.out.length + body.length <= BYTES_MAX;
   }
 
   add(body: Uint8Array, timeoutMs: number, done: CallDone): void {
@@ -125,7 +125,7 @@ class Gathered {
 
 const UNREADABLE: CallOutcome = { kind: 'failed', reason: 'disconnected' };
 
-function tellEach(callbacks: readonly CallDone[], outcome: CallOutcome): void {
+function completeEach(callbacks: readonly CallDone[], outcome: CallOutcome): void {
   if (outcome.kind !== 'reply') for (const done of callbacks) done(outcome);
   else for (const done of callbacks) done(nextOutcome(outcome.body));
 }

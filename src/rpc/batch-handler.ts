@@ -1,5 +1,5 @@
 /**
- * Batched requests, several of one kind in a message: see `METHODS_OF_SEVERAL`. Requests and answers are length-prefixed; for an answer, 0 means that
+ * Batched requests, several of one kind in a message: see `BATCH_METHODS`. Requests and answers are length-prefixed; for an answer, 0 means that
  * the request was refused, otherwise it is the length plus 1.
  */
 import { ByteReader, ByteWriter } from '../core/bytes.ts';
@@ -16,7 +16,7 @@ const REPLIED = 1;
  * Serves each request of a message separately. One reply has all answers, once the last one is ready and everything that they have stored is durable:
  * what is stored in one event-loop tick shares a flush.
  */
-export function serveEach(handler: RequestHandler, logger: Logger): RequestHandler {
+export function batchHandler(handler: RequestHandler, logger: Logger): RequestHandler {
   return (message, batch) =>
     new Promise((resolve, reject) => {
       const requests = requestsOf(message);
