@@ -160,7 +160,7 @@ interface LatencyReport {
 const READ_EVERY_MS = 5;
 const READ_WITHIN_MS = 1000;
 /** The maximum number of latencies of each kind in one report. In large clusters there are fewer for each node. */
-const TOLD_MAX = 16_384;
+const REPORTED_MAX = 16_384;
 
 /** Latencies are sent as whole microseconds. */
 const TIMES = z
@@ -205,7 +205,7 @@ async function ownReport(deps: ClusterDeps & RpcDeps): Promise<LatencyReport> {
   const ids = view.state.members.map(({ id }) => id);
   await Promise.all(ids.map((id) => measureReads(deps, view, id)));
   const nowMs = clock.monotonicMs();
-  const most = Math.max(SAMPLES_MIN, Math.floor(TOLD_MAX / ids.length));
+  const most = Math.max(SAMPLES_MIN, Math.floor(REPORTED_MAX / ids.length));
   const timesOf = (kind: LatencyKind) =>
     new Map(ids.map((id) => [id, latencies.of(kind, id, nowMs).subarray(0, most)]));
   return { reads: timesOf('reads'), writes: timesOf('writes'), hedgeMs: hedge.delayMs };

@@ -9,7 +9,7 @@ import { cannotListen } from '../errors.ts';
 import type { Metrics, ProcessMessage, SupervisorMessage } from '../serving/machine-process.ts';
 import { type Candidate, chooseProcess } from './connection-choice.ts';
 import { HEARTBEAT_MS, type Liveness } from './hang-detector.ts';
-import { tell } from './terminal.ts';
+import { sayNonBlocking } from './terminal.ts';
 
 /** A process that has not returned its metrics by then is omitted. */
 const METRICS_MS = 2000;
@@ -37,9 +37,9 @@ export class MachineAddress {
     const { host, port, waitingMax, failed } = options;
     const url = httpUrl(host, port);
     this.server.maxConnections = waitingMax;
-    this.server.once('drop', () => tell(`${url} refuses clients whenever ${waitingMax} wait for a process`));
+    this.server.once('drop', () => sayNonBlocking(`${url} refuses clients whenever ${waitingMax} wait for a process`));
     this.server.on('error', (cause) => {
-      if (this.server.listening) tell(`${url} could not accept a client: ${cause.message}`);
+      if (this.server.listening) sayNonBlocking(`${url} could not accept a client: ${cause.message}`);
       else failed(cannotListen(url, 'http', cause));
     });
   }
@@ -53,7 +53,7 @@ export class MachineAddress {
     child.on('message', (message: ProcessMessage) => {
       if (message.kind === 'collect') void this.collect(added, message.request);
       else if (message.kind === 'closed') this.remove(added);
-      else if (added.hear(message)) this.include(added);
+      else if (added.receive(message)) this.include(added);
     });
     // By now all of its messages have been read. `disconnect` is not emitted if a process dies while a connection is being sent to it.
     child.once('close', () => this.remove(added));
@@ -82,7 +82,7 @@ export class MachineAddress {
   private rebalance(): void {
     const all = [...this.processes];
     const isReady = all.some((one) => one.isReady && !one.isSilent);
-    for (const one of all) one.tell({ kind: 'machine', isReady });
+    for (const one of all) one.send({ kind: 'machine', isReady });
     for (const socket of all.flatMap((one) => (one.isSilent ? one.takeBackUnsent() : []))) this.handOver(socket);
   }
 
@@ -98,7 +98,7 @@ export class MachineAddress {
     const all = await Promise.all(
       [...this.processes].filter((one) => one === requester || !one.isSilent).map((one) => one.metrics()),
     );
-    requester.tell({ kind: 'all-metrics', request, metrics: all.filter((metrics) => metrics !== undefined) });
+    requester.send({ kind: 'all-metrics', request, metrics: all.filter((metrics) => metrics !== undefined) });
   }
 }
 
@@ -115,7 +115,7 @@ class ServingProcess implements Candidate {
    */
   private sent: { readonly socket: Socket; waitedMs: number } | undefined;
   private lastConnection = 0;
-  private hasSpoken = false;
+  private hasReported = false;
   private lastRequest = 0;
   private readonly requests = new Map<number, (metrics: Metrics) => void>();
 
@@ -162,7 +162,7 @@ class ServingProcess implements Candidate {
   }
 
   /** Returns whether its readiness has changed. */
-  hear(message: Exclude<ProcessMessage, { kind: 'collect' | 'closed' }>): boolean {
+  receive(message: Exclude<ProcessMessage, { kind: 'collect' | 'closed' }>): boolean {
     switch (message.kind) {
       case 'heartbeat':
         return false;
@@ -171,8 +171,8 @@ class ServingProcess implements Candidate {
         if (message.number === this.lastConnection) this.sendNext();
         return false;
       case 'state': {
-        const hasChanged = !this.hasSpoken || this.isReady !== message.isReady;
-        this.hasSpoken = true;
+        const hasChanged = !this.hasReported || this.isReady !== message.isReady;
+        this.hasReported = true;
         this.isReady = message.isReady;
         this.isFull = message.isFull;
         this.open = message.open;
@@ -195,12 +195,12 @@ class ServingProcess implements Candidate {
       };
       const timer = setTimeout(end, METRICS_MS);
       this.requests.set(request, end);
-      this.tell({ kind: 'tell-metrics', request });
+      this.send({ kind: 'tell-metrics', request });
     });
   }
 
   /** Ignores errors: the process may just have ended. */
-  tell(message: SupervisorMessage): void {
+  send(message: SupervisorMessage): void {
     this.child.send(message, () => {});
   }
 }

@@ -8,7 +8,7 @@ import type { LogLevel } from '../system/pino-logger.ts';
 import { EXIT } from './exit-codes.ts';
 import { HEARTBEAT_MS } from './hang-detector.ts';
 import { isSupervised, STOPPED_BY_SIGNAL, stopRequest } from './stop-signals.ts';
-import { tell } from './terminal.ts';
+import { sayNonBlocking } from './terminal.ts';
 
 export interface RunningNode {
   /** A graceful shutdown: refuses new requests, finishes those in flight within the drain limit, and closes everything. */
@@ -48,7 +48,7 @@ export async function runNodeProcess(
   const stop = stopRequest(() => end(`${id}: stopped by a second signal`));
   void stop.then((reason) => {
     // A supervisor has printed this for all of its nodes.
-    if (!isSupervised()) tell(`${id}: stopping (${reason})`);
+    if (!isSupervised()) sayNonBlocking(`${id}: stopping (${reason})`);
     limitTime();
   });
   const isRestartable = isSupervised() && nodeOf(config, id).group !== undefined;
@@ -56,7 +56,7 @@ export async function runNodeProcess(
   const node = await runNode(config, id, logLevel);
   reportStart?.();
   void node.left?.then((reason) => {
-    tell(reason);
+    sayNonBlocking(reason);
     limitTime();
   });
   const stopped = stop.then(() => false);
@@ -85,15 +85,15 @@ function sendHeartbeats(): () => void {
 }
 
 function end(why: string): never {
-  tell(why);
+  sayNonBlocking(why);
   endProcess(EXIT.error);
 }
 
 function crash(error: unknown): never {
   if (error instanceof FatalError) {
-    tell(error.message);
+    sayNonBlocking(error.message);
     endProcess(error.exitCode);
   }
-  tell(error instanceof Error ? (error.stack ?? error.message) : `failed: ${String(error)}`);
+  sayNonBlocking(error instanceof Error ? (error.stack ?? error.message) : `failed: ${String(error)}`);
   endProcess(EXIT.bug);
 }

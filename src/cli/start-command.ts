@@ -11,7 +11,7 @@ import { clusterHere } from './cluster-file.ts';
 import { type RunNode, runNodeProcess } from './node-process.ts';
 import { isSupervised } from './stop-signals.ts';
 import { supervise } from './supervisor.ts';
-import { ownCommand, say, tell } from './terminal.ts';
+import { ownCommand, say, sayNonBlocking } from './terminal.ts';
 import { nodesHere } from './this-machine.ts';
 
 export interface StartOptions {
@@ -32,7 +32,7 @@ export async function start(
   const { config, isPackaged } = isSupervised() ? clusterHere(file) : clusterHere(file, node);
   if (isSupervised()) return runOne(config, nodeOf(config, node ?? ''), logLevel, runNode);
   for (const name of unknownVariables(process.env, PATHS_OF_VARIABLES))
-    tell(`${name} is not a setting, and is ignored`);
+    sayNonBlocking(`${name} is not a setting, and is ignored`);
   if (isPackaged) {
     say('no cluster.yaml here: using the packaged one, three nodes on this machine with their data in ./data');
     say(`\`${ownCommand()} init\` writes a cluster.yaml of your own`);

@@ -15,7 +15,7 @@ import { lockMachines } from './machine-lock.ts';
 import { nodeFlags } from './node-flags.ts';
 import { restartPauseMs } from './restart-pause.ts';
 import { STOPPED_BY_SIGNAL, SUPERVISION, stopRequest } from './stop-signals.ts';
-import { ownCommand, tell } from './terminal.ts';
+import { ownCommand, sayNonBlocking } from './terminal.ts';
 
 export interface SuperviseOptions {
   /** The value of `--config`, as given to this process. */
@@ -50,12 +50,13 @@ const PROCESS_DESCRIPTORS = 4;
  */
 export async function supervise(config: ClusterConfig, options: SuperviseOptions): Promise<number> {
   await lockMachines(config.nodes);
-  tell(`stop with Ctrl-C or \`kill ${process.pid}\``);
+  sayNonBlocking(`stop with Ctrl-C or \`kill ${process.pid}\``);
   const [first] = config.nodes;
-  if (first !== undefined) tell(`Redis clients can use ${machineUrl(config, first).replace(/^http/, 'redis')}`);
+  if (first !== undefined)
+    sayNonBlocking(`Redis clients can use ${machineUrl(config, first).replace(/^http/, 'redis')}`);
   const supervisor = new Supervisor(config.nodes, options);
   void stopRequest(() => supervisor.signalAll('SIGKILL')).then((reason) => {
-    tell(`stopping all nodes (${reason})`);
+    sayNonBlocking(`stopping all nodes (${reason})`);
     supervisor.stop();
     setTimeout(() => supervisor.signalAll('SIGKILL'), config.timeouts.drainMs + KILL_MARGIN_MS).unref();
   });
@@ -108,11 +109,11 @@ class Supervisor {
       if (this.failedStarts?.size === this.nodes.length && !this.isStopping && !isForGood(end))
         this.fail('no process could start: see the causes above');
       if (group === undefined || this.isStopping || isForGood(end)) {
-        this.tellEnd(node, end);
+        this.reportExit(node, end);
         return end.code;
       }
       pauseMs = restartPauseMs(pauseMs, performance.now() - startedMs);
-      tell(`${describeEnd(id, end)}: it starts again in ${pauseMs / 1000} s`);
+      sayNonBlocking(`${describeEnd(id, end)}: it starts again in ${pauseMs / 1000} s`);
       await wait(pauseMs, undefined, { signal: this.stopping.signal }).catch(() => {});
       if (this.isStopping) return EXIT.ok;
     }
@@ -132,7 +133,7 @@ class Supervisor {
       const liveness = detector.check();
       // The address learns of the kill at the next check, once the last messages of the process have been read.
       if (liveness !== 'hung' || isKilled) return report(liveness);
-      tell(`${id} hangs: killing it after ${Math.round(detector.silentMs / 1000)} s without a heartbeat`);
+      sayNonBlocking(`${id} hangs: killing it after ${Math.round(detector.silentMs / 1000)} s without a heartbeat`);
       isKilled = true;
       child.kill('SIGKILL');
     }, HEARTBEAT_MS);
@@ -150,21 +151,23 @@ class Supervisor {
   }
 
   private fail(reason: string): void {
-    tell(reason);
+    sayNonBlocking(reason);
     this.hasFailed = true;
     this.stop();
   }
 
-  private tellEnd({ id, group }: NodeConfig, end: Ended): void {
+  private reportExit({ id, group }: NodeConfig, end: Ended): void {
     if (end.code === EXIT.ok) {
-      if (group !== undefined && !this.isStopping) tell(`${id} was drained or has left the cluster: it stays down`);
+      if (group !== undefined && !this.isStopping)
+        sayNonBlocking(`${id} was drained or has left the cluster: it stays down`);
       return;
     }
-    if (this.isStopping) return tell(describeEnd(id, end));
-    if (group !== undefined) return tell(`${describeEnd(id, end)}: see the cause above. Other processes continue`);
+    if (this.isStopping) return sayNonBlocking(describeEnd(id, end));
+    if (group !== undefined)
+      return sayNonBlocking(`${describeEnd(id, end)}: see the cause above. Other processes continue`);
     // The node has printed the cause, unless it was killed.
     const first = end.signal === null ? 'once the cause above is fixed, ' : '';
-    tell(`${describeEnd(id, end)}; ${first}\`${startCommand(id, this.options)}\` starts it again`);
+    sayNonBlocking(`${describeEnd(id, end)}; ${first}\`${startCommand(id, this.options)}\` starts it again`);
   }
 }
 
@@ -179,7 +182,8 @@ function startNode({ id, group }: NodeConfig, { file, logLevel }: SuperviseOptio
   // The environment has the file's entry, whose settings apply to all of its processes.
   const env = { ...process.env, ...SUPERVISION, [ID_VARIABLE]: group?.id ?? id };
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'], env });
-  if (logLevel === 'info' || logLevel === 'debug') tell(`${id} runs as process ${child.pid ?? '(not started)'}`);
+  if (logLevel === 'info' || logLevel === 'debug')
+    sayNonBlocking(`${id} runs as process ${child.pid ?? '(not started)'}`);
   return child;
 }
 
@@ -188,7 +192,7 @@ function ended(child: ChildProcess): Promise<Ended> {
     child.once('exit', (code, signal) => resolve({ code, signal }));
     child.once('error', (error) => {
       if (child.pid !== undefined) return;
-      tell(error.message);
+      sayNonBlocking(error.message);
       resolve({ code: EXIT.error, signal: null });
     });
   });

@@ -25,7 +25,7 @@ export class TableRows {
   private columns: Cells = [];
   private keyColumn = -1;
   /** Columns with a shortened number, or without a name. Each is reported once. */
-  private readonly toldOf = new Set<number>();
+  private readonly warned = new Set<number>();
 
   /** `key`: the column that contains the keys. */
   constructor(
@@ -118,13 +118,13 @@ export class TableRows {
     for (const [i, cell] of cells.entries()) {
       const name = this.columns[i] ?? '';
       const isNameless = name === '' && cell !== '';
-      if (!(isNameless || cell.includes('E+')) || this.toldOf.has(i)) continue;
+      if (!(isNameless || cell.includes('E+')) || this.warned.has(i)) continue;
       if (isNameless)
         this.warn(`line ${line}: cell ${i + 1}, "${cell}", has no name in the header: its column is ignored`);
       else if (SHORTENED.test(cell))
         this.warn(`line ${line}, column "${name}": is stored as it is, but ${shortened(cell)}`);
       else continue;
-      this.toldOf.add(i);
+      this.warned.add(i);
     }
   }
 }

@@ -1,7 +1,7 @@
 /** Output to the terminal or the calling program. Results go to stdout, and messages to stderr. */
 import { createInterface } from 'node:readline/promises';
 import { FatalError } from '../errors.ts';
-import { sayAtOnce } from '../system/log-output.ts';
+import { writeNow } from '../system/log-output.ts';
 import { EXIT } from './exit-codes.ts';
 
 /**
@@ -32,8 +32,8 @@ export function say(line: string): void {
 }
 
 /** Prints one line to stderr from a process that serves clients: never blocks, and drops the line if there is no reader. */
-export function tell(line: string): void {
-  sayAtOnce(`quorate: ${line}\n`);
+export function sayNonBlocking(line: string): void {
+  writeNow(`quorate: ${line}\n`);
 }
 
 /** Asks for confirmation, which only `y` or `yes` gives. */

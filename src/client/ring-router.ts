@@ -175,9 +175,11 @@ export async function fetchRing(
   const isServing = ({ state, host }: (typeof cluster.members)[number]): boolean =>
     state !== 'waiting' && state !== 'down' && host !== '';
   const serving = cluster.members.filter(isServing);
-  const told = serving.map((member) => [member.id, memberUrl(member, scheme)] as const);
-  const areOfCluster = await Promise.all(told.map(([, url]) => !isChecked || isOfCluster(url, cluster, credentials)));
-  const urls = new Map(told.filter((_, index) => areOfCluster[index]));
+  const advertised = serving.map((member) => [member.id, memberUrl(member, scheme)] as const);
+  const areOfCluster = await Promise.all(
+    advertised.map(([, url]) => !isChecked || isOfCluster(url, cluster, credentials)),
+  );
+  const urls = new Map(advertised.filter((_, index) => areOfCluster[index]));
   const owners = new Map(
     partitions.map(({ partition, owners: ids }) => [partition, ids.flatMap((id) => urls.get(id) ?? [])]),
   );

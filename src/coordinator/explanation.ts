@@ -24,7 +24,7 @@ export interface ReadExplanation {
   /** The dots of the merged siblings that are returned. */
   readonly merged?: readonly string[];
   /** Owners that were sent the result before the response, because too few had it. */
-  readonly writtenBack: readonly GivenBack[];
+  readonly writtenBack: readonly WriteBackStep[];
   /** Owners that are sent the result after the response (read repair). */
   readonly repaired: readonly NodeId[];
 }
@@ -47,7 +47,7 @@ export interface AskedReplica {
   readonly failed?: string;
 }
 
-export interface GivenBack {
+export interface WriteBackStep {
   readonly node: NodeId;
   readonly askedMs: number;
   readonly durableMs?: number;
@@ -101,12 +101,12 @@ function toMicroseconds(ms: number): number {
 export class ReadTimeline {
   private readonly ms: () => number;
   private readonly replicas: Writable<AskedReplica>[] = [];
-  private readonly writtenBack: Writable<GivenBack>[] = [];
-  private readonly told: Writable<ReadExplanation>;
+  private readonly writtenBack: Writable<WriteBackStep>[] = [];
+  private readonly report: Writable<ReadExplanation>;
 
   constructor(clock: Clock, startedMs: number, head: Pick<ReadExplanation, 'coordinator' | 'epoch' | 'required'>) {
     this.ms = stopwatch(clock, startedMs);
-    this.told = { kind: 'read', ...head, replicas: this.replicas, writtenBack: this.writtenBack, repaired: [] };
+    this.report = { kind: 'read', ...head, replicas: this.replicas, writtenBack: this.writtenBack, repaired: [] };
   }
 
   skipped(node: NodeId, failed: string): void {
@@ -133,11 +133,11 @@ export class ReadTimeline {
   }
 
   met(): void {
-    this.told.quorumMs = this.ms();
+    this.report.quorumMs = this.ms();
   }
 
   decided(container: Container): void {
-    this.told.merged = dotsOf(container);
+    this.report.merged = dotsOf(container);
   }
 
   writesBack(node: NodeId): void {
@@ -145,17 +145,17 @@ export class ReadTimeline {
   }
 
   wroteBack(node: NodeId, failed: string | undefined): void {
-    const given = this.writtenBack.find((each) => each.node === node);
-    if (given !== undefined) Object.assign(given, failed === undefined ? { durableMs: this.ms() } : { failed });
+    const step = this.writtenBack.find((each) => each.node === node);
+    if (step !== undefined) Object.assign(step, failed === undefined ? { durableMs: this.ms() } : { failed });
   }
 
   repairs(nodes: readonly NodeId[]): void {
-    this.told.repaired = nodes;
+    this.report.repaired = nodes;
   }
 
   /** Returns a copy, which later steps do not change. */
   explanation(): ReadExplanation {
-    const { writtenBack, repaired, ...before } = this.told;
+    const { writtenBack, repaired, ...before } = this.report;
     return structuredClone({ ...before, writtenBack, repaired });
   }
 
@@ -209,8 +209,8 @@ export class WriteTimeline {
     for (const { node, ms } of timings) replicaOf(node).durableMs = toMicroseconds(ms);
     for (const node of acked) replicaOf(node).acked = true;
     for (const { node, reason } of failed) replicaOf(node).failed = reason;
-    const told = { ...this.head, coordinators: this.coordinators, replicas: [...replicas.values()] };
-    return { kind: 'write', ...told, ...(dot !== undefined && { dot: formatDot(dot) }) };
+    const report = { ...this.head, coordinators: this.coordinators, replicas: [...replicas.values()] };
+    return { kind: 'write', ...report, ...(dot !== undefined && { dot: formatDot(dot) }) };
   }
 }
 

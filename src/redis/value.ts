@@ -130,14 +130,14 @@ function objectIn(type: 'hash' | 'zset', json: unknown): Value | undefined {
 }
 
 function hashIn(json: object, entries: readonly (readonly [string, unknown])[]): Hash | undefined {
-  const told = Object.hasOwn(json, ENDS) ? (json as Record<string, unknown>)[ENDS] : undefined;
-  const hasEnds = typeof told === 'object' && told !== null;
+  const stored = Object.hasOwn(json, ENDS) ? (json as Record<string, unknown>)[ENDS] : undefined;
+  const hasEnds = typeof stored === 'object' && stored !== null;
   const texts = hasEnds ? entries.filter(([name]) => name !== ENDS) : entries;
   if (texts.length === 0 || !texts.every((entry): entry is [string, string] => typeof entry[1] === 'string'))
     return undefined;
   const fields = new Map(texts.map(([name, value]) => [textIn(name), textIn(value)]));
   if (!hasEnds) return { type: 'hash', fields };
-  const { fields: given, key } = told as { readonly fields?: unknown; readonly key?: unknown };
+  const { fields: given, key } = stored as { readonly fields?: unknown; readonly key?: unknown };
   const ends = Object.entries(given ?? {}).map(([name, end]) => [textIn(name), end] as const);
   const isEnd = (end: unknown): end is number => typeof end === 'number';
   if (ends.length === 0 || !ends.every((entry): entry is [string, number] => fields.has(entry[0]) && isEnd(entry[1])))

@@ -47,7 +47,7 @@ export class ChangeSignal {
 /** How long a node that has asked for notifications gets them. */
 export const WATCH_MS = 10_000;
 /** Changes within this time share one notification. */
-const TELL_MS = 10;
+const NOTIFY_MS = 10;
 
 /** Notifies other nodes that a bucket or a key has changed, for the change feeds and the blocked Redis clients that they serve. They then fetch the changes. */
 export class ChangeWatch {
@@ -59,7 +59,7 @@ export class ChangeWatch {
   constructor(
     private readonly signal: ChangeSignal,
     private readonly clock: Pick<Clock, 'monotonicMs' | 'after'>,
-    private readonly tell: (node: NodeId, name: string) => void,
+    private readonly notify: (node: NodeId, name: string) => void,
   ) {}
 
   watch(node: NodeId, name: string): void {
@@ -71,26 +71,26 @@ export class ChangeWatch {
     }
     this.watched.set(name, new Map([[node, untilMs]]));
     this.wait(name);
-    this.endLater(name);
+    this.expireLater(name);
   }
 
   private wait(name: string): void {
     const cancel = this.signal.next(name, () => {
-      const timer = this.clock.after(TELL_MS, () => {
+      const timer = this.clock.after(NOTIFY_MS, () => {
         this.wait(name);
-        for (const node of this.watched.get(name)?.keys() ?? []) this.tell(node, name);
+        for (const node of this.watched.get(name)?.keys() ?? []) this.notify(node, name);
       });
       this.cancels.set(name, () => timer.cancel());
     });
     this.cancels.set(name, cancel);
   }
 
-  private endLater(name: string): void {
+  private expireLater(name: string): void {
     this.clock.after(WATCH_MS, () => {
       const nodes = this.watched.get(name);
       const nowMs = this.clock.monotonicMs();
       for (const [node, untilMs] of nodes ?? []) if (untilMs <= nowMs) nodes?.delete(node);
-      if (nodes !== undefined && nodes.size > 0) return this.endLater(name);
+      if (nodes !== undefined && nodes.size > 0) return this.expireLater(name);
       this.watched.delete(name);
       this.cancels.get(name)?.();
       this.cancels.delete(name);

@@ -165,7 +165,7 @@ export class Replicas {
    * with the key's older writes that a blind write has yet to replace, if this owner knows any (rule C13). Errors: disk-full, storage-failed (the
    * record is damaged), MissingVersions; nothing was stored.
    */
-  merge(request: ReplicateRequest, tell?: (missed: MissedWrites) => void): Sequence {
+  merge(request: ReplicateRequest, reportMissed?: (missed: MissedWrites) => void): Sequence {
     const { partition, key, dots, blind, writeBack } = request;
     const replica = this.of(partition);
     if (request.changeAt !== undefined) checkReplaced(request.container, dots, replica.causalClock);
@@ -173,7 +173,7 @@ export class Replicas {
     const theirs = restoreVersions(request.container, mine, replica.causalClock);
     const missed = blind && missedWrites(request, mine, replica, this.deps.versions.latestTimestamp);
     const sequence = replica.merge(key, mine, theirs, dots, writeBack ? 'awaited' : 'growing');
-    if (missed !== undefined) tell?.(missed);
+    if (missed !== undefined) reportMissed?.(missed);
     return sequence;
   }
 

@@ -33,16 +33,22 @@ export interface IngestDeps {
  * a blind write has yet to replace something, or may have to.
  * Errors: conflict, not-ready, overloaded, disk-full, storage-failed, MissingVersions; nothing was stored.
  */
-export type IngestWrite = (write: ReplicateRequest, tell?: (missed: MissedWrites) => void) => Promise<void> | undefined;
+export type IngestWrite = (
+  write: ReplicateRequest,
+  reportMissed?: (missed: MissedWrites) => void,
+) => Promise<void> | undefined;
 
 /** The entry point for replicated writes, including those that this node sends to itself. */
 export function writeIngester({ replicas, store, admit, permissions }: IngestDeps): IngestWrite {
-  return (write, tell) => {
+  return (write, reportMissed) => {
     admit('replicate', write);
-    const replacesMore = tell !== undefined && write.blind?.timestamp !== NO_TIMESTAMP;
+    const replacesMore = reportMissed !== undefined && write.blind?.timestamp !== NO_TIMESTAMP;
     const hasAllData = !replacesMore || !permissions.isCatchingUp(write.partition);
-    if (!hasAllData) tell?.(MAYBE_MISSED);
-    const sequence = replicas.merge(write, hasAllData ? tell : (missed) => tell?.({ ...missed, isComplete: false }));
+    if (!hasAllData) reportMissed?.(MAYBE_MISSED);
+    const sequence = replicas.merge(
+      write,
+      hasAllData ? reportMissed : (missed) => reportMissed?.({ ...missed, isComplete: false }),
+    );
     if (sequence === 0) return undefined;
     // The sender deletes a delivered hint after this, so the write must be on disk, whatever the durability setting (H17).
     return store.durable(sequence, write.delivery === true ? 'flush' : replicas.ownership.durability(write.epoch));
@@ -56,10 +62,10 @@ export function replicateHandler(ingest: IngestWrite, store: Pick<Store, 'causal
       const write = readReplicateRequest(body);
       let reply = ACK;
       // Encodes the answer now: what this node holds may have changed once all of it is durable.
-      const tell = (missed: MissedWrites): void => {
+      const reportMissed = (missed: MissedWrites): void => {
         reply = ackWithMissed(missed);
       };
-      const flush = ingest(write, write.blind && tell);
+      const flush = ingest(write, write.blind && reportMissed);
       if (write.changeAt !== undefined) reply = lackingReply(write.changeAt, store.causalClock(write.partition));
       return request.replyAfter(flush, reply);
     } catch (error) {

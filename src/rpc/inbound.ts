@@ -127,7 +127,7 @@ export class Inbound {
   }
 
   /** Closes the connections of all other peers. */
-  keepOnly(mayStay: (peer: NodeId, said: Affiliation) => boolean): void {
+  keepOnly(mayStay: (peer: NodeId, theirs: Affiliation) => boolean): void {
     for (const [peer, connection] of this.connections) {
       if (connection.hello !== undefined && !mayStay(peer, connection.hello.affiliation)) cut(connection);
     }

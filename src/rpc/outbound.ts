@@ -137,13 +137,13 @@ export class Outbound {
 
   /** Updates the addresses. An open connection stays, whatever its address: the handshake has shown that it leads to the peer. */
   moveTo(addresses: readonly PeerAddress[]): void {
-    if (this.addresses.give(addresses)) this.dialAgain();
+    if (this.addresses.setGiven(addresses)) this.dialAgain();
   }
 
   /** Call it when the peer has dialed this node, so that it is reachable. */
   met({ address, runId }: Pick<Welcome, 'address' | 'runId'>, isEncrypted: boolean): void {
     this.isEncrypting = isEncrypted;
-    const isNew = this.addresses.tell(address);
+    const isNew = this.addresses.setReported(address);
     const isOther = this.remote !== undefined && Buffer.compare(this.remote.runId, runId) !== 0;
     if (isOther) this.abandon('another process of the peer has dialed');
     else if (isNew && this.writer === undefined) this.abandon('the peer has dialed from another address');

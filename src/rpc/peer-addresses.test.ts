@@ -19,14 +19,14 @@ describe('the addresses of a peer', () => {
     const addresses = new PeerAddresses([]);
     addresses.failed(addresses.next);
     expect(addresses.next).toBeUndefined();
-    expect(addresses.tell(one)).toBe(true);
+    expect(addresses.setReported(one)).toBe(true);
     expect(addresses.next).toEqual(one);
   });
 
   it('include the one that the peer has told: it is tried next, and listed last', () => {
     const addresses = new PeerAddresses([one, two]);
-    expect(addresses.tell(three)).toBe(true);
-    expect(addresses.tell(three)).toBe(false);
+    expect(addresses.setReported(three)).toBe(true);
+    expect(addresses.setReported(three)).toBe(false);
     expect(addresses.next).toEqual(three);
     expect(addresses.all).toEqual([one, two, three]);
     addresses.failed(three);
@@ -35,8 +35,8 @@ describe('the addresses of a peer', () => {
 
   it('name none twice, and forget what the peer had told before', () => {
     const addresses = new PeerAddresses([one, two]);
-    addresses.tell(three);
-    expect(addresses.tell(two)).toBe(false);
+    addresses.setReported(three);
+    expect(addresses.setReported(two)).toBe(false);
     expect(addresses.all).toEqual([one, two]);
     expect(addresses.next).toEqual(two);
   });
@@ -44,15 +44,15 @@ describe('the addresses of a peer', () => {
   it('go on where they were when others are given, if that one is still there', () => {
     const addresses = new PeerAddresses([one, two]);
     addresses.failed(one);
-    expect(addresses.give([three, two])).toBe(true);
+    expect(addresses.setGiven([three, two])).toBe(true);
     expect(addresses.next).toEqual(two);
-    expect(addresses.give([three])).toBe(false);
+    expect(addresses.setGiven([three])).toBe(false);
     expect(addresses.next).toEqual(three);
   });
 
   it('do not skip one that was not tried when an earlier attempt fails late', () => {
     const addresses = new PeerAddresses([one]);
-    addresses.tell(two);
+    addresses.setReported(two);
     addresses.failed(one);
     expect(addresses.next).toEqual(two);
   });

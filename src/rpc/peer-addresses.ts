@@ -2,7 +2,7 @@ import { isSameAddress, type PeerAddress } from '../ports.ts';
 
 /** The possible addresses of a peer: those that this node was given, and the one that the peer itself reported when it dialed. */
 export class PeerAddresses {
-  private told: PeerAddress | undefined;
+  private reported: PeerAddress | undefined;
   private position = 0;
   /** The reported one is the last: a second process of the node, started by mistake, must not be found before the right one. */
   all: readonly PeerAddress[];
@@ -23,22 +23,22 @@ export class PeerAddresses {
   }
 
   /** Replaces the addresses that were given before. Returns whether there is a new one. */
-  give(addresses: readonly PeerAddress[]): boolean {
+  setGiven(addresses: readonly PeerAddress[]): boolean {
     this.given = addresses;
     return this.renew(this.next);
   }
 
   /** Notes the address that the peer has reported, and tries it next. Returns whether it is new. */
-  tell(address: PeerAddress): boolean {
-    this.told = address;
+  setReported(address: PeerAddress): boolean {
+    this.reported = address;
     return this.renew(address);
   }
 
   private renew(next: PeerAddress | undefined): boolean {
-    const { given, told, all: before } = this;
+    const { given, reported, all: before } = this;
     const isIn = (list: readonly PeerAddress[]) => (one: PeerAddress) =>
       list.some((other) => isSameAddress(one, other));
-    this.all = told === undefined || isIn(given)(told) ? given : [...given, told];
+    this.all = reported === undefined || isIn(given)(reported) ? given : [...given, reported];
     this.position = Math.max(0, next === undefined ? 0 : this.all.findIndex((one) => isSameAddress(one, next)));
     return !this.all.every(isIn(before));
   }

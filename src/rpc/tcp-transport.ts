@@ -154,7 +154,7 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
     const before = this.self.affiliation;
     this.self = { ...this.self, affiliation, isConfirmed };
     if (mayGoOn(affiliation, before)) return;
-    this.inbound.keepOnly((_, said) => mayGoOn(affiliation, said));
+    this.inbound.keepOnly((_, theirs) => mayGoOn(affiliation, theirs));
     for (const peer of this.outbound.values()) peer.affiliated(affiliation);
   }
 

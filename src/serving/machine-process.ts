@@ -109,13 +109,13 @@ export class MachineProcess {
   }
 
   /** `quorate_ready` as 0 for every process. The first value counts, so this shows for those that have not answered, and alerts fire. */
-  private noneReady(told: Metrics): Metrics {
+  private noneReady(reported: Metrics): Metrics {
     const { id, processes } = this.deps.group;
     const values = Array.from({ length: processes }, (_, i) => ({
       value: 0,
       labels: { node: processName(id, i + 1) },
     }));
-    const ready = told.find(({ name }) => name === 'quorate_ready');
+    const ready = reported.find(({ name }) => name === 'quorate_ready');
     return ready === undefined ? [] : [{ ...ready, values }];
   }
 
@@ -127,7 +127,7 @@ export class MachineProcess {
         this.isMachineReady = message.isReady;
         return;
       case 'tell-metrics':
-        return void this.tellMetrics(message.request);
+        return void this.reportMetrics(message.request);
       case 'all-metrics':
         this.requests.get(message.request)?.(message.metrics);
         this.requests.delete(message.request);
@@ -147,7 +147,7 @@ export class MachineProcess {
     this.deps.serve(socket);
   }
 
-  private async tellMetrics(request: number): Promise<void> {
+  private async reportMetrics(request: number): Promise<void> {
     const { node, metrics } = this.deps;
     const all = await metrics.getMetricsAsJSON();
     // With the label `node`, metrics of different processes are never added up.

@@ -56,12 +56,12 @@ export class LogOutput {
 
   private writeRest(): void {
     if (this.writingSinceMs !== undefined && performance.now() - this.writingSinceMs > STUCK_MS) return;
-    sayAtOnce(this.waiting.join(''), this.file);
+    writeNow(this.waiting.join(''), this.file);
   }
 }
 
 /** Writes synchronously, but without waiting for a reader where the system allows it. The rest is dropped. */
-export function sayAtOnce(text: string, file = stderrOfOurOwn()): void {
+export function writeNow(text: string, file = stderrOfOurOwn()): void {
   const bytes = Buffer.from(text);
   try {
     for (let done = 0; done < bytes.length; ) done += writeSync(file, bytes, done);

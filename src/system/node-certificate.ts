@@ -13,7 +13,7 @@ const DAY_MS = 24 * 60 * 60 * 1000;
 const VALID_MS = 365 * DAY_MS;
 const RENEW_AFTER_MS = 30 * DAY_MS;
 /** The number of failed checks in a row before an error is logged. The two files are replaced one after the other, and do not match in between. */
-const FAILURES_SAID = 5;
+const FAILURES_TO_LOG = 5;
 /** The clock of a client may be this far behind. */
 const SKEW_MS = DAY_MS;
 /** An operator's certificate that expires this soon is worth a warning each day. */
@@ -67,7 +67,7 @@ export function certificateInFiles(
       failures = 0;
     } catch (error) {
       if (current === undefined) throw error;
-      if (++failures === FAILURES_SAID)
+      if (++failures === FAILURES_TO_LOG)
         logger.error({ err: error }, 'the new certificate is invalid: the previous one stays in use');
     }
     const nowMs = clock.wallMs();

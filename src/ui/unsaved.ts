@@ -26,7 +26,7 @@ function placesOfText(): readonly string[] {
   return [...new Set(typed.map(([, { place }]) => place))];
 }
 
-function tellPlaces(): void {
+function notifyUnsaved(): void {
   const places = placesOfText();
   if (places.join() !== unsavedAt.value.join()) unsavedAt.set(places);
 }
@@ -48,7 +48,7 @@ addEventListener('beforeunload', (event) => {
 
 export function forgetUnsaved(): void {
   all.clear();
-  tellPlaces();
+  notifyUnsaved();
   store();
 }
 
@@ -61,12 +61,12 @@ export function useUnsaved<T>(
   const set = (next: T | undefined): void => {
     if (next === undefined) all.delete(name);
     else all.set(name, { value: next, place: placeOf(route.value) });
-    tellPlaces();
+    notifyUnsaved();
   };
   useEffect(() => {
     const check = (value: unknown): boolean => isUntouched(value as T);
     checks.set(name, check);
-    tellPlaces();
+    notifyUnsaved();
     return () => {
       const kept = all.get(name);
       if (kept !== undefined && check(kept.value)) set(undefined);

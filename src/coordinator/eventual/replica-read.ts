@@ -43,15 +43,15 @@ export function readFromPeer(
     if (outcome.kind === 'refused') return listener.onFailure(contact, outcome.message);
     if (outcome.kind === 'failed')
       return outcome.reason === 'timeout' ? listener.onTimeout(contact) : listener.onFailure(contact, outcome.reason);
-    if (method === METHOD.readHint) return tellHints(contact, outcome.body, listener);
+    if (method === METHOD.readHint) return onHintReply(contact, outcome.body, listener);
     const nowMs = clock.monotonicMs();
     hedge.record(nowMs - sentMs);
     latencies.took('reads', contact.node.id, nowMs - sentMs, nowMs);
-    tellCopy(contact, outcome.body, listener);
+    onReadReply(contact, outcome.body, listener);
   });
 }
 
-function tellCopy(contact: Contact, body: ByteReader, listener: ReadListener): void {
+function onReadReply(contact: Contact, body: ByteReader, listener: ReadListener): void {
   const reply = decoded(() => readReadReply(body));
   if (reply === undefined) return listener.onFailure(contact, MALFORMED);
   const { stored, causalClock, deletions } = reply;
@@ -59,7 +59,7 @@ function tellCopy(contact: Contact, body: ByteReader, listener: ReadListener): v
   listener.onReply(contact, container, hiddenDeletions(deletions));
 }
 
-function tellHints(contact: Contact, body: ByteReader, listener: ReadListener): void {
+function onHintReply(contact: Contact, body: ByteReader, listener: ReadListener): void {
   const reply = decoded(() => ({ held: readHintReply(body) }));
   if (reply === undefined) return listener.onFailure(contact, MALFORMED);
   const { held } = reply;

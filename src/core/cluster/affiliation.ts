@@ -42,10 +42,10 @@ export function kinshipOf(own: Affiliation, other: Affiliation): Kinship {
  * Whether an open connection may stay once this node's affiliation has changed. `said` is what the other node said when
  * they connected. If its affiliation has changed since, it is the other node that ends the connection.
  */
-export function mayGoOn(own: Affiliation, said: Affiliation): boolean {
-  if (own.clusterId === undefined || own.recoveries === undefined) return kinshipOf(own, said) === 'same';
-  const isSameGroup = said.recoveries !== undefined && latest(said.recoveries) === latest(own.recoveries);
-  return said.clusterId === own.clusterId && isSameGroup;
+export function mayGoOn(own: Affiliation, theirs: Affiliation): boolean {
+  if (own.clusterId === undefined || own.recoveries === undefined) return kinshipOf(own, theirs) === 'same';
+  const isSameGroup = theirs.recoveries !== undefined && latest(theirs.recoveries) === latest(own.recoveries);
+  return theirs.clusterId === own.clusterId && isSameGroup;
 }
 
 const NEVER = 0;

@@ -138,8 +138,8 @@ function isNamed(sibling: Sibling, write: ArrivingWrite, current: Container, lat
  * Merges what several nodes have named. Omits later writes of the coordinator itself, which have reached them meanwhile: `by` is the blind write,
  * which is named itself if it is a duplicate.
  */
-export function addMissed(all: MissedWrites | undefined, told: MissedWrites, by: Dot): MissedWrites {
-  const { dots, container, isComplete } = told;
+export function addMissed(all: MissedWrites | undefined, reported: MissedWrites, by: Dot): MissedWrites {
+  const { dots, container, isComplete } = reported;
   const later = [{ actor: by.actor, runs: [by.counter + 1, Number.MAX_SAFE_INTEGER] }];
   const named = union(all?.dots ?? EMPTY_DOTS, subtract(dots, later));
   if (all === undefined) return { dots: named, container, isComplete };

@@ -194,7 +194,7 @@ async function follow(address: Address, read: () => Promise<void>, signal: Abort
   let isRejected = false;
   while (!signal.aborted) {
     if (!document.hidden && !isRejected) {
-      await hearOf(address, throttled(read, signal), signal).catch((error: unknown) => {
+      await followChanges(address, throttled(read, signal), signal).catch((error: unknown) => {
         isRejected = error instanceof Problem && error.status < 429;
       });
     }
@@ -204,7 +204,7 @@ async function follow(address: Address, read: () => Promise<void>, signal: Abort
 }
 
 /** Follows the bucket's change feed for this key, until it is interrupted or the tab is hidden. */
-async function hearOf({ bucket, key }: Address, tell: () => void, signal: AbortSignal): Promise<void> {
+async function followChanges({ bucket, key }: Address, notify: () => void, signal: AbortSignal): Promise<void> {
   const ended = new AbortController();
   const end = (): void => ended.abort();
   const hide = (): void => {
@@ -218,7 +218,7 @@ async function hearOf({ bucket, key }: Address, tell: () => void, signal: AbortS
     const lines = response.body?.pipeThrough(new TextDecoderStream()).getReader();
     let rest = '';
     // The key may have changed before the feed started.
-    tell();
+    notify();
     for (let next = await lines?.read(); next?.done === false; next = await lines?.read()) {
       clearTimeout(silence);
       silence = setTimeout(end, SILENT_MS);
@@ -226,7 +226,7 @@ async function hearOf({ bucket, key }: Address, tell: () => void, signal: AbortS
       rest = whole.pop() ?? '';
       const events = whole.filter((line) => line !== '').map((line) => JSON.parse(line));
       // A cursor is not a change. The prefix also matches longer keys.
-      if (events.some((event) => event.cursor === undefined && (event.key ?? key) === key)) tell();
+      if (events.some((event) => event.cursor === undefined && (event.key ?? key) === key)) notify();
     }
   } finally {
     clearTimeout(silence);
@@ -238,17 +238,17 @@ async function hearOf({ bucket, key }: Address, tell: () => void, signal: AbortS
 /** Reads immediately, and then at most once per interval as long as there are changes. */
 function throttled(read: () => Promise<void>, signal: AbortSignal): () => void {
   let isWaiting = false;
-  let isTold = false;
-  const tell = (): void => {
-    isTold = isWaiting;
+  let isNotified = false;
+  const notify = (): void => {
+    isNotified = isWaiting;
     if (isWaiting || signal.aborted) return;
     isWaiting = true;
     void read();
     setTimeout(() => {
       isWaiting = false;
-      if (isTold) tell();
+      if (isNotified) notify();
       else if (!signal.aborted) void read();
     }, SECOND_READ_MS);
   };
-  return tell;
+  return notify;
 }

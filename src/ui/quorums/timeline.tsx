@@ -18,7 +18,7 @@ interface Span {
   readonly hasFailed?: boolean;
 }
 
-interface Told {
+interface Trace {
   readonly spans: readonly Span[];
   /** When the quorum was reached. Undefined if it never was. */
   readonly decidedMs: number | undefined;
@@ -29,7 +29,7 @@ interface Told {
 /** A timeline of a request: which nodes were asked, when each answered, and when the quorum was reached. */
 export function Timeline({ explanation }: TimelineProps): VNode {
   const { spans, decidedMs, decision, after } =
-    explanation.kind === 'read' ? toldOfRead(explanation) : toldOfWrite(explanation);
+    explanation.kind === 'read' ? readTrace(explanation) : writeTrace(explanation);
   const endMs = Math.max(0.01, decidedMs ?? 0, ...spans.flatMap(({ fromMs, toMs = fromMs }) => [fromMs, toMs])) * 1.04;
   const at = (time: number): string => `${(100 * time) / endMs}%`;
   return (
@@ -66,7 +66,7 @@ const ROLES = {
   fallback: 'asked for its hints',
 } as const;
 
-function toldOfRead({ replicas, required, quorumMs, merged, writtenBack, repaired }: ReadExplanation): Told {
+function readTrace({ replicas, required, quorumMs, merged, writtenBack, repaired }: ReadExplanation): Trace {
   const replies = replicas.map(spanOf);
   const returns = writtenBack.map(({ node, askedMs, durableMs, failed }) => ({
     node,
@@ -118,7 +118,7 @@ function spanOf({
   };
 }
 
-function toldOfWrite({ coordinators, replicas, required, dot }: WriteExplanation): Told {
+function writeTrace({ coordinators, replicas, required, dot }: WriteExplanation): Trace {
   const startedMs = coordinators.at(-1)?.askedMs ?? 0;
   const asked = coordinators.map(({ node, askedMs, endedMs, refused: rejected }) => ({
     node,
