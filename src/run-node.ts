@@ -149,7 +149,7 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
       limits,
       ...httpOptions,
       ...access,
-      standstill: pauseDetector,
+      pause: pauseDetector,
       writeRate,
       ...(machine && { machine }),
     },

@@ -158,16 +158,16 @@ it('a fourth node stands in for writes, but not for all reads', async () => {
 
 it('a whole zone that cannot be reached is one problem, seen from both sides', async () => {
   await started({ nodes: 6, n: 3 });
-  const [here, there] = [
+  const [context, there] = [
     ['n1', 'n2', 'n4', 'n5'],
     ['n3', 'n6'],
   ];
-  for (const a of here) for (const b of there) cluster.cut(a, b);
+  for (const a of context) for (const b of there) cluster.cut(a, b);
   await says('The zone z2 cannot be reached (n3, n6): reads and writes continue');
   expect(health().problems).toHaveLength(1);
   expect(health().summary).toMatch(/Waiting loses no data/);
   await says('The zones z0 and z1 cannot be reached (n1, n2, n4, n5): all reads', 'n3');
-  for (const a of here) for (const b of there) cluster.mend(a, b);
+  for (const a of context) for (const b of there) cluster.mend(a, b);
   for (const id of cluster.ids) await says('All is well.', id);
   await cluster.crash('n6');
   await says('n6 is unreachable');
@@ -243,7 +243,7 @@ describe('slow nodes', () => {
     const { requests } = cluster.node('n1').api;
     const count = (fate: 'served' | 'missed') => requests.count('writes', fate, 5, cluster.clock.monotonicMs());
     for (let i = 0; i < 20; i++) {
-      for (let served = 0; served < 8; served++) count('served');
+      for (let availability = 0; availability < 8; availability++) count('served');
       count('missed');
       await cluster.pass(1000);
     }

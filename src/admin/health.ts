@@ -3,16 +3,16 @@ import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import { olderMember } from '../core/cluster/standing.ts';
 import { type Epoch, epoch, type NodeId } from '../core/ids.ts';
 import { PROTOCOL_VERSION } from '../protocol.ts';
-import { type DefaultQuorum, ServedRequests, type Share } from './served-requests.ts';
-import { describeShared, sharedMachines } from './shared-machines.ts';
+import { Availability, type DefaultQuorum, type Share } from './availability.ts';
 import {
-  groupTroubles,
-  memberTroubles,
-  ownTroubles,
-  passingTroubles,
-  type Trouble,
-  type Viewpoint,
-} from './troubles.ts';
+  groupProblems,
+  type HealthContext,
+  memberProblems,
+  ownProblems,
+  type Problem,
+  transientProblems,
+} from './problems.ts';
+import { describeShared, sharedMachines } from './shared-machines.ts';
 
 export interface HealthView {
   readonly node: NodeId;
@@ -35,71 +35,71 @@ export interface HealthProblem {
 }
 
 /** `failing`: some requests with the default quorums fail. `tight`: some would fail after one more loss. */
-type Gravity = 'failing' | 'tight' | 'calm';
+type Severity = 'failing' | 'tight' | 'calm';
 
 interface GradedProblem extends HealthProblem {
-  readonly gravity: Gravity;
+  readonly severity: Severity;
 }
 
-const GRAVITIES: readonly Gravity[] = ['failing', 'tight', 'calm'];
-const GO_ON = 'reads and writes continue';
+const SEVERITIES: readonly Severity[] = ['failing', 'tight', 'calm'];
+const UNAFFECTED = 'reads and writes continue';
 
-export function healthOf(here: Viewpoint): HealthView {
-  const { node, membership, members } = here;
+export function healthOf(context: HealthContext): HealthView {
+  const { node, membership, members } = context;
   const { self } = node;
   const view = node.currentView();
   if (view === undefined) {
     const isWaiting = membership.admission !== undefined;
     const start = 'Start the other nodes, and look at the log of this one if it takes longer than a minute';
-    const action = isWaiting ? 'Admit it, or stop it' : (membership.obstacle?.action ?? start);
+    const action = isWaiting ? 'Admit it, or stop it' : (membership.joinProblem?.action ?? start);
     const effect = 'this node serves no requests yet';
     return {
       node: self,
       epoch: epoch(0),
-      ...judged([{ gravity: 'failing', problem: membership.whyNoView, effect, action }]),
+      ...summarize([{ severity: 'failing', problem: membership.whyNoView, effect, action }]),
     };
   }
-  const served = new ServedRequests(view, members);
-  const ofMembers = [...memberTroubles(here, view), ...passingTroubles(here, view)].map((trouble) => {
-    const effects = trouble.ids.map((id) => onRequests(served, id));
-    const { gravity, requests } = byGravity(effects)[0] ?? { gravity: 'calm', requests: GO_ON };
-    return graded(trouble, gravity, requests);
+  const availability = new Availability(view, members);
+  const ofMembers = [...memberProblems(context, view), ...transientProblems(context, view)].map((found) => {
+    const effects = found.ids.map((id) => impactOf(availability, id));
+    const { severity, requests } = bySeverity(effects)[0] ?? { severity: 'calm', requests: UNAFFECTED };
+    return graded(found, severity, requests);
   });
-  const isServing = ofMembers.every(({ gravity }) => gravity !== 'failing');
+  const isServing = ofMembers.every(({ severity }) => severity !== 'failing');
   // If a majority of the voters' data is lost, that is the cause of all other problems.
   const [lost] = membership.metadata?.lostVoters ?? [];
-  const onGroup = lost === undefined ? undefined : onRequests(served, lost);
+  const onGroup = lost === undefined ? undefined : impactOf(availability, lost);
   const problems = [
-    ...groupTroubles(here, view).map((trouble) =>
-      graded(trouble, onGroup?.gravity ?? 'calm', onGroup?.requests ?? (isServing ? GO_ON : '')),
+    ...groupProblems(context, view).map((found) =>
+      graded(found, onGroup?.severity ?? 'calm', onGroup?.requests ?? (isServing ? UNAFFECTED : '')),
     ),
     ...ofMembers,
-    ...ownTroubles(here, view).map((trouble) => graded(trouble, 'calm', '')),
+    ...ownProblems(context, view).map((found) => graded(found, 'calm', '')),
   ];
-  const judgement = judged(problems, workIn(view.state, members));
+  const overall = summarize(problems, activityIn(view.state, members));
   const shared = sharedMachines(view);
   const advice = shared === undefined ? '' : ` ${describeShared(shared, view.state.ownership.length)}`;
-  return { node: self, epoch: view.epoch, ...judgement, summary: `${judgement.summary}${advice}` };
+  return { node: self, epoch: view.epoch, ...overall, summary: `${overall.summary}${advice}` };
 }
 
-function graded({ problem, effect, action }: Trouble, gravity: Gravity, requests: string): GradedProblem {
-  return { gravity, problem, effect: effect(requests), action };
+function graded({ problem, effect, action }: Problem, severity: Severity, requests: string): GradedProblem {
+  return { severity, problem, effect: effect(requests), action };
 }
 
 /** `work`: the activity to mention when all is well. */
-function judged(found: readonly GradedProblem[], work = ''): Pick<HealthView, 'status' | 'summary' | 'problems'> {
-  const inOrder = byGravity(found);
+function summarize(found: readonly GradedProblem[], work = ''): Pick<HealthView, 'status' | 'summary' | 'problems'> {
+  const inOrder = bySeverity(found);
   const problems = inOrder.map(({ problem, effect, action }) => ({ problem, effect, action }));
-  const [gravest] = inOrder;
-  if (gravest === undefined) return { status: 'ok', summary: `All is well${work}.`, problems };
+  const [worst] = inOrder;
+  if (worst === undefined) return { status: 'ok', summary: `All is well${work}.`, problems };
   const others = inOrder.length - 1;
   const more = others === 0 ? '' : ` There ${others === 1 ? 'is 1 more problem' : `are ${others} more problems`}.`;
-  const status = gravest.gravity === 'failing' ? 'failing' : 'degraded';
-  return { status, summary: `${sentences(gravest)}${more}`, problems };
+  const status = worst.severity === 'failing' ? 'failing' : 'degraded';
+  return { status, summary: `${sentences(worst)}${more}`, problems };
 }
 
-const byGravity = <Item extends { readonly gravity: Gravity }>(items: readonly Item[]): readonly Item[] =>
-  GRAVITIES.flatMap((gravity) => items.filter((item) => item.gravity === gravity));
+const bySeverity = <Item extends { readonly severity: Severity }>(items: readonly Item[]): readonly Item[] =>
+  SEVERITIES.flatMap((severity) => items.filter((item) => item.severity === severity));
 
 /** A problem that contains a colon becomes a sentence of its own. */
 function sentences({ problem, effect, action }: HealthProblem): string {
@@ -111,7 +111,7 @@ function sentences({ problem, effect, action }: HealthProblem): string {
 
 const capitalised = (text: string): string => `${text.slice(0, 1).toUpperCase()}${text.slice(1)}`;
 
-function workIn(state: ClusterState, members: Viewpoint['members']): string {
+function activityIn(state: ClusterState, members: HealthContext['members']): string {
   const { ownership, target, staged, waiting } = state;
   if (target !== undefined || ownership.some(({ change }) => change !== undefined))
     return ', and copies are on their way to other owners';
@@ -123,27 +123,30 @@ function workIn(state: ClusterState, members: Viewpoint['members']): string {
 }
 
 /** The effect on requests for the member's partitions. */
-function onRequests(served: ServedRequests, owner: NodeId): { readonly gravity: Gravity; readonly requests: string } {
-  const failing = served.quorums
-    .map((quorum) => ({ quorum, share: served.failing(quorum, owner) }))
+function impactOf(
+  availability: Availability,
+  owner: NodeId,
+): { readonly severity: Severity; readonly requests: string } {
+  const failing = availability.quorums
+    .map((quorum) => ({ quorum, share: availability.failing(quorum, owner) }))
     .filter(({ share }) => share !== 'none');
   const own = failing.filter(({ quorum }) => quorum.isOwn);
-  if (own.length > 0) return { gravity: 'failing', requests: failure(own) };
+  if (own.length > 0) return { severity: 'failing', requests: failure(own) };
   if (failing.length > 0) {
     const [first, ...others] = failing.map(({ quorum }) => inBuckets(quorum));
     const more = others.length === 0 ? '' : ', and others';
-    return { gravity: 'failing', requests: `${GO_ON}, except ${first}${more}` };
+    return { severity: 'failing', requests: `${UNAFFECTED}, except ${first}${more}` };
   }
-  const tight = served.quorums.filter((quorum) => quorum.isOwn && served.hangsByOne(quorum, owner));
-  if (tight.length === 0) return { gravity: 'calm', requests: GO_ON };
+  const tight = availability.quorums.filter((quorum) => quorum.isOwn && availability.isAtRisk(quorum, owner));
+  if (tight.length === 0) return { severity: 'calm', requests: UNAFFECTED };
   const [first, second] = tight;
   const stopped = second === undefined ? `some ${first?.kind}` : 'some of them';
-  return { gravity: 'tight', requests: `${GO_ON}, but the loss of one more node would stop ${stopped}` };
+  return { severity: 'tight', requests: `${UNAFFECTED}, but the loss of one more node would stop ${stopped}` };
 }
 
 function failure(own: readonly { readonly quorum: DefaultQuorum; readonly share: Share }[]): string {
   const [first, second] = own;
-  if (first === undefined) return GO_ON;
+  if (first === undefined) return UNAFFECTED;
   const { kind } = first.quorum;
   const failing = 'with the default quorums fail';
   if (second === undefined)

@@ -28,6 +28,7 @@ import { putLinearizableBucket } from './linearizable-bucket.ts';
 import { LocalChanges } from './local-changes.ts';
 import { type NodesView, ownState, queryStates, type StateSources } from './node-states.ts';
 import { asStaged } from './plan-view.ts';
+import { type HealthContext, problemTexts } from './problems.ts';
 import { QuorumPredictions } from './quorum-predictions.ts';
 import type { QuorumAim, QuorumsView } from './quorums-view.ts';
 import { Readiness } from './readiness.ts';
@@ -36,7 +37,6 @@ import { SeenMembers } from './seen-members.ts';
 import { sharedMachines } from './shared-machines.ts';
 import { type SyncView, syncView } from './sync-view.ts';
 import type { IncomingTransfer } from './transfers.ts';
-import { problemsOf, type Viewpoint } from './troubles.ts';
 
 /** The API of this node. Questions about the cluster are answered from the node's own view. */
 export class LocalApi implements StoreApi {
@@ -47,7 +47,7 @@ export class LocalApi implements StoreApi {
   private readonly sources: StateSources;
   private readonly predictions: QuorumPredictions;
   private readonly members: SeenMembers;
-  private readonly here: Viewpoint;
+  private readonly context: HealthContext;
   private readonly readiness: Readiness;
 
   constructor(
@@ -67,8 +67,8 @@ export class LocalApi implements StoreApi {
     this.sources = { node: deps, membership, requestsPerS, startedMs: deps.clock.monotonicMs(), program };
     this.predictions = new QuorumPredictions(deps);
     this.members = new SeenMembers(deps, membership);
-    this.here = { node: deps, membership, members: this.members, requests: this.requests };
-    this.readiness = new Readiness(this.here);
+    this.context = { node: deps, membership, members: this.members, requests: this.requests };
+    this.readiness = new Readiness(this.context);
     this.changes = new LocalChanges(deps, membership, this.members, incoming);
   }
 
@@ -119,7 +119,7 @@ export class LocalApi implements StoreApi {
       staged: staged.map(asStaged),
       ...(shared && { sharedMachines: shared }),
       ...(access && { access }),
-      problems: problemsOf(this.here),
+      problems: problemTexts(this.context),
     };
   }
 
@@ -138,7 +138,7 @@ export class LocalApi implements StoreApi {
   }
 
   health(): HealthView {
-    return healthOf(this.here);
+    return healthOf(this.context);
   }
 
   nodes(): Promise<NodesView> {

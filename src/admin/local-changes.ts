@@ -50,8 +50,8 @@ export class LocalChanges implements ClusterChanges {
     }
     const leave = this.stagedLeave(change);
     if (leave !== undefined) return membership.discard(leftMs(), leave);
-    const obstacles = this.obstacles(change);
-    if (obstacles.length > 0) throw conflict(detailsOf(obstacles));
+    const blockers = this.blockers(change);
+    if (blockers.length > 0) throw conflict(detailsOf(blockers));
     await membership.stage(this.inFull(change), leftMs());
   }
 
@@ -83,8 +83,8 @@ export class LocalChanges implements ClusterChanges {
     if (state.staged.length === 0 && !movesAnything(state, next))
       throw conflict('no changes are staged, and the replicas are already balanced');
     const warnings = planWarnings(state, next, this.members);
-    const obstacles = warnings.filter(({ prevents }) => prevents);
-    if (typeof next === 'string' || obstacles.length > 0) throw conflict(detailsOf(obstacles));
+    const blockers = warnings.filter(({ prevents }) => prevents);
+    if (typeof next === 'string' || blockers.length > 0) throw conflict(detailsOf(blockers));
     const losses = warnings.filter(({ code }) => code === 'quorum-loss');
     if (losses.length > 0 && !acceptsQuorumLoss)
       throw conflict(`${detailsOf(losses)}: accept the quorum loss to apply the plan anyway`);
@@ -135,7 +135,7 @@ export class LocalChanges implements ClusterChanges {
   }
 
   /** The warnings that currently prevent the change from being applied. */
-  private obstacles(change: StagedChange): readonly PlanWarning[] {
+  private blockers(change: StagedChange): readonly PlanWarning[] {
     return changeWarnings(this.state, change, this.members).filter(({ prevents }) => prevents);
   }
 

@@ -111,12 +111,12 @@ export async function queryStates(sources: StateSources, members: readonly Membe
   return {
     nodes: replies.map((one) => {
       const { node } = one;
-      return 'reply' in one ? { node, ...one.reply } : { node, failed: whyNot(one.failure) };
+      return 'reply' in one ? { node, ...one.reply } : { node, failed: describeFailure(one.failure) };
     }),
   };
 }
 
-function whyNot(failure: CallFailure): string {
+function describeFailure(failure: CallFailure): string {
   if (failure.kind === 'unreadable') return 'its response cannot be read';
   if (failure.kind === 'refused') return failure.message;
   if (failure.reason === 'timeout') return 'no response within a second';

@@ -190,10 +190,10 @@ async function queryLatencies(deps: ClusterDeps & RpcDeps): Promise<Reports> {
     own: () => ownReport(deps),
     read: (body) => unpackAs(REPORT, body),
   });
-  return new Map(replies.map((one) => [one.node, 'reply' in one ? one.reply : whyNot(one.failure)]));
+  return new Map(replies.map((one) => [one.node, 'reply' in one ? one.reply : describeFailure(one.failure)]));
 }
 
-function whyNot(failure: CallFailure): string {
+function describeFailure(failure: CallFailure): string {
   if (failure.kind === 'unreadable') return 'sends a response that cannot be read';
   if (failure.kind === 'failed') return failure.reason === 'unreachable' ? 'is down' : 'does not answer';
   return `says: ${failure.message}`;

@@ -5,24 +5,24 @@ import { byEntry } from '../core/cluster/processes.ts';
 import { type NodeId, partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import { COMPARES, NO_INCARNATION } from '../membership/permissions.ts';
+import { CATCHING_UP, NO_INCARNATION } from '../membership/permissions.ts';
 import type { CatchUpView, DrainView, HintsView } from './api.ts';
+import { type HealthContext, problemTexts } from './problems.ts';
 import { byNumber, defaultLevels, hasQuorum, named, type Reach } from './seen-members.ts';
-import { problemsOf, type Viewpoint } from './troubles.ts';
 
 export class Readiness {
   private hasBeenReady = false;
 
-  constructor(private readonly here: Viewpoint) {}
+  constructor(private readonly context: HealthContext) {}
 
   /** Undefined when the node is ready, otherwise what is missing, as human-readable text. */
   notReady(): string | undefined {
-    if (this.here.membership.isDraining) return 'the node is draining';
+    if (this.context.membership.isDraining) return 'the node is draining';
     if (this.hasBeenReady) return undefined;
     const missing = this.missing();
     this.hasBeenReady = missing === undefined;
     if (missing === undefined) return undefined;
-    return [missing, problemsOf(this.here).join('; ')].filter((text) => text !== '').join(': ');
+    return [missing, problemTexts(this.context).join('; ')].filter((text) => text !== '').join(': ');
   }
 
   /**
@@ -33,12 +33,12 @@ export class Readiness {
    * the last other replica.
    */
   private missing(): string | undefined {
-    const { node, membership, members } = this.here;
+    const { node, membership, members } = this.context;
     const view = node.currentView();
     if (view === undefined) return membership.whyNoView;
     if (!membership.permissions.mayRead) return NO_INCARNATION;
     if (view.partitionsOf(node.self).some((partition) => membership.catchUp.isPending(partition)))
-      return `this node ${COMPARES}`;
+      return `this node ${CATCHING_UP}`;
     const index = this.partitionWithoutQuorum(view);
     if (index !== undefined) return `the default quorum of partition ${index} has not been reachable yet`;
     // A node of another zone coordinates writes with the quorum of its own zone.
@@ -56,17 +56,17 @@ export class Readiness {
 
   /** Whether every partition has its default quorums now, as seen by this node. */
   get seesQuorums(): boolean {
-    const view = this.here.node.currentView();
+    const view = this.context.node.currentView();
     return view !== undefined && this.partitionWithoutQuorum(view) === undefined;
   }
 
   private partitionWithoutQuorum(view: MembershipView): number | undefined {
-    const { members } = this.here;
+    const { members } = this.context;
     const { settings, ownership } = view.state;
     const { zone } = members;
     const isAway = ({ id }: Member): boolean => !members.mayRead(id);
     // Owners that have lost data accept writes, but do not answer reads yet.
-    const lacksData = ({ id }: Member): boolean => this.here.node.detector.conditionOf(id).isCatchingUp === true;
+    const lacksData = ({ id }: Member): boolean => this.context.node.detector.conditionOf(id).isCatchingUp === true;
     const isWithout = (_: unknown, index: number): boolean => {
       const owners = view.readersOf(partition(index));
       return (
@@ -80,7 +80,7 @@ export class Readiness {
 
   /** The partitions that this node does not serve yet, because it has lost data. */
   catchUp(): CatchUpView {
-    const { node, membership } = this.here;
+    const { node, membership } = this.context;
     const view = requireView(node);
     const { catchUp } = membership;
     const { self } = node;
@@ -99,7 +99,7 @@ export class Readiness {
 
   /** Stops waiting for an owner that will never come back. Errors: bad-body, conflict. */
   async exceptOwner(owner: string): Promise<CatchUpView> {
-    const { node, membership, members } = this.here;
+    const { node, membership, members } = this.context;
     const { catchUp } = membership;
     const { damaged } = node.replicas;
     const member = requireView(node).state.members.find(({ id }) => id === owner);
@@ -122,7 +122,7 @@ export class Readiness {
 
   /** What this node still has to hand over before it is stopped, and for which nodes it waits. */
   draining({ targets }: HintsView): DrainView {
-    const { node, membership, members } = this.here;
+    const { node, membership, members } = this.context;
     const { self } = node;
     const { state } = requireView(node);
     const isLeader = membership.leader === self && state.metadata.voters.length > 1;
@@ -141,7 +141,7 @@ export class Readiness {
 
   /** This node, and the other processes of its entry that are draining too. They stop together. */
   private drainingProcesses(state: ClusterState): readonly Member[] {
-    const { node, members } = this.here;
+    const { node, members } = this.context;
     const entry = byEntry(state.members).find((processes) => processes.some(({ id }) => id === node.self)) ?? [];
     return entry.filter((member) => {
       const { isUp, hasIncarnation, condition } = members.see(member);

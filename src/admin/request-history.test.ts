@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../system/manual-clock.ts';
-import { type RequestFate, RequestHistory } from './request-history.ts';
+import { RequestHistory, type RequestOutcome } from './request-history.ts';
 
 const START_MS = Date.UTC(2026, 0, 1);
 
@@ -8,8 +8,8 @@ function historyAt(aheadMs = 0) {
   const clock = new ManualClock(START_MS);
   clock.advance(aheadMs);
   const history = new RequestHistory(clock);
-  const count = (kind: 'reads' | 'writes', tookMs: number, fate: RequestFate = 'served') =>
-    history.count(kind, fate, tookMs, clock.monotonicMs());
+  const count = (kind: 'reads' | 'writes', tookMs: number, outcome: RequestOutcome = 'served') =>
+    history.count(kind, outcome, tookMs, clock.monotonicMs());
   return { clock, history, count };
 }
 

@@ -13,7 +13,7 @@ const STEPS_MAX = 360;
 export type RequestKind = 'reads' | 'writes';
 
 /** `missed`: the node was overloaded, or missed the deadline. `failed`: another error of the store. */
-export type RequestFate = 'served' | 'failed' | 'missed';
+export type RequestOutcome = 'served' | 'failed' | 'missed';
 
 /** One number for each step, the oldest first, at most 360. Only complete steps are included. */
 export interface RequestSteps {
@@ -71,10 +71,10 @@ export class RequestHistory {
   }
 
   /** Counts a request that has just ended. */
-  count(kind: RequestKind, fate: RequestFate, tookMs: number, nowMs: number): void {
+  count(kind: RequestKind, outcome: RequestOutcome, tookMs: number, nowMs: number): void {
     if (nowMs >= this.endMs) this.endSteps(nowMs);
-    this[kind].add(fate !== 'served', tookMs);
-    this.missed.note(fate === 'missed' ? 1 : 0, nowMs);
+    this[kind].add(outcome !== 'served', tookMs);
+    this.missed.note(outcome === 'missed' ? 1 : 0, nowMs);
   }
 
   /** Whether many requests in the last minute were missed. */

@@ -48,7 +48,7 @@ export class SeenMembers implements Reach {
     const { self, detector, clock, store, permissions, peerClocks } = this.deps;
     if (member.id === self) {
       // A draining node still coordinates requests that it receives.
-      const condition = { ...this.membership.condition, mayCoordinate: permissions.isWhole };
+      const condition = { ...this.membership.condition, mayCoordinate: permissions.mayCoordinate };
       const seen = store.stalled ? 'stalled' : 'up';
       const hasIncarnation = permissions.actor !== undefined;
       return {
@@ -87,7 +87,7 @@ export class SeenMembers implements Reach {
 
   mayCoordinate(id: NodeId): boolean {
     const { self, detector, clock, permissions } = this.deps;
-    return id === self ? permissions.isWhole : detector.mayCoordinate(id, clock.monotonicMs());
+    return id === self ? permissions.mayCoordinate : detector.mayCoordinate(id, clock.monotonicMs());
   }
 
   /** Whether the member is unreachable, or lacks data that others have. False for a member that has not started yet. */

@@ -61,7 +61,7 @@ export class BackupSource {
   begin(): BackupStream {
     if (this.isRunning)
       throw new StoreError('overloaded', 'a backup of this node is being taken', { retryAfterS: RETRY_S });
-    this.requireSound();
+    this.requireExamined();
     this.isRunning = true;
     return { objects: this.deps.store.stats().objects, frames: this.frames() };
   }
@@ -87,7 +87,7 @@ export class BackupSource {
       }
       // Writes that a power cut could still take back must not be in a backup.
       await store.durable(store.lastSequence, 'flush');
-      this.requireSound();
+      this.requireExamined();
       if (permissions.actor !== actor) throw new StoreError('not-ready', 'the node has joined its cluster meanwhile');
       yield writer.end(this.mark());
     } catch (error) {
@@ -207,7 +207,7 @@ export class BackupSource {
   }
 
   /** Refuses a restored or damaged folder that has not been examined yet: its clocks may claim writes that it does not have. */
-  private requireSound(): void {
+  private requireExamined(): void {
     const { store, catchUp, permissions } = this.deps;
     const isDoubtful = catchUp.isUnexamined || store.vanished.length > 0;
     if (this.view !== undefined && isDoubtful && permissions.actor === undefined)

@@ -89,13 +89,13 @@ export async function restoreBackup(
   step: Step,
 ): Promise<void> {
   const table = new BackupTable(state, checksum32);
-  requireWhole(await readThrough(source, step, (entries) => table.takeEntries(entries)), backup);
+  requireComplete(await readThrough(source, step, (entries) => table.takeEntries(entries)), backup);
   table.putMeta([{ key: BACKUP, value: RESTORED }]);
   await table.flush();
 }
 
 /** `contents`: totals of the backup, counted by reading all of it. Errors: FatalError, if objects are missing. */
-export function requireWhole({ objects }: Contents, { facts }: FoundBackup): void {
+export function requireComplete({ objects }: Contents, { facts }: FoundBackup): void {
   if (objects !== facts.objects) throw damagedBackup(`it has ${objects} objects, expected ${facts.objects}`);
 }
 

@@ -12,7 +12,7 @@ let drill: InProcessCluster;
 const write = (request: ReturnType<typeof put>, at = 'n1') => cluster.settle(cluster.node(at).api.keys.write(request));
 const read = async (of: InProcessCluster, id: string, key: string) =>
   valuesOf(await of.settle(of.node(id).api.keys.get(get(key, { r: 1 }))));
-const isWhole = (id: string) => drill.node(id).membership.permissions.isWhole;
+const isWhole = (id: string) => drill.node(id).membership.permissions.mayCoordinate;
 
 /** All data of a node's partitions. */
 function contentsOf(id: string) {

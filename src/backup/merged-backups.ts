@@ -12,7 +12,7 @@ import type { Partition } from '../core/ids.ts';
 import type { Checksum32, StateTable } from '../storage/devices.ts';
 import { clockValue, parseStateKey } from '../storage/state-format.ts';
 import { type BackupEntry, BackupTable, BackupVerifier } from './backup-table.ts';
-import { requireWhole, type Step } from './backup-transfer.ts';
+import { requireComplete, type Step } from './backup-transfer.ts';
 import type { FoundBackup, RestoredCluster } from './restored-cluster.ts';
 import { SplitPartitions } from './split-partitions.ts';
 
@@ -146,7 +146,7 @@ class MergeInput {
   }
 
   async finish(): Promise<void> {
-    requireWhole(this.check, this.folder);
+    requireComplete(this.check, this.folder);
     this.target.putMeta(this.plan.changes.get(this.folder.identity.node) ?? []);
     await this.target.flush();
   }

@@ -19,7 +19,7 @@ const stateOf = (id = 'n1') => {
   if (state === undefined) throw new Error(`${id} knows no cluster`);
   return state;
 };
-const isWhole = (id: string) => cluster.node(id).membership.permissions.isWhole;
+const isWhole = (id: string) => cluster.node(id).membership.permissions.mayCoordinate;
 const rest = (ids: readonly string[] = cluster.ids) =>
   cluster.until(() => ids.every((id) => isAtRest(stateOf(id)) && isWhole(id)), 'every partition to be in place');
 

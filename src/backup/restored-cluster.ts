@@ -111,7 +111,7 @@ export function restoredCluster(
     { key: BACKUP, value: undefined },
   ]);
   const missing = latest.facts.state.ownership.filter(
-    (_, index) => !backups.some((backup) => isWhole(backup, index)),
+    (_, index) => !backups.some((backup) => hasAllData(backup, index)),
   ).length;
   const view = new MembershipView(state);
   const owns = (id: NodeId, partition: Partition): boolean => view.owns(id, partitionAt(partition * splitFactor));
@@ -120,7 +120,7 @@ export function restoredCluster(
 }
 
 /** Whether the node was an owner that served reads. A next or former one may have had only a part of the partition. */
-function isWhole(backup: FoundBackup, partition: number): boolean {
+function hasAllData(backup: FoundBackup, partition: number): boolean {
   const number = numberOf(backup);
   return backup.facts.state.ownership[partition]?.owners.some((owner) => owner === number) === true;
 }

@@ -77,10 +77,10 @@ export async function changes(bucket: string, options: ChangesCommandOptions): P
     const { signal } = controller;
     for await (const event of clientOf({ url }).changes(bucket, { prefix, since, values: !keysOnly, signal })) {
       // Elsewhere, heartbeats also reveal whether the reader is still there.
-      const isSignOfLife = event.kind === 'cursor' && last === 'cursor';
+      const isHeartbeat = event.kind === 'cursor' && last === 'cursor';
       last = event.kind;
       if (event.kind === 'interrupted') say(`${event.error.message}: continues as soon as a node responds`);
-      else if (!(isTTY && isSignOfLife) && !(await print(`${forTerminal(lineOf(event, keysOnly))}\n`))) break;
+      else if (!(isTTY && isHeartbeat) && !(await print(`${forTerminal(lineOf(event, keysOnly))}\n`))) break;
     }
   } finally {
     for (const name of SIGNALS) process.off(name, stop);

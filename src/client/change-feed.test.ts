@@ -119,7 +119,7 @@ describe('the changes of a bucket', () => {
     const mute = await aNode(feed([{ cursor: 'c1' }], true));
     const other = await aNode(feed(END, true));
     const nodes = new GivenOrder([mute.address, other.address], async () => false);
-    const patience = { silenceMs: 1000, standstillMsMax: 1000, waitMsMax: 100 };
+    const patience = { silenceMs: 1000, hangMsMax: 1000, waitMsMax: 100 };
     const tried = { bucket: 'carts', target: '/v1/changes/carts', since: 'now', signal: undefined };
     const events = await until('complete', changeFeed(tried, nodes, { headers: {} }, patience));
     expect(events[1]).toMatchObject({ error: { message: expect.stringContaining('the node stopped responding') } });

@@ -18,7 +18,7 @@ export interface Feed {
 }
 
 /** A node sends a heartbeat every 10 s. One that does not respond is abandoned quickly: any other can continue. */
-const PATIENCE = { silenceMs: 3000, standstillMsMax: 3000, waitMsMax: 30_000 };
+const PATIENCE = { silenceMs: 3000, hangMsMax: 3000, waitMsMax: 30_000 };
 /** A feed stays with a node for this long, even if a preferred one is ready again. That one may serve requests, but refuse feeds. */
 const STAY_MS = 60_000;
 /** Exponential backoff: the first pause is the shortest; each is up to twice as long as the one before. */

@@ -2,9 +2,9 @@
 import { messageOf } from '../errors.ts';
 import type { CallTime } from './call-time.ts';
 import { ClientError, type ProblemFields } from './client-error.ts';
+import { HealthProbe } from './health-probe.ts';
 import { type Credentials, connectionsTo, HttpRequest, readResponse, reasonOf } from './http-request.ts';
 import type { NodeResponse } from './response.ts';
-import { SignOfLife } from './sign-of-life.ts';
 
 export interface NodeRequest {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE';
@@ -21,10 +21,10 @@ export interface NodeRequest {
 }
 
 /** Whether the caller can ask other nodes after this one. */
-export interface Others {
+export interface Failover {
   readonly hasNext: boolean;
   /** Called while the node hangs with a repeatable request: the next one may be asked, and this one may still respond. */
-  readonly standsStill: () => void;
+  readonly onHang: () => void;
 }
 
 /** How long a node may be silent before it is probed, and how long it then has to respond to the probe. */
@@ -34,12 +34,12 @@ const SILENCE_PART = 1 / 8;
 /** Data in flight gives no sign of progress: 1 s for each MiB, as the nodes themselves calculate. */
 const MS_PER_BYTE = 1000 / 1024 ** 2;
 /** How long a node that has a write may hang, unless the client has set a timeout. */
-const STANDSTILL_MS_MAX = 5000;
+const HANG_MS_MAX = 5000;
 /** Reserved from a call's time for the response to return. */
 const WAY_BACK_MS = 500;
 
 export class HttpNode {
-  readonly life: SignOfLife;
+  readonly probe: HealthProbe;
   private readonly connections: ReturnType<typeof connectionsTo>;
   private readonly permits = new RequestSemaphore();
 
@@ -48,7 +48,7 @@ export class HttpNode {
     credentials?: Credentials,
   ) {
     this.connections = connectionsTo(url, credentials);
-    this.life = new SignOfLife(this.connections, () => this.permits.evictWaiting());
+    this.probe = new HealthProbe(this.connections, () => this.permits.evictWaiting());
   }
 
   /**
@@ -57,11 +57,11 @@ export class HttpNode {
    *
    * While there are other nodes, this one gets a write only after it has responded to a probe: afterwards no other node may get the write.
    */
-  async send(request: NodeRequest, time: CallTime, others: Others): Promise<NodeResponse | ClientError> {
-    const hasPermit = await this.permits.acquire(time, others.hasNext);
+  async send(request: NodeRequest, time: CallTime, failover: Failover): Promise<NodeResponse | ClientError> {
+    const hasPermit = await this.permits.acquire(time, failover.hasNext);
     if (!hasPermit) return this.failure(request, time, false, 'all connections are in use');
     try {
-      return await this.attempt(request, time, others);
+      return await this.attempt(request, time, failover);
     } finally {
       this.permits.release();
     }
@@ -70,26 +70,26 @@ export class HttpNode {
   private async attempt(
     request: NodeRequest,
     time: CallTime,
-    { hasNext, standsStill }: Others,
+    { hasNext, onHang }: Failover,
   ): Promise<NodeResponse | ClientError> {
-    const { life } = this;
+    const { probe } = this;
     const { body, isRepeatable, timeoutMs } = request;
     const withinMs = Math.min(SILENCE_MS, time.limitMs * SILENCE_PART);
     const hasBody = body !== undefined && body.length > 0;
-    const mustShow = hasNext && !isRepeatable && !life.isTrusted;
-    const isAwake = !mustShow || hasBody || (await life.shown(withinMs));
-    if (!isAwake || time.isExpired) return this.failure(request, time, false, 'the node hangs');
+    const mustProbe = hasNext && !isRepeatable && !probe.isTrusted;
+    const isAlive = !mustProbe || hasBody || (await probe.isAlive(withinMs));
+    if (!isAlive || time.isExpired) return this.failure(request, time, false, 'the node hangs');
     const message = { ...request, target: targetOf(request, time) };
-    const sent = new HttpRequest(this.connections, message, life, mustShow && hasBody);
+    const sent = new HttpRequest(this.connections, message, probe, mustProbe && hasBody);
     const cancel = (): void => sent.cancel(new Error('the node hangs'));
     time.onExpiry(cancel);
     const busyMs = (): number => (sent.isSent ? (body?.length ?? 0) * MS_PER_BYTE : 0);
-    const unwatch = life.watch(withinMs, busyMs, (silentMs) => {
-      if (isRepeatable) standsStill();
-      else if (sent.isSent ? timeoutMs === undefined && silentMs > STANDSTILL_MS_MAX : hasNext) cancel();
+    const unwatch = probe.watch(withinMs, busyMs, (silentMs) => {
+      if (isRepeatable) onHang();
+      else if (sent.isSent ? timeoutMs === undefined && silentMs > HANG_MS_MAX : hasNext) cancel();
     });
     try {
-      return { ...(await readResponse(await sent.head, life)), url: this.url, isOfWrite: !request.isRead };
+      return { ...(await readResponse(await sent.head, probe)), url: this.url, isOfWrite: !request.isRead };
     } catch (error) {
       return this.failure(request, time, sent.isSent, reasonOf(error), error);
     } finally {

@@ -1,8 +1,8 @@
 import { CallTime } from './call-time.ts';
 import { ClientError } from './client-error.ts';
+import { HealthProbe } from './health-probe.ts';
 import { type Credentials, connectionsTo, HttpRequest, headersOf, readResponse, reasonOf } from './http-request.ts';
 import { problemOf } from './response.ts';
-import { SignOfLife } from './sign-of-life.ts';
 
 export interface OpenStream {
   readonly headers: ReadonlyMap<string, string>;
@@ -15,7 +15,7 @@ export interface StreamOptions {
   /** How long the node may be silent before it is probed. */
   readonly silenceMs?: number;
   /** How long it may hang after that. */
-  readonly standstillMsMax?: number;
+  readonly hangMsMax?: number;
   /** How long the reader waits for the head and for each part of the body, even if the node is alive. Default: for ever. */
   readonly waitMsMax?: number;
 }
@@ -31,11 +31,11 @@ export async function openStream(
   target: string,
   signal: AbortSignal,
   credentials?: Credentials,
-  { document, silenceMs = 1000, standstillMsMax = 10_000, waitMsMax }: StreamOptions = {},
+  { document, silenceMs = 1000, hangMsMax = 10_000, waitMsMax }: StreamOptions = {},
 ): Promise<OpenStream> {
   signal.throwIfAborted();
   const connections = connectionsTo(url, credentials);
-  const life = new SignOfLife(connections, () => {});
+  const probe = new HealthProbe(connections, () => {});
   const headers = { connection: 'close' };
   const message =
     document === undefined
@@ -46,7 +46,7 @@ export async function openStream(
           headers: { ...headers, 'content-type': 'application/json' },
           body: Buffer.from(JSON.stringify(document)),
         };
-  const sent = new HttpRequest(connections, message, life);
+  const sent = new HttpRequest(connections, message, probe);
   const abort = (): void => sent.cancel(signal.reason);
   signal.addEventListener('abort', abort);
   let reason: Error | undefined;
@@ -54,32 +54,32 @@ export async function openStream(
     reason = new Error(why);
     sent.cancel(reason);
   };
-  const unwatch = life.watch(silenceMs, notBusy, (silentMs) => {
-    if (silentMs > standstillMsMax) giveUp('the node hangs');
+  const unwatch = probe.watch(silenceMs, notBusy, (silentMs) => {
+    if (silentMs > hangMsMax) giveUp('the node hangs');
   });
   const end = (): void => {
     unwatch();
     signal.removeEventListener('abort', abort);
   };
-  const isMute = (): void => giveUp('the node stopped responding');
+  const onTimeout = (): void => giveUp('the node stopped responding');
   const timed: Timed = async (next) => {
     const time = waitMsMax === undefined ? undefined : new CallTime(waitMsMax);
-    time?.onExpiry(isMute);
+    time?.onExpiry(onTimeout);
     try {
       return await next;
     } catch (error) {
       // The response itself only reports that it was cut off.
       throw reason ?? error;
     } finally {
-      time?.forget(isMute);
+      time?.forget(onTimeout);
       time?.end();
     }
   };
   try {
     const incoming = await timed(sent.head);
     if (incoming.statusCode !== 200)
-      throw problemOf({ ...(await readResponse(incoming, life)), url, isOfWrite: false });
-    return { headers: headersOf(incoming), body: bodyOf(incoming, timed, life, end) };
+      throw problemOf({ ...(await readResponse(incoming, probe)), url, isOfWrite: false });
+    return { headers: headersOf(incoming), body: bodyOf(incoming, timed, probe, end) };
   } catch (error) {
     end();
     signal.throwIfAborted();
@@ -97,7 +97,7 @@ type Timed = <Result>(next: Promise<Result>) => Promise<Result>;
 async function* bodyOf(
   incoming: AsyncIterable<Uint8Array>,
   timed: Timed,
-  life: SignOfLife,
+  probe: HealthProbe,
   end: () => void,
 ): AsyncGenerator<Uint8Array, void> {
   const chunks = incoming[Symbol.asyncIterator]();
@@ -105,7 +105,7 @@ async function* bodyOf(
     for (;;) {
       const next = await timed(chunks.next());
       if (next.done) return;
-      life.heard();
+      probe.heard();
       yield next.value;
     }
   } finally {

@@ -109,8 +109,8 @@ export class Transport {
     let pauseMs: number | undefined = PAUSE_MS;
     while (urls.length > 0 || running.size > 0) {
       const url = urls.shift();
-      const standstill = url === undefined ? [] : [this.begin(url, request, time, urls.length > 0, running)];
-      const attempt = await Promise.race([...running.values(), ...standstill]);
+      const hang = url === undefined ? [] : [this.begin(url, request, time, urls.length > 0, running)];
+      const attempt = await Promise.race([...running.values(), ...hang]);
       if (attempt === undefined) continue;
       running.delete(attempt.url);
       const { result } = attempt;
@@ -141,12 +141,12 @@ export class Transport {
     running: Map<string, Promise<Attempt>>,
   ): Promise<undefined> {
     return new Promise((resolve) => {
-      const standsStill = (): void => {
+      const onHang = (): void => {
         if (!hasNext) return;
         this.order.failed(url);
         resolve(undefined);
       };
-      const attempt = this.node(url).send(withAge(request), time, { hasNext, standsStill });
+      const attempt = this.node(url).send(withAge(request), time, { hasNext, onHang });
       running.set(
         url,
         attempt.then((result) => ({ url, result })),
@@ -157,8 +157,8 @@ export class Transport {
   /** Moves hanging nodes to the end, until they respond again. */
   private urlsFor(use: KeyUse | undefined): string[] {
     const urls = this.order.urlsFor(use);
-    const still = urls.filter((url) => this.node(url).life.standsStill);
-    return still.length === 0 ? [...urls] : [...urls.filter((url) => !still.includes(url)), ...still];
+    const hung = urls.filter((url) => this.node(url).probe.isHung);
+    return hung.length === 0 ? [...urls] : [...urls.filter((url) => !hung.includes(url)), ...hung];
   }
 
   private node(url: string): HttpNode {

@@ -116,7 +116,7 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
     '/healthz': { GET: document('nothing', () => ({ status: 'ok' })) },
     '/readyz': {
       GET: document('nothing', (ctx) => {
-        const missing = http.addressedMachine(ctx)?.isReady ? undefined : http.whyNotReady();
+        const missing = http.addressedMachine(ctx)?.isReady ? undefined : http.notReadyReason();
         if (missing !== undefined) throw new StoreError('not-ready', missing);
         return { status: 'ready' };
       }),

@@ -21,7 +21,7 @@ const FEEDS_MAX = 1000;
 const CURSOR_BYTES_MAX = 8 * 1024 * 1024;
 const RETRY_MS = 500;
 /** Heartbeat interval. A client considers a node dead that is silent for much longer. */
-const SIGN_MS = 5000;
+const HEARTBEAT_MS = 5000;
 /** How long a feed survives while the owners are unreadable. */
 const FAILING_MS = 30_000;
 
@@ -134,7 +134,7 @@ class Feed implements ResponseStream {
     const isSnapshot = this.first === undefined && this.position.positions.some(({ kind }) => kind === 'anew');
     if (!isSnapshot) return this.made();
     this.permit ??= this.acquire();
-    const end = await Promise.race([this.permit, sleep(this.http.options.clock, SIGN_MS)]);
+    const end = await Promise.race([this.permit, sleep(this.http.options.clock, HEARTBEAT_MS)]);
     if (this.isLeft) throw new ClientGone();
     if (typeof end !== 'function') return this.encode(this.position);
     this.permit = undefined;

@@ -36,7 +36,7 @@ export interface HttpOptions extends WebPageOptions {
   /** As `Store.writeRate`. Default: batches are never throttled. */
   readonly writeRate?: () => number;
   /** Default: this process is never paused. */
-  readonly standstill?: PauseDetector;
+  readonly pause?: PauseDetector;
   /** Default: the node does not share its machine's address. */
   readonly machine?: Pick<MachineProcess, 'isSharedPort' | 'isReady' | 'processes' | 'allMetrics'>;
   /** Default: the node has no web UI. */
@@ -75,7 +75,7 @@ export class HttpContext implements Service {
     this.pages = new WebPages(options);
     this.guard = options.access && new Guard(options.access);
     this.budget = new BodyBudget(options.limits.bodyBytes);
-    this.backlog = new SocketBacklog(options.standstill);
+    this.backlog = new SocketBacklog(options.pause);
     this.concurrency = new ConcurrencyLimit(options.clock, options.limits.requests, () => this.inFlight);
     this.batchPermits = new Semaphore(options.limits.requests);
     this.writePace = new WritePace(options.clock, options.writeRate);
@@ -147,7 +147,7 @@ export class HttpContext implements Service {
   }
 
   /** Why the node is not ready yet, in human-readable form. Undefined once it has been ready: later problems show in each response. */
-  notReady(): string | undefined {
+  startupProblem(): string | undefined {
     if (this.hasBeenReady) return undefined;
     const missing = this.api.notReady();
     this.hasBeenReady = missing === undefined;
@@ -155,8 +155,8 @@ export class HttpContext implements Service {
   }
 
   /** Why load balancers should send no requests here, in human-readable form. Undefined if they may. */
-  whyNotReady(): string | undefined {
-    return this.draining || this.api.isDraining ? 'the node is draining' : this.notReady();
+  notReadyReason(): string | undefined {
+    return this.draining || this.api.isDraining ? 'the node is draining' : this.startupProblem();
   }
 
   /** The machine, if the request was sent to its shared address: then it concerns all processes there. */

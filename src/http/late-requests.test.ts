@@ -22,7 +22,7 @@ let socket: Socket;
 beforeEach(async () => {
   clock = new ManualClock();
   store = new WaitingStore();
-  server = createHttpServer({ ...httpOptions(store), clock, standstill: new PauseDetector(clock) });
+  server = createHttpServer({ ...httpOptions(store), clock, pause: new PauseDetector(clock) });
   ({ port } = await server.listen('127.0.0.1', 0));
   socket = connectTo(port);
   await once(socket, 'connect');

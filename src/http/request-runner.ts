@@ -1,4 +1,4 @@
-import type { RequestFate, RequestKind } from '../admin/request-history.ts';
+import type { RequestKind, RequestOutcome } from '../admin/request-history.ts';
 import { jsonValue } from '../client/json-value.ts';
 import { PreconditionFailed } from '../coordinator/linearizable/requests.ts';
 import type { Permission } from '../core/access/access-rules.ts';
@@ -118,7 +118,7 @@ function withOutcome(error: StoreError): StoreError {
 /** Shortly after its start a node has not connected to the others yet. Errors that follow from that become `not-ready`, so that clients retry. */
 function asNotReady(http: HttpContext, error: StoreError, isRead: boolean): StoreError {
   const isLateRead = error.code === 'deadline-exceeded' && isRead;
-  const missing = isLateRead || error.code === 'quorum-impossible' ? http.notReady() : undefined;
+  const missing = isLateRead || error.code === 'quorum-impossible' ? http.startupProblem() : undefined;
   return missing === undefined ? error : new StoreError('not-ready', `${missing}: ${error.message}`, error.details);
 }
 
@@ -194,7 +194,7 @@ function kindOf({ method, path }: RequestContext, status: number): RequestKind |
 /** Whether the response is an error of the store: it failed, or was overloaded. Other errors are the request's own. */
 const isOfStore = (status: number): boolean => status >= 500 || status === 429;
 
-export function fateOf(status: number): RequestFate {
+export function fateOf(status: number): RequestOutcome {
   if (status === 429 || status === 504) return 'missed';
   return isOfStore(status) ? 'failed' : 'served';
 }

@@ -114,7 +114,7 @@ export class HttpServer {
 
   /** Whether load balancers may send requests here. */
   get isReady(): boolean {
-    return this.http.whyNotReady() === undefined;
+    return this.http.notReadyReason() === undefined;
   }
 
   /** Serves a connection that was accepted elsewhere as if this server had accepted it. */

@@ -13,7 +13,8 @@ const membershipOf = (id: string) => cluster.node(id).membership;
 const memberOf = (id: string) => membershipOf('n1').view?.state.members.find((member) => member.id === id);
 const write = (node: string, key: string, value: string, w: number | 'all' = 'all') =>
   cluster.settle(cluster.node(node).api.keys.write(put(key, value, { w })));
-const whole = (id: string) => cluster.until(() => membershipOf(id).permissions.isWhole, `${id} to have caught up`);
+const whole = (id: string) =>
+  cluster.until(() => membershipOf(id).permissions.mayCoordinate, `${id} to have caught up`);
 const actorOf = (id: string): Actor => membershipOf(id).permissions.actor ?? never();
 const partitionOf = (key: string) => cluster.node('n1').api.ringOf('b', key).partition;
 

@@ -7,7 +7,7 @@ import { FatalError } from '../errors.ts';
 import type { MetaChange, Random, Store } from '../ports.ts';
 import { PROTOCOL_VERSION } from '../protocol.ts';
 import { clusterStateIn, RaftStorage } from './raft-storage.ts';
-import { endangeredMember } from './skipped-release.ts';
+import { incompatibleMember } from './skipped-release.ts';
 
 /** The format of a data folder. */
 interface FolderFormat {
@@ -154,7 +154,7 @@ export class DataFolder {
    */
   raiseFormat(state: ClusterState): boolean {
     const own = state.members.find(({ number }) => number === this.number);
-    if (own === undefined || own.protocol < PROTOCOL_VERSION || endangeredMember(state) !== undefined) return false;
+    if (own === undefined || own.protocol < PROTOCOL_VERSION || incompatibleMember(state) !== undefined) return false;
     const due = membersBefore(state, LATEST_FORMAT.protocol).length === 0 ? LATEST_FORMAT : FORMAT;
     if (due.format <= this.claimed.format) return false;
     this.identity = { ...this.claimed, ...formatOf(due) };

@@ -4,7 +4,7 @@ import type { NodeId } from '../core/ids.ts';
 export const SUSPECT_AFTER_MS = 1000;
 export const HEARTBEAT_MS = 300;
 /** After a pause of this process, messages that had waited in sockets are read within this time. */
-const ARREARS_MS = 1000;
+const BACKLOG_MS = 1000;
 /** A peer that was lost this often within the window is flapping, until its heartbeats have been steady for {@link STEADY_MS}. */
 export const FLAPS = 3;
 export const FLAP_WINDOW_MS = 10_000;
@@ -125,7 +125,7 @@ export class FailureDetector {
     this.resumedMs = nowMs;
     for (const peer of this.peers.values()) {
       if (peer.heardMs !== undefined) peer.heardMs = nowMs;
-      peer.hintlessSinceMs = nowMs + ARREARS_MS + SUSPECT_AFTER_MS;
+      peer.hintlessSinceMs = nowMs + BACKLOG_MS + SUSPECT_AFTER_MS;
     }
   }
 

@@ -12,7 +12,7 @@ let cluster: InProcessCluster;
 const membershipOf = (id: string) => cluster.node(id).membership;
 const memberSeenBy = (id: string) => membershipOf(id).view?.state.members.find((member) => member.id === 'n2');
 const isGranted = (): boolean => membershipOf('n2').permissions.actor !== undefined;
-const whole = () => cluster.until(() => membershipOf('n2').permissions.isWhole, 'n2 to have caught up');
+const whole = () => cluster.until(() => membershipOf('n2').permissions.mayCoordinate, 'n2 to have caught up');
 
 /** The commit index in a message. */
 function commitOf(message: Uint8Array): number {

@@ -23,7 +23,7 @@ import { CatchUp } from './catch-up.ts';
 import { DataFolder } from './data-folder.ts';
 import { type Incarnation, requestIncarnation } from './incarnation.ts';
 import { introductionHandler } from './introduction.ts';
-import { creationCommand, type JoinDeps, joinCluster, type Obstacle } from './join-cluster.ts';
+import { creationCommand, type JoinDeps, type JoinProblem, joinCluster } from './join-cluster.ts';
 import { LatestFolder, latestStartHandler } from './latest-folder.ts';
 import { LostFolders } from './lost-folders.ts';
 import { MetadataGroup } from './metadata-group.ts';
@@ -96,7 +96,7 @@ export class GroupMembership {
   /** Set while the node waits for admission: the command that admits it, or why that is not possible yet. */
   admission: string | undefined;
   /** Set while a node without a data folder cannot find its cluster. */
-  obstacle: Obstacle | undefined;
+  joinProblem: JoinProblem | undefined;
   readonly lostFolders: LostFolders;
 
   constructor(private readonly options: GroupMembershipOptions) {
@@ -154,8 +154,8 @@ export class GroupMembership {
         this.admission = admission;
         this.isNewcomer ||= admission !== undefined;
       },
-      onObstacle: (obstacle: Obstacle | undefined) => {
-        this.obstacle = obstacle;
+      onJoinProblem: (joinProblem: JoinProblem | undefined) => {
+        this.joinProblem = joinProblem;
       },
     };
     this.deps = deps;

@@ -124,7 +124,7 @@ export class Heartbeats {
 }
 
 /** Heartbeats, which check for pauses, are due every 350 ms at the latest. A busy process may be somewhat later. */
-const STANDSTILL_MS = 500;
+const PAUSE_MS = 500;
 
 export type PauseListener = (beganMs: number, endedMs: number) => void;
 
@@ -149,7 +149,7 @@ export class PauseDetector {
   check(nowMs = this.clock.monotonicMs()): number {
     const beganMs = this.checkedMs;
     this.checkedMs = nowMs;
-    if (nowMs - beganMs > STANDSTILL_MS) for (const listener of this.listeners) listener(beganMs, nowMs);
+    if (nowMs - beganMs > PAUSE_MS) for (const listener of this.listeners) listener(beganMs, nowMs);
     return nowMs;
   }
 }

@@ -5,7 +5,7 @@ import { FatalError, StoreError } from '../errors.ts';
 import { sleep } from '../ports.ts';
 import type { JoinDeps } from './join-cluster.ts';
 import type { MetadataGroup } from './metadata-group.ts';
-import { endangeredAction, endangeredMember, endangeredProblem } from './skipped-release.ts';
+import { incompatibleAction, incompatibleMember, incompatibleProblem } from './skipped-release.ts';
 
 export interface Incarnation {
   readonly actor: Actor;
@@ -70,9 +70,12 @@ async function waitForUpgrades(
   { clock, logger }: Pick<JoinDeps, 'clock' | 'logger'>,
   group: MetadataGroup,
 ): Promise<void> {
-  const endangered = () => group.currentState && endangeredMember(group.currentState);
-  const first = endangered();
+  const incompatible = () => group.currentState && incompatibleMember(group.currentState);
+  const first = incompatible();
   if (first === undefined) return;
-  logger.warn({ action: endangeredAction(first) }, `this node coordinates no writes yet: ${endangeredProblem(first)}`);
-  while (!group.isStopped && endangered() !== undefined) await sleep(clock, RETRY_MS);
+  logger.warn(
+    { action: incompatibleAction(first) },
+    `this node coordinates no writes yet: ${incompatibleProblem(first)}`,
+  );
+  while (!group.isStopped && incompatible() !== undefined) await sleep(clock, RETRY_MS);
 }

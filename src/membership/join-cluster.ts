@@ -47,7 +47,7 @@ const RETRY_MS = 200;
 /** A node that waits for an operator can poll slowly. */
 const WAITING_RETRY_MS = 1000;
 const CALL_MS = 2000;
-const COMPLAIN_AFTER_ROUNDS = 25;
+const LOG_EVERY_ROUNDS = 25;
 const SECRET_BYTES = 32;
 
 /** The parts of a node with which it joins its cluster and gets a grant. */
@@ -66,13 +66,13 @@ export interface JoinDeps {
   /** Called while the node waits for admission: with the command that admits it, or why that is not possible yet. Undefined once it is a member. */
   readonly onWaiting: (admission: string | undefined) => void;
   /** Called with what else keeps the node from its cluster. Undefined once nothing does. */
-  readonly onObstacle: (obstacle: Obstacle | undefined) => void;
+  readonly onJoinProblem: (joinProblem: JoinProblem | undefined) => void;
   /** The error with which the node stops if its data folder is that of a member that has left, or was removed as lost. */
   readonly gone: () => FatalError;
 }
 
 /** Why a node cannot find its cluster, and what to do, in human-readable form. */
-export interface Obstacle {
+export interface JoinProblem {
   readonly problem: string;
   readonly action: string;
 }
@@ -90,7 +90,7 @@ interface PeerReply {
 
 /** Resolves when this node may take part; undefined if it was stopped before. Errors: FatalError if it must not. */
 export async function joinCluster(deps: JoinDeps): Promise<JoinedCluster | undefined> {
-  const { self, config, catchUp, peers, clock, isStopped, onWaiting, onObstacle } = deps;
+  const { self, config, catchUp, peers, clock, isStopped, onWaiting, onJoinProblem } = deps;
   const listed = config.nodes.map(({ id }) => id);
   const voters = listed.slice(0, VOTERS_MAX);
   const own = introductionOf(deps);
@@ -121,14 +121,14 @@ export async function joinCluster(deps: JoinDeps): Promise<JoinedCluster | undef
     const joined = await findCluster(deps, replies, own);
     if (joined !== undefined) {
       onWaiting(undefined);
-      onObstacle(undefined);
+      onJoinProblem(undefined);
       return joined;
     }
     host = waitAtMember(deps, replies);
     knowACluster = replies.filter(({ reply }) => (reply?.kind ?? 'new') !== 'new').map(({ node }) => node);
-    const obstacle = host === undefined ? obstacleIn(deps, replies, waitingFor) : undefined;
-    onObstacle(obstacle);
-    if (round % COMPLAIN_AFTER_ROUNDS === 0 && host === undefined) complain(deps, waitingFor, knowACluster, obstacle);
+    const joinProblem = host === undefined ? joinProblemIn(deps, replies, waitingFor) : undefined;
+    onJoinProblem(joinProblem);
+    if (round % LOG_EVERY_ROUNDS === 0 && host === undefined) logWaiting(deps, waitingFor, knowACluster, joinProblem);
     await sleep(clock, host === undefined ? RETRY_MS : WAITING_RETRY_MS);
   }
   return undefined;
@@ -237,22 +237,22 @@ function outweighs(reply: MemberReply, other: MemberReply | undefined): boolean 
 function waitAtMember({ self, config, peers, onWaiting }: JoinDeps, replies: readonly PeerReply[]): NodeId | undefined {
   const first = replies.find((one): one is { node: NodeId; reply: WaitingReply } => one.reply?.kind === 'waiting');
   if (first === undefined) return undefined;
-  const { obstacle, members } = first.reply;
+  const { obstacle: joinProblem, members } = first.reply;
   peers.know(members, false);
   const member = members.find(({ id }) => id === first.node);
   const url = member === undefined ? '' : ` --url ${clientUrl(config, member)}`;
   // The name of the entry admits all of its waiting processes.
   const name = config.nodes.find(({ id }) => id === self)?.group?.id ?? self;
-  onWaiting(obstacle ?? `quorate join ${name} --yes${url}`);
+  onWaiting(joinProblem ?? `quorate join ${name} --yes${url}`);
   return first.node;
 }
 
 /** Undefined if only the log says more. */
-function obstacleIn(
+function joinProblemIn(
   { self, config }: JoinDeps,
   replies: readonly PeerReply[],
   waitingFor: readonly NodeId[],
-): Obstacle | undefined {
+): JoinProblem | undefined {
   for (const { node, reply } of replies) {
     if (reply?.kind !== 'unsure') continue;
     const { why, action } = reply;
@@ -265,15 +265,15 @@ function obstacleIn(
   return { problem: `${self} has an empty data folder, and waits for ${names}`, action: `Start ${names}` };
 }
 
-function complain(
+function logWaiting(
   { config, peers, logger }: JoinDeps,
   waitingFor: readonly NodeId[],
   knowACluster: readonly NodeId[],
-  obstacle: Obstacle | undefined,
+  joinProblem: JoinProblem | undefined,
 ): void {
   const { cluster, join } = config;
-  if (knowACluster.length > 0 && obstacle !== undefined)
-    return logger.warn({ action: obstacle.action }, `an empty data folder: ${obstacle.problem}`);
+  if (knowACluster.length > 0 && joinProblem !== undefined)
+    return logger.warn({ action: joinProblem.action }, `an empty data folder: ${joinProblem.problem}`);
   if (join.length === 0) {
     const message = 'an empty data folder: waiting for the other nodes, to create the cluster or to join it';
     return logger.info({ waitingFor, knowACluster }, message);

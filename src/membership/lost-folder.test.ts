@@ -26,7 +26,8 @@ const read = (node: string, key: string, more = {}) => cluster.settle(cluster.no
 const stored = (id: string, key: string) =>
   cluster.store(id).read(cluster.node(id).api.ringOf('b', key).partition, objectKey('b', key));
 const isGranted = (id: string): boolean => membershipOf(id).permissions.actor !== undefined;
-const whole = (id: string) => cluster.until(() => membershipOf(id).permissions.isWhole, `${id} to have caught up`);
+const whole = (id: string) =>
+  cluster.until(() => membershipOf(id).permissions.mayCoordinate, `${id} to have caught up`);
 
 async function loseFolder(id: string): Promise<void> {
   await cluster.crash(id);
@@ -138,7 +139,7 @@ describe('a member whose folder was emptied', () => {
     await cluster.crash('n2');
     await cluster.launch('n2');
     await cluster.until(() => membershipOf('n2').permissions.actor !== undefined, 'n2 to be granted again');
-    expect(membershipOf('n2').permissions.isWhole).toBe(false);
+    expect(membershipOf('n2').permissions.mayCoordinate).toBe(false);
     cluster.loses = () => false;
     await whole('n2');
   });

@@ -15,7 +15,7 @@ import { type Condition, FailureDetector } from './failure-detector.ts';
 import { GroupMembership, type MembershipOptions } from './group-membership.ts';
 import { Heartbeats, PauseDetector } from './heartbeats.ts';
 import type { Incarnation } from './incarnation.ts';
-import type { Obstacle } from './join-cluster.ts';
+import type { JoinProblem } from './join-cluster.ts';
 import { leaderAdvice } from './lost-folders.ts';
 import { MembershipView } from './membership-view.ts';
 import type { MetadataGroup } from './metadata-group.ts';
@@ -104,13 +104,13 @@ export class Membership {
   get whyNoView(): string {
     const { admission, options } = this;
     return admission === undefined
-      ? (this.obstacle?.problem ?? 'the cluster state is not known yet')
+      ? (this.joinProblem?.problem ?? 'the cluster state is not known yet')
       : `${options.self} waits to be admitted: ${admission}`;
   }
 
   /** Why this node, which has an empty data folder, cannot find its cluster. */
-  get obstacle(): Obstacle | undefined {
-    return this.groupMembership.obstacle;
+  get joinProblem(): JoinProblem | undefined {
+    return this.groupMembership.joinProblem;
   }
 
   /** What to do while there is no leader, in human-readable form. */
@@ -229,7 +229,7 @@ export class Membership {
   get condition(): Condition {
     const { store, hasHints, loopDelayMs } = this.options;
     return {
-      mayCoordinate: this.permissions.isWhole && !this.isDraining,
+      mayCoordinate: this.permissions.mayCoordinate && !this.isDraining,
       isStalled: store.stalled,
       isFull: !store.hasSpaceFor(1),
       hasHints: hasHints(),

@@ -54,7 +54,7 @@ describe('the permissions of a node', () => {
     expect([permissions.isReadable(first), permissions.actorOf(first)]).toEqual([false, undefined]);
     expect(() => permissions.whenReadable(first, () => {})).toThrow('this node compares its data with other owners');
     expect([permissions.isReadable(second), permissions.actorOf(second)]).toEqual([true, actor(5)]);
-    expect(permissions).toMatchObject({ actor: actor(5), isWhole: false });
+    expect(permissions).toMatchObject({ actor: actor(5), mayCoordinate: false });
   });
 
   it('ends no catch-up under a grant that is doubted, nor without one', () => {

@@ -6,7 +6,7 @@ import type { CatchUp } from './catch-up.ts';
 
 /** Why a node does not serve, in human-readable form: in its status, at `/readyz` and in errors. */
 export const NO_INCARNATION = 'this node has no grant of the metadata group yet';
-export const COMPARES = 'compares its data with other owners, and serves each partition after that';
+export const CATCHING_UP = 'compares its data with other owners, and serves each partition after that';
 
 /**
  * The present rights of this node on its partitions.
@@ -36,7 +36,7 @@ export class Permissions {
   }
 
   /** Whether it has a grant and all of its data, so that other nodes may choose it as a coordinator. */
-  get isWhole(): boolean {
+  get mayCoordinate(): boolean {
     return this.ownActor !== undefined && this.catchUp.isDone;
   }
 
@@ -49,7 +49,7 @@ export class Permissions {
   }
 
   /** Whether writes of other nodes are applied. A folder that lacks data must be examined first, under its first grant. */
-  takesIn(partition: Partition): boolean {
+  acceptsWrites(partition: Partition): boolean {
     return this.ownActor !== undefined || !this.catchUp.isPending(partition);
   }
 
@@ -95,7 +95,7 @@ export class Permissions {
    */
   whenReadable(partition: Partition, task: () => void): () => boolean {
     if (this.catchUp.isPending(partition)) {
-      throw new StoreError('not-ready', this.whyNot(partition), { retryable: true, retryAfterS: 1 });
+      throw new StoreError('not-ready', this.notReadyReason(partition), { retryable: true, retryAfterS: 1 });
     }
     if (this.mayRead) task();
     else this.waiting.set(task, partition);
@@ -103,8 +103,8 @@ export class Permissions {
   }
 
   /** Why this node does not serve the partition, in human-readable form. */
-  whyNot(partition: Partition): string {
-    return this.catchUp.isPending(partition) ? `this node ${COMPARES}` : NO_INCARNATION;
+  notReadyReason(partition: Partition): string {
+    return this.catchUp.isPending(partition) ? `this node ${CATCHING_UP}` : NO_INCARNATION;
   }
 
   get mayRead(): boolean {

@@ -6,7 +6,7 @@ import { logIndex } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST } from '../protocol.ts';
 import { OWN_VERSIONS } from '../rpc/handshake.ts';
-import { endangeredMember } from './skipped-release.ts';
+import { incompatibleMember } from './skipped-release.ts';
 
 const [NOW, PREVIOUS, TOO_OLD] = [PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST, PROTOCOL_VERSION_LEAST - 1];
 const NEVER_STARTED = 0;
@@ -23,7 +23,7 @@ it.each([
     const protocol = protocols[i] ?? NEVER_STARTED;
     return { ...member, protocol, grant: logIndex(protocol === NEVER_STARTED ? 0 : 5 + i) };
   });
-  expect(endangeredMember({ ...present, members })).toBe(expected);
+  expect(incompatibleMember({ ...present, members })).toBe(expected);
 });
 
 it('a node coordinates no writes while they could reach a member that is too old, and says why', async () => {

@@ -15,7 +15,7 @@ import { PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST, RELEASE_LEAST } from '../prot
  * release, and a majority of the voters have recorded this one: a voter that has made a leader possible may have yet to
  * get its own grant. This is why a cluster of any release can be stopped, and started with this one.
  */
-export function endangeredMember({ members, metadata }: ClusterState): NodeId | undefined {
+export function incompatibleMember({ members, metadata }: ClusterState): NodeId | undefined {
   const tooOld = olderMember({ members }, PROTOCOL_VERSION_LEAST);
   if (tooOld === undefined) return undefined;
   const compatible = members.filter(({ protocol }) => protocol >= PROTOCOL_VERSION_LEAST);
@@ -25,8 +25,8 @@ export function endangeredMember({ members, metadata }: ClusterState): NodeId | 
   return previous === undefined && upgraded.length > voters.length / 2 ? undefined : tooOld.id;
 }
 
-export const endangeredProblem = (id: NodeId): string =>
+export const incompatibleProblem = (id: NodeId): string =>
   `${id} last ran a release before ${RELEASE_LEAST}, which would misread the writes of this one`;
 
-export const endangeredAction = (id: NodeId): string =>
+export const incompatibleAction = (id: NodeId): string =>
   `Start ${id} with ${RELEASE_LEAST} or a later release. If it is lost, return this node to ${RELEASE_LEAST}, and replace ${id} first`;

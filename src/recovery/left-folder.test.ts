@@ -17,7 +17,7 @@ const write = (node: string, key: string, value: string, w: number | 'all' = 'al
 const read = async (node: string, key: string, r: number | 'all' = 1) =>
   valuesOf(await cluster.settle(cluster.node(node).api.keys.get(get(key, { r }))));
 const whole = (...ids: string[]) =>
-  cluster.until(() => ids.every((id) => membershipOf(id).permissions.isWhole), `${ids} to have caught up`);
+  cluster.until(() => ids.every((id) => membershipOf(id).permissions.mayCoordinate), `${ids} to have caught up`);
 
 /** Does the same as `quorate recover`. */
 async function recover(id: string, access?: ClusterAccess): Promise<number> {

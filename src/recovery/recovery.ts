@@ -9,7 +9,9 @@ import { examineFolder, type FolderDeps } from './examine-folder.ts';
 import { PreviousIncarnations, pruneRetired, RetiredHints } from './previous-incarnations.ts';
 import { Retirements, type RetirementsDeps, readRetirementRequest, writeRetirementReply } from './retirements.ts';
 
-export type RecoveryDeps = FolderDeps & Omit<DamageRepairDeps, 'calls'> & Omit<RetirementsDeps, 'previous' | 'isWhole'>;
+export type RecoveryDeps = FolderDeps &
+  Omit<DamageRepairDeps, 'calls'> &
+  Omit<RetirementsDeps, 'previous' | 'hasAllData'>;
 
 const NONE_RETIRED: ClusterState['retirements'] = new Map();
 
@@ -31,7 +33,7 @@ export class Recovery {
     this.retirements = new Retirements({
       ...deps,
       previous: this.previous,
-      isWhole: (partition) => this.isWhole(partition),
+      hasAllData: (partition) => this.hasAllData(partition),
     });
     this.retiredHints = new RetiredHints(deps);
   }
@@ -100,7 +102,7 @@ export class Recovery {
     await this.damage?.run();
   }
 
-  private isWhole(partition: Partition): boolean {
+  private hasAllData(partition: Partition): boolean {
     return !this.deps.catchUp.isPending(partition) && this.deps.replicas.of(partition).hasAllData;
   }
 }

@@ -21,7 +21,7 @@ async function putBack(): Promise<Setting> {
   const cluster = new InProcessCluster({ partitions: 4, retirementMs: 400 });
   await cluster.start();
   const { api } = cluster.node('n1');
-  const whole = () => cluster.until(() => cluster.node('n3').membership.permissions.isWhole, 'n3 to be whole');
+  const whole = () => cluster.until(() => cluster.node('n3').membership.permissions.mayCoordinate, 'n3 to be whole');
   // Writes without a context are coordinated by the first owner.
   const key = KEYS.find((each) => api.ringOf('b', each).owners[0] === 'n3') ?? '';
   const isNeighbour = (each: string) => api.ringOf('b', each).partition === api.ringOf('b', key).partition;

@@ -75,7 +75,7 @@ export interface HandlerDeps {
   readonly permissions: Permissions;
   readonly currentView: () => MembershipView | undefined;
   /** Whether this node has caught up with the partition. */
-  readonly isWhole: (partition: Partition) => boolean;
+  readonly hasAllData: (partition: Partition) => boolean;
 }
 
 export interface RetirementsDeps extends HandlerDeps {
@@ -238,7 +238,7 @@ export async function handleRetirement(deps: HandlerDeps, request: RetirementReq
 
 /** Why this node cannot answer for these actors now. */
 function retirementProblem(
-  { self, hints, permissions, isWhole }: HandlerDeps,
+  { self, hints, permissions, hasAllData }: HandlerDeps,
   view: MembershipView,
   { member, floor }: RetirementRequest,
 ): string | undefined {
@@ -251,7 +251,7 @@ function retirementProblem(
   if ((view.state.retirements.get(member)?.floor ?? 0) >= floor) return 'these actors are retired already';
   if (hints.count > HINTS_MAX || hints.bytes > HINT_BYTES_MAX)
     return `${hints.count} hints of ${hints.bytes} bytes to be delivered first`;
-  return view.partitionsOf(self).every(isWhole) ? undefined : 'catching up, or damaged records';
+  return view.partitionsOf(self).every(hasAllData) ? undefined : 'catching up, or damaged records';
 }
 
 const rejected = (reason: string): RetirementReply => ({ kind: 'refused', reason });

@@ -94,7 +94,8 @@ async function startAgain(cluster: InProcessCluster, id: string): Promise<void> 
   await cluster.start([id]);
 }
 
-const isWhole = (cluster: InProcessCluster, id: string): boolean => cluster.node(id).membership.permissions.isWhole;
+const isWhole = (cluster: InProcessCluster, id: string): boolean =>
+  cluster.node(id).membership.permissions.mayCoordinate;
 
 const stored = (cluster: InProcessCluster, id: string, key: string): Uint8Array | undefined =>
   cluster.store(id).read(only, objectKey('b', key));

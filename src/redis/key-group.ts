@@ -1,4 +1,4 @@
-import type { RequestFate } from '../admin/request-history.ts';
+import type { RequestOutcome } from '../admin/request-history.ts';
 import type { GetResult, WriteRequest, WriteResult } from '../coordinator/api.ts';
 import { type ErrorCode, StoreError } from '../errors.ts';
 import type { Semaphore, Work } from '../serving/load-limits.ts';
@@ -246,7 +246,7 @@ export class KeyGroup implements Work {
     for (const task of this.tasks) task.onReply(failure);
   }
 
-  private end(fate: RequestFate): void {
+  private end(fate: RequestOutcome): void {
     const { service } = this.queue.deps;
     const nowMs = service.options.clock.monotonicMs();
     for (const { command } of this.tasks)
@@ -265,7 +265,7 @@ const OWN: readonly ErrorCode[] = ['conflict', 'wrong-type', 'bad-parameter'];
 const MISSED: readonly ErrorCode[] = ['overloaded', 'quorum-not-met', 'deadline-exceeded'];
 
 /** Classifies an error: some are the client's own, and not failures of the store. */
-function fateOf({ code }: StoreError): RequestFate {
+function fateOf({ code }: StoreError): RequestOutcome {
   if (OWN.includes(code)) return 'served';
   return MISSED.includes(code) ? 'missed' : 'failed';
 }

@@ -149,7 +149,8 @@ export class Acceptors {
   raiseFloor({ epoch, partition, floor }: FloorRequest): DotSet {
     const { replicas, permissions, promises } = this.deps;
     replicas.ownership.check({ epoch, partition });
-    if (permissions.actorOf(partition) === undefined) throw new StoreError('not-ready', permissions.whyNot(partition));
+    if (permissions.actorOf(partition) === undefined)
+      throw new StoreError('not-ready', permissions.notReadyReason(partition));
     promises.raiseFloor(partition, floor);
     return replicas.of(partition).causalClock;
   }
@@ -184,7 +185,7 @@ export class Acceptors {
     if (view !== undefined && consistencyOf(view.state, bucketOf(address.key)) !== 'conflicts')
       throw new StoreError('conflict', 'the bucket does not refuse conflicts, as far as this node knows');
     if (permissions.actorOf(partition) === undefined)
-      throw new StoreError('not-ready', permissions.whyNot(partition), { retryable: true });
+      throw new StoreError('not-ready', permissions.notReadyReason(partition), { retryable: true });
     const floor = promises.floorOf(partition);
     // The clock also advances by itself, without writes.
     if (floor > hlc.last && floor > hlc.next(NO_TIMESTAMP))

@@ -35,7 +35,7 @@ const PRECONDITIONS = {
 
 export interface AdmissionDeps {
   readonly ownership: Ownership;
-  readonly permissions: Pick<Permissions, 'actor' | 'mayRead' | 'takesIn'>;
+  readonly permissions: Pick<Permissions, 'actor' | 'mayRead' | 'acceptsWrites'>;
   readonly store: Pick<Store, 'isBehind'>;
   /** Errors: conflict, for late writes of ended starts. */
   readonly checkIncarnation: (write: ReplicateRequest) => void;
@@ -50,7 +50,7 @@ export type Admit = <K extends keyof typeof PRECONDITIONS>(
 
 export function admission({ ownership, permissions, store, checkIncarnation, currentView }: AdmissionDeps): Admit {
   const isReady = {
-    examined: permissions.takesIn.bind(permissions),
+    examined: permissions.acceptsWrites.bind(permissions),
     granted: () => permissions.actor !== undefined,
     readable: () => permissions.mayRead,
   };

@@ -27,7 +27,7 @@ export function readHandler(deps: ReadHandlerDeps): RequestHandler {
     const address = readReadRequest(body);
     const { partition, partial, digest } = address;
     admit(partial ? 'readPartly' : 'read', address);
-    const isEnough = partial && permissions.isCatchingUp(partition) && permissions.takesIn(partition);
+    const isEnough = partial && permissions.isCatchingUp(partition) && permissions.acceptsWrites(partition);
     return isEnough || permissions.isReadable(partition) ? respond() : respondWhenReadable();
 
     async function respond(): Promise<void> {

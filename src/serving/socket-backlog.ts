@@ -47,9 +47,9 @@ export class SocketBacklog {
   private unaccepted = 0;
   private quietTicks = 0;
 
-  /** `pauseDetector`: undefined if pauses are not detected. */
-  constructor(private readonly standstill: PauseDetector | undefined) {
-    standstill?.onEnd((beganMs, endedMs) => {
+  /** `pause`: undefined if pauses are not detected. */
+  constructor(private readonly pause: PauseDetector | undefined) {
+    pause?.onEnd((beganMs, endedMs) => {
       // Requests of an earlier pause may still be buffered.
       this.stoodMs = Math.max(endedMs - beganMs, this.marks.size > 0 ? this.stoodMs : 0);
       for (const source of this.sources) this.mark(source);
@@ -64,7 +64,7 @@ export class SocketBacklog {
    * client sends faster than it can process, does not count.
    */
   sentMs(source: Source, nowMs: number): number {
-    this.standstill?.check(nowMs);
+    this.pause?.check(nowMs);
     return this.marks.has(source) ? nowMs - this.stoodMs : nowMs;
   }
 

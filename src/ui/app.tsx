@@ -42,8 +42,8 @@ export function App(): VNode {
   const status = isSilent ? 'no answer' : (health.data?.status ?? 'ok');
   useEffect(() => rights.set(cluster.data?.rights), [cluster.data]);
   useEffect(() => {
-    const trouble = status === 'ok' ? '' : `${status}: `;
-    document.title = `${trouble}${name === undefined ? '' : `${name} · `}${shown.name} · Quorate`;
+    const prefix = status === 'ok' ? '' : `${status}: `;
+    document.title = `${prefix}${name === undefined ? '' : `${name} · `}${shown.name} · Quorate`;
   }, [status, name, shown]);
   return (
     <>
@@ -72,7 +72,7 @@ export function App(): VNode {
         {wanted === undefined ? (
           <>
             <Lost cluster={cluster} />
-            {shown.view !== 'cluster' && !isSilent && <Trouble health={health} />}
+            {shown.view !== 'cluster' && !isSilent && <HealthBanner health={health} />}
             <Unsaved />
             <div class={isSilent ? 'past' : ''}>
               <View name={shown.view} address={given.toString()} cluster={cluster} health={health} />
@@ -116,7 +116,7 @@ function Unsaved(): ComponentChildren {
 }
 
 /** The problems of the cluster, on all views that do not show them anyway. */
-function Trouble({ health: { data } }: Pick<Overview, 'health'>): ComponentChildren {
+function HealthBanner({ health: { data } }: Pick<Overview, 'health'>): ComponentChildren {
   if (data === undefined || data.status === 'ok') return null;
   const [first, ...others] = data.problems;
   return (

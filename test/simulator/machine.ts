@@ -64,7 +64,7 @@ export class Machine {
   private lives = 0;
   private current: { readonly node: Node; readonly store: Store } | undefined;
   /** The last one that the process has noticed, on its own clock. */
-  private standstill = { beganMs: 0, endedMs: 0 };
+  private lastPause = { beganMs: 0, endedMs: 0 };
   private lostFolder = false;
   /** How often its folder was lost. */
   losses = 0;
@@ -123,7 +123,7 @@ export class Machine {
   /** As the HTTP server does it. All that has waited in sockets is read at the moment at which the process goes on. */
   private timeLeft({ membership }: Node, timeoutMs: number): number {
     const nowMs = membership.pauseDetector.check();
-    const { beganMs, endedMs } = this.standstill;
+    const { beganMs, endedMs } = this.lastPause;
     return timeLeft(timeoutMs, endedMs === nowMs ? Math.floor(nowMs - beganMs) : 0);
   }
 
@@ -149,7 +149,7 @@ export class Machine {
 
   private get isRestored(): boolean {
     const { permissions, metadata, view } = this.current?.node.membership ?? {};
-    if (permissions?.isWhole !== true || metadata === undefined || view === undefined) return false;
+    if (permissions?.mayCoordinate !== true || metadata === undefined || view === undefined) return false;
     return metadata.id === view.member(this.id)?.raft && nextConfiguration(view.state, () => true) === undefined;
   }
 
@@ -255,7 +255,7 @@ export class Machine {
       ...(this.options.exchange && { exchange: this.options.exchange }),
     });
     node.membership.pauseDetector.onEnd((beganMs, endedMs) => {
-      this.standstill = { beganMs, endedMs };
+      this.lastPause = { beganMs, endedMs };
     });
     this.current = { node, store };
     await node.start();

@@ -150,7 +150,7 @@ export async function haveFewerCopies(simulation: Simulation, asked: Machine): P
   const { api, membership } = node;
   const serves = ({ id }: Member): boolean => {
     const machine = simulation.machines.find((one) => one.id === id);
-    return machine === asked ? membership.permissions.isWhole : machine !== undefined && asked.sees(machine);
+    return machine === asked ? membership.permissions.mayCoordinate : machine !== undefined && asked.sees(machine);
   };
   try {
     await api.changes.discard(STEP_MS);

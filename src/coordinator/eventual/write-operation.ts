@@ -135,7 +135,7 @@ export class WriteOperation {
     const { write, plan, timeoutMs, view } = this.task;
     const { here } = plan;
     const actor = here !== undefined && isOwner(here) ? permissions.actorOf(write.partition) : permissions.actor;
-    if (actor === undefined) throw new Rejection('not-ready', permissions.whyNot(write.partition));
+    if (actor === undefined) throw new Rejection('not-ready', permissions.notReadyReason(write.partition));
     if (peerClocks.isAhead && lwwUntil(view.state, write.key) === LWW_FOREVER) {
       const detail = `the clock of this node is ${Math.round(peerClocks.leadMs)} ms ahead of most others`;
       throw new Rejection('clock-skew', detail);

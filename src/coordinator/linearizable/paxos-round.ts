@@ -335,7 +335,7 @@ export class PaxosRound extends PaxosOperation {
   private get actor(): Actor {
     const { permissions } = this.deps;
     const actor = permissions.actorOf(this.key.partition);
-    if (actor === undefined) throw new StoreError('not-ready', permissions.whyNot(this.key.partition));
+    if (actor === undefined) throw new StoreError('not-ready', permissions.notReadyReason(this.key.partition));
     return actor;
   }
 }

@@ -234,7 +234,7 @@ function shortcomings(simulation: Simulation, { operation, key }: Request, answe
 /** Clocks that go wrong by 5 % each way measure a deadline, what is left of it at the next node, and how long a process stood still. */
 const CLOCK_SLACK = 0.2;
 /** A standstill shorter than this is none, since a busy process looks the same. */
-const STANDSTILL_MS = 500;
+const PAUSE_MS = 500;
 
 /**
  * H33: no write is begun after its request's deadline, however long the request was under way or waited at a node that stood still. Its
@@ -262,7 +262,7 @@ export function checkDeadlines(simulation: Simulation): void {
 function judge(simulation: Simulation, event: WriteEvent, asked: readonly Asked[]): void {
   const lateMs = asked
     .filter(({ atMs }) => atMs <= event.atMs)
-    .map(({ atMs, timeoutMs }) => event.atMs - atMs - (timeoutMs + STANDSTILL_MS) * (1 + CLOCK_SLACK));
+    .map(({ atMs, timeoutMs }) => event.atMs - atMs - (timeoutMs + PAUSE_MS) * (1 + CLOCK_SLACK));
   if (lateMs.some((ms) => ms <= 0)) return;
   const late = Math.round(Math.min(...lateMs));
   simulation.violated(

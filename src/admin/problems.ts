@@ -10,15 +10,15 @@ import type { Condition } from '../membership/failure-detector.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { SKEW_MS_MAX } from '../membership/peer-clocks.ts';
-import { COMPARES } from '../membership/permissions.ts';
-import { endangeredAction, endangeredMember, endangeredProblem } from '../membership/skipped-release.ts';
+import { CATCHING_UP } from '../membership/permissions.ts';
+import { incompatibleAction, incompatibleMember, incompatibleProblem } from '../membership/skipped-release.ts';
 import { type Outage, outagesOf } from './outages.ts';
 import type { RequestHistory } from './request-history.ts';
 import type { SeenMember, SeenMembers } from './seen-members.ts';
 import { hasCorruptReplicas, ownersAhead } from './sync-view.ts';
 
 /** This node and its view of the others. */
-export interface Viewpoint {
+export interface HealthContext {
   /** The components of this node. */
   readonly node: CoordinatorDeps;
   /** Its membership in the cluster. */
@@ -30,8 +30,8 @@ export interface Viewpoint {
 }
 
 /** A kind of problem. `id`: the affected node. */
-interface Kind<Subject> {
-  readonly holds: (subject: Subject, view: MembershipView) => boolean;
+interface ProblemKind<Subject> {
+  readonly applies: (subject: Subject, view: MembershipView) => boolean;
   readonly problem: (id: NodeId, subject: Subject) => string;
   /** The effect on clients. `requests`: the effect on reads and writes, as text. Default: no other effect. */
   readonly effect?: (requests: string, id: NodeId, view: MembershipView, subject: Subject) => string;
@@ -39,18 +39,18 @@ interface Kind<Subject> {
   readonly action: (id: NodeId, subject: Subject, view: MembershipView) => string;
 }
 
-type Kinds<Subject> = Readonly<Record<string, Kind<Subject>>>;
+type ProblemKinds<Subject> = Readonly<Record<string, ProblemKind<Subject>>>;
 
 /** Problems of the metadata group. */
-const GROUP: Kinds<Viewpoint> = {
+const GROUP: ProblemKinds<HealthContext> = {
   leaderless: {
-    holds: ({ membership }) => membership.metadata?.whyNoLeader !== undefined,
+    applies: ({ membership }) => membership.metadata?.whyNoLeader !== undefined,
     problem: (_, { membership }) => membership.metadata?.whyNoLeader ?? '',
     effect: (requests) => `${requests === '' ? '' : `${requests}; `}members, settings and tokens cannot be changed`,
     action: (_, { membership }) => membership.leaderAdvice,
   },
   'old-tokens': {
-    holds: ({ membership }, { state }) =>
+    applies: ({ membership }, { state }) =>
       membership.metadata?.whyNoLeader !== undefined && state.access.tokens.length > 0,
     problem: () => 'a token that was removed meanwhile may still be accepted',
     effect: () => 'clients with such a token may still have access here',
@@ -59,33 +59,33 @@ const GROUP: Kinds<Viewpoint> = {
 };
 
 /** Problems of members that are not declared lost. */
-const MEMBERS: Kinds<SeenMember> = {
+const MEMBERS: ProblemKinds<SeenMember> = {
   'too-old': {
-    holds: ({ neededRelease }) => neededRelease !== undefined,
+    applies: ({ neededRelease }) => neededRelease !== undefined,
     problem: (id, { neededRelease }) =>
       `${id} runs a release before ${neededRelease}, which is incompatible with this one`,
     action: (id, { neededRelease }) =>
       `Upgrade ${id} to ${neededRelease} first. If this node cannot serve until then, return it to ${neededRelease}`,
   },
   'skipped-release': {
-    holds: ({ seen, member, neededRelease }, { state }) =>
-      seen === 'down' && neededRelease === undefined && endangeredMember(state) === member.id,
-    problem: endangeredProblem,
-    action: endangeredAction,
+    applies: ({ seen, member, neededRelease }, { state }) =>
+      seen === 'down' && neededRelease === undefined && incompatibleMember(state) === member.id,
+    problem: incompatibleProblem,
+    action: incompatibleAction,
   },
   'not-started': {
-    holds: ({ seen, member, neededRelease }) => seen === 'down' && member.grant === 0 && neededRelease === undefined,
+    applies: ({ seen, member, neededRelease }) => seen === 'down' && member.grant === 0 && neededRelease === undefined,
     problem: (id) => `${id} was admitted, but has not started yet`,
     action: (id) => `Start ${id}, or put another node in its place: \`quorate replace --dead ${id} --with ID\``,
   },
   'not-restored': {
-    holds: ({ seen, member }) => seen === 'down' && isRestored(member),
+    applies: ({ seen, member }) => seen === 'down' && isRestored(member),
     problem: (id) => `${id} has not started since the cluster was restored`,
     action: (id) =>
       `Start ${id}, with the folder that \`quorate restore\` has made for it, or an empty one. If it is lost for good, replace it: \`quorate replace --dead ${id} --with ID\``,
   },
   down: {
-    holds: ({ seen, member, neededRelease }) =>
+    applies: ({ seen, member, neededRelease }) =>
       seen === 'down' && member.grant !== 0 && !isRestored(member) && neededRelease === undefined,
     problem: (id) => `${id} is unreachable`,
     effect: (requests, id, view) => (isMoving(id, view) ? `${requests}; pending transfers wait for ${id}` : requests),
@@ -95,12 +95,12 @@ const MEMBERS: Kinds<SeenMember> = {
         : `Start ${id} again, even if its data is lost. If it is lost for good, replace it: \`quorate replace --dead ${id} --with ID\``,
   },
   'lost-folder': {
-    holds: ({ hasLostFolder }) => hasLostFolder,
+    applies: ({ hasLostFolder }) => hasLostFolder,
     problem: (id) => `${id} has lost its data folder`,
     action: () => 'Wait. Once the metadata group has a leader, the node fetches its data from the others',
   },
   silent: {
-    holds: ({ seen, hasLostFolder }) => seen === 'suspect' && !hasLostFolder,
+    applies: ({ seen, hasLostFolder }) => seen === 'suspect' && !hasLostFolder,
     problem: (id) => `${id} is connected but not responding: it hangs or is still starting`,
     action: (id, _, view) =>
       isOneOfSeveral(id, view)
@@ -108,106 +108,106 @@ const MEMBERS: Kinds<SeenMember> = {
         : `Wait a moment if ${id} has just been started, else restart it`,
   },
   'disk-hangs': {
-    holds: ({ seen, condition }) => seen === 'stalled' && condition.isStalled === true,
+    applies: ({ seen, condition }) => seen === 'stalled' && condition.isStalled === true,
     problem: (id) => `the disk of ${id} hangs`,
     action: (id) => `Check the disk of ${id}`,
   },
   slow: {
-    holds: ({ seen, condition }) => seen === 'stalled' && condition.isStalled !== true && !isSlow(condition),
+    applies: ({ seen, condition }) => seen === 'stalled' && condition.isStalled !== true && !isSlow(condition),
     problem: (id) => `${id} does not respond to requests`,
     action: (id) => `Check the load and the disk of ${id}`,
   },
   late: {
-    holds: ({ isUp, condition }) => isUp && isLate(condition),
+    applies: ({ isUp, condition }) => isUp && isLate(condition),
     problem: (id) => `${id} gets too little processor time`,
     effect: (requests, id, _, { condition }) =>
-      `${requests}; ${id} delays them, by up to ${length(condition.loopDelayMs)} in the last minute`,
+      `${requests}; ${id} delays them, by up to ${formatDuration(condition.loopDelayMs)} in the last minute`,
     action: (id) =>
       `See what else runs on the machine of ${id}, and whether its memory is full. If ${id} alone keeps it busy, add a node`,
   },
   'slow-disk': {
-    holds: ({ isUp, condition }) =>
+    applies: ({ isUp, condition }) =>
       isUp && isSlow(condition) && !isLate(condition) && condition.isStalled !== true && condition.isFull !== true,
     problem: (id) => `the disk of ${id} is slow`,
     effect: (requests, _, __, { condition }) =>
-      `${requests}; writes wait for this disk, up to ${length(condition.slowWritesMs)} in the last minute`,
+      `${requests}; writes wait for this disk, up to ${formatDuration(condition.slowWritesMs)} in the last minute`,
     action: (id) => `See what else uses the disk of ${id}, or move its data folder to a faster one`,
   },
   'disk-full': {
-    holds: ({ isUp, condition }) => isUp && condition.isFull === true,
+    applies: ({ isUp, condition }) => isUp && condition.isFull === true,
     problem: (id) => `the disk of ${id} is full: it accepts only deletes`,
     action: (id) => `Free some space on the disk of ${id}, or delete keys`,
   },
   'wrong-clock': {
-    holds: ({ isUp, clockLeadMs }) => isUp && Math.abs(clockLeadMs) > SKEW_MS_MAX,
+    applies: ({ isUp, clockLeadMs }) => isUp && Math.abs(clockLeadMs) > SKEW_MS_MAX,
     problem: (id) => `the clock of ${id} disagrees with those of most nodes`,
     effect: (requests, id, _, { clockLeadMs }) =>
-      `${requests}; it is ${length(Math.abs(clockLeadMs))} ${clockLeadMs > 0 ? 'ahead' : 'behind'}, and ${id} uses the time of the others`,
+      `${requests}; it is ${formatDuration(Math.abs(clockLeadMs))} ${clockLeadMs > 0 ? 'ahead' : 'behind'}, and ${id} uses the time of the others`,
     action: (id) => `Synchronise the clock of ${id} (NTP)`,
   },
   'catching-up': {
-    holds: ({ isUp, condition }) => isUp && condition.isCatchingUp === true,
-    problem: (id) => `${id} ${COMPARES}`,
+    applies: ({ isUp, condition }) => isUp && condition.isCatchingUp === true,
+    problem: (id) => `${id} ${CATCHING_UP}`,
     action: () => 'Wait. If it takes minutes, start the owners that `quorate catch-up` names',
   },
 };
 
 /** Transient states of members. They are not reported as problems of the cluster, although requests may fail meanwhile. */
-const PASSING: Kinds<SeenMember> = {
+const TRANSIENT: ProblemKinds<SeenMember> = {
   'given-up': {
-    holds: ({ member }, view) => member.state === 'down' && view.partitionsOf(member.id).length > 0,
+    applies: ({ member }, view) => member.state === 'down' && view.partitionsOf(member.id).length > 0,
     problem: (id) => `${id} was removed as lost; other nodes are still copying its partitions`,
     action: () => 'Wait. `quorate status --wait` shows the progress',
   },
   'without-grant': {
-    holds: ({ member, isUp, hasIncarnation }) => member.state !== 'down' && isUp && !hasIncarnation,
+    applies: ({ member, isUp, hasIncarnation }) => member.state !== 'down' && isUp && !hasIncarnation,
     problem: (id) => `${id} has no grant of the metadata group yet`,
     action: () => 'Wait. The leader of the metadata group gives it one, as soon as there is a leader',
   },
 };
 
 /** Problems of this node's data, its clients and its hints, which no other node can see. */
-const OWN: Kinds<Viewpoint> = {
+const OWN: ProblemKinds<HealthContext> = {
   'damaged-hints': {
-    holds: ({ node }) => node.hints.damaged.count > 0,
+    applies: ({ node }) => node.hints.damaged.count > 0,
     problem: (id) => `${id} cannot read some writes that it keeps for other nodes`,
     effect: () => 'each may be the only copy of an acknowledged write',
     action: (id) =>
       `Check the disk of ${id}. If that lasts, replace its data folder once \`/v1/cluster/hints\` has no targets`,
   },
   'corrupt-copies': {
-    holds: ({ node }) => hasCorruptReplicas(node),
+    applies: ({ node }) => hasCorruptReplicas(node),
     problem: (id) => `values on ${id} differ from those of another owner, and repairs do not help`,
     effect: () => 'reads may show either value',
     action: (id) => `Look at the log of ${id}, check the disks of both, and replace the data folder on the bad one`,
   },
   'damaged-records': {
-    holds: ({ node }) => node.replicas.damaged.count > 0,
+    applies: ({ node }) => node.replicas.damaged.count > 0,
     problem: (id) => `the disk of ${id} has damaged records`,
     effect: () => 'other owners serve these keys until they are restored',
     action: (id) => `Start all members, and check the disk of ${id}`,
   },
   'hints-full': {
-    holds: ({ node: { hints } }) => hints.bytes >= 0.9 * hints.bytesMax,
+    applies: ({ node: { hints } }) => hints.bytes >= 0.9 * hints.bytesMax,
     problem: (id) => `${id} has almost no room left for hints for unreachable nodes`,
     effect: () => 'writes that need it as a fallback will be refused',
     action: () => 'Start the nodes that are down, or raise `limits.hintBytes`',
   },
   'missed-requests': {
-    holds: ({ requests }) => requests.areMissed,
+    applies: ({ requests }) => requests.areMissed,
     problem: (id) => `${id} refuses many requests, or times out`,
     effect: () => 'in the last minute, at least one in ten of its requests ended with the status 429 or 504',
     action: (id) =>
       `Have clients use all nodes, and add nodes if all are busy. \`/v1/cluster/requests\` of ${id} has the slowest requests`,
   },
   behind: {
-    holds: ({ node }) => ownersAhead(node).length > 0,
+    applies: ({ node }) => ownersAhead(node).length > 0,
     problem: (id, { node }) => `${id} has lacked data of ${ownersAhead(node).join(', ')} for minutes`,
     effect: () => 'reads with r=1 may show old values',
     action: (id) => `Look at the log, the load and the network of ${id}`,
   },
   draining: {
-    holds: ({ membership }) => membership.isDraining,
+    applies: ({ membership }) => membership.isDraining,
     problem: (id) => `${id} is about to stop`,
     effect: () => 'it still serves, but load balancers send it no more requests',
     action: () => 'Stop it, or keep it with `quorate drain --cancel`',
@@ -215,7 +215,7 @@ const OWN: Kinds<Viewpoint> = {
 };
 
 /** A current problem, as text. */
-export interface Trouble {
+export interface Problem {
   /** The affected nodes. */
   readonly ids: readonly NodeId[];
   readonly problem: string;
@@ -224,28 +224,28 @@ export interface Trouble {
 }
 
 /** The problems of the cluster, as human-readable text. Empty when all is well, and until the node has the cluster state. */
-export function problemsOf(here: Viewpoint): readonly string[] {
-  const view = here.node.currentView();
+export function problemTexts(context: HealthContext): readonly string[] {
+  const view = context.node.currentView();
   if (view === undefined) return [];
-  return [...groupTroubles(here, view), ...memberTroubles(here, view)].map(({ problem }) => problem);
+  return [...groupProblems(context, view), ...memberProblems(context, view)].map(({ problem }) => problem);
 }
 
-export function groupTroubles(here: Viewpoint, view: MembershipView): readonly Trouble[] {
-  return troubles(GROUP, here.node.self, here, view);
+export function groupProblems(context: HealthContext, view: MembershipView): readonly Problem[] {
+  return findProblems(GROUP, context.node.self, context, view);
 }
 
-export function memberTroubles({ members }: Viewpoint, view: MembershipView): readonly Trouble[] {
+export function memberProblems({ members }: HealthContext, view: MembershipView): readonly Problem[] {
   const remaining = members.all().filter(({ member }) => member.state !== 'down');
   const outages = outagesOf(remaining.filter(hasServed));
   const others = remaining.filter(({ member }) => !outages.some(({ nodes }) => nodes.includes(member.id)));
-  return [...outages.map(outageProblem), ...others.flatMap((one) => troubles(MEMBERS, one.member.id, one, view))];
+  return [...outages.map(outageProblem), ...others.flatMap((one) => findProblems(MEMBERS, one.member.id, one, view))];
 }
 
 /** Whether no other cause is known for the member's silence. */
 const hasServed = ({ member, neededRelease, hasLostFolder }: SeenMember): boolean =>
   member.grant !== 0 && !isRestored(member) && neededRelease === undefined && !hasLostFolder;
 
-function outageProblem({ name, nodes, members }: Outage): Trouble {
+function outageProblem({ name, nodes, members }: Outage): Problem {
   return {
     ids: nodes,
     problem: `${name} cannot be reached (${members})`,
@@ -255,22 +255,22 @@ function outageProblem({ name, nodes, members }: Outage): Trouble {
   };
 }
 
-export function passingTroubles({ members }: Viewpoint, view: MembershipView): readonly Trouble[] {
-  return members.all().flatMap((one) => troubles(PASSING, one.member.id, one, view));
+export function transientProblems({ members }: HealthContext, view: MembershipView): readonly Problem[] {
+  return members.all().flatMap((one) => findProblems(TRANSIENT, one.member.id, one, view));
 }
 
-export function ownTroubles(here: Viewpoint, view: MembershipView): readonly Trouble[] {
-  return troubles(OWN, here.node.self, here, view);
+export function ownProblems(context: HealthContext, view: MembershipView): readonly Problem[] {
+  return findProblems(OWN, context.node.self, context, view);
 }
 
-function troubles<Subject>(
-  kinds: Kinds<Subject>,
+function findProblems<Subject>(
+  kinds: ProblemKinds<Subject>,
   id: NodeId,
   subject: Subject,
   view: MembershipView,
-): readonly Trouble[] {
+): readonly Problem[] {
   return Object.values(kinds)
-    .filter(({ holds }) => holds(subject, view))
+    .filter(({ applies }) => applies(subject, view))
     .map(({ problem, effect = (requests) => requests, action }) => ({
       ids: [id],
       problem: problem(id, subject),
@@ -289,7 +289,7 @@ const isLate = ({ loopDelayMs = 0 }: Condition): boolean => loopDelayMs > 0;
 const isSlow = ({ slowWritesMs = 0, loopDelayMs = 0 }: Condition): boolean => slowWritesMs + loopDelayMs > 0;
 
 /** Formats a duration as human-readable text. */
-function length(ms = 0): string {
+function formatDuration(ms = 0): string {
   const seconds = ms / 1000;
   if (seconds < 10) return `${seconds.toFixed(1)} s`;
   if (seconds < 120) return `${Math.round(seconds)} s`;

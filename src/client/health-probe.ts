@@ -2,7 +2,7 @@ import { setTimeout as delay, setImmediate } from 'node:timers/promises';
 import { type Connections, getInBackground, type NodeListener } from './http-request.ts';
 
 /** A distant node that has sent something this recently is considered alive. */
-const LATELY_MS = 50;
+const RECENT_MS = 50;
 /** Up to here a round trip is short compared with a write, which waits for a disk: probing first makes it 5 % slower. */
 const NEAR_MS = 10;
 /** Added to the timeout of a probe: the round trips in which a distant node accepts a connection and responds on it. */
@@ -10,7 +10,7 @@ const ROUND_TRIPS = 3;
 /** A probe stays open for this long: whenever the response comes, the node is back. */
 const PATIENCE_MS = 10_000;
 /** The interval between probes while a node is unresponsive. */
-const ASK_EVERY_MS = 1000;
+const PROBE_EVERY_MS = 1000;
 
 /**
  * Health probe: distinguishes a hanging node from a slow one.
@@ -18,23 +18,23 @@ const ASK_EVERY_MS = 1000;
  * While a process is paused, its system continues to accept connections and data. Silence alone proves nothing either, since a request may take as
  * long as its client allows. But a live node responds to `GET /healthz` immediately, even during an overload.
  */
-export class SignOfLife implements NodeListener {
+export class HealthProbe implements NodeListener {
   private heardMs = Number.NEGATIVE_INFINITY;
   /** The shortest round trip so far, 0 before the first connection. */
   private roundTripMs = 0;
-  private isAway = false;
-  private question: Promise<void> | undefined;
-  private askedMs = Number.NEGATIVE_INFINITY;
+  private isUnresponsive = false;
+  private inFlight: Promise<void> | undefined;
+  private probedMs = Number.NEGATIVE_INFINITY;
 
   /** `connections`: see {@link ./http-request.ts}. */
   constructor(
     private readonly connections: Connections,
-    private readonly onStandstill: () => void,
+    private readonly onHang: () => void,
   ) {}
 
   readonly heard = (): void => {
     this.heardMs = performance.now();
-    this.isAway = false;
+    this.isUnresponsive = false;
   };
 
   readonly connected = (tookMs: number): void => {
@@ -43,25 +43,25 @@ export class SignOfLife implements NodeListener {
 
   /** Whether the node can be sent a write without a probe. */
   get isTrusted(): boolean {
-    return this.roundTripMs > NEAR_MS && performance.now() - this.heardMs < LATELY_MS;
+    return this.roundTripMs > NEAR_MS && performance.now() - this.heardMs < RECENT_MS;
   }
 
   /** Whether the node has sent nothing since it was probed. Starts another probe if that was long ago. */
-  get standsStill(): boolean {
-    if (this.isAway && performance.now() - this.askedMs >= ASK_EVERY_MS) this.question ??= this.ask();
-    return this.isAway;
+  get isHung(): boolean {
+    if (this.isUnresponsive && performance.now() - this.probedMs >= PROBE_EVERY_MS) this.inFlight ??= this.send();
+    return this.isUnresponsive;
   }
 
   /** Probes the node, and resolves with whether it has sent anything within this time. */
-  async shown(withinMs: number): Promise<boolean> {
-    const askedMs = performance.now();
-    this.question ??= this.ask();
-    await Promise.race([this.question, delay(withinMs + ROUND_TRIPS * this.roundTripMs)]);
+  async isAlive(withinMs: number): Promise<boolean> {
+    const probedMs = performance.now();
+    this.inFlight ??= this.send();
+    await Promise.race([this.inFlight, delay(withinMs + ROUND_TRIPS * this.roundTripMs)]);
     // First reads what has arrived while this process was busy.
     await setImmediate();
-    if (this.heardMs >= askedMs) return true;
-    this.isAway = true;
-    this.onStandstill();
+    if (this.heardMs >= probedMs) return true;
+    this.isUnresponsive = true;
+    this.onHang();
     return false;
   }
 
@@ -69,14 +69,14 @@ export class SignOfLife implements NodeListener {
    * Calls `missed` repeatedly while the node is silent for this time, and does not respond to probes either. Returns a function that ends this.
    * `busyMs`: additional time in which it is not expected to send anything.
    */
-  watch(withinMs: number, busyMs: () => number, missed: (silentMs: number) => void): () => void {
+  watch(withinMs: number, busyMs: () => number, onSilence: (silentMs: number) => void): () => void {
     const beganMs = performance.now();
     let isDone = false;
     const poll = async (): Promise<void> => {
       await setImmediate();
       const silentMs = performance.now() - Math.max(beganMs, this.heardMs);
       const isSilent = silentMs >= withinMs + busyMs();
-      if (isSilent && !isDone && !(await this.shown(withinMs)) && !isDone) missed(silentMs);
+      if (isSilent && !isDone && !(await this.isAlive(withinMs)) && !isDone) onSilence(silentMs);
       if (!isDone) timer = setTimeout(poll, withinMs);
     };
     let timer = setTimeout(poll, withinMs);
@@ -87,9 +87,9 @@ export class SignOfLife implements NodeListener {
   }
 
   /** Never rejects: `heardMs` shows whether the node has responded. */
-  private async ask(): Promise<void> {
-    this.askedMs = performance.now();
+  private async send(): Promise<void> {
+    this.probedMs = performance.now();
     await getInBackground(this.connections, '/healthz', PATIENCE_MS, this);
-    this.question = undefined;
+    this.inFlight = undefined;
   }
 }

@@ -40,7 +40,7 @@ interface Group {
   readonly owners: readonly Member[];
 }
 
-export class ServedRequests {
+export class Availability {
   /** The cluster's own come first. */
   readonly quorums: readonly DefaultQuorum[];
   private readonly abilities: ReadonlyMap<Member, Ability>;
@@ -59,11 +59,11 @@ export class ServedRequests {
   /** The share of requests for the member's partitions that fail for lack of a quorum. `all` refers to the requests of the whole cluster. */
   failing(quorum: DefaultQuorum, owner: NodeId): Share {
     if (this.groupsOf(owner).every((group) => this.isServed(quorum, group))) return 'none';
-    return groupsIn(this.view).some((group) => this.isServed(quorum, group, { isHopeful: true })) ? 'some' : 'all';
+    return groupsIn(this.view).some((group) => this.isServed(quorum, group, { isOptimistic: true })) ? 'some' : 'all';
   }
 
   /** Whether the loss of one more node could cost a partition of the member such a quorum. */
-  hangsByOne(quorum: DefaultQuorum, owner: NodeId): boolean {
+  isAtRisk(quorum: DefaultQuorum, owner: NodeId): boolean {
     return this.groupsOf(owner).some((group) =>
       [...group.owners, ...this.substitutions(group, undefined).map(({ fallback }) => fallback)].some(
         (lost) => this.can(lost, 'isThere') && !this.isServed(quorum, group, { lost }),
@@ -87,11 +87,11 @@ export class ServedRequests {
     return this.view.fallbackPlacementOf(partitionId).assign(missing, able);
   }
 
-  /** `isAckedOrPending`: assumes that members which lack the data of some partitions have that of these. */
+  /** `isOptimistic`: assumes that members which lack the data of some partitions have that of these. */
   private isServed(
     { kind, level, isLinearizable }: DefaultQuorum,
     group: Group,
-    { lost, isHopeful = false }: { readonly lost?: Member; readonly isHopeful?: boolean } = {},
+    { lost, isOptimistic = false }: { readonly lost?: Member; readonly isOptimistic?: boolean } = {},
   ): boolean {
     const { view, zone } = this;
     const readers = view.readersOf(group.partitionId);
@@ -100,7 +100,7 @@ export class ServedRequests {
       member !== lost && this.can(member, what);
     const reads = (member: Member): boolean => {
       const ability = member === lost ? 'no' : this.abilities.get(member)?.reads;
-      return ability === 'yes' || (isHopeful && ability === 'maybe');
+      return ability === 'yes' || (isOptimistic && ability === 'maybe');
     };
     const has = (wanted: QuorumLevel, owners: readonly Member[], serves: (owner: Member) => boolean): boolean =>
       hasQuorum(wanted, owners, { zone, isAway: (owner) => !serves(owner) });
