@@ -327,7 +327,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     detector,
     latencies,
     currentView,
-    onChange: () => plans.forget(),
+    onChange: () => plans.invalidate(),
   });
   const plans = new RequestPlans({ self, clock, store, permissions, detector, distances });
   const own: CoordinatorDeps = {

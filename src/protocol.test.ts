@@ -178,7 +178,7 @@ isSound('a replicate request', { value: replicate, write: writeReplicateRequest,
 isSound('a hint', { value: hint, write: writeHintRequest, read: readHintRequest });
 isSound('an answer about hints', {
   value: fc.option(
-    fc.record({ container, dots: dots.map(dotSetOf) }).map((held) => hintedWrites(held.container, held.dots)),
+    fc.record({ container, dots: dots.map(dotSetOf) }).map((hint) => hintedWrites(hint.container, hint.dots)),
     { nil: undefined },
   ),
   write: writeHintReply,

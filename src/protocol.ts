@@ -324,15 +324,15 @@ export function readHintRequest(source: ByteReader): HintRequest {
 }
 
 /** The writes to a key that a fallback keeps as hints. An empty message if there are none. */
-export function writeHintReply(out: ByteWriter, held: HintedWrites | undefined): void {
-  if (held !== undefined) writeHinted(out, held);
+export function writeHintReply(out: ByteWriter, hint: HintedWrites | undefined): void {
+  if (hint !== undefined) writeHinted(out, hint);
 }
 
 export function readHintReply(source: ByteReader): HintedWrites | undefined {
   if (source.remaining === 0) return undefined;
-  const held = readHinted(source);
+  const hint = readHinted(source);
   source.end();
-  return held;
+  return hint;
 }
 
 /** A client's write, forwarded to the node that coordinates it. It is never forwarded again (H3). */

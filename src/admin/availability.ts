@@ -103,7 +103,7 @@ export class Availability {
       return ability === 'yes' || (isOptimistic && ability === 'maybe');
     };
     const has = (wanted: QuorumLevel, owners: readonly Member[], serves: (owner: Member) => boolean): boolean =>
-      hasQuorum(wanted, owners, { zone, isAway: (owner) => !serves(owner) });
+      hasQuorum(wanted, owners, { zone, isUnavailable: (owner) => !serves(owner) });
     const hasOnBothSides = (wanted: QuorumLevel, serves: (owner: Member) => boolean): boolean =>
       has(wanted, readers, serves) && (others.length === 0 || has(wanted, others, serves));
 

@@ -20,7 +20,7 @@ export class LocalChanges implements ClusterChanges {
   private last:
     | {
         readonly state: ClusterState;
-        readonly away: readonly MemberNumber[];
+        readonly unavailable: readonly MemberNumber[];
         readonly planned: PlannedCluster | string;
       }
     | undefined;
@@ -157,15 +157,16 @@ export class LocalChanges implements ClusterChanges {
     // An unreachable member that an earlier plan admitted must not block this one.
     const isMissing = ({ id, grant: incarnation }: Member): boolean =>
       incarnation === 0 && this.members.statusOf(id) === 'down';
-    const away = state.members
-      .filter((member) => this.members.isAway(member) || isMissing(member))
+    const unavailable = state.members
+      .filter((member) => this.members.isUnavailable(member) || isMissing(member))
       .map(({ number }) => number);
     // A grant creates a new state as well, but does not affect the plan.
     const isSame =
       this.last?.state.epoch === state.epoch &&
       this.last.state.waiting === state.waiting &&
-      String(this.last.away) === String(away);
-    if (this.last === undefined || !isSame) this.last = { state, away, planned: plan(state, new Set(away)) };
+      String(this.last.unavailable) === String(unavailable);
+    if (this.last === undefined || !isSame)
+      this.last = { state, unavailable, planned: plan(state, new Set(unavailable)) };
     return this.last.planned;
   }
 }
@@ -176,11 +177,11 @@ const detailsOf = (warnings: readonly PlanWarning[]): string => warnings.map(({ 
  * Plans the staged changes. Without any, it rebalances the current replicas, which moves nothing if they are well spread. An earlier plan that is
  * still being applied does that already.
  */
-function plan(state: ClusterState, away: ReadonlySet<MemberNumber>): PlannedCluster | string {
+function plan(state: ClusterState, unavailable: ReadonlySet<MemberNumber>): PlannedCluster | string {
   const changed = withChanges(state, state.staged);
   if (state.staged.length === 0 && (typeof changed === 'string' || state.target !== undefined))
     return { changed: state, ownership: state.ownership.map(({ owners }) => owners) };
-  return typeof changed === 'string' ? changed : { changed, ownership: plannedOwnership(state, changed, away) };
+  return typeof changed === 'string' ? changed : { changed, ownership: plannedOwnership(state, changed, unavailable) };
 }
 
 function movesAnything({ ownership }: ClusterState, planned: PlannedCluster | string): boolean {

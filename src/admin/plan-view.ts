@@ -10,7 +10,7 @@ import {
   defaultLevels,
   hasQuorum,
   named,
-  type Reach,
+  type Reachability,
   type SeenAs,
   type SeenMembers,
 } from './seen-members.ts';
@@ -97,9 +97,9 @@ function ownerWarnings(
 
 /** Writes need a quorum of the next owners as soon as a partition starts to move. */
 function lossWarnings(state: ClusterState, planned: PlannedCluster, seen: SeenMembers): readonly PlanWarning[] {
-  const { partitions, away } = lostQuorums(state, planned, seen);
+  const { partitions, unavailable } = lostQuorums(state, planned, seen);
   if (partitions === 0) return [];
-  const who = `${away.join(' and ')} ${away.length === 1 ? 'is' : 'are'} back, with all data`;
+  const who = `${unavailable.join(' and ')} ${unavailable.length === 1 ? 'is' : 'are'} back, with all data`;
   const detail = `${partitions} of ${state.ownership.length} partitions would have no quorum until ${who}`;
   return [warning('quorum-loss', detail)];
 }
@@ -108,8 +108,8 @@ function lossWarnings(state: ClusterState, planned: PlannedCluster, seen: SeenMe
 function lostQuorums(
   state: ClusterState,
   { changed, ownership }: PlannedCluster,
-  reach: Reach,
-): { readonly partitions: number; readonly away: readonly NodeId[] } {
+  reach: Reachability,
+): { readonly partitions: number; readonly unavailable: readonly NodeId[] } {
   const levels = [...defaultLevels(state)];
   const current = new Map(state.members.map(byNumber));
   const next = new Map(changed.members.map(byNumber));
@@ -118,8 +118,8 @@ function lostQuorums(
     const isLost = levels.some((one) => hasQuorum(one, before, reach) && !hasQuorum(one, after, reach));
     return isLost ? [after] : [];
   });
-  const away = new Set(lost.flat().filter(reach.isAway));
-  return { partitions: lost.length, away: Array.from(away, ({ id }) => id) };
+  const unavailable = new Set(lost.flat().filter(reach.isUnavailable));
+  return { partitions: lost.length, unavailable: Array.from(unavailable, ({ id }) => id) };
 }
 
 function nodeWarnings(change: StagedChange, seen: SeenMembers): readonly PlanWarning[] {

@@ -8,7 +8,7 @@ import type { MembershipView } from '../membership/membership-view.ts';
 import { CATCHING_UP, NO_INCARNATION } from '../membership/permissions.ts';
 import type { CatchUpView, DrainView, HintsView } from './api.ts';
 import { type HealthContext, problemTexts } from './problems.ts';
-import { byNumber, defaultLevels, hasQuorum, named, type Reach } from './seen-members.ts';
+import { byNumber, defaultLevels, hasQuorum, named, type Reachability } from './seen-members.ts';
 
 export class Readiness {
   private hasBeenReady = false;
@@ -64,14 +64,14 @@ export class Readiness {
     const { members } = this.context;
     const { settings, ownership } = view.state;
     const { zone } = members;
-    const isAway = ({ id }: Member): boolean => !members.mayRead(id);
+    const isUnavailable = ({ id }: Member): boolean => !members.mayRead(id);
     // Owners that have lost data accept writes, but do not answer reads yet.
     const lacksData = ({ id }: Member): boolean => this.context.node.detector.conditionOf(id).isCatchingUp === true;
     const isWithout = (_: unknown, index: number): boolean => {
       const owners = view.readersOf(partition(index));
       return (
-        !hasQuorum(settings.w, owners, { zone, isAway }) ||
-        !hasQuorum(settings.r, owners, { zone, isAway: (owner) => isAway(owner) || lacksData(owner) })
+        !hasQuorum(settings.w, owners, { zone, isUnavailable }) ||
+        !hasQuorum(settings.r, owners, { zone, isUnavailable: (owner) => isUnavailable(owner) || lacksData(owner) })
       );
     };
     const index = ownership.findIndex(isWithout);
@@ -161,11 +161,14 @@ interface StopCosts {
 }
 
 /** Determines which quorums would be lost if the `stopping` nodes stopped, so that its operator can wait for other nodes first. */
-function costsOfStop(self: NodeId, stopping: readonly Member[], state: ClusterState, reach: Reach): StopCosts {
+function costsOfStop(self: NodeId, stopping: readonly Member[], state: ClusterState, reach: Reachability): StopCosts {
   const isSelf = ({ id }: Member): boolean => id === self;
   const stops = (member: Member): boolean => stopping.includes(member);
-  const now: Reach = { zone: reach.zone, isAway: (member) => stops(member) || reach.isAway(member) };
-  const atBest: Reach = { zone: reach.zone, isAway: stops };
+  const now: Reachability = {
+    zone: reach.zone,
+    isUnavailable: (member) => stops(member) || reach.isUnavailable(member),
+  };
+  const atBest: Reachability = { zone: reach.zone, isUnavailable: stops };
 
   const levels = [...defaultLevels(state)];
   const sides = ownedSides(state, isSelf);
@@ -180,8 +183,10 @@ function costsOfStop(self: NodeId, stopping: readonly Member[], state: ClusterSt
   const lacksQuorum = (owners: readonly Member[]): boolean =>
     [state.settings.r, state.settings.w].some((level) => !hasQuorum(level, owners, atBest));
   const waitFor = (those: readonly Member[], what: string): string => {
-    const away = new Set(those.filter((member) => !stops(member) && reach.isAway(member)).map(({ id }) => id));
-    return `${[...away].join(' and ')} to be back: without ${self}, ${what} until then`;
+    const unavailable = new Set(
+      those.filter((member) => !stops(member) && reach.isUnavailable(member)).map(({ id }) => id),
+    );
+    return `${[...unavailable].join(' and ')} to be back: without ${self}, ${what} until then`;
   };
   return {
     waitsFor: [
@@ -203,6 +208,6 @@ function ownedSides(
   );
 }
 
-function hasMajority(voters: readonly Member[], { isAway }: Reach): boolean {
-  return voters.filter((voter) => !isAway(voter)).length > voters.length / 2;
+function hasMajority(voters: readonly Member[], { isUnavailable }: Reachability): boolean {
+  return voters.filter((voter) => !isUnavailable(voter)).length > voters.length / 2;
 }

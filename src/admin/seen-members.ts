@@ -26,15 +26,15 @@ export interface SeenMember {
   readonly clockLeadMs: number;
 }
 
-export interface Reach {
+export interface Reachability {
   /** Whether the member is unreachable, or lacks data that others have. */
-  readonly isAway: (member: Member) => boolean;
+  readonly isUnavailable: (member: Member) => boolean;
   /** The zone of the client's node. */
   readonly zone: string;
 }
 
 /** The members of the cluster as seen by this node, itself included. Reported problems, quorums and plans are based on this. */
-export class SeenMembers implements Reach {
+export class SeenMembers implements Reachability {
   constructor(
     private readonly deps: ClusterDeps & StorageDeps,
     private readonly membership: Membership,
@@ -91,7 +91,7 @@ export class SeenMembers implements Reach {
   }
 
   /** Whether the member is unreachable, or lacks data that others have. False for a member that has not started yet. */
-  readonly isAway = ({ id, grant: incarnation }: Member): boolean =>
+  readonly isUnavailable = ({ id, grant: incarnation }: Member): boolean =>
     !this.mayCoordinate(id) && (incarnation !== 0 || id === this.deps.self);
 
   get zone(): string {
@@ -100,9 +100,13 @@ export class SeenMembers implements Reach {
 }
 
 /** Whether enough of the owners are available for a read or write with this level. */
-export function hasQuorum(total: QuorumLevel, owners: readonly Member[], { isAway, zone }: Reach): boolean {
+export function hasQuorum(
+  total: QuorumLevel,
+  owners: readonly Member[],
+  { isUnavailable, zone }: Reachability,
+): boolean {
   return requirementsOf({ total, owners: 0 }, owners, zone).every(
-    (requirement) => requirement.of.filter((owner) => !isAway(owner)).length >= requirement.total,
+    (requirement) => requirement.of.filter((owner) => !isUnavailable(owner)).length >= requirement.total,
   );
 }
 

@@ -50,9 +50,9 @@ function find(state: ClusterState): SharedMachines | undefined {
     const crowded = [...counted(all.map(machineOf))].filter(([, replicaCount]) => replicaCount > fewest);
     if (crowded.length > 0) partitions++;
     for (const [machine] of crowded) {
-      const isAway = (member: Member): boolean => machineOf(member) === machine;
-      const zone = all.find(isAway)?.zone ?? '';
-      if (levels.some((level) => !hasQuorum(level, all, { zone, isAway })))
+      const isUnavailable = (member: Member): boolean => machineOf(member) === machine;
+      const zone = all.find(isUnavailable)?.zone ?? '';
+      if (levels.some((level) => !hasQuorum(level, all, { zone, isUnavailable })))
         withoutQuorum.set(machine, (withoutQuorum.get(machine) ?? 0) + 1);
     }
   }

@@ -65,8 +65,12 @@ function progressHere(
     const bytesPerSecond = Math.round((1000 * pull.receivedBytes) / Math.max(1, nowMs - pull.begunMs));
     return { from: pull.peer, bytesPerSecond, waitsFor: null };
   }
-  const away = steps.waitsFor(view, partition).find(({ id }) => !detector.isUp(id, nowMs));
-  return { from: null, bytesPerSecond: 0, waitsFor: away === undefined ? null : `${away.id}, which is down` };
+  const unavailable = steps.waitsFor(view, partition).find(({ id }) => !detector.isUp(id, nowMs));
+  return {
+    from: null,
+    bytesPerSecond: 0,
+    waitsFor: unavailable === undefined ? null : `${unavailable.id}, which is down`,
+  };
 }
 
 export interface NodeReport {
@@ -146,14 +150,14 @@ export function transfersOf(
   const absent = state.members
     .filter(({ state, grant: incarnation }) => state === 'joining' && incarnation === 0)
     .map(({ id }) => id);
-  const givenUp = state.members.filter((member) => member.state === 'down').map(({ number }) => number);
+  const lost = state.members.filter((member) => member.state === 'down').map(({ number }) => number);
   return state.ownership.flatMap((owners, index) => {
     const partition = partitionAt(index);
     const bytes = bytesOf(partition) ?? null;
     const idle = { partition, from: null, to: null, bytes, doneBytes: 0, bytesPerSecond: 0, waitsFor: null };
     const wanted = owners.change === undefined ? state.target?.ownership[index] : undefined;
     return [
-      ...copying(owners, givenUp, named, idle, reports),
+      ...copying(owners, lost, named, idle, reports),
       ...named(without(wanted ?? [], owners.owners)).map((to) => ({
         ...idle,
         to,
@@ -169,7 +173,7 @@ export function transfersOf(
 /** The ownership change in progress. If no replica has to be fetched, it still has one entry until it is complete. */
 function copying(
   { owners, change }: PartitionOwners,
-  givenUp: readonly MemberNumber[],
+  lost: readonly MemberNumber[],
   named: (members: readonly MemberNumber[]) => readonly NodeId[],
   idle: Transfer,
   reports: NodeReports,
@@ -180,9 +184,9 @@ function copying(
   const next = isCopied ? owners : others;
   const previous = isCopied ? others : owners;
   const needed = isCopied ? [...new Set([...owners, ...others])] : others;
-  const late = named(without(needed, [...done, ...givenUp]).toSorted((a, b) => a - b));
+  const late = named(without(needed, [...done, ...lost]).toSorted((a, b) => a - b));
   // Owners confirm the change only once they have heard from every other owner.
-  const open = without([...new Set([...owners, ...others])], [...done, ...givenUp]);
+  const open = without([...new Set([...owners, ...others])], [...done, ...lost]);
   const silent = named(open).filter((id) => !reports.has(id));
   const [whom, why] = silent.length === 0 ? [late, ' to confirm the change'] : [silent, ', which does not answer'];
   // Nearly every partition has different owners, so listing them would yield a separate reason for each.

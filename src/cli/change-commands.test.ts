@@ -328,13 +328,13 @@ describe('quorate status --check', () => {
   });
 
   it('goes by the members that a node of an earlier release sees', async () => {
-    const away = {
+    const unreachable = {
       ...CLUSTER,
       members: [...CLUSTER.members, { ...MEMBER, id: 'n2', state: 'active', seenAs: 'down' }],
     };
     const check = (cluster: object) => against(['status', '--check'], { GET: cluster, 'GET /health': unknown });
     expect(await check(CLUSTER)).toMatchObject({ code: 0, text: 'All members are up.\n' });
-    expect(await check(away)).toMatchObject({ code: 7, text: 'n2 is seen as down.\n' });
+    expect(await check(unreachable)).toMatchObject({ code: 7, text: 'n2 is seen as down.\n' });
     const shown = await against(['status'], { 'GET /health': unknown });
     expect(shown).toMatchObject({ code: 0, text: expect.stringMatching(/^cluster +demo\n/) });
   });

@@ -21,7 +21,7 @@ describe('a cluster that was made for several hosts', () => {
   const config = (): string => file('cluster.yaml');
   // Addresses that are reserved for documentation, so that no machine has them.
   const hosts = '192.0.2.1,127.0.0.1,2001:db8::3';
-  const [away, here, other] = ['https://192.0.2.1:8081', 'https://127.0.0.1:8081', 'https://[2001:db8::3]:8081'];
+  const [unreachable, here, other] = ['https://192.0.2.1:8081', 'https://127.0.0.1:8081', 'https://[2001:db8::3]:8081'];
   beforeAll(async () => {
     const { code, stderr } = await quorate(['init', config(), '--hosts', hosts]);
     expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringMatching(/copy both to every machine/) });
@@ -50,21 +50,21 @@ describe('a cluster that was made for several hosts', () => {
   it('is asked over HTTPS as its operator, beginning with the node of this machine', async () => {
     const { operatorTokens } = readClusterSecret(file('cluster.secret'), {});
     const address = await clusterAddress({ config: config() });
-    expect(address).toMatchObject({ urls: [here, away, other], node: here, token: operatorTokens[0] });
+    expect(address).toMatchObject({ urls: [here, unreachable, other], node: here, token: operatorTokens[0] });
     expect([address.ca, address.options]).toEqual([
       expect.stringMatching(/^-----BEGIN CERTIFICATE-----\n/),
       ` --config ${config()}`,
     ]);
     const named = await clusterAddress({ config: config(), url: '192.0.2.1:8081' });
-    expect(named).toMatchObject({ urls: [away], node: away, token: operatorTokens[0] });
+    expect(named).toMatchObject({ urls: [unreachable], node: unreachable, token: operatorTokens[0] });
   });
 
   it('is also asked by the name of a node', async () => {
     const { operatorTokens } = readClusterSecret(file('cluster.secret'), {});
     const named = await clusterAddress({ config: config(), node: 'n1' });
     const options = ` --config ${config()} --node n1`;
-    expect(named).toMatchObject({ urls: [away], node: away, token: operatorTokens[0], options });
-    await expect(clusterAddress({ node: 'n1', url: away })).rejects.toThrow('--url and --node both name a node');
+    expect(named).toMatchObject({ urls: [unreachable], node: unreachable, token: operatorTokens[0], options });
+    await expect(clusterAddress({ node: 'n1', url: unreachable })).rejects.toThrow('--url and --node both name a node');
   });
 
   it('gets no token over plain HTTP', async () => {

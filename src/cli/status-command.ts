@@ -242,8 +242,8 @@ export async function healthOf(client: QuorateClient): Promise<HealthView | unde
 
 /** Derives the health from which nodes such a node can reach. */
 function olderVerdict({ members, problems = [] }: ClusterView): Verdict {
-  const away = members.filter(({ state, seenAs }) => state !== 'down' && state !== 'waiting' && seenAs !== 'up');
-  const found = problems.length > 0 ? problems : away.map(({ id, seenAs }) => `${id} is seen as ${seenAs}`);
+  const unreachable = members.filter(({ state, seenAs }) => state !== 'down' && state !== 'waiting' && seenAs !== 'up');
+  const found = problems.length > 0 ? problems : unreachable.map(({ id, seenAs }) => `${id} is seen as ${seenAs}`);
   return found.length === 0
     ? { status: 'ok', summary: 'All members are up.' }
     : { status: 'degraded', summary: `${found.join('; ')}.` };

@@ -35,9 +35,9 @@ async function remove(name: string, options: UrlOptions): Promise<number> {
   const client = clientOf(options);
   await client.removeToken(name);
   const { members } = await client.cluster();
-  const away = members.filter(({ state, seenAs }) => state !== 'waiting' && state !== 'down' && seenAs !== 'up');
-  if (away.length > 0)
-    say(`${away.map(({ id }) => id).join(', ')} cannot be reached, and may accept the token until it can`);
+  const unreachable = members.filter(({ state, seenAs }) => state !== 'waiting' && state !== 'down' && seenAs !== 'up');
+  if (unreachable.length > 0)
+    say(`${unreachable.map(({ id }) => id).join(', ')} cannot be reached, and may accept the token until it can`);
   return EXIT.ok;
 }
 

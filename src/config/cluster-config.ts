@@ -185,11 +185,11 @@ export const SETTING_PATHS: readonly string[] = [
 export const PATHS_OF_VARIABLES: readonly string[] = ['nodes', ...SETTING_PATHS];
 
 /** A scalar setting, which the parser leaves as text. `read` converts it, or returns undefined if it is invalid. `fallback`: the default. */
-function field<T>(expected: string, read: (text: string) => T | undefined, fallback?: T): z.ZodType<T> {
-  const input: z.ZodType = fallback === undefined ? z.unknown() : z.unknown().optional();
+function field<T>(expected: string, read: (text: string) => T | undefined, defaultValue?: T): z.ZodType<T> {
+  const input: z.ZodType = defaultValue === undefined ? z.unknown() : z.unknown().optional();
   return input.transform((value, context) => {
     const given = typeof value === 'string' ? read(value) : undefined;
-    const meaning = value === undefined ? fallback : given;
+    const meaning = value === undefined ? defaultValue : given;
     if (meaning !== undefined) return meaning;
     context.issues.push({ code: 'custom', message: expected, input: value });
     return z.NEVER;
@@ -202,13 +202,13 @@ function numberFields<Name extends string>(settings: Readonly<Record<Name, Numbe
 }
 
 function numberField(setting: NumberSetting): z.ZodType<number> {
-  const { unit, min, max, fallback } = setting;
+  const { unit, min, max, defaultValue } = setting;
   const kinds = { bytes: 'a size', count: 'a whole number', ms: 'a duration' } as const;
   const read = { bytes: sizeOf, count: Number, ms: parseDurationMs } as const;
   return field(
     `expected ${kinds[unit]} ${describeRange(setting)}`,
     (text) => integer(read[unit](text), min, max),
-    fallback,
+    defaultValue,
   );
 }
 

@@ -54,7 +54,7 @@ describe('a sound file', () => {
   });
 
   it('gives every limit its default from the table', () => {
-    const defaults = Object.entries(LIMIT_SETTINGS).map(([key, setting]) => [key, setting.fallback]);
+    const defaults = Object.entries(LIMIT_SETTINGS).map(([key, setting]) => [key, setting.defaultValue]);
     expect(configOf(file()).limits).toEqual(Object.fromEntries(defaults));
   });
 

@@ -6,7 +6,7 @@ export type SettingUnit = 'bytes' | 'count' | 'ms';
 /** An integer setting with inclusive bounds. */
 export interface NumberSetting {
   readonly unit: SettingUnit;
-  readonly fallback: number;
+  readonly defaultValue: number;
   readonly min: number;
   readonly max: number;
 }
@@ -96,14 +96,14 @@ export function formatSetting(unit: SettingUnit, value: number): string {
   return unit === 'ms' ? formatDuration(value) : String(value);
 }
 
-function bytes(fallback: number, min: number, max: number): NumberSetting {
-  return { unit: 'bytes', fallback, min, max };
+function bytes(defaultValue: number, min: number, max: number): NumberSetting {
+  return { unit: 'bytes', defaultValue, min, max };
 }
 
-function count(fallback: number, min: number, max: number): NumberSetting {
-  return { unit: 'count', fallback, min, max };
+function count(defaultValue: number, min: number, max: number): NumberSetting {
+  return { unit: 'count', defaultValue, min, max };
 }
 
-function duration(fallback: number, min: number, max: number): NumberSetting {
-  return { unit: 'ms', fallback, min, max };
+function duration(defaultValue: number, min: number, max: number): NumberSetting {
+  return { unit: 'ms', defaultValue, min, max };
 }

@@ -90,7 +90,7 @@ export class ChangeQueries {
   private queryOf(view: MembershipView, position: PartitionPosition): ChangeQuery {
     const reachable = this.deps.plans
       .plan(view, position.partition, false)
-      .contacts.filter(({ seen }) => seen !== 'suspect');
+      .contacts.filter(({ status }) => status !== 'suspect');
     const owners = reachable.map(({ node }) => node.id);
     return {
       position,

@@ -142,8 +142,8 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
   private candidateOf({ coordinators, skipped }: RequestPlan, besides?: Member): Member | undefined {
     for (const { node } of coordinators) if (node !== besides && !this.hasDeclined(node)) return node;
     const readers = this.view.readersOf(this.planned.partition);
-    for (const { node, seen } of skipped)
-      if (seen === NO_SPACE && readers.includes(node) && node !== besides && !this.hasDeclined(node)) return node;
+    for (const { node, status } of skipped)
+      if (status === NO_SPACE && readers.includes(node) && node !== besides && !this.hasDeclined(node)) return node;
     return undefined;
   }
 

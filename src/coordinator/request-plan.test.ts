@@ -73,13 +73,13 @@ describe('the plan of a request', () => {
 
   it('counts on an owner that joins before its first heartbeat has come, and on no other', () => {
     detector.connected(nodeId('n3'));
-    const seen = (of: MembershipView) =>
-      plans.plan(of, slot, false, blind).contacts.find(({ node }) => node.id === 'n3')?.seen;
-    expect(seen(view)).toBe('suspect');
+    const status = (of: MembershipView) =>
+      plans.plan(of, slot, false, blind).contacts.find(({ node }) => node.id === 'n3')?.status;
+    expect(status(view)).toBe('suspect');
     const joining = view.state.members.map((member) =>
       member.id === 'n3' ? { ...member, state: 'joining' as const } : member,
     );
-    expect(seen(new MembershipView({ ...view.state, members: joining }))).toBe('stalled');
+    expect(status(new MembershipView({ ...view.state, members: joining }))).toBe('stalled');
   });
 
   it('names this node first, but for blind writes', () => {
@@ -89,7 +89,7 @@ describe('the plan of a request', () => {
 
   it('names near nodes before far ones, but for blind writes', () => {
     distances.set('n1', 2);
-    plans.forget();
+    plans.invalidate();
     expect([plan(), plan(withContext)].map(({ contacts }) => named(contacts))).toEqual(['n2, n3, n1', 'n2, n3, n1']);
     expect(named(plan(blind).contacts)).toBe('n1, n2, n3');
   });
@@ -109,12 +109,12 @@ describe('the plan of a request', () => {
   });
 
   it('is another one as soon as an owner is away or silent, and the shared one when it is back', () => {
-    const calm = plan();
+    const cached = plan();
     detector.disconnected(nodeId('n3'), nowMs);
     expect([named(plan().contacts), named(plan().skipped)]).toEqual(['n2, n1, n4 for n3', 'n3']);
     detector.connected(nodeId('n3'));
     hear('n3');
-    expect(plan()).toBe(calm);
+    expect(plan()).toBe(cached);
     nowMs += 1001;
     for (const node of ['n1', 'n4', 'n5']) hear(node);
     expect(named(plan().contacts)).toBe('n2, n1, n4 for n3, n3');

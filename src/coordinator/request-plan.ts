@@ -33,14 +33,14 @@ export interface Contact {
   /** The node itself, or the owner that it replaces. */
   readonly owner: Member;
   /** The state of the owner. Unless it is `up`, a fallback replaces it from the beginning, if there is one. */
-  readonly seen: PeerState | typeof NO_SPACE;
+  readonly status: PeerState | typeof NO_SPACE;
 }
 
 export const isOwner = ({ node, owner }: Contact): boolean => node === owner;
 
 const ownerOf = ({ owner }: Contact): Member => owner;
 
-const isAway = ({ seen }: Contact): boolean => seen === 'suspect' || seen === 'down';
+const isUnreachable = ({ status }: Contact): boolean => status === 'suspect' || status === 'down';
 
 /**
  * Returns the quorum that the request, its bucket or the cluster demands, checked against the N of this view (H13).
@@ -113,7 +113,7 @@ export class RequestPlan {
     | undefined;
   readonly contacts: readonly Contact[];
   /** This node's own role, if it has one. */
-  readonly here: Contact | undefined;
+  readonly local: Contact | undefined;
   /**
    * The contacts in the order for a read of several owners. While the partition changes its owners, steady members of both sides come first: what
    * they have need not be written back to the other side before the response.
@@ -135,26 +135,33 @@ export class RequestPlan {
     this.readers = readers;
     this.owners = write === undefined ? readers : view.allOwnersOf(partition);
     const nowMs = deps.clock.monotonicMs();
-    const all = this.owners.map((owner): Contact => ({ node: owner, owner, seen: this.seenAs(owner, write, nowMs) }));
-    const reachable = all.filter(({ seen }) => seen !== 'down' && seen !== NO_SPACE);
-    const able = reachable.filter(({ owner, seen }) => seen !== 'suspect' && this.mayServe(owner, write, nowMs));
-    const steady = able.filter(({ owner }) => this.isSteady(owner, write, nowMs));
+    const all = this.owners.map(
+      (owner): Contact => ({ node: owner, owner, status: this.statusOf(owner, write, nowMs) }),
+    );
+    const reachable = all.filter(({ status }) => status !== 'down' && status !== NO_SPACE);
+    const eligible = reachable.filter(
+      ({ owner, status }) => status !== 'suspect' && this.mayServe(owner, write, nowMs),
+    );
+    const steady = eligible.filter(({ owner }) => this.isSteady(owner, write, nowMs));
     const zone = view.member(deps.self)?.zone;
-    const isHere = isHereFirst(deps, view, write);
+    const prefersLocal = isLocalFirst(deps, view, write);
     const inOrder = (contacts: readonly Contact[]): readonly Contact[] => {
-      const here = isHere ? contacts.filter(({ node }) => node.id === deps.self) : [];
-      return [...here, ...without(contacts, here)];
+      const local = prefersLocal ? contacts.filter(({ node }) => node.id === deps.self) : [];
+      return [...local, ...without(contacts, local)];
     };
     const distanceOf = ({ node }: Contact): number => (node.zone === zone ? -1 : deps.distances.of(node.id));
-    const nearest = isHere ? steady.toSorted((a, b) => distanceOf(a) - distanceOf(b)) : steady;
-    const ableInOrder = [...inOrder(nearest), ...without(able, steady)];
-    const fallbacks = inOrder(this.standIns(all.filter(({ seen }) => seen !== 'up')));
-    this.contacts = [...ableInOrder, ...fallbacks, ...without(reachable, able)];
-    this.here = this.contacts.find(({ node }) => node.id === deps.self);
+    const nearest = prefersLocal ? steady.toSorted((a, b) => distanceOf(a) - distanceOf(b)) : steady;
+    const eligibleInOrder = [...inOrder(nearest), ...without(eligible, steady)];
+    const fallbacks = inOrder(this.assignFallbacks(all.filter(({ status }) => status !== 'up')));
+    this.contacts = [...eligibleInOrder, ...fallbacks, ...without(reachable, eligible)];
+    this.local = this.contacts.find(({ node }) => node.id === deps.self);
     const others = write === undefined ? view.otherSideOf(partition) : [];
-    const staying = ableInOrder.filter((contact) => steady.includes(contact) && others.includes(contact.owner));
-    this.quorumContacts = staying.length === 0 ? this.contacts : [...staying, ...without(this.contacts, staying)];
-    this.coordinators = [...ableInOrder, ...fallbacks.filter(isAway)].filter(({ owner }) => readers.includes(owner));
+    const onBothSides = eligibleInOrder.filter((contact) => steady.includes(contact) && others.includes(contact.owner));
+    this.quorumContacts =
+      onBothSides.length === 0 ? this.contacts : [...onBothSides, ...without(this.contacts, onBothSides)];
+    this.coordinators = [...eligibleInOrder, ...fallbacks.filter(isUnreachable)].filter(({ owner }) =>
+      readers.includes(owner),
+    );
     this.skipped = without(all, reachable);
   }
 
@@ -169,7 +176,7 @@ export class RequestPlan {
   }
 
   /** Whether all owners are up, steady and ready, so that this plan is valid for any request. `partition` may be another one with the same owners. */
-  isCalm(write: PlannedWrite | undefined, partition = this.partition): boolean {
+  isAllHealthy(write: PlannedWrite | undefined, partition = this.partition): boolean {
     const nowMs = this.deps.clock.monotonicMs();
     for (const owner of this.owners)
       if (!this.isSteady(owner, write, nowMs) || !this.mayServe(owner, write, nowMs, partition)) return false;
@@ -181,24 +188,24 @@ export class RequestPlan {
    * fallback is left, or if the owner was replaced from the beginning.
    */
   replacement(lost: Contact, tally: ReplyTally<Member>): Contact | undefined {
-    if (!this.isSloppy || (isOwner(lost) && lost.seen !== 'up')) return undefined;
+    if (!this.isSloppy || (isOwner(lost) && lost.status !== 'up')) return undefined;
     const placement = this.view.fallbackPlacementOf(this.partition);
     const [next] = placement.assign([lost.owner], this.fallbacks(), tally.substitutions);
     if (next === undefined) return undefined;
-    tally.standIn(next.fallback, lost.owner);
+    tally.addFallback(next.fallback, lost.owner);
     return { ...lost, node: next.fallback };
   }
 
   /** Returns fallbacks for these owners, as far as there are any. Unreachable owners get theirs first. */
-  private standIns(missed: readonly Contact[]): readonly Contact[] {
+  private assignFallbacks(missed: readonly Contact[]): readonly Contact[] {
     if (!this.isSloppy || missed.length === 0) return [];
-    const away = missed.filter(isAway);
-    const impaired = without(missed, away);
+    const unreachable = missed.filter(isUnreachable);
+    const impaired = without(missed, unreachable);
     const fallbacks = this.fallbacks();
     const placement = this.view.fallbackPlacementOf(this.partition);
-    const first = placement.assign(away.map(ownerOf), fallbacks);
+    const first = placement.assign(unreachable.map(ownerOf), fallbacks);
     const all = [...first, ...placement.assign(impaired.map(ownerOf), fallbacks, first)];
-    return [...away, ...impaired].flatMap((contact) => {
+    return [...unreachable, ...impaired].flatMap((contact) => {
       const node = all.find(({ owner }) => owner === contact.owner)?.fallback;
       return node === undefined ? [] : [{ ...contact, node }];
     });
@@ -215,36 +222,36 @@ export class RequestPlan {
     const list = view.preferenceOf(this.partition);
     const nameOf = (number: MemberNumber): NodeId => view.withNumber(number).id;
     // Only nodes with a grant keep hints.
-    const able = list.fallbacks.filter((number) => {
+    const eligible = list.fallbacks.filter((number) => {
       const id = nameOf(number);
       return id === self ? permissions.actor !== undefined : detector.mayCoordinate(id, nowMs);
     });
-    const steady = able.filter((number) => {
+    const steady = eligible.filter((number) => {
       const id = nameOf(number);
       return id === self ? !store.stalled : detector.isSteady(id, nowMs);
     });
     const owners = [...list.owners, ...list.otherSide];
     const reachable = owners.filter((number) => nameOf(number) === self || detector.isUp(nameOf(number), nowMs));
-    const nearest = othersFirst(steady.length > 0 ? steady : able, reachable, view.ring);
-    const inOrder = new Set([...nearest.slice(0, owners.length - reachable.length), ...steady, ...able]);
+    const nearest = othersFirst(steady.length > 0 ? steady : eligible, reachable, view.ring);
+    const inOrder = new Set([...nearest.slice(0, owners.length - reachable.length), ...steady, ...eligible]);
     return Array.from(inOrder, (number) => view.withNumber(number));
   }
 
-  private seenAs({ id, state }: Member, write: PlannedWrite | undefined, nowMs: number): Contact['seen'] {
+  private statusOf({ id, state }: Member, write: PlannedWrite | undefined, nowMs: number): Contact['status'] {
     const { self, store, detector } = this.deps;
     // A read does not wait for this node's disk.
     if (id === self) return write !== undefined && store.stalled ? 'stalled' : 'up';
     const found = detector.seenAs(id, nowMs);
     // A joining member has just started, and its first heartbeat may be in flight. Writes need it already, and it counts if it responds.
-    const seen = found === 'suspect' && state === 'joining' ? 'stalled' : found;
-    return seen !== 'down' && write !== undefined && write.change.kind !== 'delete' && detector.isFull(id)
+    const status = found === 'suspect' && state === 'joining' ? 'stalled' : found;
+    return status !== 'down' && write !== undefined && write.change.kind !== 'delete' && detector.isFull(id)
       ? NO_SPACE
-      : seen;
+      : status;
   }
 
   private isSteady(owner: Member, write: PlannedWrite | undefined, nowMs: number): boolean {
     const { self, detector } = this.deps;
-    return this.seenAs(owner, write, nowMs) === 'up' && (owner.id === self || !detector.isFlapping(owner.id, nowMs));
+    return this.statusOf(owner, write, nowMs) === 'up' && (owner.id === self || !detector.isFlapping(owner.id, nowMs));
   }
 
   /** Whether the node has a grant, and is not resyncing. */
@@ -266,33 +273,33 @@ export class RequestPlan {
  */
 export class RequestPlans {
   private view: MembershipView | undefined;
-  private calmPlans: RequestPlan[] = [];
+  private healthyPlans: RequestPlan[] = [];
   /** The first partition with each list of owners. */
   private firstPartitions = new Map<readonly Member[], Partition>();
 
   constructor(private readonly deps: PlanDeps) {}
 
   /** Call this when the distances of nodes have changed. */
-  forget(): void {
-    this.calmPlans = [];
+  invalidate(): void {
+    this.healthyPlans = [];
   }
 
   /** `write` is undefined for a read. */
   plan(view: MembershipView, partition: Partition, isSloppy: boolean, write?: PlannedWrite): RequestPlan {
     if (view !== this.view) {
       this.view = view;
-      this.calmPlans = [];
+      this.healthyPlans = [];
       this.firstPartitions = new Map();
     }
     const index =
       this.cacheSlotOf(view, partition) * 8 +
       Number(write !== undefined && view.otherSideOf(partition).length > 0) * 4 +
       Number(isSloppy) * 2 +
-      Number(isHereFirst(this.deps, view, write));
-    const calm = this.calmPlans[index];
-    if (calm?.isCalm(write, partition)) return calm;
+      Number(isLocalFirst(this.deps, view, write));
+    const cached = this.healthyPlans[index];
+    if (cached?.isAllHealthy(write, partition)) return cached;
     const plan = new RequestPlan(this.deps, view, partition, isSloppy, write);
-    if (calm === undefined && plan.isCalm(write)) this.calmPlans[index] = plan;
+    if (cached === undefined && plan.isAllHealthy(write)) this.healthyPlans[index] = plan;
     return plan;
   }
 
@@ -306,7 +313,7 @@ export class RequestPlans {
   }
 }
 
-function isHereFirst({ store }: PlanDeps, { state }: MembershipView, write: PlannedWrite | undefined): boolean {
+function isLocalFirst({ store }: PlanDeps, { state }: MembershipView, write: PlannedWrite | undefined): boolean {
   if (write === undefined) return true;
   const { change } = write;
   const isCounted = change.kind === 'operate' && change.operation.type === 'counter';
@@ -322,7 +329,11 @@ function without(contacts: readonly Contact[], others: readonly Contact[]): read
  * Explains why a request missed its quorum. The text has no times, so that equal errors can be counted. There may be more responses than required:
  * from other zones, from fallbacks, or from one side only while the partition changes its owners.
  */
-export function shortfall(tally: ReplyTally<Member>, required: number, what: 'responses' | 'acknowledgements'): string {
+export function describeShortfall(
+  tally: ReplyTally<Member>,
+  required: number,
+  what: 'responses' | 'acknowledgements',
+): string {
   const { acked } = tally.report();
   const { unmet } = tally;
   if (acked.length < required || unmet === undefined) return `${acked.length} of ${required} required ${what}`;

@@ -111,7 +111,7 @@ export class DamageRepair {
     if (all.includes('silent')) return waitForSilent(damaged);
     if (!covers(all, lost) && !this.isOverdue(damaged)) return undefined;
     // Without another copy the record remains an error, and is never reported as absent (H1), unless an operator has declared the other owners lost.
-    return owners.some((owner) => this.isGivenUp(owner)) || again.some((reply) => typeof reply === 'object')
+    return owners.some((owner) => this.isDeclaredLost(owner)) || again.some((reply) => typeof reply === 'object')
       ? merged(all)
       : undefined;
   }
@@ -134,7 +134,7 @@ export class DamageRepair {
   ): Promise<readonly KeyReply[]> {
     const { self, clock, detector } = this.deps;
     const isUp = ({ id }: Member): boolean => detector.isUp(id, clock.monotonicMs());
-    const queried = members.filter((member) => member.id !== self && (isUp(member) || !this.isGivenUp(member)));
+    const queried = members.filter((member) => member.id !== self && (isUp(member) || !this.isDeclaredLost(member)));
     if (queried.some((member) => !isUp(member) || this.silent.has(member.id))) return ['silent'];
     return Promise.all(
       queried.map(({ id }) =>
@@ -144,7 +144,7 @@ export class DamageRepair {
   }
 
   /** Declared lost for this repair alone, or for good: in that case the change of owners that replaces the node may be waiting for this record. */
-  private isGivenUp({ number, state }: Member): boolean {
+  private isDeclaredLost({ number, state }: Member): boolean {
     return state === 'down' || this.deps.replicas.damaged.excepted.has(number);
   }
 

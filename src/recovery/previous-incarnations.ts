@@ -25,7 +25,7 @@ import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Clock, Logger, Sequence, Store } from '../ports.ts';
 import type { ReplicateRequest } from '../protocol.ts';
-import type { HintStore, KeptHint } from '../replica/hint-store.ts';
+import type { HintStore, StoredHint } from '../replica/hint-store.ts';
 
 const PROMISES = 'ended/';
 const VERSION = 1;
@@ -208,7 +208,7 @@ export function discardStray(hints: HintStore, retirements: readonly Retirement[
   return discard(hints, ({ partition, dots }) => mayHaveStrays(dots, partition, retirements));
 }
 
-function* discard(hints: HintStore, isDue: (hint: KeptHint) => boolean): Generator<undefined, void> {
+function* discard(hints: HintStore, isDue: (hint: StoredHint) => boolean): Generator<undefined, void> {
   let scanned = 0;
   let bytes = 0;
   for (const hint of allHints(hints)) {
@@ -222,7 +222,7 @@ function* discard(hints: HintStore, isDue: (hint: KeptHint) => boolean): Generat
 }
 
 /** Whether all owners have every write of the hint. The counter of this node's own writes as a fallback is another record, and remains (rule C6). */
-function isRetired({ partition, dots }: KeptHint, retirements: RetiredMembers): boolean {
+function isRetired({ partition, dots }: StoredHint, retirements: RetiredMembers): boolean {
   return dots.every((entry) => {
     const retirement = retirements.get(actorMember(entry.actor));
     if (retirement === undefined || actorIncarnation(entry.actor) > retirement.floor) return false;
@@ -231,7 +231,7 @@ function isRetired({ partition, dots }: KeptHint, retirements: RetiredMembers): 
 }
 
 /** Reads hints one by one, because all of them may not fit into memory. Hints that are added meanwhile may or may not be included. */
-function* allHints(hints: HintStore): Generator<KeptHint, void> {
+function* allHints(hints: HintStore): Generator<StoredHint, void> {
   for (const { target } of hints.totals()) {
     for (const key of hints.keysFor(target)) {
       const hint = hints.hint(target, key);

@@ -43,7 +43,7 @@ async function keeping(ownerNumbers: readonly number[], written = dots('1.5.1'))
   const first = nodes[0];
   if (first === undefined) throw new Error('a node');
   const hints = new HintStore(first.store, clock, 1_000_000, memoryLogger());
-  hints.keep(
+  hints.add(
     away,
     { epoch: view.epoch, partition: at, key },
     hintedWrites(containerOf([dot('1.5.1')], written), written),

@@ -67,7 +67,7 @@ class Node {
     }
     if (first === undefined || second === undefined) throw new Error('two owners');
     const { dots, filled } = this.fallback.coordinate(operation, first.number, by);
-    if (hasRoom) this.hints.keepSurplus(second.number, address, hintedWrites(filled, dotSetOf(dots)));
+    if (hasRoom) this.hints.addOptional(second.number, address, hintedWrites(filled, dotSetOf(dots)));
     return undefined;
   }
 

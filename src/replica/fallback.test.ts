@@ -58,7 +58,7 @@ beforeEach(async () => {
 
 const put = (name: string, context?: DotSet, by = mine) =>
   fallback.coordinate(clientWrite(address, name, context), memberNumber(1), by);
-const held = (): string[] => textsOf(dotsIn(dotsOf(hints.mergedHint(address.key)?.container ?? containerOf([]))));
+const containers = (): string[] => textsOf(dotsIn(dotsOf(hints.mergedHint(address.key)?.container ?? containerOf([]))));
 const hintFor = (target: number, more = {}) => ({
   ...{ ...address, target: memberNumber(target), dots: [dot('1.1.1')], container: containerOf([dot('1.1.1')]) },
   ...more,
@@ -66,13 +66,13 @@ const hintFor = (target: number, more = {}) => ({
 
 describe('a fallback', () => {
   it('keeps writes for owners of partitions that it does not own', () => {
-    expect(fallback.keep(hintFor(1))).toBeGreaterThan(0);
+    expect(fallback.storeHint(hintFor(1))).toBeGreaterThan(0);
     expect(hints.totals()).toMatchObject([{ target: 1, count: 1 }]);
     const own = { partition: partition(1) };
-    expect(() => fallback.keep(hintFor(2, own))).toThrow(rejected('conflict'));
+    expect(() => fallback.storeHint(hintFor(2, own))).toThrow(rejected('conflict'));
     expect(() => fallback.check({ ...address, ...own })).toThrow(rejected('conflict'));
-    expect(() => fallback.keep(hintFor(3))).toThrow(rejected('conflict'));
-    expect(() => fallback.keep(hintFor(1, { epoch: epoch(0) }))).toThrow(rejected('conflict'));
+    expect(() => fallback.storeHint(hintFor(3))).toThrow(rejected('conflict'));
+    expect(() => fallback.storeHint(hintFor(1, { epoch: epoch(0) }))).toThrow(rejected('conflict'));
     expect(hints.count).toBe(1);
   });
 
@@ -81,7 +81,7 @@ describe('a fallback', () => {
     const putFor = (ttlMs: number) =>
       fallback.coordinate({ ...clientWrite(address, 'v'), ttlMs }, memberNumber(1), mine);
     putFor(1000);
-    fallback.keep(hintFor(2, { container: { siblings: [], context: EMPTY_DOTS } }));
+    fallback.storeHint(hintFor(2, { container: { siblings: [], context: EMPTY_DOTS } }));
     expect(times()).toBe(1);
     putFor(2000);
     expect(times()).toBe(1);
@@ -91,25 +91,25 @@ describe('a fallback', () => {
 
   it('refuses what it has no room for, so that the write fails rather than be lost', () => {
     open(100);
-    expect(() => fallback.keep(hintFor(1))).toThrow(rejected('overloaded'));
+    expect(() => fallback.storeHint(hintFor(1))).toThrow(rejected('overloaded'));
     expect(() => put('v')).toThrow(rejected('overloaded'));
     expect(disk.store.metaWithPrefix('hint')).toEqual([]);
   });
 
   it('replaces with a blind write what its hints hold, and nothing else', () => {
-    fallback.keep(hintFor(2));
+    fallback.storeHint(hintFor(2));
     const { dot: minted, covered, filled } = put('v');
     expect([textsOf([minted]), covered]).toEqual([['3.9.1'], dots('1.1.1')]);
     expect(filled.context).toEqual(dots('1.1.1', '3.9.1'));
-    expect(held()).toEqual(['3.9.1']);
+    expect(containers()).toEqual(['3.9.1']);
   });
 
   it('replaces with a context what that covers', () => {
-    fallback.keep(hintFor(2));
+    fallback.storeHint(hintFor(2));
     put('v', dots('2.2.2'));
-    expect(held()).toEqual(['1.1.1', '3.9.1']);
+    expect(containers()).toEqual(['1.1.1', '3.9.1']);
     put('w', dots('1.1.1', '3.9.1'));
-    expect(held()).toEqual(['3.9.2']);
+    expect(containers()).toEqual(['3.9.2']);
   });
 
   it('mints a dot once, also when its hints have long been delivered and the store was opened again (C6)', () => {
@@ -141,11 +141,11 @@ describe('a fallback', () => {
   it('bounds the siblings of a key as an owner does', () => {
     for (let i = 0; i < 3; i++) put(`v${i}`, []);
     expect(() => put('one too many', [])).toThrow(rejected('sibling-limit'));
-    expect(held()).toEqual(['3.9.1', '3.9.2', '3.9.3']);
+    expect(containers()).toEqual(['3.9.1', '3.9.2', '3.9.3']);
     expect(textsOf([fallback.coordinate(clientWrite(address, undefined), memberNumber(1), mine).dot])).toEqual([
       '3.9.4',
     ]);
-    expect(held()).toEqual([]);
+    expect(containers()).toEqual([]);
   });
 });
 
@@ -172,7 +172,7 @@ describe('a fallback that counts', () => {
 
   it('goes on with no sum of which its hints have only an earlier state', () => {
     const { filled, dots: named } = count('a');
-    hints.keepSurplus(memberNumber(2), address, hintedWrites(filled, dotSetOf(named)));
+    hints.addOptional(memberNumber(2), address, hintedWrites(filled, dotSetOf(named)));
     count('a');
     expect(deliver()).toEqual({ a: 2 });
     count('b');

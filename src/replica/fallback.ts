@@ -60,7 +60,7 @@ export class Fallback {
    * Stores a write as a hint for its unreachable owner. The returned sequence must be durable before this is acknowledged.
    * Errors: as for {@link Fallback.check}, overloaded (no space), disk-full.
    */
-  keep(request: HintRequest): Sequence {
+  storeHint(request: HintRequest): Sequence {
     this.check(request);
     const { target, container, dots } = request;
     const { ownership, capacity } = this.deps.replicas;
@@ -107,8 +107,8 @@ export class Fallback {
     const series = this.series.get(key);
     const isLatest = series !== undefined && series.last.counter > replicas.of(partition).ownDots.lastOperationAsOwner;
     // Otherwise the hint with the latest state of the sums was delivered, and the remaining ones have an earlier one.
-    const goesOn = isLatest && hint !== undefined && hasDot(hint.dots, series.last);
-    const firstCounter = goesOn ? series.firstCounter : dot.counter;
+    const continuesSeries = isLatest && hint !== undefined && hasDot(hint.dots, series.last);
+    const firstCounter = continuesSeries ? series.firstCounter : dot.counter;
     const mayContinue: MayContinue = (_, next, sum) => sum.actor === next.actor && sum.counter >= firstCounter;
     const newWrite = versions.make(write, dot, before, EMPTY_DOTS, mayContinue);
     const { covered, dots, blind } = newWrite;
@@ -140,8 +140,8 @@ export class Fallback {
     if (![before, after].some(({ siblings }) => figuresOf(siblings).ending.length > 0)) return;
     try {
       const others = hints.hintsOf(key, target).map(({ container }) => container);
-      const held = [replicas.of(partition).container(key), ...others];
-      replicas.expiryIndex.changed(partition, key, allOf([...held, before]), allOf([...held, after]));
+      const containers = [replicas.of(partition).container(key), ...others];
+      replicas.expiryIndex.changed(partition, key, allOf([...containers, before]), allOf([...containers, after]));
     } catch (error) {
       // A missing or stale entry is harmless.
       if (!(error instanceof StoreError)) throw error;
@@ -180,10 +180,10 @@ export class Fallback {
     address: KeyAddress,
     container: Container,
     dots: readonly Dot[],
-    also: readonly MetaChange[] = [],
+    extraChanges: readonly MetaChange[] = [],
   ): Sequence {
     const writes = hintedWrites(container, dotSetOf(dots));
-    const sequence = this.deps.hints.keep(target, address, writes, 'counted', also);
+    const sequence = this.deps.hints.add(target, address, writes, 'counted', extraChanges);
     if (sequence !== undefined) return sequence;
     const details = { outcome: 'not_applied', retryable: true, retryAfterS: 1 } as const;
     throw new StoreError('overloaded', 'no room for more hints for unreachable nodes', details);
@@ -223,7 +223,7 @@ export function hintHandler({ fallback, store, admit, replicas }: HintHandlerDep
     const hint = readHintRequest(body);
     admit('hint', hint);
     const missed = fallback.missedWrites(hint);
-    const hintSequence = fallback.keep(hint);
+    const hintSequence = fallback.storeHint(hint);
     // The answer also shows what else the hints hold, which must be durable too.
     const [reply, sequence] = missed === undefined ? [ACK, hintSequence] : [ackWithMissed(missed), store.lastSequence];
     const flush = sequence === 0 ? undefined : store.durable(sequence, replicas.ownership.durability(hint.epoch));

@@ -18,7 +18,7 @@ export type HintKind = 'counted' | 'surplus';
 export interface HintHeader {
   readonly partition: Partition;
   /** When it was first kept, in ms since 1970. */
-  readonly bornMs: number;
+  readonly createdMs: number;
   readonly kind: HintKind;
 }
 
@@ -42,9 +42,9 @@ export function parseHintKey(name: string): { readonly target: MemberNumber; rea
 const scratch = new ByteWriter();
 
 /** Valid until the next call: copy what is kept. */
-export function encodeHint({ partition, bornMs, kind, writes }: HintRecord): Uint8Array {
+export function encodeHint({ partition, createdMs, kind, writes }: HintRecord): Uint8Array {
   const out = scratch.reset().u8(VERSION);
-  out.u8(kind === 'counted' ? COUNTED : 0).varint(Math.max(0, Math.round(bornMs)));
+  out.u8(kind === 'counted' ? COUNTED : 0).varint(Math.max(0, Math.round(createdMs)));
   writeHinted(out.varint(partition), writes);
   return out.view();
 }
@@ -63,8 +63,8 @@ export function readHeader(source: ByteReader): HintHeader {
   const version = source.u8();
   if (version !== VERSION) throw new DecodeError(`hint version ${version}`);
   const kind = (source.u8() & COUNTED) === 0 ? 'surplus' : 'counted';
-  const bornMs = source.varint();
-  return { kind, bornMs, partition: partitionOf(source.varint()) };
+  const createdMs = source.varint();
+  return { kind, createdMs, partition: partitionOf(source.varint()) };
 }
 
 /** A hint that cannot be read for this long is damaged: an intermittent disk error has passed by then. */
@@ -150,7 +150,7 @@ export class DamagedHints {
 }
 
 /** Returns the result of `read`, or the reason why the hint cannot be read. */
-export function orDamage<T>(read: () => T): T | StoreError {
+export function tryRead<T>(read: () => T): T | StoreError {
   try {
     return read();
   } catch (error) {

@@ -17,9 +17,9 @@ import {
   type HintKind,
   type HintRecord,
   hintKey,
-  orDamage,
   parseHintKey,
   readHeader,
+  tryRead,
 } from './hint-records.ts';
 
 interface HintEntry extends HintHeader {
@@ -30,14 +30,14 @@ interface HintEntry extends HintHeader {
 }
 
 /** The hint for one owner and one key. */
-export interface KeptHint extends HintEntry, HintedWrites {
+export interface StoredHint extends HintEntry, HintedWrites {
   readonly target: MemberNumber;
   readonly key: ObjectKey;
 }
 
 /** What the hint held, and what it holds now. */
 export type HintChanged = (
-  hint: Pick<KeptHint, 'target' | 'partition' | 'key'>,
+  hint: Pick<StoredHint, 'target' | 'partition' | 'key'>,
   before: Container,
   after: Container,
 ) => void;
@@ -59,7 +59,7 @@ interface TargetHints {
 /** The approximate memory of an entry, beside its key and record. */
 const ENTRY_BYTES = 200;
 /** Surplus hints are accepted only while less than this share of the space is used. */
-const SURPLUS_SHARE = 0.5;
+const OPTIONAL_SHARE = 0.5;
 
 /**
  * Hinted handoff (Dynamo 4.6): this node's hints, one merged record for each unreachable owner and key, in the node's own store. Only an index is in
@@ -112,21 +112,21 @@ export class HintStore {
   totals(): readonly HintTotals[] {
     return Array.from(this.targets, ([target, { entries, bytes }]) => {
       const [oldest] = entries.values();
-      return { target, count: entries.size, bytes, oldestMs: oldest?.bornMs ?? 0 };
+      return { target, count: entries.size, bytes, oldestMs: oldest?.createdMs ?? 0 };
     });
   }
 
   /**
-   * Merges the writes into the target's hint, and stores `also` in the same step. The returned sequence must be durable before the hint counts.
+   * Merges the writes into the target's hint, and stores `extraChanges` in the same step. The returned sequence must be durable before the hint counts.
    * Undefined if there is no space or the node is stopping; nothing was stored.
    * Errors: storage-failed, also if the present hint cannot be read and so must not be overwritten.
    */
-  keep(
+  add(
     target: MemberNumber,
     { partition, key }: KeyAddress,
     writes: HintedWrites,
     kind: HintKind,
-    also: readonly MetaChange[] = [],
+    extraChanges: readonly MetaChange[] = [],
   ): Sequence | undefined {
     if (this.isClosed) return undefined;
     const before = this.hint(target, key);
@@ -134,7 +134,7 @@ export class HintStore {
     const merged = before === undefined ? writes : mergeHinted(before, writes);
     const header = {
       partition,
-      bornMs: before?.bornMs ?? this.clock.wallMs(),
+      createdMs: before?.createdMs ?? this.clock.wallMs(),
       kind: before?.kind === 'counted' ? before.kind : kind,
     };
     if (before !== undefined && before.kind === header.kind && sameHinted(before, merged)) return before.sequence;
@@ -143,7 +143,7 @@ export class HintStore {
       this.rejected++;
       return undefined;
     }
-    const sequence = this.write(target, key, header, value, also);
+    const sequence = this.write(target, key, header, value, extraChanges);
     this.changed({ target, partition, key }, before?.container ?? EMPTY_CONTAINER, merged.container);
     return sequence;
   }
@@ -152,18 +152,18 @@ export class HintStore {
    * Reduces a hint that was read in this event-loop tick to these siblings. It keeps all dots and its context, so its owner learns that the others
    * are gone.
    */
-  reduce({ target, key, dots, container, partition, bornMs, kind }: KeptHint, siblings: readonly Sibling[]): void {
+  reduce({ target, key, dots, container, partition, createdMs, kind }: StoredHint, siblings: readonly Sibling[]): void {
     if (this.isClosed) return;
-    const header = { partition, bornMs, kind };
+    const header = { partition, createdMs, kind };
     const value = encodeHint({ ...header, writes: { dots, container: { ...container, siblings } } });
     this.write(target, key, header, value);
   }
 
   /** Stores an optional hint, unless the node is short of any resource. */
-  keepSurplus(target: MemberNumber, address: KeyAddress, writes: HintedWrites): void {
+  addOptional(target: MemberNumber, address: KeyAddress, writes: HintedWrites): void {
     try {
       if (this.store.isBehind || !this.store.hasSpaceFor(0)) this.rejected++;
-      else this.keep(target, address, writes, 'surplus');
+      else this.add(target, address, writes, 'surplus');
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       this.rejected++;
@@ -180,13 +180,13 @@ export class HintStore {
   }
 
   /** The hints for a key, for all targets but `except`. */
-  hintsOf(key: ObjectKey, except?: MemberNumber): readonly KeptHint[] {
+  hintsOf(key: ObjectKey, except?: MemberNumber): readonly StoredHint[] {
     const targets = [...this.targets.keys()].filter((target) => target !== except);
     return targets.flatMap((target) => this.hint(target, key) ?? []);
   }
 
   /** Undefined if there is none, or if it is unreadable and now set aside. */
-  hint(target: MemberNumber, key: ObjectKey): KeptHint | undefined {
+  hint(target: MemberNumber, key: ObjectKey): StoredHint | undefined {
     const entry = this.targets.get(target)?.entries.get(key);
     if (entry === undefined) return undefined;
     const record = this.record(target, key);
@@ -213,7 +213,7 @@ export class HintStore {
   }
 
   /** Removes a hint that its owner has on disk. Returns false, and keeps it, if it has changed since it was read (H17). */
-  delivered({ target, partition, key, sequence, container }: KeptHint): boolean {
+  delivered({ target, partition, key, sequence, container }: StoredHint): boolean {
     const entry = this.targets.get(target)?.entries.get(key);
     if (this.isClosed || entry === undefined || entry.sequence !== sequence) return false;
     this.store.applyMeta([{ key: hintKey(target, key), value: undefined }]);
@@ -232,11 +232,11 @@ export class HintStore {
     const found: { readonly target: MemberNumber; readonly key: ObjectKey; readonly entry: HintEntry }[] = [];
     this.store.visitMeta(HINTS, (name, value) => {
       const { target, key } = parseHintKey(name);
-      const header = orDamage(() => measured(key, value, (bytes) => readHeader(new ByteReader(bytes))));
+      const header = tryRead(() => measured(key, value, (bytes) => readHeader(new ByteReader(bytes))));
       if (header instanceof StoreError) this.damaged.note(target, key, 0, header);
       else found.push({ target, key, entry: { ...header, sequence: 0 } });
     });
-    found.sort((a, b) => a.entry.bornMs - b.entry.bornMs);
+    found.sort((a, b) => a.entry.createdMs - b.entry.createdMs);
     for (const { target, key, entry } of found) this.index(target, key, entry);
   }
 
@@ -245,20 +245,20 @@ export class HintStore {
     key: ObjectKey,
     header: HintHeader,
     value: Uint8Array,
-    also: readonly MetaChange[] = [],
+    extraChanges: readonly MetaChange[] = [],
   ): Sequence {
     const bytes = bytesOf(key, value);
-    const sequence = this.store.applyMeta([{ key: hintKey(target, key), value }, ...also]);
+    const sequence = this.store.applyMeta([{ key: hintKey(target, key), value }, ...extraChanges]);
     this.index(target, key, { ...header, bytes, sequence });
     return sequence;
   }
 
   private record(target: MemberNumber, key: ObjectKey): (HintRecord & { readonly bytes: number }) | StoreError {
-    return orDamage(() => measured(key, this.store.meta(hintKey(target, key)), decodeHint));
+    return tryRead(() => measured(key, this.store.meta(hintKey(target, key)), decodeHint));
   }
 
   private hasSpace(growth: number, kind: HintKind): boolean {
-    const limit = kind === 'counted' ? this.bytesMax : this.bytesMax * SURPLUS_SHARE;
+    const limit = kind === 'counted' ? this.bytesMax : this.bytesMax * OPTIONAL_SHARE;
     return growth <= 0 || this.bytes + growth <= limit;
   }
 

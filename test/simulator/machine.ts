@@ -9,7 +9,7 @@ import type { Logger, PeerAddress, Store } from '../../src/ports.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST } from '../../src/protocol.ts';
 import { LeftFolder } from '../../src/recovery/left-folder.ts';
 import type { SyncLimits } from '../../src/repair/sync-messages.ts';
-import type { KeptHint } from '../../src/replica/hint-store.ts';
+import type { StoredHint } from '../../src/replica/hint-store.ts';
 import { timeLeft } from '../../src/serving/socket-backlog.ts';
 import { openStore } from '../../src/storage/open-store.ts';
 import type { Hashes } from '../../src/system/hash.ts';
@@ -293,7 +293,7 @@ export class Machine {
 }
 
 /** What the machine keeps of a key for others. None while its disk gives errors: what cannot be read is not relied upon. */
-export function hintsOf({ node }: Machine, key: ObjectKey): readonly KeptHint[] {
+export function hintsOf({ node }: Machine, key: ObjectKey): readonly StoredHint[] {
   try {
     return node?.hints.hintsOf(key) ?? [];
   } catch (error) {

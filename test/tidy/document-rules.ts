@@ -28,7 +28,9 @@ export function wrongDefaults(
   settings: Readonly<Record<string, NumberSetting>>,
 ): Finding[] {
   return Object.entries(settings)
-    .map(([key, { unit, fallback }]) => `| \`${section}.${key}\` | \`${formatSetting(unit, fallback)}\` | `)
+    .map(
+      ([key, { unit, defaultValue: fallback }]) => `| \`${section}.${key}\` | \`${formatSetting(unit, fallback)}\` | `,
+    )
     .filter((row) => !page.text.includes(`\n${row}`))
     .map((row) => `${page.path}: no row that begins with ${row}`);
 }

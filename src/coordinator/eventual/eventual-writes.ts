@@ -195,10 +195,10 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
     const untried = [...skipped, ...contacts].filter((contact) => isOwner(contact) && !this.hasDeclined(contact.node));
     const declines: readonly Decline[] = [
       ...this.declines,
-      ...untried.map(({ node, seen }) => ({
+      ...untried.map(({ node, status }) => ({
         node: node.id,
-        reason: seen === 'up' || seen === 'stalled' ? 'no grant' : seen,
-        code: seen === NO_SPACE ? ('disk-full' as const) : undefined,
+        reason: status === 'up' || status === 'stalled' ? 'no grant' : status,
+        code: status === NO_SPACE ? ('disk-full' as const) : undefined,
       })),
     ];
     const full = declines.find(({ code }) => code === 'overloaded' || code === 'disk-full' || code === 'clock-skew');

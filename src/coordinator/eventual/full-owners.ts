@@ -12,10 +12,10 @@ import type { WriteDeps, WriteTask } from './write-operation.ts';
  */
 export function withFullOwners({ permissions, replicas, store, plans }: WriteDeps, task: WriteTask): WriteTask {
   const { view, write, plan } = task;
-  if (!plan.skipped.some(({ seen }) => seen === NO_SPACE)) return task;
+  if (!plan.skipped.some(({ status }) => status === NO_SPACE)) return task;
   const actor = permissions.actorOf(write.partition);
-  if (plan.here === undefined || !isOwner(plan.here) || actor === undefined) return task;
-  const wouldAccept = plan.skipped.every(({ seen, owner }) => seen !== NO_SPACE || acceptsReducingWrites(owner));
+  if (plan.local === undefined || !isOwner(plan.local) || actor === undefined) return task;
+  const wouldAccept = plan.skipped.every(({ status, owner }) => status !== NO_SPACE || acceptsReducingWrites(owner));
   try {
     replicas.ownership.check({ epoch: view.epoch, partition: write.partition });
     if (wouldAccept && !replicas.wouldGrow(write, actor))

@@ -107,7 +107,7 @@ function majorityAwaitedBy({ view, write, plan, zone }: WriteTask): QuorumLevel 
 /** Whether enough owners are up and ready for the read. Otherwise it would hold up a write that fallbacks accept, or owners that are resyncing. */
 function isAvailable(deps: Deps, { view, write, plan }: WriteTask, r: QuorumLevel): boolean {
   const isReady = (owner: Member): boolean =>
-    plan.coordinators.some(({ node, seen }) => node === owner && seen === 'up');
+    plan.coordinators.some(({ node, status }) => node === owner && status === 'up');
   const requirements = requirementsOf({ total: r, owners: 0 }, view.readersOf(write.partition), localZone(deps, view));
   return requirements.every(({ of, total }) => of.filter(isReady).length >= total);
 }

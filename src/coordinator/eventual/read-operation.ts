@@ -18,12 +18,12 @@ import { type CoordinatorDeps, localZone, requireView } from '../coordinator-dep
 import { type AskedAs, explained, ReadTimeline } from '../explanation.ts';
 import {
   type Contact,
+  describeShortfall,
   isOwner,
   quorumDetails,
   type RequestPlan,
   requirementsOf,
   requireQuorum,
-  shortfall,
 } from '../request-plan.ts';
 import { contextOfRead, visibleSiblings } from '../visible-siblings.ts';
 import { type ReadRepairs, type WriteBackTask, writeBack } from './read-repairs.ts';
@@ -114,8 +114,9 @@ class ReadOperation implements ReadListener {
     const contacts = requiredBy(this.requirements) > 1 ? this.plan.quorumContacts : this.plan.contacts;
     this.contacts = contacts;
     this.tally = new ReplyTally(owners, this.requirements, 'unasked');
-    for (const contact of contacts) if (!isOwner(contact)) this.tally.standIn(contact.node, contact.owner, 'unasked');
-    for (const { owner, seen } of skipped) this.tally.failed(owner, seen);
+    for (const contact of contacts)
+      if (!isOwner(contact)) this.tally.addFallback(contact.node, contact.owner, 'unasked');
+    for (const { owner, status } of skipped) this.tally.failed(owner, status);
     if (request.explain === true) this.record();
   }
 
@@ -405,7 +406,7 @@ class ReadOperation implements ReadListener {
   private failLate(): void {
     const detail = this.isMet
       ? `could not store the value on ${this.ownersRequired} owners in time`
-      : `${shortfall(this.tally, requiredBy(this.requirements), 'responses')} in time`;
+      : `${describeShortfall(this.tally, requiredBy(this.requirements), 'responses')} in time`;
     this.fail('deadline-exceeded', detail);
   }
 
@@ -439,7 +440,7 @@ class ReadOperation implements ReadListener {
     const { deps, view, replies, timings } = this;
     const head = { coordinator: deps.self, epoch: view.epoch, required: requiredBy(this.requirements) };
     const timeline = new ReadTimeline(deps.clock, this.startedMs, head);
-    for (const { owner, seen } of this.plan.skipped) timeline.skipped(owner.id, seen);
+    for (const { owner, status } of this.plan.skipped) timeline.skipped(owner.id, status);
     for (const contact of this.contacts) {
       if (this.tally.isUnqueried(contact.node)) continue;
       if (isOwner(contact)) timeline.queried(contact.node.id, 'owner', undefined, 0);

@@ -60,11 +60,11 @@ function onReadReply(contact: Contact, body: ByteReader, listener: ReadListener)
 }
 
 function onHintReply(contact: Contact, body: ByteReader, listener: ReadListener): void {
-  const reply = decoded(() => ({ held: readHintReply(body) }));
+  const reply = decoded(() => ({ hint: readHintReply(body) }));
   if (reply === undefined) return listener.onFailure(contact, MALFORMED);
-  const { held } = reply;
-  if (held === undefined) listener.onFailure(contact, NO_HINT);
-  else listener.onReply(contact, held.container, { deletions: EMPTY_DOTS, hinted: held.dots });
+  const { hint } = reply;
+  if (hint === undefined) listener.onFailure(contact, NO_HINT);
+  else listener.onReply(contact, hint.container, { deletions: EMPTY_DOTS, hinted: hint.dots });
 }
 
 function hiddenDeletions(deletions: DotSet): HiddenWrites {
@@ -131,9 +131,9 @@ function readReplica(replicas: Replicas, address: KeyAddress): Found {
 }
 
 function readHints(hints: HintStore, { key }: KeyAddress): Found | undefined {
-  const held = hints.mergedHint(key);
-  if (held === undefined) return undefined;
-  return { container: held.container, hidden: { deletions: EMPTY_DOTS, hinted: held.dots }, sequence: held.sequence };
+  const hint = hints.mergedHint(key);
+  if (hint === undefined) return undefined;
+  return { container: hint.container, hidden: { deletions: EMPTY_DOTS, hinted: hint.dots }, sequence: hint.sequence };
 }
 
 /** Explains why this node cannot read its own copy. Rethrows errors that are bugs. */

@@ -33,13 +33,13 @@ import type { OutcomeListener, QuorumReport } from '../api.ts';
 import type { CoordinatorDeps } from '../coordinator-deps.ts';
 import {
   type Contact,
+  describeShortfall,
   isOwner,
   MALFORMED,
   NO_SPACE,
   quorumDetails,
   type RequestPlan,
   requirementsOf,
-  shortfall,
 } from '../request-plan.ts';
 
 export interface WriteDeps extends CoordinatorDeps {
@@ -93,13 +93,13 @@ export class WriteOperation {
   private readonly startedMs: number;
   private timings: QuorumReport['timings'] = [];
   /** Owners that have the write, or for which a node keeps a hint. */
-  private provided: Member[] = NOBODY;
+  private servedOwners: Member[] = NOBODY;
   /** Number of nodes that were sent the write and have not responded. */
   private open = 0;
   private timer: Timer | undefined;
   private patience: Timer | undefined;
   private isDone = false;
-  private isDurableHere = false;
+  private isDurableLocally = false;
   private written: LocalWrite | undefined;
   private missed: MissedWrites | undefined;
 
@@ -118,10 +118,10 @@ export class WriteOperation {
     const others = view.otherSideOf(write.partition);
     const all = others.length === 0 ? requirements : [...requirements, ...requirementsOf(quorum, others, zone)];
     this.tally = new ReplyTally(plan.owners, all, 'asked', readers.length);
-    for (const contact of plan.contacts) if (!isOwner(contact)) this.tally.standIn(contact.node, contact.owner);
-    for (const { owner, seen } of plan.skipped) this.tally.failed(owner, seen);
+    for (const contact of plan.contacts) if (!isOwner(contact)) this.tally.addFallback(contact.node, contact.owner);
+    for (const { owner, status } of plan.skipped) this.tally.failed(owner, status);
     // A suspected owner is sent the write too, but counts as lost. A stalled one counts if it responds.
-    for (const { owner, seen } of plan.contacts) if (seen === 'suspect') this.tally.failed(owner, seen);
+    for (const { owner, status } of plan.contacts) if (status === 'suspect') this.tally.failed(owner, status);
   }
 
   /**
@@ -133,8 +133,8 @@ export class WriteOperation {
   start(): void {
     const { permissions, store, clock, peerClocks } = this.deps;
     const { write, plan, timeoutMs, view } = this.task;
-    const { here } = plan;
-    const actor = here !== undefined && isOwner(here) ? permissions.actorOf(write.partition) : permissions.actor;
+    const { local } = plan;
+    const actor = local !== undefined && isOwner(local) ? permissions.actorOf(write.partition) : permissions.actor;
     if (actor === undefined) throw new Rejection('not-ready', permissions.notReadyReason(write.partition));
     if (peerClocks.isAhead && lwwUntil(view.state, write.key) === LWW_FOREVER) {
       const detail = `the clock of this node is ${Math.round(peerClocks.leadMs)} ms ahead of most others`;
@@ -142,29 +142,29 @@ export class WriteOperation {
     }
     checkBackpressure(store);
     if (this.tally.outcome === 'failed') return this.failUntouched();
-    if (here === undefined) throw new Rejection('conflict', 'no owner is away for whom this node would stand in');
-    this.written = this.storeHere(here, actor);
+    if (local === undefined) throw new Rejection('conflict', 'no owner is away for whom this node would stand in');
+    this.written = this.storeLocally(local, actor);
     const { sequence } = this.written;
-    this.provided = [here.owner];
+    this.servedOwners = [local.owner];
     this.timer = clock.after(timeoutMs, () => this.failUnknown('deadline'));
-    this.send(here);
+    this.send(local);
     store.durable(sequence, view.state.settings.durability).then(
-      () => this.onAck(here),
-      (error: unknown) => this.onFailure(here, messageOf(error)),
+      () => this.onAck(local),
+      (error: unknown) => this.onFailure(local, messageOf(error)),
     );
   }
 
   /** Stores the write atomically. If that fails because of what this node holds, another node may coordinate the write. */
-  private storeHere(here: Contact, actor: Actor): LocalWrite {
+  private storeLocally(local: Contact, actor: Actor): LocalWrite {
     const { write } = this.task;
     const { replicas, fallback, store } = this.deps;
     const before = store.lastSequence;
     try {
       // While another node was asked to coordinate the write, the partition may have moved, or its bucket may have become linearizable.
       rejectEventualWrite(this.deps.currentView(), { key: write.key, container: EMPTY_CONTAINER });
-      if (isOwner(here)) replicas.ownership.check(this.address);
+      if (isOwner(local)) replicas.ownership.check(this.address);
       else fallback.check(this.address);
-      return isOwner(here) ? replicas.coordinate(write, actor) : fallback.coordinate(write, here.owner.number, actor);
+      return isOwner(local) ? replicas.coordinate(write, actor) : fallback.coordinate(write, local.owner.number, actor);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       invariant(store.lastSequence === before, 'a step that fails stores nothing');
@@ -173,20 +173,20 @@ export class WriteOperation {
   }
 
   /** Sends the write to all other nodes of the plan. */
-  private send(here: Contact): void {
+  private send(local: Contact): void {
     const { contacts } = this.task.plan;
-    this.replicate(here);
-    for (const contact of contacts) if (contact !== here && !isOwner(contact)) this.sendHint(contact);
-    this.leaveHints();
+    this.replicate(local);
+    for (const contact of contacts) if (contact !== local && !isOwner(contact)) this.sendHint(contact);
+    this.storeHints();
   }
 
   /** Sends the write to the other owners. */
-  private replicate(here: Contact): void {
+  private replicate(local: Contact): void {
     const { written } = this;
     if (written === undefined) return;
     let isEncoded = false;
     for (const contact of this.task.plan.contacts) {
-      if (contact === here || !isOwner(contact)) continue;
+      if (contact === local || !isOwner(contact)) continue;
       if (!isEncoded) {
         const { epoch, partition, key } = this.address;
         // A spread with further properties after it takes 1.7 us, this 10 ns.
@@ -233,7 +233,7 @@ export class WriteOperation {
     else if (outcome.kind === 'failed' && outcome.reason === 'timeout') this.failUnknown('deadline');
     else this.onFailure(contact, outcome.kind === 'failed' ? outcome.reason : outcome.message);
     this.conclude();
-    this.leaveHints();
+    this.storeHints();
   }
 
   private onReply(contact: Contact, reply: ByteReader): void {
@@ -251,7 +251,7 @@ export class WriteOperation {
         this.missed = addMissed(this.missed, missed, written.dot);
       }
     }
-    this.provided.push(contact.owner);
+    this.servedOwners.push(contact.owner);
     this.onAck(contact);
   }
 
@@ -264,7 +264,7 @@ export class WriteOperation {
     if (isOwner(contact)) latencies.took('writes', node.id, ms, nowMs);
     if (this.isDone) return;
     this.timings = appended(this.timings, { node: node.id, ms });
-    if (node.id === this.deps.self) this.isDurableHere = true;
+    if (node.id === this.deps.self) this.isDurableLocally = true;
     this.tally.acked(node);
     this.conclude();
   }
@@ -274,26 +274,26 @@ export class WriteOperation {
    * longer than half of the remaining time.
    */
   private conclude(): void {
-    if (this.isDone || this.tally.outcome !== 'met' || !(this.isDurableHere || !this.task.write.returnValue)) return;
+    if (this.isDone || this.tally.outcome !== 'met' || !(this.isDurableLocally || !this.task.write.returnValue)) return;
     if (this.missed?.isComplete !== false || this.open === 0) return this.finish();
     this.patience ??= this.deps.clock.after(this.leftMs / 2, () => this.finish());
   }
 
   private onFailure(contact: Contact, reason: string): void {
     if (this.isDone) return;
-    const standIn = this.task.plan.replacement(contact, this.tally);
+    const replacement = this.task.plan.replacement(contact, this.tally);
     if (this.tally.failed(contact.node, reason) === 'failed') this.failUnknown('lost');
-    else if (standIn !== undefined) this.sendHint(standIn);
+    else if (replacement !== undefined) this.sendHint(replacement);
   }
 
   /** Keeps a hint for each owner that still lacks the write once no response is pending, as far as there is room (H14). */
-  private leaveHints(): void {
+  private storeHints(): void {
     if (this.open > 0 || this.written === undefined) return;
     const { dots, filled } = this.written;
     for (const owner of this.task.plan.owners) {
-      if (this.provided.includes(owner)) continue;
-      this.deps.hints.keepSurplus(owner.number, this.task.write, hintedWrites(filled, dotSetOf(dots)));
-      this.provided.push(owner);
+      if (this.servedOwners.includes(owner)) continue;
+      this.deps.hints.addOptional(owner.number, this.task.write, hintedWrites(filled, dotSetOf(dots)));
+      this.servedOwners.push(owner);
     }
   }
 
@@ -345,9 +345,9 @@ export class WriteOperation {
       const timeoutMs = task.timeoutMs - sinceMs;
       // After a process pause, responses may be handled before the timer (H33).
       if (timeoutMs <= 0) throw new StoreError('deadline-exceeded', 'the write timed out');
-      const { here } = task.plan;
-      if (here === undefined || isOwner(here)) deps.replicas.mergeBeforeDelete(address, container);
-      else deps.fallback.keep({ ...address, dots: [], container, target: here.owner.number });
+      const { local } = task.plan;
+      if (local === undefined || isOwner(local)) deps.replicas.mergeBeforeDelete(address, container);
+      else deps.fallback.storeHint({ ...address, dots: [], container, target: local.owner.number });
       new WriteOperation(deps, { ...task, write, timeoutMs }, { done, failed }).start();
     } catch (error) {
       failed(error);
@@ -368,7 +368,11 @@ export class WriteOperation {
 
   private failUnknown(reason: 'deadline' | 'lost'): void {
     const within = reason === 'deadline' ? 'in time' : 'before too many nodes were lost';
-    this.fail('quorum-not-met', `${shortfall(this.tally, this.required, 'acknowledgements')} ${within}`, 'unknown');
+    this.fail(
+      'quorum-not-met',
+      `${describeShortfall(this.tally, this.required, 'acknowledgements')} ${within}`,
+      'unknown',
+    );
   }
 
   private fail(code: ErrorCode, message: string, outcome: NonNullable<ErrorDetails['outcome']>): void {

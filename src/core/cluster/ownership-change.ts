@@ -38,9 +38,9 @@ function changingMax(state: ClusterState): number {
 export function advanceOwnership(state: ClusterState): ClusterState {
   const { target } = state;
   const next = epoch(state.epoch + 1);
-  const givenUp = new Set(state.members.filter((member) => member.state === 'down').map(({ number }) => number));
+  const lost = new Set(state.members.filter((member) => member.state === 'down').map(({ number }) => number));
   const stepped = state.ownership.map((partition, index) =>
-    completed(partition, target?.ownership[index] ?? partition.change?.others ?? [], givenUp, next),
+    completed(partition, target?.ownership[index] ?? partition.change?.others ?? [], lost, next),
   );
   const absent = state.members.filter(({ state, grant: incarnation }) => state === 'joining' && incarnation === 0);
   const unable = new Set(absent.map(({ number }) => number));
@@ -107,19 +107,19 @@ function withDone(partition: PartitionOwners, member: MemberNumber): PartitionOw
 function completed(
   partition: PartitionOwners,
   wanted: readonly MemberNumber[],
-  givenUp: ReadonlySet<MemberNumber>,
+  lost: ReadonlySet<MemberNumber>,
   since: Epoch,
 ): PartitionOwners {
   const { owners, change, former = [] } = partition;
-  const left = former.filter((member) => !givenUp.has(member));
+  const left = former.filter((member) => !lost.has(member));
   if (change === undefined) return left.length === former.length ? partition : withFormer(partition, left);
   const { stage, others, done } = change;
   const isDone =
     stage === 'joint'
       ? !sameMembers(wanted, others)
-      : [...owners, ...others].every((member) => done.includes(member) || givenUp.has(member));
+      : [...owners, ...others].every((member) => done.includes(member) || lost.has(member));
   if (isDone) {
-    const leaving = others.filter((member) => !owners.includes(member) && !givenUp.has(member));
+    const leaving = others.filter((member) => !owners.includes(member) && !lost.has(member));
     return withFormer({ owners, since }, [...left, ...leaving]);
   }
   if (stage === 'switched' || !others.every((member) => done.includes(member))) return partition;

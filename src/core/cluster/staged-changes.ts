@@ -88,11 +88,11 @@ function overlap(r: QuorumLevel, w: QuorumLevel, n: number): boolean {
 export function plannedOwnership(
   { ownership }: ClusterState,
   { members, n }: ChangedMembers,
-  away: ReadonlySet<MemberNumber>,
+  unavailable: ReadonlySet<MemberNumber>,
 ): OwnershipTable {
   const before = ownership.map(({ owners }) => owners);
   const owning = members.filter(mayOwn).map((member) => ({ ...member, ...locationOf(member) }));
-  return planOwnership({ members: owning, partitions: ownership.length, n, before, away });
+  return planOwnership({ members: owning, partitions: ownership.length, n, before, unreachable: unavailable });
 }
 
 export const isStaying = ({ state }: Member): boolean => state === 'active' || state === 'joining';

@@ -135,7 +135,7 @@ describe('the tally of a write', () => {
   it('stays failed when a fallback is named too late', () => {
     const tally = writeOf(1, 1);
     expect(addAll(tally, '1-')).toBe('failed');
-    tally.standIn(9, 1);
+    tally.addFallback(9, 1);
     expect(addAll(tally, '9+')).toBe('failed');
   });
 
@@ -145,44 +145,44 @@ describe('the tally of a write', () => {
 
   it('takes a fallback for the owner that it stands in for', () => {
     const tally = writeOf(3, 3);
-    tally.standIn(9, 3);
+    tally.addFallback(9, 3);
     expect(addAll(tally, '3- 1+ 2+ 9+')).toBe('pending pending pending met');
     expect([tally.owners, tally.fallbacks]).toEqual([2, 1]);
   });
 
   it('fails when owner and fallback are both lost', () => {
     const tally = writeOf(2, 2);
-    tally.standIn(9, 2);
+    tally.addFallback(9, 2);
     expect(addAll(tally, '2- 9-')).toBe('pending failed');
   });
 
   it('hopes for a second fallback when the first is lost', () => {
     const tally = writeOf(1, 1);
-    tally.standIn(8, 1);
-    tally.standIn(9, 1);
+    tally.addFallback(8, 1);
+    tally.addFallback(9, 1);
     expect(addAll(tally, '1- 8- 9+')).toBe('pending pending met');
   });
 
   it('gives one seat to an owner and its fallback together', () => {
     const tally = writeOf(3, 2);
-    tally.standIn(9, 1);
+    tally.addFallback(9, 1);
     expect(addAll(tally, '9+ 1+ 2+')).toBe('pending pending met');
     expect([tally.owners, tally.fallbacks]).toEqual([2, 0]);
   });
 
   it('never counts a fallback towards pw (H9)', () => {
     const tally = writeOf(3, 2, 2);
-    tally.standIn(9, 1);
+    tally.addFallback(9, 1);
     expect(addAll(tally, '9+ 2+ 3+')).toBe('pending pending met');
     const lost = writeOf(3, 2, 2);
-    lost.standIn(8, 1);
-    lost.standIn(9, 2);
+    lost.addFallback(8, 1);
+    lost.addFallback(9, 2);
     expect(addAll(lost, '8+ 9+ 1- 2-')).toBe('pending pending pending failed');
   });
 
   it('reports who acked, who failed and why, and of whom nothing was heard', () => {
     const tally = writeOf(3, 3);
-    tally.standIn(9, 3);
+    tally.addFallback(9, 3);
     tally.failed(3, 'down');
     tally.failed(3, 'timeout');
     tally.acked(9);
@@ -193,8 +193,8 @@ describe('the tally of a write', () => {
   it('is told only of nodes that were asked', () => {
     const tally = writeOf(3, 2);
     expect(() => tally.acked(4)).toThrow('not asked');
-    expect(() => tally.standIn(2, 1)).toThrow('no owner');
-    expect(() => tally.standIn(9, 4)).toThrow('not asked');
+    expect(() => tally.addFallback(2, 1)).toThrow('no owner');
+    expect(() => tally.addFallback(9, 4)).toThrow('not asked');
   });
 });
 
@@ -230,7 +230,7 @@ describe('whom a read should ask next', () => {
 
   it('is an owner as long as owners are demanded, and nobody who counts for nothing', () => {
     const tally = new ReplyTally(range(3), [{ of: [1, 2], total: 1, owners: 1 }], 'unasked');
-    tally.standIn(9, 1, 'unasked');
+    tally.addFallback(9, 1, 'unasked');
     expect([9, 2, 3].map((node) => tally.benefitOf(node))).toEqual(['seat', 'owner', undefined]);
     tally.markQueried(9);
     expect([1, 2].map((node) => tally.benefitOf(node))).toEqual(['owner', 'owner']);
@@ -260,14 +260,14 @@ const runs: fc.Arbitrary<Run> = shapes.chain(({ n, total, owned, part }) => {
   const owners = range(n);
   const all = { of: owners, total, owners: Math.min(total, owned) };
   const requirements = part === undefined ? [all] : [all, { ...part, of: owners.slice(part.from) }];
-  const standIn = fc.record({ owner: fc.nat(), used: fc.boolean() });
-  return fc.tuple(standIn, standIn, standIn).chain((drawn) => {
+  const addFallback = fc.record({ owner: fc.nat(), used: fc.boolean() });
+  return fc.tuple(addFallback, addFallback, addFallback).chain((drawn) => {
     const standIns = drawn.flatMap(({ owner, used }, index) =>
       used && n > 0 ? [{ fallback: 21 + index, owner: 1 + (owner % n) }] : [],
     );
     const nodes = [...owners, ...standIns.map(({ fallback }) => fallback)];
     const replies = fc.shuffledSubarray(nodes).chain((order) => fc.tuple(...order.map((node) => replyOf(node))));
-    return replies.map((all) => ({ owners, requirements, standIns, replies: all }));
+    return replies.map((all) => ({ owners, requirements, assignFallbacks: standIns, replies: all }));
   });
 });
 
@@ -289,7 +289,7 @@ function nodesOf(run: Run): number[] {
 
 function tallyOf(run: Run): ReplyTally<number> {
   const tally = new ReplyTally(run.owners, run.requirements, 'asked');
-  for (const { fallback, owner } of run.standIns) tally.standIn(fallback, owner);
+  for (const { fallback, owner } of run.standIns) tally.addFallback(fallback, owner);
   return tally;
 }
 
@@ -322,7 +322,8 @@ function eachStep(run: Run, check: (tally: ReplyTally<number>, heard: ReadonlyMa
 function requirementIsMet({ requirements, standIns }: Run, counts: (node: number) => boolean): boolean {
   return requirements.every(({ of, total, owners }) => {
     const slots = of.filter(
-      (owner) => counts(owner) || standIns.some((standIn) => standIn.owner === owner && counts(standIn.fallback)),
+      (owner) =>
+        counts(owner) || standIns.some((addFallback) => addFallback.owner === owner && counts(addFallback.fallback)),
     );
     return of.filter(counts).length >= owners && slots.length >= total;
   });

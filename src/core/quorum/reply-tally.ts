@@ -65,7 +65,7 @@ export class ReplyTally<N> {
   }
 
   /** Adds a fallback to be asked in place of the owner. A fallback is not an owner, and replaces only one. */
-  standIn(fallback: N, owner: N, state: 'unasked' | 'asked' = 'asked'): void {
+  addFallback(fallback: N, owner: N, state: 'unasked' | 'asked' = 'asked'): void {
     invariant(!this.nodes.includes(fallback), 'a fallback is no owner, and is asked once');
     invariant(this.indexOf(owner) < this.ownerCount, 'a fallback stands in for an owner');
     this.nodes = [...this.nodes, fallback];

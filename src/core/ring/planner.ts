@@ -24,7 +24,7 @@ export interface PlanRequest {
   /** The present table, of which as much as possible is kept. It may have other members and another N, but not another Q. */
   readonly before?: OwnershipTable;
   /** Members that are unreachable, or lack data that others have. */
-  readonly away?: ReadonlySet<MemberNumber>;
+  readonly unreachable?: ReadonlySet<MemberNumber>;
 }
 
 /**
@@ -43,7 +43,7 @@ export interface PlanRequest {
  * between integer limits that exists in fractions also exists in integers. 3 is the least cost of such a flow.
  */
 export function planOwnership(request: PlanRequest): OwnershipTable {
-  const { partitions, n, before = [], away = new Set() } = request;
+  const { partitions, n, before = [], unreachable = new Set() } = request;
   const members = [...request.members].sort((a, b) => a.number - b.number);
   invariant(isPartitionCount(partitions), `${partitions} partitions`);
   invariant(Number.isInteger(n) && n >= 1, `n is ${n}`);
@@ -54,7 +54,7 @@ export function planOwnership(request: PlanRequest): OwnershipTable {
   const byZone = groupsBy(members, ({ zone }) => zone).flat();
   const chosen = new OwnerNetwork({ members: byZone, partitions, replicas }, before).solve();
   const locations = new Map(members.map((member) => [member.number, member]));
-  return orderOwners(withReachable(chosen, before, locations, away), before);
+  return orderOwners(withReachable(chosen, before, locations, unreachable), before);
 }
 
 /**
@@ -125,18 +125,18 @@ function withReachable(
   planned: readonly Owners[],
   before: readonly Owners[],
   locations: Locations,
-  away: ReadonlySet<MemberNumber>,
+  unreachable: ReadonlySet<MemberNumber>,
 ): readonly Owners[] {
-  if (away.size === 0) return planned;
+  if (unreachable.size === 0) return planned;
   return planned.map((owners, partition) => {
     const current = before[partition] ?? [];
-    const excludesNewcomers = owners.length < current.length && current.some((member) => away.has(member));
-    const isThere = (member: MemberNumber): boolean =>
-      !away.has(member) && (!excludesNewcomers || current.includes(member));
-    const kept = current.filter((member) => locations.has(member) && isThere(member));
+    const excludesNewcomers = owners.length < current.length && current.some((member) => unreachable.has(member));
+    const isAvailable = (member: MemberNumber): boolean =>
+      !unreachable.has(member) && (!excludesNewcomers || current.includes(member));
+    const kept = current.filter((member) => locations.has(member) && isAvailable(member));
     let next = owners;
-    while (next.filter(isThere).length < Math.min(kept.length, next.length))
-      next = swaps(next, current, kept, isThere).reduce((best, one) =>
+    while (next.filter(isAvailable).length < Math.min(kept.length, next.length))
+      next = swaps(next, current, kept, isAvailable).reduce((best, one) =>
         compareSpread(one, best, locations) > 0 ? one : best,
       );
     return next;
@@ -148,10 +148,10 @@ function swaps(
   owners: Owners,
   current: Owners,
   kept: Owners,
-  isThere: (member: MemberNumber) => boolean,
+  isAvailable: (member: MemberNumber) => boolean,
 ): readonly Owners[] {
   const hasReplica = (member: MemberNumber): number => Number(current.includes(member));
-  const gone = owners.filter((member) => !isThere(member)).toSorted((a, b) => hasReplica(a) - hasReplica(b));
+  const gone = owners.filter((member) => !isAvailable(member)).toSorted((a, b) => hasReplica(a) - hasReplica(b));
   const missing = kept.filter((member) => !owners.includes(member));
   return gone.flatMap((one) => missing.map((other) => owners.map((owner) => (owner === one ? other : owner))));
 }

@@ -12,7 +12,7 @@ const numbers = (...all: readonly number[]): ReadonlySet<MemberNumber> => new Se
 describe('a plan while owners are away', () => {
   it('gives up their copies first where there are to be fewer', () => {
     const before = planOwnership({ members: three, partitions: 64, n: 3 });
-    const after = planOwnership({ members: three, partitions: 64, n: 2, before, away: numbers(3) });
+    const after = planOwnership({ members: three, partitions: 64, n: 2, before, unreachable: numbers(3) });
     expect(after.map((owners) => owners.toSorted())).toEqual(after.map(() => [1, 2]));
   });
 
@@ -23,7 +23,7 @@ describe('a plan while owners are away', () => {
       partitions: 64,
       n: 2,
       before,
-      away: numbers(2),
+      unreachable: numbers(2),
     });
     expect(after.map((owners) => owners.toSorted())).toEqual(after.map(() => [1, 3]));
   });
@@ -31,13 +31,13 @@ describe('a plan while owners are away', () => {
   it('keeps the balance where nothing speaks against it, so that a member that is back has its share', () => {
     const before = planOwnership({ members: three, partitions: 64, n: 3 });
     const request = { members: [...three, member(4, 'd')], partitions: 64, n: 3, before };
-    expect(planOwnership({ ...request, away: numbers(3) })).toEqual(planOwnership(request));
+    expect(planOwnership({ ...request, unreachable: numbers(3) })).toEqual(planOwnership(request));
   });
 
   it('prefers owners in different zones', () => {
     const members = [member(1, 'a'), member(2, 'a'), member(3, 'b'), member(4, 'c')];
     const before: OwnershipTable = [members.map(({ number }) => number)];
-    const [owners] = planOwnership({ members, partitions: 1, n: 2, before, away: numbers(4) });
+    const [owners] = planOwnership({ members, partitions: 1, n: 2, before, unreachable: numbers(4) });
     expect(owners).toContain(3);
   });
 
@@ -55,7 +55,7 @@ describe('a plan while owners are away', () => {
         const away = numbers(...drawn.flatMap(({ isAway }, i) => (isAway ? [i + 1] : [])));
         const before = planOwnership({ members: all, partitions: 16, n: from });
         const request = { members: staying, partitions: 16, n: to, before };
-        const [plan, even] = [planOwnership({ ...request, away }), planOwnership(request)];
+        const [plan, even] = [planOwnership({ ...request, unreachable: away }), planOwnership(request)];
         for (const [partition, owners] of plan.entries()) {
           const current = before[partition] ?? [];
           // A newcomer, which has yet to fetch its copy, counts only if the partition needs more owners, or has lost none.

@@ -94,7 +94,7 @@ describe('owners that share machines', () => {
           const isLoss = kind !== 'join' && kind !== 'leave';
           const away = new Set(isLoss ? members.filter(goes).map(({ number }) => number) : []);
           members = next;
-          before = planOwnership({ members, partitions: 32, n, before, away });
+          before = planOwnership({ members, partitions: 32, n, before, unreachable: away });
           expect(sharing(members, before)).toBe(0);
         }
       }),

@@ -96,7 +96,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
     name: "a node that is down is passed over without an operator's word when a damaged record is restored",
     rule: 'C8',
     file: 'recovery/damage-repair.js',
-    find: '(isUp(member) || !this.isGivenUp(member))',
+    find: '(isUp(member) || !this.isDeclaredLost(member))',
     replace: 'isUp(member)',
     checkers: ['contents', 'clocks', 'acknowledged writes', 'convergence'],
     seedsMax: 1,

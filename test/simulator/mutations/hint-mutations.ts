@@ -41,8 +41,8 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
 `,
     replace: `    totals() {
         for (const [target, { entries }] of [...this.targets])
-            for (const [key, { bornMs, sequence }] of [...entries])
-                if (this.clock.wallMs() - bornMs > 1000) this.delivered({ target, key, sequence });
+            for (const [key, { createdMs, sequence }] of [...entries])
+                if (this.clock.wallMs() - createdMs > 1000) this.delivered({ target, key, sequence });
 `,
     checkers: ['retirement', 'hints', 'acknowledged writes', 'shown values'],
     seedsMax: 30,

@@ -19,7 +19,7 @@ export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
     name: 'a plan for fewer copies keeps those of a lost member',
     rule: 'H30',
     file: 'core/ring/planner.js',
-    find: 'if (away.size === 0)',
+    find: 'if (unreachable.size === 0)',
     replace: 'if (true)',
     checkers: ['availability'],
     seedsMax: 1,
