@@ -34,7 +34,7 @@ const ONLY_IN_ALL = [
   'src/membership/command-codec.test.ts',
   'src/membership/lost-folder.test.ts',
   'src/recovery/damage-repair.test.ts',
-  'src/recovery/left-folder.test.ts',
+  'src/recovery/surviving-folder.test.ts',
   'src/recovery/retirements.test.ts',
   'src/redis/blocking/coordinated-waits.test.ts',
   'src/repair/partition-pull.test.ts',

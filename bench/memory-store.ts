@@ -7,7 +7,7 @@ import type { SyncView } from '../src/admin/sync-view.ts';
 import type * as api from '../src/coordinator/api.ts';
 import type { SlowRequest } from '../src/coordinator/slow-log.ts';
 import { actorOf, sameDot } from '../src/core/causality/dot.ts';
-import { endMs, timestampAt } from '../src/core/causality/timestamp.ts';
+import { expiryTimeMs, timestampAt } from '../src/core/causality/timestamp.ts';
 import {
   type AccessChange,
   type AccessToken,
@@ -116,7 +116,7 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
     const newest = ++this.counter;
     const timestampMs = Date.now();
     const hasEnd = ttlMs !== undefined && ttlMs !== UNLIMITED;
-    const expires = hasEnd ? { expiresMs: endMs(timestampAt(timestampMs), timestampMs, ttlMs) } : {};
+    const expires = hasEnd ? { expiresMs: expiryTimeMs(timestampAt(timestampMs), timestampMs, ttlMs) } : {};
     const added =
       change.kind === 'put'
         ? [{ ...contentOf(change), dot: { actor: ACTOR, counter: newest }, timestampMs, ...expires }]

@@ -96,7 +96,7 @@ export function registerNodeMetrics(
   gauge(
     'clock_lead_ms',
     'The clock of this node minus that of most nodes. Beyond 500 in either direction it is not used.',
-    () => membership.peerClocks.leadMs,
+    () => membership.peerClocks.skewMs,
   );
   gauge('disk_stalled', '1 while one write or flush of the log has taken over a second.', () => Number(store.stalled));
   gauge(

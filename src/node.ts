@@ -37,7 +37,7 @@ import {
   type Clock,
   type Logger,
   type PeerSecurity,
-  type ProgramPort,
+  type ProcessPort,
   type Random,
   type Store,
   sleep,
@@ -74,7 +74,7 @@ import { Replicas } from './replica/replicas.ts';
 import { replicateHandler, writeIngester } from './replica/replicate.ts';
 import { callBatchers } from './rpc/call-batcher.ts';
 import { Calls } from './rpc/calls.ts';
-import { afterLaterView, type RequestHandler } from './rpc/incoming.ts';
+import { awaitingEpoch, type RequestHandler } from './rpc/incoming.ts';
 
 /** The ports of a node: its only dependencies on the outside world. */
 export interface NodePorts {
@@ -92,7 +92,7 @@ export interface NodePorts {
   /** Called when the process must end. */
   readonly onFatal: (error: Error) => void;
   /** Default: it is not reported to operators. */
-  readonly program?: ProgramPort;
+  readonly program?: ProcessPort;
   readonly metadataLog?: MetadataLogLimits;
   /** The protocol version that the node announces to others. Default: {@link PROTOCOL_VERSION}. */
   readonly protocol?: number | undefined;
@@ -139,10 +139,10 @@ export interface Node {
 
 const NO_EPOCH = epoch(0);
 /** A draining node has settled when no write was forwarded to it for this long. */
-const HEARD_OF_MS = 100;
+const QUIET_MS = 100;
 const SETTLE_CHECK_MS = 10;
 /** How long a stopping node waits for another one to become leader of the metadata group. */
-const HAND_OVER_MS = 1000;
+const LEADER_TRANSFER_MS = 1000;
 
 /** Creates a node from its ports. Production and the simulator use the same code. */
 export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts): Node {
@@ -161,7 +161,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     onFatal,
     metadataLog,
     protocol: ports.protocol ?? PROTOCOL_VERSION,
-    onAffiliation: (affiliation, isConfirmed) => transport.affiliate(affiliation, isConfirmed),
+    onClusterIdentity: (clusterIdentity, isConfirmed) => transport.setClusterIdentity(clusterIdentity, isConfirmed),
     examine: (state) => recovery.examine(state),
     hasHints: () => !hints.isEmpty,
     loopDelayMs: () => ports.program?.loopDelayMs() ?? 0,
@@ -249,13 +249,13 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
   });
   const histories = new KeyHistories();
   const acceptors = new Acceptors({ replicas, store, promises, histories, hlc, permissions, admit, currentView });
-  const takeIn = writeIngester({ replicas, store, admit, permissions });
-  const laterViews = {
+  const applyWrite = writeIngester({ replicas, store, admit, permissions });
+  const epochs = {
     currentEpoch: () => membership.view?.epoch ?? NO_EPOCH,
-    reached: (epoch: Epoch, withinMs: number) => membership.reached(epoch, withinMs),
+    waitForEpoch: (epoch: Epoch, withinMs: number) => membership.reached(epoch, withinMs),
   };
-  const afterLaterViews = (handlers: readonly (readonly [number, RequestHandler])[]) =>
-    handlers.map(([method, handler]) => [method, afterLaterView(laterViews, handler)] as const);
+  const allAwaitingEpoch = (handlers: readonly (readonly [number, RequestHandler])[]) =>
+    handlers.map(([method, handler]) => [method, awaitingEpoch(epochs, handler)] as const);
   const incoming = () => incomingTransfers({ self, clock, store, replicas, detector, currentView, steps });
   const calls: Calls = new Calls({
     transport,
@@ -269,12 +269,12 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
       [METHOD.state, stateHandler(() => api.state())],
       [METHOD.latencies, latencyHandler(() => own)],
       ...recovery.requests,
-      ...afterLaterViews([
+      ...allAwaitingEpoch([
         [METHOD.write, (body, request) => write(body, request)],
         [METHOD.read, readHandler({ replicas, store, clock, admit, permissions, digestBytes })],
         [METHOD.list, listHandler({ replicas, store, clock, admit, permissions })],
         [METHOD.changes, changesHandler({ replicas, store, admit, permissions, currentView })],
-        [METHOD.replicate, replicateHandler(takeIn, store)],
+        [METHOD.replicate, replicateHandler(applyWrite, store)],
         [METHOD.hint, hintHandler({ fallback, hints, replicas, versions, store, admit })],
         [METHOD.promise, prepareHandler(acceptors, store)],
         [METHOD.accept, acceptHandler(acceptors, store)],
@@ -303,7 +303,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
       [METHOD.watch, (from, body) => changeWatch.watch(from, body.string())],
       [METHOD.changed, (_, body) => followed.wake(body.string())],
     ]),
-    dueMethods: [METHOD.write, METHOD.agree],
+    deadlineMethods: [METHOD.write, METHOD.agree],
     onConnected: (peer) => {
       membership.connected(peer);
       if (hasAntiEntropy) antiEntropy.connected(peer);
@@ -318,7 +318,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     pendingMax: config.limits.peerRequests,
   });
   const hedge = new HedgeDelay();
-  const readRepairs = new ReadRepairs({ self, calls, clock, ingest: takeIn });
+  const readRepairs = new ReadRepairs({ self, calls, clock, ingest: applyWrite });
   const latencies = new RequestLatencies();
   const distances = new NodeDistances({
     self,
@@ -427,7 +427,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     logger,
     store,
     hints,
-    ingest: takeIn,
+    ingest: applyWrite,
     detector,
     currentView,
   });
@@ -479,12 +479,12 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     async settle(withinMs) {
       const startMs = clock.monotonicMs();
       const endMs = startMs + withinMs;
-      const isLeader = (): boolean => clock.monotonicMs() < startMs + HAND_OVER_MS && membership.handOver();
+      const isLeader = (): boolean => clock.monotonicMs() < startMs + LEADER_TRANSFER_MS && membership.handOver();
       // Nodes that do not know about the draining yet still forward writes.
       let idleMs = 0;
-      while (idleMs < HEARD_OF_MS && clock.monotonicMs() < endMs) {
+      while (idleMs < QUIET_MS && clock.monotonicMs() < endMs) {
         await sleep(clock, SETTLE_CHECK_MS);
-        idleMs = calls.servingDue === 0 && !isLeader() ? idleMs + SETTLE_CHECK_MS : 0;
+        idleMs = calls.servingWithDeadline === 0 && !isLeader() ? idleMs + SETTLE_CHECK_MS : 0;
       }
     },
     async stop() {

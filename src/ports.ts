@@ -4,7 +4,7 @@
  */
 import type { Dot } from './core/causality/dot.ts';
 import type { DotSet } from './core/causality/dot-set.ts';
-import type { Affiliation } from './core/cluster/affiliation.ts';
+import type { ClusterIdentity } from './core/cluster/cluster-identity.ts';
 import type { NodeId, ObjectKey, Partition } from './core/ids.ts';
 
 export interface Clock {
@@ -68,9 +68,9 @@ export interface Logger {
 export interface Transport {
   start(receiver: TransportReceiver): Promise<void>;
   /** Sets the cluster of this node's data folder. Until then it has none. `isConfirmed`: whether the metadata group has admitted this process. */
-  affiliate(affiliation: Affiliation, isConfirmed: boolean): void;
+  setClusterIdentity(clusterIdentity: ClusterIdentity, isConfirmed: boolean): void;
   /** From now on, refuses connections from nodes that do not support this protocol version. `release`: the first one that does. */
-  speakFrom(version: number, release: string): void;
+  setMinVersion(version: number, release: string): void;
   /** Sets the nodes to stay connected to, replacing the earlier set. The addresses of each are tried in turn. */
   setPeers(peers: ReadonlyMap<NodeId, readonly PeerAddress[]>): void;
   /** Identifies the node at an address. Undefined if none responds, or one of a cluster with another name. */
@@ -219,7 +219,7 @@ export interface Store {
    * The keys of the first `limit` records after `after` whose key starts with `prefix`, in byte order. Deleted records before them do not slow this
    * down.
    */
-  metaBehind(prefix: string, after: string, limit: number): readonly string[];
+  metaAfter(prefix: string, after: string, limit: number): readonly string[];
   /** Applies all changes atomically. */
   applyMeta(changes: readonly MetaChange[]): Sequence;
 
@@ -284,7 +284,7 @@ export interface StoreStats {
 }
 
 /** The process that runs this node, for operators. */
-export interface ProgramPort {
+export interface ProcessPort {
   /** The product's version. */
   readonly version: string;
   usage(): ProcessUsage;

@@ -60,7 +60,7 @@ const address: fc.Arbitrary<KeyAddress> = fc
     ...{ epoch: epoch(version), partition: partition(place), key: objectKey(bucket, key) },
   }));
 const replicate: fc.Arbitrary<ReplicateRequest> = fc
-  .record({ address, dots, container, delivery: fc.boolean(), writeBack: fc.boolean() })
+  .record({ address, dots, container, isHintDelivery: fc.boolean(), writeBack: fc.boolean() })
   .map(({ address, ...rest }) => ({ ...address, ...rest }));
 const hint: fc.Arbitrary<HintRequest> = fc
   .record({ replicate, target: fc.integer({ min: 1, max: 9 }) })

@@ -35,9 +35,9 @@ import { LEVEL_WORDS, type QuorumLevel } from './core/quorum/quorum-spec.ts';
 /** Incremented with every change of these encodings. Two nodes use the highest version that both support. */
 export const PROTOCOL_VERSION = 17;
 /** The lowest version that this release still supports, for rolling upgrades. */
-export const PROTOCOL_VERSION_LEAST = 16;
-/** The first release that supports {@link PROTOCOL_VERSION_LEAST}. Nodes of earlier releases must be upgraded to it first. */
-export const RELEASE_LEAST = '0.5.0';
+export const PROTOCOL_VERSION_MIN = 16;
+/** The first release that supports {@link PROTOCOL_VERSION_MIN}. Nodes of earlier releases must be upgraded to it first. */
+export const RELEASE_MIN = '0.5.0';
 
 export const METHOD = {
   heartbeat: 1,
@@ -209,7 +209,7 @@ function readDigest(source: ByteReader): Container {
 /** Replicates a write to another owner: the filled container of the coordinating replica, and the dots of the writes concerned. */
 export interface ReplicateRequest extends KeyAddress {
   /** Hinted handoff: the message delivers a hint to its owner. So it may bring writes of ended actors, which other messages may not (rule C9). */
-  readonly delivery?: boolean;
+  readonly isHintDelivery?: boolean;
   /**
    * Read repair: a read waits for the owner's acknowledgement, so even a full disk accepts the write. Otherwise the key could not be read until there
    * is space.
@@ -226,27 +226,27 @@ export interface ReplicateRequest extends KeyAddress {
    * A delta: the container has only the changes of an operation, and this is the coordinator's clock. The answer contains the dots of that clock
    * which the owner lacks. If one of them may belong to this key, the owner needs the whole container.
    */
-  readonly changeAt?: DotSet | undefined;
+  readonly deltaClock?: DotSet | undefined;
 }
 
-const DELIVERY = 1;
+const HINT_DELIVERY = 1;
 const WRITE_BACK = 2;
 const BLIND = 4;
-const SPARES_LATER = 8;
-const CHANGE = 16;
+const KEEPS_LATER = 8;
+const DELTA = 16;
 
 export function writeReplicateRequest(out: ByteWriter, request: ReplicateRequest): void {
   writeAddress(out, request);
   const { blind } = request;
   out.u8(
-    (request.delivery === true ? DELIVERY : 0) |
+    (request.isHintDelivery === true ? HINT_DELIVERY : 0) |
       (request.writeBack === true ? WRITE_BACK : 0) |
       (blind === undefined ? 0 : BLIND) |
-      (blind?.sparesLater === true ? SPARES_LATER : 0) |
-      (request.changeAt === undefined ? 0 : CHANGE),
+      (blind?.keepsLater === true ? KEEPS_LATER : 0) |
+      (request.deltaClock === undefined ? 0 : DELTA),
   );
   if (blind !== undefined) out.varint(blind.timestamp);
-  if (request.changeAt !== undefined) writeDotSet(out, request.changeAt);
+  if (request.deltaClock !== undefined) writeDotSet(out, request.deltaClock);
   out.varint(request.dots.length);
   for (const dot of request.dots) writeDot(out, dot);
   writeContainer(out, request.container);
@@ -255,10 +255,10 @@ export function writeReplicateRequest(out: ByteWriter, request: ReplicateRequest
 export function readReplicateRequest(source: ByteReader): ReplicateRequest {
   const { epoch, partition, key } = readAddress(source);
   const flags = source.u8();
-  if (flags > (DELIVERY | WRITE_BACK | BLIND | SPARES_LATER | CHANGE)) throw new DecodeError('an unknown flag');
-  const sparesLater = (flags & SPARES_LATER) !== 0;
-  const blind = (flags & BLIND) === 0 ? undefined : { timestamp: source.varint() as Timestamp, sparesLater };
-  const changeAt = (flags & CHANGE) === 0 ? undefined : readDotSet(source);
+  if (flags > (HINT_DELIVERY | WRITE_BACK | BLIND | KEEPS_LATER | DELTA)) throw new DecodeError('an unknown flag');
+  const keepsLater = (flags & KEEPS_LATER) !== 0;
+  const blind = (flags & BLIND) === 0 ? undefined : { timestamp: source.varint() as Timestamp, keepsLater };
+  const deltaClock = (flags & DELTA) === 0 ? undefined : readDotSet(source);
   const count = source.varint();
   if (count > source.remaining) throw new DecodeError('more dots than bytes');
   // Almost always one.
@@ -267,8 +267,8 @@ export function readReplicateRequest(source: ByteReader): ReplicateRequest {
   const container = readContainer(source);
   source.end();
   // Without a spread, which takes microseconds, because this is on the path of every write.
-  const [delivery, writeBack] = [(flags & DELIVERY) !== 0, (flags & WRITE_BACK) !== 0];
-  return { epoch, partition, key, dots, container, delivery, writeBack, blind, changeAt };
+  const [isHintDelivery, writeBack] = [(flags & HINT_DELIVERY) !== 0, (flags & WRITE_BACK) !== 0];
+  return { epoch, partition, key, dots, container, isHintDelivery, writeBack, blind, deltaClock };
 }
 
 /** The answer to a replicate request once the write is durable. */

@@ -7,9 +7,9 @@ import { nodeOf } from './config/load-config.ts';
 import { recordDifferences } from './config/record-differences.ts';
 import type { NodeId } from './core/ids.ts';
 import { FatalError } from './errors.ts';
+import { readUiFiles } from './http/browser/ui-route.ts';
 import type { TlsOptions } from './http/connections/tls-port.ts';
 import { configuredLimits } from './http/http-limits.ts';
-import { readPageFiles } from './http/own-page.ts';
 import { createHttpServer } from './http/server.ts';
 import { createNode, type Node } from './node.ts';
 import { registerNodeMetrics } from './node-metrics.ts';
@@ -19,7 +19,7 @@ import { RedisServer } from './redis/server.ts';
 import { DEFAULT_RPC_LIMITS } from './rpc/limits.ts';
 import { TcpTransport } from './rpc/tcp-transport.ts';
 import { MachineProcess } from './serving/machine-process.ts';
-import { blamingFolder, openStoreFolder } from './storage/store-folder.ts';
+import { openStoreFolder, withFolderErrors } from './storage/store-folder.ts';
 import { Authorities, isExposed, readClusterSecret } from './system/cluster-secret.ts';
 import { loadHashes } from './system/hash.ts';
 import { LogOutput } from './system/log-output.ts';
@@ -97,7 +97,7 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
   const usage = new UsageWatch();
   const delay = new EventLoopDelay();
   const program = { usage: () => usage.read(), loopDelayMs: () => delay.oftenLateMs() };
-  const node = await blamingFolder(own.data, () =>
+  const node = await withFolderErrors(own.data, () =>
     createNode(config, id, {
       ...ports,
       transport,
@@ -116,7 +116,7 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
   const { origins, strictHosts } = config;
   const hosts = [own.host, own.bind, ...config.hosts];
   const { pauseDetector } = node.membership;
-  const page = readPageFiles(new URL('./ui/', import.meta.url));
+  const page = readUiFiles(new URL('./ui/', import.meta.url));
   const httpOptions = { metrics, version, backup, page, origins, hosts, strictHosts };
   const writeRate = () => store.writeRate;
   const { permissions } = node.membership;
@@ -162,7 +162,7 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
   await server.listen(own.bind, own.http);
   machine?.begin();
   const statsd = config.statsd && new StatsdOutput({ to: config.statsd, node: id, metrics, logger });
-  blamingFolder(own.data, () => node.start()).catch(onFatal);
+  withFolderErrors(own.data, () => node.start()).catch(onFatal);
   const readyTimer = announce(node, config, own, logger);
   return {
     left,

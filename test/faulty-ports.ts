@@ -1,5 +1,5 @@
 /** A node's clock, network and disk in the hands of a test: to be paused, cut, held back, or gone with the power. */
-import type { Affiliation } from '../src/core/cluster/affiliation.ts';
+import type { ClusterIdentity } from '../src/core/cluster/cluster-identity.ts';
 import type { NodeId } from '../src/core/ids.ts';
 import type { Clock, PeerAddress, SendOutcome, Timer, Transport, TransportReceiver } from '../src/ports.ts';
 import type { DiskSpace } from '../src/storage/disk.ts';
@@ -47,12 +47,12 @@ export class FaultyTransport implements Transport {
     });
   }
 
-  affiliate(affiliation: Affiliation, isConfirmed: boolean): void {
-    this.inner.affiliate(affiliation, isConfirmed);
+  setClusterIdentity(affiliation: ClusterIdentity, isConfirmed: boolean): void {
+    this.inner.setClusterIdentity(affiliation, isConfirmed);
   }
 
-  speakFrom(version: number, release: string): void {
-    this.inner.speakFrom(version, release);
+  setMinVersion(version: number, release: string): void {
+    this.inner.setMinVersion(version, release);
   }
 
   setPeers(peers: Parameters<Transport['setPeers']>[0]): void {

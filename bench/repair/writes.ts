@@ -54,7 +54,7 @@ export function storedBytes(bucket: string, i: number, value?: Uint8Array): numb
     return keyBytes + out.length;
   }
   const version = encodeVersion({
-    ...{ value, contentType: '', meta: [], receipts: [], expiresMs: undefined, isDeletion: false },
+    ...{ value, contentType: '', meta: [], receipts: [], expiresMs: undefined, isTombstone: false },
     timestamp: timestampAt(Date.now()),
   });
   return keyBytes + encodeContainer({ siblings: [{ dot, version }], context: EMPTY_DOTS }).length;

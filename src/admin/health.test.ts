@@ -3,7 +3,7 @@ import { InProcessCluster } from '../../test/in-process-cluster.ts';
 import { writeFile } from '../../test/newcomers.ts';
 import { errorOf, get, put } from '../../test/requests.ts';
 import { nodeId } from '../core/ids.ts';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST, RELEASE_LEAST } from '../protocol.ts';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../protocol.ts';
 import type { HealthView } from './health.ts';
 
 let cluster: InProcessCluster;
@@ -195,7 +195,7 @@ it('a newcomer is waited for, and copies wait for a node that is down', async ()
 
 it('a cluster that is half upgraded is well, and names a node that is still to come', async () => {
   cluster = new InProcessCluster();
-  cluster.versions.set('n3', { least: PROTOCOL_VERSION_LEAST, latest: PROTOCOL_VERSION - 1, release: RELEASE_LEAST });
+  cluster.versions.set('n3', { least: PROTOCOL_VERSION_MIN, latest: PROTOCOL_VERSION - 1, release: RELEASE_MIN });
   await cluster.start();
   await says('All is well, and n3 has yet to be upgraded.');
   expect(health().status).toBe('ok');

@@ -1,6 +1,6 @@
 /** The health of the cluster as seen by one node, and for each problem its effect on clients and the remedy. */
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
-import { olderMember } from '../core/cluster/standing.ts';
+import { olderMember } from '../core/cluster/member-status.ts';
 import { type Epoch, epoch, type NodeId } from '../core/ids.ts';
 import { PROTOCOL_VERSION } from '../protocol.ts';
 import { Availability, type DefaultQuorum, type Share } from './availability.ts';

@@ -1,5 +1,5 @@
 import { type CoordinatorDeps, requireView } from '../coordinator/coordinator-deps.ts';
-import { ByteWriter, decoded } from '../core/bytes.ts';
+import { ByteWriter, tryDecode } from '../core/bytes.ts';
 import { type BucketProperties, consistencyOf, propertiesIn } from '../core/cluster/bucket-properties.ts';
 import { decodedObjectKey, keyOf } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
@@ -64,7 +64,7 @@ async function whyNotEmpty(
     body: request.view(),
     withinMs: leftMs() / 2,
     own: async () => ({ key: await firstKeyOnDisk(deps, bucket, epoch) }),
-    read: (body) => decoded(() => ({ key: readEmptyBucketReply(body) })),
+    read: (body) => tryDecode(() => ({ key: readEmptyBucketReply(body) })),
   });
   return replies.map(describeReply).find((text) => text !== undefined);
 }

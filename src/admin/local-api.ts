@@ -5,12 +5,12 @@ import type { AccessToken } from '../core/cluster/access.ts';
 import { type BucketProperties, consistencyOf, propertiesIn } from '../core/cluster/bucket-properties.ts';
 import type { ClusterSettings, PartitionOwners } from '../core/cluster/cluster-state.ts';
 import { locationOf } from '../core/cluster/member-location.ts';
-import { olderMember } from '../core/cluster/standing.ts';
+import { olderMember } from '../core/cluster/member-status.ts';
 import { type MemberNumber, type NodeId, nodeId, objectKey, type Partition, partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import type { PeerSecurity, ProgramPort } from '../ports.ts';
+import type { PeerSecurity, ProcessPort } from '../ports.ts';
 import type {
   AccessView,
   CatchUpView,
@@ -58,7 +58,7 @@ export class LocalApi implements StoreApi {
     incoming: () => readonly IncomingTransfer[],
     { feeds, watch }: Pick<StoreApi, 'feeds' | 'watch'>,
     private readonly security?: PeerSecurity,
-    program?: ProgramPort,
+    program?: ProcessPort,
   ) {
     this.feeds = feeds;
     this.watch = watch;
@@ -126,8 +126,8 @@ export class LocalApi implements StoreApi {
   clientNodes(): readonly ClientNode[] {
     const members = requireView(this.deps).state.members.filter(({ state }) => state !== 'down');
     // A member with weight 0 only votes, and may be far away.
-    const weighty = members.filter(({ weight }) => weight > 0);
-    return (weighty.length === 0 ? members : weighty).map(({ id, number, host, http, rpc }) => {
+    const owning = members.filter(({ weight }) => weight > 0);
+    return (owning.length === 0 ? members : owning).map(({ id, number, host, http, rpc }) => {
       const isStopping = id === this.deps.self && this.isDraining;
       return { id, number, host, http, rpc, isReady: this.members.mayCoordinate(id) && !isStopping };
     });
@@ -151,7 +151,7 @@ export class LocalApi implements StoreApi {
   }
 
   slowest(): readonly SlowRequest[] {
-    return this.deps.slowLog.kept();
+    return this.deps.slowLog.slowestRequests();
   }
 
   ring(): RingView {

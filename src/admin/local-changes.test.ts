@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/in-process-cluster.ts';
 import type { StagedChange } from '../core/cluster/cluster-state.ts';
-import { isAtRest as isAtRestIn } from '../core/cluster/ownership-change.ts';
+import { isOwnershipStable as isAtRestIn } from '../core/cluster/ownership-change.ts';
 import { epoch, nodeId } from '../core/ids.ts';
 import type { LocalApi } from './local-api.ts';
 

@@ -52,7 +52,7 @@ export class LocalChanges implements ClusterChanges {
     if (leave !== undefined) return membership.discard(leftMs(), leave);
     const blockers = this.blockers(change);
     if (blockers.length > 0) throw conflict(detailsOf(blockers));
-    await membership.stage(this.inFull(change), leftMs());
+    await membership.stage(this.normalized(change), leftMs());
   }
 
   async discard(timeoutMs: number, change?: StagedChange): Promise<void> {
@@ -147,7 +147,7 @@ export class LocalChanges implements ClusterChanges {
   }
 
   /** Admitting a member that is already leaving means that it stays. */
-  private inFull(change: StagedChange): StagedChange {
+  private normalized(change: StagedChange): StagedChange {
     const isLeaving = ({ id, state }: Member): boolean =>
       change.kind === 'join' && id === change.id && state === 'leaving';
     return change.kind === 'join' && this.state.members.some(isLeaving) ? { ...change, again: true } : change;

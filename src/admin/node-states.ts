@@ -8,7 +8,7 @@ import type { NodeId } from '../core/ids.ts';
 import { unpackAs } from '../membership/command-codec.ts';
 import type { Membership } from '../membership/membership.ts';
 import { type CallFailure, queryMembers } from '../membership/query-members.ts';
-import type { ProgramPort } from '../ports.ts';
+import type { ProcessPort } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import { syncView } from './sync-view.ts';
@@ -71,7 +71,7 @@ export interface StateSources {
   readonly requestsPerS: () => number;
   /** By the monotonic clock. */
   readonly startedMs: number;
-  readonly program: ProgramPort | undefined;
+  readonly program: ProcessPort | undefined;
 }
 
 export function stateHandler(own: () => StateFigures): RequestHandler {

@@ -139,10 +139,10 @@ const MEMBERS: ProblemKinds<SeenMember> = {
     action: (id) => `Free some space on the disk of ${id}, or delete keys`,
   },
   'wrong-clock': {
-    applies: ({ isUp, clockLeadMs }) => isUp && Math.abs(clockLeadMs) > SKEW_MS_MAX,
+    applies: ({ isUp, clockSkewMs }) => isUp && Math.abs(clockSkewMs) > SKEW_MS_MAX,
     problem: (id) => `the clock of ${id} disagrees with those of most nodes`,
-    effect: (requests, id, _, { clockLeadMs }) =>
-      `${requests}; it is ${formatDuration(Math.abs(clockLeadMs))} ${clockLeadMs > 0 ? 'ahead' : 'behind'}, and ${id} uses the time of the others`,
+    effect: (requests, id, _, { clockSkewMs }) =>
+      `${requests}; it is ${formatDuration(Math.abs(clockSkewMs))} ${clockSkewMs > 0 ? 'ahead' : 'behind'}, and ${id} uses the time of the others`,
     action: (id) => `Synchronise the clock of ${id} (NTP)`,
   },
   'catching-up': {

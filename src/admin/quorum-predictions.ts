@@ -88,7 +88,7 @@ export class QuorumPredictions {
       .flatMap(({ reads, writes }) => [...reads, ...writes])
       .reduce((sum, { length }) => sum + length, 0);
     const head = { node: deps.self, n, model: 'store', samples } as const;
-    if (!model.isKnowing)
+    if (!model.hasEnoughSamples)
       return { facts: { ...head, runs: 0, rows: [], waitsFor: lacking(view, reports) }, simulation };
     while (simulation.proceed(Math.ceil(OUTCOMES_AT_ONCE / model.n ** 2))) await sleep(deps.clock, 0);
     return { facts: { ...head, runs: simulation.runs, rows: await this.rowsOf(simulation), waitsFor: [] }, simulation };
@@ -225,7 +225,7 @@ async function measureReads(deps: ClusterDeps & RpcDeps, view: MembershipView, i
     const sentMs = clock.monotonicMs();
     const outcome = await calls.request(id, METHOD.read, body, READ_WITHIN_MS);
     const nowMs = clock.monotonicMs();
-    if (outcome.kind === 'reply') latencies.took('reads', id, nowMs - sentMs, nowMs);
+    if (outcome.kind === 'reply') latencies.record('reads', id, nowMs - sentMs, nowMs);
   };
   const missing = Math.max(0, SAMPLES_MIN - latencies.of('reads', id, clock.monotonicMs()).length);
   await Promise.all(Array.from({ length: missing }, read));

@@ -23,7 +23,7 @@ export interface SeenMember {
   /** Whether it runs without its last data folder, and has not rejoined the cluster. */
   readonly hasLostFolder: boolean;
   /** Its clock minus that of most nodes. */
-  readonly clockLeadMs: number;
+  readonly clockSkewMs: number;
 }
 
 export interface Reachability {
@@ -58,7 +58,7 @@ export class SeenMembers implements Reachability {
         condition,
         hasIncarnation,
         hasLostFolder: false,
-        clockLeadMs: peerClocks.leadMs,
+        clockSkewMs: peerClocks.skewMs,
       };
     }
     const seen = detector.seenAs(member.id, clock.monotonicMs());
@@ -66,9 +66,9 @@ export class SeenMembers implements Reachability {
     const isUp = seen === 'up' || seen === 'stalled';
     const neededRelease = this.membership.releaseNeededBy(member.id);
     const hasLostFolder = !isUp && this.membership.hasLostFolder(member.id);
-    const clockLeadMs = peerClocks.leadOf(member.id);
+    const clockSkewMs = peerClocks.skewOf(member.id);
     const hasIncarnation = !condition.awaitsIncarnation;
-    return { member, seen, isUp, condition, hasIncarnation, neededRelease, hasLostFolder, clockLeadMs };
+    return { member, seen, isUp, condition, hasIncarnation, neededRelease, hasLostFolder, clockSkewMs };
   }
 
   /** `seenAs` in `/v1/cluster`. It is stricter than {@link SeenMember.seen}: a node that is up, but stalled or flapping, is shown as suspect. */

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/in-process-cluster.ts';
 import { memberOf } from '../../test/newcomers.ts';
-import { isAtRest } from '../core/cluster/ownership-change.ts';
+import { isOwnershipStable } from '../core/cluster/ownership-change.ts';
 import { memberNumber } from '../core/ids.ts';
 import { type OwnershipTable, planOwnership } from '../core/ring/planner.ts';
 import type { LocalApi } from './local-api.ts';
@@ -38,7 +38,7 @@ async function ownAsBefore(): Promise<OwnershipTable> {
   return table;
 }
 
-const atRest = () => cluster.until(() => isAtRest(viewOf().state), 'all copies to be in place');
+const atRest = () => cluster.until(() => isOwnershipStable(viewOf().state), 'all copies to be in place');
 
 describe('copies that share a machine', () => {
   beforeEach(() => start(['a', 'a', 'b', 'b', 'c', 'c']));

@@ -108,8 +108,8 @@ describe('a copy of a store that is written to', () => {
     const { checksum32 } = await loadHashes();
     const { frames } = cluster.node('n1').backups.begin();
     const steps = { received: changeAll, readBack: atOnce };
-    const facts = await cluster.settle(receiveBackup(frames, new MemoryStateTable(), checksum32, steps));
-    expect(facts.objects).toBe(keys.length);
+    const metadata = await cluster.settle(receiveBackup(frames, new MemoryStateTable(), checksum32, steps));
+    expect(metadata.objects).toBe(keys.length);
   });
 });
 
@@ -121,7 +121,7 @@ describe('a node that sends a copy', () => {
     const rejection = await errorOf((async () => cluster.node('n1').backups.begin())());
     expect(rejection.code).toBe('overloaded');
     await first.return?.();
-    expect((await backupOf(cluster, 'n1')).facts.objects).toBe(1);
+    expect((await backupOf(cluster, 'n1')).metadata.objects).toBe(1);
   });
 
   it('breaks off when it stops, and says so', async () => {

@@ -9,7 +9,7 @@ import { hintKey } from '../replica/hint-records.ts';
 import type { HintStore } from '../replica/hint-store.ts';
 import type { Checksum32 } from '../storage/devices.ts';
 import type { LogRecord } from '../storage/log-format.ts';
-import { encodeFacts, FrameWriter } from './backup-stream.ts';
+import { encodeMetadata, FrameWriter } from './backup-stream.ts';
 
 export interface BackupDeps {
   readonly store: Store;
@@ -181,12 +181,12 @@ export class BackupSource {
     const identity = storedIdentity(store);
     if (identity === undefined) throw new StoreError('not-ready', 'this data folder is new');
     const { state } = this.view;
-    const facts = { takenMs: clock.wallMs(), appliedIndex: appliedIndex(), state, gaps: this.gaps(identity.node) };
+    const metadata = { takenMs: clock.wallMs(), appliedIndex: appliedIndex(), state, gaps: this.gaps(identity.node) };
     return [
       identityRecord(identity),
       foundersRecord(state.members),
       CatchUp.ofWholeFolder(true),
-      { key: BACKUP, value: encodeFacts(facts) },
+      { key: BACKUP, value: encodeMetadata(metadata) },
     ];
   }
 

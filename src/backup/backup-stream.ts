@@ -92,7 +92,7 @@ export function endOf([record]: readonly LogRecord[], mark: string): BackupEnd |
 }
 
 /** Metadata of a backup, in the record that marks it as one. */
-export interface BackupFacts {
+export interface BackupMetadata {
   /** When the backup was complete, by the node's clock. */
   readonly takenMs: number;
   /** The index of the last metadata log entry in `state`. Of several backups, the one with the highest has the latest state. */
@@ -104,13 +104,13 @@ export interface BackupFacts {
 }
 
 /** Totals that are known once all records have been read back. */
-export interface Contents {
+export interface BackupTotals {
   readonly objects: number;
   /** The highest grant of all actors in clocks, objects and hints. */
   readonly highestGrant: number;
 }
 
-const packedFacts = z.object({
+const packedMetadata = z.object({
   version: z.literal(1),
   takenMs: z.number(),
   appliedIndex: z.int().min(0),
@@ -120,15 +120,16 @@ const packedFacts = z.object({
   highestGrant: z.int().min(0).default(0),
 });
 
-export function encodeFacts(facts: BackupFacts & Partial<Contents>): Uint8Array {
-  const state = encodeState({ ...facts.state, secret: new Uint8Array(facts.state.secret.length) });
-  return pack({ version: 1, ...facts, state });
+export function encodeMetadata(metadata: BackupMetadata & Partial<BackupTotals>): Uint8Array {
+  const state = encodeState({ ...metadata.state, secret: new Uint8Array(metadata.state.secret.length) });
+  return pack({ version: 1, ...metadata, state });
 }
 
 /** Errors: FatalError, for a backup that this release cannot read. */
-export function decodeFacts(bytes: Uint8Array): BackupFacts & Contents {
-  const facts = packedFacts.safeParse(unpack(bytes));
-  const state = facts.success ? decodeState(facts.data.state) : undefined;
-  if (!facts.success || state === undefined) throw new FatalError('another release of Quorate has made this backup', 2);
-  return { ...facts.data, state };
+export function decodeMetadata(bytes: Uint8Array): BackupMetadata & BackupTotals {
+  const metadata = packedMetadata.safeParse(unpack(bytes));
+  const state = metadata.success ? decodeState(metadata.data.state) : undefined;
+  if (!metadata.success || state === undefined)
+    throw new FatalError('another release of Quorate has made this backup', 2);
+  return { ...metadata.data, state };
 }

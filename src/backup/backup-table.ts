@@ -14,13 +14,13 @@ import {
   clockKey,
   clockValue,
   EVERYTHING,
-  keyBehind,
+  keyAfter,
   metaStateKey,
   objectStateKey,
   parseStateKey,
   readClock,
 } from '../storage/state-format.ts';
-import type { Contents } from './backup-stream.ts';
+import type { BackupTotals } from './backup-stream.ts';
 
 export interface BackupEntry {
   readonly key: Uint8Array;
@@ -104,7 +104,7 @@ export class BackupTable {
       const last = found.at(-1);
       if (last === undefined) return;
       yield found;
-      from = keyBehind(last.key);
+      from = keyAfter(last.key);
     }
   }
 
@@ -133,7 +133,7 @@ export class BackupTable {
 }
 
 /** Verifies a copy entry by entry, in key order: each must be readable, and the clocks must contain the dots of the objects (invariant 3). */
-export class BackupVerifier implements Contents {
+export class BackupVerifier implements BackupTotals {
   objects = 0;
   highestGrant = 0;
   private readonly clocks = new Map<Partition, DotSet>();

@@ -6,10 +6,10 @@ import type { MetaChange } from '../ports.ts';
 import type { Checksum32, StateTable } from '../storage/devices.ts';
 import {
   type BackupEnd,
-  type BackupFacts,
-  type Contents,
-  decodeFacts,
-  encodeFacts,
+  type BackupMetadata,
+  type BackupTotals,
+  decodeMetadata,
+  encodeMetadata,
   endOf,
   framesIn,
 } from './backup-stream.ts';
@@ -28,16 +28,16 @@ export async function receiveBackup(
   state: StateTable,
   checksum32: Checksum32,
   steps: { readonly received: Step; readonly readBack: Step },
-): Promise<BackupFacts & Contents> {
+): Promise<BackupMetadata & BackupTotals> {
   const table = new BackupTable(state, checksum32);
   const marks = await received(chunks, table, checksum32, steps.received);
   const check = await readThrough(table, steps.readBack);
   const { objects, highestGrant: highestIncarnation } = check;
   const sent = marks.find(({ key }) => key === BACKUP)?.value ?? new Uint8Array(0);
-  const facts = { ...decodeFacts(sent), objects, highestGrant: highestIncarnation };
-  table.putMeta([...marks, { key: BACKUP, value: encodeFacts(facts) }]);
+  const metadata = { ...decodeMetadata(sent), objects, highestGrant: highestIncarnation };
+  table.putMeta([...marks, { key: BACKUP, value: encodeMetadata(metadata) }]);
   await table.flush();
-  return facts;
+  return metadata;
 }
 
 /** Returns the final records of a complete stream, which are not written yet. */
@@ -71,10 +71,10 @@ export function foundBackup(table: BackupTable): FoundBackup | undefined {
   const mark = table.meta(BACKUP);
   const identity = storedIdentity(table);
   if (mark === undefined || identity === undefined || RESTORED.equals(mark)) return undefined;
-  const facts = decodeFacts(mark);
+  const metadata = decodeMetadata(mark);
   // `restore --new-cluster` gives its folders another cluster than that of the backup, whose mark they keep.
-  const { clusterId = facts.state.clusterId } = identity;
-  return clusterId === facts.state.clusterId ? { identity, facts } : undefined;
+  const { clusterId = metadata.state.clusterId } = identity;
+  return clusterId === metadata.state.clusterId ? { identity, metadata } : undefined;
 }
 
 /** Replaces the facts in the mark of a restored folder. A node that starts on it only checks that there is a mark. */
@@ -95,15 +95,15 @@ export async function restoreBackup(
 }
 
 /** `contents`: totals of the backup, counted by reading all of it. Errors: FatalError, if objects are missing. */
-export function requireComplete({ objects }: Contents, { facts }: FoundBackup): void {
-  if (objects !== facts.objects) throw damagedBackup(`it has ${objects} objects, expected ${facts.objects}`);
+export function requireComplete({ objects }: BackupTotals, { metadata }: FoundBackup): void {
+  if (objects !== metadata.objects) throw damagedBackup(`it has ${objects} objects, expected ${metadata.objects}`);
 }
 
 async function readThrough(
   table: BackupTable,
   step: Step,
   take: (entries: readonly BackupEntry[]) => Promise<void> = () => Promise.resolve(),
-): Promise<Contents> {
+): Promise<BackupTotals> {
   const check = new BackupVerifier();
   for (const entries of table.entries()) {
     await take(entries.filter((entry) => check.take(entry)));

@@ -3,7 +3,7 @@ import {
   EMPTY_CONTAINER,
   encodeContainer,
   fill,
-  isVoid,
+  isEmptyContainer,
   merge,
   strip,
 } from '../core/causality/container.ts';
@@ -99,7 +99,7 @@ function merged(
     return first;
   const filled = held.map(({ own, value }) => fill(value ? decodeContainer(value) : EMPTY_CONTAINER, own));
   const stored = strip(filled.reduce(merge, EMPTY_CONTAINER), causalClock);
-  return isVoid(stored) ? undefined : Uint8Array.from(encodeContainer(stored));
+  return isEmptyContainer(stored) ? undefined : Uint8Array.from(encodeContainer(stored));
 }
 
 /** One backup as it is read, and the table that it is restored to. */

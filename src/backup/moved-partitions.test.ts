@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/in-process-cluster.ts';
 import { get, put, valuesOf } from '../../test/requests.ts';
 import type { StagedChange } from '../core/cluster/cluster-state.ts';
-import { isAtRest } from '../core/cluster/ownership-change.ts';
+import { isOwnershipStable } from '../core/cluster/ownership-change.ts';
 import { nodeId, partition } from '../core/ids.ts';
 import { systemRandom } from '../system/system-random.ts';
 import { backupOf, restoreFolders, restoreTo, type TakenBackup } from './backup-builders.ts';
@@ -21,7 +21,10 @@ const stateOf = (id = 'n1') => {
 };
 const isWhole = (id: string) => cluster.node(id).membership.permissions.mayCoordinate;
 const rest = (ids: readonly string[] = cluster.ids) =>
-  cluster.until(() => ids.every((id) => isAtRest(stateOf(id)) && isWhole(id)), 'every partition to be in place');
+  cluster.until(
+    () => ids.every((id) => isOwnershipStable(stateOf(id)) && isWhole(id)),
+    'every partition to be in place',
+  );
 
 async function apply(change: StagedChange): Promise<void> {
   const { changes } = cluster.node('n1').api;
@@ -54,7 +57,7 @@ describe('a cluster that is restored from backups taken while partitions moved',
     await apply({ kind: 'leave', id: n5 });
     await cluster.pass(afterMs);
     const taken = await backups(cluster.ids);
-    expect(taken.some(({ facts }) => !isAtRest(facts.state))).toBe(true);
+    expect(taken.some(({ metadata }) => !isOwnershipStable(metadata.state))).toBe(true);
     await restoreFolders(cluster, taken);
     for (const id of cluster.ids) await cluster.launch(id);
     const staying = ['n1', 'n2', 'n3', 'n4'];

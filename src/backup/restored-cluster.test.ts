@@ -163,10 +163,10 @@ describe('a cluster that is restored from backups', () => {
     for (let i = 0; i < 3; i++) await restart('n2');
     await write('n2', 'k', 'later');
     const late = await backupOf(cluster, 'n2');
-    expect(late.facts.highestGrant).toBeGreaterThan(early.facts.highestGrant);
+    expect(late.metadata.highestGrant).toBeGreaterThan(early.metadata.highestGrant);
     await restoreAll([early, late]);
     for (const { grant: incarnation } of stateOf('n3')?.members ?? [])
-      expect(incarnation).toBeGreaterThan(late.facts.highestGrant);
+      expect(incarnation).toBeGreaterThan(late.metadata.highestGrant);
     expect(await read('n3', 'k')).toEqual(['later']);
   });
 

@@ -1,7 +1,7 @@
 import type { ClusterAccess } from '../core/cluster/access.ts';
 import type { Addresses, ClusterState } from '../core/cluster/cluster-state.ts';
-import { drawRecovery, recoveredState } from '../core/cluster/recovery.ts';
-import { isMember } from '../core/cluster/standing.ts';
+import { isMember } from '../core/cluster/member-status.ts';
+import { newRecoveryId, recoveredState } from '../core/cluster/recovery.ts';
 import { logIndex, type MemberNumber, type NodeId, type Partition, partition as partitionAt } from '../core/ids.ts';
 import { foundingState } from '../core/raft/types.ts';
 import { FatalError } from '../errors.ts';
@@ -18,12 +18,12 @@ import {
 import { MembershipView } from '../membership/membership-view.ts';
 import { startingRecords } from '../membership/raft-storage.ts';
 import type { MetaChange, Random } from '../ports.ts';
-import type { BackupFacts, Contents } from './backup-stream.ts';
+import type { BackupMetadata, BackupTotals } from './backup-stream.ts';
 import { splitFactorOf, splitOwnership } from './split-partitions.ts';
 
 export interface FoundBackup {
   readonly identity: StoreIdentity;
-  readonly facts: BackupFacts & Contents;
+  readonly metadata: BackupMetadata & BackupTotals;
 }
 
 export interface RestoredCluster {
@@ -71,20 +71,20 @@ export function restoredCluster(
 ): RestoredCluster {
   const latest = latestOf(backups);
   const { node } = latest.identity;
-  const splitFactor = splitFactorOf(latest.facts.state.ownership.length, partitions);
-  const ownership = splitOwnership(latest.facts.state.ownership, splitFactor);
+  const splitFactor = splitFactorOf(latest.metadata.state.ownership.length, partitions);
+  const ownership = splitOwnership(latest.metadata.state.ownership, splitFactor);
   const size = { partitions: ownership.length };
-  const highest = Math.max(...backups.flatMap(({ facts }) => [facts.appliedIndex, facts.highestGrant]));
-  const recovery = drawRecovery(logIndex(highest), () => random.next());
+  const highest = Math.max(...backups.flatMap(({ metadata }) => [metadata.appliedIndex, metadata.highestGrant]));
+  const recovery = newRecoveryId(logIndex(highest), () => random.next());
   if (recovery === undefined) throw new FatalError('no cluster can follow this one: its log indexes are used up');
   // The cluster's id is that of its first node's folder, as for a new cluster.
   const own = newIdentity(latest.identity, random, { recoveries: [] }).identity;
   const clusterId = own.store;
-  const { access: earlier } = latest.facts.state;
+  const { access: earlier } = latest.metadata.state;
   const access = withoutTokens ? { ...earlier, tokens: [] } : earlier;
   const before: ClusterState = {
-    ...latest.facts.state,
-    members: latest.facts.state.members.map(({ machine: _, ...member }) => ({ ...member, ...NOWHERE, store: '' })),
+    ...latest.metadata.state,
+    members: latest.metadata.state.members.map(({ machine: _, ...member }) => ({ ...member, ...NOWHERE, store: '' })),
     access,
     clusterId,
     ownership,
@@ -110,7 +110,7 @@ export function restoredCluster(
     CatchUp.ofRestoredCluster(),
     { key: BACKUP, value: undefined },
   ]);
-  const missing = latest.facts.state.ownership.filter(
+  const missing = latest.metadata.state.ownership.filter(
     (_, index) => !backups.some((backup) => hasAllData(backup, index)),
   ).length;
   const view = new MembershipView(state);
@@ -122,11 +122,11 @@ export function restoredCluster(
 /** Whether the node was an owner that served reads. A next or former one may have had only a part of the partition. */
 function hasAllData(backup: FoundBackup, partition: number): boolean {
   const number = numberOf(backup);
-  return backup.facts.state.ownership[partition]?.owners.some((owner) => owner === number) === true;
+  return backup.metadata.state.ownership[partition]?.owners.some((owner) => owner === number) === true;
 }
 
-const numberOf = ({ identity, facts }: FoundBackup): MemberNumber | undefined =>
-  facts.state.members.find(({ id }) => id === identity.node)?.number;
+const numberOf = ({ identity, metadata }: FoundBackup): MemberNumber | undefined =>
+  metadata.state.members.find(({ id }) => id === identity.node)?.number;
 
 function latestOf([first, ...others]: readonly FoundBackup[]): FoundBackup {
   if (first === undefined) throw new FatalError('expected a backup', 2);
@@ -141,12 +141,12 @@ function latestOf([first, ...others]: readonly FoundBackup[]): FoundBackup {
       );
     if (nodes.has(node)) throw new FatalError(`two backups are of ${node}: choose one`, 2);
     nodes.add(node);
-    if (backup.facts.appliedIndex > latest.facts.appliedIndex) latest = backup;
+    if (backup.metadata.appliedIndex > latest.metadata.appliedIndex) latest = backup;
   }
   for (const backup of [first, ...others]) {
     const { node } = backup.identity;
     const number = numberOf(backup);
-    if (number === undefined || !isMember(latest.facts.state, node, number))
+    if (number === undefined || !isMember(latest.metadata.state, node, number))
       throw new FatalError(`${node} has left the cluster since: leave its backup out`, 2);
   }
   return latest;

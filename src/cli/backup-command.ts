@@ -10,7 +10,7 @@ import { loadHashes } from '../system/hash.ts';
 import { EXIT } from './exit-codes.ts';
 import { interruptible, type TrackProgress } from './interruptible.ts';
 import { readableCount } from './progress.ts';
-import { nodesMeant, type UrlOptions } from './remote-command.ts';
+import { targetNodes, type UrlOptions } from './remote-command.ts';
 import { print, say } from './terminal.ts';
 
 /**
@@ -18,7 +18,7 @@ import { print, say } from './terminal.ts';
  * Errors: ClientError, if a node does not send it; FatalError (2), if the folder is in use; FatalError, if the copy is incomplete.
  */
 export async function backup(folder: string, options: UrlOptions): Promise<number> {
-  const nodes = await nodesMeant(options);
+  const nodes = await targetNodes(options);
   const folders = nodes.map(({ id }) => (id === undefined ? folder : join(folder, id)));
   if (!folders.includes(folder)) await requireOnly(folder, folders);
   const { checksum32 } = await loadHashes();

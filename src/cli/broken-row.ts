@@ -27,29 +27,29 @@ export interface RecoveryPoint {
  *    line is malformed.
  * 3. A file can also be truncated within a cell of many lines. These are taken for rows only if each has enough separators.
  *
- * `isAll`: no more text follows.
+ * `isEof`: no more text follows.
  */
-export function recoveryPoint(row: BrokenRow, isAll: boolean): RecoveryPoint | undefined {
+export function recoveryPoint(row: BrokenRow, isEof: boolean): RecoveryPoint | undefined {
   const quote = row.text.indexOf('"', row.cell);
-  const next = quote < 0 ? undefined : nextRow(row, quote, isAll);
+  const next = quote < 0 ? undefined : nextRow(row, quote, isEof);
   return next === undefined ? undefined : { quote, next };
 }
 
-function nextRow(row: BrokenRow, quote: number, isAll: boolean): number | undefined {
+function nextRow(row: BrokenRow, quote: number, isEof: boolean): number | undefined {
   const { text, separator } = row;
-  const second = lineBehind(text, quote);
+  const second = nextLineStart(text, quote);
   for (let opening = quote; ; ) {
     const closing = closingQuote(text, opening);
-    if (closing < 0 && isAll) return hasRows(text.slice(second), row) ? second : text.length;
+    if (closing < 0 && isEof) return hasRows(text.slice(second), row) ? second : text.length;
     // It may be the first half of an escaped quote.
-    if (closing < 0 || (closing === text.length - 1 && !isAll)) return undefined;
+    if (closing < 0 || (closing === text.length - 1 && !isEof)) return undefined;
     if (beginsCell(text, closing, separator)) {
       if (closing >= second) return second;
       opening = closing;
       continue;
     }
-    const next = lineBehind(text, closing);
-    if (next === text.length && !isAll) return undefined;
+    const next = nextLineStart(text, closing);
+    if (next === text.length && !isEof) return undefined;
     const later = openCell(text.slice(closing + 1, next), separator);
     if (later < 0) return next;
     opening = closing + 1 + later;
@@ -64,7 +64,7 @@ function closingQuote(text: string, opening: number): number {
 }
 
 /** The start of the next line, or the end of the text. */
-function lineBehind(text: string, from: number): number {
+function nextLineStart(text: string, from: number): number {
   const end = /\r\n?|\n/g;
   end.lastIndex = from;
   return end.test(text) ? end.lastIndex : text.length;

@@ -3,7 +3,7 @@ import type { CatchUpView } from '../admin/api.ts';
 import { ClientError } from '../client/client-error.ts';
 import { nodesNamed } from '../core/cluster/processes.ts';
 import { EXIT, type ExitWith } from './exit-codes.ts';
-import { clientOf, type MeantNode, nodesMeant, remote, show, type UrlOptions } from './remote-command.ts';
+import { clientOf, remote, show, type TargetNode, targetNodes, type UrlOptions } from './remote-command.ts';
 import { say, table } from './terminal.ts';
 
 interface CatchUpOptions extends UrlOptions {
@@ -21,7 +21,7 @@ export function addCatchUp(program: Command, exitWith: ExitWith): void {
 }
 
 async function catchUp({ except, ...options }: CatchUpOptions): Promise<number> {
-  const nodes = await nodesMeant(options);
+  const nodes = await targetNodes(options);
   if (except !== undefined) await stopWaiting(nodes, except);
   for (const node of nodes) await show(await clientOf(node.options).catchUp(), options.json, describe);
   return EXIT.ok;
@@ -31,7 +31,7 @@ async function catchUp({ except, ...options }: CatchUpOptions): Promise<number> 
  * Tells each node to stop waiting for each process that `name` stands for. Some processes of a machine may wait while others do not, so a refusal is
  * an error only if all refuse.
  */
-async function stopWaiting(nodes: readonly MeantNode[], name: string): Promise<void> {
+async function stopWaiting(nodes: readonly TargetNode[], name: string): Promise<void> {
   const rejections: ClientError[] = [];
   let isAccepted = false;
   for (const node of nodes) {

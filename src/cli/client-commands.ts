@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import type { KeyPlacement, RingView } from '../admin/api.ts';
 import type { PutOptions, ReadOptions } from '../client/call-options.ts';
 import { ClientError } from '../client/client-error.ts';
-import { given } from '../client/given.ts';
+import { definedFields } from '../client/defined-fields.ts';
 import type { QuorateClient } from '../client/quorate-client.ts';
 import type { ReadResult, WriteResult } from '../client/results.ts';
 import { deletePrefix } from './delete-prefix.ts';
@@ -73,7 +73,7 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
         if (key !== undefined) return write(call, (client, requested) => client.delete(bucket, key, requested));
         const { context, idempotencyKey, timeout, showContext, json } = call;
         const ofOneKey = { context, 'idempotency-key': idempotencyKey, timeout, 'show-context': showContext, json };
-        const [first] = Object.keys(given(ofOneKey));
+        const [first] = Object.keys(definedFields(ofOneKey));
         if (first !== undefined) return command.error(`--${first} works for one key, not for a prefix`);
         return deletePrefix(bucket, prefix ?? '', options);
       }),

@@ -107,12 +107,12 @@ describe('a cluster whose operator sees to HTTPS', () => {
 
 describe('without a secret, commands ask', () => {
   const elsewhere = 'nodes: [{ id: n1, host: 127.0.0.1, http: 7201, rpc: 7301, data: d }]';
-  const usual = ['127.0.0.1:8081'];
+  const defaults = ['127.0.0.1:8081'];
 
   it.each([
-    ['no file', undefined, usual],
-    ['the file of another program', 'nodes: 3', usual],
-    ['the usual port', `cluster: c\n${elsewhere.replace('7201', '8081')}`, usual],
+    ['no file', undefined, defaults],
+    ['the file of another program', 'nodes: 3', defaults],
+    ['the usual port', `cluster: c\n${elsewhere.replace('7201', '8081')}`, defaults],
     ['other ports', `cluster: c\n${elsewhere}`, ['http://127.0.0.1:7201']],
   ])('with %s here, %#', async (_what, text, urls) => {
     const [before, here] = [process.cwd(), mkdtempSync(join(folder, 'here-'))];

@@ -10,8 +10,8 @@ import { nodesNamed } from '../core/cluster/processes.ts';
 import { FatalError } from '../errors.ts';
 import { certificateAuthority } from '../system/certificate-authority.ts';
 import { type ClusterSecret, readClusterSecret, SECRET_VARIABLE } from '../system/cluster-secret.ts';
+import { DEFAULT_FILE } from './default-file.ts';
 import { EXIT } from './exit-codes.ts';
-import { USUAL_FILE } from './usual-file.ts';
 
 /** The nodes to contact, with the credentials. */
 export interface ClusterAddress extends Pick<ClientOptions, 'token' | 'ca'> {
@@ -34,8 +34,8 @@ export interface AddressOptions {
 }
 
 const TIMEOUT_MS = 5000;
-const USUAL_PORT = 8081;
-const USUAL_URL = `127.0.0.1:${USUAL_PORT}`;
+const DEFAULT_PORT = 8081;
+const DEFAULT_URL = `127.0.0.1:${DEFAULT_PORT}`;
 
 /**
  * Without `--config`, and without a file here that has a secret or other ports, this is the default address. Otherwise the nodes are taken from the
@@ -51,7 +51,7 @@ export async function clusterAddress({ url: given, config: file, node: id }: Add
   const { config, url = given } = named ?? { config: await clusterFile(file) };
   const secret = secretOf(config);
   if (config === undefined && secret === undefined) {
-    const only = url ?? USUAL_URL;
+    const only = url ?? DEFAULT_URL;
     return { urls: [only], node: only, options };
   }
   const scheme = secret !== undefined && config?.tls !== 'off' ? 'https' : 'http';
@@ -66,7 +66,7 @@ export async function clusterAddress({ url: given, config: file, node: id }: Add
 
 /** `url`: undefined if the file has no such node. */
 async function nodeNamed(id: string, file: string | undefined) {
-  const [{ clusterHere }, { clientUrl, machineUrl }] = await Promise.all([
+  const [{ localConfig: clusterHere }, { clientUrl, machineUrl }] = await Promise.all([
     import('./cluster-file.ts'),
     import('../config/cluster-config.ts'),
   ]);
@@ -123,11 +123,11 @@ function trustedHere(config: Pick<ClusterConfig, 'tls'> | undefined, secret: Clu
  */
 export async function clusterFile(file: string | undefined): Promise<ClusterConfig | undefined> {
   const isNamed = file !== undefined || namesNodes(process.env);
-  if (!isNamed && !changesAccess(process.env) && isUsual(USUAL_FILE)) return undefined;
-  const { clusterHere } = await import('./cluster-file.ts');
+  if (!isNamed && !changesAccess(process.env) && isDefault(DEFAULT_FILE)) return undefined;
+  const { localConfig: clusterHere } = await import('./cluster-file.ts');
   const { config } = clusterHere(file);
   const isNeeded =
-    config.secret !== undefined || config.nodes.every(({ http, group }) => (group?.http ?? http) !== USUAL_PORT);
+    config.secret !== undefined || config.nodes.every(({ http, group }) => (group?.http ?? http) !== DEFAULT_PORT);
   return isNamed || isNeeded ? config : undefined;
 }
 
@@ -138,9 +138,9 @@ export function secretOf(config: ClusterConfig | undefined): ClusterSecret | und
 }
 
 async function nodesOf(config: ClusterConfig | undefined): Promise<Pick<ClusterAddress, 'urls' | 'node'>> {
-  if (config === undefined) return { urls: [`https://${USUAL_URL}`], node: `https://${USUAL_URL}` };
-  const [{ nodesHere }, { machineUrl }] = await Promise.all([
-    import('./this-machine.ts'),
+  if (config === undefined) return { urls: [`https://${DEFAULT_URL}`], node: `https://${DEFAULT_URL}` };
+  const [{ localNodes: nodesHere }, { machineUrl }] = await Promise.all([
+    import('./local-nodes.ts'),
     import('../config/cluster-config.ts'),
   ]);
   const own = config.nodes.filter(({ id, group }) => (group?.id ?? id) === process.env[ID_VARIABLE]);
@@ -151,10 +151,10 @@ async function nodesOf(config: ClusterConfig | undefined): Promise<Pick<ClusterA
 }
 
 /** Whether the file, if there is one, seems to have no secret and to use the default address. */
-function isUsual(file: string): boolean {
+function isDefault(file: string): boolean {
   const text = textOf(file) ?? '';
   const ports = Array.from(text.matchAll(/\bhttp: *(\d+)/g), ([, port]) => Number(port));
-  return !/^[^#\n]*\bsecret\b/m.test(text) && (ports.length === 0 || ports.includes(USUAL_PORT));
+  return !/^[^#\n]*\bsecret\b/m.test(text) && (ports.length === 0 || ports.includes(DEFAULT_PORT));
 }
 
 function textOf(file: string): string | undefined {

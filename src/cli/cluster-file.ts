@@ -3,23 +3,23 @@ import { fileURLToPath } from 'node:url';
 import type { ClusterConfig } from '../config/cluster-config.ts';
 import { ID_VARIABLE, namesNodes } from '../config/environment.ts';
 import { loadConfig } from '../config/load-config.ts';
-import { USUAL_FILE } from './usual-file.ts';
+import { DEFAULT_FILE } from './default-file.ts';
 
 /** The packaged configuration: three nodes on loopback. */
 export const PACKAGED = fileURLToPath(new URL('../../../cluster.yaml', import.meta.url));
 
 /**
- * Loads the specified file, or else {@link USUAL_FILE} in the current folder, or else the nodes in the environment, or else {@link PACKAGED} with its
+ * Loads the specified file, or else {@link DEFAULT_FILE} in the current folder, or else the nodes in the environment, or else {@link PACKAGED} with its
  * data in the current folder. `id`: the node that runs here.
  */
-export function clusterHere(
+export function localConfig(
   file: string | undefined,
   id = process.env[ID_VARIABLE],
 ): { readonly config: ClusterConfig; readonly isPackaged: boolean } {
   const environment = { ...process.env, [ID_VARIABLE]: id };
   // A broken symbolic link counts as a file, and is reported: its owner does not want another cluster instead.
-  const isFile = file !== undefined || lstatSync(USUAL_FILE, { throwIfNoEntry: false }) !== undefined;
+  const isFile = file !== undefined || lstatSync(DEFAULT_FILE, { throwIfNoEntry: false }) !== undefined;
   const isPackaged = !isFile && !namesNodes(environment);
-  const [used, folder] = isPackaged ? [PACKAGED, process.cwd()] : [isFile ? (file ?? USUAL_FILE) : undefined];
+  const [used, folder] = isPackaged ? [PACKAGED, process.cwd()] : [isFile ? (file ?? DEFAULT_FILE) : undefined];
   return { config: loadConfig(used, folder, environment), isPackaged };
 }

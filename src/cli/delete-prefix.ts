@@ -1,8 +1,8 @@
 import type { DeleteOptions, ScanOptions } from '../client/call-options.ts';
-import { checkWhole } from '../client/listing.ts';
+import { checkComplete } from '../client/listing.ts';
 import { FatalError } from '../errors.ts';
 import { EXIT } from './exit-codes.ts';
-import { KeyWriter, PATIENT_MS } from './key-writer.ts';
+import { BULK_TIMEOUT_MS, KeyWriter } from './key-writer.ts';
 import { countOf, progressText, readableCount } from './progress.ts';
 import { clientOf, type UrlOptions } from './remote-command.ts';
 import { confirm, forTerminal, LiveLines, print, say } from './terminal.ts';
@@ -19,10 +19,10 @@ export async function deletePrefix(bucket: string, prefix: string, options: Dele
   const { url, yes, w, pw, sloppy } = options;
   const client = clientOf({ url }, { ringAware: 'checked', batch: true });
   // With a quorum, since an owner that has just come back may not have all keys yet.
-  const wanted: ScanOptions = { prefix, r: 'quorum', timeoutMs: PATIENT_MS };
+  const wanted: ScanOptions = { prefix, r: 'quorum', timeoutMs: BULK_TIMEOUT_MS };
   let total = 0;
   for await (const page of client.scan(bucket, wanted)) {
-    checkWhole(page);
+    checkComplete(page);
     total += page.keys.length;
   }
   const which = prefix === '' ? `all ${readableCount(total)} keys of ${bucket}` : keysWith(total, bucket, prefix);
@@ -43,7 +43,7 @@ export async function deletePrefix(bucket: string, prefix: string, options: Dele
   const beganMs = performance.now();
   try {
     for await (const page of client.scan(bucket, wanted)) {
-      checkWhole(page);
+      checkComplete(page);
       await writer.write(page.keys.map((key) => ({ name: forTerminal(key, isTerminal), key, bytes: 0, versions: [] })));
       const perSecond = writer.written / ((performance.now() - beganMs) / 1000);
       const progress = { done: writer.written, total: Math.max(total, writer.written), perSecond };

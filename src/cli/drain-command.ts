@@ -5,7 +5,7 @@ import { ClientError } from '../client/client-error.ts';
 import { reasonOf } from '../client/http-request.ts';
 import { EXIT, type ExitWith } from './exit-codes.ts';
 import { durationMs } from './option-values.ts';
-import { clientOf, type MeantNode, nextCommand, nodesMeant, remote, type UrlOptions } from './remote-command.ts';
+import { clientOf, nextCommand, remote, type TargetNode, targetNodes, type UrlOptions } from './remote-command.ts';
 import { LiveLines, say } from './terminal.ts';
 
 interface DrainOptions extends UrlOptions {
@@ -24,7 +24,7 @@ export function addDrain(program: Command, exitWith: ExitWith): void {
 }
 
 async function drain({ timeout, cancel, ...options }: DrainOptions): Promise<number> {
-  const nodes = await nodesMeant(options);
+  const nodes = await targetNodes(options);
   if (cancel) {
     const views = await Promise.all(nodes.map((node) => unlessDown(node, clientOf(node.options).endDrain())));
     for (const view of views) if (view !== undefined) say(`${view.node} is no longer draining`);
@@ -61,13 +61,13 @@ async function drain({ timeout, cancel, ...options }: DrainOptions): Promise<num
 }
 
 /** A process that is down may have hints, and is not draining once it is back. */
-async function drainNode(node: MeantNode): Promise<Pick<DrainView, 'waitsFor' | 'withoutQuorum'> & { node: string }> {
+async function drainNode(node: TargetNode): Promise<Pick<DrainView, 'waitsFor' | 'withoutQuorum'> & { node: string }> {
   const view = await unlessDown(node, clientOf(node.options).drain());
   return view ?? { node: node.id ?? '', waitsFor: ['its restart'] };
 }
 
 /** Undefined if the node is a process of a machine, and does not listen. */
-async function unlessDown({ id }: MeantNode, response: Promise<DrainView>): Promise<DrainView | undefined> {
+async function unlessDown({ id }: TargetNode, response: Promise<DrainView>): Promise<DrainView | undefined> {
   try {
     return await response;
   } catch (error) {

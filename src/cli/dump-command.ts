@@ -4,7 +4,7 @@ import { FatalError } from '../errors.ts';
 import { writeAtomically } from '../storage/atomic-file.ts';
 import { exactJson } from './dump-line.ts';
 import { EXIT } from './exit-codes.ts';
-import { PATIENT_MS } from './key-writer.ts';
+import { BULK_TIMEOUT_MS } from './key-writer.ts';
 import { exitCodeOf } from './list-command.ts';
 import { rateText } from './progress.ts';
 import { clientOf, type UrlOptions } from './remote-command.ts';
@@ -54,7 +54,7 @@ async function dumpLines(bucket: string, { url, prefix, output }: DumpOptions, w
     return write(all.subarray(0, -LINE_END.length));
   };
   try {
-    const pages = client.lines(bucket, { prefix, r: 'quorum', values: true, timeoutMs: PATIENT_MS });
+    const pages = client.lines(bucket, { prefix, r: 'quorum', values: true, timeoutMs: BULK_TIMEOUT_MS });
     for await (const { lines, count, complete } of pages) {
       if (!(await writePage(lines))) return exitCodeOf(isComplete);
       keys += count;
@@ -79,7 +79,7 @@ const printable = (lines: Uint8Array): string =>
 
 type Fields = Readonly<Record<string, unknown>>;
 
-const MARK = '\ufeff';
+const BOM = '\ufeff';
 /** Rows that are printed together. */
 const ROWS_PER_WRITE = 1000;
 /** Further ones are only counted. */
@@ -105,7 +105,7 @@ async function dumpTable(bucket: string, { url, prefix }: DumpOptions, write: Wr
   const names = [...columns];
   const rowOf = (key: string, cells: readonly string[]): string =>
     `${(hasKeys ? cells : [key, ...cells]).map(quoted).join(',')}\n`;
-  let rows = [`${MARK}${rowOf(columns.has('key') ? '_key' : 'key', names)}`];
+  let rows = [`${BOM}${rowOf(columns.has('key') ? '_key' : 'key', names)}`];
   let left = 0;
   for await (const { key, siblings } of entries()) {
     const fields = fieldsOf(siblings);

@@ -49,10 +49,10 @@ describe('a line', () => {
   });
 
   it('has a time to live, the time of its end, or neither', () => {
-    const lifeOf = (life: object) => read({ key: 'a', value: 'v', ...life })?.versions[0];
-    expect(lifeOf({})).toMatchObject({ ttl: undefined, expires: undefined });
-    expect(lifeOf({ expires: 'never' })).toMatchObject({ expires: 'never' });
-    expect(lifeOf({ expires: '2031-05-01T14:00:00+02:00', ttl: '1h' })).toMatchObject({
+    const expiryOf = (expiry: object) => read({ key: 'a', value: 'v', ...expiry })?.versions[0];
+    expect(expiryOf({})).toMatchObject({ ttl: undefined, expires: undefined });
+    expect(expiryOf({ expires: 'never' })).toMatchObject({ expires: 'never' });
+    expect(expiryOf({ expires: '2031-05-01T14:00:00+02:00', ttl: '1h' })).toMatchObject({
       ttl: undefined,
       expires: '2031-05-01T12:00:00.000Z',
     });

@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { decodeBase64 } from '../client/json-value.ts';
 import type { ListedEntry } from '../client/listing.ts';
 import type { StoredValue } from '../client/stored-value.ts';
-import { hasUtf8 } from '../core/bytes.ts';
+import { isWellFormed } from '../core/bytes.ts';
 import { CRDT_RULES } from '../core/kinds/crdt/crdt-rules.ts';
 import { CRDT_TYPES, type CrdtType } from '../core/kinds/version.ts';
 import { messageOf } from '../errors.ts';
@@ -17,19 +17,19 @@ export interface DumpedKey {
   readonly merged?: DumpedCrdt;
 }
 
-export interface DumpedVersion extends DumpedLife {
+export interface DumpedVersion extends DumpedExpiry {
   readonly value: StoredValue;
   readonly contentType: string | undefined;
   readonly meta: Readonly<Record<string, string>> | undefined;
 }
 
-export interface DumpedCrdt extends DumpedLife {
+export interface DumpedCrdt extends DumpedExpiry {
   readonly type: CrdtType;
   /** Creates the value from an empty one. */
   readonly operation: object;
 }
 
-export interface DumpedLife {
+export interface DumpedExpiry {
   readonly ttl: string | undefined;
   /** `never`, or a time in ISO 8601. Replaces `ttl`. */
   readonly expires: string | undefined;
@@ -139,7 +139,7 @@ function versionOf(fields: Fields): DumpedVersion {
     value: storedValueOf(fields),
     contentType: textOf(fields, 'contentType'),
     meta: metaOf(fields),
-    ...lifeOf(fields),
+    ...expiryOf(fields),
   };
 }
 
@@ -153,14 +153,14 @@ function operationOf(fields: Fields): DumpedCrdt {
   CRDT_RULES[type].read(operation, (path, reason) => new Error(`operation${path && `.${path}`}: ${reason}`));
   if (typeof operation !== 'object' || operation === null || 'remove' in operation)
     throw new Error('operation: expected one that makes the whole value, and removes nothing');
-  return { type, operation, ...lifeOf(fields) };
+  return { type, operation, ...expiryOf(fields) };
 }
 
-function lifeOf(fields: Fields): DumpedLife {
+function expiryOf(fields: Fields): DumpedExpiry {
   const [ttl, time] = [textOf(fields, 'ttl'), textOf(fields, 'expires')];
   // A value that a read has returned without an expiry has none, whatever the `ttl` of the bucket into which it is loaded.
-  const hasNoEnd = time === 'never' || (time === undefined && ttl === undefined && 'lastModified' in fields);
-  if (hasNoEnd) return { ttl: undefined, expires: 'never' };
+  const neverExpires = time === 'never' || (time === undefined && ttl === undefined && 'lastModified' in fields);
+  if (neverExpires) return { ttl: undefined, expires: 'never' };
   if (time === undefined) return { ttl, expires: undefined };
   const ms = Date.parse(time);
   // A past date deletes the key, so it must not be a guess: `Date.parse` reads "300" as a year, and "May 5" as in 2001.
@@ -191,7 +191,7 @@ function textOf(fields: Fields, name: string, path = name): string | undefined {
   if (text === undefined) return undefined;
   const advice = path === 'value' ? '; other values go into a field "json"' : '';
   if (typeof text !== 'string') throw new Error(`${path}: expected text${advice}`);
-  if (!hasUtf8(text)) throw new Error(`${path}: a lone surrogate is not valid UTF-8`);
+  if (!isWellFormed(text)) throw new Error(`${path}: a lone surrogate is not valid UTF-8`);
   return text;
 }
 
@@ -212,12 +212,12 @@ export function readObject(line: Uint8Array, name: string): DumpedKey | undefine
     throw new Error(`expected an object with the field "${name}"`);
   const rounded = [...roundedNumbers(text)];
   const exact = rounded.length === 0 ? document : parse(withTexts(text, rounded));
-  const life = { meta: undefined, ttl: undefined, expires: undefined };
+  const expiry = { meta: undefined, ttl: undefined, expires: undefined };
   const content =
     rounded.length === 0
       ? { value: { json: document }, contentType: undefined }
       : { value: text.trim(), contentType: 'application/json' };
-  return { key: keyOf(exact as Readonly<Record<string, unknown>>, name), versions: [{ ...content, ...life }] };
+  return { key: keyOf(exact as Readonly<Record<string, unknown>>, name), versions: [{ ...content, ...expiry }] };
 }
 
 function keyOf(fields: Readonly<Record<string, unknown>>, name: string): string {

@@ -6,9 +6,9 @@ import { FatalError } from '../errors.ts';
 import { leftoversOf, writeAtomically } from '../storage/atomic-file.ts';
 import { newSecret } from '../system/cluster-secret.ts';
 import { PACKAGED } from './cluster-file.ts';
+import { DEFAULT_FILE } from './default-file.ts';
 import { EXIT } from './exit-codes.ts';
 import { ownCommand, say } from './terminal.ts';
-import { USUAL_FILE } from './usual-file.ts';
 
 export interface InitOptions {
   /** Host names or addresses of machines, each with one node. A machine that is listed twice gets two nodes. */
@@ -25,7 +25,7 @@ const OWNERS = 3;
 
 /** Writes a cluster.yaml to `file`. Returns the exit code. Errors: {@link FatalError}, also when a file exists: then nothing is written. */
 export async function init(file: string, { hosts, processes }: InitOptions = {}): Promise<number> {
-  const command = `${ownCommand()} ${file === USUAL_FILE ? 'start' : `start --config ${file}`}`;
+  const command = `${ownCommand()} ${file === DEFAULT_FILE ? 'start' : `start --config ${file}`}`;
   if (hosts === undefined) {
     if (processes !== undefined) throw new FatalError('--processes needs --hosts', EXIT.usage);
     await create(file, readFileSync(PACKAGED));

@@ -5,9 +5,9 @@ import { type DumpedKey, NoKeyError, readDumpLine, readObject } from './dump-lin
 import { EXIT } from './exit-codes.ts';
 import { KeyCount } from './key-count.ts';
 import type { KeyToWrite } from './key-writer.ts';
-import type { TextReader } from './saved-file.ts';
-import { SavedJson } from './saved-json.ts';
-import { SavedTable } from './saved-table.ts';
+import { CsvReader } from './load/csv-reader.ts';
+import type { TextReader } from './load/file-decoder.ts';
+import { JsonReader } from './load/json-reader.ts';
 import { TableRows } from './table-rows.ts';
 import { say } from './terminal.ts';
 
@@ -52,13 +52,13 @@ export class KeyReader {
         return read(line);
       });
     });
-    const json = new SavedJson(splitter, beginning);
+    const json = new JsonReader(splitter, beginning);
     return json;
   }
 
   private table(): TextReader {
     const rows = new TableRows(this.key, say);
-    const table = new SavedTable({
+    const table = new CsvReader({
       take: ({ cells, line }) => {
         const bytes = cells.reduce((sum, cell) => sum + cell.length, 0);
         this.add(`line ${line}`, bytes, () => rows.read(cells, line));

@@ -8,7 +8,7 @@ import { NODE_FAILED } from '../client/transport.ts';
 import { CRDT_RULES } from '../core/kinds/crdt/crdt-rules.ts';
 import { FatalError, messageOf } from '../errors.ts';
 import { type Hashes, loadHashes } from '../system/hash.ts';
-import { type DumpedCrdt, type DumpedKey, type DumpedLife, type DumpedVersion, dumpedKeyOf } from './dump-line.ts';
+import { type DumpedCrdt, type DumpedExpiry, type DumpedKey, type DumpedVersion, dumpedKeyOf } from './dump-line.ts';
 import { KeyCount } from './key-count.ts';
 import { say } from './terminal.ts';
 
@@ -33,13 +33,13 @@ const ERRORS_MAX = 100;
 const ATTEMPTS_MIN = 10;
 const RESTART_MS = 60_000;
 /** Failures that pass sooner are not reported. */
-const ATTEMPTS_UNSAID = 3;
+const SILENT_ATTEMPTS = 3;
 const PAUSE_MS_MIN = 100;
 const PAUSE_MS_MAX = 1000;
 /** Transient errors, after which the write is retried. */
-const PASSING: ReadonlySet<string> = new Set([...NODE_FAILED, 'quorum-not-met', 'deadline-exceeded']);
+const TRANSIENT: ReadonlySet<string> = new Set([...NODE_FAILED, 'quorum-not-met', 'deadline-exceeded']);
 /** The maximum timeout of a request, since no user is waiting for a single one. */
-export const PATIENT_MS = 60_000;
+export const BULK_TIMEOUT_MS = 60_000;
 
 /** Starts the writes of a counter, set or map, in order. */
 type Writes = () => readonly Promise<unknown>[];
@@ -75,7 +75,7 @@ export class KeyWriter {
     options: BatchOptions,
     { hash64 }: Hashes,
   ) {
-    this.options = { ...options, timeoutMs: PATIENT_MS };
+    this.options = { ...options, timeoutMs: BULK_TIMEOUT_MS };
     this.done = new KeyCount(hash64);
   }
 
@@ -97,7 +97,7 @@ export class KeyWriter {
     for (const key of keys) {
       if (this.open.has(key.key)) await this.until(() => !this.open.has(key.key));
       if (this.capacity <= 0) await this.until(() => this.capacity >= BATCH_SHARE);
-      void this.patiently(key);
+      void this.writeWithRetries(key);
     }
   }
 
@@ -126,8 +126,8 @@ export class KeyWriter {
     if (this.errors++ < ERRORS_MAX) say(`${name}: ${messageOf(error)}`);
   }
 
-  private async until(isSo: () => boolean): Promise<void> {
-    const isDone = (): boolean => isSo() || this.errors >= ERRORS_MAX;
+  private async until(condition: () => boolean): Promise<void> {
+    const isDone = (): boolean => condition() || this.errors >= ERRORS_MAX;
     if (!isDone()) {
       await new Promise<void>((resolve) => {
         this.ended = () => {
@@ -135,16 +135,16 @@ export class KeyWriter {
         };
       });
     }
-    this.stopAfterMany();
+    this.checkErrorLimit();
   }
 
   /** Errors: FatalError after many errors. */
-  stopAfterMany(): void {
+  checkErrorLimit(): void {
     if (this.errors >= ERRORS_MAX) throw new FatalError(`stopped after ${ERRORS_MAX} errors`);
   }
 
   /** Retries with backoff while nodes temporarily cannot accept the key. Never rejects. */
-  private async patiently(key: KeyToWrite): Promise<void> {
+  private async writeWithRetries(key: KeyToWrite): Promise<void> {
     this.open.add(key.key);
     this.openBytes += key.bytes;
     const beganMs = performance.now();
@@ -168,11 +168,11 @@ export class KeyWriter {
           operation = undefined;
           continue;
         }
-        if (!this.mayPass(error, attempt, beganMs)) {
+        if (!this.isTransient(error, attempt, beganMs)) {
           this.failed(key.name, await this.writeBack(key.key, error));
           break;
         }
-        if (attempt >= ATTEMPTS_UNSAID) this.waits(key.name, error);
+        if (attempt >= SILENT_ATTEMPTS) this.reportDelay(key.name, error);
         const { retryAfterS = 0 } = error.problem;
         await this.pause(Math.max(retryAfterS * 1000, Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** (attempt - 1))));
       }
@@ -186,7 +186,7 @@ export class KeyWriter {
   /** Saves the key's values before it is deleted. A listing tells how to create a counter, set or map; a read does not. */
   private async remember(key: string): Promise<void> {
     if (this.earlier.has(key)) return;
-    const options = { prefix: key, limit: 1, values: true, r: 'quorum', timeoutMs: PATIENT_MS } as const;
+    const options = { prefix: key, limit: 1, values: true, r: 'quorum', timeoutMs: BULK_TIMEOUT_MS } as const;
     const [first] = (await this.client.list(this.bucket, options)).entries;
     if (this.isClosed) throw new Error('not written, because the command has stopped');
     this.earlier.set(key, first?.key === key ? dumpedKeyOf(first) : { key, versions: [] });
@@ -208,15 +208,15 @@ export class KeyWriter {
     }
   }
 
-  private mayPass(error: unknown, attempt: number, beganMs: number): error is ClientError {
-    if (!(error instanceof ClientError) || !PASSING.has(error.code)) return false;
+  private isTransient(error: unknown, attempt: number, beganMs: number): error is ClientError {
+    if (!(error instanceof ClientError) || !TRANSIENT.has(error.code)) return false;
     // Overloaded nodes are retried for as long as there is any progress.
     const sinceMs = error.code === 'overloaded' ? Math.max(beganMs, this.progressMs) : beganMs;
     return attempt < ATTEMPTS_MIN || performance.now() < sinceMs + RESTART_MS;
   }
 
   /** Reports this only once, because the other keys wait for the same reason. */
-  private waits(name: string, error: unknown): void {
+  private reportDelay(name: string, error: unknown): void {
     if (!this.hasWaited) say(`${name} is delayed: ${messageOf(error)}`);
     this.hasWaited = true;
   }
@@ -263,20 +263,22 @@ export class KeyWriter {
     deletesFirst: boolean,
   ): Promise<Writes> {
     const { context } = found;
-    const isAnew = deletesFirst || found.kind === 'siblings';
+    const isRecreated = deletesFirst || found.kind === 'siblings';
     const current = found.kind === 'value' ? jsonOf(found) : undefined;
-    const operation = isAnew ? merged.operation : CRDT_RULES[merged.type].replace({ ...merged.operation }, current);
+    const operation = isRecreated
+      ? merged.operation
+      : CRDT_RULES[merged.type].replace({ ...merged.operation }, current);
     const { ttl, expires } = merged;
     const options = { ...this.options, ttl, expires, context, idempotencyKey: randomUUID() };
     const operate = () => this.client.merged(merged.type, this.bucket, key).operate(operation, options);
     // Reads of a linearizable bucket have no context. It refuses the operation, so its value must not be deleted.
-    if (!isAnew || !context) return () => [operate()];
+    if (!isRecreated || !context) return () => [operate()];
     await this.remember(key);
     return () => [this.remove(key, context), operate()];
   }
 
   private find({ key }: DumpedKey, r?: 'all'): Promise<ReadResult> {
-    return this.client.get(this.bucket, key, { r, timeoutMs: PATIENT_MS });
+    return this.client.get(this.bucket, key, { r, timeoutMs: BULK_TIMEOUT_MS });
   }
 
   private remove(key: string, context?: string): Promise<unknown> {
@@ -315,7 +317,7 @@ function withoutExpired(key: KeyToWrite): KeyToWrite {
   return { key: key.key, name: key.name, bytes: key.bytes, versions: versions.filter((one) => !hasExpired(one)) };
 }
 
-const hasExpired = ({ expires }: DumpedLife): boolean =>
+const hasExpired = ({ expires }: DumpedExpiry): boolean =>
   expires !== undefined && expires !== 'never' && Date.parse(expires) <= Date.now();
 
 /**

@@ -5,9 +5,9 @@ import { FatalError, messageOf } from '../errors.ts';
 import { EXIT } from './exit-codes.ts';
 import { KeyReader } from './key-reader.ts';
 import { type KeyToWrite, KeyWriter } from './key-writer.ts';
+import { FileDecoder } from './load/file-decoder.ts';
 import { countOf, progressText, rateText, readableSize } from './progress.ts';
 import { clientOf, type UrlOptions } from './remote-command.ts';
-import { SavedFile } from './saved-file.ts';
 import { LiveLines, print } from './terminal.ts';
 
 export interface LoadOptions extends Pick<PutOptions, 'w'>, UrlOptions {
@@ -61,10 +61,10 @@ async function loadAll(
   const keys = new Map<string, KeyToWrite>();
   const failed = (name: string, error: unknown): void => {
     writer.failed(name, error);
-    writer.stopAfterMany();
+    writer.checkErrorLimit();
   };
   const reader = await KeyReader.of(options, (key) => keys.set(key.key, key), { failed });
-  const file = new SavedFile((beginning) => reader.begin(beginning), options.encoding);
+  const file = new FileDecoder((beginning) => reader.begin(beginning), options.encoding);
   const showProgress = (done: number): void => {
     const seconds = (performance.now() - beganMs) / 1000;
     const rate = rateText(writer.written, seconds);

@@ -1,11 +1,11 @@
 import { Command, CommanderError, Option } from 'commander';
 import { ClientError } from '../client/client-error.ts';
 import { FatalError } from '../errors.ts';
+import { addMembershipCommands } from './admin/membership-commands.ts';
 import { addApi } from './api-command.ts';
 import { addBackup } from './backup-commands.ts';
 import { addBucket } from './bucket-command.ts';
 import { addCatchUp } from './catch-up-command.ts';
-import { addChangeCommands } from './change-commands.ts';
 import { addClusterCommands, addDataCommands } from './client-commands.ts';
 import { addCrdtCommands } from './data/crdt-commands.ts';
 import { addDrain } from './drain-command.ts';
@@ -62,7 +62,7 @@ export function allCommands({ runNode, version }: CliDeps, exitWith: ExitWith): 
   addClusterCommands(program, exitWith);
   addCatchUp(program, exitWith);
   addQuorums(program, exitWith);
-  addChangeCommands(program, exitWith);
+  addMembershipCommands(program, exitWith);
   addDrain(program, exitWith);
   addClose(program, exitWith);
   addRecover(program, exitWith);

@@ -4,23 +4,23 @@ import type { ClusterAccess } from '../core/cluster/access.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
 import { FatalError } from '../errors.ts';
 import type { Logger, PeerKey } from '../ports.ts';
-import { LeftFolder } from '../recovery/left-folder.ts';
-import { RUN_ID_BYTES, UNAFFILIATED } from '../rpc/handshake.ts';
+import { SurvivingFolder } from '../recovery/surviving-folder.ts';
+import { NO_CLUSTER, RUN_ID_BYTES } from '../rpc/handshake.ts';
 import { identifyPeer } from '../rpc/identify-peer.ts';
-import { blamingFolder, openStoreFolder } from '../storage/store-folder.ts';
+import { openStoreFolder, withFolderErrors } from '../storage/store-folder.ts';
 import { readClusterSecret } from '../system/cluster-secret.ts';
 import { loadHashes } from '../system/hash.ts';
 import { systemClock } from '../system/system-clock.ts';
 import { systemRandom } from '../system/system-random.ts';
-import { clusterHere } from './cluster-file.ts';
+import { restoredTokensNotice } from './backup/restored-tokens.ts';
+import { localConfig } from './cluster-file.ts';
 import { EXIT } from './exit-codes.ts';
-import { returningTokens } from './returning-tokens.ts';
 import { confirm, print, say } from './terminal.ts';
 
 export interface RecoverOptions {
   /** The data folder of a remaining member, whose node must not be running. */
   readonly data: string;
-  /** The cluster file with the secret of a closed cluster. Default: that of {@link clusterHere}. */
+  /** The cluster file with the secret of a closed cluster. Default: that of {@link localConfig}. */
   readonly config?: string;
   readonly withoutTokens?: boolean;
   /** Skips the confirmation. */
@@ -39,7 +39,7 @@ export async function recover({ data, config, withoutTokens = false, yes = false
   const { checksum32 } = await loadHashes();
   const store = await openStoreFolder({ folder: data, clock: systemClock, logger: onStderr, checksum32, failed });
   try {
-    const left = await blamingFolder(data, () => new LeftFolder(store));
+    const left = await withFolderErrors(data, () => new SurvivingFolder(store));
     await checkMajorityIsLost(left, left.state.access.isClosed ? keysNamedBy(config) : []);
     const access = { ...left.state.access, ...(withoutTokens && { tokens: [] }) };
     await print(announcement(data, left, access));
@@ -47,7 +47,7 @@ export async function recover({ data, config, withoutTokens = false, yes = false
       say('nothing was changed');
       return EXIT.error;
     }
-    const recovery = await left.found(systemRandom(), access);
+    const recovery = await left.bootstrap(systemRandom(), access);
     await print(nextSteps(left, recovery));
     return EXIT.ok;
   } finally {
@@ -56,19 +56,19 @@ export async function recover({ data, config, withoutTokens = false, yes = false
 }
 
 /** Refuses if there is a majority: then nothing is lost, and the running members would be replaced by a group with older state. */
-async function checkMajorityIsLost({ identity, state }: LeftFolder, keys: readonly PeerKey[]): Promise<void> {
+async function checkMajorityIsLost({ identity, state }: SurvivingFolder, keys: readonly PeerKey[]): Promise<void> {
   const { cluster, node } = identity;
   const { clusterId } = state;
   const affiliation = { clusterId, recoveries: identity.recoveries ?? [] };
   const incarnation = systemRandom().bytes(RUN_ID_BYTES);
-  const self = { cluster, node, incarnation, ...UNAFFILIATED, affiliation };
+  const self = { cluster, node, incarnation, ...NO_CLUSTER, clusterIdentity: affiliation };
   const caller = { self, clock: systemClock, keys, isClosed: keys.length > 0 };
   const voters = state.members.filter(({ raft }) => state.metadata.voters.includes(raft));
   const isThere = async ({ id, host, rpc }: Member): Promise<boolean> => {
     if (id === node) return true;
     const there = await identifyPeer({ host, port: rpc }, id, caller, TIMEOUT_MS);
     if (there === undefined || there === 'silent') return false;
-    return there.affiliation.clusterId === clusterId && there.affiliation.recoveries !== undefined;
+    return there.clusterIdentity.clusterId === clusterId && there.clusterIdentity.recoveries !== undefined;
   };
   const replies = await Promise.all(voters.map(isThere));
   const reachable = voters.filter((_, i) => replies[i]);
@@ -80,12 +80,12 @@ async function checkMajorityIsLost({ identity, state }: LeftFolder, keys: readon
 
 /** Nodes of a closed cluster respond only to those that have the secret. Errors: {@link FatalError} (2). */
 function keysNamedBy(file: string | undefined): readonly PeerKey[] {
-  const { secret } = clusterHere(file).config;
+  const { secret } = localConfig(file).config;
   if (secret !== undefined) return readClusterSecret(secret).peerKeys;
   throw new FatalError('the cluster is secured: name a cluster.yaml that has its `secret` with --config', 2);
 }
 
-function announcement(data: string, { identity, state, last }: LeftFolder, access: ClusterAccess): string {
+function announcement(data: string, { identity, state, last }: SurvivingFolder, access: ClusterAccess): string {
   const { node, cluster } = identity;
   const { members, ownership, clusterId } = state;
   const others = members.filter(({ id }) => id !== node);
@@ -104,10 +104,10 @@ What may be missing afterwards:
 - Changes of settings, buckets and tokens that the lost majority made after the entry above.
 
 Do this only if a majority of ${names(members)} is lost for good. If it returns, it is locked out, and its nodes join the new group.
-${returningTokens(access, 'recover')}`;
+${restoredTokensNotice(access, 'recover')}`;
 }
 
-function nextSteps({ identity, state }: LeftFolder, recovery: number): string {
+function nextSteps({ identity, state }: SurvivingFolder, recovery: number): string {
   const others = state.members.filter(({ id }) => id !== identity.node);
   const rest = `Then start ${names(others)}: with their surviving data folders, or with empty ones.
 ${identity.node} serves a partition once it has resynced with all its other owners. If one will never return:

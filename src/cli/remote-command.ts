@@ -45,13 +45,13 @@ export function clientOf({ url }: UrlOptions, options: ClientOptions = {}): Quor
 }
 
 /** A node to which a command applies. `id` is undefined if it is the only one. */
-export interface MeantNode {
+export interface TargetNode {
   readonly id: string | undefined;
   readonly options: UrlOptions;
 }
 
 /** One node, or each process of the machine that was specified. Errors: FatalError (2) if it is ambiguous. */
-export async function nodesMeant(options: UrlOptions): Promise<readonly MeantNode[]> {
+export async function targetNodes(options: UrlOptions): Promise<readonly TargetNode[]> {
   const [address = ''] = nodeUrls([singleNode(options.url)]);
   const at = (url: string): UrlOptions => ({ ...options, url: { ...options.url, urls: [url], node: url } });
   const processes = options.url.processes ?? (await processesAt(at(address)));

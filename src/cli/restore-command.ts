@@ -12,10 +12,10 @@ import { hasLoggedChanges } from '../storage/file-log-device.ts';
 import { isUnfinished, makeStateFolders, openStateFolder, requireFinished } from '../storage/state-folders.ts';
 import { loadHashes } from '../system/hash.ts';
 import { systemRandom } from '../system/system-random.ts';
+import { restoredTokensNotice } from './backup/restored-tokens.ts';
 import { EXIT } from './exit-codes.ts';
 import { interruptible, type TrackProgress } from './interruptible.ts';
 import { readableCount } from './progress.ts';
-import { returningTokens } from './returning-tokens.ts';
 import { print, say } from './terminal.ts';
 
 export interface RestoreOptions {
@@ -99,7 +99,7 @@ async function restoreNode(
   const [first] = backups;
   if (first === undefined) return;
   const { node, cluster } = first.identity;
-  const { members } = first.facts.state;
+  const { members } = first.metadata.state;
   const processes = nodesNamed(members, node).map(({ id }) => id);
   if (backups.slice(1).some(({ identity }) => !processes.includes(identity.node)))
     throw new FatalError(ONE_BACKUP, EXIT.usage);
@@ -112,7 +112,7 @@ async function restoreNode(
   const folderOf = ({ identity }: OpenBackup): string => join(data, '.') + identity.node.slice(node.length);
   await makeStateFolders(backups.map(folderOf), async (states) => {
     for (const [index, backup] of backups.entries()) {
-      const [state, step] = [states[index], track(`${folderOf(backup)}: objects restored`, backup.facts.objects)];
+      const [state, step] = [states[index], track(`${folderOf(backup)}: objects restored`, backup.metadata.objects)];
       if (state !== undefined) await restoreBackup(backup.copy, backup, state, checksum32, step);
     }
   });
@@ -132,10 +132,10 @@ async function restoreCluster(
   const plan = restoredCluster(backups, systemRandom(), partitions, withoutTokens);
   const { founder, members, missing, changes, access } = plan;
   const folders = backups.map(({ identity }) => join(parent, identity.node));
-  const total = Math.max(...backups.map(({ facts }) => facts.objects));
+  const total = Math.max(...backups.map(({ metadata: facts }) => facts.objects));
   const step = track(`${parent}: objects restored`, total);
   await makeStateFolders(folders, (states) => {
-    const copies = backups.flatMap(({ copy, identity, facts }, i) => {
+    const copies = backups.flatMap(({ copy, identity, metadata: facts }, i) => {
       const target = states[i];
       return target === undefined ? [] : [{ identity, facts, source: copy, target }];
     });
@@ -150,10 +150,10 @@ async function restoreCluster(
   const how = empty.length === 0 ? '' : ` ${empty.join(', ')} must have an empty data folder.`;
   await print(`${lines.join('\n')}
 This is a new cluster: nodes and context tokens of the old one are refused. Start ${founder}${next}.${how}
-${returningTokens(access, 'restore')}`);
+${restoredTokensNotice(access, 'restore')}`);
 }
 
-function describe({ identity, facts }: OpenBackup, folder: string): string {
+function describe({ identity, metadata: facts }: OpenBackup, folder: string): string {
   const taken = new Date(facts.takenMs).toISOString();
   return `${folder}: ${readableCount(facts.objects)} objects of ${identity.node}, from the backup of ${taken}`;
 }

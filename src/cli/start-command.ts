@@ -7,15 +7,15 @@ import { nodeOf } from '../config/load-config.ts';
 import { shareOfLimits } from '../config/processes.ts';
 import { FatalError } from '../errors.ts';
 import type { LogLevel } from '../system/pino-logger.ts';
-import { clusterHere } from './cluster-file.ts';
+import { localConfig } from './cluster-file.ts';
+import { localNodes } from './local-nodes.ts';
 import { type RunNode, runNodeProcess } from './node-process.ts';
 import { isSupervised } from './stop-signals.ts';
 import { supervise } from './supervisor.ts';
 import { ownCommand, say, sayNonBlocking } from './terminal.ts';
-import { nodesHere } from './this-machine.ts';
 
 export interface StartOptions {
-  /** Default: that of {@link clusterHere}. */
+  /** Default: that of {@link localConfig}. */
   readonly config?: string;
   /** Default: the one in the environment, or else every node of the file that is on this machine. */
   readonly node?: string;
@@ -29,7 +29,7 @@ export async function start(
   runNode: RunNode,
 ): Promise<number> {
   // For a child process, the environment has its entry, and `node` is the process within it.
-  const { config, isPackaged } = isSupervised() ? clusterHere(file) : clusterHere(file, node);
+  const { config, isPackaged } = isSupervised() ? localConfig(file) : localConfig(file, node);
   if (isSupervised()) return runOne(config, nodeOf(config, node ?? ''), logLevel, runNode);
   for (const name of unknownVariables(process.env, PATHS_OF_VARIABLES))
     sayNonBlocking(`${name} is not a setting, and is ignored`);
@@ -37,7 +37,7 @@ export async function start(
     say('no cluster.yaml here: using the packaged one, three nodes on this machine with their data in ./data');
     say(`\`${ownCommand()} init\` writes a cluster.yaml of your own`);
   }
-  const here = node === undefined ? await nodesHere(config.nodes) : nodesNamed(config, node);
+  const here = node === undefined ? await localNodes(config.nodes) : nodesNamed(config, node);
   // A single entry is treated as a service: its clients can switch to other machines.
   const isService = node !== undefined || (countEntries(here) === 1 && countEntries(config.nodes) > 1);
   const [only, ...others] = here;

@@ -10,10 +10,10 @@ import type { LogLevel } from '../system/pino-logger.ts';
 import { activityOf } from '../system/process-activity.ts';
 import { EXIT } from './exit-codes.ts';
 import { HangDetector, HEARTBEAT_MS } from './hang-detector.ts';
-import { MachineAddress } from './machine-address.ts';
 import { lockMachines } from './machine-lock.ts';
 import { nodeFlags } from './node-flags.ts';
-import { restartPauseMs } from './restart-pause.ts';
+import { restartBackoffMs } from './start/restart-backoff.ts';
+import { SharedListener } from './start/shared-listener.ts';
 import { STOPPED_BY_SIGNAL, SUPERVISION, stopRequest } from './stop-signals.ts';
 import { ownCommand, sayNonBlocking } from './terminal.ts';
 
@@ -23,7 +23,7 @@ export interface SuperviseOptions {
   readonly logLevel: LogLevel;
 }
 
-interface Ended {
+interface Exit {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
 }
@@ -70,7 +70,7 @@ export async function supervise(config: ClusterConfig, options: SuperviseOptions
 class Supervisor {
   private readonly children = new Map<string, ChildProcess>();
   /** By entry. */
-  private readonly addresses = new Map<string, MachineAddress>();
+  private readonly addresses = new Map<string, SharedListener>();
   private readonly stopping = new AbortController();
   /** The nodes that have ended before any process had started. Undefined once one has. */
   private failedStarts: Set<string> | undefined = new Set();
@@ -106,21 +106,21 @@ class Supervisor {
       const end = await ended(child);
       if (this.isStopping && end.code === STOPPED_BY_SIGNAL) return EXIT.ok;
       if (group !== undefined) this.failedStarts?.add(id);
-      if (this.failedStarts?.size === this.nodes.length && !this.isStopping && !isForGood(end))
+      if (this.failedStarts?.size === this.nodes.length && !this.isStopping && !isPermanent(end))
         this.fail('no process could start: see the causes above');
-      if (group === undefined || this.isStopping || isForGood(end)) {
+      if (group === undefined || this.isStopping || isPermanent(end)) {
         this.reportExit(node, end);
         return end.code;
       }
-      pauseMs = restartPauseMs(pauseMs, performance.now() - startedMs);
-      sayNonBlocking(`${describeEnd(id, end)}: it starts again in ${pauseMs / 1000} s`);
+      pauseMs = restartBackoffMs(pauseMs, performance.now() - startedMs);
+      sayNonBlocking(`${describeExit(id, end)}: it starts again in ${pauseMs / 1000} s`);
       await wait(pauseMs, undefined, { signal: this.stopping.signal }).catch(() => {});
       if (this.isStopping) return EXIT.ok;
     }
   }
 
   /** Passes connections to the process while it responds, and kills it once it hangs. */
-  private watch(id: string, child: ChildProcess, address: MachineAddress): void {
+  private watch(id: string, child: ChildProcess, address: SharedListener): void {
     const report = address.add(child);
     const detector = new HangDetector(activityOf(child.pid));
     child.on('message', (message: ProcessMessage) => {
@@ -140,12 +140,12 @@ class Supervisor {
     child.once('exit', () => clearInterval(timer));
   }
 
-  private addressOf(host: string, { id, http: port, processes }: ProcessGroup): MachineAddress {
+  private addressOf(host: string, { id, http: port, processes }: ProcessGroup): SharedListener {
     const known = this.addresses.get(id);
     if (known !== undefined) return known;
     const spare = Math.floor((openFilesMax() - OWN_DESCRIPTORS) / this.nodes.length) - PROCESS_DESCRIPTORS;
     const waitingMax = processes * Math.max(1, Math.min(WAITING_MAX, spare));
-    const address = new MachineAddress({ host, port, waitingMax, failed: (error) => this.fail(error.message) });
+    const address = new SharedListener({ host, port, waitingMax, failed: (error) => this.fail(error.message) });
     this.addresses.set(id, address);
     return address;
   }
@@ -156,23 +156,23 @@ class Supervisor {
     this.stop();
   }
 
-  private reportExit({ id, group }: NodeConfig, end: Ended): void {
+  private reportExit({ id, group }: NodeConfig, end: Exit): void {
     if (end.code === EXIT.ok) {
       if (group !== undefined && !this.isStopping)
         sayNonBlocking(`${id} was drained or has left the cluster: it stays down`);
       return;
     }
-    if (this.isStopping) return sayNonBlocking(describeEnd(id, end));
+    if (this.isStopping) return sayNonBlocking(describeExit(id, end));
     if (group !== undefined)
-      return sayNonBlocking(`${describeEnd(id, end)}: see the cause above. Other processes continue`);
+      return sayNonBlocking(`${describeExit(id, end)}: see the cause above. Other processes continue`);
     // The node has printed the cause, unless it was killed.
     const first = end.signal === null ? 'once the cause above is fixed, ' : '';
-    sayNonBlocking(`${describeEnd(id, end)}; ${first}\`${startCommand(id, this.options)}\` starts it again`);
+    sayNonBlocking(`${describeExit(id, end)}; ${first}\`${startCommand(id, this.options)}\` starts it again`);
   }
 }
 
 /** Whether a restart would not help. A node ends with 0 by itself only when it is meant to stay down, and with 2 if the error is permanent. */
-const isForGood = ({ code }: Ended): boolean => code === EXIT.ok || code === EXIT.usage;
+const isPermanent = ({ code }: Exit): boolean => code === EXIT.ok || code === EXIT.usage;
 
 /** Starts this program again, with the same output. In the same folder it finds the same file, even if none was specified. */
 function startNode({ id, group }: NodeConfig, { file, logLevel }: SuperviseOptions): ChildProcess {
@@ -187,7 +187,7 @@ function startNode({ id, group }: NodeConfig, { file, logLevel }: SuperviseOptio
   return child;
 }
 
-function ended(child: ChildProcess): Promise<Ended> {
+function ended(child: ChildProcess): Promise<Exit> {
   return new Promise((resolve) => {
     child.once('exit', (code, signal) => resolve({ code, signal }));
     child.once('error', (error) => {
@@ -202,7 +202,7 @@ function startCommand(id: string, { file }: SuperviseOptions): string {
   return `${ownCommand()} start ${file === undefined ? '' : `--config ${file} `}--node ${id}`;
 }
 
-function describeEnd(id: string, { code, signal }: Ended): string {
+function describeExit(id: string, { code, signal }: Exit): string {
   if (code === STOPPED_BY_SIGNAL) return `${id} was stopped by a signal`;
   return signal === null ? `${id} ended with exit code ${code}` : `${id} was ended by ${signal}`;
 }

@@ -77,9 +77,9 @@ export class LiveLines {
   private shown = '';
   private nextMs: number;
 
-  /** `isPatient`: shows nothing for work that ends soon. */
-  constructor(isPatient = false) {
-    this.nextMs = isPatient ? performance.now() + this.everyMs : 0;
+  /** `isDelayed`: shows nothing for work that ends soon. */
+  constructor(isDelayed = false) {
+    this.nextMs = isDelayed ? performance.now() + this.everyMs : 0;
   }
 
   /** Without lines, the work is over, and those on the terminal are cleared. */

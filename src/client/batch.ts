@@ -10,7 +10,7 @@ import {
   rejectUnknown,
 } from './call-options.ts';
 import { ClientError } from './client-error.ts';
-import { given } from './given.ts';
+import { definedFields } from './defined-fields.ts';
 import { packDocument } from './message-pack.ts';
 import { checkBucketAndKey } from './object-path.ts';
 import { badResponse, type Fields, fieldsOf, type NodeResponse, outcomeOf } from './response.ts';
@@ -105,13 +105,13 @@ export function sentItem(bucket: string, item: BatchItem): SentItem | Promise<Se
 }
 
 export function deleteItem(key: string, { context, ifMatch, idempotencyKey }: VersionOptions): SentItem {
-  return { op: 'delete', key, ...given({ context: context || undefined, ifMatch, idempotencyKey }) };
+  return { op: 'delete', key, ...definedFields({ context: context || undefined, ifMatch, idempotencyKey }) };
 }
 
 export function updateItem(key: string, { type, operation }: CrdtOperation, options: VersionOptions): SentItem {
   const { context, idempotencyKey, ttl } = options;
   const expires = expiryIn(options);
-  return { op: 'update', key, type, operation, ...given({ context, idempotencyKey, ttl, expires }) };
+  return { op: 'update', key, type, operation, ...definedFields({ context, idempotencyKey, ttl, expires }) };
 }
 
 export function putItem(key: string, { body: value, contentType }: EncodedBytes, options: VersionOptions): SentItem {
@@ -123,8 +123,8 @@ export function putItem(key: string, { body: value, contentType }: EncodedBytes,
     op: 'put',
     key,
     value,
-    ...given({ context: context || undefined, ...conditions, idempotencyKey, meta, contentType: type }),
-    ...given({ ttl, expires: expiryIn(options) }),
+    ...definedFields({ context: context || undefined, ...conditions, idempotencyKey, meta, contentType: type }),
+    ...definedFields({ ttl, expires: expiryIn(options) }),
   };
 }
 
@@ -147,7 +147,7 @@ function resultOf(fields: Fields, facts: WriteResult['facts'], response: NodeRes
   const { status, siblings, lastModified, expires } = fields;
   const context = typeof fields.context === 'string' ? fields.context : '';
   const { etag, fence } = fields;
-  const names = given({
+  const names = definedFields({
     etag: typeof etag === 'string' ? etag : undefined,
     fence: typeof fence === 'number' || typeof fence === 'bigint' ? Number(fence) : undefined,
   });
@@ -155,7 +155,7 @@ function resultOf(fields: Fields, facts: WriteResult['facts'], response: NodeRes
   if (status === 204) return { kind: 'written', ...common };
   if (status === 200) {
     const content = contentOf(fields, response);
-    const dates = given({ lastModified: httpDateOf(lastModified), expires: httpDateOf(expires) });
+    const dates = definedFields({ lastModified: httpDateOf(lastModified), expires: httpDateOf(expires) });
     return withContent({ kind: 'value' as const, ...content, ...dates, ...common }, path);
   }
   if (status === 300 && Array.isArray(siblings)) {
@@ -167,8 +167,8 @@ function resultOf(fields: Fields, facts: WriteResult['facts'], response: NodeRes
     throw badResponse(response, 'an item without status or code');
   if (code === 'not-found') return withoutContent({ kind: 'missing', ...common }, path);
   const title = `${code.charAt(0).toUpperCase()}${code.slice(1).replaceAll('-', ' ')}`;
-  const became = given({ outcome: outcomeOf(outcome) });
-  const error = new ClientError({ code, title, detail: String(detail ?? ''), status, ...became });
+  const writeOutcome = definedFields({ outcome: outcomeOf(outcome) });
+  const error = new ClientError({ code, title, detail: String(detail ?? ''), status, ...writeOutcome });
   return { kind: 'failed', error };
 }
 

@@ -2,7 +2,7 @@ import type { EffectiveProperties, StoreApi } from '../admin/api.ts';
 import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
 import { rejectUnknown, type SignalOption } from './call-options.ts';
 import type { ClientCalls } from './client-calls.ts';
-import { given } from './given.ts';
+import { definedFields } from './defined-fields.ts';
 import { documentOf } from './response.ts';
 
 /** Null resets a property to the cluster's. Missing properties stay as they are. */
@@ -33,7 +33,7 @@ export class Bucket {
     const { buckets } = documentOf<{ readonly buckets: ReturnType<StoreApi['buckets']> }>(response, 'buckets');
     const own = buckets.find(({ bucket }) => bucket === this.name)?.properties;
     const named = Object.entries(changes).filter(([, value]) => value !== undefined);
-    const properties = given({ ...own, ...Object.fromEntries(named) });
+    const properties = definedFields({ ...own, ...Object.fromEntries(named) });
     await this.calls.change('PUT', `/v1/buckets/${this.name}`, options, properties);
   }
 }

@@ -1,8 +1,8 @@
 import { setTimeout } from 'node:timers/promises';
 import type { FailedResult, SentItem, WrittenResult } from './batch.ts';
 import type { BatchOptions } from './call-options.ts';
-import { whenAborted } from './call-time.ts';
 import { ClientError } from './client-error.ts';
+import { whenAborted } from './deadline.ts';
 import type { ReadResult } from './results.ts';
 import { NODE_FAILED } from './transport.ts';
 

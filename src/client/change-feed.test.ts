@@ -7,7 +7,7 @@ import {
   type RecordedRequest,
 } from '../../test/canned-server.ts';
 import { changeFeed, type FeedEvent } from './change-feed.ts';
-import { GivenOrder } from './node-order.ts';
+import { FixedOrder } from './node-order.ts';
 import { QuorateClient } from './quorate-client.ts';
 
 const servers: CannedServer[] = [];
@@ -118,10 +118,10 @@ describe('the changes of a bucket', () => {
   it('come from another node if one says nothing more, although it is awake', async () => {
     const mute = await aNode(feed([{ cursor: 'c1' }], true));
     const other = await aNode(feed(END, true));
-    const nodes = new GivenOrder([mute.address, other.address], async () => false);
-    const patience = { silenceMs: 1000, hangMsMax: 1000, waitMsMax: 100 };
+    const nodes = new FixedOrder([mute.address, other.address], async () => false);
+    const timeouts = { silenceMs: 1000, hangMsMax: 1000, waitMsMax: 100 };
     const tried = { bucket: 'carts', target: '/v1/changes/carts', since: 'now', signal: undefined };
-    const events = await until('complete', changeFeed(tried, nodes, { headers: {} }, patience));
+    const events = await until('complete', changeFeed(tried, nodes, { headers: {} }, timeouts));
     expect(events[1]).toMatchObject({ error: { message: expect.stringContaining('the node stopped responding') } });
     expect(sinceOf(other)).toEqual(['c1']);
   });

@@ -1,7 +1,7 @@
 /** Follows the change feed of a bucket, with failover between nodes. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { whenAborted } from './call-time.ts';
 import { ClientError } from './client-error.ts';
+import { whenAborted } from './deadline.ts';
 import { type Credentials, reasonOf } from './http-request.ts';
 import { type ListedEntry, NEWLINE } from './listing.ts';
 import type { NodeOrder } from './node-order.ts';
@@ -18,7 +18,7 @@ export interface Feed {
 }
 
 /** A node sends a heartbeat every 10 s. One that does not respond is abandoned quickly: any other can continue. */
-const PATIENCE = { silenceMs: 3000, hangMsMax: 3000, waitMsMax: 30_000 };
+const TIMEOUTS = { silenceMs: 3000, hangMsMax: 3000, waitMsMax: 30_000 };
 /** A feed stays with a node for this long, even if a preferred one is ready again. That one may serve requests, but refuse feeds. */
 const STAY_MS = 60_000;
 /** Exponential backoff: the first pause is the shortest; each is up to twice as long as the one before. */
@@ -41,7 +41,7 @@ export async function* changeFeed(
   feed: Feed,
   nodes: NodeOrder,
   credentials: Credentials,
-  patience = PATIENCE,
+  timeouts = TIMEOUTS,
   stayMs = STAY_MS,
 ): AsyncGenerator<FeedEvent, void> {
   const controller = new AbortController();
@@ -60,7 +60,7 @@ export async function* changeFeed(
       const url = rotation.next();
       const beganMs = performance.now();
       try {
-        const options = { ...patience, document: { since } };
+        const options = { ...timeouts, document: { since } };
         const { body } = await openStream(url, feed.target, ended, credentials, options);
         nodes.served(url);
         let isLeft = false;
@@ -207,7 +207,7 @@ export class FeedReader {
 type Line = Exclude<FeedEvent, { kind: 'complete' }> | { readonly kind: 'complete'; readonly part: number };
 
 function lineOf(line: Uint8Array, bucket: string, url: string): Line | undefined {
-  const response: NodeResponse = { status: 200, headers: new Map(), body: line, url, isOfWrite: false };
+  const response: NodeResponse = { status: 200, headers: new Map(), body: line, url, isWrite: false };
   const document = jsonOf(response);
   if (typeof document !== 'object') throw badResponse(response, 'no line of a feed');
   const { key, part, context, siblings, deleted, reset, complete, cursor, error } = fieldsOf(document);

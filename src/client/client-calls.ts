@@ -3,7 +3,7 @@ import { setTimeout } from 'node:timers/promises';
 import { messageOf } from '../errors.ts';
 import { checkOptions, expiryIn, type PutOptions, type SignalOption } from './call-options.ts';
 import { ClientError } from './client-error.ts';
-import { givenEntries } from './given.ts';
+import { definedEntries } from './defined-fields.ts';
 import { headerBytes } from './header-text.ts';
 import { badResponse, type NodeResponse, problemOf } from './response.ts';
 import { bytesOf, type EncodedValue } from './stored-value.ts';
@@ -76,8 +76,8 @@ export class ClientCalls {
     const contentType = options.contentType ?? bytes?.contentType;
     const use = { ...target, isBlindWrite: context === undefined };
     const headers = writeHeaders({ context, ifMatch, ifAbsent, idempotencyKey, contentType, meta });
-    const life = { ttl: options.ttl, expires: expiryIn(options) };
-    const ofValue = method === 'DELETE' ? {} : { ...life, returnvalue: returnsValue || undefined };
+    const expiry = { ttl: options.ttl, expires: expiryIn(options) };
+    const ofValue = method === 'DELETE' ? {} : { ...expiry, returnvalue: returnsValue || undefined };
     const response = await this.send({
       method,
       path,
@@ -87,7 +87,7 @@ export class ClientCalls {
       headers,
       body: bytes?.body,
       use,
-      isNamed: idempotencyKey !== undefined && idempotencyKey !== null,
+      hasIdempotencyKey: idempotencyKey !== undefined && idempotencyKey !== null,
       firstSentMs,
     });
     if (response.status > 300) throw problemOf(response);
@@ -102,7 +102,7 @@ export class ClientCalls {
   }
 }
 
-export type SentOptions = PutOptions & Partial<Pick<WriteName, 'firstSentMs'>>;
+export type SentOptions = PutOptions & Partial<Pick<WriteId, 'firstSentMs'>>;
 
 type Query = Readonly<Record<string, string | number | boolean | undefined>>;
 
@@ -117,8 +117,8 @@ function writeHeaders(options: PutOptions): Readonly<Record<string, string>> {
   const { context, ifMatch, ifAbsent, idempotencyKey, contentType, meta } = options;
   const ifNoneMatch = ifAbsent === true ? '*' : undefined;
   // The context of a linearizable bucket is empty.
-  const texts = givenEntries({ context: context || undefined, ifMatch, ifNoneMatch, idempotencyKey, contentType });
-  const metaTexts = givenEntries(meta ?? {});
+  const texts = definedEntries({ context: context || undefined, ifMatch, ifNoneMatch, idempotencyKey, contentType });
+  const metaTexts = definedEntries(meta ?? {});
   try {
     const headers = Object.fromEntries([
       ...texts.map(([name, text]) => [HEADER_OF[name], headerValue(name, text)]),
@@ -147,7 +147,7 @@ function headerValue(name: string, text: unknown): string {
 
 /** Not URLSearchParams: it encodes a space as `+`, which nodes before 0.5.0 read as a plus. */
 export function queryString(query: Query): string {
-  const parameters = givenEntries(query).map(([name, value]) => `${name}=${encodeURIComponent(value)}`);
+  const parameters = definedEntries(query).map(([name, value]) => `${name}=${encodeURIComponent(value)}`);
   return parameters.length === 0 ? '' : `?${parameters.join('&')}`;
 }
 
@@ -156,7 +156,7 @@ const SENDS_MAX = 3;
 const PAUSE_MS = 50;
 
 /** Identifies a write, so that the nodes recognise a retry. */
-export interface WriteName {
+export interface WriteId {
   readonly idempotencyKey: string;
   /** When it was first sent, by `performance.now()`. Undefined while no node can have applied it. */
   readonly firstSentMs: number | undefined;
@@ -164,11 +164,11 @@ export interface WriteName {
 
 /** Retries a write while it may have been applied. The nodes recognise it by its key, and apply it once. */
 export async function writeOnce<Result>(
-  send: (name: WriteName) => Promise<Result>,
+  send: (name: WriteId) => Promise<Result>,
   idempotencyKey?: string,
 ): Promise<Result> {
   const startedMs = performance.now();
-  let name: WriteName = {
+  let name: WriteId = {
     idempotencyKey: idempotencyKey ?? randomBytes(12).toString('base64url'),
     firstSentMs: undefined,
   };

@@ -38,7 +38,7 @@ export class FailedNodes {
     const nowMs = this.clock.monotonicMs();
     const isSoon = before?.backMs !== undefined && nowMs - before.backMs < before.pauseMs;
     const pauseMs = isSoon ? Math.min(PAUSE_MS_MAX, before.pauseMs * 2) : PAUSE_MS;
-    this.failures.set(url, { pauseMs, checkMs: nowMs + varied(pauseMs), backMs: undefined });
+    this.failures.set(url, { pauseMs, checkMs: nowMs + jittered(pauseMs), backMs: undefined });
   }
 
   /** Notes that the node has served a request. */
@@ -67,19 +67,19 @@ export class FailedNodes {
     const isReady = await this.isReady(url);
     const nowMs = this.clock.monotonicMs();
     if (isReady) failure.backMs ??= nowMs;
-    failure.checkMs = nowMs + varied(failure.pauseMs);
+    failure.checkMs = nowMs + jittered(failure.pauseMs);
   }
 }
 
-const varied = (ms: number): number => ms * (1 - Math.random() / 2);
+const jittered = (ms: number): number => ms * (1 - Math.random() / 2);
 
 /** Timeout of a readiness check. */
-const PATIENCE_MS = 5000;
+const TIMEOUT_MS = 5000;
 
 /** Checks `/readyz`. Only a server error means no: a proxy may reserve this path. */
 export function readyCheck(credentials?: Credentials): ReadyCheck {
   return async (url) => {
-    const response = await getInBackground(connectionsTo(url, credentials), '/readyz', PATIENCE_MS);
+    const response = await getInBackground(connectionsTo(url, credentials), '/readyz', TIMEOUT_MS);
     return response !== undefined && response.status < 500;
   };
 }

@@ -8,7 +8,7 @@ const NEAR_MS = 10;
 /** Added to the timeout of a probe: the round trips in which a distant node accepts a connection and responds on it. */
 const ROUND_TRIPS = 3;
 /** A probe stays open for this long: whenever the response comes, the node is back. */
-const PATIENCE_MS = 10_000;
+const TIMEOUT_MS = 10_000;
 /** The interval between probes while a node is unresponsive. */
 const PROBE_EVERY_MS = 1000;
 
@@ -89,7 +89,7 @@ export class HealthProbe implements NodeListener {
   /** Never rejects: `heardMs` shows whether the node has responded. */
   private async send(): Promise<void> {
     this.probedMs = performance.now();
-    await getInBackground(this.connections, '/healthz', PATIENCE_MS, this);
+    await getInBackground(this.connections, '/healthz', TIMEOUT_MS, this);
     this.inFlight = undefined;
   }
 }

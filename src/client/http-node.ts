@@ -1,7 +1,7 @@
 /** One node, as seen by one client. */
 import { messageOf } from '../errors.ts';
-import type { CallTime } from './call-time.ts';
 import { ClientError, type ProblemFields } from './client-error.ts';
+import type { Deadline } from './deadline.ts';
 import { HealthProbe } from './health-probe.ts';
 import { type Credentials, connectionsTo, HttpRequest, readResponse, reasonOf } from './http-request.ts';
 import type { NodeResponse } from './response.ts';
@@ -17,7 +17,7 @@ export interface NodeRequest {
   /** Whether the request has no effect. */
   readonly isRead: boolean;
   /** Whether applying it twice has the same effect as once: it has none, or the nodes recognise a retry. */
-  readonly isRepeatable: boolean;
+  readonly isIdempotent: boolean;
 }
 
 /** Whether the caller can ask other nodes after this one. */
@@ -30,13 +30,13 @@ export interface Failover {
 /** How long a node may be silent before it is probed, and how long it then has to respond to the probe. */
 const SILENCE_MS = 250;
 /** The fraction of a short call's time that one node gets, so that some is left for others. */
-const SILENCE_PART = 1 / 8;
+const SILENCE_SHARE = 1 / 8;
 /** Data in flight gives no sign of progress: 1 s for each MiB, as the nodes themselves calculate. */
 const MS_PER_BYTE = 1000 / 1024 ** 2;
 /** How long a node that has a write may hang, unless the client has set a timeout. */
 const HANG_MS_MAX = 5000;
 /** Reserved from a call's time for the response to return. */
-const WAY_BACK_MS = 500;
+const RETURN_TRIP_MS = 500;
 
 export class HttpNode {
   readonly probe: HealthProbe;
@@ -57,11 +57,11 @@ export class HttpNode {
    *
    * While there are other nodes, this one gets a write only after it has responded to a probe: afterwards no other node may get the write.
    */
-  async send(request: NodeRequest, time: CallTime, failover: Failover): Promise<NodeResponse | ClientError> {
-    const hasPermit = await this.permits.acquire(time, failover.hasNext);
-    if (!hasPermit) return this.failure(request, time, false, 'all connections are in use');
+  async send(request: NodeRequest, deadline: Deadline, failover: Failover): Promise<NodeResponse | ClientError> {
+    const hasPermit = await this.permits.acquire(deadline, failover.hasNext);
+    if (!hasPermit) return this.failure(request, deadline, false, 'all connections are in use');
     try {
-      return await this.attempt(request, time, failover);
+      return await this.attempt(request, deadline, failover);
     } finally {
       this.permits.release();
     }
@@ -69,32 +69,32 @@ export class HttpNode {
 
   private async attempt(
     request: NodeRequest,
-    time: CallTime,
+    deadline: Deadline,
     { hasNext, onHang }: Failover,
   ): Promise<NodeResponse | ClientError> {
     const { probe } = this;
-    const { body, isRepeatable, timeoutMs } = request;
-    const withinMs = Math.min(SILENCE_MS, time.limitMs * SILENCE_PART);
+    const { body, isIdempotent, timeoutMs } = request;
+    const withinMs = Math.min(SILENCE_MS, deadline.limitMs * SILENCE_SHARE);
     const hasBody = body !== undefined && body.length > 0;
-    const mustProbe = hasNext && !isRepeatable && !probe.isTrusted;
+    const mustProbe = hasNext && !isIdempotent && !probe.isTrusted;
     const isAlive = !mustProbe || hasBody || (await probe.isAlive(withinMs));
-    if (!isAlive || time.isExpired) return this.failure(request, time, false, 'the node hangs');
-    const message = { ...request, target: targetOf(request, time) };
+    if (!isAlive || deadline.isExpired) return this.failure(request, deadline, false, 'the node hangs');
+    const message = { ...request, target: targetOf(request, deadline) };
     const sent = new HttpRequest(this.connections, message, probe, mustProbe && hasBody);
     const cancel = (): void => sent.cancel(new Error('the node hangs'));
-    time.onExpiry(cancel);
+    deadline.onExpiry(cancel);
     const busyMs = (): number => (sent.isSent ? (body?.length ?? 0) * MS_PER_BYTE : 0);
     const unwatch = probe.watch(withinMs, busyMs, (silentMs) => {
-      if (isRepeatable) onHang();
+      if (isIdempotent) onHang();
       else if (sent.isSent ? timeoutMs === undefined && silentMs > HANG_MS_MAX : hasNext) cancel();
     });
     try {
-      return { ...(await readResponse(await sent.head, probe)), url: this.url, isOfWrite: !request.isRead };
+      return { ...(await readResponse(await sent.head, probe)), url: this.url, isWrite: !request.isRead };
     } catch (error) {
-      return this.failure(request, time, sent.isSent, reasonOf(error), error);
+      return this.failure(request, deadline, sent.isSent, reasonOf(error), error);
     } finally {
       unwatch();
-      time.forget(cancel);
+      deadline.removeListener(cancel);
       // The response came before the whole request was sent.
       if (!sent.isSent) cancel();
     }
@@ -102,21 +102,21 @@ export class HttpNode {
 
   private failure(
     { isRead }: NodeRequest,
-    time: CallTime,
+    deadline: Deadline,
     isSent: boolean,
     reason: string,
     cause?: unknown,
   ): ClientError {
-    if (time.isAborted) return abortedError(time, isRead, isSent);
-    const detail = time.isExpired ? `${this.url} within ${time.limitMs} ms` : `${this.url} (${reason})`;
-    const title = time.isExpired ? 'Not sent' : 'Cannot connect';
+    if (deadline.isAborted) return abortedError(deadline, isRead, isSent);
+    const detail = deadline.isExpired ? `${this.url} within ${deadline.limitMs} ms` : `${this.url} (${reason})`;
+    const title = deadline.isExpired ? 'Not sent' : 'Cannot connect';
     const kind = isSent ? { code: 'no-answer', title: 'No answer' } : { code: 'unreachable', title };
     return new ClientError({ ...kind, detail, ...outcomeOf(isRead, isSent) }, { cause });
   }
 }
 
 /** The program has aborted the call through its `signal`. `isSent`: a node may have the request. */
-export function abortedError({ abortReason: cause }: CallTime, isRead: boolean, isSent: boolean): ClientError {
+export function abortedError({ abortReason: cause }: Deadline, isRead: boolean, isSent: boolean): ClientError {
   const detail = cause instanceof Error && cause.name !== 'AbortError' ? messageOf(cause) : 'by the signal of the call';
   return new ClientError({ code: 'aborted', title: 'Aborted', detail, ...outcomeOf(isRead, isSent) }, { cause });
 }
@@ -125,10 +125,10 @@ const outcomeOf = (isRead: boolean, isSent: boolean): Pick<ProblemFields, 'outco
   isRead ? {} : { outcome: isSent ? 'unknown' : 'not_applied' };
 
 /** Adds the node's timeout, which is shorter than the rest of the call's time, so that its response can report the outcome of a write. */
-function targetOf({ target, timeoutMs }: NodeRequest, { leftMs }: CallTime): string {
+function targetOf({ target, timeoutMs }: NodeRequest, { leftMs }: Deadline): string {
   if (timeoutMs === undefined) return target;
-  const wayBackMs = Math.min(WAY_BACK_MS, leftMs / 2);
-  const ms = Math.max(1, Math.min(timeoutMs, Math.floor(leftMs - wayBackMs)));
+  const returnTripMs = Math.min(RETURN_TRIP_MS, leftMs / 2);
+  const ms = Math.max(1, Math.min(timeoutMs, Math.floor(leftMs - returnTripMs)));
   return `${target}${target.includes('?') ? '&' : '?'}timeout=${ms}ms`;
 }
 
@@ -151,8 +151,8 @@ export class RequestSemaphore {
    * Resolves with true when the request may be sent; the caller must then {@link release} its slot. False if the call's time is up before that, or if
    * the node hangs and the caller can ask another one.
    */
-  acquire(time: CallTime, canFailOver: boolean): Promise<boolean> | boolean {
-    if (time.isExpired) return false;
+  acquire(deadline: Deadline, canFailOver: boolean): Promise<boolean> | boolean {
+    if (deadline.isExpired) return false;
     if (this.free > 0) {
       this.free--;
       return true;
@@ -163,12 +163,12 @@ export class RequestSemaphore {
         canFailOver,
         end: (hasPermit: boolean): void => {
           this.waiting.delete(waiting);
-          time.forget(leave);
+          deadline.removeListener(leave);
           resolve(hasPermit);
         },
       };
       this.waiting.add(waiting);
-      time.onExpiry(leave);
+      deadline.onExpiry(leave);
     });
   }
 

@@ -61,12 +61,12 @@ export class HttpRequest {
   readonly head: Promise<IncomingMessage>;
   private readonly request: ClientRequest;
 
-  /** `isGuarded`: the body is sent only after the node's `100 Continue`, which shows that it is alive. */
-  constructor(connections: Connections, message: HttpMessage, listener: NodeListener, isGuarded = false) {
+  /** `expectsContinue`: the body is sent only after the node's `100 Continue`, which shows that it is alive. */
+  constructor(connections: Connections, message: HttpMessage, listener: NodeListener, expectsContinue = false) {
     const { method, target, body } = message;
     const headers = { ...connections.headers, ...message.headers };
     const length = body === undefined ? {} : { 'content-length': String(body.length) };
-    const expect = isGuarded ? { expect: '100-continue' } : {};
+    const expect = expectsContinue ? { expect: '100-continue' } : {};
     const send = connections.protocol === 'https:' ? overHttps : overHttp;
     const request = send({ ...connections, method, path: target, headers: { ...headers, ...length, ...expect } });
     this.request = request;
@@ -79,8 +79,8 @@ export class HttpRequest {
       this.isSent = true;
       request.end(body);
     };
-    if (isGuarded) request.once('continue', listener.heard).once('continue', sendAll);
-    request.once('socket', (socket) => whenConnected(request, socket, listener, isGuarded ? () => {} : sendAll));
+    if (expectsContinue) request.once('continue', listener.heard).once('continue', sendAll);
+    request.once('socket', (socket) => whenConnected(request, socket, listener, expectsContinue ? () => {} : sendAll));
   }
 
   cancel(reason: Error): void {

@@ -75,14 +75,14 @@ export async function* allPages(
   let cursor: string | undefined;
   do {
     const page = await list({ ...options, cursor });
-    if (!partial) checkWhole(page);
+    if (!partial) checkComplete(page);
     yield page;
     cursor = page.cursor;
   } while (cursor !== undefined);
 }
 
 /** Errors: {@link ClientError} `incomplete`. */
-export function checkWhole({ complete }: Pick<ListPage, 'complete'>): void {
+export function checkComplete({ complete }: Pick<ListPage, 'complete'>): void {
   if (complete) return;
   const detail = 'too few owners of some partitions responded, and keys of these may be missing';
   throw new ClientError({ code: 'incomplete', title: 'Incomplete listing', detail, retryable: true });

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { GivenOrder } from './node-order.ts';
+import { FixedOrder } from './node-order.ts';
 
 const isReady = async (): Promise<boolean> => true;
 
 it('the first node comes first, unless it has failed and served nothing since', () => {
-  const order = new GivenOrder(['a:1', 'b:1', 'c:1'], isReady);
+  const order = new FixedOrder(['a:1', 'b:1', 'c:1'], isReady);
   const [a = '', b = '', c = ''] = order.urlsFor();
   order.served(b);
   expect(order.urlsFor()).toEqual([a, b, c]);
@@ -15,7 +15,7 @@ it('the first node comes first, unless it has failed and served nothing since', 
 });
 
 it('a node that was not named is not asked', () => {
-  const order = new GivenOrder(['a:1'], isReady);
+  const order = new FixedOrder(['a:1'], isReady);
   order.served('http://b:1');
   order.failed('http://b:1');
   expect(order.urlsFor()).toEqual(['http://a:1']);

@@ -36,7 +36,7 @@ export interface KeyUse {
 }
 
 /** The nodes in the given order for every request. One that fails comes last until it is ready again. */
-export class GivenOrder implements NodeOrder {
+export class FixedOrder implements NodeOrder {
   private readonly urls: readonly string[];
   private readonly failures: FailedNodes;
 

@@ -1,4 +1,4 @@
-import { hasUtf8 } from '../core/bytes.ts';
+import { isWellFormed } from '../core/bytes.ts';
 import type { CrdtType } from '../core/kinds/version.ts';
 import { ClientError } from './client-error.ts';
 
@@ -26,7 +26,7 @@ export function checkBucketAndKey(bucket: string, key: string): void {
   checkBucket(bucket);
   if (typeof key !== 'string') throw rejection('bad-key', `a key is a string, not ${typeof key}`);
   if (key === '') throw rejection('bad-key', 'a key has at least one byte');
-  if (!hasUtf8(key)) throw rejection('bad-key', 'the key holds a lone surrogate, which is not valid UTF-8');
+  if (!isWellFormed(key)) throw rejection('bad-key', 'the key holds a lone surrogate, which is not valid UTF-8');
   if (/(?:^|\/)\.\.?(?:\/|$)/.test(key)) throw rejection('bad-key', 'a key has no segment "." or ".."');
 }
 

@@ -1,5 +1,5 @@
-import { CallTime } from './call-time.ts';
 import { ClientError } from './client-error.ts';
+import { Deadline } from './deadline.ts';
 import { HealthProbe } from './health-probe.ts';
 import { type Credentials, connectionsTo, HttpRequest, headersOf, readResponse, reasonOf } from './http-request.ts';
 import { problemOf } from './response.ts';
@@ -63,22 +63,21 @@ export async function openStream(
   };
   const onTimeout = (): void => giveUp('the node stopped responding');
   const timed: Timed = async (next) => {
-    const time = waitMsMax === undefined ? undefined : new CallTime(waitMsMax);
-    time?.onExpiry(onTimeout);
+    const deadline = waitMsMax === undefined ? undefined : new Deadline(waitMsMax);
+    deadline?.onExpiry(onTimeout);
     try {
       return await next;
     } catch (error) {
       // The response itself only reports that it was cut off.
       throw reason ?? error;
     } finally {
-      time?.forget(onTimeout);
-      time?.end();
+      deadline?.removeListener(onTimeout);
+      deadline?.end();
     }
   };
   try {
     const incoming = await timed(sent.head);
-    if (incoming.statusCode !== 200)
-      throw problemOf({ ...(await readResponse(incoming, probe)), url, isOfWrite: false });
+    if (incoming.statusCode !== 200) throw problemOf({ ...(await readResponse(incoming, probe)), url, isWrite: false });
     return { headers: headersOf(incoming), body: bodyOf(incoming, timed, probe, end) };
   } catch (error) {
     end();

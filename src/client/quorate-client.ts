@@ -49,22 +49,15 @@ import {
   type UpdateOptions,
 } from './call-options.ts';
 import { changeFeed, type FeedEvent } from './change-feed.ts';
-import {
-  ClientCalls,
-  type KeyTarget,
-  queryString,
-  type SentOptions,
-  type WriteName,
-  writeOnce,
-} from './client-calls.ts';
+import { ClientCalls, type KeyTarget, queryString, type SentOptions, type WriteId, writeOnce } from './client-calls.ts';
 import { ClientError } from './client-error.ts';
 import { Counter, FieldMap, type MergedKey, TextSet } from './crdts.ts';
 import { credentialsOf } from './credentials.ts';
+import { definedFields } from './defined-fields.ts';
 import { readyCheck } from './failed-nodes.ts';
-import { given } from './given.ts';
 import type { Credentials } from './http-request.ts';
 import { allPages, type ListedEntry, type ListedLines, type ListPage, listedLines, listPage } from './listing.ts';
-import { GivenOrder, type KeyUse, type NodeOrder, nodeUrls } from './node-order.ts';
+import { FixedOrder, type KeyUse, type NodeOrder, nodeUrls } from './node-order.ts';
 import {
   batchPath,
   bucketPath,
@@ -127,7 +120,7 @@ export class QuorateClient {
       const fetch = (members: readonly string[]) => fetchRing(members, credentials, isChecked);
       this.router = new RingRouter(nodes, { fetchRing: fetch, isReady });
     }
-    this.order = this.router ?? new GivenOrder(nodes, isReady);
+    this.order = this.router ?? new FixedOrder(nodes, isReady);
     this.transport = new Transport(this.order, credentials);
     this.calls = new ClientCalls(this.transport, deadlineMs);
     if (batch)
@@ -162,7 +155,7 @@ export class QuorateClient {
   async put(bucket: string, key: string, value: StoredValue, options: PutOptions = {}): Promise<WriteResult> {
     checkOptions(options);
     const encoded = encodeValue(value);
-    return this.named(options, (call) => {
+    return this.withRetries(options, (call) => {
       const alone = async (): Promise<WriteResult> =>
         writeResult(await this.calls.write('PUT', targetOf(bucket, key), call, encoded));
       if (this.batcher === undefined || isAlone(call)) return alone();
@@ -192,7 +185,7 @@ export class QuorateClient {
   /** Deletes a key. Succeeds even if it does not exist. */
   async delete(bucket: string, key: string, options: DeleteOptions = {}): Promise<WriteResult> {
     checkOptions(options);
-    return this.named(options, (call) => {
+    return this.withRetries(options, (call) => {
       const alone = async (): Promise<WriteResult> =>
         writeResult(await this.calls.write('DELETE', targetOf(bucket, key), call));
       return isAlone(call) ? alone() : this.batchWrite(bucket, deleteItem(key, options), options, alone);
@@ -214,12 +207,12 @@ export class QuorateClient {
     checkOptions(options);
     return updateKey(next, {
       read: () => this.get(bucket, key, { ...options, dot: undefined }),
-      write: async (value, named) => {
+      write: async (value, withRetries) => {
         const [method, encoded] = value === undefined ? (['DELETE'] as const) : (['PUT', encodeValue(value)] as const);
         const response = await this.calls.write(
           method,
           { ...targetOf(bucket, key), isUpdate: true },
-          { ...options, ...named },
+          { ...options, ...withRetries },
           encoded,
           method === 'PUT',
         );
@@ -267,9 +260,9 @@ export class QuorateClient {
         checkOptions(options);
         const encoded = encodeValue({ json: operation });
         const callOptions = { ...options, contentType: undefined, meta: undefined };
-        const alone = async (name: WriteName): Promise<ReadResult> =>
+        const alone = async (name: WriteId): Promise<ReadResult> =>
           readResult(await this.calls.write('POST', target, { ...callOptions, ...name }, encoded, returnsValue), path);
-        const send = async (name: WriteName): Promise<ReadResult> => {
+        const send = async (name: WriteId): Promise<ReadResult> => {
           // Writes in a batch return no value, and none of them can have an age of its own.
           if (this.batcher === undefined || returnsValue || name.firstSentMs !== undefined) return alone(name);
           // The same as in a single request, whose operation is JSON.
@@ -284,7 +277,7 @@ export class QuorateClient {
   }
 
   /** Retries a write that has an idempotency key or a precondition while its outcome is unknown: the nodes recognise it, and apply it once. */
-  private named<Result>(options: PutOptions, send: (options: SentOptions) => Promise<Result>): Promise<Result> {
+  private withRetries<Result>(options: PutOptions, send: (options: SentOptions) => Promise<Result>): Promise<Result> {
     if (!isConditional(options) && (options.idempotencyKey ?? undefined) === undefined) return send(options);
     return writeOnce((name) => send({ ...options, ...name }), options.idempotencyKey);
   }
@@ -340,14 +333,14 @@ export class QuorateClient {
       body: batchBody(items),
       use: this.useOf(bucket, items),
       isRead: items.every(({ op }) => op === 'get'),
-      isNamed: items.every(({ op, idempotencyKey }) => op === 'get' || idempotencyKey !== undefined),
+      hasIdempotencyKey: items.every(({ op, idempotencyKey }) => op === 'get' || idempotencyKey !== undefined),
     });
     if (response.status !== 200) throw problemOf(response);
     const results = batchResults(response, bucket, items);
     // Other nodes may be able to serve these items. But an overloaded owner would get its keys back from them.
-    const isOfNode = ({ code }: ClientError): boolean =>
+    const isNodeFailure = ({ code }: ClientError): boolean =>
       NODE_FAILED.has(code) && (code !== 'overloaded' || this.router === undefined);
-    if (results.some((one) => one.kind === 'failed' && isOfNode(one.error))) this.transport.avoid(response);
+    if (results.some((one) => one.kind === 'failed' && isNodeFailure(one.error))) this.transport.avoid(response);
     return results;
   }
 
@@ -542,7 +535,7 @@ export class QuorateClient {
    * if the name exists.
    */
   async addToken(name: string, rights: AskedRights, options: SignalOption = {}): Promise<NewToken> {
-    const response = await this.calls.request('POST', '/v1/tokens', options, { name, ...given(rights) });
+    const response = await this.calls.request('POST', '/v1/tokens', options, { name, ...definedFields(rights) });
     return documentOf<NewToken>(response, 'name', 'token');
   }
 

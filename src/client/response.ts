@@ -2,7 +2,7 @@
 import { bufferOf } from '../core/bytes.ts';
 import type { WriteOutcome } from '../errors.ts';
 import { ClientError, type ProblemFields } from './client-error.ts';
-import { given } from './given.ts';
+import { definedFields } from './defined-fields.ts';
 import type { HttpResponse } from './http-request.ts';
 
 /** A response with its whole body. */
@@ -10,7 +10,7 @@ export interface NodeResponse extends HttpResponse {
   /** The URL of the responding node. */
   readonly url: string;
   /** Whether this is the response to a write. */
-  readonly isOfWrite: boolean;
+  readonly isWrite: boolean;
 }
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -40,7 +40,7 @@ export function describedProblem(fields: Fields, response: NodeResponse): Client
     title: typeof title === 'string' ? title : `Status ${status}`,
     detail: typeof detail === 'string' ? detail : '',
     status,
-    ...given({
+    ...definedFields({
       outcome: outcomeOf(outcome),
       retryable: typeof retryable === 'boolean' ? retryable : undefined,
       epoch: typeof epoch === 'number' ? epoch : undefined,
@@ -64,8 +64,8 @@ function failureOf(failure: unknown): { node: string; reason: string } {
 }
 
 /** The error for a response that is not from Quorate. The server that sent it may have forwarded a write, so the outcome is unknown. */
-export function badResponse({ status, isOfWrite }: NodeResponse, what: string): ClientError {
-  const outcome = isOfWrite ? ({ outcome: 'unknown' } as const) : {};
+export function badResponse({ status, isWrite }: NodeResponse, what: string): ClientError {
+  const outcome = isWrite ? ({ outcome: 'unknown' } as const) : {};
   return new ClientError({
     code: 'bad-answer',
     title: 'Not a response from Quorate',

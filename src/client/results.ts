@@ -2,7 +2,7 @@
 import { CRDT_TYPES, type CrdtType } from '../core/kinds/version.ts';
 import { messageOf } from '../errors.ts';
 import { ClientError } from './client-error.ts';
-import { given } from './given.ts';
+import { definedFields } from './defined-fields.ts';
 import { headerText } from './header-text.ts';
 import { badResponse, type Fields, fieldsOf, jsonOf, type NodeResponse, problemOf } from './response.ts';
 
@@ -85,13 +85,13 @@ export function writeResult(response: NodeResponse): WriteResult {
   const context = headers.get('causal-context');
   const fence = headers.get('quorate-fence');
   if (context === undefined && !headers.has('quorate-quorum')) throw badResponse(response, 'no Causal-Context');
-  const names = fence === undefined ? {} : { ...given({ etag: headers.get('etag') }), fence: Number(fence) };
+  const names = fence === undefined ? {} : { ...definedFields({ etag: headers.get('etag') }), fence: Number(fence) };
   return { context: context ?? '', ...names, facts: factsOf(response) };
 }
 
 export function factsOf({ headers }: NodeResponse): AnswerFacts {
   const epoch = headers.get('quorate-epoch');
-  return given({
+  return definedFields({
     quorum: headers.get('quorate-quorum'),
     epoch: epoch === undefined ? undefined : Number(epoch),
     node: headers.get('quorate-node'),
@@ -120,7 +120,7 @@ function valueResult(response: NodeResponse, path: string): ValueResult {
     value: body,
     contentType: headerText(headers.get('content-type') ?? 'application/octet-stream'),
     meta: Object.fromEntries(meta.map(([name, value]) => [name.slice(META_PREFIX.length), headerText(value)])),
-    ...given({ lastModified: headers.get('last-modified'), expires: headers.get('expires') }),
+    ...definedFields({ lastModified: headers.get('last-modified'), expires: headers.get('expires') }),
     ...writeResult(response),
   } as const;
   return withContent(fields, path);

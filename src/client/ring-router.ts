@@ -6,7 +6,7 @@ import { loadHashes } from '../system/hash.ts';
 import { systemClock } from '../system/system-clock.ts';
 import { FailedNodes, type ReadyCheck, readyCheck } from './failed-nodes.ts';
 import type { Credentials } from './http-request.ts';
-import { GivenOrder, type KeyUse, memberUrl, type NodeFacts, type NodeOrder, nodeUrls } from './node-order.ts';
+import { FixedOrder, type KeyUse, memberUrl, type NodeFacts, type NodeOrder, nodeUrls } from './node-order.ts';
 import { badResponse, documentOf, type NodeResponse, problemOf } from './response.ts';
 import { Transport } from './transport.ts';
 
@@ -165,7 +165,7 @@ export async function fetchRing(
   isChecked = false,
 ): Promise<RingMap> {
   const { hash64 } = await loadHashes();
-  const transport = new Transport(new GivenOrder(nodes, readyCheck(credentials)), credentials);
+  const transport = new Transport(new FixedOrder(nodes, readyCheck(credentials)), credentials);
   const scheme = nodes.some((url) => url.startsWith('https:')) ? 'https' : 'http';
   const cluster = documentOf<ClusterView>(await get(transport, '/v1/cluster'), 'epoch', 'members');
   // The same node responds, unless it has failed meanwhile.
@@ -176,10 +176,10 @@ export async function fetchRing(
     state !== 'waiting' && state !== 'down' && host !== '';
   const serving = cluster.members.filter(isServing);
   const advertised = serving.map((member) => [member.id, memberUrl(member, scheme)] as const);
-  const areOfCluster = await Promise.all(
-    advertised.map(([, url]) => !isChecked || isOfCluster(url, cluster, credentials)),
+  const areInCluster = await Promise.all(
+    advertised.map(([, url]) => !isChecked || isInCluster(url, cluster, credentials)),
   );
-  const urls = new Map(advertised.filter((_, index) => areOfCluster[index]));
+  const urls = new Map(advertised.filter((_, index) => areInCluster[index]));
   const owners = new Map(
     partitions.map(({ partition, owners: ids }) => [partition, ids.flatMap((id) => urls.get(id) ?? [])]),
   );
@@ -200,11 +200,11 @@ export async function fetchRing(
  * Whether a node of this cluster responds here. From another machine, or from outside a container, a member's address may belong to no node, or to
  * one of another cluster.
  */
-async function isOfCluster(url: string, { creation }: ClusterView, credentials?: Credentials): Promise<boolean> {
+async function isInCluster(url: string, { creation }: ClusterView, credentials?: Credentials): Promise<boolean> {
   if (creation === undefined) return false;
   try {
     const response = await get(
-      new Transport(new GivenOrder([url], readyCheck(credentials)), credentials),
+      new Transport(new FixedOrder([url], readyCheck(credentials)), credentials),
       '/v1/cluster',
       CHECK_MS,
     );

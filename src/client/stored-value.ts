@@ -1,7 +1,7 @@
 /** Encodes the values that a program passes to `put` and `post`. */
 
 import { types } from 'node:util';
-import { hasUtf8 } from '../core/bytes.ts';
+import { isWellFormed } from '../core/bytes.ts';
 import { messageOf } from '../errors.ts';
 import { ClientError } from './client-error.ts';
 
@@ -18,7 +18,7 @@ export type StoredValue =
 
 /** The bytes to be stored, or the object from which they will be read. */
 export interface EncodedValue {
-  readonly body: Uint8Array | LaterBody;
+  readonly body: Uint8Array | DeferredBody;
   /** Missing if there is none, and if {@link bytesOf} determines it. */
   readonly contentType?: string;
 }
@@ -27,7 +27,7 @@ export interface EncodedBytes extends EncodedValue {
   readonly body: Uint8Array;
 }
 
-type LaterBody = Blob | FormData | URLSearchParams;
+type DeferredBody = Blob | FormData | URLSearchParams;
 
 /** The content type that fetch uses for text. */
 const TEXT_TYPE = 'text/plain;charset=UTF-8';
@@ -71,7 +71,7 @@ function bodyOf(value: unknown): EncodedValue['body'] {
 }
 
 function textBytes(text: string): Uint8Array {
-  if (!hasUtf8(text)) throw new TypeError('the text holds a lone surrogate, which is not valid UTF-8');
+  if (!isWellFormed(text)) throw new TypeError('the text holds a lone surrogate, which is not valid UTF-8');
   return Buffer.from(text, 'utf8');
 }
 

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { type CannedAnswer, CannedServer, closedAddress, FACTS, problem } from '../../test/canned-server.ts';
 import { ManualClock } from '../system/manual-clock.ts';
 import { readyCheck } from './failed-nodes.ts';
-import { GivenOrder } from './node-order.ts';
+import { FixedOrder } from './node-order.ts';
 import { QuorateClient } from './quorate-client.ts';
 import { Transport } from './transport.ts';
 
@@ -190,7 +190,7 @@ it('a node that was away gets no request until it is ready, and then all of them
   const [first, second] = [await CannedServer.start(() => state), await answering(SERVED)];
   servers.push(first);
   const clock = new ManualClock();
-  const transport = new Transport(new GivenOrder([first.address, second.address], readyCheck(), clock));
+  const transport = new Transport(new FixedOrder([first.address, second.address], readyCheck(), clock));
   /** The requests that each node gets, of ten, and the other requests to the first one. */
   const send = async () => {
     for (const { requests } of [first, second]) requests.length = 0;

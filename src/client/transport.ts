@@ -1,7 +1,7 @@
 /** Sends one request to the first node that can serve it, within one timeout. */
 import { invariant } from '../core/invariant.ts';
-import { CallTime } from './call-time.ts';
 import { ClientError } from './client-error.ts';
+import { Deadline } from './deadline.ts';
 import { abortedError, HttpNode, type NodeRequest } from './http-node.ts';
 import { type Credentials, reasonOf } from './http-request.ts';
 import type { KeyUse, NodeFacts, NodeOrder } from './node-order.ts';
@@ -17,7 +17,7 @@ export interface TransportRequest extends Omit<NodeRequest, 'isRead' | 'isRepeat
   /** Whether the request has no effect. Default: true for GET alone. */
   readonly isRead?: boolean | undefined;
   /** Whether every change in it has an `Idempotency-Key`. */
-  readonly isNamed?: boolean | undefined;
+  readonly hasIdempotencyKey?: boolean | undefined;
   /** When it was first sent, by `performance.now()`. Default: no node can have applied it yet. */
   readonly firstSentMs?: number | undefined;
 }
@@ -66,33 +66,39 @@ export class Transport {
    * served it, all are asked once more after a pause, which overloaded nodes choose; and repeatedly while the cluster starts. Errors:
    * {@link ClientError} `unreachable`, `no-answer` or `aborted`.
    */
-  async send({ deadlineMs, signal, use, isNamed = false, ...message }: TransportRequest): Promise<NodeResponse> {
+  async send({
+    deadlineMs,
+    signal,
+    use,
+    hasIdempotencyKey = false,
+    ...message
+  }: TransportRequest): Promise<NodeResponse> {
     const { isRead = message.method === 'GET', firstSentMs } = message;
-    const lasting = { ...message, isRead, isRepeatable: isRead || isNamed };
-    let request = { ...lasting, firstSentMs: firstSentMs ?? performance.now() };
-    const time = new CallTime(deadlineMs, signal);
+    const base = { ...message, isRead, isIdempotent: isRead || hasIdempotencyKey };
+    let request = { ...base, firstSentMs: firstSentMs ?? performance.now() };
+    const deadline = new Deadline(deadlineMs, signal);
     const silentUntilMs = performance.now() + LISTENING_MS;
     try {
-      let { result, pauseMs } = await this.tryNodes(request, use, time);
+      let { result, pauseMs } = await this.tryNodes(request, use, deadline);
       for (
         let round = 1;
         pauseMs !== undefined && (round === 1 || isStarting(result, request, silentUntilMs));
         round++
       ) {
-        if (!(await time.pause(pauseMs))) {
-          if (time.isAborted) throw abortedError(time, isRead, isUnknown(result));
+        if (!(await deadline.pause(pauseMs))) {
+          if (deadline.isAborted) throw abortedError(deadline, isRead, isUnknown(result));
           break;
         }
         // A write that all have refused is new again. Owners that were restarted can decide about that sooner than about an old one.
-        if (firstSentMs === undefined && !isUnknown(result)) request = { ...lasting, firstSentMs: performance.now() };
-        const next = await this.tryNodes(request, use, time);
-        result = together(result, next.result);
+        if (firstSentMs === undefined && !isUnknown(result)) request = { ...base, firstSentMs: performance.now() };
+        const next = await this.tryNodes(request, use, deadline);
+        result = combined(result, next.result);
         pauseMs = next.pauseMs;
       }
       if (result instanceof ClientError) throw result;
       return result;
     } finally {
-      time.end();
+      deadline.end();
     }
   }
 
@@ -102,41 +108,41 @@ export class Transport {
   }
 
   /** Asks one node after another until one gives a final response. If one hangs, the next is asked in parallel, provided that is safe. */
-  private async tryNodes(request: SentRequest, use: KeyUse | undefined, time: CallTime): Promise<Round> {
+  private async tryNodes(request: SentRequest, use: KeyUse | undefined, deadline: Deadline): Promise<Round> {
     const urls = this.urlsFor(use);
     const running = new Map<string, Promise<Attempt>>();
     let rejection: NodeResponse | ClientError | undefined;
     let pauseMs: number | undefined = PAUSE_MS;
     while (urls.length > 0 || running.size > 0) {
       const url = urls.shift();
-      const hang = url === undefined ? [] : [this.begin(url, request, time, urls.length > 0, running)];
+      const hang = url === undefined ? [] : [this.begin(url, request, deadline, urls.length > 0, running)];
       const attempt = await Promise.race([...running.values(), ...hang]);
       if (attempt === undefined) continue;
       running.delete(attempt.url);
       const { result } = attempt;
       const problem = problemIn(result);
-      if (problem === undefined || !isOfNode(request, problem)) {
+      if (problem === undefined || !isNodeFailure(request, problem)) {
         if (isLeaving(result)) this.order.failed(attempt.url);
         else this.order.served(attempt.url, factsIn(result));
-        return { result: together(rejection, result), pauseMs: undefined };
+        return { result: combined(rejection, result), pauseMs: undefined };
       }
       this.order.failed(attempt.url);
-      if (problem.code === 'overloaded') pauseMs = longer(pauseMs, problem.problem.retryAfterS);
+      if (problem.code === 'overloaded') pauseMs = backoffMs(pauseMs, problem.problem.retryAfterS);
       // A write that may have been applied is treated as applied.
-      if (problem.outcome === 'unknown' && !request.isRepeatable) return { result, pauseMs: undefined };
-      if (time.isExpired) urls.length = 0;
+      if (problem.outcome === 'unknown' && !request.isIdempotent) return { result, pauseMs: undefined };
+      if (deadline.isExpired) urls.length = 0;
       // An unreachable node says less than the response of another one, and that says less than the possibility that a node has applied the write.
       if (!isUnknown(rejection) && (rejection === undefined || problem.code !== 'unreachable')) rejection = result;
     }
     invariant(rejection !== undefined, 'there is a node to ask');
-    return { result: rejection, pauseMs: time.isExpired ? undefined : pauseMs };
+    return { result: rejection, pauseMs: deadline.isExpired ? undefined : pauseMs };
   }
 
   /** Resolves when the node hangs, and the next one may be asked. */
   private begin(
     url: string,
     request: SentRequest,
-    time: CallTime,
+    deadline: Deadline,
     hasNext: boolean,
     running: Map<string, Promise<Attempt>>,
   ): Promise<undefined> {
@@ -146,7 +152,7 @@ export class Transport {
         this.order.failed(url);
         resolve(undefined);
       };
-      const attempt = this.node(url).send(withAge(request), time, { hasNext, onHang });
+      const attempt = this.node(url).send(withAge(request), deadline, { hasNext, onHang });
       running.set(
         url,
         attempt.then((result) => ({ url, result })),
@@ -179,7 +185,7 @@ interface SentRequest extends NodeRequest {
  */
 function withAge(request: SentRequest): NodeRequest {
   const ageMs = Math.ceil(performance.now() - request.firstSentMs);
-  if (request.isRead || !request.isRepeatable || ageMs < NEW_MS) return request;
+  if (request.isRead || !request.isIdempotent || ageMs < NEW_MS) return request;
   return { ...request, headers: { ...request.headers, 'idempotency-age': String(ageMs) } };
 }
 
@@ -187,7 +193,7 @@ function withAge(request: SentRequest): NodeRequest {
  * The pause that an overloaded node requests (`Retry-After`), with jitter up to twice as long: clients that were refused together must not return
  * together. Undefined if a node does not request one.
  */
-function longer(pauseMs: number | undefined, retryAfterS: number | undefined): number | undefined {
+function backoffMs(pauseMs: number | undefined, retryAfterS: number | undefined): number | undefined {
   if (pauseMs === undefined || retryAfterS === undefined) return undefined;
   return Math.max(pauseMs, retryAfterS * 1000 * (1 + Math.random()));
 }
@@ -202,7 +208,7 @@ function isUnknown(result: NodeResponse | ClientError | undefined): boolean {
 }
 
 /** Combines the responses of two nodes. If the earlier one may have applied a write, an error of the later one does not change that. */
-function together(
+function combined(
   earlier: NodeResponse | ClientError | undefined,
   later: NodeResponse | ClientError,
 ): NodeResponse | ClientError {
@@ -210,7 +216,7 @@ function together(
 }
 
 /** Whether another node may serve what this one has not. */
-function isOfNode({ isRead }: NodeRequest, { problem }: ClientError): boolean {
+function isNodeFailure({ isRead }: NodeRequest, { problem }: ClientError): boolean {
   const { code, status = 0, outcome } = problem;
   if (NODE_FAILED.has(code)) return true;
   return status >= 500 && status !== 504 && (isRead || outcome === 'not_applied');

@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { bufferOf } from '../core/bytes.ts';
 import type { PutOptions } from './call-options.ts';
-import { type WriteName, writeOnce } from './client-calls.ts';
+import { type WriteId, writeOnce } from './client-calls.ts';
 import { ClientError } from './client-error.ts';
 import type { Content, ReadResult } from './results.ts';
 import { encodeValue, type StoredValue } from './stored-value.ts';
@@ -13,10 +13,7 @@ export type NextValue = StoredValue | undefined;
 export interface UpdateCalls {
   read(): Promise<ReadResult>;
   /** Returns what the coordinator holds after a put; `missing` after a delete. */
-  write(
-    value: NextValue,
-    options: Pick<PutOptions, 'context' | 'ifMatch' | 'ifAbsent'> & WriteName,
-  ): Promise<ReadResult>;
+  write(value: NextValue, options: Pick<PutOptions, 'context' | 'ifMatch' | 'ifAbsent'> & WriteId): Promise<ReadResult>;
   readonly signal?: AbortSignal | undefined;
 }
 

@@ -48,7 +48,7 @@ const NAME = 'expected a name of 1..64 letters, digits, ".", "_" or "-"';
 const MACHINE = 'expected a name of 1..253 letters, digits, ".", ":", "_" or "-"';
 const PORT = 'expected a port 1..65535';
 /** The default port for other nodes. */
-export const USUAL_RPC = 9081;
+export const DEFAULT_RPC = 9081;
 const PROCESSES_MAX = 64;
 export const NODES_MAX = 256;
 const LEVEL = 'expected a number of replicas from 1, "one", "quorum" or "all"';
@@ -72,7 +72,7 @@ export const NODE_SCHEMA = z.strictObject(
     /** The port for clients. */
     http: field(PORT, port, 8081),
     /** The port for other nodes. */
-    rpc: field(PORT, port, USUAL_RPC),
+    rpc: field(PORT, port, DEFAULT_RPC),
     /** The folder for all of the node's data. A relative path starts at the folder of the file. Default: `data/ID`. */
     data: field('expected a folder', (text) => text).optional(),
     /** The address to listen on. Default: `host`. */

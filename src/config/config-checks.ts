@@ -19,7 +19,7 @@ type Fields = Readonly<Record<string, unknown>>;
 type DraftNode = ReturnType<typeof draftNode>;
 
 /** The problems in the parsed file `raw`. Malformed values are skipped, because the schema reports them. */
-export function disagreements(raw: unknown, folder: string): readonly Problem[] {
+export function crossCheck(raw: unknown, folder: string): readonly Problem[] {
   const file = fieldsOf(raw);
   const listed = Array.isArray(file.nodes) ? file.nodes : [];
   const nodes = listed.map((node, index) => draftNode(fieldsOf(node), index, folder));
@@ -46,7 +46,7 @@ function isProtected({ insecure, secret }: Fields): boolean {
 function draftNode(node: Fields, index: number, folder: string) {
   const { id, weight, host, bind, http, rpc, data, processes } = NODE_SCHEMA.shape;
   const name = valid(id, node.id);
-  const path = valid(data, node.data) ?? (name && usualData(name));
+  const path = valid(data, node.data) ?? (name && defaultData(name));
   const ports = { http: valid(http, node.http), rpc: valid(rpc, node.rpc) };
   const absolute = path === undefined ? undefined : dataFolder(path, folder);
   const count = valid(processes, node.processes) ?? 1;
@@ -76,14 +76,14 @@ function countProblems(nodes: readonly DraftNode[]): Problem[] {
 }
 
 /** The default data folder of a node. */
-export function usualData(id: NodeId): string {
+export function defaultData(id: NodeId): string {
   return `data/${id}`;
 }
 
 function replicationProblems(file: Fields, nodes: number): Problem[] {
   const replication = fieldsOf(file.replication);
   const shape = REPLICATION_SCHEMA.shape;
-  const n = replication.n === undefined ? usualOwners(nodes) : valid(shape.n, replication.n);
+  const n = replication.n === undefined ? defaultN(nodes) : valid(shape.n, replication.n);
   const isOnRecord = file.join !== undefined && replication.n === undefined;
   if (n === undefined || isOnRecord) return [];
   const problems: Problem[] = [];
@@ -96,7 +96,7 @@ function replicationProblems(file: Fields, nodes: number): Problem[] {
 }
 
 /** The default replication factor of a new cluster. */
-export function usualOwners(nodes: number): number {
+export function defaultN(nodes: number): number {
   return nodes === 1 ? 1 : REPLICATION_SCHEMA.parse({}).n;
 }
 

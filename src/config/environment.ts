@@ -13,12 +13,12 @@ const PREFIX = 'QUORATE_';
 /** The id of the node that runs here. */
 export const ID_VARIABLE = variableOf('nodes[].id');
 /** Contains the cluster's secret itself. */
-export const SECRET_ITSELF = `${PREFIX}SECRET`;
+export const INLINE_SECRET = `${PREFIX}SECRET`;
 /** Set internally by the supervisor for the processes that it starts. */
 const INTERNAL = `${PREFIX}SUPERVISOR`;
 
 export function variableOf(path: string): string {
-  if (path === 'secret') return `${SECRET_ITSELF}_FILE`;
+  if (path === 'secret') return `${INLINE_SECRET}_FILE`;
   const words = path.replace('nodes[].', '').replaceAll('.', '_').replace(/[A-Z]/g, '_$&');
   return `${PREFIX}${words.toUpperCase()}`;
 }
@@ -38,7 +38,7 @@ export function changesAccess(environment: Environment): boolean {
  * prefix. `paths`: all settings.
  */
 export function unknownVariables(environment: Environment, paths: readonly string[]): readonly string[] {
-  const known = [...paths.map(variableOf), SECRET_ITSELF, INTERNAL];
+  const known = [...paths.map(variableOf), INLINE_SECRET, INTERNAL];
   const isMistake = (name: string): boolean =>
     known.some((setting) => name.startsWith(`${setting}_`) || isMistyped(name.slice(PREFIX.length), setting));
   return Object.keys(environment).filter(

@@ -61,11 +61,11 @@ describe('a sound file', () => {
   it('gives limits that are left out room for those that are raised', () => {
     const limitsOf = (limits: object) => configOf(file({ limits })).limits;
     const mib = 1024 ** 2;
-    const usual = limitsOf({});
-    expect(limitsOf({ valueBytes: '16MiB' })).toEqual({ ...usual, valueBytes: 16 * mib });
-    expect(limitsOf({ valueBytes: '32MiB' })).toEqual({ ...usual, valueBytes: 32 * mib, objectBytes: 64 * mib });
+    const defaults = limitsOf({});
+    expect(limitsOf({ valueBytes: '16MiB' })).toEqual({ ...defaults, valueBytes: 16 * mib });
+    expect(limitsOf({ valueBytes: '32MiB' })).toEqual({ ...defaults, valueBytes: 32 * mib, objectBytes: 64 * mib });
     expect(limitsOf({ valueBytes: '64MiB' })).toEqual({
-      ...{ ...usual, valueBytes: 64 * mib, objectBytes: 128 * mib },
+      ...{ ...defaults, valueBytes: 64 * mib, objectBytes: 128 * mib },
       ...{ peerQueueBytes: 256 * mib, memtableBytes: 256 * mib },
     });
     expect(limitsOf({ objectBytes: '1GiB' })).toMatchObject({ memtableBytes: 2048 * mib, hintBytes: 2048 * mib });

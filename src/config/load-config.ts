@@ -11,7 +11,7 @@ import {
   PATHS_OF_VARIABLES,
   RECORDED_SETTINGS,
 } from './cluster-config.ts';
-import { dataFolder, disagreements, type Problem, usualData, usualOwners } from './config-checks.ts';
+import { crossCheck, dataFolder, defaultData, defaultN, type Problem } from './config-checks.ts';
 import type { Environment } from './environment.ts';
 import { withEnvironment } from './merged-settings.ts';
 import { expandProcesses, interleaved } from './processes.ts';
@@ -55,7 +55,7 @@ export function parseConfig(text: string | undefined, folder: string, environmen
   const yaml = text === undefined ? {} : parseYaml(text);
   const { raw, problems: misread, blame } = withEnvironment(yaml.raw, environment, PATHS_OF_VARIABLES);
   const result = CONFIG_SCHEMA.safeParse(raw);
-  const found = [...(result.error?.issues.flatMap(describeIssue) ?? []), ...disagreements(raw, folder)];
+  const found = [...(result.error?.issues.flatMap(describeIssue) ?? []), ...crossCheck(raw, folder)];
   const problems = yaml.problems ?? [...misread, ...found.map(blame)];
   if (result.success && problems.length === 0) return { kind: 'config', config: complete(result.data, raw, folder) };
   const blank = lookalikeBlank(text ?? '');
@@ -64,7 +64,7 @@ export function parseConfig(text: string | undefined, folder: string, environmen
 
 function complete(file: z.infer<typeof CONFIG_SCHEMA>, raw: unknown, folder: string): ClusterConfig {
   const { request, progress, idle, drain, drainNotice, slow, idempotency } = file.timeouts;
-  const n = isGiven(raw, 'replication.n') ? file.replication.n : usualOwners(file.nodes.length);
+  const n = isGiven(raw, 'replication.n') ? file.replication.n : defaultN(file.nodes.length);
   return {
     ...file,
     replication: { ...file.replication, n },
@@ -90,7 +90,7 @@ function complete(file: z.infer<typeof CONFIG_SCHEMA>, raw: unknown, folder: str
 
 function nodesOf({ processes, ...entry }: z.infer<typeof NODE_SCHEMA>, folder: string): readonly NodeConfig[] {
   const { id, http, bind = entry.host } = entry;
-  const data = dataFolder(entry.data ?? usualData(id), folder);
+  const data = dataFolder(entry.data ?? defaultData(id), folder);
   const shared = processes === 1 ? { bind } : { bind, group: { id, http, processes } };
   return expandProcesses({ ...entry, data }, processes).map((instance) => ({ ...entry, ...instance, ...shared }));
 }

@@ -1,9 +1,9 @@
 /** Merges the settings from environment variables into those of cluster.yaml, for validation by the same schema. */
 import { isIPv6 } from 'node:net';
 import { z } from 'zod';
-import { CONFIG_SCHEMA, USUAL_RPC } from './cluster-config.ts';
+import { CONFIG_SCHEMA, DEFAULT_RPC } from './cluster-config.ts';
 import type { Problem } from './config-checks.ts';
-import { type Environment, ID_VARIABLE, SECRET_ITSELF, variableOf } from './environment.ts';
+import { type Environment, ID_VARIABLE, INLINE_SECRET, variableOf } from './environment.ts';
 import { type ParsedYaml, parseYaml } from './yaml-text.ts';
 
 export interface MergedSettings {
@@ -24,11 +24,11 @@ export function withEnvironment(file: unknown, environment: Environment, paths: 
   const given = new Map<string, unknown>();
   for (const path of paths) {
     const variable = variableOf(path);
-    const { raw, problems: wrong = [] } = meaningOf(path, environment[variable] ?? '');
+    const { raw, problems: wrong = [] } = parseVariable(path, environment[variable] ?? '');
     problems.push(...wrong.map((problem) => `${variable}: ${problem}`));
     if (raw !== undefined) given.set(path, raw);
   }
-  if (environment[SECRET_ITSELF]) given.set('secret', given.get('secret') ?? SECRET_ITSELF);
+  if (environment[INLINE_SECRET]) given.set('secret', given.get('secret') ?? INLINE_SECRET);
   // Settings can only be merged into a mapping. The schema refuses anything else.
   if (given.size === 0 || (file !== undefined && !isMapping(file))) return { raw: file, problems, blame: same };
   const shared = [...given].filter(([path]) => !path.startsWith(OF_NODE));
@@ -54,7 +54,7 @@ const STRUCTURES = ['nodes', 'tls'];
 const FILE_NAMES = ['nodes[].data', 'secret'];
 
 /** The setting decides how its variable is read, since plain values such as `[::1]:8125` can look like YAML. */
-function meaningOf(path: string, value: string): ParsedYaml {
+function parseVariable(path: string, value: string): ParsedYaml {
   const text = FILE_NAMES.includes(path) ? value : value.trim();
   if (text === '') return {};
   if (LISTS.includes(path)) return { raw: itemsOf(text) };
@@ -108,7 +108,7 @@ function withOwnNode(
 
 function peerAddress(node: unknown): readonly string[] {
   if (!isMapping(node)) return [];
-  const { host, rpc = USUAL_RPC } = node;
+  const { host, rpc = DEFAULT_RPC } = node;
   return [`${isIPv6(String(host)) ? `[${host}]` : host}:${rpc}`];
 }
 

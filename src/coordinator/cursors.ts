@@ -3,7 +3,7 @@
  * MAC is that of a context token for the bucket's empty key, which never has a value. Without it, a client with a damaged cursor, or one from another
  * bucket or cluster, would silently miss keys or changes.
  */
-import { ByteReader, ByteWriter, decoded } from '../core/bytes.ts';
+import { ByteReader, ByteWriter, tryDecode } from '../core/bytes.ts';
 import { type Actor, readActor, writeActor } from '../core/causality/dot.ts';
 import { type ActorDots, type DotSet, readDotSet } from '../core/causality/dot-set.ts';
 import { ALL_COUNTERS, isAll, type Runs, readRuns, writeRuns } from '../core/causality/runs.ts';
@@ -65,9 +65,9 @@ export function sealFeedCursor(bucket: string, clocks: Clocks, macOf: TokenMac):
 /** Undefined if the cursor was not issued by this bucket. */
 export function openFeedCursor(bucket: string, cursor: string, macOf: TokenMac): Clocks | undefined {
   const short = unseal(bucket, cursor, SHORT, macOf);
-  if (short !== undefined) return decoded(() => readByActor(new ByteReader(short.subarray(1))));
+  if (short !== undefined) return tryDecode(() => readByActor(new ByteReader(short.subarray(1))));
   const plain = unseal(bucket, cursor, PLAIN, macOf);
-  return plain && decoded(() => readByPartition(new ByteReader(plain.subarray(1))));
+  return plain && tryDecode(() => readByPartition(new ByteReader(plain.subarray(1))));
 }
 
 function readByPartition(source: ByteReader): Clocks {

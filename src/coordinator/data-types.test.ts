@@ -5,7 +5,7 @@ import { CRDT_RULES } from '../core/kinds/crdt/crdt-rules.ts';
 import { add, assign, increment, remove as removal } from '../core/kinds/crdt/datatypes-builders.ts';
 import type { Step } from '../core/kinds/crdt/operation.ts';
 import type { CrdtType } from '../core/kinds/version.ts';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST, RELEASE_LEAST } from '../protocol.ts';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../protocol.ts';
 import type { GetRequest, WriteRequest } from './api.ts';
 
 const change = (
@@ -199,7 +199,7 @@ describe('counters, sets and maps', () => {
     const { context } = await read(get('user'));
     await write(change('map', 'user', [assign('name', 'Ada'), increment(1, 'visits'), add('a', 'tags')], { context }));
     await write(change('map', 'user', [increment(1, 'visits'), add('b', 'tags')], { context }), 'n2');
-    expect(await value('user')).toEqual({ name: 'Ada', tags: ['a', 'b'], visits: 2 });
+    expect(await value('user')).toEqual({ name: 'Ada', tags: ['a', 'b'], listener: 2 });
     expect(await errorOf(write(change('map', 'user', [increment(1, 'name')])))).toMatchObject({ code: 'wrong-type' });
     await write(change('map', 'user', [removal(undefined, 'visits'), assign('name', { first: 'Ada' })]));
     expect(await value('user')).toEqual({ name: { first: 'Ada' }, tags: ['a', 'b'] });
@@ -323,7 +323,7 @@ describe('counters, sets and maps', () => {
 
   it('are refused while a member does not know their type', async () => {
     const mixed = new InProcessCluster({ partitions: 1 });
-    mixed.versions.set('n3', { least: PROTOCOL_VERSION_LEAST, latest: PROTOCOL_VERSION - 1, release: RELEASE_LEAST });
+    mixed.versions.set('n3', { least: PROTOCOL_VERSION_MIN, latest: PROTOCOL_VERSION - 1, release: RELEASE_MIN });
     await mixed.start();
     const { since } = CRDT_RULES.set;
     Object.assign(CRDT_RULES.set, { since: PROTOCOL_VERSION });

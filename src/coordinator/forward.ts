@@ -32,7 +32,7 @@ const message = new ByteWriter();
  *    write would add data there.
  * 2. This node coordinates the request itself if it is the next candidate. Otherwise it forwards it, and the candidate does not forward it again.
  * 3. If the candidate refuses, or is unreachable, it has not begun the request, and the next one is asked.
- * 4. If it was lost, it may have. The next step depends on the kind of request: see {@link Forwarding.lost}.
+ * 4. If it was lost, it may have. The next step depends on the kind of request: see {@link Forwarding.onCoordinatorLost}.
  */
 export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
   protected readonly startedMs: number;
@@ -56,13 +56,13 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
   tryNext(): void {
     const { deps, view, planned } = this;
     const nowMs = deps.clock.monotonicMs();
-    const leftMs = this.endMs - nowMs;
+    const leftMs = this.deadlineMs - nowMs;
     const plan = deps.plans.plan(view, planned.partition, planned.sloppy, planned);
     const node = this.candidateOf(plan);
-    if (node === undefined || leftMs < 1) return this.ended(this.noCoordinator(plan));
+    if (node === undefined || leftMs < 1) return this.onFinalError(this.noCoordinatorError(plan));
     this.onCandidate(node.id);
-    if (node.id === deps.self) this.beginHere(plan, leftMs);
-    else this.forward(node, nowMs, this.patienceMs(leftMs, this.candidateOf(plan, node) === undefined));
+    if (node.id === deps.self) this.coordinateLocally(plan, leftMs);
+    else this.forward(node, nowMs, this.attemptTimeoutMs(leftMs, this.candidateOf(plan, node) === undefined));
   }
 
   abstract done(outcome: Outcome): void;
@@ -70,22 +70,22 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
   /** Called when the node that was asked last has failed. */
   failed(error: unknown): void {
     if (error instanceof Rejection) this.declined(error.message, error.code);
-    else this.ended(error);
+    else this.onFinalError(error);
   }
 
   /** Coordinates the request on this node. */
-  protected abstract beginHere(plan: RequestPlan, timeoutMs: number): void;
+  protected abstract coordinateLocally(plan: RequestPlan, timeoutMs: number): void;
   /** Encodes the request for another node. */
   protected abstract writeRequest(out: ByteWriter): void;
   /** Errors: the StoreError that the coordinator has sent; DecodeError. */
   protected abstract readOutcome(reply: ByteReader): Outcome;
   /** Called when the node that was asked last may have begun the request, with an unknown outcome. It starts nothing after `untilMs`. */
-  protected abstract lost(reply: NoReply, untilMs: number): void;
-  protected abstract noCoordinator(plan: RequestPlan): StoreError;
+  protected abstract onCoordinatorLost(reply: NoReply, untilMs: number): void;
+  protected abstract noCoordinatorError(plan: RequestPlan): StoreError;
   /** Called when the request has failed, and no other candidate may be asked. */
-  protected abstract ended(error: unknown): void;
+  protected abstract onFinalError(error: unknown): void;
 
-  protected get endMs(): number {
+  protected get deadlineMs(): number {
     return this.startedMs + this.request.timeoutMs;
   }
 
@@ -100,7 +100,7 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
   }
 
   /** Returns the timeout for one candidate. */
-  protected patienceMs(leftMs: number, _isLast: boolean): number {
+  protected attemptTimeoutMs(leftMs: number, _isLast: boolean): number {
     return leftMs;
   }
 
@@ -133,17 +133,17 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
   }
 
   private onNoReply(reply: NoReply, untilMs: number): void {
-    if (mayHaveBegun(reply)) this.lost(reply, untilMs);
+    if (mayHaveBegun(reply)) this.onCoordinatorLost(reply, untilMs);
     else if (reply.kind === 'refused') this.declined(reply.message, reply.code);
     else this.declined(reply.reason);
   }
 
   /** A loop instead of `find`: every write runs this, and the callback would take 100 bytes. */
-  private candidateOf({ coordinators, skipped }: RequestPlan, besides?: Member): Member | undefined {
-    for (const { node } of coordinators) if (node !== besides && !this.hasDeclined(node)) return node;
+  private candidateOf({ coordinators, skipped }: RequestPlan, except?: Member): Member | undefined {
+    for (const { node } of coordinators) if (node !== except && !this.hasDeclined(node)) return node;
     const readers = this.view.readersOf(this.planned.partition);
     for (const { node, status } of skipped)
-      if (status === NO_SPACE && readers.includes(node) && node !== besides && !this.hasDeclined(node)) return node;
+      if (status === NO_SPACE && readers.includes(node) && node !== except && !this.hasDeclined(node)) return node;
     return undefined;
   }
 
@@ -173,7 +173,7 @@ export function coordinatorHandler<Outcome>(
     new Promise((resolve, reject) => {
       const forwarded = read(body, requireView(deps), request.from);
       const timeoutMs = request.workMs(deps.clock.monotonicMs());
-      // The request may have waited for a later view (`afterLaterView`).
+      // The request may have waited for a later view (`awaitingEpoch`).
       if (timeoutMs <= 0) throw new Rejection('not-ready', 'the request timed out before it began');
       forwarded.begin(timeoutMs, {
         done(outcome) {

@@ -6,7 +6,7 @@ import { type Dot, readDot, writeDot } from '../core/causality/dot.ts';
 import { readDotSet, writeDotSet } from '../core/causality/dot-set.ts';
 import type { Timestamp } from '../core/causality/timestamp.ts';
 import { type Epoch, epoch, memberNumber, type NodeId } from '../core/ids.ts';
-import { DELETE, type Put, type ReadUpdate, type Update } from '../core/key-change.ts';
+import { DELETE, type DecodeUpdate, type Put, type Update } from '../core/key-change.ts';
 import { NO_STATES, readSumStates, writeSumStates } from '../core/kinds/crdt/sum-states.ts';
 import { decodeVersion, encodeVersion, NO_CONTENT } from '../core/kinds/version.ts';
 import { type Condition, type LinearizableWrite, VERDICTS } from '../core/paxos/linearizable-write.ts';
@@ -91,7 +91,7 @@ export function writeForwardedTask(out: ByteWriter, task: ForwardedTask): void {
 }
 
 /** Errors: DecodeError. */
-export function readForwardedTask(source: ByteReader, readUpdate: ReadUpdate): ForwardedTask {
+export function readForwardedTask(source: ByteReader, readUpdate: DecodeUpdate): ForwardedTask {
   const { epoch, partition, key } = readAddress(source);
   const flags = source.u8();
   const level = parseLevel(source.string(), 1);

@@ -35,7 +35,7 @@ beforeEach(() => {
 
 /** Records reads with these latencies, and waits for the next poll. */
 function reads(node: typeof n1, ...tookMs: number[]): void {
-  for (const ms of tookMs) latencies.took('reads', node, ms, clock.monotonicMs());
+  for (const ms of tookMs) latencies.record('reads', node, ms, clock.monotonicMs());
   clock.advance(POLL_MS);
 }
 

@@ -103,7 +103,7 @@ export class NodeDistances {
     if (partition === undefined || !detector.isUp(id, nowMs)) return;
     calls.call(id, METHOD.read, probeRequest(view, partition), PROBE_MS, (outcome) => {
       const endedMs = clock.monotonicMs();
-      if (outcome.kind === 'reply') latencies.took('reads', id, endedMs - nowMs, endedMs);
+      if (outcome.kind === 'reply') latencies.record('reads', id, endedMs - nowMs, endedMs);
     });
   }
 }

@@ -1,4 +1,4 @@
-import { ByteReader, decoded } from '../core/bytes.ts';
+import { ByteReader, tryDecode } from '../core/bytes.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { Calls } from '../rpc/calls.ts';
 
@@ -49,7 +49,7 @@ export function callOwner<Reply>(
     calls.call(owner, method, request, withinMs, (outcome) => {
       // The message's buffer is reused after this call.
       const reply = outcome.kind === 'reply' ? Uint8Array.from(outcome.body.rest()) : undefined;
-      resolve(reply && decoded(() => read(new ByteReader(reply))));
+      resolve(reply && tryDecode(() => read(new ByteReader(reply))));
     }),
   );
 }

@@ -211,14 +211,14 @@ describe('a read that finds replicas differing', () => {
 const [a, b, c, d] = ['a', 'b', 'c', 'd'].map(nodeId) as [NodeId, NodeId, NodeId, NodeId];
 
 /** Starts a write-back, and records the recipients, their callbacks and the outcomes. */
-function begin(task: Omit<WriteBackTask, 'bring'>, atOnce: ReadonlyMap<NodeId, string | undefined> = new Map()) {
+function begin(task: Omit<WriteBackTask, 'writeTo'>, atOnce: ReadonlyMap<NodeId, string | undefined> = new Map()) {
   const reports = new Map<NodeId, (failure: string | undefined) => void>();
   const outcomes: boolean[] = [];
   const bring = (owner: NodeId, done: (failure: string | undefined) => void): void => {
     reports.set(owner, done);
     if (atOnce.has(owner)) done(atOnce.get(owner));
   };
-  writeBack({ ...task, bring }, (isEnough) => outcomes.push(isEnough));
+  writeBack({ ...task, writeTo: bring }, (isEnough) => outcomes.push(isEnough));
   return {
     outcomes,
     sent: () => [...reports.keys()],
@@ -228,7 +228,7 @@ function begin(task: Omit<WriteBackTask, 'bring'>, atOnce: ReadonlyMap<NodeId, s
 
 describe('a write-back', () => {
   it('goes to all that are behind, and is done when enough have it', () => {
-    const { outcomes, sent, report } = begin({ needed: 1, behind: [a, b], spare: [c] });
+    const { outcomes, sent, report } = begin({ needed: 1, stale: [a, b], spare: [c] });
     expect(sent()).toEqual([a, b]);
     expect(outcomes).toEqual([]);
     report(b);
@@ -239,7 +239,7 @@ describe('a write-back', () => {
   });
 
   it('turns to another owner for each that fails', () => {
-    const { outcomes, sent, report } = begin({ needed: 2, behind: [a, b], spare: [c, d] });
+    const { outcomes, sent, report } = begin({ needed: 2, stale: [a, b], spare: [c, d] });
     report(a, 'lost');
     report(b);
     expect(sent()).toEqual([a, b, c]);
@@ -250,7 +250,7 @@ describe('a write-back', () => {
   });
 
   it('has failed as soon as too few are left', () => {
-    const { outcomes, report } = begin({ needed: 2, behind: [a, b], spare: [] });
+    const { outcomes, report } = begin({ needed: 2, stale: [a, b], spare: [] });
     report(b, 'lost');
     expect(outcomes).toEqual([false]);
     report(a);
@@ -258,10 +258,10 @@ describe('a write-back', () => {
   });
 
   it('may hear of an owner at once', () => {
-    expect(begin({ needed: 2, behind: [a, b], spare: [] }, new Map([[a, undefined]])).outcomes).toEqual([]);
-    expect(begin({ needed: 1, behind: [a, b], spare: [] }, new Map([[a, undefined]])).outcomes).toEqual([true]);
-    expect(begin({ needed: 1, behind: [a], spare: [] }, new Map([[a, 'full']])).outcomes).toEqual([false]);
-    const { outcomes, sent } = begin({ needed: 1, behind: [a], spare: [b] }, new Map([[a, 'full']]));
+    expect(begin({ needed: 2, stale: [a, b], spare: [] }, new Map([[a, undefined]])).outcomes).toEqual([]);
+    expect(begin({ needed: 1, stale: [a, b], spare: [] }, new Map([[a, undefined]])).outcomes).toEqual([true]);
+    expect(begin({ needed: 1, stale: [a], spare: [] }, new Map([[a, 'full']])).outcomes).toEqual([false]);
+    const { outcomes, sent } = begin({ needed: 1, stale: [a], spare: [b] }, new Map([[a, 'full']]));
     expect([outcomes, sent()]).toEqual([[], [a, b]]);
   });
 });

@@ -35,7 +35,7 @@ async function start(properties: BucketProperties = {}, older: readonly string[]
     const [name = '', ...args] = line.split(' ');
     const command = COMMANDS_ON_KEYS.get(name);
     if (command === undefined) throw new Error(name);
-    const change = updateOf([{ name, command, args }], { version: 2, chance: 0 }, 1 << 20);
+    const change = updateOf([{ name, command, args }], { version: 2, seed: 0 }, 1 << 20);
     const { updated } = await write(put('k', '', { change }), node);
     return encodeReply(decodeReplies(updated?.reply ?? new Uint8Array())[0] ?? null, 2).trim();
   };

@@ -15,10 +15,13 @@ const RECENT_MS = 3_600_000;
  * The recent latencies of this node's requests to each owner, including itself, in ring buffers. Recording one takes 20 ns, and allocates nothing.
  */
 export class RequestLatencies {
-  private readonly latest: Readonly<Record<LatencyKind, Map<NodeId, Latest>>> = { reads: new Map(), writes: new Map() };
+  private readonly latest: Readonly<Record<LatencyKind, Map<NodeId, Samples>>> = {
+    reads: new Map(),
+    writes: new Map(),
+  };
 
   /** `nowMs`: when the request ended, on the monotonic clock. */
-  took(kind: LatencyKind, node: NodeId, ms: number, nowMs: number): void {
+  record(kind: LatencyKind, node: NodeId, ms: number, nowMs: number): void {
     let latest = this.latest[kind].get(node);
     if (latest === undefined) {
       latest = { tookMs: new Float64Array(SAMPLES), endedMs: new Float64Array(SAMPLES), count: 0, fastestMs: NOTHING };
@@ -48,7 +51,7 @@ export class RequestLatencies {
   }
 }
 
-interface Latest {
+interface Samples {
   readonly tookMs: Float64Array;
   readonly endedMs: Float64Array;
   /** Counted since the start. */

@@ -10,7 +10,7 @@ import {
   requirementsOn,
 } from '../core/quorum/quorum-spec.ts';
 import type { ReplyTally } from '../core/quorum/reply-tally.ts';
-import { othersFirst } from '../core/ring/preference-list.ts';
+import { uncoveredFirst } from '../core/ring/preference-list.ts';
 import { type ErrorDetails, StoreError } from '../errors.ts';
 import type { FailureDetector, PeerState } from '../membership/failure-detector.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
@@ -232,7 +232,7 @@ export class RequestPlan {
     });
     const owners = [...list.owners, ...list.otherSide];
     const reachable = owners.filter((number) => nameOf(number) === self || detector.isUp(nameOf(number), nowMs));
-    const nearest = othersFirst(steady.length > 0 ? steady : eligible, reachable, view.ring);
+    const nearest = uncoveredFirst(steady.length > 0 ? steady : eligible, reachable, view.ring);
     const inOrder = new Set([...nearest.slice(0, owners.length - reachable.length), ...steady, ...eligible]);
     return Array.from(inOrder, (number) => view.withNumber(number));
   }

@@ -134,14 +134,14 @@ it('explains only what is written or kept, and writes nothing if it is off', () 
   expect(off.isSlow(60_000, 0)).toBe(true);
   off.write(put('k', 'v'), 60_000, 'quorum-not-met', () => undefined);
   expect(lines).toHaveLength(6);
-  const kept = { kind: 'write', bucket: 'b', key: 'k', tookMs: 60_000, code: 'quorum-not-met' };
-  expect(off.kept()).toMatchObject([kept]);
+  const slowestRequests = { kind: 'write', bucket: 'b', key: 'k', tookMs: 60_000, code: 'quorum-not-met' };
+  expect(off.slowestRequests()).toMatchObject([slowestRequests]);
 });
 
 const MINUTE_MS = 60_000;
 
 function offer(slowest: SlowestRequests, tookMs: number, nowMs: number): boolean {
-  const isTaken = slowest.takes(tookMs, nowMs);
+  const isTaken = slowest.qualifies(tookMs, nowMs);
   const what = { kind: 'read', bucket: 'b', key: `${tookMs}`, code: undefined, explain: undefined } as const;
   if (isTaken) slowest.add({ atMs: nowMs, tookMs, ...what });
   return isTaken;

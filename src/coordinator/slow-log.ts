@@ -38,11 +38,11 @@ export class SlowLog {
 
   /** Whether to call {@link write} for a request that ends now. */
   isSlow(tookMs: number, nowMs: number): boolean {
-    return this.isLogged(tookMs) || this.slowest.takes(tookMs, nowMs);
+    return this.isLogged(tookMs) || this.slowest.qualifies(tookMs, nowMs);
   }
 
   /** Returns up to 50 requests, slowest first. */
-  kept(): readonly SlowRequest[] {
+  slowestRequests(): readonly SlowRequest[] {
     return this.slowest.all(this.clock.monotonicMs());
   }
 
@@ -57,7 +57,7 @@ export class SlowLog {
     explain: () => Explanation,
   ): void {
     const { bucket, key, traceparent } = request;
-    if (this.slowest.takes(tookMs, this.clock.monotonicMs())) {
+    if (this.slowest.qualifies(tookMs, this.clock.monotonicMs())) {
       const kind = 'change' in request ? 'write' : 'read';
       this.slowest.add({ atMs: this.clock.wallMs(), kind, bucket, key, tookMs, code, explain: explain() });
     }
@@ -94,12 +94,12 @@ export class SlowestRequests {
   private period = 0;
   private endMs = 0;
   /** Threshold above which requests are kept. */
-  private leastMs = 0;
+  private thresholdMs = 0;
 
   /** Whether a request that ends now is to be added. */
-  takes(tookMs: number, nowMs: number): boolean {
+  qualifies(tookMs: number, nowMs: number): boolean {
     if (nowMs >= this.endMs) this.begin(nowMs);
-    return tookMs > this.leastMs;
+    return tookMs > this.thresholdMs;
   }
 
   add(request: SlowRequest): void {
@@ -107,7 +107,7 @@ export class SlowestRequests {
     current.push(request);
     current.sort(slowestFirst);
     if (current.length > KEPT) current.pop();
-    if (current.length === KEPT) this.leastMs = current.at(-1)?.tookMs ?? 0;
+    if (current.length === KEPT) this.thresholdMs = current.at(-1)?.tookMs ?? 0;
   }
 
   /** Returns all requests, slowest first. */
@@ -122,7 +122,7 @@ export class SlowestRequests {
     this.periods = [...begun, ...this.periods].slice(0, PERIODS);
     this.period = period;
     this.endMs = (period + 1) * PERIOD_MS;
-    this.leastMs = 0;
+    this.thresholdMs = 0;
   }
 }
 

@@ -6,7 +6,7 @@ import type { ObjectKey } from '../core/ids.ts';
 import { sealContext, visibleReceipts } from '../core/kinds/context-token.ts';
 import { type MergedValue, mergedValues } from '../core/kinds/crdt/merged-value.ts';
 import { NO_STATES } from '../core/kinds/crdt/sum-states.ts';
-import { valuesIn } from '../core/kinds/figures.ts';
+import { valuesIn } from '../core/kinds/sibling-stats.ts';
 import { decodeVersion, dotOfWrite } from '../core/kinds/version.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { SiblingView } from './api.ts';

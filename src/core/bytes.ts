@@ -11,7 +11,7 @@ export class DecodeError extends Error {
 }
 
 /** Runs `read` on a message from another node. Undefined if the message is malformed. */
-export function decoded<T>(read: () => T): T | undefined {
+export function tryDecode<T>(read: () => T): T | undefined {
   try {
     return read();
   } catch (error) {
@@ -239,4 +239,4 @@ export function bufferOf(bytes: Uint8Array): Buffer {
 }
 
 /** Whether the text is well-formed UTF-16. Node would encode half a surrogate pair as a replacement character. */
-export const hasUtf8 = (text: string): boolean => text.isWellFormed();
+export const isWellFormed = (text: string): boolean => text.isWellFormed();

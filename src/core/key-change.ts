@@ -21,7 +21,7 @@ export interface Operate {
 /** A read-modify-write in a linearizable bucket. The key's coordinator computes the new value from the one before. */
 export interface Update {
   readonly kind: 'update';
-  /** The update as it is sent to the coordinator, see {@link ReadUpdate}. */
+  /** The update as it is sent to the coordinator, see {@link DecodeUpdate}. */
   readonly input: Uint8Array;
   /**
    * A pure function. `before`: undefined if the key has no value. `ttlMs`: the bucket's default, for a new value whose expiry the update does not
@@ -31,7 +31,7 @@ export interface Update {
 }
 
 /** Decodes an update of the key. */
-export type ReadUpdate = (input: Uint8Array, key: ObjectKey) => Update;
+export type DecodeUpdate = (input: Uint8Array, key: ObjectKey) => Update;
 
 export interface CurrentValue extends Pick<Version, 'value' | 'contentType' | 'meta'> {
   /** In ms since 1970. */

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compareKeys, type ObjectKey, objectKey } from './ids.ts';
-import { inKeyOrder, type Keyed, type KeyPage, mergePages, sourcesBehind } from './key-page.ts';
-import { behindKey } from './key-range.ts';
+import { inKeyOrder, type Keyed, type KeyPage, laggingSources, mergePages } from './key-page.ts';
+import { keyAfter } from './key-range.ts';
 
 /** Sources that each know their keys up to some point. */
 const source = fc.record({
@@ -15,7 +15,7 @@ const keyOfNumber = (number: number): ObjectKey => objectKey('b', String(number)
 function pageOf(keys: readonly number[], known: number): KeyPage<Keyed> {
   const all = keys.map(keyOfNumber).sort(compareKeys);
   const last = all[known - 1];
-  const next = known >= all.length ? undefined : last === undefined ? keyOfNumber(0) : behindKey(last);
+  const next = known >= all.length ? undefined : last === undefined ? keyOfNumber(0) : keyAfter(last);
   return { entries: all.slice(0, known).map((key) => ({ key })), next };
 }
 
@@ -44,7 +44,7 @@ describe('a merged page', () => {
       fc.property(sources, fc.integer({ min: 1, max: 50 }), (parts, limit) => {
         const pages = parts.map(({ keys, known }) => pageOf(keys, known));
         const found = inKeyOrder(pages.map(({ entries }) => entries));
-        if (sourcesBehind(pages, found, limit).length > 0) return;
+        if (laggingSources(pages, found, limit).length > 0) return;
         const page = mergePages(pages, limit);
         expect(page.entries.length === limit || page.next === undefined).toBe(true);
       }),

@@ -1,5 +1,5 @@
 import { compareKeys, type ObjectKey } from './ids.ts';
-import { behindKey } from './key-range.ts';
+import { keyAfter } from './key-range.ts';
 
 /** One page of a range of keys. `next` is where the next page begins; undefined on the last one. */
 export interface KeyPage<Entry extends Keyed> {
@@ -32,7 +32,7 @@ export function inKeyOrder<Entry extends Keyed>(lists: readonly (readonly Entry[
 type Source = Pick<KeyPage<Keyed>, 'next'>;
 
 /** The sources that must be read further before the first `limit` entries are certain. `found` has all entries so far, in order. */
-export function sourcesBehind<One extends Source>(
+export function laggingSources<One extends Source>(
   sources: readonly One[],
   found: readonly Keyed[],
   limit: number,
@@ -51,7 +51,7 @@ export function cutPage<Entry extends Keyed>(
   const known = next === undefined ? found : found.filter(({ key }) => compareKeys(key, next) < 0);
   const entries = known.slice(0, limit);
   const last = entries.at(-1);
-  return { entries, next: last !== undefined && known.length > limit ? behindKey(last.key) : next };
+  return { entries, next: last !== undefined && known.length > limit ? keyAfter(last.key) : next };
 }
 
 function firstNext(sources: readonly Source[]): ObjectKey | undefined {

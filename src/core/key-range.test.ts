@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compareKeys, objectKey } from './ids.ts';
-import { ALL_KEYS, behindKey, behindPrefix, type KeyBounds, keyRange } from './key-range.ts';
+import { ALL_KEYS, type KeyBounds, keyAfter, keyAfterPrefix, keyRange } from './key-range.ts';
 
 /** Edge cases of UTF-8: the least and the greatest character of each length, and the edges of the surrogates. */
 const character = fc.constantFrom(
@@ -62,7 +62,7 @@ describe('the next key', () => {
     fc.assert(
       fc.property(text, text, (key, other) => {
         const [object, another] = [objectKey('b', key), objectKey('b', other)];
-        expect(compareKeys(another, behindKey(object)) < 0).toBe(compareKeys(another, object) <= 0);
+        expect(compareKeys(another, keyAfter(object)) < 0).toBe(compareKeys(another, object) <= 0);
       }),
     );
   });
@@ -71,7 +71,7 @@ describe('the next key', () => {
     fc.assert(
       fc.property(text, text, (prefix, rest) => {
         const named = objectKey('b', prefix);
-        expect(compareKeys(objectKey('b', prefix + rest), behindPrefix(named))).toBeLessThan(0);
+        expect(compareKeys(objectKey('b', prefix + rest), keyAfterPrefix(named))).toBeLessThan(0);
       }),
     );
   });

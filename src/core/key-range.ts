@@ -19,7 +19,7 @@ export const ALL_KEYS: KeyRange = { from: decodedObjectKey(''), to: decodedObjec
 /** The keys of a bucket that begin with the prefix and are within the bounds. */
 export function keyRange(bucket: string, { prefix = '', start = '', end }: KeyBounds): KeyRange {
   const first = objectKey(bucket, prefix);
-  const last = behindPrefix(first);
+  const last = keyAfterPrefix(first);
   return {
     from: laterKey(first, objectKey(bucket, start)),
     to: end === undefined ? last : earlierKey(last, objectKey(bucket, end)),
@@ -30,20 +30,20 @@ export const laterKey = (a: ObjectKey, b: ObjectKey): ObjectKey => (compareKeys(
 const earlierKey = (a: ObjectKey, b: ObjectKey): ObjectKey => (compareKeys(a, b) < 0 ? a : b);
 
 /** The immediate successor in byte order. */
-export const behindKey = (key: ObjectKey): ObjectKey => decodedObjectKey(`${key}\0`);
+export const keyAfter = (key: ObjectKey): ObjectKey => decodedObjectKey(`${key}\0`);
 
 const LAST_POINT = 0x10_ffff;
 const LAST_BEFORE_SURROGATES = 0xd7ff;
-const FIRST_BEHIND_SURROGATES = 0xe000;
+const FIRST_AFTER_SURROGATES = 0xe000;
 
 /**
  * The first key after all that begin with `prefix`, which must contain a bucket's NUL. Increments the last code point, since UTF-8 sorts by code
  * points.
  */
-export function behindPrefix(prefix: ObjectKey): ObjectKey {
+export function keyAfterPrefix(prefix: ObjectKey): ObjectKey {
   const points = Array.from(prefix, (character) => character.codePointAt(0) ?? 0);
   while (points.at(-1) === LAST_POINT) points.pop();
   const last = points.pop() ?? 0;
-  const next = last === LAST_BEFORE_SURROGATES ? FIRST_BEHIND_SURROGATES : last + 1;
+  const next = last === LAST_BEFORE_SURROGATES ? FIRST_AFTER_SURROGATES : last + 1;
   return decodedObjectKey(String.fromCodePoint(...points, next));
 }

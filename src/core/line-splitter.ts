@@ -4,48 +4,49 @@ const CARRIAGE_RETURN = 0x0d;
 /** Splits a byte stream into lines, and skips blank ones. Buffers at most one line of up to `lineBytesMax`. */
 export class LineSplitter {
   /** Buffered bytes of the incomplete line. */
-  heldBytes = 0;
+  bufferedBytes = 0;
   /** The number of lines so far, including blank ones and the one that `take` is called with. */
   count = 0;
-  private parts: Buffer[] = [];
+  private chunks: Buffer[] = [];
   private isTooLong = false;
 
   /** `take` gets each line without its newline, or undefined for a line longer than `lineBytesMax`. */
   constructor(
     private readonly lineBytesMax: number,
-    private readonly take: (line: Buffer | undefined) => void,
+    private readonly onLine: (line: Buffer | undefined) => void,
   ) {}
 
   push(chunk: Buffer): void {
     let start = 0;
     for (let end = chunk.indexOf(NEWLINE); end >= 0; end = chunk.indexOf(NEWLINE, start)) {
-      this.hold(chunk.subarray(start, end));
+      this.buffer(chunk.subarray(start, end));
       this.end();
       start = end + 1;
     }
-    if (start < chunk.length) this.hold(chunk.subarray(start));
+    if (start < chunk.length) this.buffer(chunk.subarray(start));
   }
 
   /** Ends the current line. Call it at the end of the stream too, since the last line may lack its newline. */
   end(): void {
-    const [first] = this.parts;
-    const line = this.parts.length === 1 && first !== undefined ? first : Buffer.concat(this.parts, this.heldBytes);
+    const [first] = this.chunks;
+    const line =
+      this.chunks.length === 1 && first !== undefined ? first : Buffer.concat(this.chunks, this.bufferedBytes);
     const { isTooLong } = this;
     this.count++;
-    this.parts = [];
-    this.heldBytes = 0;
+    this.chunks = [];
+    this.bufferedBytes = 0;
     this.isTooLong = false;
-    if (isTooLong) this.take(undefined);
-    else if (line.length > 1 || (line.length === 1 && line[0] !== CARRIAGE_RETURN)) this.take(line);
+    if (isTooLong) this.onLine(undefined);
+    else if (line.length > 1 || (line.length === 1 && line[0] !== CARRIAGE_RETURN)) this.onLine(line);
   }
 
-  private hold(part: Buffer): void {
+  private buffer(piece: Buffer): void {
     if (this.isTooLong) return;
-    this.parts.push(part);
-    this.heldBytes += part.length;
-    if (this.heldBytes <= this.lineBytesMax) return;
+    this.chunks.push(piece);
+    this.bufferedBytes += piece.length;
+    if (this.bufferedBytes <= this.lineBytesMax) return;
     this.isTooLong = true;
-    this.parts = [];
-    this.heldBytes = 0;
+    this.chunks = [];
+    this.bufferedBytes = 0;
   }
 }

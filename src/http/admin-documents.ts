@@ -81,7 +81,7 @@ const scopes = z
   .array(scope, { error: 'expected a list of buckets' })
   .max(SCOPES_MAX, { error: `expected at most ${SCOPES_MAX}` })
   .default([]);
-const truth = z.boolean({ error: 'expected true or false' }).default(false);
+const flag = z.boolean({ error: 'expected true or false' }).default(false);
 
 /** A new token. */
 export const TOKEN = fieldsOnly({
@@ -90,8 +90,8 @@ export const TOKEN = fieldsOnly({
     .regex(/^[A-Za-z0-9._-]{1,64}$/, { error: 'expected 1 to 64 letters, digits, `.`, `_` or `-`' }),
   read: scopes,
   write: scopes,
-  metrics: truth,
-  admin: truth,
+  metrics: flag,
+  admin: flag,
 }).refine(({ read, write, metrics, admin }) => read.length + write.length > 0 || metrics || admin, {
   error: 'expected a right: read, write, metrics or admin',
 });

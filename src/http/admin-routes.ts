@@ -18,10 +18,10 @@ import {
   tokenView,
 } from './admin-documents.ts';
 import { batchRoute } from './batch-route.ts';
+import { uiRoute } from './browser/ui-route.ts';
 import { changesRoutes } from './changes-route.ts';
 import type { HttpContext } from './http-context.ts';
 import { rejectConditionalRead } from './kv-routes.ts';
-import { pageRoute } from './own-page.ts';
 import { badParameter, changeTimeoutMs, readQuery } from './query-parameters.ts';
 import { JSON_TYPE } from './representations.ts';
 import type { RequestContext } from './request/request-context.ts';
@@ -53,7 +53,7 @@ export function createAdminRoutes(http: HttpContext): AdminRoutes {
     app.all(path, (context) => serve(context, router));
   }
   const { page = new Map() } = http.options;
-  app.notFound((context) => serve(context, (ctx) => pageRoute(page, ctx) ?? unknownRoute(ctx)));
+  app.notFound((context) => serve(context, (ctx) => uiRoute(page, ctx) ?? unknownRoute(ctx)));
   return app;
 }
 
@@ -105,11 +105,11 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
     },
   });
   /** Changes this node only. */
-  const order = (carryOut: () => unknown): Route =>
+  const nodeCommand = (execute: () => unknown): Route =>
     view(admin, (ctx) => {
       requireOneNode(http, ctx);
       http.timeLeft(ctx, limits.requestTimeoutMs);
-      return carryOut();
+      return execute();
     });
 
   return {
@@ -189,8 +189,8 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
     },
     '/v1/cluster/drain': {
       GET: view(admin, () => api.draining()),
-      POST: order(() => api.drain(true)),
-      DELETE: order(() => api.drain(false)),
+      POST: nodeCommand(() => api.drain(true)),
+      DELETE: nodeCommand(() => api.drain(false)),
     },
     '/v1/cluster/hints': { GET: view(admin, () => api.hints()) },
     '/v1/cluster/quorums': { GET: quorums },

@@ -2,7 +2,7 @@
 import { validateHeaderName, validateHeaderValue } from 'node:http';
 import { headerBytes } from '../client/header-text.ts';
 import { decodeBase64 } from '../client/json-value.ts';
-import { bufferOf, hasUtf8 } from '../core/bytes.ts';
+import { bufferOf, isWellFormed } from '../core/bytes.ts';
 import { DELETE, type KeyChange, type Operate } from '../core/key-change.ts';
 import { CRDT_RULES } from '../core/kinds/crdt/crdt-rules.ts';
 import { encodeOperation } from '../core/kinds/crdt/operation.ts';
@@ -13,7 +13,7 @@ import { valueBytesMax, valueBytesMaxOfKey } from '../serving/value-limit.ts';
 import type { HttpContext } from './http-context.ts';
 import { operationBytesMax } from './http-limits.ts';
 import { checkWriteHeaders, putOf } from './kv-routes.ts';
-import { lifeFrom } from './query-parameters.ts';
+import { expiryFrom } from './query-parameters.ts';
 import { addMeta, META_PREFIX, noHeaders, type RequestHeaders } from './request-headers.ts';
 import { PROBLEMS } from './response/response.ts';
 
@@ -71,11 +71,11 @@ export function readItem(sent: unknown, limits: ItemLimits): BatchItem {
   if (op === 'get') return { key, headers: NO_HEADERS, change: undefined };
   const headers = headersOf(fields);
   if (op === 'delete') return { key, headers, change: DELETE };
-  if (op === 'update') return { key, headers, change: operationIn(fields, limits.operation), ttlMs: lifeIn(fields) };
+  if (op === 'update') return { key, headers, change: operationIn(fields, limits.operation), ttlMs: expiryIn(fields) };
   const change = putOf(headers, valueIn(fields));
   const field = fields.value === undefined ? 'valueBase64' : 'value';
   const oversized = change.value.length > limits.value ? field : undefined;
-  return { key, headers, change, ttlMs: lifeIn(fields), oversized };
+  return { key, headers, change, ttlMs: expiryIn(fields), oversized };
 }
 
 /** Returns the item as a valid one if the key's present value is no smaller. Errors: `value-too-large`. */
@@ -181,15 +181,15 @@ function operationIn({ type: sent, operation: steps }: Fields, bytesMax: number)
   throw new StoreError('value-too-large', `the operation is over ${bytesMax} bytes`, { field: 'operation' });
 }
 
-function lifeIn(fields: Fields): number | undefined {
+function expiryIn(fields: Fields): number | undefined {
   const fail = (name: string, forms: string) => badField(name, `expected ${forms}`);
-  return lifeFrom(textOf(fields, 'ttl'), textOf(fields, 'expires'), fail);
+  return expiryFrom(textOf(fields, 'ttl'), textOf(fields, 'expires'), fail);
 }
 
 function bytesOf(value: unknown): Buffer {
   if (value instanceof Uint8Array) return bufferOf(value);
   if (typeof value !== 'string') throw badField('value', 'expected text, or bytes in MessagePack');
-  if (!hasUtf8(value)) throw badField('value', 'a lone surrogate is not valid UTF-8');
+  if (!isWellFormed(value)) throw badField('value', 'a lone surrogate is not valid UTF-8');
   return Buffer.from(value, 'utf8');
 }
 
@@ -197,7 +197,7 @@ function textOf(fields: Fields, name: string): string | undefined {
   const text = fields[name];
   if (text === undefined) return undefined;
   if (typeof text !== 'string') throw badField(name, 'expected text');
-  if (!hasUtf8(text)) throw badField(name, 'a lone surrogate is not valid UTF-8');
+  if (!isWellFormed(text)) throw badField(name, 'a lone surrogate is not valid UTF-8');
   return text;
 }
 

@@ -91,7 +91,7 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
   const bytesMax = batchBytesMax(limits);
   const body = await collectBody(http, ctx, bytesMax);
   const items = await readItems(http, bucket, itemsOf(format.read(body, batchValuesMax(limits))));
-  if (items.some(({ change }) => change !== undefined)) await http.writePace.take(body.length);
+  if (items.some(({ change }) => change !== undefined)) await http.writeThrottle.take(body.length);
   const done = await runAll(runner, items, defaultTimeoutMs(http, body.length), bytesMax);
   const rejection = http.guard?.rejection(ctx);
   const outcomes = rejection === undefined ? done : done.map((outcome) => redacted(outcome, rejection));

@@ -14,7 +14,7 @@ import { type batchParameters, TIMEOUT_MS_MAX } from './query-parameters.ts';
 import { etagOf, versionFields } from './representations.ts';
 import type { RequestContext } from './request/request-context.ts';
 import { type RequestHeaders, traceparentOf } from './request-headers.ts';
-import { asStoreError, fateOf } from './request-runner.ts';
+import { asStoreError, outcomeOf } from './request-runner.ts';
 import { PROBLEMS } from './response/response.ts';
 import { writeCondition } from './write-condition.ts';
 
@@ -36,7 +36,7 @@ export class BatchRunner {
   /** The last item of each key, unless it has completed. */
   private readonly latest = new Map<string, RunningItem>();
   /** Writes that have begun in this tick. */
-  private begun: { readonly item: RunningItem; readonly request: WriteRequest }[] = [];
+  private pendingWrites: { readonly item: RunningItem; readonly request: WriteRequest }[] = [];
 
   constructor(
     readonly http: HttpContext,
@@ -61,14 +61,14 @@ export class BatchRunner {
   }
 
   write(item: RunningItem, request: WriteRequest): void {
-    if (this.begun.push({ item, request }) === 1) queueMicrotask(() => this.writeAll());
+    if (this.pendingWrites.push({ item, request }) === 1) queueMicrotask(() => this.writeAll());
   }
 
   private writeAll(): void {
-    const { begun } = this;
-    this.begun = [];
-    const results = this.http.api.keys.writeAll(begun.map(({ request }) => request));
-    for (const [index, result] of results.entries()) begun[index]?.item.writes(result);
+    const { pendingWrites } = this;
+    this.pendingWrites = [];
+    const results = this.http.api.keys.writeAll(pendingWrites.map(({ request }) => request));
+    for (const [index, result] of results.entries()) pendingWrites[index]?.item.awaitWrite(result);
   }
 
   ended(item: RunningItem): void {
@@ -143,7 +143,7 @@ class RunningItem implements Work {
     }
   }
 
-  writes(result: Promise<WriteResult>): void {
+  awaitWrite(result: Promise<WriteResult>): void {
     result.then((written) => this.end({ kind: 'written', result: written }), this.failed);
   }
 
@@ -157,8 +157,8 @@ class RunningItem implements Work {
   private end(outcome: ItemOutcome): void {
     const { api, options } = this.runner.http;
     const nowMs = options.clock.monotonicMs();
-    const fate = outcome.kind === 'failed' ? fateOf(PROBLEMS[outcome.error.code].status) : 'served';
-    api.requests.count(this.item.change === undefined ? 'reads' : 'writes', fate, nowMs - this.queuedMs, nowMs);
+    const counted = outcome.kind === 'failed' ? outcomeOf(PROBLEMS[outcome.error.code].status) : 'served';
+    api.requests.count(this.item.change === undefined ? 'reads' : 'writes', counted, nowMs - this.queuedMs, nowMs);
     this.runner.ended(this);
     const value = linearizableValue(outcome);
     if (value?.fencingToken === undefined) return this.done(outcome);
@@ -225,8 +225,8 @@ export function redacted(outcome: ItemOutcome, rejection: StoreError): ItemOutco
 function itemResponse(outcome: ItemOutcome, valueFields: (value: Uint8Array) => object): object {
   if (outcome.kind === 'failed') {
     const { code, message: detail, details } = outcome.error;
-    const { outcome: became, explain } = details;
-    const error = { code, detail, ...(became && { outcome: became }), ...(explain && { explain }) };
+    const { outcome: writeOutcome, explain } = details;
+    const error = { code, detail, ...(writeOutcome && { outcome: writeOutcome }), ...(explain && { explain }) };
     return { status: PROBLEMS[code].status, ...outcome.fencing, error };
   }
   const { siblings = [], explanation: explain } = outcome.result;

@@ -13,7 +13,7 @@ import { drained } from './response/response-stream.ts';
  * A streamed batch of any length, as newline-delimited JSON. Each line is answered by a line, in order, while more arrive.
  *
  * 1. Backpressure: reading pauses while many lines are unanswered, the client does not read the answers, or the disk is overloaded
- *    ({@link WritePace}).
+ *    ({@link WriteThrottle}).
  * 2. An invalid line is answered with an error, and the next one is served.
  * 3. What ends the stream early (the client stops sending, its token ends, or too much is held in memory) is said in a line of its own, the last one. A
  *    node that is about to stop ends the stream. Either way, lines without an answer were not begun.
@@ -42,7 +42,7 @@ class LineStream {
   /** The length of the lines that were read last and contain a change. */
   private writtenBytes = 0;
   /** Whether the next lines wait until writes of other batches are done. */
-  private isHeld = false;
+  private isThrottled = false;
   private isPaused = false;
   /** Whether no more lines will be read. */
   private isInputDone = false;
@@ -72,16 +72,16 @@ class LineStream {
     const headers = ['Content-Type', LINES_TYPE, 'X-Accel-Buffering', 'no'];
     sendHead(ctx, 200, [...http.newHeaders(), ...headers]);
     outgoing.flushHeaders();
-    ctx.failBody = this.broken;
-    ctx.abortStream = (reason) => (reason.code === 'not-ready' ? this.endReading() : this.broken(reason));
+    ctx.failBody = this.fail;
+    ctx.abortStream = (reason) => (reason.code === 'not-ready' ? this.endReading() : this.fail(reason));
     incoming.on('data', this.read);
     incoming.on('end', () => {
       if (this.isInputDone) return;
       this.splitter.end();
       this.endReading();
     });
-    incoming.on('error', this.gone);
-    incoming.on('close', this.gone);
+    incoming.on('error', this.onDisconnect);
+    incoming.on('close', this.onDisconnect);
   }
 
   private readonly read = (chunk: Buffer): void => {
@@ -94,32 +94,32 @@ class LineStream {
       http.budget.take(ctx, chunk.length);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
-      return this.broken(error);
+      return this.fail(error);
     }
     this.splitter.push(chunk);
-    this.followDisk();
-    this.pace();
+    this.throttleWrites();
+    this.applyBackpressure();
   };
 
-  private followDisk(): void {
+  private throttleWrites(): void {
     if (this.writtenBytes === 0) return;
-    const delay = this.runner.http.writePace.take(this.writtenBytes, Number.POSITIVE_INFINITY);
+    const delay = this.runner.http.writeThrottle.take(this.writtenBytes, Number.POSITIVE_INFINITY);
     this.writtenBytes = 0;
-    this.isHeld = delay !== undefined;
+    this.isThrottled = delay !== undefined;
     void delay?.then(() => {
-      this.isHeld = false;
-      this.pace();
+      this.isThrottled = false;
+      this.applyBackpressure();
     });
   }
 
   /** Ends the stream with this error as its last line. */
-  private readonly broken = (error: StoreError): void => {
+  private readonly fail = (error: StoreError): void => {
     if (this.isInputDone) return;
     this.add(0).outcome = { kind: 'failed', error };
     this.endReading();
   };
 
-  private readonly gone = (): void => {
+  private readonly onDisconnect = (): void => {
     if (this.isInputDone) return;
     this.isInputDone = true;
     this.end(new ClientGone());
@@ -138,7 +138,7 @@ class LineStream {
     const bytes = line?.length ?? 0;
     const slot = this.add(bytes);
     const done = (outcome: ItemOutcome): void => {
-      slot.outcome = this.held(slot, outcome);
+      slot.outcome = this.chargeBudget(slot, outcome);
       if (slot === this.slots[0]) this.flushSoon();
     };
     let item: BatchItem;
@@ -161,7 +161,7 @@ class LineStream {
   }
 
   /** Counts the values that were read against the memory limit until they are sent. */
-  private held(slot: Slot, outcome: ItemOutcome): ItemOutcome {
+  private chargeBudget(slot: Slot, outcome: ItemOutcome): ItemOutcome {
     const { http, ctx } = this.runner;
     const bytes = valueBytesOf(outcome);
     if (bytes === 0 || this.isDone) return outcome;
@@ -202,7 +202,7 @@ class LineStream {
     }
     this.slots = this.slots.slice(responded);
     const isTaken = text === '' || outgoing.write(text);
-    http.budget.hold(ctx, this.slotBytes + this.splitter.heldBytes + (isTaken ? 0 : text.length));
+    http.budget.hold(ctx, this.slotBytes + this.splitter.bufferedBytes + (isTaken ? 0 : text.length));
     if (!isTaken) {
       this.isDraining = true;
       void drained(outgoing, http.options.clock).then(() => {
@@ -215,18 +215,18 @@ class LineStream {
       outgoing.end();
       this.end();
     }
-    this.pace();
+    this.applyBackpressure();
   }
 
   /** Pauses or resumes reading. A client that must wait is not expected to send anything, so its connection may be idle. */
-  private pace(): void {
+  private applyBackpressure(): void {
     if (this.isInputDone) return;
     const { ctx } = this.runner;
     const isFull = this.slots.length >= BATCH_ITEMS_MAX || this.slotBytes > BATCH_BYTES_MAX;
-    const mustWait = this.isDraining || this.isHeld || isFull;
+    const mustWait = this.isDraining || this.isThrottled || isFull;
     if (mustWait === this.isPaused) return;
     this.isPaused = mustWait;
-    ctx.failBody = mustWait ? undefined : this.broken;
+    ctx.failBody = mustWait ? undefined : this.fail;
     if (mustWait) ctx.incoming.pause();
     else ctx.incoming.resume();
   }

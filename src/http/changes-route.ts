@@ -6,7 +6,7 @@ import { StoreError } from '../errors.ts';
 import { sleep } from '../ports.ts';
 import { acquirePermit } from '../serving/load-limits.ts';
 import type { HttpContext } from './http-context.ts';
-import { badParameter, readQuery, truth } from './query-parameters.ts';
+import { badParameter, parseBoolean, readQuery } from './query-parameters.ts';
 import { EVENTS_TYPE, feedType, LINES_TYPE, siblingJson } from './representations.ts';
 import type { RequestContext } from './request/request-context.ts';
 import { ClientGone, readJson } from './request-body.ts';
@@ -63,7 +63,7 @@ function parametersOf(query: string | undefined): Omit<FeedQuery, 'bucket' | 'si
   const given = readQuery(query, ['since', 'prefix', 'values']);
   const prefix = given.get('prefix');
   if (Buffer.byteLength(prefix ?? '') > KEY_BYTES_MAX) throw badParameter('prefix', 'is longer than any key');
-  return { since: given.get('since'), prefix, values: truth('values', given.get('values') ?? 'true') };
+  return { since: given.get('since'), prefix, values: parseBoolean('values', given.get('values') ?? 'true') };
 }
 
 async function serveFeed(http: HttpContext, ctx: RequestContext, request: FeedQuery): Promise<void> {
@@ -132,31 +132,31 @@ class Feed implements ResponseStream {
   async next(): Promise<ResponseChunk> {
     this.releasePermit();
     const isSnapshot = this.first === undefined && this.position.positions.some(({ kind }) => kind === 'anew');
-    if (!isSnapshot) return this.made();
+    if (!isSnapshot) return this.nextChunk();
     this.permit ??= this.acquire();
     const end = await Promise.race([this.permit, sleep(this.http.options.clock, HEARTBEAT_MS)]);
-    if (this.isLeft) throw new ClientGone();
+    if (this.isDisconnected) throw new ClientGone();
     if (typeof end !== 'function') return this.encode(this.position);
     this.permit = undefined;
     this.releasePermit = end;
-    return this.made();
+    return this.nextChunk();
   }
 
   /** Waits for the semaphore. A waiting reader cannot be removed from its queue. If it has left by its turn, the next one starts immediately. */
   private async acquire(): Promise<() => void> {
     const { snapshotPermits, options } = this.http;
     const end = await acquirePermit(snapshotPermits, options.clock);
-    if (this.isLeft) end();
+    if (this.isDisconnected) end();
     return end;
   }
 
-  private get isLeft(): boolean {
+  private get isDisconnected(): boolean {
     const { destroyed, writableEnded } = this.ctx.outgoing;
     return destroyed || writableEnded;
   }
 
-  private async made(): Promise<ResponseChunk> {
-    const step = this.first ?? (await this.following(this.position));
+  private async nextChunk(): Promise<ResponseChunk> {
+    const step = this.first ?? (await this.nextStep(this.position));
     this.first = undefined;
     this.position = { ...step, events: [] };
     return this.encode(step);
@@ -174,7 +174,7 @@ class Feed implements ResponseStream {
   }
 
   /** While the owners are unreadable, the reader gets heartbeats. Errors: StoreError, once that has lasted. */
-  private async following(position: FeedStep): Promise<FeedStep> {
+  private async nextStep(position: FeedStep): Promise<FeedStep> {
     const { clock } = this.http.options;
     try {
       const step = await this.http.api.feeds.next(this.request, position);

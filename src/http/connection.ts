@@ -3,7 +3,7 @@ import { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { invariant } from '../core/invariant.ts';
 import { StoreError } from '../errors.ts';
-import { type Awaited, ClientPace } from './client-pace.ts';
+import { type Phase, ProgressMonitor } from './connections/progress-monitor.ts';
 import type { HttpContext } from './http-context.ts';
 import type { RequestContext } from './request/request-context.ts';
 import { rawProblemResponse } from './response/response.ts';
@@ -18,9 +18,9 @@ const WAITING_HEAD_BYTES = 1024;
 /** The fraction of the node's memory for bodies that waiting requests may take. */
 const WAITING_SHARE = 0.5;
 /** While the node stops, a client that reads nothing of its response for this fraction of `progressMs` is disconnected: after 5 s by default. */
-const LEFT_PART = 0.5;
+const DRAIN_STALL_SHARE = 0.5;
 /** Ends long responses, and stalled requests. */
-export const STOPS = new StoreError('not-ready', 'the node is about to stop', { retryable: true });
+export const STOPPING = new StoreError('not-ready', 'the node is about to stop', { retryable: true });
 
 /**
  * One client's connection. Pipelined requests are served one after another: a write and the read sent after it must not overtake each other (RFC 9112
@@ -30,12 +30,12 @@ export const STOPS = new StoreError('not-ready', 'the node is about to stop', { 
  * A request that is begun gets a response, and none is begun after the last response.
  */
 export class Connection {
-  private readonly pace: ClientPace;
+  private readonly progress: ProgressMonitor;
   private readonly waiting: RequestContext[] = [];
   /** The size of the waiting requests' bodies, without the last, which may still be arriving. */
   private waitingBytes = 0;
-  /** The last count: see {@link Connection.countBeside}. */
-  private besideBytes = 0;
+  /** The last count: see {@link Connection.countOverhead}. */
+  private overheadBytes = 0;
   /** The exchange that is being served, or whose response is still being sent. */
   private current: RequestContext | undefined;
   private isSending = false;
@@ -49,27 +49,27 @@ export class Connection {
   /** Whether requests have arrived before the responses to earlier ones: more may be in flight. */
   private isPipelined = false;
   /** Whether reading is paused. */
-  private isStopped = false;
+  private isPaused = false;
   /** Whether reading stays paused: the node is closing its connections. */
   private isClosing = false;
   /**
-   * `bytesRead` when the connection was first seen at rest after `lastAtRest`: anything more is the head of the next request. If part of a
+   * `bytesRead` when the connection was first seen at rest after `lastAtIdle`: anything more is the head of the next request. If part of a
    * head had come by then, the connection passes for idle.
    */
-  private restBytes = 0;
-  private lastAtRest: RequestContext | undefined;
+  private idleBytes = 0;
+  private lastAtIdle: RequestContext | undefined;
 
   constructor(
     private readonly socket: Socket,
     private readonly http: HttpContext,
     private readonly begin: (ctx: RequestContext) => void,
   ) {
-    this.pace = new ClientPace(socket, http.options.limits);
+    this.progress = new ProgressMonitor(socket, http.options.limits);
     // Node calls this once a response with `Connection: close` has left.
     socket.destroySoon = () => this.end();
     // Node resumes reading at the end of each request, and when a body is read.
     socket.on('resume', () => {
-      if (this.isStopped) socket.pause();
+      if (this.isPaused) socket.pause();
     });
     http.backlog.opened(this);
   }
@@ -88,7 +88,7 @@ export class Connection {
    */
   get isReading(): boolean {
     const newest = (this.waiting.at(-1) ?? this.last)?.incoming;
-    if (this.isStopped || newest === undefined) return !this.isStopped;
+    if (this.isPaused || newest === undefined) return !this.isPaused;
     return newest.readableLength === 0 && (newest.complete || newest.readableFlowing === true);
   }
 
@@ -115,7 +115,7 @@ export class Connection {
     }
     // TLS makes an encrypted copy of the whole response immediately.
     this.http.budget.hold(current, this.isEncrypted ? 2 * this.unsentBytes : this.unsentBytes);
-    this.http.budget.keepLimit();
+    this.http.budget.enforceLimit();
     this.isSending = true;
     if (this.isDone) this.stopReading();
     current.outgoing.once('finish', () => this.sent());
@@ -142,11 +142,11 @@ export class Connection {
 
   /** Closes the connection of a client that is too slow, or silent for too long. Call it every `everyMs`. */
   tick(everyMs: number): void {
-    const isResting = this.current === undefined && this.last?.incoming.complete !== false;
-    if (isResting && this.last !== this.lastAtRest) this.rest();
-    const awaited = this.awaited();
-    if (this.pace.tick(awaited, this.last, everyMs)) return;
-    if (awaited === 'head' || awaited === 'body') {
+    const isIdle = this.current === undefined && this.last?.incoming.complete !== false;
+    if (isIdle && this.last !== this.lastAtIdle) this.markIdle();
+    const phase = this.phase();
+    if (this.progress.tick(phase, this.last, everyMs)) return;
+    if (phase === 'head' || phase === 'body') {
       this.fail(new StoreError('request-timeout', 'the client stopped sending the request, or sent it too slowly'));
     } else {
       this.socket.destroy();
@@ -154,26 +154,26 @@ export class Connection {
   }
 
   /** Counts the memory that is held for the client beside its exchanges: ends of earlier responses, and bodies of waiting requests. */
-  countBeside(): void {
+  countOverhead(): void {
     const { socket } = this;
     const isCounted = this.isSending || this.current?.abortStream !== undefined;
     const bytes = socket.destroyed ? 0 : (isCounted ? 0 : socket.writableLength) + this.waitingBytes;
-    this.http.budget.besideBytes += bytes - this.besideBytes;
-    this.besideBytes = bytes;
+    this.http.budget.overheadBytes += bytes - this.overheadBytes;
+    this.overheadBytes = bytes;
   }
 
   /** For how long the client has read nothing of its pending responses; 0 if that is short. */
   get stalledMs(): number {
-    const { socket, pace } = this;
-    return socket.writableLength > 0 && !socket.destroyed ? pace.stillMs : 0;
+    const { socket, progress } = this;
+    return socket.writableLength > 0 && !socket.destroyed ? progress.stalledMs : 0;
   }
 
   /** Disconnects a client whose requests or responses take too much memory. */
-  cut(): void {
+  disconnect(): void {
     this.isDone = true;
     this.socket.destroy();
-    this.countBeside();
-    this.forget();
+    this.countOverhead();
+    this.dropWaiting();
     if (this.current !== undefined) this.http.budget.release(this.current);
   }
 
@@ -189,7 +189,7 @@ export class Connection {
 
   /** Prepares for the node's stop: the response to the newest request that was read closes the connection. */
   drain(): void {
-    this.rest();
+    this.markIdle();
     if (this.current !== undefined && this.waiting.length === 0) keepOpen(this.current, false);
   }
 
@@ -199,44 +199,44 @@ export class Connection {
    */
   close(): void {
     // Until now silence was allowed.
-    if (!this.isClosing) this.pace.listenAnew();
+    if (!this.isClosing) this.progress.resetSilence();
     this.isClosing = true;
     const { current } = this;
     const newest = this.waiting.at(-1) ?? this.last;
-    const mayStallMs = current?.abortStream === undefined ? LEFT_PART * this.http.options.limits.progressMs : 0;
-    if (this.stalledMs > mayStallMs) return this.cut();
-    if (this.isAbandoned) return this.fail(STOPS);
+    const mayStallMs = current?.abortStream === undefined ? DRAIN_STALL_SHARE * this.http.options.limits.progressMs : 0;
+    if (this.stalledMs > mayStallMs) return this.disconnect();
+    if (this.isAbandoned) return this.fail(STOPPING);
     if (current !== undefined) {
       if (newest?.incoming.complete) this.stopReading();
-      current.abortStream?.(STOPS);
+      current.abortStream?.(STOPPING);
       return;
     }
     if (newest?.outgoing.writableFinished === false) return;
-    if (this.awaited() === 'next request') this.socket.destroy();
+    if (this.phase() === 'next request') this.socket.destroy();
     // The client has sent more, none of which was begun.
-    else if (this.isStopped) this.end();
+    else if (this.isPaused) this.end();
   }
 
   /** A part of a request has arrived, and nothing follows. Streamed batches end by themselves. */
   private get isAbandoned(): boolean {
-    const { current, pace } = this;
+    const { current, progress } = this;
     const isBegun =
       current === undefined
-        ? this.awaited() === 'head'
-        : this.awaited() === 'body' && !current.incoming.complete && current.abortStream === undefined;
-    return isBegun && pace.silentMs > 0;
+        ? this.phase() === 'head'
+        : this.phase() === 'body' && !current.incoming.complete && current.abortStream === undefined;
+    return isBegun && progress.silentMs > 0;
   }
 
-  private awaited(): Awaited {
+  private phase(): Phase {
     if (this.isSending) return 'sending';
     if (this.isDone) return this.socket.writableFinished ? 'end' : 'sending';
     if (this.current !== undefined) return this.current.failBody === undefined ? 'answer' : 'body';
-    return this.socket.bytesRead === this.restBytes ? 'next request' : 'head';
+    return this.socket.bytesRead === this.idleBytes ? 'next request' : 'head';
   }
 
-  private rest(): void {
-    this.restBytes = this.socket.bytesRead;
-    this.lastAtRest = this.last;
+  private markIdle(): void {
+    this.idleBytes = this.socket.bytesRead;
+    this.lastAtIdle = this.last;
   }
 
   private wait(ctx: RequestContext, current: RequestContext): void {
@@ -249,20 +249,20 @@ export class Connection {
       this.http.budget.take(ctx, WAITING_HEAD_BYTES, WAITING_SHARE);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
-      return this.http.cutOff(this);
+      return this.http.evict(this);
     }
     // The memory may have been freed by disconnecting this very client.
     if (this.socket.destroyed) return this.http.budget.release(ctx);
     this.waiting.push(ctx);
-    if (!this.isStopped && this.waitsTooMuch()) this.stopReading();
+    if (!this.isPaused && this.isQueueFull()) this.stopReading();
   }
 
-  private waitsTooMuch(): boolean {
+  private isQueueFull(): boolean {
     return this.waiting.length > WAITING_MAX || this.waitingBytes > WAITING_BYTES_MAX;
   }
 
   private stopReading(): void {
-    this.isStopped = true;
+    this.isPaused = true;
     this.socket.pause();
   }
 
@@ -275,7 +275,7 @@ export class Connection {
   private advance(ended: RequestContext): void {
     this.http.budget.release(ended);
     this.current = undefined;
-    if (this.socket.destroyed || this.isDone) return this.forget();
+    if (this.socket.destroyed || this.isDone) return this.dropWaiting();
     const ctx = this.waiting.shift();
     if (ctx !== undefined) {
       this.waitingBytes = this.waiting.length === 0 ? 0 : this.waitingBytes - ctx.incoming.readableLength;
@@ -284,14 +284,14 @@ export class Connection {
     } else if (this.failure !== undefined) {
       this.endAfterLast(this.failure);
     }
-    if (this.isStopped && !this.isClosing && !this.waitsTooMuch()) {
-      this.isStopped = false;
+    if (this.isPaused && !this.isClosing && !this.isQueueFull()) {
+      this.isPaused = false;
       this.socket.resume();
     }
   }
 
   /** Drops all waiting requests. */
-  private forget(): void {
+  private dropWaiting(): void {
     for (const ctx of this.waiting) this.http.budget.release(ctx);
     this.waiting.length = 0;
   }
@@ -322,13 +322,13 @@ export class Connection {
    */
   private end(): void {
     const { socket, last } = this;
-    const isAllRead = last?.incoming.complete && !this.isStopped && !this.isPipelined && this.failure === undefined;
+    const isAllRead = last?.incoming.complete && !this.isPaused && !this.isPipelined && this.failure === undefined;
     if (isAllRead) {
       Socket.prototype.destroySoon.call(socket);
       return;
     }
     this.isDone = true;
-    this.isStopped = false;
+    this.isPaused = false;
     socket.end();
     // Node reads again only through its own listener for `resume`, which it removes together with the one for `data`: first resume, then remove.
     socket.pause();

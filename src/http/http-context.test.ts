@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { MemoryStore } from '../../bench/memory-store.ts';
 import { ManualClock } from '../system/manual-clock.ts';
 import { HttpContext } from './http-context.ts';
-import { isForData } from './request-target.ts';
+import { isDataPath } from './request-target.ts';
 import { httpOptions } from './test-edge.ts';
 
 test('when many requests are served, others for data wait, and those of operators do not', async () => {
@@ -12,10 +12,10 @@ test('when many requests are served, others for data wait, and those of operator
   expect(http.admit(true)).toBeUndefined();
   for (const path of ['/v1/kv/b/k', '/v1/kv/b', '/v1/types/counters/b/k', '/v1/batch/b']) {
     http.inFlight++;
-    expect(http.admit(isForData(path))).toBeInstanceOf(Promise);
+    expect(http.admit(isDataPath(path))).toBeInstanceOf(Promise);
   }
   for (const path of ['/v1/cluster', '/v1/cluster/settings', '/v1/buckets/b'])
-    expect(http.admit(isForData(path))).toBeUndefined();
+    expect(http.admit(isDataPath(path))).toBeUndefined();
   http.concurrency.rejected = 4;
   expect(await options.metrics.metrics()).toContain('quorate_http_requests_refused_total{reason="late"} 4');
 });

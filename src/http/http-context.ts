@@ -6,19 +6,19 @@ import { StoreError } from '../errors.ts';
 import type { PauseDetector } from '../membership/heartbeats.ts';
 import type { Clock, Logger, Random } from '../ports.ts';
 import { type AccessOptions, Guard } from '../serving/guard.ts';
-import { BodyBudget, ConcurrencyLimit, Semaphore, WritePace } from '../serving/load-limits.ts';
+import { BodyBudget, ConcurrencyLimit, Semaphore, WriteThrottle } from '../serving/load-limits.ts';
 import type { MachineProcess } from '../serving/machine-process.ts';
 import type { Service } from '../serving/service.ts';
 import { SocketBacklog, timeLeft } from '../serving/socket-backlog.ts';
+import { type OriginOptions, OriginPolicy } from './browser/origin-policy.ts';
+import type { UiFiles } from './browser/ui-route.ts';
 import type { HttpLimits } from './http-limits.ts';
 import { HttpMetrics } from './http-metrics.ts';
-import type { PageFiles } from './own-page.ts';
 import { creationTag } from './representations.ts';
 import type { RequestContext } from './request/request-context.ts';
 import type { FlatHeaders } from './response/response.ts';
-import { type WebPageOptions, WebPages } from './web-pages.ts';
 
-export interface HttpOptions extends WebPageOptions {
+export interface HttpOptions extends OriginOptions {
   readonly api: StoreApi;
   readonly node: NodeId;
   readonly limits: HttpLimits;
@@ -40,11 +40,11 @@ export interface HttpOptions extends WebPageOptions {
   /** Default: the node does not share its machine's address. */
   readonly machine?: Pick<MachineProcess, 'isSharedPort' | 'isReady' | 'processes' | 'allMetrics'>;
   /** Default: the node has no web UI. */
-  readonly page?: PageFiles;
+  readonly page?: UiFiles;
 }
 
 /** Every request takes a moment in this process. */
-const MOMENT_MS = 100;
+const NEGLIGIBLE_WAIT_MS = 100;
 const SNAPSHOTS_MAX = 2;
 
 /** The HTTP edge of a node: state that all requests of its server share. */
@@ -57,9 +57,9 @@ export class HttpContext implements Service {
   readonly batchPermits: Semaphore;
   /** Semaphore for readers of change feeds that are sent a snapshot. Otherwise requests would wait for all of them. */
   readonly snapshotPermits = new Semaphore(SNAPSHOTS_MAX);
-  readonly writePace: WritePace;
+  readonly writeThrottle: WriteThrottle;
   readonly metrics: HttpMetrics;
-  readonly pages: WebPages;
+  readonly originPolicy: OriginPolicy;
   readonly guard: Guard | undefined;
   /** Requests in flight. Those that wait for an earlier one on their connection do not count. */
   inFlight = 0;
@@ -72,13 +72,13 @@ export class HttpContext implements Service {
 
   constructor(readonly options: HttpOptions) {
     this.api = options.api;
-    this.pages = new WebPages(options);
+    this.originPolicy = new OriginPolicy(options);
     this.guard = options.access && new Guard(options.access);
     this.budget = new BodyBudget(options.limits.bodyBytes);
     this.backlog = new SocketBacklog(options.pause);
     this.concurrency = new ConcurrencyLimit(options.clock, options.limits.requests, () => this.inFlight);
     this.batchPermits = new Semaphore(options.limits.requests);
-    this.writePace = new WritePace(options.clock, options.writeRate);
+    this.writeThrottle = new WriteThrottle(options.clock, options.writeRate);
     this.metrics = new HttpMetrics(options.metrics, () => ({
       inFlight: this.inFlight,
       limit: this.concurrency.limit,
@@ -89,8 +89,8 @@ export class HttpContext implements Service {
   }
 
   /** Disconnects a client that takes too much memory. */
-  cutOff(connection: { cut(): void }): void {
-    connection.cut();
+  evict(connection: { disconnect(): void }): void {
+    connection.disconnect();
     const { limits, logger } = this.options;
     if (this.metrics.clientsCutOff++ > 0) return;
     logger.warn(
@@ -112,7 +112,7 @@ export class HttpContext implements Service {
     // Otherwise a stored page could act with the credentials that the browser has saved.
     if (this.isSecured) headers.push('Content-Security-Policy', 'sandbox');
     // Needed even if the request has no `Origin`: a cache must not give that response to a page.
-    if (this.pages.origins.size > 0) headers.push('Vary', 'Origin');
+    if (this.originPolicy.origins.size > 0) headers.push('Vary', 'Origin');
     return headers;
   }
 
@@ -135,7 +135,7 @@ export class HttpContext implements Service {
   /** How long the request may have waited so far, in its socket or here. */
   waitedMs({ sentMs }: RequestContext): number {
     const waitedMs = Math.floor(this.options.clock.monotonicMs() - sentMs);
-    return waitedMs < MOMENT_MS ? 0 : waitedMs;
+    return waitedMs < NEGLIGIBLE_WAIT_MS ? 0 : waitedMs;
   }
 
   /**
@@ -169,11 +169,11 @@ export class HttpContext implements Service {
    * Admission control. Undefined if the request may begin; otherwise resolves when it may. Ignores readiness, which is for load balancers: a request
    * may succeed before. Only data requests wait, or are refused during an overload; operators' requests are admitted. Errors: `overloaded`.
    */
-  admit(isForData: boolean): Promise<void> | undefined {
+  admit(isDataRequest: boolean): Promise<void> | undefined {
     if (this.inFlight > this.options.limits.requests) {
       this.rejectedRequests++;
       throw new StoreError('overloaded', `${this.options.limits.requests} requests are already being served`);
     }
-    return isForData ? this.concurrency.admit() : undefined;
+    return isDataRequest ? this.concurrency.admit() : undefined;
   }
 }

@@ -73,7 +73,7 @@ export function batchValuesMax({ valueBytes }: HttpLimits): number {
 
 /** Most connections are idle. */
 const CONNECTIONS_PER_REQUEST = 4;
-const CONNECTIONS_MAX_LEAST = 1024;
+const CONNECTIONS_FLOOR = 1024;
 /** A node that could serve fewer clients than this refuses to start. */
 const CONNECTIONS_MIN = 16;
 
@@ -86,12 +86,12 @@ const CONNECTIONS_MIN = 16;
 export function configuredLimits(config: ClusterConfig, openFilesMax: number): HttpLimits {
   const { valueBytes, requests, bodyBytes } = config.limits;
   const { requestMs: requestTimeoutMs, progressMs, idleMs: silenceMs } = config.timeouts;
-  const kept = descriptorsKept(config);
+  const kept = reservedDescriptors(config);
   const least = kept + CONNECTIONS_MIN;
   if (openFilesMax < least) {
     throw new FatalError(`this process may open ${openFilesMax} files (ulimit -n), and needs at least ${least}`);
   }
-  const wanted = Math.max(CONNECTIONS_MAX_LEAST, CONNECTIONS_PER_REQUEST * requests);
+  const wanted = Math.max(CONNECTIONS_FLOOR, CONNECTIONS_PER_REQUEST * requests);
   const connections = Math.min(wanted, openFilesMax - kept);
   const timeouts = { requestTimeoutMs, progressMs, silenceMs };
   return { ...DEFAULT_HTTP_LIMITS, ...timeouts, valueBytes, requests, bodyBytes, connections };
@@ -103,7 +103,7 @@ const OWN_DESCRIPTORS = 64;
 const SEGMENT_BYTES = 16 * 1024 * 1024;
 
 /** Two connections with each other node, twice that while they are replaced. */
-function descriptorsKept({ limits, nodes }: ClusterConfig): number {
+function reservedDescriptors({ limits, nodes }: ClusterConfig): number {
   const segments = Math.ceil(limits.memtableBytes / SEGMENT_BYTES);
   return OWN_DESCRIPTORS + REJECTED_MAX + 2 * segments + 4 * nodes.length;
 }

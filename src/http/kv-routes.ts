@@ -94,7 +94,10 @@ async function create(http: HttpContext, ctx: RequestContext): Promise<void> {
   const change = putOf(ctx.headers, await collectValue(http, ctx, bucket));
   const { idempotencyKey } = ctx.headers;
   const { clock, random } = http.options;
-  const address = { bucket, key: idempotencyKey === undefined ? serverKey(clock, random) : keyNamed(idempotencyKey) };
+  const address = {
+    bucket,
+    key: idempotencyKey === undefined ? serverKey(clock, random) : idempotentKey(idempotencyKey),
+  };
   const request = writeRequest(http, ctx, address, parameters, change, condition);
   respondToWrite(http, ctx, await http.api.keys.write(request), kvPath(address));
 }
@@ -108,7 +111,7 @@ export function serverKey(clock: Clock, random: Random): string {
 }
 
 /** Derives the key from the `Idempotency-Key`. A retried `POST` must find the key of the first attempt, whose receipt identifies it (H31). */
-function keyNamed(idempotencyKey: string): string {
+function idempotentKey(idempotencyKey: string): string {
   return keyOfBits(bitsOf(createHash('sha256').update(idempotencyKey, 'latin1').digest().subarray(0, 16)));
 }
 

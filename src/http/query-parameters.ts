@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { type Dot, parseDot } from '../core/causality/dot.ts';
-import { isEnd } from '../core/causality/timestamp.ts';
+import { isAbsoluteExpiry } from '../core/causality/timestamp.ts';
 import { parseTtl, TTL_FORMS, UNLIMITED } from '../core/cluster/bucket-properties.ts';
 import { KEY_BYTES_MAX } from '../core/ids.ts';
 import { type CountLevel, LEVEL_NAMES, parseLevel, type QuorumLevel } from '../core/quorum/quorum-spec.ts';
@@ -24,7 +24,7 @@ export function readParameters(query: string | undefined) {
 const readOf = (given: ReadonlyMap<string, string>) => ({
   r: level('r', given.get('r'), 1),
   pr: level('pr', given.get('pr'), 0),
-  sloppy: truth('sloppy', given.get('sloppy') ?? 'true'),
+  sloppy: parseBoolean('sloppy', given.get('sloppy') ?? 'true'),
   dot: dotOf(given.get('dot')),
   explain: explainOf(given.get('explain')),
   timeoutMs: timeoutOf(given.get('timeout')),
@@ -38,11 +38,11 @@ export function writeParameters(query: string | undefined, method: 'PUT' | 'POST
 const writeOf = (given: ReadonlyMap<string, string>) => ({
   w: level('w', given.get('w'), 1),
   pw: level('pw', given.get('pw'), 0),
-  sloppy: truth('sloppy', given.get('sloppy') ?? 'true'),
-  returnValue: truth('returnvalue', given.get('returnvalue') ?? 'false'),
+  sloppy: parseBoolean('sloppy', given.get('sloppy') ?? 'true'),
+  returnValue: parseBoolean('returnvalue', given.get('returnvalue') ?? 'false'),
   explain: explainOf(given.get('explain')),
   timeoutMs: timeoutOf(given.get('timeout')),
-  ttlMs: lifeOf(given.get('ttl'), given.get('expires')),
+  ttlMs: expiryOf(given.get('ttl'), given.get('expires')),
 });
 
 /** The parameters of a batch, undefined where not given. Errors: `bad-parameter`. */
@@ -70,7 +70,7 @@ export function listParameters(query: string | undefined) {
     end: given.get('end'),
     limit: limit === undefined ? undefined : Number(limit),
     cursor: given.get('cursor'),
-    values: truth('values', given.get('values') ?? 'false'),
+    values: parseBoolean('values', given.get('values') ?? 'false'),
     partition: partitionOf(given.get('partition')),
     r: countLevel(given.get('r')),
     timeoutMs: timeoutOf(given.get('timeout')),
@@ -149,7 +149,7 @@ function explainOf(text: string | undefined): true | undefined {
   throw badParameter('explain', 'is true');
 }
 
-export function truth(name: string, text: string): boolean {
+export function parseBoolean(name: string, text: string): boolean {
   if (text === 'true' || text === 'false') return text === 'true';
   throw badParameter(name, 'is true or false');
 }
@@ -163,21 +163,21 @@ function timeoutOf(text: string | undefined): number | undefined {
 }
 
 /** An unencoded plus has become a space. In a time, that can only be the sign of its offset. */
-function lifeOf(ttl: string | undefined, expires: string | undefined): number | undefined {
+function expiryOf(ttl: string | undefined, expires: string | undefined): number | undefined {
   const time = expires?.replace(/ (?=\d\d:\d\d$)/, '+');
-  return lifeFrom(ttl, time, (name, forms) => badParameter(name, `is ${forms}`));
+  return expiryFrom(ttl, time, (name, forms) => badParameter(name, `is ${forms}`));
 }
 
 /** The TTL or expiry time of a value, as `endMs` takes it. `fail` creates the error for the invalid one. */
-export function lifeFrom(
+export function expiryFrom(
   ttl: string | undefined,
   expires: string | undefined,
   fail: (name: 'ttl' | 'expires', expected: string) => Error,
 ): number | undefined {
   if (ttl === undefined && expires === undefined) return undefined;
   if (ttl !== undefined && expires !== undefined) throw fail('expires', 'omitted if ttl is set');
-  const lifeMs = expires === undefined ? parseTtl(ttl ?? '') : parseExpiry(expires);
-  if (lifeMs !== undefined) return lifeMs;
+  const ttlMs = expires === undefined ? parseTtl(ttl ?? '') : parseExpiry(expires);
+  if (ttlMs !== undefined) return ttlMs;
   throw expires === undefined ? fail('ttl', TTL_FORMS) : fail('expires', EXPIRY_FORMS);
 }
 
@@ -192,5 +192,5 @@ const EXPIRY_FORMS = 'never, or a time after 2001 with its zone, such as 2031-05
 function parseExpiry(text: string): number | undefined {
   if (text === 'never') return UNLIMITED;
   const ms = JSON_TIME.test(text) || HTTP_TIME.test(text) ? Date.parse(text) : Number.NaN;
-  return isEnd(ms) ? ms : undefined;
+  return isAbsoluteExpiry(ms) ? ms : undefined;
 }

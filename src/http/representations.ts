@@ -107,7 +107,7 @@ function digestOfDots(siblings: readonly SiblingView[]): string {
 /** Whether an `If-None-Match` lists the tag (weak comparison, RFC 9110 13.1.2) or is `*`. */
 export function listsEtag(ifNoneMatch: string, etag: string): boolean {
   if (ifNoneMatch === etag || ifNoneMatch.trim() === '*') return true;
-  return etagsIn(ifNoneMatch).some((listed) => listed === etag || givenEtag(listed) === etag);
+  return etagsIn(ifNoneMatch).some((listed) => listed === etag || originalEtag(listed) === etag);
 }
 
 export const etagsIn = (list: string): readonly string[] => list.match(/(?:W\/)?"[^"]*"/g) ?? [];
@@ -116,7 +116,7 @@ export const etagsIn = (list: string): readonly string[] => list.match(/(?:W\/)?
  * Recovers the original strong ETag after a proxy has compressed the response. nginx makes the tag weak then. Apache, Caddy and Jetty append the name
  * of the coding, and do not remove it from what clients send.
  */
-export const givenEtag = (etag: string): string =>
+export const originalEtag = (etag: string): string =>
   etag.replace(/^W\//, '').replace(/--?(?:gzip|br|zstd|deflate)"$/, '"');
 
 interface MediaRange {

@@ -28,14 +28,14 @@ export function collectBody(http: HttpContext, ctx: RequestContext, bytesMax: nu
   if (declared !== undefined) budget.take(ctx, declared);
   if (ctx.awaitsContinue) ctx.outgoing.writeContinue();
   if (declared === 0) return Promise.resolve(EMPTY);
-  const parts = new BodyParts(ctx, declared, bytesMax, budget);
-  return new Promise((resolve, reject) => receive(http, ctx, parts, resolve, reject));
+  const collector = new BodyCollector(ctx, declared, bytesMax, budget);
+  return new Promise((resolve, reject) => receive(http, ctx, collector, resolve, reject));
 }
 
 function receive(
   http: HttpContext,
   ctx: RequestContext,
-  parts: BodyParts,
+  collector: BodyCollector,
   resolve: (body: Buffer) => void,
   reject: (error: unknown) => void,
 ): void {
@@ -48,13 +48,13 @@ function receive(
   };
   const take = (chunk: Buffer): void => {
     try {
-      parts.add(chunk);
+      collector.add(chunk);
     } catch (error) {
       fail(error);
     }
   };
   // `close` follows every `end` too: creating an error for each of those took 9 % of the time of a PUT.
-  const gone = (): void => {
+  const onDisconnect = (): void => {
     if (ctx.failBody !== undefined) fail(new ClientGone());
   };
   ctx.failBody = fail;
@@ -64,18 +64,18 @@ function receive(
     // A body that was complete before was sent earlier.
     if (!wasComplete) ctx.noteArrival();
     const rejection = http.guard?.rejection(ctx);
-    if (rejection === undefined) resolve(parts.whole());
+    if (rejection === undefined) resolve(collector.whole());
     else reject(rejection);
   });
-  incoming.on('error', gone);
-  incoming.on('close', gone);
+  incoming.on('error', onDisconnect);
+  incoming.on('close', onDisconnect);
 }
 
 /**
  * Collects the parts of a body. If its length is declared, they are copied into one buffer immediately. A body in one piece, the usual case, is not
  * copied.
  */
-class BodyParts {
+class BodyCollector {
   private readonly chunks: Buffer[] = [];
   private length = 0;
   private target: Buffer | undefined;

@@ -2,7 +2,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { MemoryStore } from '../../bench/memory-store.ts';
 import type { GetRequest, GetResult } from '../coordinator/api.ts';
 import { ManualClock } from '../system/manual-clock.ts';
-import { fateOf } from './request-runner.ts';
+import { outcomeOf } from './request-runner.ts';
 import { createHttpServer, type HttpServer } from './server.ts';
 import { connectTo, httpOptions, readResponses, requestBytes, startHttp, type TestServer } from './test-edge.ts';
 import { WaitingStore } from './test-stores.ts';
@@ -26,7 +26,7 @@ class SlowStore extends MemoryStore {
 test('an answer tells what became of the request', () => {
   const statuses = [200, 300, 404, 412, 429, 500, 503, 504];
   const fates = ['served', 'served', 'served', 'served', 'missed', 'failed', 'failed', 'missed'];
-  expect(statuses.map(fateOf)).toEqual(fates);
+  expect(statuses.map(outcomeOf)).toEqual(fates);
 });
 
 describe('requests that are refused at once', () => {

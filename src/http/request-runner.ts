@@ -10,7 +10,7 @@ import { versionFields } from './representations.ts';
 import type { RequestContext } from './request/request-context.ts';
 import { ClientGone } from './request-body.ts';
 import { isKnownHeader, readHeaders, traceparentOf } from './request-headers.ts';
-import { BATCH_PREFIX, isForData, KV_PREFIX, namesKey, TYPES_PREFIX } from './request-target.ts';
+import { BATCH_PREFIX, isDataPath, KV_PREFIX, namesKey, TYPES_PREFIX } from './request-target.ts';
 import { type FlatHeaders, sendEmpty, sendErrorEvent, sendProblem } from './response/response.ts';
 
 /** Serves one request: sends its response, or rejects. */
@@ -55,7 +55,7 @@ function admitAndServe(http: HttpContext, ctx: RequestContext, { permission, ser
     http.guard.check(ctx, ctx.permissionOf);
   }
   // Health checks and metrics are served even during an overload.
-  const admission = ctx.path.startsWith('/v1') ? http.admit(isForData(ctx.path)) : undefined;
+  const admission = ctx.path.startsWith('/v1') ? http.admit(isDataPath(ctx.path)) : undefined;
   return admission === undefined ? serve(ctx) : serveWhenAdmitted(http, admission, ctx, serve);
 }
 
@@ -84,7 +84,7 @@ function checkHead(http: HttpContext, ctx: RequestContext): void {
   if (host === undefined && incoming.httpVersion === '1.1') {
     throw new StoreError('bad-header', 'Host is missing', { field: 'Host' });
   }
-  ctx.allowedOrigin = http.pages.check(ctx, http.isSecured);
+  ctx.allowedOrigin = http.originPolicy.check(ctx, http.isSecured);
   if (contentRange !== undefined) {
     throw new StoreError('bad-header', 'partial bodies are not supported', { field: 'Content-Range' });
   }
@@ -101,7 +101,7 @@ function fail(http: HttpContext, ctx: RequestContext, error: unknown): void {
 /** Converts anything that was thrown while a request, or an item of it, was served into the client's error. */
 export function asStoreError(http: HttpContext, ctx: RequestContext, error: unknown, isRead: boolean): StoreError {
   const known = error instanceof StoreError ? asNotReady(http, error, isRead) : unexpected(http, ctx, error);
-  return isRead || !isForData(ctx.path) ? known : withOutcome(known);
+  return isRead || !isDataPath(ctx.path) ? known : withOutcome(known);
 }
 
 /**
@@ -173,7 +173,7 @@ function finish(http: HttpContext, ctx: RequestContext, status: number): void {
   const tookMs = nowMs - ctx.startedMs;
   http.metrics.count(ctx.method, status, tookMs);
   const kind = kindOf(ctx, status);
-  if (kind !== undefined) http.api.requests.count(kind, fateOf(status), tookMs, nowMs);
+  if (kind !== undefined) http.api.requests.count(kind, outcomeOf(status), tookMs, nowMs);
   http.inFlight--;
   http.concurrency.admitWaiting();
   ctx.connection.next();
@@ -188,15 +188,15 @@ function kindOf({ method, path }: RequestContext, status: number): RequestKind |
     if (method === 'PUT' || method === 'DELETE' || method === 'POST') return 'writes';
     return (method === 'GET' || method === 'HEAD') && namesKey(path) ? 'reads' : undefined;
   }
-  return path.startsWith(BATCH_PREFIX) && isOfStore(status) ? 'writes' : undefined;
+  return path.startsWith(BATCH_PREFIX) && isStoreFailure(status) ? 'writes' : undefined;
 }
 
 /** Whether the response is an error of the store: it failed, or was overloaded. Other errors are the request's own. */
-const isOfStore = (status: number): boolean => status >= 500 || status === 429;
+const isStoreFailure = (status: number): boolean => status >= 500 || status === 429;
 
-export function fateOf(status: number): RequestOutcome {
+export function outcomeOf(status: number): RequestOutcome {
   if (status === 429 || status === 504) return 'missed';
-  return isOfStore(status) ? 'failed' : 'served';
+  return isStoreFailure(status) ? 'failed' : 'served';
 }
 
 /**
@@ -236,9 +236,9 @@ function isPreflight({ method, allowedOrigin, incoming }: RequestContext): boole
 }
 
 /** The page's origin, if it is allowed, of a request whose head is invalid. */
-function allowedOriginOf({ pages }: HttpContext, { incoming }: RequestContext): string | undefined {
+function allowedOriginOf({ originPolicy }: HttpContext, { incoming }: RequestContext): string | undefined {
   const { origin } = incoming.headers;
-  return origin !== undefined && pages.origins.has(origin) ? origin : undefined;
+  return origin !== undefined && originPolicy.origins.has(origin) ? origin : undefined;
 }
 
 async function servePreflight(http: HttpContext, ctx: RequestContext): Promise<void> {

@@ -30,7 +30,7 @@ export const FEED_PREFIX = '/v1/changes/';
 export const TYPES_PREFIX = '/v1/types/';
 
 /** Whether the path is for keys and values. All others are for feeds or operators, and bypass admission control. */
-export function isForData(path: string): boolean {
+export function isDataPath(path: string): boolean {
   return path.startsWith(KV_PREFIX) || path.startsWith(TYPES_PREFIX) || path.startsWith(BATCH_PREFIX);
 }
 

@@ -6,7 +6,7 @@ import { httpUrl } from '../core/http-url.ts';
 import { cannotListen, StoreError } from '../errors.ts';
 import type { OtherProtocol, Service } from '../serving/service.ts';
 import { createAdminRoutes } from './admin-routes.ts';
-import { Connection, STOPS } from './connection.ts';
+import { Connection, STOPPING } from './connection.ts';
 import { type TlsOptions, TlsPort } from './connections/tls-port.ts';
 import { crdtRoutes } from './data/crdt-routes.ts';
 import { HttpContext, type HttpOptions } from './http-context.ts';
@@ -45,7 +45,7 @@ export class HttpServer {
   private readonly port: NetServer;
   private readonly connections = new Map<Duplex, Connection>();
   /** Connections that were accepted elsewhere for this server. */
-  private readonly given = new Set<Socket>();
+  private readonly adopted = new Set<Socket>();
   /** The number of open sockets, whoever accepted them and whatever their protocol. */
   private sockets = 0;
   private readonly kv: Router;
@@ -70,7 +70,7 @@ export class HttpServer {
       ServerResponse,
       // Node does not count separators, so `readHeaders` checks the exact limit. If web pages are allowed, Node's limit is higher: once Node refuses
       // a head, the page's origin is unknown, and the page could not read the response.
-      maxHeaderSize: http.pages.origins.size === 0 ? HEAD_BYTES_MAX : 4 * HEAD_BYTES_MAX,
+      maxHeaderSize: http.originPolicy.origins.size === 0 ? HEAD_BYTES_MAX : 4 * HEAD_BYTES_MAX,
       // Node's own response would have no problem document.
       requireHostHeader: false,
       // Node limits the duration of a request, even while it waits in a queue. Here a client must make progress: see `Connection.watch`.
@@ -91,7 +91,7 @@ export class HttpServer {
     // `Server.close` calls this. Node's own method would cut connections whose last response is still being sent.
     this.server.closeIdleConnections = () => this.forEachConnection((connection) => connection.close());
     this.listenForRequests();
-    http.budget.endSlowest = () => this.endSlowest();
+    http.budget.evictSlowest = () => this.evictSlowest();
   }
 
   /** Resolves once connections are accepted; port 0 takes a free one. Errors: `FatalError` naming host and port. */
@@ -123,10 +123,10 @@ export class HttpServer {
       this.countRejected();
       return void socket.destroy();
     }
-    this.given.add(socket);
+    this.adopted.add(socket);
     this.limitOwnPort();
     socket.once('close', () => {
-      this.given.delete(socket);
+      this.adopted.delete(socket);
       this.limitOwnPort();
     });
     this.port.emit('connection', socket);
@@ -143,7 +143,7 @@ export class HttpServer {
 
   /** Node counts only the connections that this server accepts itself. Some versions take 0 for no limit. */
   private limitOwnPort(): void {
-    this.port.maxConnections = Math.max(1, this.socketsMax - this.given.size);
+    this.port.maxConnections = Math.max(1, this.socketsMax - this.adopted.size);
   }
 
   /**
@@ -156,12 +156,12 @@ export class HttpServer {
     this.http.draining = true;
     this.forEachConnection((connection) => connection.drain());
     // Their readers continue at other nodes.
-    for (const ctx of this.http.feeds) ctx.abortStream?.(STOPS);
+    for (const ctx of this.http.feeds) ctx.abortStream?.(STOPPING);
     const end = setTimeout(() => {
       for (const socket of this.connections.keys()) socket.destroy();
-      this.other?.cut();
-      this.tlsPort?.cut();
-      for (const socket of this.given) socket.destroy();
+      this.other?.closeAll();
+      this.tlsPort?.closeAll();
+      for (const socket of this.adopted) socket.destroy();
     }, withinMs);
     if (noticeMs > 0) await new Promise((resolve) => setTimeout(resolve, Math.min(noticeMs, withinMs)));
     const closeIdle = (): void => {
@@ -174,7 +174,7 @@ export class HttpServer {
     // From now on reading stops after the last request that will be served. Without TLS, `close` ensures that itself.
     closeIdle();
     await new Promise((resolve) => this.port.close(resolve));
-    await Promise.all([...this.given].map((socket) => new Promise((resolve) => socket.once('close', resolve))));
+    await Promise.all([...this.adopted].map((socket) => new Promise((resolve) => socket.once('close', resolve))));
     this.tlsPort?.end();
     clearInterval(closing);
     clearTimeout(end);
@@ -219,7 +219,7 @@ export class HttpServer {
     socket.once('close', () => {
       this.connections.delete(socket);
       connection.sent();
-      connection.countBeside();
+      connection.countOverhead();
       this.http.backlog.closed(connection);
     });
     if (this.connections.size <= this.http.options.limits.connections) return;
@@ -230,7 +230,7 @@ export class HttpServer {
   /** Detects another protocol on the connection. HTTP pays nothing for this: only what its parser refuses is checked. */
   private isOther(socket: Duplex, first: Buffer): boolean {
     const connection = this.connections.get(socket);
-    return connection?.bytesRead === first.length && this.other?.isSpokenIn(first) === true;
+    return connection?.bytesRead === first.length && this.other?.matches(first) === true;
   }
 
   private handOver(socket: Socket, first: Buffer): void {
@@ -271,20 +271,20 @@ export class HttpServer {
     this.forEachConnection((connection) => {
       connection.tick(everyMs);
       if (haveChanged) connection.checkPermission();
-      connection.countBeside();
+      connection.countOverhead();
     });
-    budget.keepLimit();
+    budget.enforceLimit();
   }
 
   /** Disconnects the client that has read nothing for the longest time. Returns false if there is none. */
-  private endSlowest(): boolean {
+  private evictSlowest(): boolean {
     if (!this.mayBeStalled) return false;
     let slowest: Connection | undefined;
     for (const connection of this.connections.values())
       if (connection.stalledMs > (slowest?.stalledMs ?? 0)) slowest = connection;
     this.mayBeStalled = slowest !== undefined;
     if (slowest === undefined) return false;
-    this.http.cutOff(slowest);
+    this.http.evict(slowest);
     return true;
   }
 

@@ -2,7 +2,7 @@ import { type Dot, parseDot } from '../core/causality/dot.ts';
 import type { Condition } from '../core/paxos/linearizable-write.ts';
 import { StoreError } from '../errors.ts';
 import type { HttpContext } from './http-context.ts';
-import { etagsIn, givenEtag } from './representations.ts';
+import { etagsIn, originalEtag } from './representations.ts';
 import type { RequestHeaders } from './request-headers.ts';
 
 /**
@@ -38,7 +38,7 @@ export function rejectConditionalWrite({ ifMatch, ifNoneMatch, ifUnmodifiedSince
  */
 function dotsIn(ifMatch: string, creation: string): readonly Dot[] {
   const named = etagsIn(ifMatch).flatMap((tag) => {
-    const given = givenEtag(tag);
+    const given = originalEtag(tag);
     const dot = given.startsWith(`"${creation}-`) ? parseDot(given.slice(creation.length + 2, -1)) : undefined;
     return dot === undefined ? [] : [{ dot, given, isStrong: given === tag }];
   });

@@ -6,7 +6,7 @@ import { createCommand, History, incarnationCommand } from '../core/cluster/clus
 import { logIndex, nodeId, term } from '../core/ids.ts';
 import { foundingState, raftId } from '../core/raft/types.ts';
 import { FatalError } from '../errors.ts';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST } from '../protocol.ts';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../protocol.ts';
 import { openTestStore, type TestStore, turn } from '../storage/storage-builders.ts';
 import { systemRandom } from '../system/system-random.ts';
 import { encodeCommand } from './command-codec.ts';
@@ -16,7 +16,7 @@ import { RaftStorage } from './raft-storage.ts';
 const expected = { cluster: 'test', node: nodeId('n1'), partitions: 8 };
 
 const folderOn = ({ store }: Pick<TestStore, 'store'>): DataFolder =>
-  new DataFolder({ store, random: systemRandom(), onAffiliation: () => {} });
+  new DataFolder({ store, random: systemRandom(), onClusterIdentity: () => {} });
 
 async function claimed(disk: Pick<TestStore, 'store'>, { node, ...config } = expected): Promise<DataFolder> {
   const folder = folderOn(disk);
@@ -58,7 +58,7 @@ describe('the identity of a data folder', () => {
 });
 
 describe('the format of a data folder', () => {
-  const [now, before, tooOld] = [PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST, PROTOCOL_VERSION_LEAST - 1];
+  const [now, before, tooOld] = [PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, PROTOCOL_VERSION_MIN - 1];
   const stateOf = (...protocols: readonly number[]) => {
     const { present } = new History(createCommand());
     const members = present.members.map((one, i) => ({ ...one, grant: logIndex(5 + i), protocol: protocols[i] ?? 0 }));
@@ -108,15 +108,15 @@ describe('a data folder of an earlier release', () => {
 
   it('is upgraded, and learns its cluster from the state that it holds, for good', async () => {
     const disk = await folderOfEarlierRelease(3);
-    expect((await claimed(disk)).affiliation).toEqual({ clusterId: 'first', recoveries: [] });
+    expect((await claimed(disk)).clusterIdentity).toEqual({ clusterId: 'first', recoveries: [] });
     const { store } = await afterPowerCut(disk);
     const stored = { ...expected, format: 4, readFrom: '0.5.0', store: 's', clusterId: 'first', recoveries: [] };
     expect(unpack(store.meta('identity') ?? Buffer.of())).toEqual(stored);
   });
 
   it('belongs to none while the creation of its cluster is not known to be committed', async () => {
-    const { affiliation } = await claimed(await folderOfEarlierRelease(1));
-    expect(affiliation).toEqual({ clusterId: undefined, recoveries: undefined });
+    const { clusterIdentity } = await claimed(await folderOfEarlierRelease(1));
+    expect(clusterIdentity).toEqual({ clusterId: undefined, recoveries: undefined });
   });
 });
 

@@ -1,7 +1,7 @@
 import { pack, unpack } from 'msgpackr';
-import type { Affiliation } from '../core/cluster/affiliation.ts';
+import type { ClusterIdentity } from '../core/cluster/cluster-identity.ts';
 import type { Addresses, ClusterState, Member } from '../core/cluster/cluster-state.ts';
-import { membersBefore } from '../core/cluster/standing.ts';
+import { membersBefore } from '../core/cluster/member-status.ts';
 import type { LogIndex, MemberNumber, NodeId } from '../core/ids.ts';
 import { FatalError } from '../errors.ts';
 import type { MetaChange, Random, Store } from '../ports.ts';
@@ -40,7 +40,7 @@ export interface StoreIdentity {
   readonly partitions?: number;
   /** The folder's id, drawn at its first use. The metadata group knows each member's folder by it. */
   readonly store: string;
-  /** See `Affiliation`. Folders of release 0.1.0 lack it until their next start. */
+  /** See `ClusterIdentity`. Folders of release 0.1.0 lack it until their next start. */
   readonly clusterId?: string;
   readonly recoveries?: readonly number[];
 }
@@ -83,7 +83,7 @@ export interface DataFolderDeps {
   readonly store: Store;
   readonly random: Random;
   /** Called when the cluster of the folder becomes known, and when it changes. `isConfirmed`: by a grant. */
-  readonly onAffiliation: (affiliation: Affiliation, isConfirmed: boolean) => void;
+  readonly onClusterIdentity: (clusterIdentity: ClusterIdentity, isConfirmed: boolean) => void;
 }
 
 /** The records of a data folder about its node: its identity, its latest starts, and the members of the metadata group. */
@@ -168,7 +168,7 @@ export class DataFolder {
     if (this.claimed.format >= FIRST_WITH_TOMBSTONES_APART) this.deps.store.keepTombstonesApart();
   }
 
-  get affiliation(): Affiliation {
+  get clusterIdentity(): ClusterIdentity {
     const { clusterId, recoveries } = this.claimed;
     return { clusterId, recoveries };
   }
@@ -235,7 +235,7 @@ export class DataFolder {
   private setIdentity(identity: StoreIdentity): void {
     this.identity = identity;
     this.useFormat();
-    this.deps.onAffiliation(this.affiliation, false);
+    this.deps.onClusterIdentity(this.clusterIdentity, false);
   }
 
   private setMembers(members: readonly RaftMember[]): void {

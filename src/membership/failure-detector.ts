@@ -36,7 +36,7 @@ export interface Condition {
   readonly lacksQuorums?: boolean;
   /** As `Store.slowWritesMs`. */
   readonly slowWritesMs?: number;
-  /** As `ProgramPort.loopDelayMs`. */
+  /** As `ProcessPort.loopDelayMs`. */
   readonly loopDelayMs?: number;
 }
 

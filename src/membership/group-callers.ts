@@ -99,20 +99,20 @@ function isSame(mine: Command, applied: Command): boolean {
   return member === other.member && start === other.start && sequence === other.sequence;
 }
 
-interface FreshReadsNeeds {
+interface ReadIndexDeps {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly random: Random;
 }
 
 /** Linearizable reads: callers that wait until this node has applied everything that was committed when they asked. */
-export class FreshReads {
+export class ReadIndexWaiters {
   private readonly waiting = new Map<string, (isFresh: boolean) => void>();
   /** Confirmed reads whose index this node has not applied yet. */
   private early: readonly ConfirmedRead[] = [];
   private count = 0;
 
-  constructor(private readonly deps: FreshReadsNeeds) {}
+  constructor(private readonly deps: ReadIndexDeps) {}
 
   /** `ask` requests a read index from Raft with that token, and returns whether it could. Resolves with false on a timeout. */
   begin(readIndex: (token: string) => boolean, timeoutMs: number): Promise<boolean> {

@@ -1,8 +1,8 @@
 import type { ClusterConfig } from '../config/cluster-config.ts';
-import type { Affiliation } from '../core/cluster/affiliation.ts';
+import type { ClusterIdentity } from '../core/cluster/cluster-identity.ts';
 import { type ClusterState, firstRaftId } from '../core/cluster/cluster-state.ts';
+import { isGone } from '../core/cluster/member-status.ts';
 import { foundingConfiguration } from '../core/cluster/metadata-configuration.ts';
-import { isGone } from '../core/cluster/standing.ts';
 import type { NodeId } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import { foundingState, joiningState, type StoredState } from '../core/raft/types.ts';
@@ -24,21 +24,21 @@ import { DataFolder } from './data-folder.ts';
 import { type Incarnation, requestIncarnation } from './incarnation.ts';
 import { introductionHandler } from './introduction.ts';
 import { creationCommand, type JoinDeps, type JoinProblem, joinCluster } from './join-cluster.ts';
-import { LatestFolder, latestStartHandler } from './latest-folder.ts';
 import { LostFolders } from './lost-folders.ts';
 import { MetadataGroup } from './metadata-group.ts';
 import type { Peers } from './peers.ts';
 import { clusterStateIn, type MetadataLogLimits, RaftStorage } from './raft-storage.ts';
+import { latestStartHandler, StaleFolderCheck } from './stale-folder-check.ts';
 
 /** A new member waits at most this long for heartbeats of the others. */
-const MEET_MS = 5000;
+const PEERS_WAIT_MS = 5000;
 const POLL_MS = 50;
 
 export interface MembershipOptions {
   readonly self: NodeId;
   readonly config: ClusterConfig;
   readonly store: Store;
-  readonly transport: Pick<Transport, 'setPeers' | 'identify' | 'speakFrom'>;
+  readonly transport: Pick<Transport, 'setPeers' | 'identify' | 'setMinVersion'>;
   /** Default: this node has no secret. */
   readonly security?: PeerSecurity | undefined;
   readonly clock: Clock;
@@ -46,7 +46,7 @@ export interface MembershipOptions {
   readonly logger: Logger;
   readonly onFatal: (error: Error) => void;
   /** Called when the cluster of the data folder becomes known, and when it changes. `isConfirmed`: by a grant. */
-  readonly onAffiliation: (affiliation: Affiliation, isConfirmed: boolean) => void;
+  readonly onClusterIdentity: (clusterIdentity: ClusterIdentity, isConfirmed: boolean) => void;
   /** Prepares a restored or damaged data folder once it has a grant, before the grant takes effect. Errors: storage-failed. */
   readonly examine: (state: ClusterState) => Promise<void>;
   readonly metadataLog?: MetadataLogLimits | undefined;
@@ -56,7 +56,7 @@ export interface MembershipOptions {
   readonly onView?: () => void;
   /** Whether this node has hints for others. */
   readonly hasHints: () => boolean;
-  /** As `ProgramPort.loopDelayMs`. */
+  /** As `ProcessPort.loopDelayMs`. */
   readonly loopDelayMs: () => number;
   /** Whether every partition has its default quorums, as far as this node sees. */
   readonly seesQuorums: () => boolean;
@@ -139,7 +139,7 @@ export class GroupMembership {
       this.requireSecret(state);
       security?.setSecured(state.access.isClosed);
     }
-    peers.know(state?.members ?? this.folder.members, false);
+    peers.setMembers(state?.members ?? this.folder.members, false);
   }
 
   /** Resolves when this node has a grant, or was stopped. Errors: FatalError if it must not take part. */
@@ -149,7 +149,7 @@ export class GroupMembership {
       folder: this.folder,
       calls,
       isStopped: () => this.isStopped,
-      gone: () => this.gone(),
+      removedError: () => this.removedError(),
       onWaiting: (admission: string | undefined) => {
         this.admission = admission;
         this.isNewcomer ||= admission !== undefined;
@@ -188,31 +188,31 @@ export class GroupMembership {
 
   /** The metadata group was bootstrapped again without this data folder, which has to join the new group. */
   replaced(): void {
-    if (this.folder.affiliation.recoveries === undefined) return;
+    if (this.folder.clusterIdentity.recoveries === undefined) return;
     if (this.isJoining) this.group?.stop();
     else this.joinAgain();
   }
 
   /** Returns false if the data folder is not the latest, or has lost what was acknowledged from it. */
   private async joinOnce(deps: JoinDeps): Promise<boolean> {
-    const { store, onAffiliation, onIncarnation, onFatal } = this.options;
+    const { store, onClusterIdentity, onIncarnation, onFatal } = this.options;
     const storage = new RaftStorage(store);
     const stored = storage.load();
     const state = stored ?? (await this.initialState(deps, storage));
     if (state === undefined || this.isStopped) return true;
     const group = this.createGroup(deps, storage, state);
-    const latest = new LatestFolder(deps, group);
+    const latest = new StaleFolderCheck(deps, group);
     this.isWaiting = stored !== undefined;
-    if (this.isWaiting && !(await latest.isThis())) group.stop();
+    if (this.isWaiting && !(await latest.isLatest())) group.stop();
     this.isWaiting = false;
     if (group.isStopped) return this.isStopped;
     group.start();
-    if (this.isNewcomer) await this.meetOthers(group);
+    if (this.isNewcomer) await this.waitForPeers(group);
     const incarnation = await this.firstIncarnation(deps, group, latest);
     if (incarnation === undefined) return this.isStopped;
     this.hadIncarnation = true;
     onIncarnation(incarnation);
-    onAffiliation(this.folder.affiliation, true);
+    onClusterIdentity(this.folder.clusterIdentity, true);
     latest.failIfReplaced().catch(onFatal);
     return true;
   }
@@ -223,7 +223,7 @@ export class GroupMembership {
     const cluster = await joinCluster(deps);
     if (cluster === undefined || this.isStopped) return undefined;
     const { members, isNew } = cluster;
-    this.options.peers.know(members, false);
+    this.options.peers.setMembers(members, false);
     const configuration = foundingConfiguration(members.map(({ raft }) => raft));
     const state = isNew ? foundingState({ ...configuration, outgoing: [] }, new Uint8Array(0)) : joiningState();
     const isReadmitted = members.some(({ id, number, raft }) => id === self && raft !== firstRaftId(number));
@@ -236,7 +236,7 @@ export class GroupMembership {
 
   private createGroup({ calls }: JoinDeps, storage: RaftStorage, stored: StoredState): MetadataGroup {
     const { self, store, clock, random, logger, config, onFatal, metadataLog, mayLead } = this.options;
-    const { members, affiliation } = this.folder;
+    const { members, clusterIdentity } = this.folder;
     const own = members.find(({ id }) => id === self);
     if (own === undefined) throw new FatalError(`${self} is not a member of the cluster`, 2);
     const options = {
@@ -255,7 +255,7 @@ export class GroupMembership {
       creation: () =>
         creationCommand(
           { ...config, partitions: this.folder.partitions ?? config.partitions },
-          affiliation.clusterId ?? own.store,
+          clusterIdentity.clusterId ?? own.store,
           members,
           random,
         ),
@@ -270,7 +270,7 @@ export class GroupMembership {
   private onState(state: ClusterState): void {
     const { folder } = this;
     const { self, store, onState, onFatal } = this.options;
-    const { clusterId } = folder.affiliation;
+    const { clusterId } = folder.clusterIdentity;
     // Release 0.1.0 has bootstrapped the metadata group, and was stopped before it had created the cluster.
     if (clusterId === undefined) {
       const cluster = { clusterId: state.clusterId, recoveries: [], partitions: state.ownership.length };
@@ -284,7 +284,7 @@ export class GroupMembership {
       // A member that an operator has declared lost still has the state `down`.
       this.isLeaving &&= own === undefined;
       this.group?.stop();
-      return onFatal(this.gone());
+      return onFatal(this.removedError());
     }
     this.isLeaving = own?.state === 'leaving';
     onState(state);
@@ -298,7 +298,7 @@ export class GroupMembership {
   /** Refuses releases that could not read what this node stores and sends. */
   private rejectOlderReleases(): void {
     const { protocol, readFrom } = this.folder.oldestReader;
-    this.options.transport.speakFrom(protocol, readFrom);
+    this.options.transport.setMinVersion(protocol, readFrom);
   }
 
   /** Errors: FatalError (2). Without a secret, the node would serve everyone the data that the others protect. */
@@ -309,7 +309,7 @@ export class GroupMembership {
   }
 
   /** The error of a node that has left. The exit code is 0 if this process has handed over everything. */
-  private gone(): FatalError {
+  private removedError(): FatalError {
     const { self, config } = this.options;
     return new FatalError(
       `${self} has left the cluster ${config.cluster} for good: its data folder can be deleted. To take part again, start with another one`,
@@ -318,11 +318,11 @@ export class GroupMembership {
   }
 
   /** Waits until the others can reach this new member. With its first grant it begins to get partitions, whose writes need it immediately. */
-  private async meetOthers(group: MetadataGroup): Promise<void> {
+  private async waitForPeers(group: MetadataGroup): Promise<void> {
     const { clock, mayLead } = this.options;
-    const endMs = clock.monotonicMs() + MEET_MS;
-    const hasMet = () => group.currentState?.members.every(({ id, state }) => state !== 'active' || mayLead(id));
-    while (!group.isStopped && clock.monotonicMs() < endMs && hasMet() !== true) await sleep(clock, POLL_MS);
+    const endMs = clock.monotonicMs() + PEERS_WAIT_MS;
+    const arePeersUp = () => group.currentState?.members.every(({ id, state }) => state !== 'active' || mayLead(id));
+    while (!group.isStopped && clock.monotonicMs() < endMs && arePeersUp() !== true) await sleep(clock, POLL_MS);
   }
 
   /**
@@ -332,7 +332,7 @@ export class GroupMembership {
   private async firstIncarnation(
     deps: JoinDeps,
     group: MetadataGroup,
-    latest: LatestFolder,
+    latest: StaleFolderCheck,
   ): Promise<Incarnation | undefined> {
     const { catchUp, examine, store, onFatal } = this.options;
     let isDone = false;

@@ -24,7 +24,7 @@ const RETRY_MS = 100;
  * Errors: FatalError if the grant is refused for another reason.
  */
 export async function requestIncarnation(
-  { self, protocol, config, folder, clock, logger, gone }: JoinDeps,
+  { self, protocol, config, folder, clock, logger, removedError }: JoinDeps,
   group: MetadataGroup,
 ): Promise<Incarnation | undefined> {
   const own = config.nodes.find(({ id }) => id === self);
@@ -50,7 +50,7 @@ export async function requestIncarnation(
       }
       if (result.kind === 'refused' && result.reason === 'restored') return undefined;
       if (result.kind === 'refused' && (result.reason === 'unknown-member' || result.reason === 'removed'))
-        throw gone();
+        throw removedError();
       if (result.kind === 'refused' && result.reason !== 'no-cluster')
         throw new FatalError(`the metadata group refuses ${self} the right to write: ${result.detail}`);
     } catch (error) {

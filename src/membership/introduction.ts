@@ -13,7 +13,7 @@ import { z } from 'zod';
 import type { ClusterConfig, NodeConfig } from '../config/cluster-config.ts';
 import { DecodeError } from '../core/bytes.ts';
 import type { Addresses, ClusterState, WaitingNode } from '../core/cluster/cluster-state.ts';
-import { isMember } from '../core/cluster/standing.ts';
+import { isMember } from '../core/cluster/member-status.ts';
 import { memberNumber, type NodeId, nodeId } from '../core/ids.ts';
 import { raftId } from '../core/raft/types.ts';
 import { StoreError } from '../errors.ts';
@@ -118,7 +118,8 @@ async function replyTo(from: NodeId, theirs: Introduction, deps: IntroductionHan
   const { config, folder } = deps;
   const group = deps.group();
   // A folder that has lost its place in the metadata group still has data of the cluster: no other cluster must be created.
-  const hasLostRaftState = folder.affiliation.clusterId !== undefined && folder.affiliation.recoveries === undefined;
+  const hasLostRaftState =
+    folder.clusterIdentity.clusterId !== undefined && folder.clusterIdentity.recoveries === undefined;
   if (deps.isWaiting() || hasLostRaftState) return { kind: 'unsure' };
   if (group?.currentState === undefined) {
     const known = folder.others.get(from);
@@ -141,7 +142,7 @@ async function replyTo(from: NodeId, theirs: Introduction, deps: IntroductionHan
   const state = group.currentState;
   const known = state.members.find((one) => one.id === from);
   if (theirs.number !== undefined && !isMember(state, from, theirs.number)) return { kind: 'gone' };
-  if (known === undefined || known.state === 'down') return letWait(from, theirs, group, deps);
+  if (known === undefined || known.state === 'down') return addToWaiting(from, theirs, group, deps);
   return replyToMember(from, theirs, group, deps);
 }
 
@@ -159,7 +160,7 @@ async function replyToMember(
     else logger.warn({ member: from, lost: replaces, store }, 'a member comes back with another data folder');
     await group.propose({ kind: 'readmit', member: from, replaces, store }, PROPOSE_MS);
   }
-  const { clusterId, recoveries } = folder.affiliation;
+  const { clusterId, recoveries } = folder.clusterIdentity;
   const state = group.currentState;
   // This node may have lost its own place meanwhile.
   if (clusterId === undefined || recoveries === undefined || state === undefined) return { kind: 'unsure' };
@@ -174,7 +175,7 @@ async function replyToMember(
 }
 
 /** Records the node in the cluster state, unless it is there already, so that an operator can admit it. Errors: no-leader. */
-async function letWait(
+async function addToWaiting(
   from: NodeId,
   { node, store }: Introduction,
   group: MetadataGroup,

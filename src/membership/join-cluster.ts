@@ -68,7 +68,7 @@ export interface JoinDeps {
   /** Called with what else keeps the node from its cluster. Undefined once nothing does. */
   readonly onJoinProblem: (joinProblem: JoinProblem | undefined) => void;
   /** The error with which the node stops if its data folder is that of a member that has left, or was removed as lost. */
-  readonly gone: () => FatalError;
+  readonly removedError: () => FatalError;
 }
 
 /** Why a node cannot find its cluster, and what to do, in human-readable form. */
@@ -183,8 +183,13 @@ async function introduce(
 }
 
 /** Errors: FatalError (2) if this node and the peer cannot be in one cluster. */
-function requireAgreement(reply: IntroductionReply, peer: NodeId, own: Introduction, { config, gone }: JoinDeps): void {
-  if (reply.kind === 'gone') throw gone();
+function requireAgreement(
+  reply: IntroductionReply,
+  peer: NodeId,
+  own: Introduction,
+  { config, removedError }: JoinDeps,
+): void {
+  if (reply.kind === 'gone') throw removedError();
   const { partitions = config.partitions } = reply.kind === 'member' ? reply : {};
   if (config.given.has('partitions') && partitions !== config.partitions) {
     throw new FatalError(
@@ -208,7 +213,7 @@ async function findCluster(
 ): Promise<JoinedCluster | undefined> {
   let best: { readonly node: NodeId; readonly reply: MemberReply } | undefined;
   for (const { node, reply } of replies)
-    if (reply?.kind === 'member' && outweighs(reply, best?.reply)) best = { node, reply };
+    if (reply?.kind === 'member' && isNewerThan(reply, best?.reply)) best = { node, reply };
   if (best === undefined) return undefined;
   const replaces = best.reply.store;
   if (replaces === '') return joinedCluster(best.reply);
@@ -227,7 +232,7 @@ function joinedCluster({ clusterId, recoveries, partitions, founders }: MemberRe
 }
 
 /** Chooses the latest recovery of the metadata group. Among equals, a peer that remembers another folder of this node knows more. */
-function outweighs(reply: MemberReply, other: MemberReply | undefined): boolean {
+function isNewerThan(reply: MemberReply, other: MemberReply | undefined): boolean {
   if (other === undefined) return true;
   const later = (reply.recoveries.at(-1) ?? 0) - (other.recoveries.at(-1) ?? 0);
   return later > 0 || (later === 0 && other.store === '');
@@ -238,7 +243,7 @@ function waitAtMember({ self, config, peers, onWaiting }: JoinDeps, replies: rea
   const first = replies.find((one): one is { node: NodeId; reply: WaitingReply } => one.reply?.kind === 'waiting');
   if (first === undefined) return undefined;
   const { obstacle: joinProblem, members } = first.reply;
-  peers.know(members, false);
+  peers.setMembers(members, false);
   const member = members.find(({ id }) => id === first.node);
   const url = member === undefined ? '' : ` --url ${clientUrl(config, member)}`;
   // The name of the entry admits all of its waiting processes.

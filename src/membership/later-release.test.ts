@@ -5,7 +5,7 @@ import { InProcessCluster } from '../../test/in-process-cluster.ts';
 import { isRaft, noticeBody } from '../../test/messages.ts';
 import { ByteWriter } from '../core/bytes.ts';
 import { invariant } from '../core/invariant.ts';
-import { METHOD, PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST } from '../protocol.ts';
+import { METHOD, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../protocol.ts';
 import { writeNotice } from '../rpc/envelope.ts';
 import { encodeCommand, NEW_COMMANDS } from './command-codec.ts';
 
@@ -71,7 +71,7 @@ it('is proposed by nobody while a member cannot read it', async () => {
   // As if the previous release had been started there.
   const { store, starts, host, http, rpc } = member;
   const incarnation = { kind: 'grant', member: member.id, store, addresses: { host, http, rpc } } as const;
-  const before = { ...incarnation, start: 'earlier', attempts: starts, protocol: PROTOCOL_VERSION_LEAST };
+  const before = { ...incarnation, start: 'earlier', attempts: starts, protocol: PROTOCOL_VERSION_MIN };
   await cluster.settle(metadata.propose(before, 5000));
 
   const origin = { member: member.id, start: 'earlier', sequence: 1 };

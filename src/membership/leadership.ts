@@ -44,22 +44,22 @@ export class Leadership {
       return;
     }
     const { id: self, term, commit, followers } = this.raft.status();
-    const isCurrent = (member: RaftId): boolean =>
+    const isCaughtUp = (member: RaftId): boolean =>
       member === self ||
       followers.some(({ id, match, recentlyActive }) => id === member && recentlyActive && match >= commit);
-    const to = nextConfiguration(state, isCurrent);
+    const to = nextConfiguration(state, isCaughtUp);
     if (to === undefined) return;
     // The next leader removes this one's vote. If no node takes over, this one does it itself, and steps down (R7).
     if (!to.voters.includes(self) && this.lastTerm !== term) {
       this.lastTerm = term;
-      if (this.handOver(to.voters)) return;
+      if (this.transferLeadership(to.voters)) return;
     }
     const outcome = this.raft.proposeReconfiguration(encodeCommand({ kind: 'reconfigure', from: state.metadata, to }));
     if (outcome.kind === 'appended') logger.info(to, 'the metadata group changes');
   }
 
   /** Transfers the leadership to another of these voters, if this node leads. Returns whether that is in progress. */
-  handOver(among = this.raft.status().configuration.voters): boolean {
+  transferLeadership(among = this.raft.status().configuration.voters): boolean {
     const { id, role, transferee, followers } = this.raft.status();
     if (role !== 'leader') return false;
     if (transferee !== undefined) return true;

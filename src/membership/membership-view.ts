@@ -31,7 +31,7 @@ export class MembershipView {
     // Every request reads its partition's owners. Partitions with the same owners share a list, which then stays in the processor's cache.
     const lists = new Map<string, readonly Member[]>();
     this.readers = state.ownership.map(({ owners }) =>
-      known(lists, owners.join(), () => owners.map((number) => this.withNumber(number))),
+      memoized(lists, owners.join(), () => owners.map((number) => this.withNumber(number))),
     );
     this.stages = state.ownership.map(({ since }) => since);
     this.otherSides = new Map(
@@ -107,17 +107,17 @@ export class MembershipView {
   }
 
   partitionsOf(node: NodeId): readonly Partition[] {
-    return known(this.ownedPartitions, node, () => this.partitionsWhere((partition) => this.owns(node, partition)));
+    return memoized(this.ownedPartitions, node, () => this.partitionsWhere((partition) => this.owns(node, partition)));
   }
 
   /** Includes partitions that the node has yet to drop. */
   partitionsHeldBy(node: NodeId): readonly Partition[] {
-    return known(this.heldPartitions, node, () => this.partitionsWhere((partition) => this.holds(node, partition)));
+    return memoized(this.heldPartitions, node, () => this.partitionsWhere((partition) => this.holds(node, partition)));
   }
 
   /** The other nodes that hold any partition that this one holds. */
   partnersOf(node: NodeId): readonly NodeId[] {
-    return known(this.partners, node, () => {
+    return memoized(this.partners, node, () => {
       const all = new Set(this.partitionsHeldBy(node).flatMap((partition) => this.holdersOf(partition)));
       return Array.from(all, ({ id }) => id).filter((id) => id !== node);
     });
@@ -140,7 +140,7 @@ export class MembershipView {
 
 const NOBODY: readonly never[] = [];
 
-function known<K, V>(values: Map<K, V>, key: K, compute: () => V): V {
+function memoized<K, V>(values: Map<K, V>, key: K, compute: () => V): V {
   const value = values.get(key) ?? compute();
   values.set(key, value);
   return value;

@@ -20,7 +20,7 @@ import { leaderAdvice } from './lost-folders.ts';
 import { MembershipView } from './membership-view.ts';
 import type { MetadataGroup } from './metadata-group.ts';
 import { PeerClocks, SKEW_MS_MAX } from './peer-clocks.ts';
-import { locatedBy, Peers } from './peers.ts';
+import { Peers, withConfigAddresses } from './peers.ts';
 import { NO_INCARNATION, Permissions } from './permissions.ts';
 
 /** How long reads wait for a metadata leader. Then a data folder that is not empty serves them provisionally. */
@@ -63,11 +63,11 @@ export class Membership {
   isDraining = false;
   private current: MembershipView | undefined;
   /** Peers whose data folders belong to another cluster than this node's. */
-  private readonly strangers = new Set<NodeId>();
+  private readonly foreignPeers = new Set<NodeId>();
   /** Peers that run, but with a release that is incompatible with this one. */
   private readonly tooOld = new Set<NodeId>();
   /** Whether one of them has refused this node, which now searches for members of its own cluster. */
-  private isAmongStrangers = false;
+  private isSearchingCluster = false;
   /** Callbacks for when this node has the view of their epoch. */
   private readonly onViews = new Map<() => void, Epoch>();
 
@@ -164,7 +164,7 @@ export class Membership {
   ]);
 
   connected(peer: NodeId): void {
-    this.strangers.delete(peer);
+    this.foreignPeers.delete(peer);
     this.tooOld.delete(peer);
     this.peers.connected(peer);
     this.detector.connected(peer);
@@ -172,7 +172,7 @@ export class Membership {
   }
 
   disconnected(peer: NodeId): void {
-    this.strangers.delete(peer);
+    this.foreignPeers.delete(peer);
     this.tooOld.delete(peer);
     this.peers.disconnected(peer);
     this.detector.disconnected(peer, this.options.clock.monotonicMs());
@@ -186,13 +186,13 @@ export class Membership {
     if (cause === 'doubled') return onFatal(new FatalError(`${reason}: this second process of it ends`));
     if (cause === 'outdated') return this.groupMembership.replaced();
     if (cause === 'too-old') return void this.tooOld.add(peer);
-    this.strangers.add(peer);
+    this.foreignPeers.add(peer);
     // A node whose folder the metadata group has confirmed continues. If neither is confirmed, either folder may be the wrong one.
-    if (this.permissions.actor !== undefined || !isConfirmed || this.isAmongStrangers) return;
-    this.isAmongStrangers = true;
+    if (this.permissions.actor !== undefined || !isConfirmed || this.isSearchingCluster) return;
+    this.isSearchingCluster = true;
     // Another cluster may run at a member's former address. Only a node that finds no member at all has the wrong folder or the wrong file.
     clock.after(FIND_OWN_MS, () => {
-      this.isAmongStrangers = false;
+      this.isSearchingCluster = false;
       const advice = `point \`data\` at the right folder, or correct the address of ${peer} in the configuration`;
       if (!this.isStopped && !this.peers.isConnected) onFatal(new FatalError(`${reason}: ${advice}`, 2));
     });
@@ -209,7 +209,7 @@ export class Membership {
   }
 
   private checkClock(): void {
-    const { agrees, leadMs } = this.peerClocks;
+    const { agrees, skewMs: leadMs } = this.peerClocks;
     if (agrees === this.isClockRight) return;
     this.isClockRight = agrees;
     const { logger } = this.options;
@@ -337,7 +337,7 @@ export class Membership {
   }
 
   /** Resolves when this node has the view of that epoch, or a later one, or after `withinMs`. */
-  reached(epoch: Epoch, withinMs: number): Promise<void> {
+  waitForEpoch(epoch: Epoch, withinMs: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = this.options.clock.after(withinMs, () => waiting());
       const waiting = (): void => {
@@ -390,12 +390,12 @@ export class Membership {
   drain(isDraining: boolean): void {
     this.isDraining = isDraining;
     this.heartbeats?.beat();
-    if (isDraining) this.handOver();
+    if (isDraining) this.transferLeadership();
   }
 
   /** Whether this node leads the metadata group, and the leadership is being transferred. */
-  handOver(): boolean {
-    return this.metadata?.handOver() ?? false;
+  transferLeadership(): boolean {
+    return this.metadata?.transferLeadership() ?? false;
   }
 
   stop(): void {
@@ -427,7 +427,7 @@ export class Membership {
     if (incarnation === undefined) this.permissions.revoke();
     else {
       this.start = incarnation.start;
-      this.peers.know(incarnation.state.members, true);
+      this.peers.setMembers(incarnation.state.members, true);
       this.permissions.setActor(incarnation.actor);
       void this.locate();
     }
@@ -435,7 +435,7 @@ export class Membership {
   }
 
   private onState(recorded: ClusterState): void {
-    const state = locatedBy(this.options.config.nodes, recorded);
+    const state = withConfigAddresses(this.options.config.nodes, recorded);
     // A node that rejoins receives all states from the beginning: the present one stays until a later one arrives.
     if (this.current !== undefined && state.epoch < this.current.epoch) return;
     if (this.current?.epoch !== state.epoch) {
@@ -443,7 +443,7 @@ export class Membership {
       const isCurrent = this.permissions.actor !== undefined;
       // A joining node already knows all members. States from before it joined name fewer.
       if (isCurrent || state.members.some(({ id }) => id === this.options.self))
-        this.peers.know(state.members, isCurrent);
+        this.peers.setMembers(state.members, isCurrent);
       if (isCurrent) this.peerClocks.keepOnly(state.members);
     }
     const isFirst = this.current === undefined;
@@ -459,7 +459,7 @@ export class Membership {
     const { clock, logger } = this.options;
     if (this.permissions.mayRead || this.isStopped || this.current === undefined) return;
     // A leader will soon decide whether this folder is the latest. If a peer belongs to another cluster, this folder may be the wrong one.
-    if (this.leader !== undefined || this.strangers.size > 0)
+    if (this.leader !== undefined || this.foreignPeers.size > 0)
       return void clock.after(PROVISIONAL_RETRY_MS, () => this.readProvisionally());
     logger.warn({}, 'no metadata leader: reads are answered from this data folder, be it the latest or not');
     this.permissions.readProvisionally();

@@ -3,7 +3,7 @@ import type { ByteReader } from '../core/bytes.ts';
 import { applyCommand } from '../core/cluster/apply-command.ts';
 import type { ClusterState, CommandResult } from '../core/cluster/cluster-state.ts';
 import type { Command } from '../core/cluster/command.ts';
-import { membersBefore } from '../core/cluster/standing.ts';
+import { membersBefore } from '../core/cluster/member-status.ts';
 import { type LogIndex, type NodeId, nodeId } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import { parseRaftMessage, type RaftMessage } from '../core/raft/message.ts';
@@ -14,7 +14,7 @@ import type { Clock, Random, Store } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import type { Calls } from '../rpc/calls.ts';
 import { decodeCommand, encodeState, readableFrom, unpackOrFail } from './command-codec.ts';
-import { FreshReads, ProposalQueue } from './group-callers.ts';
+import { ProposalQueue, ReadIndexWaiters } from './group-callers.ts';
 import { ELECTION_TICKS, Leadership, type LeadershipDeps, RaftTicks, TICKS_PER_HEARTBEAT } from './leadership.ts';
 import type { LostFolders } from './lost-folders.ts';
 import { RaftIds } from './raft-ids.ts';
@@ -63,7 +63,7 @@ export class MetadataGroup {
   private readonly proposals: ProposalQueue;
   /** Which node has which Raft id. A member that is readmitted gets another one. */
   private readonly raftIds: RaftIds;
-  private readonly reads: FreshReads;
+  private readonly reads: ReadIndexWaiters;
   private readonly leadership: Leadership;
   private ticks = 0;
   readonly time: RaftTicks;
@@ -76,7 +76,7 @@ export class MetadataGroup {
     stored: StoredState,
   ) {
     this.proposals = new ProposalQueue(options.clock);
-    this.reads = new FreshReads(options);
+    this.reads = new ReadIndexWaiters(options);
     this.raftIds = new RaftIds(options.nodes);
     this.raft = new RaftNode(
       {
@@ -97,7 +97,7 @@ export class MetadataGroup {
     this.compactedIndex = stored.snapshot.index;
     this.time = new RaftTicks(options.clock, (ticks) => this.tick(ticks));
     if (this.state !== undefined) this.raftIds.update(this.state, this.appliedIndex);
-    this.takeUp();
+    this.applyStored();
   }
 
   get id(): RaftId {
@@ -167,7 +167,7 @@ export class MetadataGroup {
     const message = parseRaftMessage(unpackOrFail(body.rest()));
     if (this.isStopped || !this.raftIds.accepts(from, message.from)) return;
     // A member that cannot read a committed command stops.
-    if (message.kind === 'propose' && this.membersWithout(decodeCommand(message.data)).length > 0) return;
+    if (message.kind === 'propose' && this.membersTooOld(decodeCommand(message.data)).length > 0) return;
     this.raft.step(message);
     this.pump();
   }
@@ -178,7 +178,7 @@ export class MetadataGroup {
    */
   propose(command: Command, timeoutMs: number): Promise<CommandResult> {
     if (this.isStopped) return Promise.reject(new StoreError('no-leader', 'this node stops'));
-    const without = this.membersWithout(command);
+    const without = this.membersTooOld(command);
     if (without.length > 0) {
       const detail = `this needs all members to run the release of ${this.options.self}: start ${without.join(', ')} with it first`;
       return Promise.reject(new StoreError('conflict', detail, { retryable: false }));
@@ -204,15 +204,15 @@ export class MetadataGroup {
    * Transfers the leadership to another voter, or one of `among`, if this node leads. Returns whether that is in progress; proposals wait until it is
    * complete.
    */
-  handOver(among?: readonly RaftId[]): boolean {
+  transferLeadership(among?: readonly RaftId[]): boolean {
     if (this.isStopped) return false;
-    const isUnderWay = this.leadership.handOver(among);
+    const isUnderWay = this.leadership.transferLeadership(among);
     this.pump();
     return isUnderWay;
   }
 
   /** The members that cannot read the command. */
-  private membersWithout(command: Command): readonly NodeId[] {
+  private membersTooOld(command: Command): readonly NodeId[] {
     return this.state === undefined ? [] : membersBefore(this.state, readableFrom(command));
   }
 
@@ -249,7 +249,7 @@ export class MetadataGroup {
    * Applies the entries that were known to be committed when the process ended, before the state is used. Published one by one, those states would
    * make the node act on outdated members and owners.
    */
-  private takeUp(): void {
+  private applyStored(): void {
     const ready = this.raft.ready();
     if (ready === undefined) return;
     invariant(!ready.mustFlush && ready.messages.length === 0, 'a machine that has just started has only to apply');
@@ -297,7 +297,7 @@ export class MetadataGroup {
     this.options.logger.info({ index: snapshot.index }, 'metadata snapshot installed');
     this.appliedIndex = snapshot.index;
     this.compactedIndex = snapshot.index;
-    this.become(snapshotState(snapshot));
+    this.setState(snapshotState(snapshot));
   }
 
   private apply(entry: Entry): void {
@@ -308,11 +308,11 @@ export class MetadataGroup {
     const { state, result } = applyCommand(this.state, command, index);
     if (result.kind === 'refused')
       this.options.logger.debug({ command: command.kind, ...result, index }, 'command refused');
-    this.become(state);
+    this.setState(state);
     this.proposals.applied(command, result);
   }
 
-  private become(state: ClusterState | undefined): void {
+  private setState(state: ClusterState | undefined): void {
     if (state === this.state) return;
     const before = this.state?.metadata;
     this.state = state;

@@ -31,13 +31,13 @@ it('of three, the one that differs from both others is wrong, and goes by their 
 it('each can tell whose clock is wrong, once its heartbeats cannot all have been delayed', () => {
   const { own } = clocks();
   for (let i = 0; i < 4; i++) {
-    expect([own.leadOf(n2), own.leadOf(n3)]).toEqual([0, 0]);
+    expect([own.skewOf(n2), own.skewOf(n3)]).toEqual([0, 0]);
     own.heard(n2, 1_000_000 + 60_000);
     own.heard(n3, 1_000_000 - 3);
   }
-  expect([own.leadOf(n2), own.leadOf(n3)]).toEqual([60_000, -3]);
+  expect([own.skewOf(n2), own.skewOf(n3)]).toEqual([60_000, -3]);
   own.disconnected(n2);
-  expect(own.leadOf(n2)).toBe(0);
+  expect(own.skewOf(n2)).toBe(0);
 });
 
 it('of two, the one that is ahead is wrong, so that one goes on writing', () => {

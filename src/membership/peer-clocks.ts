@@ -22,12 +22,12 @@ const JUMP_MS = 100;
  */
 export class PeerClocks {
   /** By peer: its wall clock minus this node's, and minus the latency of the heartbeat. */
-  private readonly leads = new Map<NodeId, number[]>();
+  private readonly skews = new Map<NodeId, number[]>();
   private readonly connected = new Set<NodeId>();
   /** The wall clock minus the monotonic one, at the last heartbeat. */
   private wallAheadMs: number;
   /** This node's clock minus that of most nodes. */
-  private ownLeadMs = 0;
+  private ownSkewMs = 0;
 
   constructor(private readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>) {
     this.wallAheadMs = clock.wallMs() - clock.monotonicMs();
@@ -40,12 +40,12 @@ export class PeerClocks {
     this.wallAheadMs = aheadMs;
     const hasJumped = Math.abs(jumpMs) > JUMP_MS;
     if (hasJumped) this.jumped(jumpMs);
-    const known = this.leads.get(peer);
+    const known = this.skews.get(peer);
     const before = this.connected.has(peer) ? (known ?? []) : [];
     this.connected.add(peer);
-    const leads = [...before, theirWallMs - wallMs].slice(-SAMPLES);
-    this.leads.set(peer, leads);
-    const isSettled = known !== undefined && !hasJumped && this.areOnOneSide(Math.max(...known), Math.max(...leads));
+    const skews = [...before, theirWallMs - wallMs].slice(-SAMPLES);
+    this.skews.set(peer, skews);
+    const isSettled = known !== undefined && !hasJumped && this.areOnOneSide(Math.max(...known), Math.max(...skews));
     if (!isSettled) this.compare();
   }
 
@@ -55,51 +55,51 @@ export class PeerClocks {
 
   /** Forgets nodes that have left the cluster. */
   keepOnly(members: readonly { readonly id: NodeId }[]): void {
-    const before = this.leads.size;
-    for (const peer of this.leads.keys()) if (!members.some(({ id }) => id === peer)) this.leads.delete(peer);
-    if (this.leads.size < before) this.compare();
+    const before = this.skews.size;
+    for (const peer of this.skews.keys()) if (!members.some(({ id }) => id === peer)) this.skews.delete(peer);
+    if (this.skews.size < before) this.compare();
   }
 
-  get leadMs(): number {
-    return this.ownLeadMs;
+  get skewMs(): number {
+    return this.ownSkewMs;
   }
 
   /** The clock of a present peer minus that of most nodes; 0 until its heartbeats have come for a second. */
-  leadOf(peer: NodeId): number {
-    const leads = this.connected.has(peer) ? (this.leads.get(peer) ?? []) : [];
-    return leads.length < SAMPLES_MIN ? 0 : Math.max(...leads) + this.ownLeadMs;
+  skewOf(peer: NodeId): number {
+    const skews = this.connected.has(peer) ? (this.skews.get(peer) ?? []) : [];
+    return skews.length < SAMPLES_MIN ? 0 : Math.max(...skews) + this.ownSkewMs;
   }
 
   /** Whether other nodes should coordinate writes where the last one wins. False while no peer is reachable. */
   get isAhead(): boolean {
-    return this.ownLeadMs > SKEW_MS_MAX && this.connected.size > 0;
+    return this.ownSkewMs > SKEW_MS_MAX && this.connected.size > 0;
   }
 
   get agrees(): boolean {
-    return Math.abs(this.ownLeadMs) <= SKEW_MS_MAX;
+    return Math.abs(this.ownSkewMs) <= SKEW_MS_MAX;
   }
 
   /** The present time, by most clocks if this node's disagrees. */
   nowMs(): number {
-    if (this.leads.size === 0) return this.clock.wallMs();
-    return this.clock.monotonicMs() + this.wallAheadMs - (this.agrees ? 0 : this.ownLeadMs);
+    if (this.skews.size === 0) return this.clock.wallMs();
+    return this.clock.monotonicMs() + this.wallAheadMs - (this.agrees ? 0 : this.ownSkewMs);
   }
 
   /** The next heartbeats may have been in flight for long: without the earlier ones they would turn the time back. */
   private jumped(jumpMs: number): void {
-    const moved = (leadMs: number): number => leadMs - jumpMs;
-    for (const [peer, leads] of this.leads) this.leads.set(peer, leads.map(moved));
+    const moved = (skewMs: number): number => skewMs - jumpMs;
+    for (const [peer, skews] of this.skews) this.skews.set(peer, skews.map(moved));
   }
 
   /** Whether the median clock stays the same if a peer's lead changes like this. With 50 nodes, comparing all took a quarter of an idle node's time. */
   private areOnOneSide(beforeMs: number, afterMs: number): boolean {
-    const mostMs = -this.ownLeadMs;
+    const mostMs = -this.ownSkewMs;
     return beforeMs === afterMs || (beforeMs < mostMs && afterMs < mostMs) || (beforeMs > mostMs && afterMs > mostMs);
   }
 
   /** Computes the median. If two clocks disagree, the one that is behind is trusted. */
   private compare(): void {
-    const leads = [0, ...Array.from(this.leads.values(), (samples) => Math.max(...samples))].sort((a, b) => a - b);
-    this.ownLeadMs = -(leads[(leads.length - 1) >> 1] ?? 0);
+    const skews = [0, ...Array.from(this.skews.values(), (samples) => Math.max(...samples))].sort((a, b) => a - b);
+    this.ownSkewMs = -(skews[(skews.length - 1) >> 1] ?? 0);
   }
 }

@@ -13,7 +13,7 @@ export interface PeersDeps {
 /** Records of release 0.1.0 have no addresses. */
 export type KnownNode = { readonly id: NodeId } & Partial<Addresses>;
 
-type Whereabouts = Pick<Addresses, 'host' | 'rpc'>;
+type RpcAddress = Pick<Addresses, 'host' | 'rpc'>;
 
 const SEARCH_MS = 1000;
 
@@ -30,7 +30,7 @@ export class Peers {
   /** The nodes that have responded at the addresses under `join`. */
   private readonly found = new Map<PeerAddress, NodeId>();
   /** Addresses that nodes have reported for themselves. */
-  private readonly ownReports = new Map<NodeId, Whereabouts>();
+  private readonly ownReports = new Map<NodeId, RpcAddress>();
   private readonly connections = new Set<NodeId>();
   private addresses: ReadonlyMap<NodeId, readonly PeerAddress[]> = new Map();
 
@@ -41,7 +41,7 @@ export class Peers {
   }
 
   /** `isCurrent`: they are from the metadata group, not from an older record. */
-  know(members: readonly KnownNode[], isCurrent: boolean): void {
+  setMembers(members: readonly KnownNode[], isCurrent: boolean): void {
     this.members = members;
     this.isCurrent = isCurrent;
     if (isCurrent) this.ownReports.clear();
@@ -49,13 +49,13 @@ export class Peers {
   }
 
   /** Notes the address of a node that may have moved, before the cluster state has it. */
-  isAt(node: NodeId, { host, rpc }: Whereabouts): void {
+  noteAddress(node: NodeId, { host, rpc }: RpcAddress): void {
     if (!this.addresses.has(node)) return;
     this.ownReports.set(node, { host, rpc });
     this.update();
   }
 
-  whereabouts(): readonly ({ readonly id: NodeId } & Whereabouts)[] {
+  reportedAddresses(): readonly ({ readonly id: NodeId } & RpcAddress)[] {
     return Array.from(this.ownReports, ([id, where]) => ({ id, ...where }));
   }
 
@@ -112,7 +112,7 @@ export class Peers {
 }
 
 /** Adds addresses from cluster.yaml: the state lacks those of members that have not started since the cluster was restored. */
-export function locatedBy(nodes: ClusterConfig['nodes'], state: ClusterState): ClusterState {
+export function withConfigAddresses(nodes: ClusterConfig['nodes'], state: ClusterState): ClusterState {
   if (state.members.every(({ host }) => host !== '')) return state;
   const members = state.members.map((member) => {
     const listed = member.host === '' ? nodes.find(({ id }) => id === member.id) : undefined;

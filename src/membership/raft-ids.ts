@@ -1,6 +1,6 @@
 import { DecodeError } from '../core/bytes.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
-import { isGivenBefore } from '../core/cluster/metadata-configuration.ts';
+import { isAssignedBefore } from '../core/cluster/metadata-configuration.ts';
 import type { LogIndex, NodeId } from '../core/ids.ts';
 import type { RaftId } from '../core/raft/types.ts';
 
@@ -11,10 +11,10 @@ import type { RaftId } from '../core/raft/types.ts';
 export class RaftIds {
   private readonly ids = new Map<NodeId, RaftId>();
   /** Whether the id was given before the latest cluster state. Then that state names its node, unless the id has ended. */
-  private isGiven: (id: RaftId) => boolean = () => false;
+  private isAssigned: (id: RaftId) => boolean = () => false;
 
   constructor(known: ReadonlyMap<RaftId, NodeId>) {
-    for (const [id, node] of known) this.hear(node, id);
+    for (const [id, node] of known) this.learn(node, id);
   }
 
   idOf(node: NodeId): RaftId | undefined {
@@ -28,10 +28,10 @@ export class RaftIds {
 
   /** `index`: the last log entry that the state contains. */
   update(state: Pick<ClusterState, 'members' | 'lastNumber'>, index: LogIndex): void {
-    this.isGiven = (id) => isGivenBefore(id, state, index);
+    this.isAssigned = (id) => isAssignedBefore(id, state, index);
     for (const { id, raft } of state.members) {
       const known = this.ids.get(id);
-      if (known === undefined || this.isGiven(known)) this.ids.set(id, raft);
+      if (known === undefined || this.isAssigned(known)) this.ids.set(id, raft);
     }
   }
 
@@ -42,12 +42,12 @@ export class RaftIds {
   accepts(node: NodeId, id: RaftId): boolean {
     const owner = this.nodeOf(id);
     if (owner !== undefined && owner !== node) throw new DecodeError(`${node} speaks for raft id ${id}`);
-    if (owner === undefined) this.hear(node, id);
+    if (owner === undefined) this.learn(node, id);
     return this.ids.get(node) === id;
   }
 
-  private hear(node: NodeId, id: RaftId): void {
+  private learn(node: NodeId, id: RaftId): void {
     const known = this.ids.get(node);
-    if (known === undefined || (!this.isGiven(id) && (id > known || this.isGiven(known)))) this.ids.set(node, id);
+    if (known === undefined || (!this.isAssigned(id) && (id > known || this.isAssigned(known)))) this.ids.set(node, id);
   }
 }

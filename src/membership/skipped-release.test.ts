@@ -4,11 +4,11 @@ import { memberOf } from '../../test/newcomers.ts';
 import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { logIndex } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST } from '../protocol.ts';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../protocol.ts';
 import { OWN_VERSIONS } from '../rpc/handshake.ts';
 import { incompatibleMember } from './skipped-release.ts';
 
-const [NOW, PREVIOUS, TOO_OLD] = [PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST, PROTOCOL_VERSION_LEAST - 1];
+const [NOW, PREVIOUS, TOO_OLD] = [PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, PROTOCOL_VERSION_MIN - 1];
 const NEVER_STARTED = 0;
 
 it.each([

@@ -3,9 +3,9 @@
  * previous release works with both, and would replicate the writes of this node to one that misreads them.
  */
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
-import { olderMember } from '../core/cluster/standing.ts';
+import { olderMember } from '../core/cluster/member-status.ts';
 import type { NodeId } from '../core/ids.ts';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST, RELEASE_LEAST } from '../protocol.ts';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../protocol.ts';
 
 /**
  * A member that is too old for this release, and that may get its writes through another one. This node must not
@@ -16,9 +16,9 @@ import { PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST, RELEASE_LEAST } from '../prot
  * get its own grant. This is why a cluster of any release can be stopped, and started with this one.
  */
 export function incompatibleMember({ members, metadata }: ClusterState): NodeId | undefined {
-  const tooOld = olderMember({ members }, PROTOCOL_VERSION_LEAST);
+  const tooOld = olderMember({ members }, PROTOCOL_VERSION_MIN);
   if (tooOld === undefined) return undefined;
-  const compatible = members.filter(({ protocol }) => protocol >= PROTOCOL_VERSION_LEAST);
+  const compatible = members.filter(({ protocol }) => protocol >= PROTOCOL_VERSION_MIN);
   const previous = olderMember({ members: compatible }, PROTOCOL_VERSION);
   const voters = members.filter(({ raft }) => metadata.voters.includes(raft));
   const upgraded = voters.filter(({ protocol }) => protocol >= PROTOCOL_VERSION);
@@ -26,7 +26,7 @@ export function incompatibleMember({ members, metadata }: ClusterState): NodeId 
 }
 
 export const incompatibleProblem = (id: NodeId): string =>
-  `${id} last ran a release before ${RELEASE_LEAST}, which would misread the writes of this one`;
+  `${id} last ran a release before ${RELEASE_MIN}, which would misread the writes of this one`;
 
 export const incompatibleAction = (id: NodeId): string =>
-  `Start ${id} with ${RELEASE_LEAST} or a later release. If it is lost, return this node to ${RELEASE_LEAST}, and replace ${id} first`;
+  `Start ${id} with ${RELEASE_MIN} or a later release. If it is lost, return this node to ${RELEASE_MIN}, and replace ${id} first`;

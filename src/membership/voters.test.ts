@@ -35,7 +35,8 @@ const vote = (cluster: InProcessCluster, at: string, expected: readonly string[]
 async function lead(cluster: InProcessCluster, id: string): Promise<void> {
   while (cluster.node(id).membership.leader !== id) {
     const raft = memberOf(cluster, id)?.raft;
-    if (raft !== undefined) for (const other of cluster.ids) cluster.node(other).membership.metadata?.handOver([raft]);
+    if (raft !== undefined)
+      for (const other of cluster.ids) cluster.node(other).membership.metadata?.transferLeadership([raft]);
     await cluster.pass(50);
   }
 }

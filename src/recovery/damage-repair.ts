@@ -1,4 +1,4 @@
-import { ByteWriter, decoded } from '../core/bytes.ts';
+import { ByteWriter, tryDecode } from '../core/bytes.ts';
 import { type Container, EMPTY_CONTAINER, fill, merge } from '../core/causality/container.ts';
 import { type DotSet, EMPTY_DOTS, isSubset, union } from '../core/causality/dot-set.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
@@ -88,7 +88,7 @@ export class DamageRepair {
     if (!view.holds(self, partition) || replica.canReadAgain(key)) return replica.markRepaired(key);
     const found = await this.query(view, damaged);
     // The key may have been written again meanwhile.
-    if (found === undefined || !replica.damaged.isStill(damaged)) return;
+    if (found === undefined || !replica.damaged.isCurrent(damaged)) return;
     replica.restore(key, merge(found, replica.salvage(key)));
     await store.durable(store.lastSequence, 'flush');
     this.restored++;
@@ -151,7 +151,7 @@ export class DamageRepair {
   private async queryOwner(view: MembershipView, key: DamagedKey, id: NodeId): Promise<KeyReply> {
     const outcome = await this.request(view, key, id, METHOD.read);
     if (outcome.kind !== 'reply') return failureOf(outcome);
-    const reply = decoded(() => readReadReply(outcome.body));
+    const reply = tryDecode(() => readReadReply(outcome.body));
     // A record that release 0.1.0 restored only in part is sent as it is, and cannot be decoded.
     if (reply === undefined) return 'unreadable';
     return { container: fill(reply.stored ?? EMPTY_CONTAINER, reply.causalClock), causalClock: reply.causalClock };
@@ -160,7 +160,7 @@ export class DamageRepair {
   private async queryFallback(view: MembershipView, key: DamagedKey, id: NodeId): Promise<KeyReply> {
     const outcome = await this.request(view, key, id, METHOD.readHint);
     if (outcome.kind !== 'reply') return failureOf(outcome);
-    const reply = decoded(() => ({ held: readHintReply(outcome.body) }));
+    const reply = tryDecode(() => ({ held: readHintReply(outcome.body) }));
     return reply === undefined ? 'silent' : hintReply(reply.held?.container);
   }
 

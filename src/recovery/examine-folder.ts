@@ -41,7 +41,7 @@ export async function examineFolder(deps: FolderDeps, state: ClusterState): Prom
     if (!(await dropFormerPartitions(deps, view))) return;
     await dropStrayWrites(deps, view);
   }
-  await takeBackVanished(deps, view);
+  await forgetVanished(deps, view);
 }
 
 /**
@@ -54,7 +54,7 @@ async function dropFormerPartitions(deps: FolderDeps, view: MembershipView): Pro
     const partition = partitionAt(index);
     if (view.holds(self, partition) || isEmpty(deps, partition)) continue;
     logger.info({ partition }, 'this older data folder has a partition that other nodes own by now: it is dropped');
-    if (!(await emptied(deps, partition))) return false;
+    if (!(await clearPartition(deps, partition))) return false;
   }
   return true;
 }
@@ -76,19 +76,19 @@ async function dropStrayWrites(deps: FolderDeps, view: MembershipView): Promise<
       'this older data folder has writes of the partition that are lost to the cluster: it is emptied, and fetched from the other owners',
     );
     if (!catchUp.isPending(partition)) catchUp.markLost(partition);
-    if (!(await emptied(deps, partition))) return;
+    if (!(await clearPartition(deps, partition))) return;
   }
   // Hints are read by other nodes as well.
-  for (const _ of discardStray(hints, retirements)) if (!(await paused(deps))) return;
+  for (const _ of discardStray(hints, retirements)) if (!(await yieldStep(deps))) return;
   await store.durable(catchUp.markExamined(), 'flush');
 }
 
 /** Removes all objects, and the clock last. False if the node stops. */
-async function emptied(deps: FolderDeps, partition: Partition): Promise<boolean> {
+async function clearPartition(deps: FolderDeps, partition: Partition): Promise<boolean> {
   const { store } = deps;
   for (let found = firstKeys(store, partition); found.length > 0; found = firstKeys(store, partition)) {
     for (const { key } of found) store.apply(partition, key, undefined, []);
-    if (!(await paused(deps))) return false;
+    if (!(await yieldStep(deps))) return false;
   }
   store.replaceClock(partition, EMPTY_DOTS);
   return true;
@@ -111,32 +111,32 @@ const firstKeys = (store: Store, partition: Partition): readonly StoredObject[] 
  *
  * A partition without another owner keeps its clock: no node could complete it again, and the vanished keys are lost.
  */
-async function takeBackVanished(deps: FolderDeps, view: MembershipView): Promise<void> {
+async function forgetVanished(deps: FolderDeps, view: MembershipView): Promise<void> {
   const { self, store } = deps;
   for (const partition of store.vanished) {
     const isShared = view.readersOf(partition).some(({ id }) => id !== self);
-    const causalClock = isShared ? await withOwnContexts(deps, partition) : store.causalClock(partition);
+    const causalClock = isShared ? await storeContexts(deps, partition) : store.causalClock(partition);
     if (causalClock === undefined) return;
     await store.durable(store.replaceClock(partition, causalClock), 'flush');
   }
 }
 
 /** Stores a context with each key, and returns the dots of all siblings. Undefined if the node stops. */
-async function withOwnContexts(deps: FolderDeps, partition: Partition): Promise<DotSet | undefined> {
+async function storeContexts(deps: FolderDeps, partition: Partition): Promise<DotSet | undefined> {
   const { store } = deps;
   const causalClock = store.causalClock(partition);
   const dots: Dot[] = [];
   for (let after: ObjectKey | undefined; ; ) {
     const found = store.scan(partition, after, KEYS_PER_STEP, STEP_BYTES);
     if (found.length === 0) return dotSetOf(dots);
-    for (const one of found) dots.push(...givenContext(store, partition, one, causalClock));
+    for (const one of found) dots.push(...storeContext(store, partition, one, causalClock));
     after = found.at(-1)?.key;
-    if (!(await paused(deps))) return undefined;
+    if (!(await yieldStep(deps))) return undefined;
   }
 }
 
 /** Stores the key's context, and returns the dots of its siblings. A damaged record yields none, and is restored later. */
-function givenContext(
+function storeContext(
   store: Store,
   partition: Partition,
   { key, object }: StoredObject,
@@ -153,7 +153,7 @@ function givenContext(
 }
 
 /** Waits for the next step, and for a disk that is behind. False if the node stops. */
-async function paused({ store, clock, isStopped }: FolderDeps): Promise<boolean> {
+async function yieldStep({ store, clock, isStopped }: FolderDeps): Promise<boolean> {
   do await sleep(clock, PAUSE_MS);
   while (store.isBehind && !isStopped());
   return !isStopped();

@@ -65,7 +65,7 @@ describe('after a promise', () => {
   });
 
   it('hints still come to their owners', () => {
-    previous.check({ ...message('1.3.3'), delivery: true });
+    previous.check({ ...message('1.3.3'), isHintDelivery: true });
   });
 
   it('it holds after a restart too', () => {
@@ -96,7 +96,7 @@ describe('after a retirement', () => {
     check('1.3.2');
     check('1.4.1');
     expect(() => check('1.3.3')).toThrow(rejected);
-    expect(() => previous.check({ ...message('1.3.3'), delivery: true })).toThrow(rejected);
+    expect(() => previous.check({ ...message('1.3.3'), isHintDelivery: true })).toThrow(rejected);
     disk.store.applyClock(p0, floor(1, 3));
     expect(() => check('1.3.3')).toThrow(rejected);
   });

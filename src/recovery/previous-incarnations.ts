@@ -1,5 +1,5 @@
 /** The member's side of retiring ended actors: which of their writes it still accepts, keeps and passes on. */
-import { ByteReader, ByteWriter, DecodeError, decoded } from '../core/bytes.ts';
+import { ByteReader, ByteWriter, DecodeError, tryDecode } from '../core/bytes.ts';
 import { actorIncarnation, actorMember, type Dot, formatDot } from '../core/causality/dot.ts';
 import {
   type DotSet,
@@ -50,7 +50,7 @@ export class PreviousIncarnations {
     private readonly retirements: () => ReadonlyMap<MemberNumber, Retirement>,
   ) {
     for (const { value } of store.metaWithPrefix(PROMISES)) {
-      const promise = decoded(() => readPromise(new ByteReader(value)));
+      const promise = tryDecode(() => readPromise(new ByteReader(value)));
       // A damaged record is an error, and never counts as absent (H1).
       if (promise === undefined) throw new StoreError('storage-failed', 'a damaged promise about ended actors');
       this.promises.set(promise.member, promise);
@@ -67,7 +67,7 @@ export class PreviousIncarnations {
   }
 
   /** Errors: conflict, if the message brings a write that is no longer accepted. */
-  check({ partition, dots, container, delivery }: ReplicateRequest): void {
+  check({ partition, dots, container, isHintDelivery: delivery }: ReplicateRequest): void {
     const isDelivery = delivery === true;
     for (const dot of dots) this.checkDot(partition, dot, isDelivery);
     for (const { dot } of container.siblings) this.checkDot(partition, dot, isDelivery);

@@ -165,7 +165,7 @@ describe('a late write of an actor that has ended', () => {
 
   it('is refused after a promise that led to nothing, by a later start of the node too', async () => {
     const incarnation = incarnationOf('n1');
-    cluster.node('n1').membership.handOver();
+    cluster.node('n1').membership.transferLeadership();
     await cluster.until(() => cluster.node('n2').membership.leader !== 'n1', 'another leader');
     let restarted = 0;
     cluster.loses = (_, to, message) => isRetirement(message) && to !== 'n1' && ++restarted > 1;

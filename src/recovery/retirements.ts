@@ -11,7 +11,7 @@
  *
  * This is maintenance, on which nothing depends. If anything is wrong, above all if a node is unreachable, it is skipped until the next attempt.
  */
-import { type ByteReader, ByteWriter, DecodeError, decoded } from '../core/bytes.ts';
+import { type ByteReader, ByteWriter, DecodeError, tryDecode } from '../core/bytes.ts';
 import { actorIncarnation } from '../core/causality/dot.ts';
 import { restrictedTo } from '../core/causality/dot-set.ts';
 import {
@@ -26,7 +26,7 @@ import {
 } from '../core/causality/retirement.ts';
 import { firstRaftId, type Member } from '../core/cluster/cluster-state.ts';
 import type { MemberIncarnation } from '../core/cluster/command.ts';
-import { isAtRest } from '../core/cluster/ownership-change.ts';
+import { isOwnershipStable } from '../core/cluster/ownership-change.ts';
 import {
   type Epoch,
   epoch,
@@ -139,7 +139,7 @@ export class Retirements {
   private areAllUp({ state }: MembershipView): boolean {
     const { self, detector, clock } = this.deps;
     const nowMs = clock.monotonicMs();
-    if (!isAtRest(state)) return false;
+    if (!isOwnershipStable(state)) return false;
     return state.members.every(({ id, state: is }) => is === 'active' && (id === self || detector.isUp(id, nowMs)));
   }
 
@@ -183,7 +183,7 @@ export class Retirements {
       body: out.view(),
       withinMs: CALL_MS,
       own: () => this.handle(request),
-      read: (body) => decoded(() => readRetirementReply(body)),
+      read: (body) => tryDecode(() => readRetirementReply(body)),
     });
     const writes = new Map<MemberNumber, RetiringDots>();
     for (const [i, { id, number, grant: incarnation }] of members.entries()) {

@@ -55,7 +55,7 @@ async function start(older: readonly string[] = []) {
       });
     });
     const queue = new KeyQueue(deps);
-    if (isTransaction) queue.addAtomic([{ target, tasks, terms: { watched: undefined } }]);
+    if (isTransaction) queue.addAtomic([{ target, tasks, watch: { watched: undefined } }]);
     else for (const task of tasks) queue.add([task]);
     queue.begin();
     return Promise.all(replies);

@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto';
 import type { ClientNode } from '../admin/api.ts';
 import { StoreError } from '../errors.ts';
 import type { Service } from '../serving/service.ts';
-import { CommandError, wrongNumber } from './commands/command.ts';
+import { CommandError, wrongArity } from './commands/command.ts';
 import { Pairs, type Reply } from './reply.ts';
 import type { Session } from './session.ts';
 import { SLOTS, type SlotRange, slotOf, slotRanges } from './slots.ts';
@@ -15,11 +15,11 @@ interface Context {
   readonly session: Session;
 }
 
-/** Some clients for a single server ask whether it is a cluster, and would behave differently then: see {@link Session.isForOneServer}. */
+/** Some clients for a single server ask whether it is a cluster, and would behave differently then: see {@link Session.expectsStandalone}. */
 const DISABLED = 'ERR This instance has cluster support disabled';
 
 export function cluster({ service, session }: Context, [word = '', key]: readonly string[]): Reply {
-  if (session.isForOneServer) throw new CommandError(DISABLED);
+  if (session.expectsStandalone) throw new CommandError(DISABLED);
   const nodes = nodesFor(service);
   const ranges = slotRanges(nodes);
   switch (word.toUpperCase()) {
@@ -30,7 +30,7 @@ export function cluster({ service, session }: Context, [word = '', key]: readonl
     case 'NODES':
       return nodes.map((node) => `${line(service, node, rangesOf(node, ranges))}\n`).join('');
     case 'KEYSLOT':
-      if (key === undefined) throw wrongNumber('cluster|keyslot');
+      if (key === undefined) throw wrongArity('cluster|keyslot');
       return slotOf(key);
     case 'MYID':
       return nameOf(service, ownNode(service, nodes));
@@ -53,7 +53,7 @@ export function cluster({ service, session }: Context, [word = '', key]: readonl
 
 /** Accepts any name that a client gives to its master. */
 export function sentinel({ service, session }: Context, [word = '', name = MASTER]: readonly string[]): Reply {
-  if (session.isForOneServer) throw new CommandError("ERR unknown command 'SENTINEL'");
+  if (session.expectsStandalone) throw new CommandError("ERR unknown command 'SENTINEL'");
   const nodes = nodesFor(service).filter(({ isReady }) => isReady);
   const own = ownNode(service, nodes);
   const others = nodes.filter((node) => node !== own);

@@ -1,7 +1,7 @@
 /** The replies of `COMMAND`, in which some libraries look up which arguments are keys. */
 import { ANY_NUMBER, CommandError } from './commands/command.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
-import { NO_LIST, Pairs, type Reply, Status } from './reply.ts';
+import { NULL_ARRAY, Pairs, type Reply, Status } from './reply.ts';
 
 /** Positions of the first and last key, counted from the name, and the step between keys. Negative positions count from the end. */
 type KeyPositions = readonly [first: number, last: number, step: number];
@@ -60,7 +60,7 @@ export function describeCommands(others: readonly string[], [word, ...names]: re
   if (word === undefined) return [...rows.values()];
   switch (word.toUpperCase()) {
     case 'INFO':
-      return names.length === 0 ? [...rows.values()] : names.map((name) => rows.get(name.toLowerCase()) ?? NO_LIST);
+      return names.length === 0 ? [...rows.values()] : names.map((name) => rows.get(name.toLowerCase()) ?? NULL_ARRAY);
     case 'LIST':
       return [...rows.keys()];
     case 'COUNT':
@@ -105,9 +105,9 @@ function commandRows(others: readonly string[]): ReadonlyMap<string, Reply> {
 function rowOf(name: string): Reply {
   const command = COMMANDS_ON_KEYS.get(name);
   const [first, last, step] = positionsOf(name);
-  const { least = 0, most = ANY_NUMBER, isWrite = WRITES.test(name) } = command ?? {};
-  const fewest = least + (first === 0 ? 1 : 2);
-  const arity = least === most && last === 1 ? fewest : -fewest;
+  const { minArgs = 0, maxArgs = ANY_NUMBER, isWrite = WRITES.test(name) } = command ?? {};
+  const fewest = minArgs + (first === 0 ? 1 : 2);
+  const arity = minArgs === maxArgs && last === 1 ? fewest : -fewest;
   const flags = [
     ...(first === 0 && command === undefined ? [] : [isWrite ? 'write' : 'readonly']),
     ...(name.startsWith('EVAL') || MOVABLE.includes(name) ? ['movablekeys'] : []),

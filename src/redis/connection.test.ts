@@ -126,11 +126,17 @@ describe('takes no command from a web page, whether HTTP accepts its request or 
     ['a body that is too long', `POST / HTTP/1.1\r\n${head}Content-Length: 1\r\n\r\n1${commands}`],
     ['a greeting for TLS', `\x16\x03\x01\x02\r\n${commands}`],
   ])('%s', async (_, bytes) => {
-    for (const cut of [bytes.length, 1, bytes.indexOf(' ') + 1, bytes.indexOf('HTTP'), bytes.indexOf('\n') + 1]) {
+    for (const disconnect of [
+      bytes.length,
+      1,
+      bytes.indexOf(' ') + 1,
+      bytes.indexOf('HTTP'),
+      bytes.indexOf('\n') + 1,
+    ]) {
       const page = new TestClient(redis.port);
-      page.socket.write(bytes.slice(0, cut), 'latin1');
+      page.socket.write(bytes.slice(0, disconnect), 'latin1');
       await new Promise((resolve) => setImmediate(resolve));
-      page.socket.end(bytes.slice(cut), 'latin1');
+      page.socket.end(bytes.slice(disconnect), 'latin1');
       expect(await page.rest()).toMatch(/^(?:HTTP\/1\.1 .*|-ERR Protocol error[^\r]*\r\n)?$/s);
     }
     expect(await client.ask('EXISTS stolen')).toBe(lines(':0'));

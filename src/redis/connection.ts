@@ -18,15 +18,15 @@ export interface ConnectionDeps extends InterpreterDeps {
 }
 
 /** Request limits for unauthenticated clients. */
-const STRANGERS_LIMITS: RequestLimits = { arguments: 10, bytes: 16 * 1024 };
+const UNAUTHENTICATED_LIMITS: RequestLimits = { arguments: 10, bytes: 16 * 1024 };
 const ARGUMENTS_MAX = 1024 * 1024;
 /** Lower bound for the size limit of a command, in bytes. More than one value must fit. */
 const REQUEST_BYTES_MIN = 16 * 1024 * 1024;
 /** Backpressure: unsent reply bytes above which no new command starts. */
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
 /** Pipelining limits: the number and bytes of commands that are read ahead. Clients write a whole pipeline before they read its replies. */
-const AHEAD_MAX = 100_000;
-const AHEAD_BYTES_MAX = 32 * 1024 * 1024;
+const PIPELINE_MAX = 100_000;
+const PIPELINE_BYTES_MAX = 32 * 1024 * 1024;
 /** Length from which replies are sent in several writes. */
 const WRITE_CHARS = 1024 * 1024;
 /** Connections that hold no more than this do not count towards the memory budget. */
@@ -34,7 +34,7 @@ const SMALL_BYTES = 64 * 1024;
 /** How much longer replies may stall than requests: operating systems accept megabytes at once, and then nothing for a while. */
 const UNREAD_FACTOR = 6;
 /** Every command takes a moment to arrive. A longer delay means that it waited while the process was paused. */
-const MOMENT_MS = 100;
+const NEGLIGIBLE_WAIT_MS = 100;
 
 /** How long a client may keep sending after its last reply. */
 const LINGER_MS = 2000;
@@ -60,8 +60,8 @@ export class Connection {
   private replyBytes = 0;
   private waitedMs = 0;
   /** Admission control is delaying the next command. */
-  private isHeldUp = false;
-  private isStopped = false;
+  private awaitsAdmission = false;
+  private isPaused = false;
   /** Nothing more is read, and the connection closes after the last reply. */
   private isEnding = false;
   /** Further input is ignored: the client quit or broke the protocol. */
@@ -71,7 +71,7 @@ export class Connection {
   /** Set while the first unanswered command blocks. */
   private waiter: Waiter | undefined;
   /** The client has disconnected, and receives no more replies. */
-  private hasGone = false;
+  private isDisconnected = false;
   private seenBytes = 0;
   private silentMs = 0;
   private takenBytes = 0;
@@ -84,7 +84,7 @@ export class Connection {
   ) {
     const { service, buckets, permits } = deps;
     this.session = new Session(id);
-    this.parser = new RequestParser(STRANGERS_LIMITS);
+    this.parser = new RequestParser(UNAUTHENTICATED_LIMITS);
     const written = (owners: number): void => {
       this.session.owners = owners;
     };
@@ -98,17 +98,17 @@ export class Connection {
     const origin = {
       waitedMs: () => this.waitedMs,
       quit: () => this.quit(),
-      waits: (waiter: Waiter | undefined) => this.waits(waiter),
+      setBlocked: (waiter: Waiter | undefined) => this.setBlocked(waiter),
     };
     this.interpreter = new Interpreter(deps, this.session, this.queue, origin);
     service.backlog.opened(this);
     socket.on('data', (chunk: Buffer) => this.read(chunk));
     socket.on('drain', () => {
       this.send();
-      this.goOn();
+      this.resume();
     });
     socket.on('end', () => {
-      this.hasGone = true;
+      this.isDisconnected = true;
       this.end();
     });
     socket.on('error', () => socket.destroy());
@@ -120,7 +120,7 @@ export class Connection {
   }
 
   get isReading(): boolean {
-    return !this.isStopped;
+    return !this.isPaused;
   }
 
   get isEncrypted(): boolean {
@@ -132,7 +132,7 @@ export class Connection {
     const { clock } = this.deps.service.options;
     const nowMs = clock.monotonicMs();
     const waitedMs = nowMs - this.deps.service.backlog.sentMs(this, nowMs);
-    this.waitedMs = waitedMs < MOMENT_MS ? 0 : waitedMs;
+    this.waitedMs = waitedMs < NEGLIGIBLE_WAIT_MS ? 0 : waitedMs;
     try {
       this.setLimits();
       this.parser.push(chunk, (request) => this.take(request));
@@ -143,7 +143,7 @@ export class Connection {
       this.quit();
     }
     this.begin();
-    this.checkAhead();
+    this.limitPipeline();
     this.count();
   }
 
@@ -162,9 +162,9 @@ export class Connection {
     this.pending.splice(0, count);
     this.replyBytes -= text.length;
     if (!this.socket.destroyed) this.socket.write(text, 'latin1');
-    if (this.pending.length === 0) this.rest();
+    if (this.pending.length === 0) this.endRequest();
     else if (this.pending[0]?.text !== undefined) this.deps.sendSoon(this);
-    this.goOn();
+    this.resume();
   }
 
   /** Closes a connection that holds memory without making progress. Call it every `everyMs`. */
@@ -177,9 +177,9 @@ export class Connection {
     this.silentMs = socket.bytesRead === this.seenBytes ? this.silentMs + everyMs : 0;
     this.seenBytes = socket.bytesRead;
     this.count();
-    if (this.unreadMs > UNREAD_FACTOR * progressMs) return this.cut('it does not take its answers');
+    if (this.unreadMs > UNREAD_FACTOR * progressMs) return this.disconnect('it does not take its answers');
     const mayBeSilentMs = isLoggedIn(deps.service, this.session) ? Number.POSITIVE_INFINITY : silenceMs;
-    const isIncomplete = parser.heldBytes > 0 && !this.isStopped;
+    const isIncomplete = parser.heldBytes > 0 && !this.isPaused;
     if (this.silentMs > (isIncomplete ? progressMs : mayBeSilentMs)) socket.destroy();
   }
 
@@ -213,7 +213,7 @@ export class Connection {
     this.socket.destroy();
   }
 
-  private cut(reason: string): void {
+  private disconnect(reason: string): void {
     const { metrics, service } = this.deps;
     this.socket.destroy();
     if (metrics.cutOff++ > 0) return;
@@ -227,7 +227,7 @@ export class Connection {
   private closed(): void {
     this.isEnding = true;
     this.hasQuit = true;
-    this.hasGone = true;
+    this.isDisconnected = true;
     this.queue.reject(GONE);
     this.send();
     this.stopWaiting();
@@ -236,7 +236,7 @@ export class Connection {
   }
 
   /** A blocked client does not count as a request in flight: it may wait for hours. */
-  private waits(waiter: Waiter | undefined): void {
+  private setBlocked(waiter: Waiter | undefined): void {
     const { service } = this.deps;
     this.waiter = waiter;
     service.inFlight += waiter === undefined ? 1 : -1;
@@ -247,14 +247,14 @@ export class Connection {
   /** Closes the connection without a reply, as Redis does, which tells clients that they may try another node. */
   private stopWaiting(): void {
     this.mayWait = false;
-    this.waiter?.leave(this.hasGone, () => {
+    this.waiter?.leave(this.isDisconnected, () => {
       this.send();
       this.close();
     });
   }
 
   private setLimits(): void {
-    if (this.parser.limits !== STRANGERS_LIMITS || !isLoggedIn(this.deps.service, this.session)) return;
+    if (this.parser.limits !== UNAUTHENTICATED_LIMITS || !isLoggedIn(this.deps.service, this.session)) return;
     const { valueBytes } = this.deps.service.options.limits;
     this.parser.limits = { arguments: ARGUMENTS_MAX, bytes: Math.max(REQUEST_BYTES_MIN, 2 * valueBytes) };
   }
@@ -277,26 +277,26 @@ export class Connection {
       budget.take(this, counted - this.heldBytes);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
-      this.cut('the node has no memory left for its commands and answers (limits.bodyBytes)');
+      this.disconnect('the node has no memory left for its commands and answers (limits.bodyBytes)');
     }
   }
 
   /** Resumes what waited for the client to read. */
-  private goOn(): void {
+  private resume(): void {
     this.begin();
-    this.checkAhead();
+    this.limitPipeline();
   }
 
-  private checkAhead(): void {
-    const isAhead = this.pending.length > AHEAD_MAX || this.requestBytes > AHEAD_BYTES_MAX;
-    if (isAhead === this.isStopped || this.isEnding) return;
-    this.isStopped = isAhead;
+  private limitPipeline(): void {
+    const isAhead = this.pending.length > PIPELINE_MAX || this.requestBytes > PIPELINE_BYTES_MAX;
+    if (isAhead === this.isPaused || this.isEnding) return;
+    this.isPaused = isAhead;
     if (isAhead) this.socket.pause();
     else this.socket.resume();
   }
 
   private begin(): void {
-    if (!this.isHeldUp) this.queue.begin();
+    if (!this.awaitsAdmission) this.queue.begin();
   }
 
   /** Returns the callback for the next command's reply. The first unanswered command counts as a request of the node. */
@@ -304,7 +304,7 @@ export class Connection {
     const pendingReply: PendingReply = { text: undefined, requestBytes };
     const { version } = this.session;
     this.requestBytes += requestBytes;
-    if (this.pending.push(pendingReply) === 1) this.enter();
+    if (this.pending.push(pendingReply) === 1) this.beginRequest();
     return (reply) => {
       if (pendingReply.text !== undefined) return;
       pendingReply.text = this.encoded(reply, version);
@@ -325,7 +325,7 @@ export class Connection {
     }
   }
 
-  private enter(): void {
+  private beginRequest(): void {
     const { service } = this.deps;
     service.inFlight++;
     let admission: Promise<void> | undefined;
@@ -335,20 +335,20 @@ export class Connection {
       admission = Promise.reject(error);
     }
     if (admission === undefined) return;
-    this.isHeldUp = true;
-    const goOn = (): void => {
-      this.isHeldUp = false;
+    this.awaitsAdmission = true;
+    const resume = (): void => {
+      this.awaitsAdmission = false;
       this.begin();
     };
-    admission.then(goOn, (error: unknown) => {
+    admission.then(resume, (error: unknown) => {
       if (!(error instanceof StoreError)) throw error;
       this.queue.reject(error);
-      goOn();
+      resume();
     });
   }
 
   /** Called when all commands have their replies. */
-  private rest(): void {
+  private endRequest(): void {
     const { service } = this.deps;
     service.inFlight--;
     service.concurrency.admitWaiting();

@@ -6,7 +6,7 @@ import type { WriteRequest } from '../coordinator/api.ts';
 import { METHOD } from '../protocol.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
 import { encodeReply } from './reply.ts';
-import { decodeReplies, summarised, updateOf } from './update.ts';
+import { decodeReplies, repliesFromSummary, updateOf } from './update.ts';
 
 const IN_REDIS = { bucket: 'redis' };
 
@@ -21,14 +21,14 @@ describe('commands at the coordinator of their key', () => {
       if (command === undefined) throw new Error(name);
       return { name, command, args };
     });
-    const change = updateOf(steps, { version: 2, chance: 0 }, 1000);
+    const change = updateOf(steps, { version: 2, seed: 0 }, 1000);
     return { bucket: 'redis', key, change, timeoutMs: 2000, context: undefined, returnValue: false };
   }
 
   async function repliesTo(sent: WriteRequest, node = 'n1', count = 1): Promise<readonly string[]> {
     const { updated } = await api(node).keys.write(sent);
     const { reply, summary = 0 } = updated ?? {};
-    const replies = reply === undefined ? summarised(summary, count) : decodeReplies(reply);
+    const replies = reply === undefined ? repliesFromSummary(summary, count) : decodeReplies(reply);
     return replies.map((reply) => encodeReply(reply, 2).trim());
   }
 

@@ -10,7 +10,7 @@ export interface Glob {
 /** Longer than any key. */
 const PATTERN_CHARS_MAX = 2048;
 
-type One = (code: number) => boolean;
+type CharMatcher = (code: number) => boolean;
 const ANY = Symbol('any text');
 
 /**
@@ -47,8 +47,8 @@ export function glob(pattern: string): Glob {
   };
 }
 
-function parse(pattern: string): { readonly prefix: string; readonly parts: readonly (One | typeof ANY)[] } {
-  const parts: (One | typeof ANY)[] = [];
+function parse(pattern: string): { readonly prefix: string; readonly parts: readonly (CharMatcher | typeof ANY)[] } {
+  const parts: (CharMatcher | typeof ANY)[] = [];
   let prefix = '';
   let isPrefix = true;
   for (let at = 0; at < pattern.length; at++) {
@@ -78,7 +78,7 @@ function classEnd(pattern: string, start: number): number {
   return pattern.length;
 }
 
-function characterClass(text: string): One {
+function characterClass(text: string): CharMatcher {
   const isNegated = text.startsWith('^');
   const ranges: (readonly [from: number, to: number])[] = [];
   const charAt = (at: number): readonly [code: number, next: number] =>

@@ -5,16 +5,16 @@ import type { Waiter } from './blocking/waiter.ts';
 import type { WaitingClients } from './blocking/waiting-clients.ts';
 import type { Buckets } from './buckets.ts';
 import { type BlockingCall, blockingCallOf } from './commands/blocking-call.ts';
-import { CommandError, type KeyCommand, wrongNumber } from './commands/command.ts';
+import { CommandError, type KeyCommand, wrongArity } from './commands/command.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
 import { failureOf } from './errors.ts';
 import { bytesOf, keyIdOf, type Target, type Task } from './key-group.ts';
 import { keyOf } from './key-names.ts';
 import { type KeyPlan, type KeyStep, planOf } from './key-plan.ts';
 import type { KeyQueue } from './key-queue.ts';
-import { SPACE_COMMANDS } from './key-space.ts';
+import { KEYSPACE_COMMANDS } from './key-space.ts';
 import type { RedisMetrics } from './metrics.ts';
-import { carriedOut, type Procedure } from './procedures/procedure.ts';
+import { type Procedure, runProcedure } from './procedures/procedure.ts';
 import { PROCEDURES } from './procedures/procedures.ts';
 import { Encoded, encodeReply, Failure, Members, OK, type Reply, Status } from './reply.ts';
 import { SCRIPT_NAMES, scriptPlan } from './scripts/script-plan.ts';
@@ -41,7 +41,7 @@ export interface Origin {
   /** Closes the connection after the last reply. */
   quit(): void;
   /** Marks the client as blocked, or as unblocked if `waiter` is undefined. */
-  waits(waiter: Waiter | undefined): void;
+  setBlocked(waiter: Waiter | undefined): void;
 }
 
 type Done = (reply: Reply) => void;
@@ -101,7 +101,7 @@ export class Interpreter {
 
   /** Rejects a command that could not be read. */
   reject(problem: string, done: Done): void {
-    if (this.transaction !== undefined) this.transaction.isBroken = true;
+    if (this.transaction !== undefined) this.transaction.isAborted = true;
     done(new Failure(problem));
   }
 
@@ -110,7 +110,7 @@ export class Interpreter {
     try {
       this.run(first.toUpperCase(), args, done);
     } catch (error) {
-      if (this.transaction !== undefined) this.transaction.isBroken = true;
+      if (this.transaction !== undefined) this.transaction.isAborted = true;
       done(this.failureOf(error));
     }
   }
@@ -129,8 +129,8 @@ export class Interpreter {
     if (name in this.controls) {
       metrics.count(name);
       if (args.length > 0 && WITHOUT_ARGUMENTS.includes(name)) {
-        if (name !== 'EXEC') throw wrongNumber(name);
-        this.forgetTransaction();
+        if (name !== 'EXEC') throw wrongArity(name);
+        this.discardTransaction();
         throw new CommandError(
           "EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command",
         );
@@ -138,7 +138,7 @@ export class Interpreter {
       return this.controls[name as ControlCommand](args, done);
     }
     const isAboutKeys = name !== 'INFO' || (this.transaction === undefined && wantsKeyspace(args));
-    const space = isAboutKeys ? SPACE_COMMANDS[name] : undefined;
+    const space = isAboutKeys ? KEYSPACE_COMMANDS[name] : undefined;
     const command = space === undefined ? SESSION_COMMANDS[name] : undefined;
     const known = command ?? space;
     if (this.transaction !== undefined && (space !== undefined || NOT_IN_MULTI.includes(name)))
@@ -159,10 +159,10 @@ export class Interpreter {
       throw new CommandError(`ERR unknown command '${name.slice(0, 64)}'`);
     }
     metrics.count(name);
-    if (known !== undefined && (args.length < known.least || args.length > known.most)) throw wrongNumber(name);
-    if (plan !== undefined) return this.carryOut(plan, done);
+    if (known !== undefined && (args.length < known.minArgs || args.length > known.maxArgs)) throw wrongArity(name);
+    if (plan !== undefined) return this.runPlan(plan, done);
     if (space !== undefined) return this.runInSpace(space, args, done);
-    if (name === 'RESET') this.forgetTransaction();
+    if (name === 'RESET') this.discardTransaction();
     const compute = (): Reply => command?.run({ ...this.deps, session: this.session }, args) ?? null;
     if (this.transaction !== undefined) return this.enqueue(compute, args, done);
     // `HELLO` gets its reply in the protocol version that it selects.
@@ -186,7 +186,7 @@ export class Interpreter {
     done(new Status('QUEUED'));
   }
 
-  private carryOut(plan: KeyPlan, done: Done): void {
+  private runPlan(plan: KeyPlan, done: Done): void {
     const { steps, join } = plan;
     const targets = steps.map((step) => this.targetOf(step.key, step.command));
     if (this.transaction !== undefined) {
@@ -209,7 +209,7 @@ export class Interpreter {
       sleep(clock, 0)
         .then(compute)
         .catch((error) => this.failureOf(error));
-    this.queue.addAlone(work, done);
+    this.queue.addExclusive(work, done);
   }
 
   /** Authorizes access to a key. Errors: {@link CommandError} for an invalid key; `unauthorized`, `forbidden`. */
@@ -223,7 +223,7 @@ export class Interpreter {
   }
 
   private runInSpace(
-    { run, isWrite, isForAll = false }: (typeof SPACE_COMMANDS)[string] & object,
+    { run, isWrite, isForAll = false }: (typeof KEYSPACE_COMMANDS)[string] & object,
     args: readonly string[],
     done: Done,
   ): void {
@@ -246,7 +246,7 @@ export class Interpreter {
         return error instanceof StoreError ? failureOf(error, isWrite) : this.failureOf(error);
       }
     };
-    this.queue.addAlone(work, done);
+    this.queue.addExclusive(work, done);
   }
 
   private runProcedure(procedure: Procedure, name: string, done: Done): void {
@@ -254,8 +254,8 @@ export class Interpreter {
     const { reads, writes } = procedure;
     const targets = new Map(reads.map((key) => [key, this.targetOf(key, { isWrite: false })]));
     for (const key of writes) targets.set(key, this.targetOf(key, { isWrite: true }));
-    const work = () => carriedOut(procedure, targets, this.queue.deps).catch((error) => this.failureOf(error));
-    this.queue.addAlone(work, done);
+    const work = () => runProcedure(procedure, targets, this.queue.deps).catch((error) => this.failureOf(error));
+    this.queue.addExclusive(work, done);
   }
 
   private block({ name, keys, argsFor, timeoutMs }: BlockingCall, done: Done): void {
@@ -271,18 +271,18 @@ export class Interpreter {
     const work = async (): Promise<Reply> => {
       try {
         const waiter = this.deps.waiting.begin(targeted, timeoutMs, check);
-        this.origin.waits(waiter);
+        this.origin.setBlocked(waiter);
         const reply = await waiter.reply;
-        this.origin.waits(undefined);
+        this.origin.setBlocked(undefined);
         return reply;
       } catch (error) {
         return this.failureOf(error);
       }
     };
-    this.queue.addAlone(work, done);
+    this.queue.addExclusive(work, done);
   }
 
-  private forgetTransaction(): void {
+  private discardTransaction(): void {
     this.transaction = undefined;
     this.watched = new Map();
   }
@@ -300,7 +300,7 @@ export class Interpreter {
     },
     DISCARD: (_, done) => {
       if (this.transaction === undefined) throw new CommandError('ERR DISCARD without MULTI');
-      this.forgetTransaction();
+      this.discardTransaction();
       done(OK);
     },
     UNWATCH: (args, done) => {
@@ -310,7 +310,7 @@ export class Interpreter {
       done(OK);
     },
     WATCH: (keys, done) => {
-      if (keys.length === 0) throw wrongNumber('WATCH');
+      if (keys.length === 0) throw wrongArity('WATCH');
       if (this.transaction !== undefined) return done(new Failure('ERR WATCH inside MULTI is not allowed'));
       const targets = keys.map((key) => this.targetOf(key, { isWrite: false }));
       if (new Set([...this.watched.keys(), ...targets.map(keyIdOf)]).size > WATCHED_MAX)
@@ -330,7 +330,7 @@ export class Interpreter {
     EXEC: (_, done) => {
       const { transaction, watched } = this;
       if (transaction === undefined) throw new CommandError('ERR EXEC without MULTI');
-      this.forgetTransaction();
+      this.discardTransaction();
       const parts = transaction.parts(watched, (key, isWrite) => this.targetOf(key, { isWrite }), done);
       if (parts.length > 0) this.queue.addAtomic(parts);
     },
@@ -338,7 +338,7 @@ export class Interpreter {
     WAIT: (args, done) => {
       const owners = (): number => this.session.owners - 1;
       if (this.transaction !== undefined) return this.enqueue(owners, args, done);
-      this.queue.addAlone(async () => owners(), done);
+      this.queue.addExclusive(async () => owners(), done);
     },
   };
 }

@@ -8,7 +8,7 @@ import type { Buckets } from './buckets.ts';
 import type { Step } from './commands/command.ts';
 import { failureOf, wrongBucket } from './errors.ts';
 import type { Failure, Reply, RespVersion } from './reply.ts';
-import { applied, areRejectedTogether, decodeReplies, entryOf, summarised, updateOf } from './update.ts';
+import { applySteps, areRejectedTogether, decodeReplies, entryOf, repliesFromSummary, updateOf } from './update.ts';
 import { FIRST_WITH_UNCHANGED, type WatchedKey } from './watched-key.ts';
 
 export interface Task extends Step {
@@ -56,12 +56,12 @@ const READS_MAX = 4;
 /** Maximum age of a command when it starts, unless the client receives replies meanwhile. */
 const WAIT_MS_MAX = 60_000;
 
-export interface Terms {
+export interface WatchOptions {
   readonly watched: WatchedKey | undefined;
   /** Called instead of the tasks' `answered` if the key has changed since it was watched. Undefined for `WATCH` itself. */
-  readonly unmet?: () => void;
+  readonly onChanged?: () => void;
   /** Set if the group has no tasks, and only reads the key's state. */
-  readonly seen?: (failure: Failure | undefined) => void;
+  readonly onRead?: (failure: Failure | undefined) => void;
 }
 
 /**
@@ -86,18 +86,18 @@ export class KeyGroup implements Work {
     /** {@link keyIdOf} `place`. */
     readonly keyId: string,
     readonly target: Target,
-    private readonly terms: Terms | undefined,
+    private readonly watch: WatchOptions | undefined,
   ) {
     this.addedMs = queue.deps.service.options.clock.monotonicMs();
   }
 
   /** Returns whether the task can join this group. */
-  takes({ command, args, target: { version, isReadOnly } }: Task): boolean {
+  accepts({ command, args, target: { version, isReadOnly } }: Task): boolean {
     if (version !== this.target.version || isReadOnly !== this.target.isReadOnly) return false;
     const reads = this.reads + (command.isWrite ? 0 : 1);
     const isMixed = (this.isWrite || command.isWrite) && reads > READS_MAX;
     const isFull = isMixed || this.tasks.length >= TASKS_MAX || this.bytes + bytesOf(args) > BYTES_MAX;
-    return !(this.isBegun || this.terms !== undefined || isFull);
+    return !(this.isBegun || this.watch !== undefined || isFull);
   }
 
   add(task: Task): void {
@@ -108,8 +108,8 @@ export class KeyGroup implements Work {
   }
 
   /** Waits for the semaphore. Reads have their own: they need not wait for the disk, as writes do. */
-  wait({ reads, writes }: GroupDeps['permits']): void {
-    this.permits = this.isWrite ? writes : reads;
+  wait({ reads, writes: awaitWrite }: GroupDeps['permits']): void {
+    this.permits = this.isWrite ? awaitWrite : reads;
     this.permits.acquire(this);
   }
 
@@ -154,20 +154,20 @@ export class KeyGroup implements Work {
     const { bucket, key, version } = this.target;
     const { timeoutMs } = this;
     if (timeoutMs < 1) throw LATE;
-    const change = updateOf(this.tasks, { version, chance: random.next() }, valueBytesMax(service, bucket));
-    const watched = this.terms?.watched;
+    const change = updateOf(this.tasks, { version, seed: random.next() }, valueBytesMax(service, bucket));
+    const watched = this.watch?.watched;
     const condition = watched?.condition(service.api.olderMember(FIRST_WITH_UNCHANGED) === undefined, clock.wallMs());
     if (watched !== undefined && condition === undefined) throw CHANGED;
     const request = { bucket, key, timeoutMs, change, condition, context: undefined, returnValue: false };
     this.queue.write(this, request);
   }
 
-  writes(result: Promise<WriteResult>): void {
+  awaitWrite(result: Promise<WriteResult>): void {
     result
       .then(({ updated, quorum }) => {
         this.queue.deps.written(quorum.owners);
         const { reply: encoded, summary = 0 } = updated ?? {};
-        const replies = encoded === undefined ? summarised(summary, this.tasks.length) : decodeReplies(encoded);
+        const replies = encoded === undefined ? repliesFromSummary(summary, this.tasks.length) : decodeReplies(encoded);
         if (this.isDivisible && areRejectedTogether(this.tasks, replies)) this.divide();
         else this.reply(replies);
       })
@@ -175,7 +175,7 @@ export class KeyGroup implements Work {
   }
 
   private get isDivisible(): boolean {
-    return this.terms === undefined && this.tasks.length > 1;
+    return this.watch === undefined && this.tasks.length > 1;
   }
 
   private divide(): void {
@@ -197,7 +197,7 @@ export class KeyGroup implements Work {
     const { service, buckets } = this.queue.deps;
     const { bucket, key, isReadOnly } = this.target;
     // A stale read would miss a change of a watched key.
-    const r = this.terms?.watched !== undefined ? 'quorum' : isReadOnly ? 1 : undefined;
+    const r = this.watch?.watched !== undefined ? 'quorum' : isReadOnly ? 1 : undefined;
     const readMs = service.options.clock.wallMs();
     const isEventual = !buckets.isLinearizable(bucket);
     service.api.keys
@@ -211,13 +211,13 @@ export class KeyGroup implements Work {
 
   private replyToReads(found: GetResult, readMs: number): void {
     const { clock, random, limits } = this.queue.deps.service.options;
-    const moment = { nowMs: clock.wallMs(), chance: random.next(), bytesMax: limits.valueBytes };
-    const { terms } = this;
-    if (terms?.unmet === undefined) terms?.watched?.saw(found, readMs);
-    else if (terms.watched?.isUnchanged(found, moment.nowMs) === false) return this.failed(CHANGED);
-    terms?.seen?.(undefined);
+    const env = { nowMs: clock.wallMs(), seed: random.next(), bytesMax: limits.valueBytes };
+    const { watch } = this;
+    if (watch?.onChanged === undefined) watch?.watched?.record(found, readMs);
+    else if (watch.watched?.isUnchanged(found, env.nowMs) === false) return this.failed(CHANGED);
+    watch?.onRead?.(undefined);
     const [current] = found.siblings;
-    this.reply(applied(this.tasks, current && entryOf(current, moment.nowMs), moment)[0]);
+    this.reply(applySteps(this.tasks, current && entryOf(current, env.nowMs), env)[0]);
   }
 
   private reply(replies: readonly Reply[]): void {
@@ -228,7 +228,7 @@ export class KeyGroup implements Work {
   private readonly failed = (error: unknown): void => {
     if (this.isDone) throw error;
     if (error instanceof StoreError && error.code === 'precondition-failed') {
-      this.terms?.unmet?.();
+      this.watch?.onChanged?.();
       return this.end('served');
     }
     if (this.isDivisible && isOutOfSpace(error)) return this.divide();
@@ -238,35 +238,35 @@ export class KeyGroup implements Work {
     }
     const known = error instanceof StoreError ? error : new StoreError('internal', 'the log of the node says why');
     this.fail(failureOf(known, this.isWrite));
-    this.end(fateOf(known));
+    this.end(outcomeOf(known));
   };
 
   private fail(failure: Failure): void {
-    this.terms?.seen?.(failure);
+    this.watch?.onRead?.(failure);
     for (const task of this.tasks) task.onReply(failure);
   }
 
-  private end(fate: RequestOutcome): void {
+  private end(outcome: RequestOutcome): void {
     const { service } = this.queue.deps;
     const nowMs = service.options.clock.monotonicMs();
     for (const { command } of this.tasks)
-      service.api.requests.count(command.isWrite ? 'writes' : 'reads', fate, nowMs - this.startedMs, nowMs);
+      service.api.requests.count(command.isWrite ? 'writes' : 'reads', outcome, nowMs - this.startedMs, nowMs);
     if (this.startNext()) return;
     this.isDone = true;
     this.permits?.release();
-    this.queue.ended(this, fate === 'served');
+    this.queue.ended(this, outcome === 'served');
   }
 }
 
 const isOutOfSpace = (error: unknown): boolean =>
   error instanceof StoreError && error.code === 'disk-full' && error.details.outcome === 'not_applied';
 
-const OWN: readonly ErrorCode[] = ['conflict', 'wrong-type', 'bad-parameter'];
+const CLIENT_ERRORS: readonly ErrorCode[] = ['conflict', 'wrong-type', 'bad-parameter'];
 const MISSED: readonly ErrorCode[] = ['overloaded', 'quorum-not-met', 'deadline-exceeded'];
 
 /** Classifies an error: some are the client's own, and not failures of the store. */
-function fateOf({ code }: StoreError): RequestOutcome {
-  if (OWN.includes(code)) return 'served';
+function outcomeOf({ code }: StoreError): RequestOutcome {
+  if (CLIENT_ERRORS.includes(code)) return 'served';
   return MISSED.includes(code) ? 'missed' : 'failed';
 }
 

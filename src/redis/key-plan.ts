@@ -1,7 +1,7 @@
 /** Plans the steps of a command on each of its keys. Commands on several keys have one step per key, and are not atomic. */
 import { CROSS_SLOT } from './commands/blocking-call.ts';
 import type { Step } from './commands/command.ts';
-import { CommandError, type KeyCommand, wrongNumber } from './commands/command.ts';
+import { CommandError, type KeyCommand, wrongArity } from './commands/command.ts';
 import { keyCallOf } from './commands/key-call.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
 import { Encoded, Failure, Members, OK, type Reply } from './reply.ts';
@@ -25,7 +25,7 @@ export function planOf(name: string, args: readonly string[]): KeyPlan | undefin
   const { key, args: rest } = call;
   const command = COMMANDS_ON_KEYS.get(call.name);
   if (command === undefined) return undefined;
-  if (key === undefined || rest.length < command.least || rest.length > command.most) throw wrongNumber(name);
+  if (key === undefined || rest.length < command.minArgs || rest.length > command.maxArgs) throw wrongArity(name);
   return { steps: [{ key, name: call.name, command, args: rest }] };
 }
 
@@ -37,7 +37,7 @@ const ON_SEVERAL_KEYS: Readonly<Record<string, Planner>> = {
   EXISTS: forEach(sum),
   TOUCH: forEach(sum),
   MGET: (keys, name) => {
-    if (keys.length === 0) throw wrongNumber(name);
+    if (keys.length === 0) throw wrongArity(name);
     return { steps: keys.map((key) => stepOf('GET', key)), join: joinValues };
   },
   MSET: (args, name) => ({ steps: setAll(args, name), join: (replies) => replies.find(isFailure) ?? OK }),
@@ -74,7 +74,7 @@ function joinValues(replies: readonly Reply[]): Reply {
 
 function forEach(join: KeyPlan['join'] & object): Planner {
   return (keys, name) => {
-    if (keys.length === 0) throw wrongNumber(name);
+    if (keys.length === 0) throw wrongArity(name);
     return { steps: keys.map((key) => stepOf(name, key)), join };
   };
 }
@@ -89,13 +89,13 @@ function sum(replies: readonly Reply[]): Reply {
 }
 
 function setAll(args: readonly string[], name: string): readonly KeyStep[] {
-  if (args.length === 0 || args.length % 2 !== 0) throw wrongNumber(name);
+  if (args.length === 0 || args.length % 2 !== 0) throw wrongArity(name);
   return args.flatMap((key, at) => (at % 2 === 0 ? [stepOf('SET', key, [args[at + 1] ?? ''])] : []));
 }
 
 function combined(combine: (sets: readonly ReadonlySet<Reply>[]) => ReadonlySet<Reply>): Planner {
   return (keys, name) => {
-    if (keys.length === 0) throw wrongNumber(name);
+    if (keys.length === 0) throw wrongArity(name);
     const join = (replies: readonly Reply[]): Reply => {
       const failure = replies.find(isFailure);
       if (failure !== undefined) return failure;

@@ -1,7 +1,7 @@
 import type { WriteRequest } from '../coordinator/api.ts';
 import type { StoreError } from '../errors.ts';
 import { failureOf } from './errors.ts';
-import { type GroupDeps, KeyGroup, keyIdOf, type Target, type Task, type Terms } from './key-group.ts';
+import { type GroupDeps, KeyGroup, keyIdOf, type Target, type Task, type WatchOptions } from './key-group.ts';
 import type { Failure, Reply } from './reply.ts';
 import type { WatchedKey } from './watched-key.ts';
 
@@ -17,7 +17,7 @@ export interface QueueDeps extends GroupDeps {
 export interface AtomicPart {
   readonly target: Target;
   readonly tasks: readonly Task[];
-  readonly terms: Terms;
+  readonly watch: WatchOptions;
 }
 
 /** Maximum number of concurrent groups per connection. Their values may be large. */
@@ -51,7 +51,7 @@ export class KeyQueue {
   private readonly stages: Stage[] = [];
   private running = 0;
   /** Writes that have started in this event-loop tick. */
-  private begun: { readonly group: KeyGroup; readonly request: WriteRequest }[] = [];
+  private pendingWrites: { readonly group: KeyGroup; readonly request: WriteRequest }[] = [];
   servedMs = Number.NEGATIVE_INFINITY;
 
   constructor(readonly deps: QueueDeps) {}
@@ -66,7 +66,7 @@ export class KeyQueue {
     for (const task of tasks) {
       const keyId = keyIdOf(task.target);
       let group = stage.groups.get(keyId);
-      if (group?.takes(task) !== true) {
+      if (group?.accepts(task) !== true) {
         // If one `MSET` names a key very often, its last value must win.
         if (isWrite && group !== undefined) stage = this.newStage(true);
         group = this.addGroup(stage, keyId, task.target);
@@ -78,8 +78,8 @@ export class KeyQueue {
   /** Applies each part atomically. */
   addAtomic(parts: readonly AtomicPart[]): void {
     const stage = this.newStage(true);
-    for (const { target, tasks, terms } of parts) {
-      const group = this.addGroup(stage, keyIdOf(target), target, terms);
+    for (const { target, tasks, watch } of parts) {
+      const group = this.addGroup(stage, keyIdOf(target), target, watch);
       for (const task of tasks) group.add(task);
     }
   }
@@ -88,11 +88,11 @@ export class KeyQueue {
   watch(target: Target, watched: WatchedKey, done: (failure: Failure | undefined) => void): void {
     const last = this.stages.at(-1);
     const stage = last?.isWrite === false ? last : this.newStage(false);
-    this.addGroup(stage, keyIdOf(target), target, { watched, seen: done });
+    this.addGroup(stage, keyIdOf(target), target, { watched, onRead: done });
   }
 
   /** Runs `work` while nothing else of this connection is in flight. It must not reject. */
-  addAlone(work: () => Promise<Reply>, done: (reply: Reply) => void): void {
+  addExclusive(work: () => Promise<Reply>, done: (reply: Reply) => void): void {
     const wait = (): void => {
       void work().then((reply) => {
         done(reply);
@@ -127,7 +127,7 @@ export class KeyQueue {
 
   /** Batches the write with others that start in this event-loop tick. */
   write(group: KeyGroup, request: WriteRequest): void {
-    if (this.begun.push({ group, request }) === 1) queueMicrotask(() => this.writeAll());
+    if (this.pendingWrites.push({ group, request }) === 1) queueMicrotask(() => this.writeAll());
   }
 
   ended(group: KeyGroup | undefined, isServed: boolean): void {
@@ -142,10 +142,10 @@ export class KeyQueue {
   }
 
   private writeAll(): void {
-    const { begun } = this;
-    this.begun = [];
-    const results = this.deps.service.api.keys.writeAll(begun.map(({ request }) => request));
-    for (const [index, result] of results.entries()) begun[index]?.group.writes(result);
+    const { pendingWrites } = this;
+    this.pendingWrites = [];
+    const results = this.deps.service.api.keys.writeAll(pendingWrites.map(({ request }) => request));
+    for (const [index, result] of results.entries()) pendingWrites[index]?.group.awaitWrite(result);
   }
 
   private newStage(isWrite: boolean): Stage {
@@ -154,8 +154,8 @@ export class KeyQueue {
     return stage;
   }
 
-  private addGroup(stage: Stage, keyId: string, target: Target, terms?: Terms): KeyGroup {
-    const group = new KeyGroup(this, keyId, target, terms);
+  private addGroup(stage: Stage, keyId: string, target: Target, watch?: WatchOptions): KeyGroup {
+    const group = new KeyGroup(this, keyId, target, watch);
     stage.groups.set(keyId, group);
     stage.waiting.push(group);
     stage.open++;
@@ -166,5 +166,5 @@ export class KeyQueue {
 /** Returns whether the command can join the group on the stage's only key. */
 function continues({ open, groups }: Stage, [task, ...others]: readonly Task[]): boolean {
   if (open !== 1 || task === undefined || others.length > 0) return false;
-  return groups.get(keyIdOf(task.target))?.takes(task) === true;
+  return groups.get(keyIdOf(task.target))?.accepts(task) === true;
 }

@@ -20,12 +20,12 @@ export interface KeySpace extends InfoSource {
 
 type SpaceCommand = (space: KeySpace, args: readonly string[]) => Promise<Reply>;
 
-export const SPACE_COMMANDS: Readonly<
+export const KEYSPACE_COMMANDS: Readonly<
   Record<
     string,
     {
-      readonly least: number;
-      readonly most: number;
+      readonly minArgs: number;
+      readonly maxArgs: number;
       readonly isWrite: boolean;
       /** Affects all databases of the user. */
       readonly isForAll?: boolean;
@@ -33,13 +33,13 @@ export const SPACE_COMMANDS: Readonly<
     }
   >
 > = {
-  SCAN: { least: 1, most: Number.POSITIVE_INFINITY, isWrite: false, run: scan },
-  KEYS: { least: 1, most: 1, isWrite: false, run: keys },
-  DBSIZE: { least: 0, most: 0, isWrite: false, run: countKeys },
-  RANDOMKEY: { least: 0, most: 0, isWrite: false, run: randomKey },
-  FLUSHDB: { least: 0, most: 1, isWrite: true, run: flush },
-  INFO: { least: 1, most: Number.POSITIVE_INFINITY, isWrite: false, isForAll: true, run: infoWithKeys },
-  FLUSHALL: { least: 0, most: 1, isWrite: true, isForAll: true, run: flush },
+  SCAN: { minArgs: 1, maxArgs: Number.POSITIVE_INFINITY, isWrite: false, run: scan },
+  KEYS: { minArgs: 1, maxArgs: 1, isWrite: false, run: keys },
+  DBSIZE: { minArgs: 0, maxArgs: 0, isWrite: false, run: countKeys },
+  RANDOMKEY: { minArgs: 0, maxArgs: 0, isWrite: false, run: randomKey },
+  FLUSHDB: { minArgs: 0, maxArgs: 1, isWrite: true, run: flush },
+  INFO: { minArgs: 1, maxArgs: Number.POSITIVE_INFINITY, isWrite: false, isForAll: true, run: infoWithKeys },
+  FLUSHALL: { minArgs: 0, maxArgs: 1, isWrite: true, isForAll: true, run: flush },
 };
 
 /** Number of keys in one page of a listing. */
@@ -50,7 +50,7 @@ const NAMES_BYTES_MAX = 16 * 1024 * 1024;
 /** Default of `COUNT`. */
 const COUNT = 10;
 /** Fraction of the request timeout after which `SCAN` returns early. */
-const SCAN_PART = 0.25;
+const SCAN_SHARE = 0.25;
 
 /**
  * A stateless scan: the cursor is the number of the next partition, so any node can continue, and no key is skipped. A reply has all keys of a
@@ -63,7 +63,7 @@ async function scan(space: KeySpace, [cursor = '', ...args]: readonly string[]):
   let partition = /^\d{1,19}$/.test(cursor) ? Number(cursor) : Number.NaN;
   if (Number.isNaN(partition)) throw new CommandError('ERR invalid cursor');
   if (partition >= partitions) return ['0', []];
-  const endMs = clock.monotonicMs() + SCAN_PART * limits.requestTimeoutMs;
+  const endMs = clock.monotonicMs() + SCAN_SHARE * limits.requestTimeoutMs;
   if (partition === 0) {
     const first = await page(space, { pattern, type });
     if (first.cursor === undefined) return ['0', matching(first.entries, pattern, type)];
@@ -182,12 +182,12 @@ async function randomKey(space: KeySpace): Promise<Reply> {
 async function flush(space: KeySpace): Promise<Reply> {
   const { api, options } = space.service;
   const timeoutMs = options.limits.requestTimeoutMs;
-  const terms = { timeoutMs, change: DELETE, context: undefined, returnValue: false };
+  const common = { timeoutMs, change: DELETE, context: undefined, returnValue: false };
   for (const bucket of space.used.values())
     for await (const entries of pages({ ...space, bucket }, { pattern: glob('*') })) {
       for (let at = 0; at < entries.length; at += DELETES_AT_ONCE) {
         const some = entries.slice(at, at + DELETES_AT_ONCE);
-        const requests = some.map(({ key }) => ({ bucket, key, ...terms }));
+        const requests = some.map(({ key }) => ({ bucket, key, ...common }));
         await Promise.all(api.keys.writeAll(requests));
       }
     }

@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
-import { Double, encodeReply, Failure, Members, NO_LIST, OK, Pairs, type Reply, Rows } from './reply.ts';
+import { Double, encodeReply, Failure, Members, NULL_ARRAY, OK, Pairs, type Reply, Rows } from './reply.ts';
 
 it.each<[string, Reply, string, string]>([
   ['a text', 'a\r\n\xff', '$4\r\na\r\n\xff\r\n', '$4\r\na\r\n\xff\r\n'],
   ['a number', -3, ':-3\r\n', ':-3\r\n'],
   ['a number of 64 bits', 2n ** 63n - 1n, ':9223372036854775807\r\n', ':9223372036854775807\r\n'],
   ['no text', null, '$-1\r\n', '_\r\n'],
-  ['no list', NO_LIST, '*-1\r\n', '_\r\n'],
+  ['no list', NULL_ARRAY, '*-1\r\n', '_\r\n'],
   ['a status', OK, '+OK\r\n', '+OK\r\n'],
   ['an error', new Failure("ERR no 'a\r\n+OK\r\n'"), "-ERR no 'a +OK '\r\n", "-ERR no 'a +OK '\r\n"],
   ['a fraction', new Double(1.5), '$3\r\n1.5\r\n', ',1.5\r\n'],

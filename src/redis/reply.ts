@@ -21,7 +21,7 @@ export type Reply =
   | Members
   | Rows
   | Encoded
-  | typeof NO_LIST;
+  | typeof NULL_ARRAY;
 
 /** A simple string, such as `OK`. */
 export class Status {
@@ -74,7 +74,7 @@ export class Encoded {
 }
 
 /** A null array, where {@link Reply} null is a null string. Only RESP2 tells them apart, and its clients do. */
-export const NO_LIST = Symbol('no list');
+export const NULL_ARRAY = Symbol('no list');
 
 /** The protocol versions RESP2 and RESP3. */
 export type RespVersion = 2 | 3;
@@ -84,7 +84,7 @@ export function encodeReply(reply: Reply, version: RespVersion): string {
   if (typeof reply === 'string') return `$${reply.length}\r\n${reply}\r\n`;
   if (typeof reply === 'number' || typeof reply === 'bigint') return `:${reply}\r\n`;
   if (reply === null) return version === 2 ? '$-1\r\n' : '_\r\n';
-  if (reply === NO_LIST) return version === 2 ? '*-1\r\n' : '_\r\n';
+  if (reply === NULL_ARRAY) return version === 2 ? '*-1\r\n' : '_\r\n';
   if (reply instanceof Encoded) return reply.text;
   if (reply instanceof Status) return `+${reply.text}\r\n`;
   // A line break from an argument would begin another reply.

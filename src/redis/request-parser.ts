@@ -38,7 +38,7 @@ const ZERO = 0x30;
  */
 export class RequestParser {
   /** A buffer that starts with the input that was not parsed yet. */
-  private held = NOTHING;
+  private buffer = NOTHING;
   private waitingBytes = 0;
   /** Minimum number of bytes with which parsing can continue. */
   private neededBytes = 1;
@@ -57,7 +57,7 @@ export class RequestParser {
 
   /** Memory that an incomplete command takes, in bytes. */
   get heldBytes(): number {
-    let bytes = this.held.length;
+    let bytes = this.buffer.length;
     for (const arg of this.args) bytes += arg.length;
     return bytes;
   }
@@ -69,25 +69,25 @@ export class RequestParser {
     const fresh = skipped === 0 ? chunk : chunk.subarray(skipped);
     const isEnough = this.waitingBytes + fresh.length >= this.neededBytes;
     // Most commands arrive whole, and are parsed in place.
-    const all = isEnough && this.waitingBytes === 0 ? fresh : this.hold(fresh);
+    const all = isEnough && this.waitingBytes === 0 ? fresh : this.append(fresh);
     if (!isEnough) return;
     const rest = all.subarray(this.read(all, take));
     this.waitingBytes = 0;
-    if (rest.length > 0) this.hold(rest);
-    else this.held = NOTHING;
+    if (rest.length > 0) this.append(rest);
+    else this.buffer = NOTHING;
   }
 
   /** Appends to the buffer and returns its content. The buffer doubles when it is full, so even single bytes are copied only a few times. */
-  private hold(bytes: Buffer): Buffer {
+  private append(bytes: Buffer): Buffer {
     const total = this.waitingBytes + bytes.length;
-    if (total > this.held.length) {
+    if (total > this.buffer.length) {
       const larger = Buffer.allocUnsafeSlow(Math.max(total, 2 * this.waitingBytes));
-      this.held.copy(larger, 0, 0, this.waitingBytes);
-      this.held = larger;
+      this.buffer.copy(larger, 0, 0, this.waitingBytes);
+      this.buffer = larger;
     }
-    bytes.copy(this.held, this.waitingBytes);
+    bytes.copy(this.buffer, this.waitingBytes);
     this.waitingBytes = total;
-    return this.held.subarray(0, total);
+    return this.buffer.subarray(0, total);
   }
 
   /** Returns the offset of the unparsed rest, and sets how many bytes are needed to continue. */

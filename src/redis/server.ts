@@ -6,7 +6,7 @@ import { Buckets } from './buckets.ts';
 import { hasKeys } from './command-list.ts';
 import { Connection, type ConnectionDeps } from './connection.ts';
 import { beginsWithCommand } from './inline-command.ts';
-import { SPACE_COMMANDS } from './key-space.ts';
+import { KEYSPACE_COMMANDS } from './key-space.ts';
 import { RedisMetrics } from './metrics.ts';
 import { encodeReply, Failure } from './reply.ts';
 import { Scripts } from './scripts/scripts.ts';
@@ -15,7 +15,7 @@ import { describeClient, SESSION_COMMANDS } from './session-commands.ts';
 /** Interval of the checks for stalled clients. */
 const POLL_MS = 1000;
 /** TCP keep-alive delay. */
-const ALIVE_MS = 60_000;
+const KEEP_ALIVE_MS = 60_000;
 /** Maximum number of keys that are read concurrently, and of keys that are written. More would take longer, until all of them time out. */
 const PERMITS = 256;
 
@@ -26,7 +26,7 @@ const OTHER_COMMANDS: readonly string[] = ['MULTI', 'QUIT'];
  * HTTP.
  */
 const isCommand = (word: string): boolean =>
-  (word !== 'HELLO' && [SESSION_COMMANDS, SPACE_COMMANDS].some((commands) => Object.hasOwn(commands, word))) ||
+  (word !== 'HELLO' && [SESSION_COMMANDS, KEYSPACE_COMMANDS].some((commands) => Object.hasOwn(commands, word))) ||
   hasKeys(word) ||
   OTHER_COMMANDS.includes(word);
 
@@ -61,12 +61,12 @@ export class RedisServer implements OtherProtocol {
     };
   }
 
-  isSpokenIn(first: Uint8Array): boolean {
+  matches(first: Uint8Array): boolean {
     return beginsWithCommand(first, isCommand);
   }
 
   take(socket: Socket, first: Buffer): void {
-    socket.setKeepAlive(true, ALIVE_MS);
+    socket.setKeepAlive(true, KEEP_ALIVE_MS);
     const connection = new Connection(socket, this.deps, ++this.lastId);
     this.connections.add(connection);
     this.pollTimer ??= setInterval(() => this.poll(), POLL_MS).unref();
@@ -83,7 +83,7 @@ export class RedisServer implements OtherProtocol {
     for (const connection of this.connections) connection.end();
   }
 
-  cut(): void {
+  closeAll(): void {
     for (const connection of this.connections) connection.destroy();
   }
 

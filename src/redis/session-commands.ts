@@ -18,15 +18,19 @@ export interface SessionContext extends InfoSource {
 }
 
 interface SessionCommand {
-  readonly least: number;
-  readonly most: number;
+  readonly minArgs: number;
+  readonly maxArgs: number;
   readonly run: (context: SessionContext, args: readonly string[]) => Reply;
 }
 
 const MANY = Number.POSITIVE_INFINITY;
 const TOKEN_CHARS_MAX = 1024;
 
-const command = (least: number, most: number, run: SessionCommand['run']): SessionCommand => ({ least, most, run });
+const command = (minArgs: number, maxArgs: number, run: SessionCommand['run']): SessionCommand => ({
+  minArgs,
+  maxArgs,
+  run,
+});
 
 export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
   PING: command(0, 1, (_, [text]) => text ?? new Status('PONG')),
@@ -57,7 +61,7 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
   COMMAND: command(0, MANY, (_, args) => describeCommands(Object.keys(SESSION_COMMANDS), args)),
   CONFIG: command(1, MANY, ({ session }, [word, ...patterns]) => {
     const name = word?.toUpperCase();
-    if (patterns.some((pattern) => pattern.toLowerCase() === 'databases')) session.isForOneServer = true;
+    if (patterns.some((pattern) => pattern.toLowerCase() === 'databases')) session.expectsStandalone = true;
     if (name === 'GET')
       return new Pairs(
         patterns.flatMap((pattern) =>
@@ -65,7 +69,7 @@ export const SESSION_COMMANDS: Readonly<Record<string, SessionCommand>> = {
         ),
       );
     if (name === 'RESETSTAT') return OK;
-    throw unknownPart('CONFIG', word);
+    throw unknownSubcommand('CONFIG', word);
   }),
   INFO: command(0, MANY, info),
   ROLE: command(0, 0, () => ['master', 0, []]),
@@ -89,7 +93,7 @@ const SETTINGS: readonly (readonly [name: string, value: string])[] = [
 /** Libraries that detect clusters by themselves, by the names that they report. */
 const CLUSTER_AWARE_LIBRARIES: readonly string[] = ['rueidis', 'valkey'];
 
-const unknownPart = (name: string, word: string | undefined): CommandError =>
+const unknownSubcommand = (name: string, word: string | undefined): CommandError =>
   new CommandError(`ERR unknown subcommand '${word}' of ${name}`);
 
 /** `HELLO 3 AUTH user password SETNAME name`. A malformed option changes nothing. */
@@ -174,13 +178,13 @@ function client({ service, session, clients }: SessionContext, [word, ...args]: 
     case 'LIST':
       return mayAdminister(service, session) ? clients().join('\n') : describeClient(session);
     case 'SETINFO':
-      if (CLUSTER_AWARE_LIBRARIES.includes(args[1]?.toLowerCase() ?? '')) session.isForOneServer = true;
+      if (CLUSTER_AWARE_LIBRARIES.includes(args[1]?.toLowerCase() ?? '')) session.expectsStandalone = true;
       return OK;
     case 'NO-EVICT':
     case 'NO-TOUCH':
       return OK;
     default:
-      throw unknownPart('CLIENT', word);
+      throw unknownSubcommand('CLIENT', word);
   }
 }
 
@@ -191,13 +195,13 @@ function nameIn(name = ''): string {
 }
 
 /** Fields without statistics. Some releases of redis-py fail if one is missing. */
-const NO_FIGURES = 'age idle sub psub multi qbuf qbuf-free argv-mem obl oll omem tot-mem'
+const ZERO_STATS = 'age idle sub psub multi qbuf qbuf-free argv-mem obl oll omem tot-mem'
   .split(' ')
   .map((field) => `${field}=0`)
   .join(' ');
 
 export const describeClient = ({ id, name, version, bucket, database }: Session): string =>
-  `id=${id} name=${name} resp=${version} db=${database} bucket=${bucket} ${NO_FIGURES}`;
+  `id=${id} name=${name} resp=${version} db=${database} bucket=${bucket} ${ZERO_STATS}`;
 
 function script({ scripts }: SessionContext, [word, ...args]: readonly string[]): Reply {
   switch (word?.toUpperCase()) {
@@ -212,6 +216,6 @@ function script({ scripts }: SessionContext, [word, ...args]: readonly string[])
     case 'KILL':
       throw new CommandError('NOTBUSY No scripts in execution right now.');
     default:
-      throw unknownPart('SCRIPT', word);
+      throw unknownSubcommand('SCRIPT', word);
   }
 }

@@ -20,7 +20,7 @@ export class Session {
    * databases before it asks for the nodes of a cluster, would then use only one database; rueidis and valkey-go would refuse commands on several
    * keys.
    */
-  isForOneServer = false;
+  expectsStandalone = false;
   /** Number of owners that have the client's last write. */
   owners = 1;
   /** The client's password. */
@@ -61,7 +61,7 @@ export class Session {
     this.version = 2;
     this.name = '';
     this.isReadOnly = false;
-    this.isForOneServer = false;
+    this.expectsStandalone = false;
     this.token = undefined;
     this.auth = undefined;
     this.user = DEFAULT_USER;

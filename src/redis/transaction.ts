@@ -3,7 +3,7 @@ import { CommandError } from './commands/command.ts';
 import { bytesOf, keyIdOf, type Target, type Task } from './key-group.ts';
 import type { KeyPlan, KeyStep } from './key-plan.ts';
 import type { AtomicPart } from './key-queue.ts';
-import { type Failure, NO_LIST, type Reply } from './reply.ts';
+import { type Failure, NULL_ARRAY, type Reply } from './reply.ts';
 import type { WatchedKey } from './watched-key.ts';
 
 export interface Watch {
@@ -21,7 +21,7 @@ const STEP_BYTES = 100;
 export class Transaction {
   private readonly plans: KeyPlan[] = [];
   /** A command was refused, so `EXEC` must apply none. */
-  isBroken = false;
+  isAborted = false;
 
   heldBytes = 0;
 
@@ -43,7 +43,7 @@ export class Transaction {
     targetOf: (key: string, isWrite: boolean) => Target,
     done: (reply: Reply) => void,
   ): readonly AtomicPart[] {
-    if (this.isBroken) throw new CommandError('EXECABORT Transaction discarded because of previous errors.');
+    if (this.isAborted) throw new CommandError('EXECABORT Transaction discarded because of previous errors.');
     const steps = this.plans.flatMap((plan) => plan.steps);
     if (steps.length === 0) return this.checks(watches, done);
     const keys = new Map<string, KeyStep[]>();
@@ -52,7 +52,7 @@ export class Transaction {
       if (own === undefined) keys.set(step.key, [step]);
       else own.push(step);
     }
-    const mayBeSplit = watches.size === 0 && steps.every(({ command }) => command.isRepeatable);
+    const mayBeSplit = watches.size === 0 && steps.every(({ command }) => command.isIdempotent);
     if (keys.size > 1 && !mayBeSplit) throw new CommandError(`${CROSS_SLOT}this MULTI`);
     const replies = new Map<KeyStep, Reply>();
     return Array.from(keys, ([key, own]) => {
@@ -70,7 +70,7 @@ export class Transaction {
           if (replies.set(step, reply).size === steps.length) done(this.joined(replies));
         },
       });
-      return { place: target, tasks: own.map(taskOf), terms: { watched, unmet: () => done(NO_LIST) } };
+      return { place: target, tasks: own.map(taskOf), watch: { watched, onChanged: () => done(NULL_ARRAY) } };
     });
   }
 
@@ -81,7 +81,7 @@ export class Transaction {
   private checks(watches: Watches, done: (reply: Reply) => void): readonly AtomicPart[] {
     let left = watches.size;
     let rejection: Reply | undefined;
-    const checked = (problem: Failure | typeof NO_LIST | undefined): void => {
+    const checked = (problem: Failure | typeof NULL_ARRAY | undefined): void => {
       rejection ??= problem;
       if (--left <= 0) done(rejection ?? this.joined(new Map()));
     };
@@ -89,7 +89,7 @@ export class Transaction {
     return Array.from(watches.values(), ({ target, watched }) => ({
       place: target,
       tasks: [],
-      terms: { watched, unmet: () => checked(NO_LIST), seen: checked },
+      watch: { watched, onChanged: () => checked(NULL_ARRAY), onRead: checked },
     }));
   }
 

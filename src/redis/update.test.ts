@@ -3,7 +3,7 @@ import type { CurrentValue, Update } from '../core/key-change.ts';
 import type { Step } from './commands/command.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
 import { encodeReply } from './reply.ts';
-import { decodeReplies, readUpdate, summarised, summaryOf, updateOf } from './update.ts';
+import { decodeReplies, readUpdate, repliesFromSummary, summaryOf, updateOf } from './update.ts';
 
 const NOW_MS = 1_700_000_000_000;
 const VALUE_BYTES_MAX = 20;
@@ -18,7 +18,7 @@ function steps(...lines: readonly string[]): readonly Step[] {
 }
 
 const update = (...lines: readonly string[]): Update =>
-  updateOf(steps(...lines), { version: 2, chance: 0.5 }, VALUE_BYTES_MAX);
+  updateOf(steps(...lines), { version: 2, seed: 0.5 }, VALUE_BYTES_MAX);
 
 const current = (text: string, more: Partial<CurrentValue> = {}): CurrentValue => ({
   ...{ value: Buffer.from(text), contentType: '', meta: [], expiresMs: undefined },
@@ -98,7 +98,7 @@ it('carries out thousands of steps without a copy of all members for each', () =
     ['zset', Object.fromEntries(current.map((name) => [name, 1])), (index: number) => ['ZADD', '1', `n${index}`]],
   ] as const) {
     const lines = Array.from({ length: 10_000 }, (_, index) => added(index).join(' '));
-    const many = updateOf(steps(...lines), { version: 2, chance: 0.5 }, 4 * 1024 * 1024);
+    const many = updateOf(steps(...lines), { version: 2, seed: 0.5 }, 4 * 1024 * 1024);
     const before = { value: Buffer.from(JSON.stringify(value)), contentType: `application/vnd.quorate.${type}+json` };
     const { change, reply } = many.apply({ ...before, meta: [] }, NOW_MS);
     expect(textsOf(reply).at(-1)).toBe(type === 'list' ? ':30000\r\n' : ':1\r\n');
@@ -111,7 +111,7 @@ describe('a repeated command has its first answer,', () => {
   it.each([[['+OK\r\n']], [['+OK\r\n', '+OK\r\n']], [[':0\r\n']], [[':4294967279\r\n']], [['$-1\r\n']]])(
     'such as %j',
     (texts) => {
-      const replies = summarised(summaryOf(texts), texts.length);
+      const replies = repliesFromSummary(summaryOf(texts), texts.length);
       expect(replies.map((reply) => encodeReply(reply, 2))).toEqual(texts);
     },
   );
@@ -119,7 +119,7 @@ describe('a repeated command has its first answer,', () => {
   it.each([[[':4294967280\r\n']], [[':-1\r\n']], [['$1\r\na\r\n']], [[':1\r\n', ':2\r\n']], [['-ERR a\r\n']]])(
     'or an error that says that it was done, such as for %j',
     (texts) => {
-      const replies = summarised(summaryOf(texts), texts.length);
+      const replies = repliesFromSummary(summaryOf(texts), texts.length);
       expect(replies).toHaveLength(texts.length);
       for (const reply of replies) expect(encodeReply(reply, 2)).toMatch(/^-ERR the command was applied/);
     },

@@ -4,9 +4,9 @@ import { UNLIMITED } from '../core/cluster/bucket-properties.ts';
 import { type CurrentValue, DELETE, type Delete, type Put, type Update } from '../core/key-change.ts';
 import { messageOf } from '../errors.ts';
 import { TAKE, UNTAKE } from './blocking/take.ts';
-import { type Call, CommandError, chanceAt, type Step, withExpiry } from './commands/command.ts';
+import { type Call, CommandError, type Step, seedAt, withExpiry } from './commands/command.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
-import { entryAt, hasEnds, toStore } from './hash-ends.ts';
+import { entryAt, hasExpiries, toStore } from './hash-expiry.ts';
 import { Encoded, encodeReply, Failure, type Reply, type RespVersion } from './reply.ts';
 import { LUA_COMMANDS } from './scripts/lua-command.ts';
 import { type Entry, NEVER, storedValue, valueIn } from './value.ts';
@@ -15,12 +15,12 @@ export interface StepsOptions {
   /** The protocol version of the replies. */
   readonly version: RespVersion;
   /** A random number in [0, 1), drawn for each update. */
-  readonly chance: number;
+  readonly seed: number;
 }
 
 const INTERNAL_COMMANDS = new Map(Object.entries({ TAKE, UNTAKE }));
 
-const CHANCES = 2 ** 32;
+const UINT32_RANGE = 2 ** 32;
 /**
  * Maximum number of steps that are checked one by one if the value becomes too large. Each check encodes the whole value, so more of them would block
  * the node.
@@ -32,23 +32,23 @@ const REPLY_BYTES_MAX = 16 * 1024 * 1024;
 const TOO_LONG = new Failure('ERR the command was applied, but its reply and those before it are too long');
 
 /** Returns an update that applies all steps in order, atomically. */
-export function updateOf(steps: readonly Step[], { version, chance }: StepsOptions, valueBytesMax: number): Update {
+export function updateOf(steps: readonly Step[], { version, seed }: StepsOptions, valueBytesMax: number): Update {
   const out = new ByteWriter()
     .u8(version)
-    .u32(Math.floor(chance * CHANCES))
+    .u32(Math.floor(seed * UINT32_RANGE))
     .varint(steps.length);
   for (const { name, args } of steps) {
     out.string(name).varint(args.length);
     for (const arg of args) out.bytes(Buffer.from(arg, 'latin1'));
   }
-  return new RedisUpdate(out.copy(), steps, version, chance, valueBytesMax);
+  return new RedisUpdate(out.copy(), steps, version, seed, valueBytesMax);
 }
 
 /** Errors: DecodeError, also for a command that this release does not support. */
 export function readUpdate(input: Uint8Array, valueBytesMax: number): Update {
   const source = new ByteReader(input);
   const version = source.u8() === 2 ? 2 : 3;
-  const chance = source.u32() / CHANCES;
+  const seed = source.u32() / UINT32_RANGE;
   const steps = Array.from({ length: countIn(source) }, (): Step => {
     const name = source.string();
     const command = COMMANDS_ON_KEYS.get(name) ?? LUA_COMMANDS.get(name) ?? INTERNAL_COMMANDS.get(name);
@@ -57,7 +57,7 @@ export function readUpdate(input: Uint8Array, valueBytesMax: number): Update {
     return { name, command, args };
   });
   source.end();
-  return new RedisUpdate(input, steps, version, chance, valueBytesMax);
+  return new RedisUpdate(input, steps, version, seed, valueBytesMax);
 }
 
 function countIn(source: ByteReader): number {
@@ -73,25 +73,25 @@ class RedisUpdate implements Update {
     readonly input: Uint8Array,
     private readonly steps: readonly Step[],
     private readonly version: RespVersion,
-    private readonly chance: number,
+    private readonly seed: number,
     private readonly valueBytesMax: number,
   ) {}
 
   apply(before: CurrentValue | undefined, nowMs: number, ttlMs?: number): ReturnType<Update['apply']> {
     const entry = before && entryOf(before, nowMs);
-    const newEndMs = ttlMs === undefined ? NEVER : Math.floor(nowMs) + ttlMs;
+    const defaultExpiresMs = ttlMs === undefined ? NEVER : Math.floor(nowMs) + ttlMs;
     // A value above a limit that was lowered later may keep its size, or shrink.
     const limit = Math.max(this.valueBytesMax, before?.value.length ?? 0);
     const bytesMax = this.steps[0]?.command === UNTAKE ? Number.POSITIVE_INFINITY : limit;
-    const call = { nowMs, chance: this.chance, bytesMax, newEndMs };
-    let [replies, after, isChanged] = applied(this.steps, entry, call, false);
+    const call = { nowMs, seed: this.seed, bytesMax, defaultExpiresMs };
+    let [replies, after, isChanged] = applySteps(this.steps, entry, call, false);
     let change = isChanged ? changeTo(before, entry, after) : undefined;
     if (change?.kind === 'put' && change.value.length > bytesMax) {
       // One of the steps makes it too large, and only that one must fail.
       [replies, after, isChanged] =
         this.steps.length > CHECKED_MAX
           ? [this.readsAlone(entry, call), entry, false]
-          : applied(this.steps, entry, call, true);
+          : applySteps(this.steps, entry, call, true);
       change = isChanged ? changeTo(before, entry, after) : undefined;
     }
     let bytes = 0;
@@ -105,9 +105,11 @@ class RedisUpdate implements Update {
     return { change, lifeMs, reply: encodeReplies(texts), summary: summaryOf(texts) };
   }
 
-  private readsAlone(entry: Entry | undefined, call: Moment): readonly Reply[] {
+  private readsAlone(entry: Entry | undefined, call: CallEnv): readonly Reply[] {
     const rejected = new Failure(`${tooLong(call.bytesMax)}${REJECTED_TOGETHER}`);
-    return this.steps.map((step) => (step.command.isWrite ? rejected : (applied([step], entry, call)[0][0] ?? null)));
+    return this.steps.map((step) =>
+      step.command.isWrite ? rejected : (applySteps([step], entry, call)[0][0] ?? null),
+    );
   }
 }
 
@@ -122,30 +124,30 @@ export function areRejectedTogether(steps: readonly Step[], replies: readonly Re
 export const entryOf = (current: CurrentValue, nowMs: number): Entry | undefined =>
   entryAt(nowMs, { value: valueIn(current), expiresMs: current.expiresMs ?? NEVER });
 
-export type Moment = Omit<Call, 'args' | 'drafts'>;
+export type CallEnv = Omit<Call, 'args' | 'drafts'>;
 
 /**
  * Applies the steps in order. A step that fails does not affect the others, as in Redis. `isChecked`: the size of the value is checked after each
  * step, which is slow. A key that is created and deleted again counts as changed, so that `WATCH` notices it.
  */
-export function applied(
+export function applySteps(
   steps: readonly Step[],
   before: Entry | undefined,
-  moment: Moment,
+  env: CallEnv,
   isChecked = false,
 ): readonly [replies: readonly Reply[], after: Entry | undefined, isChanged: boolean] {
-  const { nowMs, bytesMax, newEndMs } = moment;
+  const { nowMs, bytesMax, defaultExpiresMs } = env;
   let entry = before;
   let isChanged = false;
   const drafts = {};
   const replies = steps.map(({ name, command, args }, index): Reply => {
-    const chance = chanceAt(moment.chance, index);
+    const seed = seedAt(env.seed, index);
     try {
-      const call = { args, nowMs, chance, bytesMax, newEndMs, drafts: isChecked ? {} : drafts };
+      const call = { args, nowMs, seed, bytesMax, defaultExpiresMs, drafts: isChecked ? {} : drafts };
       const [reply, after, isTouched = after !== entry] = command.apply(entry, call);
       if (isChecked && after !== undefined && after !== entry) checkSize(after, bytesMax);
       isChanged ||= isTouched;
-      entry = withExpiry(after, newEndMs);
+      entry = withExpiry(after, defaultExpiresMs);
       return reply;
     } catch (error) {
       if (error instanceof CommandError) return error.reply;
@@ -169,7 +171,7 @@ function changeTo(
 ): Put | Delete {
   if (after === undefined) return DELETE;
   // Keeps the metadata that HTTP clients have set.
-  if (current !== undefined && after.value === before?.value && !hasEnds(after.value)) {
+  if (current !== undefined && after.value === before?.value && !hasExpiries(after.value)) {
     const { value, contentType, meta } = current;
     return { kind: 'put', value, contentType, meta };
   }
@@ -205,14 +207,14 @@ export function summaryOf(texts: readonly string[]): number {
   if (text === '$-1\r\n' || text === '_\r\n') return NULL;
   const number = /^:(\d{1,10})\r\n$/.exec(text)?.[1];
   const summary = number === undefined ? UNKNOWN : Number(number) + FIRST_NUMBER;
-  return summary < CHANCES ? summary : UNKNOWN;
+  return summary < UINT32_RANGE ? summary : UNKNOWN;
 }
 
-const DONE_BEFORE = new Failure('ERR the command was applied, but its reply was lost with a node: do not retry it');
+const REPLY_LOST = new Failure('ERR the command was applied, but its reply was lost with a node: do not retry it');
 
 /** Returns the replies to `count` steps that were applied before. */
-export function summarised(summary: number, count: number): readonly Reply[] {
+export function repliesFromSummary(summary: number, count: number): readonly Reply[] {
   if (summary === ALL_OK) return Array.from({ length: count }, () => new Encoded('+OK\r\n'));
   if (summary === NULL) return [null];
-  return summary < FIRST_NUMBER ? Array.from({ length: count }, () => DONE_BEFORE) : [summary - FIRST_NUMBER];
+  return summary < FIRST_NUMBER ? Array.from({ length: count }, () => REPLY_LOST) : [summary - FIRST_NUMBER];
 }

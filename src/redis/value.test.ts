@@ -18,7 +18,7 @@ it('stores what people can read over HTTP', () => {
     }),
   ).toEqual({ Zoë: 'café', n: '1' });
   const fields = new Map([['otp', '123']]);
-  expect(jsonIn({ type: 'hash', fields, ends: new Map([['otp', 5]]) })).toEqual({
+  expect(jsonIn({ type: 'hash', fields, expiries: new Map([['otp', 5]]) })).toEqual({
     otp: '123',
     '\0expires': { fields: { otp: 5 } },
   });
@@ -53,8 +53,13 @@ const value: fc.Arbitrary<Value> = fc.oneof(
   text.map((text): Value => ({ type: 'string', text })),
   fc.array(fc.tuple(text, text), some).map((fields): Value => ({ type: 'hash', fields: new Map(fields) })),
   fc.array(fc.tuple(text, text, fc.nat()), some).map((fields): Value => {
-    const ends = new Map(fields.map(([name, , end]) => [name, end]));
-    return { type: 'hash', fields: new Map(fields.map(([name, value]) => [name, value])), ends, keyEndsMs: Infinity };
+    const expiries = new Map(fields.map(([name, , end]) => [name, end]));
+    return {
+      type: 'hash',
+      fields: new Map(fields.map(([name, value]) => [name, value])),
+      expiries,
+      keyExpiresMs: Infinity,
+    };
   }),
   fc.array(text, some).map((members): Value => ({ type: 'set', members: new Set(members) })),
   fc.array(text, some).map((items): Value => ({ type: 'list', items })),

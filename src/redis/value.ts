@@ -14,9 +14,9 @@ export interface Hash {
   readonly type: 'hash';
   readonly fields: ReadonlyMap<string, string>;
   /** Expiry of fields, in ms since 1970. Undefined if none expires. */
-  readonly ends?: ReadonlyMap<string, number>;
+  readonly expiries?: ReadonlyMap<string, number>;
   /** The key's own {@link Entry.expiresMs}, if the store expires the key earlier, with its last field. */
-  readonly keyEndsMs?: number;
+  readonly keyExpiresMs?: number;
 }
 
 export type ValueType = Value['type'];
@@ -54,7 +54,7 @@ export function storedValue(value: Value): StoredValue {
 function jsonOf(value: Exclude<Value, { type: 'string' }>): string {
   switch (value.type) {
     case 'hash':
-      return jsonObject(value.fields, jsonText, endsMember(value));
+      return jsonObject(value.fields, jsonText, expiriesMember(value));
     case 'zset':
       return jsonObject(value.scores, (score) => (Number.isFinite(score) ? String(score) : `"${score}"`));
     case 'set':
@@ -69,12 +69,12 @@ function jsonObject<T>(entries: ReadonlyMap<string, T>, jsonValue: (value: T) =>
 }
 
 /** The member of a stored hash with the expiry of its fields. Its value is an object, while those of fields are strings. */
-const ENDS = '\0expires';
+const EXPIRIES = '\0expires';
 
-function endsMember({ ends, keyEndsMs }: Hash): string {
-  if (ends === undefined) return '';
-  const key = keyEndsMs === undefined ? '' : `,"key":${keyEndsMs === NEVER ? null : keyEndsMs}`;
-  return `,${JSON.stringify(ENDS)}:{"fields":${jsonObject(ends, String)}${key}}`;
+function expiriesMember({ expiries, keyExpiresMs }: Hash): string {
+  if (expiries === undefined) return '';
+  const key = keyExpiresMs === undefined ? '' : `,"key":${keyExpiresMs === NEVER ? null : keyExpiresMs}`;
+  return `,${JSON.stringify(EXPIRIES)}:{"fields":${jsonObject(expiries, String)}${key}}`;
 }
 
 /** Decodes a stored value. If HTTP clients have labelled a value as a hash, set or list, but it is not one, it counts as a string. */
@@ -130,20 +130,23 @@ function objectIn(type: 'hash' | 'zset', json: unknown): Value | undefined {
 }
 
 function hashIn(json: object, entries: readonly (readonly [string, unknown])[]): Hash | undefined {
-  const stored = Object.hasOwn(json, ENDS) ? (json as Record<string, unknown>)[ENDS] : undefined;
-  const hasEnds = typeof stored === 'object' && stored !== null;
-  const texts = hasEnds ? entries.filter(([name]) => name !== ENDS) : entries;
+  const stored = Object.hasOwn(json, EXPIRIES) ? (json as Record<string, unknown>)[EXPIRIES] : undefined;
+  const hasExpiries = typeof stored === 'object' && stored !== null;
+  const texts = hasExpiries ? entries.filter(([name]) => name !== EXPIRIES) : entries;
   if (texts.length === 0 || !texts.every((entry): entry is [string, string] => typeof entry[1] === 'string'))
     return undefined;
   const fields = new Map(texts.map(([name, value]) => [textIn(name), textIn(value)]));
-  if (!hasEnds) return { type: 'hash', fields };
+  if (!hasExpiries) return { type: 'hash', fields };
   const { fields: given, key } = stored as { readonly fields?: unknown; readonly key?: unknown };
-  const ends = Object.entries(given ?? {}).map(([name, end]) => [textIn(name), end] as const);
-  const isEnd = (end: unknown): end is number => typeof end === 'number';
-  if (ends.length === 0 || !ends.every((entry): entry is [string, number] => fields.has(entry[0]) && isEnd(entry[1])))
+  const expiries = Object.entries(given ?? {}).map(([name, end]) => [textIn(name), end] as const);
+  const isExpiry = (end: unknown): end is number => typeof end === 'number';
+  if (
+    expiries.length === 0 ||
+    !expiries.every((entry): entry is [string, number] => fields.has(entry[0]) && isExpiry(entry[1]))
+  )
     return undefined;
-  const keyEndsMs = key === null ? NEVER : key;
-  return { type: 'hash', fields, ends: new Map(ends), ...(isEnd(keyEndsMs) ? { keyEndsMs } : {}) };
+  const keyExpiresMs = key === null ? NEVER : key;
+  return { type: 'hash', fields, expiries: new Map(expiries), ...(isExpiry(keyExpiresMs) ? { keyExpiresMs } : {}) };
 }
 
 function scoreIn(value: unknown): number {
@@ -156,7 +159,7 @@ const BINARY = '\0base64,';
 
 /** Encodes a byte string as JSON, human-readable where possible. Different strings never have the same encoding. */
 function jsonText(text: string): string {
-  if (isAscii(text)) return JSON.stringify(text.startsWith(BINARY) || text === ENDS ? asBinary(text) : text);
+  if (isAscii(text)) return JSON.stringify(text.startsWith(BINARY) || text === EXPIRIES ? asBinary(text) : text);
   const bytes = Buffer.from(text, 'latin1');
   return JSON.stringify(isUtf8(bytes) && !text.startsWith(BINARY) ? bytes.toString() : asBinary(text));
 }

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MemoryStore } from '../../bench/memory-store.ts';
 import { InProcessCluster } from '../../test/in-process-cluster.ts';
 import { get } from '../../test/requests.ts';
-import { PROTOCOL_VERSION_LEAST, RELEASE_LEAST } from '../protocol.ts';
+import { PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../protocol.ts';
 import { startRedis, TestClient } from './test-redis.ts';
 
 type Line = string | readonly string[];
@@ -10,7 +10,7 @@ type Line = string | readonly string[];
 /** A cluster in this process, with one Redis client at each node. One node owns no copy of a given key. */
 function clusterWithClients(isUpgraded: boolean) {
   const cluster = new InProcessCluster({ nodes: 4, partitions: 1 });
-  const previous = { least: PROTOCOL_VERSION_LEAST, latest: PROTOCOL_VERSION_LEAST, release: RELEASE_LEAST };
+  const previous = { least: PROTOCOL_VERSION_MIN, latest: PROTOCOL_VERSION_MIN, release: RELEASE_MIN };
   if (!isUpgraded) cluster.versions.set('n4', previous);
   const clients = new Map<string, TestClient>();
   const servers: Awaited<ReturnType<typeof startRedis>>[] = [];

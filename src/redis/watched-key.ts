@@ -16,7 +16,7 @@ export class WatchedKey {
   private state: WatchedState = { hasValue: false, lastWrite: undefined, untilMs: 0 };
 
   /** `readMs`: when the read began, in ms since 1970. */
-  saw(found: GetResult, readMs: number): void {
+  record(found: GetResult, readMs: number): void {
     const state = stateOf(found);
     const untilMs = state.hasValue ? nextFieldExpiryMs(found, readMs) : Math.floor(readMs) + MISSING_KEY_MS_MAX;
     this.state = { ...state, untilMs };
@@ -50,7 +50,7 @@ const stateOf = ({ siblings: [current], lastWrite }: GetResult): KeyState => ({
 function nextFieldExpiryMs({ siblings: [current] }: GetResult, afterMs: number): number | undefined {
   const value = current !== undefined && typeOf(current.contentType) === 'hash' ? valueIn(current) : undefined;
   if (value?.type !== 'hash') return undefined;
-  const later = [...(value.ends?.values() ?? [])].filter((endMs) => endMs > afterMs);
-  const nextMs = later.reduce((first, endMs) => Math.min(first, endMs), Number.POSITIVE_INFINITY);
+  const later = [...(value.expiries?.values() ?? [])].filter((expiresMs) => expiresMs > afterMs);
+  const nextMs = later.reduce((first, expiresMs) => Math.min(first, expiresMs), Number.POSITIVE_INFINITY);
   return nextMs >= Number.MAX_SAFE_INTEGER ? undefined : Math.floor(nextMs);
 }

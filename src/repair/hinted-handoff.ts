@@ -1,4 +1,4 @@
-import { ByteWriter, decoded } from '../core/bytes.ts';
+import { ByteWriter, tryDecode } from '../core/bytes.ts';
 import type { Dot } from '../core/causality/dot.ts';
 import { type DotSet, dotsIn, isSubset } from '../core/causality/dot-set.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
@@ -295,7 +295,7 @@ export class OwnerClocks {
     const digests = view.partitionsOf(id).map((partition) => ({ partition, digest: NO_DIGEST, content: undefined }));
     writeSyncRequest(out, { epoch: view.epoch, digests });
     this.calls.call(id, METHOD.sync, out.view(), CALL_MS, (outcome) => {
-      const reply = outcome.kind === 'reply' ? decoded(() => readSyncReply(outcome.body)) : undefined;
+      const reply = outcome.kind === 'reply' ? tryDecode(() => readSyncReply(outcome.body)) : undefined;
       if (reply !== undefined) latest.clocks = new Map(reply.differing.map((one) => [one.partition, one.causalClock]));
     });
   }

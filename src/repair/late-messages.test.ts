@@ -4,7 +4,7 @@ import { InProcessCluster } from '../../test/in-process-cluster.ts';
 import { isRaft, isReply, requestMethod } from '../../test/messages.ts';
 import { errorOf, put } from '../../test/requests.ts';
 import type { StagedChange } from '../core/cluster/cluster-state.ts';
-import { isAtRest } from '../core/cluster/ownership-change.ts';
+import { isOwnershipStable } from '../core/cluster/ownership-change.ts';
 import { nodeId, partition } from '../core/ids.ts';
 import { METHOD } from '../protocol.ts';
 
@@ -33,7 +33,7 @@ const rest = () =>
     () =>
       cluster.ids.every((id) => {
         const state = stateOf(id);
-        return state !== undefined && isAtRest(state);
+        return state !== undefined && isOwnershipStable(state);
       }),
     'every partition to be in place',
   );

@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/in-process-cluster.ts';
 import { get, put, valuesOf } from '../../test/requests.ts';
 import type { StagedChange } from '../core/cluster/cluster-state.ts';
-import { isAtRest } from '../core/cluster/ownership-change.ts';
+import { isOwnershipStable } from '../core/cluster/ownership-change.ts';
 import { memberNumber, nodeId, partition } from '../core/ids.ts';
 import { hintKey } from '../replica/hint-records.ts';
 
@@ -28,7 +28,7 @@ async function apply(change: StagedChange, at = 'n1'): Promise<void> {
 }
 
 const rest = (ids: readonly string[] = cluster.ids) =>
-  cluster.until(() => ids.every((id) => isAtRest(stateOf(id))), 'every partition to be in place', 60_000);
+  cluster.until(() => ids.every((id) => isOwnershipStable(stateOf(id))), 'every partition to be in place', 60_000);
 
 /** The number of objects on each node in partitions that it does not own. */
 const leftovers = (ids: readonly string[] = cluster.ids) =>

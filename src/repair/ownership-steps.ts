@@ -1,6 +1,6 @@
 import { isSubset } from '../core/causality/dot-set.ts';
 import type { Member, PartitionOwners } from '../core/cluster/cluster-state.ts';
-import { isAtRest, isNeeded } from '../core/cluster/ownership-change.ts';
+import { isNeeded, isOwnershipStable } from '../core/cluster/ownership-change.ts';
 import type { Epoch, NodeId, Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
@@ -53,7 +53,7 @@ export class OwnershipSteps {
   /** Whether this node has something to do, so that exchanges should come soon. */
   get isDue(): boolean {
     const view = this.deps.currentView();
-    return view !== undefined && (!isAtRest(view.state) || this.hasLeft(view));
+    return view !== undefined && (!isOwnershipStable(view.state) || this.hasLeft(view));
   }
 
   /** The present owners with which a next one has yet to exchange, since they have refused requests from before the change. */

@@ -1,4 +1,4 @@
-import { type ByteReader, ByteWriter, decoded } from '../core/bytes.ts';
+import { type ByteReader, ByteWriter, tryDecode } from '../core/bytes.ts';
 import { EMPTY_CONTAINER } from '../core/causality/container.ts';
 import { type DotSet, isSubset } from '../core/causality/dot-set.ts';
 import { MissingVersions, omittedDot, restoreVersions } from '../core/causality/partial-container.ts';
@@ -258,7 +258,7 @@ async function call<T>(
 ): Promise<T | undefined> {
   const outcome = await calls.request(peer, method, out.view(), CALL_MS);
   if (outcome.kind === 'failed') onTimeout();
-  return outcome.kind === 'reply' ? decoded(() => read(outcome.body)) : undefined;
+  return outcome.kind === 'reply' ? tryDecode(() => read(outcome.body)) : undefined;
 }
 
 const PAUSE_MS_MIN = 1;

@@ -1,5 +1,5 @@
 import { ByteWriter } from '../core/bytes.ts';
-import { encodeContainer, isVoid } from '../core/causality/container.ts';
+import { encodeContainer, isEmptyContainer } from '../core/causality/container.ts';
 import type { Dot } from '../core/causality/dot.ts';
 import { type DotSet, dotsIn, EMPTY_DOTS, hasDot, hasFloor, subtract, union } from '../core/causality/dot-set.ts';
 import { adoptableFloors, type Retirement } from '../core/causality/retirement.ts';
@@ -239,7 +239,7 @@ export function withoutSeen(partition: Partition, { key, object }: StoredObject,
   const omitted = siblings.map(({ dot }) => dot).filter((dot) => hasDot(seen, dot));
   if (omitted.length === 0) return { key, object, omitted };
   const rest = { siblings: siblings.filter(({ dot }) => !hasDot(seen, dot)), context };
-  return { key, object: isVoid(rest) ? undefined : Buffer.from(encodeContainer(rest)), omitted };
+  return { key, object: isEmptyContainer(rest) ? undefined : Buffer.from(encodeContainer(rest)), omitted };
 }
 
 const sizeOf = ({ key, object }: StoredObject): number => key.length + (object?.length ?? 0);

@@ -1,4 +1,4 @@
-import { ByteWriter, decoded } from '../core/bytes.ts';
+import { ByteWriter, tryDecode } from '../core/bytes.ts';
 import { type DotSet, isSubset } from '../core/causality/dot-set.ts';
 import type { NodeId, Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
@@ -185,7 +185,7 @@ export class SyncSession {
     )
       return false;
     const outcome = await calls.request(peer, METHOD.unchanged, new ByteWriter().varint(view.epoch).view(), CALL_MS);
-    return outcome.kind === 'reply' && decoded(() => outcome.body.u8()) === 1;
+    return outcome.kind === 'reply' && tryDecode(() => outcome.body.u8()) === 1;
   }
 
   /** Returns the peer's clocks of the partitions, without those that it refuses to show. */
@@ -210,7 +210,7 @@ export class SyncSession {
     writeSyncRequest(out, { epoch: view.epoch, digests });
     const outcome = await calls.request(peer, METHOD.sync, out.view(), CALL_MS);
     if (outcome.kind === 'refused' && outcome.code === 'not-ready') this.listener.notReady(peer);
-    const reply = outcome.kind === 'reply' ? decoded(() => readSyncReply(outcome.body)) : undefined;
+    const reply = outcome.kind === 'reply' ? tryDecode(() => readSyncReply(outcome.body)) : undefined;
     if (reply === undefined) return new Map();
     const differing = new Map(reply.differing.map((one) => [one.partition, one.causalClock]));
     const clocks = new Map<Partition, DotSet>();

@@ -6,7 +6,7 @@ import { objectKey } from '../core/ids.ts';
 import { encodeVersion, NO_CONTENT } from '../core/kinds/version.ts';
 import { CapacityGuard } from './capacity-guard.ts';
 
-const HEAD = { timestamp: NO_TIMESTAMP, expiresMs: undefined, isDeletion: false, receipts: [] };
+const HEAD = { timestamp: NO_TIMESTAMP, expiresMs: undefined, isTombstone: false, receipts: [] };
 
 function withValues(sizes: readonly number[]): Container {
   const siblings = sizes.map((size, index) => ({

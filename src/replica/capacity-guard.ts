@@ -4,8 +4,8 @@ import { valueBytesIn } from '../core/cluster/bucket-properties.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
 import type { ObjectKey } from '../core/ids.ts';
 import { visibleEntries } from '../core/kinds/crdt/crdt-kind.ts';
-import { isDelete, isRemoval } from '../core/kinds/encoded-version.ts';
-import { contentBytes, crdtBytes, figuresOf, valuesIn } from '../core/kinds/figures.ts';
+import { isRemoval, isTombstone } from '../core/kinds/encoded-version.ts';
+import { contentBytes, crdtBytes, statsOf, valuesIn } from '../core/kinds/sibling-stats.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { SpaceClaim, Store } from '../ports.ts';
@@ -58,7 +58,7 @@ export class CapacityGuard {
   checkDisk(before: Container, after: Container, growth: SpaceClaim = 'growing'): void {
     let bytes = 0;
     for (const { dot, version } of difference(before.siblings, after.siblings).added)
-      if ((!isDelete(version) || isRemoval(version)) && !hasSibling(before, dot)) bytes += version.length;
+      if ((!isTombstone(version) || isRemoval(version)) && !hasSibling(before, dot)) bytes += version.length;
     if (bytes === 0 || this.store.hasSpaceFor(bytes)) return;
     const claim = reducingClaim(before.siblings, after.siblings);
     // Deleting a counter leaves a record of its sums.
@@ -92,8 +92,8 @@ export class CapacityGuard {
         outcome: 'not_applied',
         retryable: false,
       });
-    const all = figuresOf(after.siblings).bytes;
-    if (all <= objectBytes || all <= figuresOf(before.siblings).bytes) return;
+    const all = statsOf(after.siblings).bytes;
+    if (all <= objectBytes || all <= statsOf(before.siblings).bytes) return;
     if (crdtBytes(after.siblings) < crdtBytes(before.siblings)) return;
     const detail = 'the key remembers as many removals and operations with an Idempotency-Key as it can';
     throw new StoreError('overloaded', detail, { outcome: 'not_applied', retryable: true, retryAfterS: 60 });
@@ -112,5 +112,5 @@ export const isGrowth = (before: Siblings, after: Siblings): boolean => reducing
 function reducingClaim(before: Siblings, after: Siblings): SpaceClaim | undefined {
   const [had, has] = [contentBytes(before), contentBytes(after)];
   if (had === 0 || has > had) return undefined;
-  return has < had || figuresOf(after).bytes <= figuresOf(before).bytes ? 'shrinking' : 'replacing';
+  return has < had || statsOf(after).bytes <= statsOf(before).bytes ? 'shrinking' : 'replacing';
 }

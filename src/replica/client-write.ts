@@ -8,7 +8,7 @@ import type { ForwardedWrite } from '../protocol.ts';
 
 /** A write as its coordinator stores it. */
 export interface LocalRequest extends ForwardedWrite {
-  /** Default: the next one. The second write of a blind one (rule C13) has the stamp that `secondStamp` gives it. */
+  /** Default: the next one. The second write of a blind one (rule C13) has the stamp that `followUpTimestamp` gives it. */
   readonly timestamp?: Timestamp | undefined;
 }
 
@@ -29,6 +29,6 @@ export interface NewWrite extends CoordinatedWrite {
   /** The states of sums that the client knows now. */
   readonly sums: readonly SumState[];
   /** What an operation has changed: its new siblings, and as context their dots and those that it has replaced. */
-  readonly change?: Container | undefined;
+  readonly delta?: Container | undefined;
   readonly blind?: BlindWrite | undefined;
 }

@@ -4,7 +4,7 @@ import { writeDot } from '../core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, isSubset, union } from '../core/causality/dot-set.ts';
 import { difference, type Sibling } from '../core/causality/sibling-list.ts';
 import { compareKeys, type ObjectKey } from '../core/ids.ts';
-import { lasting, lastingDifference } from '../core/kinds/reduction.ts';
+import { permanent, permanentDifference } from '../core/kinds/reduction.ts';
 
 /** Hashes the key, the sibling's dot and its version to an unsigned 32-bit number. */
 export type SiblingHash = (key: ObjectKey, sibling: Sibling) => number;
@@ -16,7 +16,7 @@ interface HashScan {
 }
 
 /**
- * An incremental hash of a partition's contents, in place of a Merkle tree: the XOR of the hashes of all {@link lasting} siblings, updated with every
+ * An incremental hash of a partition's contents, in place of a Merkle tree: the XOR of the hashes of all {@link permanent} siblings, updated with every
  * change (rule C10). Contexts are omitted, like siblings that a replica may drop by itself: they may differ between healthy replicas.
  *
  * Owners with equal clocks have equal siblings and so equal hashes, unless a key shows a write that neither clock has. An example is a delete that
@@ -51,8 +51,8 @@ export class ContentHash {
     const scan = this.scan !== undefined && hasScanned(this.scan, key) ? this.scan : undefined;
     if (this.hash === undefined && scan === undefined) return;
     let change = 0;
-    const { gone, added } = lastingDifference(before.siblings, after.siblings, changed);
-    for (const sibling of gone) change ^= this.hashOf(key, sibling);
+    const { removed, added } = permanentDifference(before.siblings, after.siblings, changed);
+    for (const sibling of removed) change ^= this.hashOf(key, sibling);
     for (const sibling of added) change ^= this.hashOf(key, sibling);
     if (this.hash !== undefined) this.hash = (this.hash ^ change) >>> 0;
     if (scan !== undefined) scan.hash ^= change;
@@ -72,7 +72,7 @@ export class ContentHash {
   addScanned(key: ObjectKey, stored: Container): void {
     if (stored.context.length > 0) this.noteClock(stored.context);
     if (this.scan === undefined) return;
-    for (const sibling of lasting(stored.siblings)) this.scan.hash ^= this.hashOf(key, sibling);
+    for (const sibling of permanent(stored.siblings)) this.scan.hash ^= this.hashOf(key, sibling);
     this.scan.lastKey = key;
   }
 

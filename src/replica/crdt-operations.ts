@@ -2,7 +2,7 @@ import { type Container, dotsOf, replaceCovered } from '../core/causality/contai
 import type { Dot } from '../core/causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, hasDot } from '../core/causality/dot-set.ts';
 import { type Sibling, siblingsIn } from '../core/causality/sibling-list.ts';
-import { endMs, type Timestamp } from '../core/causality/timestamp.ts';
+import { expiryTimeMs, type Timestamp } from '../core/causality/timestamp.ts';
 import type { ObjectKey } from '../core/ids.ts';
 import { applyOperation, type OperationDelta, OperationRejection } from '../core/kinds/crdt/apply-operation.ts';
 import {
@@ -21,8 +21,8 @@ import type { Operation } from '../core/kinds/crdt/operation.ts';
 import { NO_STATES } from '../core/kinds/crdt/sum-states.ts';
 import { removedSums, statesRemoved } from '../core/kinds/crdt/sums.ts';
 import { hasCrdtEntries } from '../core/kinds/encoded-version.ts';
-import { figuresOf } from '../core/kinds/figures.ts';
 import { lastTimestamp, visible } from '../core/kinds/reduction.ts';
+import { statsOf } from '../core/kinds/sibling-stats.ts';
 import type { CrdtType } from '../core/kinds/version.ts';
 import { StoreError } from '../errors.ts';
 import type { ClientWrite, MayContinue, NewWrite } from './client-write.ts';
@@ -79,7 +79,7 @@ export class CrdtOperations {
       nowMs,
       timestamp,
       sums: seen,
-      expiresMs: ttlMs === undefined ? undefined : endMs(timestamp, nowMs, ttlMs),
+      expiresMs: ttlMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs, ttlMs),
       continues: (earlier) => mayContinue(causalClock, dot, earlier),
       receipt:
         idempotencyKey === undefined
@@ -88,7 +88,7 @@ export class CrdtOperations {
               fingerprint: this.fingerprint(idempotencyKey),
               digest: this.digest(write),
               expiresMs:
-                Math.ceil(endMs(timestamp, nowMs, receiptMs) / RECEIPT_EXPIRY_STEP_MS) * RECEIPT_EXPIRY_STEP_MS,
+                Math.ceil(expiryTimeMs(timestamp, nowMs, receiptMs) / RECEIPT_EXPIRY_STEP_MS) * RECEIPT_EXPIRY_STEP_MS,
             },
     });
     const dots = added.length === 0 ? [dot] : added.map((sibling) => sibling.dot);
@@ -100,7 +100,7 @@ export class CrdtOperations {
       dots,
       visibleDots: added.length === 0 ? dots : added.filter(isCoverable).map((sibling) => sibling.dot),
       sums,
-      change: { siblings: added, context: addDots(covered, dots) },
+      delta: { siblings: added, context: addDots(covered, dots) },
     };
   }
 
@@ -143,7 +143,7 @@ export class CrdtOperations {
     idempotencyKey: string,
   ): { dots: readonly Dot[]; digest: number } | undefined {
     const fingerprint = this.fingerprint(idempotencyKey);
-    for (const { sibling, list } of receiptPagesIn(figuresOf(siblings).outliving)) {
+    for (const { sibling, list } of receiptPagesIn(statsOf(siblings).bookkeeping)) {
       const [receipt] = list.with(fingerprint);
       if (receipt === undefined) continue;
       const { counter, dots, digest } = receipt;

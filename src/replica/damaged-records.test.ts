@@ -11,9 +11,9 @@ it('a key that was written anew, and found damaged again, is another finding: wh
   damaged.note(key);
   const [first] = damaged.list();
   if (first === undefined) throw new Error('a damaged key');
-  expect([totals.count, damaged.isStill(first)]).toEqual([1, true]);
+  expect([totals.count, damaged.isCurrent(first)]).toEqual([1, true]);
   damaged.markRepaired(key);
-  expect([totals.count, damaged.isStill(first)]).toEqual([0, false]);
+  expect([totals.count, damaged.isCurrent(first)]).toEqual([0, false]);
   damaged.note(key);
-  expect([totals.count, damaged.isStill(first)]).toEqual([1, false]);
+  expect([totals.count, damaged.isCurrent(first)]).toEqual([1, false]);
 });

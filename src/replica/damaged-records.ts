@@ -59,7 +59,7 @@ export class DamagedKeys {
     return this.findings?.has(key) === true;
   }
 
-  isStill(finding: DamagedKey): boolean {
+  isCurrent(finding: DamagedKey): boolean {
     return this.findings?.get(finding.key) === finding;
   }
 

@@ -115,7 +115,7 @@ describe('the dot logs of a node that is stopped', () => {
     actor: fc.integer({ min: 1, max: 3 }),
     counter: fc.integer({ min: 1, max: 40 }),
     key: fc.nat(5),
-    isDeletion: fc.boolean(),
+    isTombstone: fc.boolean(),
   });
 
   it('are the same at the next start', () => {
@@ -124,7 +124,7 @@ describe('the dot logs of a node that is stopped', () => {
         const records = new Records();
         const [before, after] = [new DotLogs().add(), new DotLogs().add()];
         for (const one of writes)
-          before.add({ actor: actor(one.actor), counter: one.counter }, key(one.key), one.isDeletion);
+          before.add({ actor: actor(one.actor), counter: one.counter }, key(one.key), one.isTombstone);
         storeDotLogs(records, [{ partition: partition(7), dotLog: before }]);
         restoreDotLog(records, partition(7), after);
         for (let who = 1; who <= 3; who++)

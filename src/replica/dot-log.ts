@@ -1,6 +1,6 @@
-import { ByteReader, ByteWriter, decoded } from '../core/bytes.ts';
+import { ByteReader, ByteWriter, tryDecode } from '../core/bytes.ts';
 import { type Actor, type Dot, readActor, writeActor } from '../core/causality/dot.ts';
-import { addDot, type DotSet, EMPTY_DOTS, hasDot, subtract, unbrokenUpTo } from '../core/causality/dot-set.ts';
+import { addDot, contiguousUpTo, type DotSet, EMPTY_DOTS, hasDot, subtract } from '../core/causality/dot-set.ts';
 import { decodedObjectKey, type ObjectKey, type Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { MetaChange, Store } from '../ports.ts';
@@ -114,7 +114,8 @@ export class DotLog {
   forgetKnown(clocks: readonly DotSet[]): void {
     for (const [actor, known] of this.actors) {
       let end = known.first + known.keys.length - 1;
-      for (const causalClock of clocks) end = Math.min(end, unbrokenUpTo(causalClock, { actor, counter: known.first }));
+      for (const causalClock of clocks)
+        end = Math.min(end, contiguousUpTo(causalClock, { actor, counter: known.first }));
       if (end >= known.first) this.forget(actor, known, end - known.first + 1);
     }
   }
@@ -198,7 +199,7 @@ export function storeDotLogs(
 export function restoreDotLog(store: Pick<Store, 'meta'>, partition: Partition, dotLog: DotLog): void {
   try {
     const record = store.meta(recordOf(partition));
-    if (record !== undefined) decoded(() => read(new ByteReader(record), dotLog));
+    if (record !== undefined) tryDecode(() => read(new ByteReader(record), dotLog));
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
   }

@@ -7,8 +7,8 @@ import {
   type Partition,
   partition as partitionOf,
 } from '../core/ids.ts';
-import { figuresOf } from '../core/kinds/figures.ts';
-import { areLasting, dueMsOf } from '../core/kinds/reduction.ts';
+import { arePermanent, dueMsOf } from '../core/kinds/reduction.ts';
+import { statsOf } from '../core/kinds/sibling-stats.ts';
 import type { Store } from '../ports.ts';
 
 export interface DueKey {
@@ -43,7 +43,7 @@ export class ExpiryIndex {
   /** Entries of the latest returned keys that still exist. */
   private returned = new Set<string>();
 
-  constructor(private readonly store: Pick<Store, 'meta' | 'applyMeta' | 'metaBehind'>) {}
+  constructor(private readonly store: Pick<Store, 'meta' | 'applyMeta' | 'metaAfter'>) {}
 
   /**
    * Updates the index with each change of a key. {@link ExpiryIndex.found} adds entries that were lost in a crash. Entries of replaced values are
@@ -56,9 +56,9 @@ export class ExpiryIndex {
     after: Container,
     changed = difference(before.siblings, after.siblings),
   ): void {
-    if (areLasting(changed.gone) && areLasting(changed.added)) return;
-    const past = new Set(duesOf(changed.gone));
-    const left = past.size === 0 ? NO_SIBLINGS : figuresOf(after.siblings).ending;
+    if (arePermanent(changed.removed) && arePermanent(changed.added)) return;
+    const past = new Set(duesOf(changed.removed));
+    const left = past.size === 0 ? NO_SIBLINGS : statsOf(after.siblings).collectable;
     for (const one of left) if (past.delete(dueMsOf(one) ?? 0) && past.size === 0) break;
     const changes = [
       ...[...past].map((dueMs) => ({ dueMs, value: undefined })),
@@ -86,7 +86,7 @@ export class ExpiryIndex {
   /** The next keys that were due by `untilMs`: at most `limit`, the earliest first. Errors: storage-failed. */
   next(cursor: IndexCursor, untilMs: number, limit: number): readonly DueKey[] {
     if (untilMs < cursor.nextMs) return [];
-    const following = this.store.metaBehind(DUE, cursor.lastRecord, limit).map(parse);
+    const following = this.store.metaAfter(DUE, cursor.lastRecord, limit).map(parse);
     const due = following.filter(({ dueMs }) => dueMs <= untilMs);
     cursor.lastRecord = due.at(-1)?.record ?? cursor.lastRecord;
     if (following.length < limit || due.length < following.length)
@@ -113,8 +113,8 @@ export class ExpiryIndex {
 
 /** The times at which siblings have to be dropped. */
 function duesOf(siblings: readonly Sibling[]): readonly number[] {
-  if (areLasting(siblings)) return NO_DUES;
-  const dues = figuresOf(siblings).ending.flatMap((one) => dueMsOf(one) ?? []);
+  if (arePermanent(siblings)) return NO_DUES;
+  const dues = statsOf(siblings).collectable.flatMap((one) => dueMsOf(one) ?? []);
   return dues.length < 2 ? dues : [...new Set(dues)];
 }
 

@@ -15,9 +15,9 @@ it('looks ever more rarely at what has to stay, as deletes do while an owner is 
     replicas: {
       expiryIndex,
       of: () => ({
-        dropEnded: (_, nowMs) => {
+        dropExpired: (_, nowMs) => {
           looks.push(nowMs);
-          return { isChanged: false, waitsSinceMs: 0 };
+          return { isChanged: false, blockedSinceMs: 0 };
         },
       }),
     },
@@ -40,9 +40,9 @@ it('looks once at a key that is due many times, as a set is whose members were a
     replicas: {
       expiryIndex,
       of: () => ({
-        dropEnded: (key) => {
+        dropExpired: (key) => {
           looks.push(key);
-          return { isChanged: false, waitsSinceMs: undefined };
+          return { isChanged: false, blockedSinceMs: undefined };
         },
       }),
     },
@@ -59,7 +59,7 @@ it('looks once at a key that is due many times, as a set is whose members were a
 });
 
 /** How many of 10,000 due keys are looked at in 5 s of pauses, if each takes 0.2 ms. */
-async function looksAtBacklog(waitsSinceMs: number | undefined): Promise<number> {
+async function looksAtBacklog(blockedSinceMs: number | undefined): Promise<number> {
   const { store, clock } = await openTestStore();
   const expiryIndex = new ExpiryIndex(store);
   let looks = 0;
@@ -67,9 +67,9 @@ async function looksAtBacklog(waitsSinceMs: number | undefined): Promise<number>
     replicas: {
       expiryIndex,
       of: () => ({
-        dropEnded: () => {
+        dropExpired: () => {
           looks++;
-          return { isChanged: waitsSinceMs === undefined, waitsSinceMs };
+          return { isChanged: blockedSinceMs === undefined, blockedSinceMs };
         },
       }),
     },

@@ -1,7 +1,7 @@
 import type { Timestamp } from '../core/causality/timestamp.ts';
 import type { ObjectKey, Partition } from '../core/ids.ts';
 import type { IsStable } from '../core/kinds/kind.ts';
-import { withoutEnded } from '../core/kinds/reduction.ts';
+import { withoutExpired } from '../core/kinds/reduction.ts';
 import { StoreError } from '../errors.ts';
 import type { Clock, Timer } from '../ports.ts';
 import type { DueKey, ExpiryIndex } from './expiry-index.ts';
@@ -11,7 +11,7 @@ import type { PartitionReplica } from './partition-replica.ts';
 export interface ExpiryDeps {
   readonly replicas: {
     readonly expiryIndex: ExpiryIndex;
-    of(partition: Partition): Pick<PartitionReplica, 'dropEnded'>;
+    of(partition: Partition): Pick<PartitionReplica, 'dropExpired'>;
   };
   readonly hints: Pick<HintStore, 'hintsOf' | 'reduce'>;
   /** The stamp up to which the last write wins in the key's bucket. */
@@ -123,11 +123,11 @@ export class Expiry {
     const { replicas, isStable } = this.deps;
     try {
       const isStableHere: IsStable = (...write) => isStable(partition, ...write);
-      const { isChanged, waitsSinceMs } = replicas.of(partition).dropEnded(key, nowMs, isStableHere);
+      const { isChanged, blockedSinceMs } = replicas.of(partition).dropExpired(key, nowMs, isStableHere);
       if (isChanged) this.dropped++;
       this.reduceHints(key, nowMs);
-      if (waitsSinceMs !== undefined) this.deps.onBlocked?.(partition, key);
-      return waitsSinceMs;
+      if (blockedSinceMs !== undefined) this.deps.onBlocked?.(partition, key);
+      return blockedSinceMs;
     } catch (error) {
       // A damaged record: it is restored from the other owners, and checked again after that.
       if (!(error instanceof StoreError)) throw error;
@@ -140,7 +140,7 @@ export class Expiry {
     const { hints, lwwUntil } = this.deps;
     for (const hint of hints.hintsOf(key)) {
       const before = hint.container.siblings;
-      const { siblings } = withoutEnded(before, lwwUntil(key), nowMs, () => false);
+      const { siblings } = withoutExpired(before, lwwUntil(key), nowMs, () => false);
       if (siblings.length < before.length || siblings.some((one, i) => one !== before[i])) hints.reduce(hint, siblings);
     }
   }

@@ -5,8 +5,8 @@ import { dotSetOf, EMPTY_DOTS, hasDot, subtract } from '../core/causality/dot-se
 import { hintedWrites } from '../core/causality/hinted-writes.ts';
 import type { MemberNumber, ObjectKey, Partition } from '../core/ids.ts';
 import { NO_STATES } from '../core/kinds/crdt/sum-states.ts';
-import { figuresOf } from '../core/kinds/figures.ts';
 import { findMissedWrites, type MissedWrites } from '../core/kinds/missed-writes.ts';
+import { statsOf } from '../core/kinds/sibling-stats.ts';
 import { StoreError } from '../errors.ts';
 import type { MetaChange, Sequence, Store } from '../ports.ts';
 import {
@@ -99,7 +99,7 @@ export class Fallback {
         sums: write.sums ?? NO_STATES,
         covered: context ?? EMPTY_DOTS,
         filled: before,
-        change: undefined,
+        delta: undefined,
         blind: versions.blindOfRetry(write, firstDots[0], before),
         sequence: hint?.sequence ?? 0,
       };
@@ -119,16 +119,7 @@ export class Fallback {
     const sequence = versions.reserveTimestamps(this.addHint(target, write, filled, dots, [counter]));
     replicas.of(partition).ownDots.lastAsFallback = last;
     if (write.change.kind === 'operate') this.remember(key, { last, firstCounter });
-    return {
-      dot,
-      dots: newWrite.visibleDots,
-      sums: newWrite.sums,
-      filled,
-      change: undefined,
-      blind,
-      covered,
-      sequence,
-    };
+    return { dot, dots: newWrite.visibleDots, sums: newWrite.sums, filled, delta: undefined, blind, covered, sequence };
   }
 
   /**
@@ -137,7 +128,7 @@ export class Fallback {
    */
   hintChanged: HintChanged = ({ target, partition, key }, before, after) => {
     const { hints, replicas } = this.deps;
-    if (![before, after].some(({ siblings }) => figuresOf(siblings).ending.length > 0)) return;
+    if (![before, after].some(({ siblings }) => statsOf(siblings).collectable.length > 0)) return;
     try {
       const others = hints.hintsOf(key, target).map(({ container }) => container);
       const containers = [replicas.of(partition).container(key), ...others];

@@ -12,8 +12,8 @@ import {
   type Partition,
   partition as partitionOf,
 } from '../core/ids.ts';
-import { cutPage, inKeyOrder, type KeyPage, sourcesBehind } from '../core/key-page.ts';
-import { behindKey, behindPrefix, type KeyRange } from '../core/key-range.ts';
+import { cutPage, inKeyOrder, type KeyPage, laggingSources } from '../core/key-page.ts';
+import { type KeyRange, keyAfter, keyAfterPrefix } from '../core/key-range.ts';
 import { StoreError } from '../errors.ts';
 import type { Permissions } from '../membership/permissions.ts';
 import { type Clock, type Store, sleep } from '../ports.ts';
@@ -86,7 +86,7 @@ export async function listOwned(deps: ListDeps, request: ListRequest, withinMs: 
   let found = inKeyOrder(scans.map((partitionScan) => partitionScan.drain()));
   let work = 0;
   for (;;) {
-    const lagging = sourcesBehind(scans, found, limit);
+    const lagging = laggingSources(scans, found, limit);
     if (lagging.length === 0 || clock.monotonicMs() >= endMs) break;
     for (const partitionScan of lagging) {
       // With a single partition, the page needs exactly as many keys as are left.
@@ -138,7 +138,7 @@ class PartitionScan {
   }
 
   get next(): ObjectKey | undefined {
-    return this.isDone ? undefined : behindKey(this.lastKey);
+    return this.isDone ? undefined : keyAfter(this.lastKey);
   }
 
   /** The keys found since the last call. */
@@ -182,7 +182,7 @@ class PartitionScan {
     if (listed === 'buckets') {
       const bucket = objectKey(bucketOf(key), '');
       this.found.push({ partition, key: bucket });
-      this.lastKey = behindPrefix(bucket);
+      this.lastKey = keyAfterPrefix(bucket);
       return;
     }
     const isKept = listed === 'values' && versionBytes(stored.siblings) <= KEPT_BYTES;

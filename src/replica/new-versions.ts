@@ -3,7 +3,7 @@ import { type Container, coordinateWrite, dotsOf, versionOf } from '../core/caus
 import type { Dot } from '../core/causality/dot.ts';
 import { type DotSet, hasDot } from '../core/causality/dot-set.ts';
 import type { Sibling } from '../core/causality/sibling-list.ts';
-import { endMs, NO_TIMESTAMP, type Timestamp } from '../core/causality/timestamp.ts';
+import { expiryTimeMs, NO_TIMESTAMP, type Timestamp } from '../core/causality/timestamp.ts';
 import { encodeOperation } from '../core/kinds/crdt/operation.ts';
 import { NO_STATES } from '../core/kinds/crdt/sum-states.ts';
 import { hasCrdtEntries } from '../core/kinds/encoded-version.ts';
@@ -65,10 +65,10 @@ export class NewVersions {
     const { key, context, change, idempotencyKey } = write;
     const isLww = this.deps.lwwUntil(key) === LWW_FOREVER;
     if (context !== undefined && idempotencyKey !== undefined && !isLww)
-      return { timestamp: NO_TIMESTAMP, sparesLater: true };
+      return { timestamp: NO_TIMESTAMP, keepsLater: true };
     // A delete also removes counters, sets and maps. They do not go by stamps, even where the last write wins.
     if (context !== undefined || (isLww && change.kind !== 'delete')) return undefined;
-    return { timestamp, sparesLater: isRepeated || isLww };
+    return { timestamp, keepsLater: isRepeated || isLww };
   }
 
   /** The age of a write that was applied before, as `dot`. Undefined if it has been replaced since. */
@@ -90,14 +90,14 @@ export class NewVersions {
     const isLww = lwwUntil(key) === LWW_FOREVER;
     const replaced = before.siblings.filter((sibling) => isLww || hasDot(covered, sibling.dot));
     const receipts = this.receipts(write, dot, replaced, covered, timestamp);
-    const isDeletion = change.kind === 'delete';
-    if (isDeletion && receipts.length === 0 && timestamp > lwwUntil(key)) return undefined;
-    const lifeMs = isDeletion && receipts.length > 0 ? RECEIPTS_MS : ttlMs;
+    const isTombstone = change.kind === 'delete';
+    if (isTombstone && receipts.length === 0 && timestamp > lwwUntil(key)) return undefined;
+    const lifeMs = isTombstone && receipts.length > 0 ? RECEIPTS_MS : ttlMs;
     const { value, contentType, meta } = change.kind === 'put' ? change : NO_CONTENT;
     return encodeVersion({
       timestamp,
-      expiresMs: lifeMs === undefined ? undefined : endMs(timestamp, nowMs(), lifeMs),
-      isDeletion,
+      expiresMs: lifeMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs(), lifeMs),
+      isTombstone,
       receipts,
       value,
       contentType,

@@ -87,9 +87,9 @@ class Owner {
     return this.replicas.coordinate({ ...clientWrite(address, ''), change, ...more }, actor(this.number));
   }
 
-  take({ dots, change, filled }: LocalWrite): void {
+  take({ dots, delta: change, filled }: LocalWrite): void {
     try {
-      this.replicas.merge({ ...address, dots, container: change ?? filled, changeAt: change && filled.context });
+      this.replicas.merge({ ...address, dots, container: change ?? filled, deltaClock: change && filled.context });
     } catch (error) {
       if (!(error instanceof MissingVersions)) throw error;
       this.replicas.merge({ ...address, dots, container: filled });
@@ -165,7 +165,7 @@ describe('a large counter, set or map', () => {
     two.take(one.operate('map', steps));
     const missed = one.operate('map', [increment(1, 'visits')]);
     two.take(one.operate('map', [increment(1, 'others')]));
-    expect(two.value).toEqual({ ...(one.value as object), visits: 1 });
+    expect(two.value).toEqual({ ...(one.value as object), listener: 1 });
     two.take(missed);
     expect(two.value).toEqual(one.value);
   });
@@ -190,7 +190,7 @@ describe('a large counter, set or map', () => {
     for (let i = 0; i < 100; i++)
       two.take(one.operate('counter', [increment(1)], { ttlMs: 1000, idempotencyKey: `${i}` }));
     nowMs = 2000;
-    one.replicas.of(address.partition).dropEnded(address.key, nowMs, () => true);
+    one.replicas.of(address.partition).dropExpired(address.key, nowMs, () => true);
     two.take(one.operate('counter', [increment(1)]));
     expect([one.value, two.value]).toEqual([1, 1]);
   });
@@ -310,7 +310,7 @@ describe.each([
       const dropEnded = (owner: Owner) => {
         const unheard = written.filter(({ dots }) => !isSubset(dotSetOf(dots), owner.causalClock));
         const isStable = (upTo: Timestamp) => late.length === 0 && unheard.every((one) => one.timestamp > upTo);
-        owner.replicas.of(address.partition).dropEnded(address.key, nowMs, isStable);
+        owner.replicas.of(address.partition).dropExpired(address.key, nowMs, isStable);
       };
       for (const [i, { what, at: by, arrives, ttlMs, pick }] of happenings.entries()) {
         if (what === 'late message') late.splice(pick % Math.max(1, late.length), 1)[0]?.();
@@ -393,7 +393,7 @@ describe('a value that expires', () => {
     expect([one.value, two.value]).toEqual([1, 1]);
     one.take(two.operate('counter', [increment(1)]));
     two.take(one.operate('counter', [increment(1)]));
-    for (const { replicas } of [one, two]) replicas.of(address.partition).dropEnded(address.key, nowMs, () => true);
+    for (const { replicas } of [one, two]) replicas.of(address.partition).dropExpired(address.key, nowMs, () => true);
     expect([one.value, two.value]).toEqual([3, 3]);
   });
 
@@ -485,7 +485,7 @@ describe('a deleted counter', () => {
       const total = left.length === 0 ? undefined : left.reduce((sum, { by }) => sum + by, 0);
       for (const owner of all) {
         expect(owner.value).toBe(total);
-        owner.replicas.of(address.partition).dropEnded(address.key, nowMs, () => true);
+        owner.replicas.of(address.partition).dropExpired(address.key, nowMs, () => true);
         expect(owner.value).toBe(total);
         if (total === undefined) expect(owner.filled.siblings).toEqual([]);
       }

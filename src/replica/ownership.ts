@@ -12,7 +12,7 @@ export const GRACE_MS = 1000;
 export type PartitionRole = 'owner' | 'holder' | 'fallback';
 
 /** The stage of a partition before the present one. */
-interface Before {
+interface PreviousStage {
   readonly since: Epoch;
   readonly endedMs: number;
 }
@@ -26,7 +26,7 @@ interface Before {
  */
 export class Ownership {
   private view: MembershipView | undefined;
-  private readonly before = new Map<Partition, Before>();
+  private readonly previous = new Map<Partition, PreviousStage>();
 
   constructor(
     private readonly self: NodeId,
@@ -63,7 +63,7 @@ export class Ownership {
   /** Whether this node refuses all views of the partition from before its stage in this epoch. */
   isFenced(partition: Partition, epoch: Epoch): boolean {
     const view = this.latestView();
-    return view !== undefined && view.epoch >= epoch && this.stageBefore(partition) === undefined;
+    return view !== undefined && view.epoch >= epoch && this.previousStage(partition) === undefined;
   }
 
   /**
@@ -80,17 +80,17 @@ export class Ownership {
     if (view === undefined) throw new StoreError('conflict', 'the cluster state is not known yet');
     if (partition >= view.state.ownership.length) throw new DecodeError(`partition ${partition}`);
     const since = view.since(partition);
-    if (epoch < since && epoch < (this.stageBefore(partition)?.since ?? since)) {
+    if (epoch < since && epoch < (this.previousStage(partition)?.since ?? since)) {
       throw new StoreError('conflict', `stale view: partition ${partition} changed in epoch ${since}`);
     }
     return view;
   }
 
   /** Undefined once it has ended for good. */
-  private stageBefore(partition: Partition): Before | undefined {
-    const before = this.before.get(partition);
-    if (before === undefined || this.clock.monotonicMs() - before.endedMs < GRACE_MS) return before;
-    this.before.delete(partition);
+  private previousStage(partition: Partition): PreviousStage | undefined {
+    const previous = this.previous.get(partition);
+    if (previous === undefined || this.clock.monotonicMs() - previous.endedMs < GRACE_MS) return previous;
+    this.previous.delete(partition);
     return undefined;
   }
 
@@ -104,7 +104,7 @@ export class Ownership {
     const endedMs = this.clock.monotonicMs();
     for (const [index, { since }] of earlier.entries()) {
       const partition = partitionAt(index);
-      if (since !== view.since(partition)) this.before.set(partition, { since, endedMs });
+      if (since !== view.since(partition)) this.previous.set(partition, { since, endedMs });
     }
     return view;
   }

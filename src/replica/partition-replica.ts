@@ -18,7 +18,7 @@ import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
 import { moveIndex } from '../core/kinds/crdt/entry-index.ts';
 import { withoutSupersededSums } from '../core/kinds/crdt/sums.ts';
 import type { IsStable } from '../core/kinds/kind.ts';
-import { isGuard, reduce, withoutEnded } from '../core/kinds/reduction.ts';
+import { masksOlder, reduce, withoutExpired } from '../core/kinds/reduction.ts';
 import { floorAfterDrop } from '../core/paxos/acceptor.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
@@ -254,7 +254,7 @@ export class PartitionReplica {
     const isNew = dots.length === 0 && theirs.siblings.some(({ dot }) => !hasDot(causalClock, dot));
     const until = this.deps.lwwUntil(key);
     const isMaskGone =
-      dots.length === 0 && mine.siblings.some((one) => isGuard(one, until) && !hasSibling(theirs, one.dot));
+      dots.length === 0 && mine.siblings.some((one) => masksOlder(one, until) && !hasSibling(theirs, one.dot));
     const remote = isNew || isMaskGone ? fill(theirs, theirClock) : fillForKey(theirs, theirClock, mine, dots);
     return this.merge(key, mine, remote, dots);
   }
@@ -327,20 +327,20 @@ export class PartitionReplica {
     return !isSame;
   }
 
-  /** Drops siblings that have ended: see {@link withoutEnded}. */
-  dropEnded(
+  /** Drops siblings that have ended: see {@link withoutExpired}. */
+  dropExpired(
     key: ObjectKey,
     nowMs: number,
     isStable: IsStable,
-  ): { readonly isChanged: boolean; readonly waitsSinceMs: number | undefined } {
+  ): { readonly isChanged: boolean; readonly blockedSinceMs: number | undefined } {
     const mine = this.container(key);
     // Without its dot in the clock, a sibling that is missing here would come back.
-    if (!isSubset(dotsOf(mine), this.causalClock)) return { isChanged: false, waitsSinceMs: nowMs };
+    if (!isSubset(dotsOf(mine), this.causalClock)) return { isChanged: false, blockedSinceMs: nowMs };
     const reduced = this.reduced(key, mine).siblings;
-    const { siblings, waitsSinceMs } = withoutEnded(reduced, this.deps.lwwUntil(key), nowMs, isStable);
+    const { siblings, blockedSinceMs } = withoutExpired(reduced, this.deps.lwwUntil(key), nowMs, isStable);
     const isChanged = !areSame(siblings, mine.siblings);
     if (isChanged) this.apply(key, mine, { ...mine, siblings }, []);
-    return { isChanged, waitsSinceMs };
+    return { isChanged, blockedSinceMs };
   }
 
   /** Removes a key of a copy that is dropped. */

@@ -9,7 +9,7 @@ import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../core/causality/
 import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, nodeId, objectKey, partition } from '../core/ids.ts';
 import { LWW_FOREVER } from '../core/kinds/kind.ts';
-import { addMissed, type MissedWrites, secondStamp } from '../core/kinds/missed-writes.ts';
+import { addMissed, followUpTimestamp, type MissedWrites } from '../core/kinds/missed-writes.ts';
 import { decodeVersion } from '../core/kinds/version.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import { openTestStore } from '../storage/storage-builders.ts';
@@ -74,7 +74,7 @@ class Owner {
   cover({ dot, blind }: LocalWrite, missed: MissedWrites | undefined): LocalWrite[] {
     if (blind === undefined || missed === undefined || missed.dots.length === 0) return [];
     this.replicas.mergeBeforeDelete(address, missed.container);
-    const timestamp = secondStamp(blind, hasDot(missed.dots, dot));
+    const timestamp = followUpTimestamp(blind, hasDot(missed.dots, dot));
     return [
       this.replicas.coordinate({ ...clientWrite(address, undefined, missed.dots), timestamp }, actor(this.number)),
     ];
@@ -117,7 +117,7 @@ interface Named {
 
 const anyStep: fc.Arbitrary<Step> = fc.record({
   at: fc.nat({ max: 2 }),
-  isNamed: fc.constantFrom(true, true, true, false),
+  hasIdempotencyKey: fc.constantFrom(true, true, true, false),
   isDelete: fc.constantFrom(false, false, false, false, true),
   context: fc.option(fc.nat({ max: 6 }), { nil: undefined }),
   arrives: fc.tuple(fc.boolean(), fc.boolean()),

@@ -289,7 +289,7 @@ describe('where the last write wins', () => {
       older,
       brief,
     ]);
-    replicas.of(address.partition).dropEnded(address.key, 100, () => true);
+    replicas.of(address.partition).dropExpired(address.key, 100, () => true);
     expect(siblings()).toEqual([]);
   });
 

@@ -51,7 +51,7 @@ export interface LocalWrite extends Pick<CoordinatedWrite, 'covered'> {
   /** The container that this node holds now. */
   readonly filled: Container;
   /** All that the other owners need if they have applied every earlier write to the key. Undefined: they need the container. */
-  readonly change: Container | undefined;
+  readonly delta: Container | undefined;
   /** Set if the other nodes are to name what the write has yet to replace. */
   readonly blind: BlindWrite | undefined;
   readonly sequence: Sequence;
@@ -134,17 +134,17 @@ export class Replicas {
       const sums = write.sums ?? NO_STATES;
       const blind = versions.blindOfRetry(write, firstDots[0], current);
       const covered = context ?? EMPTY_DOTS;
-      return { dot: firstDots[0], dots: firstDots, sums, filled, change: undefined, blind, covered, sequence };
+      return { dot: firstDots[0], dots: firstDots, sums, filled, delta: undefined, blind, covered, sequence };
     }
     const dot = nextDot(replica, actor);
     const newWrite = versions.make(write, dot, current, causalClock, mayContinue);
-    const { covered, dots, blind, change } = newWrite;
+    const { covered, dots, blind, delta } = newWrite;
     const stored = replica.reduced(key, newWrite.stored);
     if (write.change.kind !== 'delete') this.capacity.checkWrite(key, before, stored);
     const sequence = versions.reserveTimestamps(replica.apply(key, before, stored, dots));
     if (write.change.kind === 'operate') replica.ownDots.lastOperationAsOwner = dot.counter;
     const filled = fill(stored, replica.causalClock);
-    return { dot, dots: newWrite.visibleDots, sums: newWrite.sums, filled, change, blind, covered, sequence };
+    return { dot, dots: newWrite.visibleDots, sums: newWrite.sums, filled, delta, blind, covered, sequence };
   }
 
   /** Whether the write would add data to this node's copy of the key. Stores nothing. Errors: as `coordinate`. */
@@ -168,7 +168,7 @@ export class Replicas {
   merge(request: ReplicateRequest, reportMissed?: (missed: MissedWrites) => void): Sequence {
     const { partition, key, dots, blind, writeBack } = request;
     const replica = this.of(partition);
-    if (request.changeAt !== undefined) checkReplaced(request.container, dots, replica.causalClock);
+    if (request.deltaClock !== undefined) checkReplaced(request.container, dots, replica.causalClock);
     const mine = replica.container(key);
     const theirs = restoreVersions(request.container, mine, replica.causalClock);
     const missed = blind && missedWrites(request, mine, replica, this.deps.versions.latestTimestamp);

@@ -51,7 +51,10 @@ export function writeIngester({ replicas, store, admit, permissions }: IngestDep
     );
     if (sequence === 0) return undefined;
     // The sender deletes a delivered hint after this, so the write must be on disk, whatever the durability setting (H17).
-    return store.durable(sequence, write.delivery === true ? 'flush' : replicas.ownership.durability(write.epoch));
+    return store.durable(
+      sequence,
+      write.isHintDelivery === true ? 'flush' : replicas.ownership.durability(write.epoch),
+    );
   };
 }
 
@@ -66,7 +69,7 @@ export function replicateHandler(ingest: IngestWrite, store: Pick<Store, 'causal
         reply = ackWithMissed(missed);
       };
       const flush = ingest(write, write.blind && reportMissed);
-      if (write.changeAt !== undefined) reply = lackingReply(write.changeAt, store.causalClock(write.partition));
+      if (write.deltaClock !== undefined) reply = lackingReply(write.deltaClock, store.causalClock(write.partition));
       return request.replyAfter(flush, reply);
     } catch (error) {
       if (!(error instanceof MissingVersions)) throw error;

@@ -3,17 +3,17 @@ import {
   type Container,
   EMPTY_CONTAINER,
   encodeContainer,
-  isVoid,
+  isEmptyContainer,
   writeHead,
   writeSibling,
 } from '../core/causality/container.ts';
 import { compareDots, type Dot } from '../core/causality/dot.ts';
-import { LONG } from '../core/causality/sibling-list.ts';
+import { LONG_LIST } from '../core/causality/sibling-list.ts';
 import type { ObjectKey, Partition } from '../core/ids.ts';
 import type { Sequence, Store } from '../ports.ts';
 import { decodeStored } from './damaged-records.ts';
 
-const KEPT_BYTES_MAX = 64 * 1024 ** 2;
+const CACHE_BYTES_MAX = 64 * 1024 ** 2;
 /** The estimated memory of a sibling, with its indexes. */
 const SIBLING_BYTES = 500;
 
@@ -25,13 +25,13 @@ const SIBLING_BYTES = 500;
  */
 export class StoredContainers {
   /** The most recently used one is the last. */
-  private readonly kept = new Map<ObjectKey, EncodedContainer>();
-  private keptBytes = 0;
+  private readonly cache = new Map<ObjectKey, EncodedContainer>();
+  private cachedBytes = 0;
   private readonly out = new ByteWriter();
 
   constructor(
     private readonly store: Pick<Store, 'read' | 'apply'>,
-    private readonly keptBytesMax = KEPT_BYTES_MAX,
+    private readonly cacheBytesMax = CACHE_BYTES_MAX,
   ) {}
 
   /** Errors: storage-failed. */
@@ -39,42 +39,42 @@ export class StoredContainers {
     const stored = this.store.read(partition, key);
     if (stored === undefined) return EMPTY_CONTAINER;
     // Each sibling takes several bytes.
-    const known = stored.length < LONG ? undefined : this.kept.get(key);
-    if (known?.isOf(stored)) return known.container;
+    const known = stored.length < LONG_LIST ? undefined : this.cache.get(key);
+    if (known?.matches(stored)) return known.container;
     const container = decodeStored(partition, stored);
-    if (container.siblings.length >= LONG) this.keep(key, EncodedContainer.decoded(container, stored));
+    if (container.siblings.length >= LONG_LIST) this.addToCache(key, EncodedContainer.decoded(container, stored));
     return container;
   }
 
   /** Replaces `before` by `after`, and adds `dots` to the clock. Siblings that stay must be the same objects in both. */
   replace(partition: Partition, key: ObjectKey, before: Container, after: Container, dots: readonly Dot[]): Sequence {
-    const known = before.siblings.length < LONG ? undefined : this.kept.get(key);
-    if (known?.container !== before || after.siblings.length < LONG)
-      return this.store.apply(partition, key, isVoid(after) ? undefined : encodeContainer(after), dots);
+    const known = before.siblings.length < LONG_LIST ? undefined : this.cache.get(key);
+    if (known?.container !== before || after.siblings.length < LONG_LIST)
+      return this.store.apply(partition, key, isEmptyContainer(after) ? undefined : encodeContainer(after), dots);
     const ends = known.write(this.out, after);
     const sequence = this.store.apply(partition, key, this.out.view(), dots);
     const stored = this.store.read(partition, key);
-    if (stored !== undefined) this.keep(key, new EncodedContainer(after, stored, ends));
+    if (stored !== undefined) this.addToCache(key, new EncodedContainer(after, stored, ends));
     return sequence;
   }
 
-  private keep(key: ObjectKey, object: EncodedContainer): void {
-    this.drop(key);
+  private addToCache(key: ObjectKey, object: EncodedContainer): void {
+    this.evict(key);
     const bytes = memoryOf(object);
-    if (bytes > this.keptBytesMax) return;
-    this.kept.set(key, object);
-    this.keptBytes += bytes;
-    for (const oldest of this.kept.keys()) {
-      if (this.keptBytes <= this.keptBytesMax) break;
-      this.drop(oldest);
+    if (bytes > this.cacheBytesMax) return;
+    this.cache.set(key, object);
+    this.cachedBytes += bytes;
+    for (const oldest of this.cache.keys()) {
+      if (this.cachedBytes <= this.cacheBytesMax) break;
+      this.evict(oldest);
     }
   }
 
-  private drop(key: ObjectKey): void {
-    const object = this.kept.get(key);
+  private evict(key: ObjectKey): void {
+    const object = this.cache.get(key);
     if (object === undefined) return;
-    this.kept.delete(key);
-    this.keptBytes -= memoryOf(object);
+    this.cache.delete(key);
+    this.cachedBytes -= memoryOf(object);
   }
 }
 
@@ -100,7 +100,7 @@ class EncodedContainer {
   }
 
   /** Whether the container has this encoded form. Bytes in the same memory are equal, since they never change. */
-  isOf(bytes: Uint8Array): boolean {
+  matches(bytes: Uint8Array): boolean {
     const { buffer, byteOffset, length } = this.bytes;
     if (bytes.length !== length) return false;
     return (bytes.buffer === buffer && bytes.byteOffset === byteOffset) || bufferOf(bytes).equals(this.bytes);

@@ -3,7 +3,7 @@ import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { epoch, nodeId } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import { batchHandler, readReply } from './batch-handler.ts';
-import { afterLaterView, IncomingRequest, type RequestHandler } from './incoming.ts';
+import { awaitingEpoch, IncomingRequest, type RequestHandler } from './incoming.ts';
 import { memoryLogger } from './test-ports.ts';
 
 let told: string[];
@@ -81,12 +81,12 @@ it('those that this node would refuse because it does not know their view yet ar
   let known = 1;
   const views = {
     currentEpoch: () => epoch(known),
-    reached: async () => {
+    waitForEpoch: async () => {
       known = 2;
     },
   };
   const began: string[] = [];
-  const handler = afterLaterView(views, (body, request) => {
+  const handler = awaitingEpoch(views, (body, request) => {
     const at = body.varint();
     const text = body.string();
     began.push(text);

@@ -389,8 +389,8 @@ class TestWire implements Transport {
     this.receiver = receiver;
   }
 
-  affiliate(): void {}
-  speakFrom(): void {}
+  setClusterIdentity(): void {}
+  setMinVersion(): void {}
   setPeers(): void {}
 
   async identify(): Promise<undefined> {}

@@ -6,7 +6,15 @@ import type { ErrorCode } from '../errors.ts';
 import type { Clock, Logger, PeerRejection, Random, SendOutcome, Transport } from '../ports.ts';
 import { BATCH_METHODS } from '../protocol.ts';
 import { batchHandler } from './batch-handler.ts';
-import { ENVELOPE, readFailure, writeDue, writeFailure, writeNotice, writeReply, writeRequest } from './envelope.ts';
+import {
+  ENVELOPE,
+  readFailure,
+  writeDeadline,
+  writeFailure,
+  writeNotice,
+  writeReply,
+  writeRequest,
+} from './envelope.ts';
 import { FRAME_HEADER_BYTES } from './frame.ts';
 import { IncomingRequest, type NoticeHandler, type ReplySender, type RequestHandler, runHandler } from './incoming.ts';
 import { PeerTimes } from './peer-times.ts';
@@ -41,7 +49,7 @@ export interface CallsOptions {
   readonly requests: ReadonlyMap<number, RequestHandler>;
   readonly notices: ReadonlyMap<number, NoticeHandler>;
   /** Methods whose requests begin something that must not begin late. Default: none. */
-  readonly dueMethods?: readonly number[];
+  readonly deadlineMethods?: readonly number[];
   readonly onConnected?: (peer: NodeId) => void;
   /** Called after the calls to the peer have failed. */
   readonly onDisconnected?: (peer: NodeId, reason: string) => void;
@@ -54,7 +62,7 @@ export interface CallsOptions {
 
 export interface MessageClock {
   readonly last: Timestamp;
-  heard(timestamp: Timestamp): void;
+  observe(timestamp: Timestamp): void;
 }
 
 export interface CallsStats {
@@ -69,9 +77,9 @@ export interface CallsStats {
   readonly malformed: number;
 }
 
-const NO_HLC: MessageClock = { last: NO_TIMESTAMP, heard() {} };
+const NO_HLC: MessageClock = { last: NO_TIMESTAMP, observe() {} };
 const METHODS = 256;
-const SEVERAL = Object.entries(BATCH_METHODS).map(([one, all]) => [Number(one), all] as const);
+const BATCHED_METHODS = Object.entries(BATCH_METHODS).map(([one, all]) => [Number(one), all] as const);
 const PENDING_MAX = 16_384;
 /** Larger messages get a writer of their own, so that the shared one stays small. */
 const SHARED_WRITER_BYTES = 1024 * 1024;
@@ -82,7 +90,7 @@ const SHARED_WRITER_BYTES = 1024 * 1024;
  * 1. A call's `done` is called exactly once, never from within {@link Calls.call}, and at the latest 5 ms after its timeout.
  * 2. A reply counts only for its call, of this run of the process, and only if it comes from the peer that was asked.
  * 3. When a peer is disconnected all calls to it fail immediately.
- * 4. A request of {@link CallsOptions.dueMethods} that arrives after its deadline is dropped, however long this process was paused.
+ * 4. A request of {@link CallsOptions.deadlineMethods} that arrives after its deadline is dropped, however long this process was paused.
  * 5. Nothing that a peer sends makes this throw. A handler's broken invariant does.
  */
 export class Calls implements ReplySender {
@@ -90,14 +98,14 @@ export class Calls implements ReplySender {
   isStopped = false;
   /** The number of other nodes' requests that are being served. */
   serving = 0;
-  /** The number of those that begin something: see {@link CallsOptions.dueMethods}. */
-  servingDue = 0;
+  /** The number of those that begin something: see {@link CallsOptions.deadlineMethods}. */
+  servingWithDeadline = 0;
   /** Bytes passed to the transport since the start, by method: requests, notices and replies, as if each had a frame of its own. */
   readonly sentBytes = new Float64Array(METHODS);
   readonly times = new PeerTimes();
   private readonly requests: readonly (RequestHandler | undefined)[];
   private readonly notices: readonly (NoticeHandler | undefined)[];
-  private readonly dueMethods: readonly number[];
+  private readonly deadlineMethods: readonly number[];
   /** Drawn at random for this run of the process. */
   private readonly nonce: number;
   private readonly hlc: MessageClock;
@@ -110,16 +118,16 @@ export class Calls implements ReplySender {
 
   constructor(private readonly options: CallsOptions) {
     this.hlc = options.hlc ?? NO_HLC;
-    const { requests, dueMethods = [], logger } = options;
-    const batchMethods = SEVERAL.filter(([one]) => requests.has(one));
+    const { requests, deadlineMethods = [], logger } = options;
+    const batchMethods = BATCHED_METHODS.filter(([one]) => requests.has(one));
     const batchHandlers = batchMethods.map(
       ([one, all]) => [all, batchHandler(requests.get(one) as RequestHandler, logger)] as const,
     );
     this.requests = byMethod(new Map([...requests, ...batchHandlers]));
     this.notices = byMethod(options.notices);
-    this.dueMethods = [
-      ...dueMethods,
-      ...batchMethods.filter(([one]) => dueMethods.includes(one)).map(([, all]) => all),
+    this.deadlineMethods = [
+      ...deadlineMethods,
+      ...batchMethods.filter(([one]) => deadlineMethods.includes(one)).map(([, all]) => all),
     ];
     this.nonce = new ByteReader(options.random.bytes(4)).u32();
     const { clock, pendingMax = PENDING_MAX, onTimeout = () => {} } = options;
@@ -203,7 +211,7 @@ export class Calls implements ReplySender {
     if (this.pending.isFull(to)) return 'full';
     const id = this.nextId++;
     const writer = this.writerFor(body);
-    if (this.dueMethods.includes(method)) this.writeDeadline(writer, to, timeoutMs);
+    if (this.deadlineMethods.includes(method)) this.writeDeadline(writer, to, timeoutMs);
     const message = writeRequest(writer, this.nonce, id, method, timeoutMs, body);
     const outcome = this.transmit(to, method, message);
     if (outcome !== 'sent') return outcome === 'full' ? 'full' : 'unreachable';
@@ -213,7 +221,7 @@ export class Calls implements ReplySender {
 
   private writeDeadline(writer: ByteWriter, to: NodeId, withinMs: number): void {
     const deadlineMs = this.times.of(to, this.options.clock.monotonicMs() + withinMs);
-    if (deadlineMs !== undefined) writeDue(writer, deadlineMs);
+    if (deadlineMs !== undefined) writeDeadline(writer, deadlineMs);
   }
 
   private transmit(to: NodeId, method: number, message: ByteWriter): SendOutcome {
@@ -226,7 +234,7 @@ export class Calls implements ReplySender {
   private received(from: NodeId, message: Uint8Array): void {
     try {
       const reader = new ByteReader(message);
-      this.hlc.heard(reader.varint() as Timestamp);
+      this.hlc.observe(reader.varint() as Timestamp);
       this.dispatch(from, reader);
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
@@ -272,19 +280,20 @@ export class Calls implements ReplySender {
     const request = new IncomingRequest(this, from, nonce, id, method, deadlineMs);
     const handler = this.requests[method];
     if (handler === undefined) return request.fail('not-supported', `method ${method} is unknown`);
-    const isDue = this.dueMethods.includes(method);
-    if (!runHandler(handler, request, reader, this.options.logger, isDue ? this.servedDue : this.served)) return;
+    const hasDeadline = this.deadlineMethods.includes(method);
+    if (!runHandler(handler, request, reader, this.options.logger, hasDeadline ? this.servedWithDeadline : this.served))
+      return;
     this.serving++;
-    if (isDue) this.servingDue++;
+    if (hasDeadline) this.servingWithDeadline++;
   }
 
   private readonly served = (): void => {
     this.serving--;
   };
 
-  private readonly servedDue = (): void => {
+  private readonly servedWithDeadline = (): void => {
     this.serving--;
-    this.servingDue--;
+    this.servingWithDeadline--;
   };
 
   private onReply(from: NodeId, reader: ByteReader, kind: number): void {

@@ -22,7 +22,7 @@ async function node(seed: number) {
     start: async (its: TransportReceiver) => {
       receiver = its;
     },
-    ...{ affiliate() {}, speakFrom() {}, setPeers() {} },
+    ...{ setClusterIdentity() {}, setMinVersion() {}, setPeers() {} },
     ...{ identify: async () => undefined, stop: async () => {} },
     send(_to: NodeId, message: Uint8Array) {
       sent.push(Buffer.from(message));
@@ -36,13 +36,13 @@ async function node(seed: number) {
       [MERGES, () => void begun.push('merged')],
     ]),
     notices: new Map([[NOTE, () => void begun.push('noted')]]),
-    dueMethods: [BEGINS],
+    deadlineMethods: [BEGINS],
   });
   await calls.start();
   const take = (from: NodeId, messages: Buffer[]): void => {
     for (const message of messages.splice(0)) receiver?.received(from, message);
   };
-  return { clock, sent, begun, calls, take, connected: (peer: NodeId) => receiver?.connected(peer) };
+  return { clock, sent, pendingWrites: begun, calls, take, connected: (peer: NodeId) => receiver?.connected(peer) };
 }
 
 type TestNode = Awaited<ReturnType<typeof node>>;
@@ -65,11 +65,11 @@ it('what must not be begun late is begun until its deadline on the clock of its 
   a.calls.call(B, BEGINS, Buffer.of(), 1000, () => {});
   pass(999);
   b.take(A, a.sent);
-  expect(b.begun).toEqual(['begun, to end at 6000']);
+  expect(b.pendingWrites).toEqual(['begun, to end at 6000']);
   a.calls.call(B, BEGINS, Buffer.of(), 1000, () => {});
   pass(1000);
   b.take(A, a.sent);
-  expect(b.begun).toHaveLength(1);
+  expect(b.pendingWrites).toHaveLength(1);
   expect(b.calls.stats().expired).toBe(1);
 });
 
@@ -79,7 +79,7 @@ it('so are notices that have a time', () => {
   a.calls.notify(B, NOTE, Buffer.of(), 300);
   pass(300);
   b.take(A, a.sent);
-  expect(b.begun).toEqual(['noted']);
+  expect(b.pendingWrites).toEqual(['noted']);
 });
 
 it('all else is taken in however late: it only merges', () => {
@@ -87,7 +87,7 @@ it('all else is taken in however late: it only merges', () => {
   a.calls.notify(B, NOTE, Buffer.of());
   pass(60_000);
   b.take(A, a.sent);
-  expect(b.begun).toEqual(['merged', 'noted']);
+  expect(b.pendingWrites).toEqual(['merged', 'noted']);
 });
 
 it('a peer that has not told its time is spoken to as before', () => {
@@ -103,5 +103,5 @@ it('a peer that has not told its time is spoken to as before', () => {
 it('a deadline within a deadline is malformed', () => {
   const due = new ByteWriter().varint(0).u8(4).varint(1e6).u8(4).varint(1e6).u8(0).u8(NOTE).copy();
   b.take(A, [Buffer.from(due)]);
-  expect([b.begun, b.calls.stats().malformed]).toEqual([[], 1]);
+  expect([b.pendingWrites, b.calls.stats().malformed]).toEqual([[], 1]);
 });

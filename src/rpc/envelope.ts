@@ -21,7 +21,7 @@ const MESSAGE_CHARS_MAX = 256;
 const KNOWN_CODES: ReadonlySet<string> = new Set(ERROR_CODES);
 
 /** Precedes a notice or request. */
-export function writeDue(writer: ByteWriter, deadlineMs: number): ByteWriter {
+export function writeDeadline(writer: ByteWriter, deadlineMs: number): ByteWriter {
   return writer.u8(ENVELOPE.due).varint(deadlineMs);
 }
 

@@ -64,20 +64,20 @@ export class FrameReader {
         at = this.begin(length, checksum, chunk, start);
       } else {
         at = start + length;
-        this.handOn(chunk.subarray(start, at), checksum);
+        this.deliver(chunk.subarray(start, at), checksum);
       }
     }
     return !this.isBad;
   }
 
-  private handOn(payload: Buffer, checksum: number): void {
+  private deliver(payload: Buffer, checksum: number): void {
     const found = crc32(payload);
     if (found === checksum) this.onMessage(payload);
-    else if (complement(found) === checksum) this.handOnEach(payload);
+    else if (complement(found) === checksum) this.deliverEach(payload);
     else this.fail();
   }
 
-  private handOnEach(payload: Buffer): void {
+  private deliverEach(payload: Buffer): void {
     for (let at = 0; at < payload.length && !this.isClosed; ) {
       const start = at + LENGTH_BYTES;
       at = start <= payload.length ? start + payload.readUInt32LE(at) : start;
@@ -119,7 +119,7 @@ export class FrameReader {
     this.partialBytes += end - start;
     if (this.partialBytes === payload.length) {
       this.partial = undefined;
-      this.handOn(payload, this.partialChecksum);
+      this.deliver(payload, this.partialChecksum);
     }
     return end;
   }

@@ -3,38 +3,38 @@ import { describe, expect, it } from 'vitest';
 import { nodeId } from '../core/ids.ts';
 import { PROTOCOL_VERSION } from '../protocol.ts';
 import {
+  checkHello,
+  checkReply,
   encodeAcceptance,
   encodeHello,
   encodeRejection,
   HANDSHAKE_BYTES_MAX,
   type Identity,
-  judgeAnswer,
-  judgeHello,
+  NO_CLUSTER,
   type Rejected,
-  UNAFFILIATED,
 } from './handshake.ts';
 
 const A = nodeId('a');
 const B = nodeId('b');
 const address = { host: 'h', port: 9081 };
 const identity = (changes: Partial<Identity> = {}): Identity => {
-  return { cluster: 'test', node: A, address, runId: new Uint8Array(16).fill(7), ...UNAFFILIATED, ...changes };
+  return { cluster: 'test', node: A, address, runId: new Uint8Array(16).fill(7), ...NO_CLUSTER, ...changes };
 };
 const self = identity({ node: B });
 const counterpart = {
   from: A,
-  affiliation: UNAFFILIATED.affiliation,
+  clusterIdentity: NO_CLUSTER.clusterIdentity,
   runId: new Uint8Array(16).fill(7),
   version: PROTOCOL_VERSION,
 };
-const of = (clusterId: string, ...recoveries: number[]) => ({ affiliation: { clusterId, recoveries } });
+const of = (clusterId: string, ...recoveries: number[]) => ({ clusterIdentity: { clusterId, recoveries } });
 const knowsA = (node: string) => node === A;
 
 describe('a hello', () => {
   it('is welcome from a peer of the same cluster that means this node', () => {
-    const verdict = judgeHello(encodeHello(identity(), B), self, knowsA);
+    const verdict = checkHello(encodeHello(identity(), B), self, knowsA);
     expect(verdict).toEqual({ kind: 'welcome', purpose: 'stay', address, ...counterpart });
-    expect(judgeHello(encodeHello(identity(), B, 'ask'), self, knowsA)).toEqual({ ...verdict, purpose: 'ask' });
+    expect(checkHello(encodeHello(identity(), B, 'ask'), self, knowsA)).toEqual({ ...verdict, purpose: 'ask' });
   });
 
   it.each([
@@ -47,17 +47,17 @@ describe('a hello', () => {
       'b does not know a peer x',
     ],
   ])('is refused when it comes with %s, and the reason names both sides', (_what, hello, reason) => {
-    expect(judgeHello(hello, self, knowsA)).toEqual({ kind: 'refused', reason });
+    expect(checkHello(hello, self, knowsA)).toEqual({ kind: 'refused', reason });
   });
 
   it('is refused when the data folders belong to two clusters, and the reason names both', () => {
     const reason = 'the data folders of b and a belong to two clusters, both named test: two and one';
     for (const isConfirmed of [true, false]) {
       const host = { ...self, ...of('two'), isConfirmed };
-      const verdict = judgeHello(encodeHello(identity(of('one')), B), host, knowsA);
+      const verdict = checkHello(encodeHello(identity(of('one')), B), host, knowsA);
       const rejection = { cause: 'foreign', isConfirmed, reason };
       expect(verdict).toEqual({ kind: 'refused', reason, rejection });
-      expect(judgeAnswer(encodeRejection(host, verdict as Rejected), identity(of('one')), B)).toEqual(verdict);
+      expect(checkReply(encodeRejection(host, verdict as Rejected), identity(of('one')), B)).toEqual(verdict);
     }
   });
 
@@ -66,54 +66,54 @@ describe('a hello', () => {
       [identity(of('one')), self],
       [identity(), { ...self, ...of('one') }],
     ] as const) {
-      expect(judgeHello(encodeHello(dialer, B), host, knowsA)).toMatchObject({
+      expect(checkHello(encodeHello(dialer, B), host, knowsA)).toMatchObject({
         kind: 'welcome',
-        affiliation: dialer.affiliation,
+        clusterIdentity: dialer.clusterIdentity,
       });
     }
   });
 
   it('tells a node of the metadata group that a recovery has replaced, and not one of the recovered group', () => {
     const [before, after] = [of('one'), of('one', 7)];
-    const toOld = judgeHello(encodeHello(identity(before), B), { ...self, ...after }, knowsA);
+    const toOld = checkHello(encodeHello(identity(before), B), { ...self, ...after }, knowsA);
     expect(toOld).toMatchObject({ kind: 'refused', rejection: { cause: 'outdated' } });
-    const toNew = judgeHello(encodeHello(identity(after), B), { ...self, ...before }, knowsA);
+    const toNew = checkHello(encodeHello(identity(after), B), { ...self, ...before }, knowsA);
     expect(toNew.kind).toBe('refused');
     expect(toNew).not.toHaveProperty('rejection');
   });
 
   it('is welcome from a node that is no peer, which says where it can be dialed', () => {
     const hello = encodeHello(identity({ node: nodeId('x') }), B);
-    expect(judgeHello(hello, self, knowsA)).toMatchObject({ kind: 'welcome', from: 'x', address });
+    expect(checkHello(hello, self, knowsA)).toMatchObject({ kind: 'welcome', from: 'x', address });
     for (const nowhere of [
       { host: '', port: 1 },
       { host: 'h', port: 0 },
       { host: 'h', port: 65_536 },
     ])
-      expect(judgeHello(encodeHello(identity({ address: nowhere }), B), self, knowsA).kind).toBe('garbage');
+      expect(checkHello(encodeHello(identity({ address: nowhere }), B), self, knowsA).kind).toBe('garbage');
   });
 
   it('that asks who is there is answered wherever the data folders belong, if it names no node', () => {
     const asking: Identity = { ...identity(of('one')), node: nodeId('x') };
     const host = { ...self, ...of('two') };
-    expect(judgeHello(encodeHello(asking, undefined, 'ask'), host, knowsA).kind).toBe('welcome');
-    expect(judgeAnswer(encodeAcceptance(host), asking, undefined)).toMatchObject({ kind: 'accepted', from: B });
-    expect(judgeHello(encodeHello(asking, B, 'ask'), host, knowsA).kind).toBe('refused');
+    expect(checkHello(encodeHello(asking, undefined, 'ask'), host, knowsA).kind).toBe('welcome');
+    expect(checkReply(encodeAcceptance(host), asking, undefined)).toMatchObject({ kind: 'accepted', from: B });
+    expect(checkHello(encodeHello(asking, B, 'ask'), host, knowsA).kind).toBe('refused');
   });
 
   it('is garbage when it is cut or has a byte too many', () => {
     const hello = encodeHello(identity(), B);
     for (let length = 0; length < hello.length; length++) {
-      expect(judgeHello(hello.subarray(0, length), self, knowsA).kind).toBe('garbage');
+      expect(checkHello(hello.subarray(0, length), self, knowsA).kind).toBe('garbage');
     }
-    expect(judgeHello(Buffer.concat([hello, Buffer.of(0)]), self, knowsA).kind).toBe('garbage');
+    expect(checkHello(Buffer.concat([hello, Buffer.of(0)]), self, knowsA).kind).toBe('garbage');
   });
 
   it('of random bytes is garbage, never an exception', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
-        expect(judgeHello(bytes, self, knowsA).kind).toBe('garbage');
-        expect(judgeAnswer(bytes, self, A).kind).toBe('garbage');
+        expect(checkHello(bytes, self, knowsA).kind).toBe('garbage');
+        expect(checkReply(bytes, self, A).kind).toBe('garbage');
       }),
     );
   });
@@ -121,20 +121,20 @@ describe('a hello', () => {
 
 describe('an answer', () => {
   it('of the node that was dialed is accepted', () => {
-    const verdict = judgeAnswer(encodeAcceptance(identity()), self, A);
+    const verdict = checkReply(encodeAcceptance(identity()), self, A);
     expect(verdict).toEqual({ kind: 'accepted', ...counterpart });
   });
 
   it('of another node or another cluster is not', () => {
-    const other = judgeAnswer(encodeAcceptance(identity({ node: nodeId('c') })), self, A);
+    const other = checkReply(encodeAcceptance(identity({ node: nodeId('c') })), self, A);
     expect(other).toEqual({ kind: 'refused', reason: 'a was dialed, but c answered' });
-    const elsewhere = judgeAnswer(encodeAcceptance(identity({ cluster: 'other' })), self, A);
+    const elsewhere = checkReply(encodeAcceptance(identity({ cluster: 'other' })), self, A);
     expect(elsewhere).toEqual({ kind: 'refused', reason: 'a belongs to cluster other, not test' });
   });
 
   it('that refuses stays within the limit of a handshake, however long the reason', () => {
     const rejection = encodeRejection(self, { reason: '\u{1f511}'.repeat(5_000) });
     expect(rejection.length).toBeLessThanOrEqual(HANDSHAKE_BYTES_MAX);
-    expect(judgeAnswer(rejection, self, A).kind).toBe('refused');
+    expect(checkReply(rejection, self, A).kind).toBe('refused');
   });
 });

@@ -10,15 +10,15 @@
  *    ({@link commonVersion}). Hello and answer are only extended at their end, and a node skips what later versions have added. So nodes without a
  *    common version can still report which of them is too old.
  * 2. The acceptor learns who dials, and that it is the node that was meant. The dialer learns the same of the acceptor.
- * 3. Nodes of two clusters never get beyond this, whatever the names of the clusters ({@link kinshipOf}).
+ * 3. Nodes of two clusters never get beyond this, whatever the names of the clusters ({@link relationOf}).
  * 4. This detects mistakes: a wrong cluster, folder or address, an old list of members. The secret protects against attackers (peer-encryption.ts).
  *    Without one, only the nodes may be able to reach this port.
  */
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
-import { type Affiliation, describeAffiliation, kinshipOf } from '../core/cluster/affiliation.ts';
+import { type ClusterIdentity, describeIdentity, relationOf } from '../core/cluster/cluster-identity.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
 import type { PeerAddress, PeerRejection } from '../ports.ts';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST, RELEASE_LEAST } from '../protocol.ts';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../protocol.ts';
 
 /** The range of protocol versions that a node speaks, inclusive. */
 export interface ProtocolVersions {
@@ -32,9 +32,9 @@ export interface OwnVersions extends ProtocolVersions {
 }
 
 export const OWN_VERSIONS: OwnVersions = {
-  least: PROTOCOL_VERSION_LEAST,
+  least: PROTOCOL_VERSION_MIN,
   latest: PROTOCOL_VERSION,
-  release: RELEASE_LEAST,
+  release: RELEASE_MIN,
 };
 
 /** Version negotiation: the highest version that both nodes speak. Undefined if there is none. Both sides get the same result. */
@@ -82,23 +82,23 @@ export interface Identity {
   /** Random bytes, drawn at each start. */
   readonly runId: Uint8Array;
   /** The cluster of its data folder. */
-  readonly affiliation: Affiliation;
+  readonly clusterIdentity: ClusterIdentity;
   /** Whether the metadata group has confirmed this process, which proves that the folder is the right one. */
   readonly isConfirmed: boolean;
   readonly versions: OwnVersions;
 }
 
 /** A process of this release that has yet to find its cluster. */
-export const UNAFFILIATED: Pick<Identity, 'versions' | 'affiliation' | 'isConfirmed'> = {
+export const NO_CLUSTER: Pick<Identity, 'versions' | 'clusterIdentity' | 'isConfirmed'> = {
   versions: OWN_VERSIONS,
-  affiliation: { clusterId: undefined, recoveries: undefined },
+  clusterIdentity: { clusterId: undefined, recoveries: undefined },
   isConfirmed: false,
 };
 
 /** The other side, as it describes itself. */
-export interface Counterpart {
+export interface RemoteIdentity {
   readonly from: NodeId;
-  readonly affiliation: Affiliation;
+  readonly clusterIdentity: ClusterIdentity;
   readonly runId: Uint8Array;
   /** The protocol version of the connection. */
   readonly version: number;
@@ -120,7 +120,7 @@ export interface Rejected {
 export type Purpose = (typeof PURPOSES)[number];
 const PURPOSES = ['ask', 'stay', 'return'] as const;
 
-export interface Welcome extends Counterpart {
+export interface AcceptedHello extends RemoteIdentity {
   readonly kind: 'welcome';
   readonly purpose: Purpose;
   /** The address at which the dialer can be dialed. */
@@ -128,13 +128,13 @@ export interface Welcome extends Counterpart {
 }
 
 /** The frame does not belong to this protocol. */
-interface Garbage {
+interface Malformed {
   readonly kind: 'garbage';
   readonly reason: string;
 }
 
-export type HelloVerdict = Welcome | Rejected | Garbage;
-export type ReplyVerdict = ({ readonly kind: 'accepted' } & Counterpart) | Rejected | Garbage;
+export type HelloVerdict = AcceptedHello | Rejected | Malformed;
+export type ReplyVerdict = ({ readonly kind: 'accepted' } & RemoteIdentity) | Rejected | Malformed;
 
 /** A refusal contains the index of its grounds in this list. */
 const CAUSES: readonly (PeerRejection['cause'] | undefined)[] = [undefined, 'foreign', 'outdated', 'doubled'];
@@ -143,7 +143,7 @@ const CAUSES: readonly (PeerRejection['cause'] | undefined)[] = [undefined, 'for
 export function encodeHello(self: Identity, to: NodeId | undefined, purpose: Purpose = 'stay'): Uint8Array {
   const { host, port } = self.address ?? NOWHERE;
   const out = begin(self).varint(self.versions.least).string(self.cluster);
-  writeAffiliation(out, self.affiliation);
+  writeClusterIdentity(out, self.clusterIdentity);
   return out
     .string(self.node)
     .string(to ?? ANYBODY)
@@ -155,15 +155,15 @@ export function encodeHello(self: Identity, to: NodeId | undefined, purpose: Pur
 }
 
 /** Checks a dialer's hello as the node `self` that knows `isPeer`. */
-export function judgeHello(frame: Uint8Array, self: Identity, isPeer: (node: NodeId) => boolean): HelloVerdict {
-  return orGarbage(() => {
+export function checkHello(frame: Uint8Array, self: Identity, isPeer: (node: NodeId) => boolean): HelloVerdict {
+  return orMalformed(() => {
     const reader = new ByteReader(frame);
     const own = self.versions;
     const theirs = readLeast(reader, readVersion(reader), own);
     const version = commonVersion(own, theirs);
     if (version === undefined) return rejected(noCommonVersion(self, 'the node that dials', theirs));
     const cluster = reader.string();
-    const affiliation = readAffiliation(reader);
+    const clusterIdentity = readClusterIdentity(reader);
     const from = nodeId(reader.string());
     const to = nodeId(reader.string());
     const runId = Uint8Array.from(reader.raw(RUN_ID_BYTES));
@@ -172,19 +172,19 @@ export function judgeHello(frame: Uint8Array, self: Identity, isPeer: (node: Nod
     endOf(reader, theirs, self);
     if (purpose === undefined) throw new DecodeError('an unknown purpose');
     if (purpose !== 'ask' && !isReachable(address)) throw new DecodeError('a dialer that cannot be dialed');
-    const welcome = { kind: 'welcome', from, affiliation, runId, version, purpose, address } as const;
+    const welcome = { kind: 'welcome', from, clusterIdentity, runId, version, purpose, address } as const;
     if (cluster !== self.cluster) return rejected(`${self.node} belongs to cluster ${self.cluster}, not ${cluster}`);
     if (to === ANYBODY && purpose === 'ask') return welcome;
     if (to !== self.node) return rejected(`this is ${self.node}, not ${to}`);
     if (from === self.node) return rejected(`both sides are ${from}`);
     if (purpose === 'return' && !isPeer(from)) return rejected(`${self.node} does not know a peer ${from}`);
-    return checkCluster(from, affiliation, self) ?? welcome;
+    return checkCluster(from, clusterIdentity, self) ?? welcome;
   });
 }
 
 export function encodeAcceptance(self: Identity): Uint8Array {
   const out = begin(self).u8(1).varint(self.versions.least).string(self.cluster);
-  writeAffiliation(out, self.affiliation);
+  writeClusterIdentity(out, self.clusterIdentity);
   return out.string(self.node).raw(self.runId).copy();
 }
 
@@ -200,8 +200,8 @@ export function encodeRejection(
 }
 
 /** Checks the answer of the node that `self` has dialed as `to`, or to its request for any node. */
-export function judgeAnswer(reply: Uint8Array, self: Identity, to: NodeId | undefined): ReplyVerdict {
-  return orGarbage(() => {
+export function checkReply(reply: Uint8Array, self: Identity, to: NodeId | undefined): ReplyVerdict {
+  return orMalformed(() => {
     const reader = new ByteReader(reply);
     const latest = readVersion(reader);
     const isRejection = reader.u8() === 0;
@@ -217,27 +217,27 @@ export function judgeAnswer(reply: Uint8Array, self: Identity, to: NodeId | unde
         : rejected(reason);
     }
     const cluster = reader.string();
-    const affiliation = readAffiliation(reader);
+    const clusterIdentity = readClusterIdentity(reader);
     const from = nodeId(reader.string());
     const runId = Uint8Array.from(reader.raw(RUN_ID_BYTES));
     endOf(reader, theirs, self);
     if (cluster !== self.cluster) return rejected(`${from} belongs to cluster ${cluster}, not ${self.cluster}`);
-    const accepted = { kind: 'accepted', from, affiliation, runId, version } as const;
+    const accepted = { kind: 'accepted', from, clusterIdentity, runId, version } as const;
     if (to === undefined) return accepted;
     if (from !== to) return rejected(`${to} was dialed, but ${from} answered`);
     // The acceptor has compared them too, but this node may have joined a cluster since it dialed.
-    if (kinshipOf(self.affiliation, affiliation) !== 'same')
+    if (relationOf(self.clusterIdentity, clusterIdentity) !== 'same')
       return rejected(`${self.node} has joined a cluster meanwhile`);
     return accepted;
   });
 }
 
 /** Why this node must not communicate with a node of that cluster. Undefined if it may. */
-function checkCluster(from: NodeId, theirs: Affiliation, self: Identity): Rejected | undefined {
-  const { affiliation: own, isConfirmed, cluster, node } = self;
-  const kinship = kinshipOf(own, theirs);
-  const [mine, other] = [own, theirs].map(describeAffiliation);
-  switch (kinship) {
+function checkCluster(from: NodeId, theirs: ClusterIdentity, self: Identity): Rejected | undefined {
+  const { clusterIdentity: own, isConfirmed, cluster, node } = self;
+  const relation = relationOf(own, theirs);
+  const [mine, other] = [own, theirs].map(describeIdentity);
+  switch (relation) {
     case 'same':
       return undefined;
     case 'ahead':
@@ -261,15 +261,15 @@ function checkCluster(from: NodeId, theirs: Affiliation, self: Identity): Reject
  * The process that responds at a node's address. `silent`: it accepts connections, but sends nothing. Undefined: no process responds, or that of
  * another node.
  */
-export type ProbeResult = Pick<Counterpart, 'runId'> | 'silent' | undefined;
+export type ProbeResult = Pick<RemoteIdentity, 'runId'> | 'silent' | undefined;
 
 /**
  * Checks a hello while another process of the same node is connected. That process may run on another machine, or have ended unnoticed. The process
  * that responds at the node's known address (`there`) is the right one, and any other is refused. A silent one may respond later, so the dialer must
  * retry.
  */
-export function judgeSecond(
-  { from, runId }: Pick<Welcome, 'from' | 'runId'>,
+export function checkDuplicate(
+  { from, runId }: Pick<AcceptedHello, 'from' | 'runId'>,
   there: ProbeResult,
   { host, port }: PeerAddress,
 ): Rejected | undefined {
@@ -286,12 +286,12 @@ function readRejection(reader: ByteReader): Rejected {
   return cause === undefined ? rejected(reason) : rejectedWithCause({ cause, isConfirmed }, reason);
 }
 
-function writeAffiliation(out: ByteWriter, { clusterId = '', recoveries }: Affiliation): void {
+function writeClusterIdentity(out: ByteWriter, { clusterId = '', recoveries }: ClusterIdentity): void {
   out.string(clusterId).varint(recoveries === undefined ? 0 : recoveries.length + 1);
   for (const number of recoveries ?? []) out.varint(number);
 }
 
-function readAffiliation(reader: ByteReader): Affiliation {
+function readClusterIdentity(reader: ByteReader): ClusterIdentity {
   const clusterId = reader.string();
   const count = reader.varint();
   if (count > reader.remaining) throw new DecodeError('more recoveries than bytes');
@@ -321,7 +321,7 @@ function rejectedWithCause(rejection: Omit<PeerRejection, 'reason'>, reason: str
   return { kind: 'refused', reason, rejection: { ...rejection, reason } };
 }
 
-function orGarbage<T>(judge: () => T): T | Garbage {
+function orMalformed<T>(judge: () => T): T | Malformed {
   try {
     return judge();
   } catch (error) {

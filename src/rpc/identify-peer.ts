@@ -1,7 +1,7 @@
 import type { NodeId } from '../core/ids.ts';
 import type { Clock, PeerAddress } from '../ports.ts';
 import { encodeFrame, FrameReader } from './frame.ts';
-import { type Counterpart, encodeHello, HANDSHAKE_BYTES_MAX, type Identity, judgeAnswer } from './handshake.ts';
+import { checkReply, encodeHello, HANDSHAKE_BYTES_MAX, type Identity, type RemoteIdentity } from './handshake.ts';
 import { connectToPeer, type DialKey, dialKeysOf, type Encryption } from './peer-encryption.ts';
 
 /** The asking process. */
@@ -10,7 +10,7 @@ export interface Dialer extends Encryption {
   readonly clock: Clock;
 }
 
-type Reply = Counterpart | 'silent' | undefined;
+type Reply = RemoteIdentity | 'silent' | undefined;
 
 /**
  * Asks which process of the node responds at the address, over a separate connection, and resolves as `ProbeResult` describes. `node` undefined asks
@@ -56,7 +56,7 @@ function probe(
       resolve(reply);
     };
     const reader = new FrameReader(HANDSHAKE_BYTES_MAX, (frame) => {
-      const verdict = judgeAnswer(frame, self, node);
+      const verdict = checkReply(frame, self, node);
       if (verdict.kind === 'refused') end({ rejection: verdict.reason, mayTryOtherKey: false });
       else end(verdict.kind === 'accepted' ? verdict : undefined);
     });

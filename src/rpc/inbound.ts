@@ -1,16 +1,16 @@
 import type { Socket } from 'node:net';
-import { type Affiliation, kinshipOf } from '../core/cluster/affiliation.ts';
+import { type ClusterIdentity, relationOf } from '../core/cluster/cluster-identity.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { PeerAddress, Timer } from '../ports.ts';
 import { encodeFrame, FrameReader } from './frame.ts';
 import {
+  type AcceptedHello,
+  checkDuplicate,
+  checkHello,
   encodeAcceptance,
   encodeRejection,
   HANDSHAKE_BYTES_MAX,
-  judgeHello,
-  judgeSecond,
   type Rejected,
-  type Welcome,
 } from './handshake.ts';
 import { identifyPeer } from './identify-peer.ts';
 import { KEEP_ALIVE_MS } from './limits.ts';
@@ -33,17 +33,17 @@ interface PeerConnection {
   readonly reader: FrameReader;
   readonly timer: Timer;
   /** The peer's description of itself. Undefined until it is accepted. */
-  hello: Welcome | undefined;
+  hello: AcceptedHello | undefined;
 }
 
 /** Decides about nodes that dial this one, and is notified of their connections. */
-export interface Visits {
+export interface InboundListener {
   isPeer(node: NodeId): boolean;
   /** Why a node that is not a peer cannot be a guest. Undefined if it can. */
   guestProblem(guest: NodeId): string | undefined;
   /** The node's addresses. Undefined if it is neither a peer nor a guest. */
   addressesOf(node: NodeId): readonly PeerAddress[] | undefined;
-  began(hello: Welcome, isEncrypted: boolean): void;
+  began(hello: AcceptedHello, isEncrypted: boolean): void;
   ended(node: NodeId): void;
   /** The node's machine does not respond to the operating system's keep-alive probes. */
   lost(node: NodeId): void;
@@ -64,11 +64,11 @@ const ONLY_ENCRYPTED = 'the cluster is secured: nodes need its secret, and the c
 export class Inbound {
   private readonly connections = new Map<NodeId, PeerConnection>();
   /** Connections without a complete handshake, in order of arrival. */
-  private readonly strangers = new Set<PeerConnection>();
+  private readonly handshaking = new Set<PeerConnection>();
 
   constructor(
     private readonly context: TransportContext,
-    private readonly visits: Visits,
+    private readonly listener: InboundListener,
   ) {}
 
   accept(socket: Socket): void {
@@ -76,14 +76,14 @@ export class Inbound {
     socket.setNoDelay(true);
     socket.setKeepAlive(true, KEEP_ALIVE_MS);
     const reader = new FrameReader(HANDSHAKE_BYTES_MAX, (frame) => {
-      if (connection.hello === undefined) this.greet(connection, frame);
+      if (connection.hello === undefined) this.onHello(connection, frame);
       else this.context.receiver?.received(connection.hello.from, frame);
     });
     const expired = () => this.drop(connection, `no handshake within ${limits.handshakeMs} ms`);
     const timer = clock.after(limits.handshakeMs, expired);
     const address = socket.remoteAddress;
     const connection: PeerConnection = { socket, isEncrypted: false, address, reader, timer, hello: undefined };
-    this.addStranger(connection);
+    this.addHandshaking(connection);
     if (this.context.keys.length === 0) this.receive(connection);
     else this.receiveEither(connection);
     socket.on('error', (error) => this.failed(connection, error));
@@ -123,82 +123,82 @@ export class Inbound {
     const peer = connection.hello?.from;
     this.context.logger.debug({ peer, reason: error.message }, 'receiving failed');
     if (peer !== undefined && this.connections.get(peer) === connection && UNREACHABLE.has(error.code))
-      this.visits.lost(peer);
+      this.listener.lost(peer);
   }
 
   /** Closes the connections of all other peers. */
-  keepOnly(mayStay: (peer: NodeId, theirs: Affiliation) => boolean): void {
+  keepOnly(mayStay: (peer: NodeId, theirs: ClusterIdentity) => boolean): void {
     for (const [peer, connection] of this.connections) {
-      if (connection.hello !== undefined && !mayStay(peer, connection.hello.affiliation)) cut(connection);
+      if (connection.hello !== undefined && !mayStay(peer, connection.hello.clusterIdentity)) destroy(connection);
     }
   }
 
   /** Closes all connections without encryption. */
   closeUnencrypted(): void {
-    for (const connection of [...this.strangers, ...this.connections.values()])
-      if (!connection.isEncrypted) cut(connection);
+    for (const connection of [...this.handshaking, ...this.connections.values()])
+      if (!connection.isEncrypted) destroy(connection);
   }
 
   /** Closes the connections of nodes that speak only earlier versions of the protocol. */
-  endBefore(least: number): void {
+  closeOlderThan(least: number): void {
     for (const connection of this.connections.values())
-      if (connection.hello !== undefined && connection.hello.version < least) cut(connection);
+      if (connection.hello !== undefined && connection.hello.version < least) destroy(connection);
   }
 
   /** Closes all connections. Nothing is received any more when this returns. */
   close(): void {
-    for (const connection of this.strangers) cut(connection);
-    for (const connection of this.connections.values()) cut(connection);
+    for (const connection of this.handshaking) destroy(connection);
+    for (const connection of this.connections.values()) destroy(connection);
   }
 
-  private greet(connection: PeerConnection, frame: Uint8Array): void {
+  private onHello(connection: PeerConnection, frame: Uint8Array): void {
     const { self } = this.context;
-    const verdict = judgeHello(frame, self, (node) => this.visits.isPeer(node));
+    const verdict = checkHello(frame, self, (node) => this.listener.isPeer(node));
     if (verdict.kind === 'garbage') return this.drop(connection, verdict.reason);
     if (this.context.isSecured && !connection.isEncrypted)
       return this.reject(connection, { kind: 'refused', reason: ONLY_ENCRYPTED });
     if (verdict.kind === 'refused') return this.reject(connection, verdict);
     const { runId } = this.connections.get(verdict.from)?.hello ?? verdict;
-    const problem = verdict.purpose === 'stay' ? this.visits.guestProblem(verdict.from) : undefined;
+    const problem = verdict.purpose === 'stay' ? this.listener.guestProblem(verdict.from) : undefined;
     if (verdict.purpose === 'ask') connection.socket.end(encodeFrame(encodeAcceptance(self)));
     else if (problem !== undefined) this.reject(connection, { kind: 'refused', reason: problem });
-    else if (Buffer.compare(runId, verdict.runId) === 0) this.welcome(connection, verdict);
-    else void this.greetSecond(connection, verdict);
+    else if (Buffer.compare(runId, verdict.runId) === 0) this.establish(connection, verdict);
+    else void this.onDuplicateHello(connection, verdict);
   }
 
   /** Decides between two processes of the same node. Until then the dialer gets no response, and sends nothing. */
-  private async greetSecond(connection: PeerConnection, hello: Welcome): Promise<void> {
+  private async onDuplicateHello(connection: PeerConnection, hello: AcceptedHello): Promise<void> {
     const { context } = this;
     // Half of the dialer's timeout.
     const withinMs = context.limits.handshakeMs / 2;
-    const addresses = this.visits.addressesOf(hello.from);
-    if (addresses === undefined) return cut(connection);
+    const addresses = this.listener.addressesOf(hello.from);
+    if (addresses === undefined) return destroy(connection);
     const probe = async (address: PeerAddress) => {
       return { address, there: await identifyPeer(address, hello.from, context, withinMs) };
     };
     const replies = await Promise.all(addresses.map(probe));
     const first = replies.find(({ there }) => there !== undefined);
-    if (!this.strangers.has(connection)) return;
+    if (!this.handshaking.has(connection)) return;
     // This node may have found its cluster meanwhile. Then the dialer must repeat the handshake.
-    if (kinshipOf(context.self.affiliation, hello.affiliation) !== 'same') return cut(connection);
-    const rejection = first && judgeSecond(hello, first.there, first.address);
-    if (rejection === undefined) this.welcome(connection, hello);
+    if (relationOf(context.self.clusterIdentity, hello.clusterIdentity) !== 'same') return destroy(connection);
+    const rejection = first && checkDuplicate(hello, first.there, first.address);
+    if (rejection === undefined) this.establish(connection, hello);
     else this.reject(connection, rejection);
   }
 
-  private welcome(connection: PeerConnection, hello: Welcome): void {
+  private establish(connection: PeerConnection, hello: AcceptedHello): void {
     const { limits, logger, self } = this.context;
     const { from: peer, runId } = hello;
-    this.strangers.delete(connection);
+    this.handshaking.delete(connection);
     connection.timer.cancel();
     const older = this.connections.get(peer);
-    if (older !== undefined) cut(older);
+    if (older !== undefined) destroy(older);
     this.connections.set(peer, connection);
     connection.hello = hello;
     connection.reader.setLimit(limits.frameBytesMax);
     connection.socket.write(encodeFrame(encodeAcceptance(self)));
     logger.debug({ peer, incarnation: Buffer.from(runId).toString('hex') }, 'peer has dialed');
-    this.visits.began(hello, connection.isEncrypted);
+    this.listener.began(hello, connection.isEncrypted);
   }
 
   /** Sends the peer the reason, and closes the connection. */
@@ -213,7 +213,7 @@ export class Inbound {
   /** Closes the connection without a response. */
   private drop(connection: PeerConnection, reason: string): void {
     this.logRejection(connection, reason);
-    cut(connection);
+    destroy(connection);
   }
 
   private logRejection({ hello, address }: PeerConnection, reason: string): void {
@@ -221,25 +221,25 @@ export class Inbound {
     this.context.logger.warn(fields, 'connection refused');
   }
 
-  private addStranger(connection: PeerConnection): void {
-    this.strangers.add(connection);
-    const [oldest] = this.strangers;
-    if (oldest === undefined || this.strangers.size <= this.context.limits.strangersMax) return;
+  private addHandshaking(connection: PeerConnection): void {
+    this.handshaking.add(connection);
+    const [oldest] = this.handshaking;
+    if (oldest === undefined || this.handshaking.size <= this.context.limits.strangersMax) return;
     this.drop(oldest, 'too many connections without a handshake');
-    this.strangers.delete(oldest);
+    this.handshaking.delete(oldest);
   }
 
   private forget(connection: PeerConnection): void {
     connection.timer.cancel();
-    this.strangers.delete(connection);
+    this.handshaking.delete(connection);
     const peer = connection.hello?.from;
     if (peer === undefined || this.connections.get(peer) !== connection) return;
     this.connections.delete(peer);
-    this.visits.ended(peer);
+    this.listener.ended(peer);
   }
 }
 
-function cut({ reader, socket }: PeerConnection): void {
+function destroy({ reader, socket }: PeerConnection): void {
   reader.close();
   socket.destroy();
 }

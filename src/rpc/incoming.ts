@@ -107,7 +107,7 @@ export interface ViewDeps {
   /** 0 while there is none. */
   readonly currentEpoch: () => Epoch;
   /** Resolves when this node has the view of that epoch, or a later one, or after `withinMs`. */
-  readonly reached: (epoch: Epoch, withinMs: number) => Promise<void>;
+  readonly waitForEpoch: (epoch: Epoch, withinMs: number) => Promise<void>;
 }
 
 /** The metadata group brings a new view to all reachable nodes within milliseconds. */
@@ -117,7 +117,7 @@ const VIEW_WAIT_MS = 1000;
  * Serves requests about a partition, which begin with the sender's epoch. If the sender has a later view, this node may not know yet that it owns the
  * partition: instead of refusing the request, it waits for the view.
  */
-export function afterLaterView({ currentEpoch, reached }: ViewDeps, handler: RequestHandler): RequestHandler {
+export function awaitingEpoch({ currentEpoch, waitForEpoch }: ViewDeps, handler: RequestHandler): RequestHandler {
   return (body, request) => {
     const known = currentEpoch();
     const epoch = epochOf(body.peekVarint());
@@ -131,7 +131,7 @@ export function afterLaterView({ currentEpoch, reached }: ViewDeps, handler: Req
         await handler(new ByteReader(message), request);
       } catch (error) {
         if (!(error instanceof StoreError) || error.code !== 'conflict' || request.hasReplied) throw error;
-        await reached(epoch, VIEW_WAIT_MS);
+        await waitForEpoch(epoch, VIEW_WAIT_MS);
         await handler(new ByteReader(message), request);
       }
     }

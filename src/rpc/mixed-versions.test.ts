@@ -5,18 +5,18 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter } from '../core/bytes.ts';
 import { nodeId } from '../core/ids.ts';
 import type { TransportReceiver } from '../ports.ts';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST } from '../protocol.ts';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../protocol.ts';
 import { encodeFrame, FrameReader } from './frame.ts';
 import {
+  checkHello,
+  checkReply,
   commonVersion,
   encodeAcceptance,
   encodeHello,
-  judgeAnswer,
-  judgeHello,
+  NO_CLUSTER,
   OWN_VERSIONS,
   type OwnVersions,
   type ProtocolVersions,
-  UNAFFILIATED,
 } from './handshake.ts';
 import type { TcpTransport } from './tcp-transport.ts';
 import { memoryLogger, until } from './test-ports.ts';
@@ -28,7 +28,7 @@ const LATER: OwnVersions = { least: PROTOCOL_VERSION + 1, latest: PROTOCOL_VERSI
 /** Release 0.5.0. */
 const BEFORE: OwnVersions = { least: 15, latest: 16, release: '0.4.0' };
 const RELEASE_0_4: OwnVersions = { least: 13, latest: 15, release: '0.2.0' };
-const OWN_RANGE = `${PROTOCOL_VERSION_LEAST} to ${PROTOCOL_VERSION}`;
+const OWN_RANGE = `${PROTOCOL_VERSION_MIN} to ${PROTOCOL_VERSION}`;
 const MAGIC = 0x54_52_51_ab;
 const VERSION_OF_0_1 = 8;
 /** The beginning of every handshake message of release 0.1.0. */
@@ -101,7 +101,7 @@ describe('this release and the ones before and after it', () => {
     const { a, b } = await pair(BEFORE, OWN_VERSIONS);
     const word = Buffer.from('word');
     await until(() => b.transport.send(A, word) === 'sent' && a.transport.send(B, word) === 'sent');
-    b.transport.speakFrom(PROTOCOL_VERSION, '0.6.0');
+    b.transport.setMinVersion(PROTOCOL_VERSION, '0.6.0');
     await until(() => b.seen.tooOld.length > 0 && a.transport.send(B, word) === 'disconnected');
     expect(b.transport.send(A, word)).toBe('disconnected');
   });
@@ -111,7 +111,7 @@ describe('this release and the ones before and after it', () => {
       cluster: 'test',
       address: { host: 'h', port: 1 },
       runId: new Uint8Array(16),
-      ...UNAFFILIATED,
+      ...NO_CLUSTER,
     };
     const [self, next] = [
       { ...identity, node: A },
@@ -119,9 +119,9 @@ describe('this release and the ones before and after it', () => {
     ];
     const withMore = (message: Uint8Array) => Buffer.concat([message, Buffer.from('more')]);
     const version = PROTOCOL_VERSION;
-    expect(judgeHello(withMore(encodeHello(next, A)), self, () => true)).toMatchObject({ kind: 'welcome', version });
-    expect(judgeAnswer(withMore(encodeAcceptance(next)), self, B)).toMatchObject({ kind: 'accepted', version });
-    expect(judgeAnswer(withMore(encodeAcceptance(self)), next, A).kind).toBe('garbage');
+    expect(checkHello(withMore(encodeHello(next, A)), self, () => true)).toMatchObject({ kind: 'welcome', version });
+    expect(checkReply(withMore(encodeAcceptance(next)), self, B)).toMatchObject({ kind: 'accepted', version });
+    expect(checkReply(withMore(encodeAcceptance(self)), next, A).kind).toBe('garbage');
   });
 
   it.each([

@@ -1,15 +1,15 @@
 import type { Socket } from 'node:net';
-import { type Affiliation, mayGoOn } from '../core/cluster/affiliation.ts';
+import { type ClusterIdentity, mayStayConnected } from '../core/cluster/cluster-identity.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { Clock, Logger, PeerAddress, Random, SendOutcome, Timer, TransportReceiver } from '../ports.ts';
 import { encodeFrame, FrameReader } from './frame.ts';
 import {
-  type Counterpart,
+  type AcceptedHello,
+  checkReply,
   encodeHello,
   HANDSHAKE_BYTES_MAX,
   type Identity,
-  judgeAnswer,
-  type Welcome,
+  type RemoteIdentity,
 } from './handshake.ts';
 import type { RpcLimits } from './limits.ts';
 import { localPath } from './local-socket.ts';
@@ -56,7 +56,7 @@ export class Outbound {
   /** Defined while messages can be sent. */
   private writer: SocketWriter | undefined;
   /** The peer's description of itself. Defined while messages can be sent. */
-  private remote: Counterpart | undefined;
+  private remote: RemoteIdentity | undefined;
   /** The handshake timeout, or the pause before the next attempt. */
   private timer: Timer | undefined;
   private failures = 0;
@@ -141,7 +141,7 @@ export class Outbound {
   }
 
   /** Call it when the peer has dialed this node, so that it is reachable. */
-  met({ address, runId }: Pick<Welcome, 'address' | 'runId'>, isEncrypted: boolean): void {
+  onInbound({ address, runId }: Pick<AcceptedHello, 'address' | 'runId'>, isEncrypted: boolean): void {
     this.isEncrypting = isEncrypted;
     const isNew = this.addresses.setReported(address);
     const isOther = this.remote !== undefined && Buffer.compare(this.remote.runId, runId) !== 0;
@@ -155,7 +155,7 @@ export class Outbound {
    * Call it when the peer's connection to this node is dead, so that this one must be too. The operating system would retry on it only every two
    * minutes: the nodes would stay apart that long after the network is back.
    */
-  lostTouch(): void {
+  onInboundLost(): void {
     if (this.writer !== undefined) this.abandon('the peer cannot be reached');
   }
 
@@ -166,7 +166,7 @@ export class Outbound {
   }
 
   /** Closes the connection if the peer speaks only earlier versions of the protocol. */
-  endBefore(least: number): void {
+  closeOlderThan(least: number): void {
     if (this.remote !== undefined && this.remote.version < least) this.abandon('the peer has an earlier release');
   }
 
@@ -179,8 +179,8 @@ export class Outbound {
   }
 
   /** Call it when this node's affiliation has changed, and the peer may belong to another cluster. */
-  affiliated(own: Affiliation): void {
-    if (this.remote !== undefined && !mayGoOn(own, this.remote.affiliation)) this.abandon(AFFILIATED);
+  onClusterIdentity(own: ClusterIdentity): void {
+    if (this.remote !== undefined && !mayStayConnected(own, this.remote.clusterIdentity)) this.abandon(CLUSTER_FOUND);
   }
 
   /** Closes the connection immediately; unsent messages are lost. */
@@ -205,14 +205,14 @@ export class Outbound {
 
   private onFrame(socket: Socket, frame: Buffer): void {
     if (this.writer !== undefined) return this.abandon('the peer sent a message on a connection that is not its own');
-    const verdict = judgeAnswer(frame, this.context.self, this.peer);
+    const verdict = checkReply(frame, this.context.self, this.peer);
     if (verdict.kind === 'accepted') return this.established(socket, verdict);
     this.abandon(`${verdict.kind}: ${verdict.reason}`);
     if (verdict.kind === 'refused' && verdict.rejection !== undefined)
       this.context.receiver?.rejected(this.peer, verdict.rejection);
   }
 
-  private established(socket: Socket, remote: Counterpart): void {
+  private established(socket: Socket, remote: RemoteIdentity): void {
     this.timer?.cancel();
     this.remote = remote;
     this.writer = new SocketWriter(socket, this.context.limits.queueBytesMax);
@@ -265,7 +265,7 @@ export class Outbound {
   private logLoss(wasUp: boolean, reason: string): void {
     const { logger, self } = this.context;
     // Not worth a warning: the peer has not started yet, or all nodes reconnect because their cluster was created.
-    const isFounding = reason === AFFILIATED || self.affiliation.clusterId === undefined;
+    const isFounding = reason === CLUSTER_FOUND || self.clusterIdentity.clusterId === undefined;
     const isExpected = wasUp ? isFounding : reason.split('; ').every((one) => one.includes('ECONNREFUSED'));
     const fields = { peer: this.peer, ...this.dialed, reason };
     logger[isExpected ? 'info' : 'warn'](fields, wasUp ? 'disconnected' : 'cannot connect');
@@ -282,4 +282,4 @@ export class Outbound {
 
 const BACK_OFF_MIN_MS = 50;
 const BACK_OFF_MAX_MS = 2_000;
-const AFFILIATED = 'this node has found its cluster, and introduces itself anew';
+const CLUSTER_FOUND = 'this node has found its cluster, and introduces itself anew';

@@ -8,7 +8,7 @@ import { clusterSecret } from '../system/cluster-secret.ts';
 import { ownCertificate } from '../system/node-certificate.ts';
 import { systemClock } from '../system/system-clock.ts';
 import { encodeFrame } from './frame.ts';
-import { encodeHello, UNAFFILIATED } from './handshake.ts';
+import { encodeHello, NO_CLUSTER } from './handshake.ts';
 import type { TcpTransport } from './tcp-transport.ts';
 import { memoryLogger, until } from './test-ports.ts';
 import { HOST, peersAt, silent, type TcpNodeOptions, tcpNetwork, tcpTransport } from './test-tcp-cluster.ts';
@@ -153,7 +153,7 @@ describe('connections between nodes', () => {
   };
   const hello = () => {
     const address = { host: HOST, port: 1 };
-    const self = { cluster: 'test', node: B, address, runId: new Uint8Array(16), ...UNAFFILIATED };
+    const self = { cluster: 'test', node: B, address, runId: new Uint8Array(16), ...NO_CLUSTER };
     return encodeFrame(encodeHello(self, A, 'ask'));
   };
   const replies = async (socket: TLSSocket): Promise<boolean> => {

@@ -5,7 +5,7 @@ import { PeerTimes } from './peer-times.ts';
 
 const peer = nodeId('b');
 /** The peer's clock minus this node's. */
-const LEAD_MS = 7_000_000;
+const OFFSET_MS = 7_000_000;
 
 it('never takes the peer for later than it is, however long heartbeats were under way', () => {
   const delays = fc.array(fc.nat(20_000), { minLength: 1, maxLength: 60 });
@@ -13,11 +13,11 @@ it('never takes the peer for later than it is, however long heartbeats were unde
     fc.property(delays, fc.nat(10_000), (delays, laterMs) => {
       const times = new PeerTimes();
       let nowMs = 30_000;
-      for (const delayMs of delays) times.heard(peer, nowMs++ - delayMs + LEAD_MS, nowMs - 1);
+      for (const delayMs of delays) times.heard(peer, nowMs++ - delayMs + OFFSET_MS, nowMs - 1);
       const told = times.of(peer, nowMs + laterMs) ?? Number.NaN;
-      expect(told).toBeLessThanOrEqual(nowMs + laterMs + LEAD_MS);
+      expect(told).toBeLessThanOrEqual(nowMs + laterMs + OFFSET_MS);
       // The least delayed of the last heartbeats is the most accurate.
-      expect(nowMs + laterMs + LEAD_MS - told).toBe(Math.min(...delays.slice(-16)));
+      expect(nowMs + laterMs + OFFSET_MS - told).toBe(Math.min(...delays.slice(-16)));
     }),
   );
 });

@@ -5,8 +5,8 @@ const SAMPLES = 16;
 
 interface PeerTime {
   /** The peer's clock minus this node's when each heartbeat arrived. */
-  readonly leadsMs: number[];
-  leadMs: number;
+  readonly offsetsMs: number[];
+  offsetMs: number;
 }
 
 /**
@@ -21,8 +21,8 @@ export class PeerTimes {
 
   /** `theirMs`: when the peer sent a heartbeat that arrives now. */
   heard(peer: NodeId, theirMs: number, nowMs: number): void {
-    const leadsMs = [...(this.peers.get(peer)?.leadsMs ?? []), theirMs - nowMs].slice(-SAMPLES);
-    this.peers.set(peer, { leadsMs, leadMs: Math.max(...leadsMs) });
+    const offsetsMs = [...(this.peers.get(peer)?.offsetsMs ?? []), theirMs - nowMs].slice(-SAMPLES);
+    this.peers.set(peer, { offsetsMs, offsetMs: Math.max(...offsetsMs) });
   }
 
   /** Call it when the peer may have restarted: its next process has another clock. */
@@ -32,7 +32,7 @@ export class PeerTimes {
 
   /** The peer's time at `ms` on this node's clock. Undefined until its first heartbeat. */
   of(peer: NodeId, ms: number): number | undefined {
-    const leadMs = this.peers.get(peer)?.leadMs;
-    return leadMs === undefined ? undefined : Math.max(0, Math.floor(ms + leadMs));
+    const offsetMs = this.peers.get(peer)?.offsetMs;
+    return offsetMs === undefined ? undefined : Math.max(0, Math.floor(ms + offsetMs));
   }
 }

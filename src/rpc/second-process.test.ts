@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { type NodeId, nodeId } from '../core/ids.ts';
 import type { PeerRejection, TransportReceiver } from '../ports.ts';
 import { encodeFrame } from './frame.ts';
-import { encodeHello, UNAFFILIATED } from './handshake.ts';
+import { encodeHello, NO_CLUSTER } from './handshake.ts';
 import type { TcpTransport } from './tcp-transport.ts';
 import { until } from './test-ports.ts';
 import { freePort, HOST, peersAt, silent, tcpTransport } from './test-tcp-cluster.ts';
@@ -54,7 +54,7 @@ async function leftBehind(port: number, ownPort: number): Promise<{ isClosed: bo
     node: B,
     address: { host: HOST, port: ownPort },
     runId: new Uint8Array(16).fill(1),
-    ...UNAFFILIATED,
+    ...NO_CLUSTER,
   };
   let isWelcome = false;
   socket.on('data', () => {

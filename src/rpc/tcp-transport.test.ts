@@ -7,7 +7,7 @@ import type { Clock, PeerAddress, TransportReceiver } from '../ports.ts';
 import { ManualClock } from '../system/manual-clock.ts';
 import { systemClock } from '../system/system-clock.ts';
 import { encodeFrame, FrameReader } from './frame.ts';
-import { encodeAcceptance, encodeHello, type Identity, judgeAnswer, UNAFFILIATED } from './handshake.ts';
+import { checkReply, encodeAcceptance, encodeHello, type Identity, NO_CLUSTER } from './handshake.ts';
 import type { TcpTransport } from './tcp-transport.ts';
 import { memoryLogger, until } from './test-ports.ts';
 import {
@@ -67,7 +67,7 @@ describe('the TCP transport', () => {
     return seen;
   };
   const identity = (changes: Partial<Identity> = {}): Identity => {
-    return { cluster: 'test', node: B, address: NOBODY, runId: new Uint8Array(16), ...UNAFFILIATED, ...changes };
+    return { cluster: 'test', node: B, address: NOBODY, runId: new Uint8Array(16), ...NO_CLUSTER, ...changes };
   };
   const hello = (changes: Partial<Identity> = {}, to = A) => encodeFrame(encodeHello(identity(changes), to));
   const text = (message: string) => encodeFrame(Buffer.from(message));
@@ -155,7 +155,7 @@ describe('the TCP transport', () => {
     const peer = dial(port);
     peer.socket.write(Buffer.concat([frame, text('message')]));
     await until(() => peer.isSecured);
-    expect(judgeAnswer(peer.frames[0] ?? Buffer.of(), identity(), A)).toEqual({ kind: 'refused', reason });
+    expect(checkReply(peer.frames[0] ?? Buffer.of(), identity(), A)).toEqual({ kind: 'refused', reason });
     expect(received).toEqual([]);
   });
 

@@ -1,5 +1,5 @@
 import { createServer, type Server } from 'node:net';
-import { type Affiliation, mayGoOn } from '../core/cluster/affiliation.ts';
+import { type ClusterIdentity, mayStayConnected } from '../core/cluster/cluster-identity.ts';
 import type { NodeId } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import { cannotListen } from '../errors.ts';
@@ -15,14 +15,14 @@ import type {
   TransportReceiver,
 } from '../ports.ts';
 import {
+  type AcceptedHello,
   encodeHello,
   HANDSHAKE_BYTES_MAX,
   type Identity,
+  NO_CLUSTER,
   OWN_VERSIONS,
   type OwnVersions,
   RUN_ID_BYTES,
-  UNAFFILIATED,
-  type Welcome,
 } from './handshake.ts';
 import { identifyPeer } from './identify-peer.ts';
 import { Inbound } from './inbound.ts';
@@ -78,9 +78,9 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
     isPeer: (node) => this.outbound.has(node) && !this.guests.has(node),
     guestProblem: (node) => this.guestProblem(node),
     addressesOf: (node) => this.outbound.get(node)?.addresses.all,
-    began: (hello, isEncrypted) => this.visited(hello, isEncrypted),
-    ended: (node) => this.visitEnded(node),
-    lost: (node) => this.outbound.get(node)?.lostTouch(),
+    began: (hello, isEncrypted) => this.onInbound(hello, isEncrypted),
+    ended: (node) => this.onInboundClosed(node),
+    lost: (node) => this.outbound.get(node)?.onInboundLost(),
   });
   /** Reasons of nodes that refused to identify themselves, by address. Each is logged once. */
   private readonly rejections = new Map<string, string>();
@@ -109,7 +109,7 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
     this.reachedAt = reachedAt;
     const address = { host: reachedAt, port };
     const runId = random.bytes(RUN_ID_BYTES);
-    this.self = { cluster, node, address, runId, ...UNAFFILIATED, versions };
+    this.self = { cluster, node, address, runId, ...NO_CLUSTER, versions };
     invariant(
       encodeHello(this.self, node).length <= HANDSHAKE_BYTES_MAX,
       'the names of cluster, node and host are too long',
@@ -150,18 +150,18 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
     }
   }
 
-  affiliate(affiliation: Affiliation, isConfirmed: boolean): void {
-    const before = this.self.affiliation;
-    this.self = { ...this.self, affiliation, isConfirmed };
-    if (mayGoOn(affiliation, before)) return;
-    this.inbound.keepOnly((_, theirs) => mayGoOn(affiliation, theirs));
-    for (const peer of this.outbound.values()) peer.affiliated(affiliation);
+  setClusterIdentity(clusterIdentity: ClusterIdentity, isConfirmed: boolean): void {
+    const before = this.self.clusterIdentity;
+    this.self = { ...this.self, clusterIdentity, isConfirmed };
+    if (mayStayConnected(clusterIdentity, before)) return;
+    this.inbound.keepOnly((_, theirs) => mayStayConnected(clusterIdentity, theirs));
+    for (const peer of this.outbound.values()) peer.onClusterIdentity(clusterIdentity);
   }
 
-  speakFrom(least: number, release: string): void {
+  setMinVersion(least: number, release: string): void {
     this.self = { ...this.self, versions: { ...this.self.versions, least, release } };
-    this.inbound.endBefore(least);
-    for (const peer of this.outbound.values()) peer.endBefore(least);
+    this.inbound.closeOlderThan(least);
+    for (const peer of this.outbound.values()) peer.closeOlderThan(least);
   }
 
   setSecured(isSecured: boolean): void {
@@ -226,14 +226,14 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
     return `${this.self.node} is connected to ${this.guests.size} nodes that it does not know, and takes no more`;
   }
 
-  private visited(hello: Welcome, isEncrypted: boolean): void {
+  private onInbound(hello: AcceptedHello, isEncrypted: boolean): void {
     const known = this.outbound.get(hello.from);
-    if (known !== undefined) return known.met(hello, isEncrypted);
+    if (known !== undefined) return known.onInbound(hello, isEncrypted);
     this.guests.add(hello.from);
     this.dial(hello.from, [hello.address]);
   }
 
-  private visitEnded(node: NodeId): void {
+  private onInboundClosed(node: NodeId): void {
     if (!this.guests.delete(node)) return;
     this.outbound.get(node)?.drop('the guest has gone');
     this.outbound.delete(node);

@@ -1,4 +1,4 @@
-import { type Affiliation, kinshipOf } from '../core/cluster/affiliation.ts';
+import { type ClusterIdentity, relationOf } from '../core/cluster/cluster-identity.ts';
 import type { NodeId } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import {
@@ -10,17 +10,17 @@ import {
   type TransportReceiver,
 } from '../ports.ts';
 import {
+  checkHello,
+  checkReply,
   encodeAcceptance,
   encodeHello,
   encodeRejection,
   type Identity,
-  judgeAnswer,
-  judgeHello,
+  NO_CLUSTER,
   OWN_VERSIONS,
   type OwnVersions,
   type ReplyVerdict,
   RUN_ID_BYTES,
-  UNAFFILIATED,
 } from './handshake.ts';
 
 const QUEUE_BYTES_MAX = 64 * 1024 * 1024;
@@ -113,7 +113,7 @@ export class MemoryTransport implements Transport {
     versions: OwnVersions,
   ) {
     const runId = new Uint8Array(RUN_ID_BYTES);
-    this.identity = { cluster: 'memory', node, address, runId, ...UNAFFILIATED, versions };
+    this.identity = { cluster: 'memory', node, address, runId, ...NO_CLUSTER, versions };
   }
 
   async start(receiver: TransportReceiver): Promise<void> {
@@ -121,12 +121,12 @@ export class MemoryTransport implements Transport {
     this.network.join(this);
   }
 
-  affiliate(affiliation: Affiliation, isConfirmed: boolean): void {
-    this.identity = { ...this.identity, affiliation, isConfirmed };
+  setClusterIdentity(clusterIdentity: ClusterIdentity, isConfirmed: boolean): void {
+    this.identity = { ...this.identity, clusterIdentity, isConfirmed };
     this.network.relink();
   }
 
-  speakFrom(least: number, release: string): void {
+  setMinVersion(least: number, release: string): void {
     this.identity = { ...this.identity, versions: { ...this.identity.versions, least, release } };
   }
 
@@ -208,15 +208,15 @@ export class MemoryTransport implements Transport {
 
   /** Messages that were in flight when either node changed its cluster, or when the link was cut, are lost. */
   private hears(sender: MemoryTransport): boolean {
-    const kinship = kinshipOf(this.identity.affiliation, sender.identity.affiliation);
+    const kinship = relationOf(this.identity.clusterIdentity, sender.identity.clusterIdentity);
     return kinship === 'same' && !this.network.isCut(this, sender);
   }
 }
 
 /** The result of a handshake between two nodes, for networks without sockets. */
 export function greet(dialer: Identity, acceptor: Identity): ReplyVerdict {
-  const verdict = judgeHello(encodeHello(dialer, acceptor.node), acceptor, () => true);
+  const verdict = checkHello(encodeHello(dialer, acceptor.node), acceptor, () => true);
   invariant(verdict.kind !== 'garbage', 'a hello is understood');
   const reply = verdict.kind === 'welcome' ? encodeAcceptance(acceptor) : encodeRejection(acceptor, verdict);
-  return judgeAnswer(reply, dialer, acceptor.node);
+  return checkReply(reply, dialer, acceptor.node);
 }

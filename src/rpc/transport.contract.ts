@@ -210,8 +210,8 @@ export function transportContract(name: string, makeNetwork: () => Promise<Contr
 
     it('keeps nodes of two clusters apart, and says which of them is confirmed', async () => {
       const [a, b] = [await start(A), await start(B)];
-      a.transport.affiliate({ clusterId: 'one', recoveries: [] }, true);
-      b.transport.affiliate({ clusterId: 'two', recoveries: [] }, false);
+      a.transport.setClusterIdentity({ clusterId: 'one', recoveries: [] }, true);
+      b.transport.setClusterIdentity({ clusterId: 'two', recoveries: [] }, false);
       join(a, b);
       await network.until(() => a.seen.events.length > 0 && b.seen.events.length > 0);
       expect([a.seen.events[0], b.seen.events[0]]).toEqual(['foreign to b', 'surely foreign to a']);
@@ -221,13 +221,13 @@ export function transportContract(name: string, makeNetwork: () => Promise<Contr
 
     it('lets a node that belongs to no cluster yet speak to anybody, until it belongs to another', async () => {
       const [a, b] = [await start(A), await start(B)];
-      a.transport.affiliate({ clusterId: 'one', recoveries: [] }, true);
+      a.transport.setClusterIdentity({ clusterId: 'one', recoveries: [] }, true);
       join(a, b);
       await network.until(() => a.seen.isConnected() && b.seen.isConnected());
-      b.transport.affiliate({ clusterId: 'one', recoveries: [] }, false);
+      b.transport.setClusterIdentity({ clusterId: 'one', recoveries: [] }, false);
       a.transport.send(B, bytes(1, 1));
       await network.until(() => a.seen.isConnected() && b.seen.isConnected());
-      b.transport.affiliate({ clusterId: 'two', recoveries: [] }, false);
+      b.transport.setClusterIdentity({ clusterId: 'two', recoveries: [] }, false);
       b.transport.send(A, bytes(2, 2));
       await network.until(() => !a.seen.isConnected() && b.seen.events.includes('surely foreign to a'));
       expect(a.seen.messages).toEqual([]);

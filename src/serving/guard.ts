@@ -29,7 +29,7 @@ export interface AccessOptions {
 }
 
 /** The prefix of all tokens, by which secret scanners recognize them. */
-const TOKEN_START = 'qt_';
+const TOKEN_PREFIX = 'qt_';
 
 /**
  * Authenticates and authorizes requests by their bearer token.
@@ -101,7 +101,7 @@ export class Guard {
   }
 
   private rulesFor(sent: string | undefined, state: ClusterAccess | undefined): AuthState['rules'] {
-    const token = sent?.startsWith(TOKEN_START) ? sent : undefined;
+    const token = sent?.startsWith(TOKEN_PREFIX) ? sent : undefined;
     const digest = token === undefined ? NO_DIGEST : digestOf(token);
     if (this.operators.some((operator) => crypto.timingSafeEqual(operator, digest))) return 'operator';
     if (state === undefined) throw new StoreError('not-ready', 'this node does not know yet who may use the cluster');
@@ -109,13 +109,13 @@ export class Guard {
       if (state.isClosed) throw new StoreError('unauthorized', 'authentication required: send a token');
       return 'anybody';
     }
-    this.learn(state.tokens);
+    this.indexTokens(state.tokens);
     const known = this.byId.get(idOf(token));
     if (known !== undefined && crypto.timingSafeEqual(known.digest, digest)) return known.rules;
     throw new StoreError('unauthorized', 'this cluster does not know the token, or has removed it');
   }
 
-  private learn(tokens: readonly AccessToken[]): void {
+  private indexTokens(tokens: readonly AccessToken[]): void {
     if (tokens === this.tokens) return;
     this.byId = new Map(tokens.map(({ id, digest, rules }) => [id, { digest: Buffer.from(digest, 'hex'), rules }]));
     this.tokens = tokens;
@@ -138,11 +138,11 @@ export function newToken(
   bytes: (length: number) => Uint8Array,
 ): { readonly token: string } & Pick<AccessToken, 'id' | 'digest'> {
   const id = Buffer.from(bytes(ID_BYTES)).toString('hex');
-  const token = `${TOKEN_START}${id}_${Buffer.from(bytes(SECRET_BYTES)).toString('base64url')}`;
+  const token = `${TOKEN_PREFIX}${id}_${Buffer.from(bytes(SECRET_BYTES)).toString('base64url')}`;
   return { token, id, digest: digestOf(token).toString('hex') };
 }
 
-const idOf = (token: string): string => token.slice(TOKEN_START.length, token.indexOf('_', TOKEN_START.length));
+const idOf = (token: string): string => token.slice(TOKEN_PREFIX.length, token.indexOf('_', TOKEN_PREFIX.length));
 
 /** `crypto.hash` needs Node 20.12. With a string of one character per byte it takes 1 us, and 3 us with a buffer in native memory. */
 const digestOf: (token: string) => Buffer =

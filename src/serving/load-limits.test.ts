@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it, test } from 'vitest';
 import { MemoryStore } from '../../bench/memory-store.ts';
 import { startHttp, type TestServer } from '../http/test-edge.ts';
 import { ManualClock } from '../system/manual-clock.ts';
-import { acquirePermit, ConcurrencyLimit, Semaphore, WritePace } from './load-limits.ts';
+import { acquirePermit, ConcurrencyLimit, Semaphore, WriteThrottle } from './load-limits.ts';
 
 const MOST = 1000;
 /** The delay of every timer. */
@@ -217,13 +217,13 @@ it('each waits for its turn, which others get after a while', async () => {
 describe('the pace of batches', () => {
   let clock: ManualClock;
   let bytesPerS: number;
-  let pace: WritePace;
+  let pace: WriteThrottle;
   /** When each batch was started, in ms, and its number. */
   let begun: string[];
   beforeEach(() => {
     clock = new ManualClock();
     bytesPerS = 1000;
-    pace = new WritePace(clock, () => bytesPerS);
+    pace = new WriteThrottle(clock, () => bytesPerS);
     begun = [];
   });
 

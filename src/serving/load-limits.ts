@@ -4,7 +4,7 @@
  * - {@link ConcurrencyLimit}: an adaptive limit of concurrent data requests. Those over it are queued for a moment, and then refused.
  * - {@link Semaphore}: a semaphore for items of batches, and for readers of change feeds that are sent all current keys. They are queued, and never
  *   refused.
- * - {@link WritePace}: a rate limit for the bytes that batches write.
+ * - {@link WriteThrottle}: a rate limit for the bytes that batches write.
  * - {@link BodyBudget}: a memory budget for the bodies of requests and responses.
  *
  * `Edge#admit` refuses requests over `limits.requests`, and changes-route.ts has a limit for change feeds.
@@ -19,13 +19,13 @@ const LATE_MS = 25;
 /** A longer interval between two checks does not count in full: the process was paused. */
 const WORK_MS_MAX = 100;
 /** How long a request may be queued: half of the usual timeout of clients. */
-const PATIENCE_MS = 1000;
-/** The same, once requests have been refused after {@link PATIENCE_MS}. */
-const SHORT_PATIENCE_MS = 20;
+const QUEUE_TIMEOUT_MS = 1000;
+/** The same, once requests have been refused after {@link QUEUE_TIMEOUT_MS}. */
+const SHORT_QUEUE_TIMEOUT_MS = 20;
 /** The event loop counts as steady this long after the last late check but one. */
 const STEADY_MS = 500;
 /** The minimum limit: enough to keep a processor busy, and never to refuse a few dozen clients that send one request at a time. */
-const LEAST = 32;
+const LIMIT_MIN = 32;
 /** The multiplicative decrease of the limit after a late check. */
 const SHRINK = 0.8;
 /** The increase of the limit after a punctual check soon after late ones. So the limit grows only if fewer than one check in 20 is late. */
@@ -49,7 +49,7 @@ export class ConcurrencyLimit {
   /** Requests refused. */
   rejected = 0;
   /** The current limit, which may be a fraction. */
-  private atOnce: number;
+  private window: number;
   /** In order of arrival. */
   private readonly waiting: Waiting[] = [];
   private isPolling = false;
@@ -66,28 +66,28 @@ export class ConcurrencyLimit {
   /** `inFlight`: the number of requests being served or queued, including the one to be admitted. */
   constructor(
     private readonly clock: Clock,
-    private readonly most: number,
+    private readonly max: number,
     private readonly inFlight: () => number,
   ) {
-    this.atOnce = Math.min(LEAST, most);
+    this.window = Math.min(LIMIT_MIN, max);
   }
 
   /** Above this number of requests, some are refused. */
   get limit(): number {
-    return this.isOverloaded ? Math.floor(this.atOnce) : this.most;
+    return this.isOverloaded ? Math.floor(this.window) : this.max;
   }
 
   /** Undefined if the request may start immediately; otherwise resolves when it may. Rejects with `overloaded`. */
   admit(): Promise<void> | undefined {
     this.hasNewRequests = true;
     if (!this.isPolling) this.schedulePoll();
-    if (this.inFlight() - this.waiting.length <= this.atOnce) return undefined;
+    if (this.inFlight() - this.waiting.length <= this.window) return undefined;
     return new Promise((begin, reject) => this.waiting.push({ sinceMs: this.workedMs, begin, reject }));
   }
 
   /** Call it when a request has ended. */
   admitWaiting(): void {
-    while (this.waiting.length > 0 && this.inFlight() - this.waiting.length < Math.floor(this.atOnce)) {
+    while (this.waiting.length > 0 && this.inFlight() - this.waiting.length < Math.floor(this.window)) {
       this.waiting.shift()?.begin();
     }
   }
@@ -102,7 +102,7 @@ export class ConcurrencyLimit {
   private poll(): void {
     const tookMs = this.clock.monotonicMs() - this.polledMs;
     this.workedMs += Math.min(tookMs, WORK_MS_MAX);
-    this.follow(tookMs > POLL_MS + LATE_MS);
+    this.adapt(tookMs > POLL_MS + LATE_MS);
     this.admitWaiting();
     if (this.waiting.length === 0) this.isOverloaded = false;
     else this.rejectOverdue();
@@ -110,34 +110,34 @@ export class ConcurrencyLimit {
     else this.isPolling = false;
   }
 
-  private follow(isLate: boolean): void {
+  private adapt(isLate: boolean): void {
     if (isLate) {
       [this.lateBeforeMs, this.lateMs] = [this.lateMs, this.workedMs];
-      return this.set(this.atOnce * SHRINK);
+      return this.set(this.window * SHRINK);
     }
     const isSteady = this.workedMs - this.lateBeforeMs > STEADY_MS;
-    if (this.waiting.length > 0) this.set(this.atOnce * (isSteady ? 2 : GROWTH));
+    if (this.waiting.length > 0) this.set(this.window * (isSteady ? 2 : GROWTH));
     // An unused limit decays, so that it does not admit a burst later.
-    else this.set(Math.max(this.atOnce / GROWTH, this.inFlight()));
+    else this.set(Math.max(this.window / GROWTH, this.inFlight()));
   }
 
   private rejectOverdue(): void {
-    const patienceMs = this.isOverloaded ? SHORT_PATIENCE_MS : PATIENCE_MS;
-    const found = this.waiting.findIndex(({ sinceMs }) => this.workedMs - sinceMs < patienceMs);
+    const timeoutMs = this.isOverloaded ? SHORT_QUEUE_TIMEOUT_MS : QUEUE_TIMEOUT_MS;
+    const found = this.waiting.findIndex(({ sinceMs }) => this.workedMs - sinceMs < timeoutMs);
     for (const { reject } of this.waiting.splice(0, found < 0 ? this.waiting.length : found)) {
       this.rejected++;
-      reject(LATE);
+      reject(OVERLOADED);
       this.isOverloaded = true;
     }
   }
 
-  private set(atOnce: number): void {
-    this.atOnce = Math.min(this.most, Math.max(LEAST, atOnce));
+  private set(window: number): void {
+    this.window = Math.min(this.max, Math.max(LIMIT_MIN, window));
   }
 }
 
 /** Made once: its stack would take a fifth of the time of a refusal, and refusals must be cheap. */
-const LATE = new StoreError('overloaded', 'this node is overloaded: it cannot serve more requests in time');
+const OVERLOADED = new StoreError('overloaded', 'this node is overloaded: it cannot serve more requests in time');
 
 /** A semaphore with a FIFO queue. */
 export class Semaphore {
@@ -194,7 +194,7 @@ const WAIT_MS_MAX = 1000;
  * A rate limiter for clients that write many keys at a time. It delays them before the disk is so far behind that all writes are refused. Batches are
  * queued behind each other, so that together they keep to the store's rate. Single writes are never delayed.
  */
-export class WritePace {
+export class WriteThrottle {
   /** When the next batch may begin. */
   private nextMs = Number.NEGATIVE_INFINITY;
 
@@ -238,21 +238,21 @@ const LARGE_SHARE = 15 / 16;
 export class BodyBudget {
   rejected = 0;
   /** Other bytes that connections hold, as last measured: the tails of earlier responses, and bodies of waiting requests. */
-  besideBytes = 0;
+  overheadBytes = 0;
   /** Aborts the response that has been stalled for longest. False if all clients are reading. */
-  endSlowest: () => boolean = () => false;
+  evictSlowest: () => boolean = () => false;
   private bodyBytes = 0;
 
   constructor(private readonly bytesMax: number) {}
 
   get heldBytes(): number {
-    return this.bodyBytes + this.besideBytes;
+    return this.bodyBytes + this.overheadBytes;
   }
 
   /** `share`: the part of the budget that may be used, this body included. Errors: `overloaded`. */
   take(holder: Holder, bytes: number, share = bytes > SMALL_BYTES ? LARGE_SHARE : 1): void {
     while (this.bodyBytes > 0 && this.heldBytes + bytes > share * this.bytesMax) {
-      if (this.endSlowest()) continue;
+      if (this.evictSlowest()) continue;
       this.rejected++;
       throw new StoreError(
         'overloaded',
@@ -274,7 +274,7 @@ export class BodyBudget {
   }
 
   /** Returns to the budget after bytes that could not be refused. */
-  keepLimit(): void {
-    while (this.heldBytes > this.bytesMax && this.endSlowest());
+  enforceLimit(): void {
+    while (this.heldBytes > this.bytesMax && this.evictSlowest());
   }
 }

@@ -29,7 +29,7 @@ export interface Service {
   /** Requests that are being served. */
   inFlight: number;
   /** Undefined if a request, which is already counted in `inFlight`, may start immediately; otherwise resolves when it may. Errors: `overloaded`. */
-  admit(isForData: boolean): Promise<void> | undefined;
+  admit(isDataRequest: boolean): Promise<void> | undefined;
 }
 
 export interface ServiceLimits {
@@ -46,12 +46,12 @@ export interface ServiceLimits {
 /** A client protocol other than HTTP on the same port. */
 export interface OtherProtocol {
   /** Whether a connection that begins with these bytes uses the protocol. */
-  isSpokenIn(first: Uint8Array): boolean;
+  matches(first: Uint8Array): boolean;
   take(socket: Socket, first: Buffer): void;
   /** The error for a client that connects without TLS where it is required. */
   readonly tlsRequiredError: string;
   /** Closes each connection as soon as its pending requests are answered. Call it repeatedly until all are closed. */
   closeIdle(): void;
   /** Closes all connections immediately. */
-  cut(): void;
+  closeAll(): void;
 }

@@ -23,7 +23,7 @@ const READ_BYTES = 64 * 1024;
 /** The same with TLS, which holds back an incomplete record of up to 16 KiB. */
 const DECRYPTED_BYTES = 32 * 1024;
 /** The maximum that systems buffer for one connection, at both ends together. */
-const KEPT_BYTES_MAX = 16 * 1024 * 1024;
+const BUFFERED_BYTES_MAX = 16 * 1024 * 1024;
 /** The maximum number of connections that wait to be accepted: the `backlog` of Node's `server.listen`. */
 const UNACCEPTED_MAX = 511;
 /** Node accepts one connection per event-loop tick. After this many ticks without one, none was waiting. */
@@ -41,7 +41,7 @@ export class SocketBacklog {
   private readonly sources = new Set<Source>();
   private readonly marks = new Map<Source, Mark>();
   /** The length of the pause whose buffered requests are still being read. */
-  private stoodMs = 0;
+  private pausedMs = 0;
   private isPolling = false;
   /** The maximum number of connections that may have been opened during the pause and are not accepted yet. */
   private unaccepted = 0;
@@ -51,7 +51,7 @@ export class SocketBacklog {
   constructor(private readonly pause: PauseDetector | undefined) {
     pause?.onEnd((beganMs, endedMs) => {
       // Requests of an earlier pause may still be buffered.
-      this.stoodMs = Math.max(endedMs - beganMs, this.marks.size > 0 ? this.stoodMs : 0);
+      this.pausedMs = Math.max(endedMs - beganMs, this.marks.size > 0 ? this.pausedMs : 0);
       for (const source of this.sources) this.mark(source);
       this.unaccepted = UNACCEPTED_MAX;
       this.quietTicks = 0;
@@ -65,7 +65,7 @@ export class SocketBacklog {
    */
   sentMs(source: Source, nowMs: number): number {
     this.pause?.check(nowMs);
-    return this.marks.has(source) ? nowMs - this.stoodMs : nowMs;
+    return this.marks.has(source) ? nowMs - this.pausedMs : nowMs;
   }
 
   opened(source: Source): void {
@@ -97,7 +97,7 @@ export class SocketBacklog {
     for (const [source, mark] of this.marks) {
       const { bytesRead, isReading, isEncrypted } = source;
       const isEmptied = isReading && bytesRead - mark.lastBytes < (isEncrypted ? DECRYPTED_BYTES : READ_BYTES);
-      if (isEmptied || bytesRead - mark.firstBytes > KEPT_BYTES_MAX) this.marks.delete(source);
+      if (isEmptied || bytesRead - mark.firstBytes > BUFFERED_BYTES_MAX) this.marks.delete(source);
       mark.lastBytes = bytesRead;
     }
     if (this.unaccepted > 0 || this.marks.size > 0) this.schedulePoll();

@@ -23,8 +23,8 @@ describe('the pace of a checkpoint', () => {
     return clock.monotonicMs() - fromMs;
   }
 
-  async function leaveFor(ms: number): Promise<void> {
-    const left = pace.leaveFor(sleep(clock, ms));
+  async function yieldDuring(ms: number): Promise<void> {
+    const left = pace.yieldDuring(sleep(clock, ms));
     clock.advance(ms);
     await left;
   }
@@ -45,7 +45,7 @@ describe('the pace of a checkpoint', () => {
   it('gives it a slice of each turn that grows with what requests take, up to a limit', async () => {
     const slices = [slice()];
     for (const ms of [1, 12, 100]) {
-      await leaveFor(ms);
+      await yieldDuring(ms);
       slices.push(slice());
     }
     for (const [index, ms] of [1, 1, 3, 5].entries()) expect(Math.abs((slices[index] ?? 0) - ms)).toBeLessThan(0.4);

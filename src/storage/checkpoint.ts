@@ -82,14 +82,14 @@ export class Checkpointer {
         batch.push(write);
         batchBytes += bytesOf(write);
       }
-      if (pace.shouldYield()) await pace.leaveFor(sleep(clock, 0));
+      if (pace.shouldYield()) await pace.yieldDuring(sleep(clock, 0));
       if (batch.length < limits.batchEntries && batchBytes < limits.batchBytes) continue;
       chunks.push([...batch, ...contents.counts.writes([], vanished)]);
       chunksBytes += batchBytes;
       batch = [];
       batchBytes = 0;
       if (chunks.length < pace.chunks && chunksBytes < limits.batchBytes) continue;
-      await pace.leaveFor(this.commit(chunks, mayRest));
+      await pace.yieldDuring(this.commit(chunks, mayRest));
       chunks = [];
       chunksBytes = 0;
       if (mayRest()) await pace.rest();
@@ -112,7 +112,7 @@ export class Checkpointer {
    */
   private *writes(frozen: Memtable): Generator<readonly StateWrite[]> {
     for (const partition of frozen.objects.keys()) {
-      for (const { key, entry } of frozen.objectsBehind(partition, undefined)) {
+      for (const { key, entry } of frozen.objectsAfter(partition, undefined)) {
         const { oldRegion, region, value } = entry;
         this.contents.counts.replace(partition, oldRegion, region);
         const left = oldRegion === region ? 'nowhere' : oldRegion;
@@ -204,7 +204,7 @@ export class CheckpointPace {
   }
 
   /** Yields to requests until `work` is done. The next slice is in proportion to that time. */
-  async leaveFor(work: Promise<void>): Promise<void> {
+  async yieldDuring(work: Promise<void>): Promise<void> {
     const leftMs = this.clock.monotonicMs();
     await work;
     this.sliceFromMs = this.clock.monotonicMs();
@@ -214,7 +214,8 @@ export class CheckpointPace {
   /** Call it between two transactions. */
   async rest(): Promise<void> {
     const workedMs = this.clock.monotonicMs() - this.restedMs;
-    if (this.lateness === 0) await this.leaveFor(sleep(this.clock, Math.min(RESTS_FOR_WORK * workedMs, REST_MS_MAX)));
+    if (this.lateness === 0)
+      await this.yieldDuring(sleep(this.clock, Math.min(RESTS_FOR_WORK * workedMs, REST_MS_MAX)));
     this.restedMs = this.clock.monotonicMs();
   }
 

@@ -1,11 +1,11 @@
 import { addDots, type DotSet, EMPTY_DOTS, union } from '../core/causality/dot-set.ts';
 import type { ObjectKey, Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
-import { isTombstone } from '../core/kinds/tombstone.ts';
+import { isTombstoneRecord } from '../core/kinds/tombstone.ts';
 import type { Sequence, StoredObject } from '../ports.ts';
 import type { StateWrite } from './devices.ts';
 import { type LogRecord, type ObjectRecord, spliceBetween, spliced } from './log-format.ts';
-import { type Found, Memtable, type MemtableEntry, overlaid, type Region } from './memtable.ts';
+import { type KeyedEntry, Memtable, type MemtableEntry, mergeSorted, type Region } from './memtable.ts';
 import {
   ALL_CLOCKS,
   ALL_COUNTS,
@@ -14,7 +14,7 @@ import {
   countKey,
   countValue,
   damaged,
-  keyBehind,
+  keyAfter,
   keyPartition,
   metaBounds,
   metaKeyText,
@@ -107,7 +107,7 @@ export class Contents {
    * Shortens the record for the log (delta encoding): only the part of a large object that has changed, if the log has the rest since the last
    * checkpoint. Call it before the change is made.
    */
-  inShort(record: ObjectRecord): LogRecord {
+  deltaOf(record: ObjectRecord): LogRecord {
     const { partition, key, dots, object } = record;
     if (object === undefined || object.length < this.splicedBytes) return record;
     const before = this.active.objects.get(partition)?.get(key)?.value;
@@ -153,14 +153,14 @@ export class Contents {
   ): readonly StoredObject[] {
     const found: StoredObject[] = [];
     let bytes = 0;
-    const recent = this.active.objectsBehind(partition, after);
-    const older = this.frozen?.objectsBehind(partition, after) ?? [];
+    const recent = this.active.objectsAfter(partition, after);
+    const older = this.frozen?.objectsAfter(partition, after) ?? [];
     const values = this.stored(partition, valueBounds(partition, after), 'values');
     const stored =
       withTombstones && this.counts.hasTombstonesIn(partition)
-        ? overlaid(values, this.stored(partition, tombstoneBounds(partition, after), 'tombstones'))
+        ? mergeSorted(values, this.stored(partition, tombstoneBounds(partition, after), 'tombstones'))
         : values;
-    for (const { key, entry } of overlaid(recent, overlaid(older, stored))) {
+    for (const { key, entry } of mergeSorted(recent, mergeSorted(older, stored))) {
       if (entry.isRemoved || (entry.region === 'tombstones' && !withTombstones)) continue;
       const object = entry.value;
       bytes += key.length + (object?.length ?? 0);
@@ -185,12 +185,12 @@ export class Contents {
     }
   }
 
-  /** As `Store.metaBehind`. It reads nothing beyond the records that it returns. */
-  metaBehind(prefix: string, after: string, limit: number): readonly string[] {
+  /** As `Store.metaAfter`. It reads nothing beyond the records that it returns. */
+  metaAfter(prefix: string, after: string, limit: number): readonly string[] {
     const found: string[] = [];
-    const recent = this.active.metaBehind(after);
-    const older = this.frozen?.metaBehind(after) ?? [];
-    for (const { key, entry } of overlaid(recent, overlaid(older, this.storedMeta(prefix, after)))) {
+    const recent = this.active.metaAfter(after);
+    const older = this.frozen?.metaAfter(after) ?? [];
+    for (const { key, entry } of mergeSorted(recent, mergeSorted(older, this.storedMeta(prefix, after)))) {
       if (!key.startsWith(prefix)) break;
       if (!entry.isRemoved) found.push(key);
       if (found.length === limit) break;
@@ -198,9 +198,9 @@ export class Contents {
     return found;
   }
 
-  private *storedMeta(prefix: string, after: string): Generator<Found<string>, void> {
+  private *storedMeta(prefix: string, after: string): Generator<KeyedEntry<string>, void> {
     const [, end] = metaBounds(prefix);
-    for (const { key, value } of this.table.range([keyBehind(metaStateKey(after)), end], `records ${prefix}*`))
+    for (const { key, value } of this.table.range([keyAfter(metaStateKey(after)), end], `records ${prefix}*`))
       yield { key: metaKeyText(key), entry: { isRemoved: false, value, region: 'values' } };
   }
 
@@ -263,17 +263,17 @@ export class Contents {
     const recent = this.recent(partition, key);
     if (recent !== undefined) return recent.region;
     const has = (stateKey: Buffer): boolean =>
-      this.table.count([stateKey, keyBehind(stateKey)], `partition ${partition}`) > 0;
+      this.table.count([stateKey, keyAfter(stateKey)], `partition ${partition}`) > 0;
     if (has(objectStateKey(partition, key))) return 'values';
     return this.counts.hasTombstonesIn(partition) && has(tombstoneStateKey(partition, key)) ? 'tombstones' : 'nowhere';
   }
 
   private regionFor(object: Uint8Array | undefined): Region {
     if (object === undefined) return 'nowhere';
-    return this.areTombstonesApart && isTombstone(object) ? 'tombstones' : 'values';
+    return this.areTombstonesApart && isTombstoneRecord(object) ? 'tombstones' : 'values';
   }
 
-  private *stored(partition: Partition, bounds: Bounds, region: Region): Generator<Found<ObjectKey>, void> {
+  private *stored(partition: Partition, bounds: Bounds, region: Region): Generator<KeyedEntry<ObjectKey>, void> {
     for (const { key, value } of this.table.range(bounds, `partition ${partition}`))
       yield { key: objectKeyText(key), entry: { isRemoved: false, value, region } };
   }

@@ -4,7 +4,7 @@ import { versionOf } from '../core/causality/causality-builders.ts';
 import { encodeContainer } from '../core/causality/container.ts';
 import { addDot, type DotSet, EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { keyOf, type Partition, partition } from '../core/ids.ts';
-import { isTombstone } from '../core/kinds/tombstone.ts';
+import { isTombstoneRecord } from '../core/kinds/tombstone.ts';
 import type { Sequence, StoredObject } from '../ports.ts';
 import {
   bytes,
@@ -91,7 +91,7 @@ function objectOf(next: Extract<Step, { kind: 'put' | 'remove' | 'bury' }>, name
 
 /** An encoded container with a delete, which is readable text. */
 function tombstone(name: string): string {
-  const version = versionOf('', { isDeletion: true, contentType: name });
+  const version = versionOf('', { isTombstone: true, contentType: name });
   return text(encodeContainer({ siblings: [{ dot: dot(1), version }], context: EMPTY_DOTS })) ?? '';
 }
 
@@ -108,7 +108,7 @@ function contentOf({ store }: TestStore): Model {
     const named = (found: readonly StoredObject[]): unknown =>
       found.map((one) => [`${p}/${keyOf(one.key)}`, text(one.object)]);
     expect(named(store.scan(partition(p), undefined, 10))).toEqual(inOrder);
-    const values = inOrder.filter(([, object]) => !isTombstone(bytes(object)));
+    const values = inOrder.filter(([, object]) => !isTombstoneRecord(bytes(object)));
     expect(named(store.scanValues(partition(p), undefined, 10))).toEqual(expect.arrayContaining(values));
   }
   const meta = new Map(store.metaWithPrefix('').map((record) => [record.key, text(record.value) ?? '']));

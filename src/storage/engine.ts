@@ -111,14 +111,14 @@ export class StorageEngine implements Store, WatchedStore {
     this.contents.visitMeta(prefix, visit);
   }
 
-  metaBehind(prefix: string, after: string, limit: number): readonly string[] {
-    return this.contents.metaBehind(prefix, after, limit);
+  metaAfter(prefix: string, after: string, limit: number): readonly string[] {
+    return this.contents.metaAfter(prefix, after, limit);
   }
 
   apply(partition: Partition, key: ObjectKey, object: Uint8Array | undefined, dots: readonly Dot[]): Sequence {
     checkKey(key);
     const record = { kind: 'object', partition, key, object, dots } as const;
-    const sequence = this.change(record, this.contents.inShort(record));
+    const sequence = this.change(record, this.contents.deltaOf(record));
     if (this.watched?.partition === partition) this.watched.changed(key);
     return sequence;
   }
@@ -231,7 +231,7 @@ export class StorageEngine implements Store, WatchedStore {
     const { state, clock, release } = this.settings;
     this.timer?.cancel();
     this.spaceMonitor.stop();
-    this.log.hurry();
+    this.log.beginClose();
     try {
       await this.checkpointing;
       if (this.failure === undefined) await this.saveAll();

@@ -19,7 +19,7 @@ describe('the sorted keys of a map', () => {
         for (const [i, { added, after }] of steps.entries()) {
           for (const one of added) map.set(one, i);
           const expected = [...map.keys()].filter((one) => after === undefined || compareKeys(one, after) > 0);
-          expect([...sorted.behind(after)]).toEqual(expected.sort(compareKeys));
+          expect([...sorted.keysAfter(after)]).toEqual(expected.sort(compareKeys));
         }
       }),
     );
@@ -29,10 +29,10 @@ describe('the sorted keys of a map', () => {
     const map = new Map(['a', 'c'].map((name) => [key(name), 0]));
     const sorted = new SortedKeys(map);
     const taken: ObjectKey[] = [];
-    for (const one of sorted.behind(undefined)) {
+    for (const one of sorted.keysAfter(undefined)) {
       taken.push(one);
       map.set(key('b'), 0);
-      expect([...sorted.behind(undefined)]).toHaveLength(3);
+      expect([...sorted.keysAfter(undefined)]).toHaveLength(3);
     }
     expect(taken).toEqual(['a', 'c'].map(key));
   });

@@ -54,17 +54,17 @@ export class Memtable {
   }
 
   /** The partition's objects after the key `after`, or all, in byte order, including removals. */
-  objectsBehind(partition: Partition, after: ObjectKey | undefined): Iterable<Found<ObjectKey, MemtableEntry>> {
+  objectsAfter(partition: Partition, after: ObjectKey | undefined): Iterable<KeyedEntry<ObjectKey, MemtableEntry>> {
     const entries = this.objects.get(partition);
     if (entries === undefined) return [];
     const keys = this.order.get(partition) ?? new SortedKeys(entries);
     this.order.set(partition, keys);
-    return foundBehind(entries, keys, after);
+    return foundAfter(entries, keys, after);
   }
 
   /** The meta records after the key `after`, in byte order, including removals. */
-  metaBehind(after: string): Iterable<Found<string, MemtableEntry>> {
-    return foundBehind(this.meta, this.metaOrder, after);
+  metaAfter(after: string): Iterable<KeyedEntry<string, MemtableEntry>> {
+    return foundAfter(this.meta, this.metaOrder, after);
   }
 
   private put<K extends string>(
@@ -155,17 +155,17 @@ const SLAB_BYTES = 1 << 16;
 const ENTRY_BYTES = 120;
 
 /** A key with its latest change in one of the layers: a memtable, or the state table. */
-export interface Found<Key, Entry = Pick<MemtableEntry, 'isRemoved' | 'value' | 'region'>> {
+export interface KeyedEntry<Key, Entry = Pick<MemtableEntry, 'isRemoved' | 'value' | 'region'>> {
   readonly key: Key;
   readonly entry: Entry;
 }
 
-function* foundBehind<Key extends string>(
+function* foundAfter<Key extends string>(
   entries: ReadonlyMap<Key, MemtableEntry>,
   keys: SortedKeys<Key>,
   after: Key | undefined,
-): Generator<Found<Key, MemtableEntry>, void> {
-  for (const key of keys.behind(after)) {
+): Generator<KeyedEntry<Key, MemtableEntry>, void> {
+  for (const key of keys.keysAfter(after)) {
     const entry = entries.get(key);
     if (entry !== undefined) yield { key, entry };
   }
@@ -175,10 +175,10 @@ function* foundBehind<Key extends string>(
  * Merge iterator: merges two sequences in byte order of their keys, and prefers the newer item if both have a key. Reads at most one item more from
  * each than it yields.
  */
-export function* overlaid<Key extends string>(
-  newer: Iterable<Found<Key>>,
-  older: Iterable<Found<Key>>,
-): Generator<Found<Key>, void> {
+export function* mergeSorted<Key extends string>(
+  newer: Iterable<KeyedEntry<Key>>,
+  older: Iterable<KeyedEntry<Key>>,
+): Generator<KeyedEntry<Key>, void> {
   const first = newer[Symbol.iterator]();
   let next = first.next();
   for (const one of older) {
@@ -208,8 +208,8 @@ export class SortedKeys<Key extends string> {
   }
 
   /** The keys after `after`, or all, as of now: without those that are added during the iteration. */
-  *behind(after: Key | undefined): Generator<Key, void> {
-    const cursors = this.upToDate().map((run) => ({ run, at: after === undefined ? 0 : firstBehind(run, after) }));
+  *keysAfter(after: Key | undefined): Generator<Key, void> {
+    const cursors = this.upToDate().map((run) => ({ run, at: after === undefined ? 0 : firstAfter(run, after) }));
     for (;;) {
       let least: Key | undefined;
       let from: Cursor<Key> | undefined;
@@ -257,7 +257,7 @@ function joined<Key extends string>(runs: readonly Run<Key>[], added: Run<Key>):
 }
 
 /** Binary search for the first key after `after`. */
-function firstBehind<Key extends string>(keys: Run<Key>, after: Key): number {
+function firstAfter<Key extends string>(keys: Run<Key>, after: Key): number {
   let low = 0;
   let high = keys.length;
   while (low < high) {

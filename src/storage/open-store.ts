@@ -1,4 +1,4 @@
-import { DecodeError, decoded } from '../core/bytes.ts';
+import { DecodeError, tryDecode } from '../core/bytes.ts';
 import { FatalError } from '../errors.ts';
 import type { LoggedWrite, Sequence } from '../ports.ts';
 import { Checkpointer } from './checkpoint.ts';
@@ -197,7 +197,7 @@ class LoggedWrites {
   addCompleted(group: LogGroup, completed: number): void {
     if (group.first + group.count <= completed - WRITES_MAX) return;
     // Nothing depends on it, so an unknown format is harmless.
-    this.add(decoded(() => recordsOf(group)) ?? []);
+    this.add(tryDecode(() => recordsOf(group)) ?? []);
   }
 
   get latest(): readonly LoggedWrite[] {

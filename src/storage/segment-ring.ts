@@ -107,7 +107,7 @@ export class SegmentRing {
   }
 
   /** Turns a full disk into an error, because the store closes. */
-  hurry(): void {
+  beginClose(): void {
     this.isClosing = true;
   }
 

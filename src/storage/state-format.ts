@@ -109,18 +109,18 @@ export function objectBounds(partition: Partition): Bounds {
 
 /** The bounds of the partition's objects after the key `after`, or from the first one on, without the tombstones that are stored apart. */
 export function valueBounds(partition: Partition, after: ObjectKey | undefined): Bounds {
-  const start = after === undefined ? valuePrefix(partition) : keyBehind(objectStateKey(partition, after));
+  const start = after === undefined ? valuePrefix(partition) : keyAfter(objectStateKey(partition, after));
   return [start, tombstonePrefix(partition)];
 }
 
 /** The bounds of the tombstones that are stored apart. */
 export function tombstoneBounds(partition: Partition, after?: ObjectKey): Bounds {
   const all = tombstonePrefix(partition);
-  return [after === undefined ? all : keyBehind(tombstoneStateKey(partition, after)), prefixEnd(all)];
+  return [after === undefined ? all : keyAfter(tombstoneStateKey(partition, after)), prefixEnd(all)];
 }
 
 /** The immediate successor in byte order. */
-export function keyBehind(key: Uint8Array): Buffer {
+export function keyAfter(key: Uint8Array): Buffer {
   return Buffer.concat([key, Buffer.of(0)]);
 }
 

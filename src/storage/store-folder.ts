@@ -102,7 +102,7 @@ async function takeFolder(folder: string, logFolder: string): Promise<() => Prom
 }
 
 /** Runs `begin`, which needs the node's own records. If one is unreadable, the error names the folder. */
-export async function blamingFolder<T>(folder: string, begin: () => T | Promise<T>): Promise<T> {
+export async function withFolderErrors<T>(folder: string, begin: () => T | Promise<T>): Promise<T> {
   try {
     return await begin();
   } catch (error) {

@@ -149,7 +149,7 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
 
     it('passes over tombstones where only values are asked for, from the moment on that they may lie apart', async () => {
       const grave = encodeContainer({
-        siblings: [{ dot: dot(1), version: versionOf('', { isDeletion: true }) }],
+        siblings: [{ dot: dot(1), version: versionOf('', { isTombstone: true }) }],
         context: EMPTY_DOTS,
       });
       const names = (found: readonly StoredObject[]): string[] => found.map((object) => keyOf(object.key));
@@ -275,9 +275,9 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       store.applyMeta(['d/1', 'd/2', 'd/4', 'e'].map((name) => put(name)));
       await world.settled();
       store.applyMeta([put('d/3'), put('d/2', false), put('d/5'), put('c')]);
-      expect(store.metaBehind('d/', 'd/', 10)).toEqual(['d/1', 'd/3', 'd/4', 'd/5']);
-      expect(store.metaBehind('d/', 'd/1', 2)).toEqual(['d/3', 'd/4']);
-      expect(store.metaBehind('d/', 'd/5', 2)).toEqual([]);
+      expect(store.metaAfter('d/', 'd/', 10)).toEqual(['d/1', 'd/3', 'd/4', 'd/5']);
+      expect(store.metaAfter('d/', 'd/1', 2)).toEqual(['d/3', 'd/4']);
+      expect(store.metaAfter('d/', 'd/5', 2)).toEqual([]);
     });
 
     it('counts what it does', async () => {

@@ -13,8 +13,8 @@ import type { StoreSettings } from './store-options.ts';
  */
 export class WriteAheadLog {
   flushes = 0;
-  private readonly os: DurabilityLine;
-  private readonly flush: DurabilityLine;
+  private readonly os: Watermark;
+  private readonly flush: Watermark;
   private pending: GroupBuffer[] = [];
   private readonly idleBuffers: GroupBuffer[] = [];
   private stepping = false;
@@ -24,7 +24,7 @@ export class WriteAheadLog {
   private pendingMs = 0;
   private readonly waits = new RecentSymptom(LONG_WAIT_MS);
   private lazySync: Timer | undefined;
-  private isHurried = false;
+  private isClosing = false;
   /** Ends the wait for a larger group. */
   private endGroupWait = (): void => {};
   /** With the change of this sequence, the group is large enough. */
@@ -38,8 +38,8 @@ export class WriteAheadLog {
     private last: Sequence,
     private readonly failed: (error: unknown) => void,
   ) {
-    this.os = new DurabilityLine(last);
-    this.flush = new DurabilityLine(last);
+    this.os = new Watermark(last);
+    this.flush = new Watermark(last);
   }
 
   /** The sequence of the last change. */
@@ -94,16 +94,16 @@ export class WriteAheadLog {
   }
 
   /** Ends all waits, because the store closes. */
-  hurry(): void {
-    this.isHurried = true;
-    this.segments.hurry();
+  beginClose(): void {
+    this.isClosing = true;
+    this.segments.beginClose();
     this.endGroupWait();
   }
 
   /** Fails all waits: nothing further becomes durable. */
   fail(error: Error): void {
     this.broken = true;
-    this.hurry();
+    this.beginClose();
     this.lazySync?.cancel();
     this.os.fail(error);
     this.flush.fail(error);
@@ -138,7 +138,7 @@ export class WriteAheadLog {
         await this.oneStep();
         const changes = this.os.through - before;
         if (changes > 0) this.noteWait(pendingMs, changes);
-        if (changes >= BUSY_CHANGES && !this.isHurried) await this.awaitGroup(changes);
+        if (changes >= BUSY_CHANGES && !this.isClosing) await this.awaitGroup(changes);
       }
     } catch (error) {
       this.failed(error);
@@ -223,7 +223,7 @@ const MOST = 0.75;
  *
  * A step covers every change that exists when it begins. So it serves everyone who waited before, and only later changes wait for the next one.
  */
-class DurabilityLine {
+class Watermark {
   /** The last change that the current step covers, or otherwise the latest step. */
   private target: Sequence;
   private current: Deferred | undefined;

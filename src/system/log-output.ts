@@ -18,7 +18,7 @@ export class LogOutput {
   private waitingBytes = 0;
   private writingSinceMs: number | undefined;
 
-  constructor(private readonly file = stderrOfOurOwn()) {
+  constructor(private readonly file = ownStderr()) {
     process.on('exit', () => this.writeRest());
   }
 
@@ -61,7 +61,7 @@ export class LogOutput {
 }
 
 /** Writes synchronously, but without waiting for a reader where the system allows it. The rest is dropped. */
-export function writeNow(text: string, file = stderrOfOurOwn()): void {
+export function writeNow(text: string, file = ownStderr()): void {
   const bytes = Buffer.from(text);
   try {
     for (let done = 0; done < bytes.length; ) done += writeSync(file, bytes, done);
@@ -76,7 +76,7 @@ let own: number | undefined;
  * Opens a pipe again in non-blocking mode, so that a write to a full one fails instead of waiting for a reader. Other processes that share the pipe
  * are not affected.
  */
-function stderrOfOurOwn(): number {
+function ownStderr(): number {
   own ??= reopened();
   return own;
 }

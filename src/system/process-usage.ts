@@ -60,7 +60,7 @@ export class EventLoopDelay {
     this.lateness.note(delayMs, nowMs);
   }
 
-  /** See `ProgramPort.loopDelayMs`. */
+  /** See `ProcessPort.loopDelayMs`. */
   oftenLateMs(nowMs = performance.now()): number {
     return this.lateness.worst(nowMs);
   }

@@ -8,7 +8,7 @@ export const servedBy = shared<string | undefined>(undefined);
 /** The UI is at `/ui/`, perhaps behind a reverse proxy that adds a prefix. */
 const ROOT = new URL('..', document.baseURI);
 /** Longer than the maximum default timeout of the store, so that its own error arrives first. */
-const PATIENCE_MS = 15_000;
+const TIMEOUT_MS = 15_000;
 
 /** An error response of the node, from its problem document. */
 export class Problem extends Error {
@@ -40,7 +40,7 @@ export async function request(
   asked: RequestOptions = {},
   expected: readonly number[] = [],
 ): Promise<Response> {
-  const { method = 'GET', headers = {}, body = null, signal, withinMs = PATIENCE_MS } = asked;
+  const { method = 'GET', headers = {}, body = null, signal, withinMs = TIMEOUT_MS } = asked;
   const credentials = token.value === undefined ? {} : { Authorization: `Bearer ${token.value}` };
   const limit = AbortSignal.timeout(withinMs);
   const response = await fetch(new URL(path.slice(1), ROOT), {

@@ -5,7 +5,7 @@ import { crc32 } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { nodeId } from '../../src/core/ids.ts';
 import { PROTOCOL_VERSION } from '../../src/protocol.ts';
-import { encodeHello, RUN_ID_BYTES, UNAFFILIATED } from '../../src/rpc/handshake.ts';
+import { encodeHello, NO_CLUSTER, RUN_ID_BYTES } from '../../src/rpc/handshake.ts';
 import { eventually, RawConnection, send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';
 
@@ -218,7 +218,7 @@ describe('garbage on the port between nodes', () => {
   const hello = (name: string, from: string, to: string, version = PROTOCOL_VERSION): Buffer => {
     const incarnation = new Uint8Array(RUN_ID_BYTES);
     const address = { host: '127.0.0.1', port: cluster.rpcPort('n2') };
-    const self = { ...UNAFFILIATED, cluster: name };
+    const self = { ...NO_CLUSTER, cluster: name };
     const versions = { least: version, latest: version, release: '' };
     return frame(encodeHello({ ...self, node: nodeId(from), address, runId: incarnation, versions }, nodeId(to)));
   };

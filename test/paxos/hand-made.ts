@@ -2,7 +2,7 @@ import { actorOf, type Dot } from '../../src/core/causality/dot.ts';
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../src/core/causality/timestamp.ts';
 import { logIndex, memberNumber } from '../../src/core/ids.ts';
-import { rememberingHeadOf } from '../../src/core/kinds/version.ts';
+import { headWithReceipts } from '../../src/core/kinds/version.ts';
 import {
   type AcceptorState,
   acceptNack,
@@ -207,7 +207,7 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
       proposer.prepare(ballot(100), electorate);
       proposer.onPromise('a', told(x), 0);
       proposer.onPromise('b', told(), 0);
-      const again = rememberingHeadOf(proposer.propose(dotOf(ballot(100))).version);
+      const again = headWithReceipts(proposer.propose(dotOf(ballot(100))).version);
       return again.receipts[0]?.dot.counter !== 5 || again.written !== 5;
     },
   ],

@@ -187,7 +187,7 @@ export class Clients {
 }
 
 const heldIn = ({ version }: Sibling): Held =>
-  headOf(version).isDeletion ? null : Buffer.from(decodeVersion(version).value).toString();
+  headOf(version).isTombstone ? null : Buffer.from(decodeVersion(version).value).toString();
 
 const leavesReceipt = ({ write }: Client, outcome: RegisterOutput | 'unknown'): boolean =>
   write?.change.kind === 'update' ||

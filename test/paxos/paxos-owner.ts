@@ -1,5 +1,5 @@
 import { OwnVersions } from '../../src/coordinator/linearizable/paxos-round.ts';
-import { type Container, EMPTY_CONTAINER, isVoid } from '../../src/core/causality/container.ts';
+import { type Container, EMPTY_CONTAINER, isEmptyContainer } from '../../src/core/causality/container.ts';
 import { type Actor, actorOf, type Dot } from '../../src/core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, lastCounter } from '../../src/core/causality/dot-set.ts';
 import type { Timestamp } from '../../src/core/causality/timestamp.ts';
@@ -114,7 +114,7 @@ export class Owner {
   acceptorOf(key: ObjectKey): AcceptorState {
     const { promises, store } = this;
     const stored = store.container(key);
-    const held = isVoid(stored) ? undefined : stored.siblings[0];
+    const held = isEmptyContainer(stored) ? undefined : stored.siblings[0];
     return { promised: promises.of(PARTITION, key), accepted: held, floor: promises.floorOf(PARTITION) };
   }
 

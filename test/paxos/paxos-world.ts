@@ -12,7 +12,7 @@ import {
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP } from '../../src/core/causality/timestamp.ts';
 import type { ObjectKey } from '../../src/core/ids.ts';
-import { reduce, withoutEnded } from '../../src/core/kinds/reduction.ts';
+import { reduce, withoutExpired } from '../../src/core/kinds/reduction.ts';
 import {
   acceptNack,
   floorAfterLoss,
@@ -323,7 +323,7 @@ export class PaxosWorld {
       this.othersOf(owner).every(({ id }) => hasDot(owner.covered.get(id) ?? EMPTY_DOTS, known));
     for (const key of KEYS) {
       const stored = owner.store.container(key);
-      const { siblings } = withoutEnded(stored.siblings, NO_TIMESTAMP, owner.wallMs(), (_, known) => hasAll(known));
+      const { siblings } = withoutExpired(stored.siblings, NO_TIMESTAMP, owner.wallMs(), (_, known) => hasAll(known));
       if (stored.siblings.length === 0 || siblings.length > 0) continue;
       this.reached.forgotten++;
       if ([...this.underWay].some((request) => request.key === key)) this.reached.forgottenInRounds++;

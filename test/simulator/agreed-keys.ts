@@ -5,7 +5,7 @@ import type { Condition } from '../../src/core/paxos/linearizable-write.ts';
 import { StoreError } from '../../src/errors.ts';
 import { COMMANDS_ON_KEYS } from '../../src/redis/commands/table.ts';
 import { encodeReply } from '../../src/redis/reply.ts';
-import { decodeReplies, summarised, updateOf } from '../../src/redis/update.ts';
+import { decodeReplies, repliesFromSummary, updateOf } from '../../src/redis/update.ts';
 import { changeTo } from '../requests.ts';
 import { Dice, mix } from './chance.ts';
 import type { WriteEvent } from './history.ts';
@@ -303,13 +303,13 @@ export class LinearizableKeys {
     asked.begun++;
     const command = COMMANDS_ON_KEYS.get('GETSET');
     if (command === undefined) throw new Error('there is no GETSET');
-    const change = updateOf([{ name: 'GETSET', command, args: [to] }], { version: 2, chance: 0 }, VALUE_BYTES_MAX);
+    const change = updateOf([{ name: 'GETSET', command, args: [to] }], { version: 2, seed: 0 }, VALUE_BYTES_MAX);
     const write = { bucket: BUCKET, key, change, context: undefined, returnValue: false };
     this.simulation.say(machine.id, () => `is asked for #${id} to swap ${key} for ${to}`);
     send(machine, write, timeoutMs).then(
       ({ updated }) => {
         const { reply: answer, summary = 0 } = updated ?? {};
-        const [reply = null] = answer === undefined ? summarised(summary, 1) : decodeReplies(answer);
+        const [reply = null] = answer === undefined ? repliesFromSummary(summary, 1) : decodeReplies(answer);
         const text = encodeReply(reply, 2);
         const [, value] = text.split('\r\n');
         // An error says that it was done, and that nobody knows the answer any more.

@@ -1,4 +1,4 @@
-import { isAtRest } from '../../src/core/cluster/ownership-change.ts';
+import { isOwnershipStable } from '../../src/core/cluster/ownership-change.ts';
 import type { Ledger } from './ledger.ts';
 import type { Machine } from './machine.ts';
 import type { Fault } from './plan.ts';
@@ -48,7 +48,8 @@ export class Hosts {
   /** H26: the owners on other hosts are a majority. */
   private checkQuorums(lost: readonly Machine[]): void {
     const state = this.simulation.clusterState;
-    if (state === undefined || !isAtRest(state) || this.simulation.faults.memberChanges.hasPlannedBlindly) return;
+    if (state === undefined || !isOwnershipStable(state) || this.simulation.faults.memberChanges.hasPlannedBlindly)
+      return;
     const without = new Set(lost.map(({ id }) => state.members.find((member) => member.id === id)?.number));
     for (const [partition, { owners }] of state.ownership.entries()) {
       const left = owners.filter((owner) => !without.has(owner)).length;

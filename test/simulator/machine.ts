@@ -6,8 +6,8 @@ import { StoreError } from '../../src/errors.ts';
 import type { MetadataLogLimits } from '../../src/membership/raft-storage.ts';
 import { createNode, type Node } from '../../src/node.ts';
 import type { Logger, PeerAddress, Store } from '../../src/ports.ts';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST } from '../../src/protocol.ts';
-import { LeftFolder } from '../../src/recovery/left-folder.ts';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../../src/protocol.ts';
+import { SurvivingFolder } from '../../src/recovery/surviving-folder.ts';
 import type { SyncLimits } from '../../src/repair/sync-messages.ts';
 import type { StoredHint } from '../../src/replica/hint-store.ts';
 import { timeLeft } from '../../src/serving/socket-backlog.ts';
@@ -215,7 +215,7 @@ export class Machine {
     try {
       const options = { ...this.disk.devices(life), clock, logger: this.logger(), checksum32, failed: () => {} };
       const store = await openStore(options);
-      await new LeftFolder(store).found(this.random());
+      await new SurvivingFolder(store).bootstrap(this.random());
       await store.close();
     } finally {
       life.end();
@@ -248,7 +248,7 @@ export class Machine {
       onFatal: failed,
       digestBytes: this.options.digestBytes,
       dotLogMax: this.options.dotLogMax,
-      protocol: this.options.isUpgraded && this.lives === 1 ? PROTOCOL_VERSION_LEAST : PROTOCOL_VERSION,
+      protocol: this.options.isUpgraded && this.lives === 1 ? PROTOCOL_VERSION_MIN : PROTOCOL_VERSION,
       retirementMs: this.options.retirementMs,
       antiEntropy: this.options.antiEntropy,
       ...(this.options.metadataLog && { metadataLog: this.options.metadataLog }),

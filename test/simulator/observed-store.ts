@@ -185,8 +185,8 @@ export class ObservedStore implements Store {
     this.inner.visitMeta(prefix, visit);
   }
 
-  metaBehind(prefix: string, after: string, limit: number): readonly string[] {
-    return this.inner.metaBehind(prefix, after, limit);
+  metaAfter(prefix: string, after: string, limit: number): readonly string[] {
+    return this.inner.metaAfter(prefix, after, limit);
   }
 
   applyMeta(changes: readonly MetaChange[]): Sequence {

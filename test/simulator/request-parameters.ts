@@ -185,8 +185,8 @@ export const REQUEST_PARAMETERS: Readonly<Record<string, Parameter>> = {
   'Transfer-Encoding': { testedIn: 'src/http/request-head.test.ts' },
   Origin: { testedIn: 'src/http/cors.test.ts' },
   Authorization: { testedIn: 'src/http/access.test.ts' },
-  Host: { testedIn: 'src/http/web-pages.test.ts' },
-  'Sec-Fetch-Site': { testedIn: 'src/http/web-pages.test.ts' },
+  Host: { testedIn: 'src/http/browser/origin-policy.test.ts' },
+  'Sec-Fetch-Site': { testedIn: 'src/http/browser/origin-policy.test.ts' },
   traceparent: { testedIn: 'src/http/traceparent.test.ts' },
 };
 

@@ -1,4 +1,4 @@
-import { type Affiliation, kinshipOf } from '../../src/core/cluster/affiliation.ts';
+import { type ClusterIdentity, relationOf } from '../../src/core/cluster/cluster-identity.ts';
 import type { NodeId } from '../../src/core/ids.ts';
 import {
   isSameAddress,
@@ -7,7 +7,7 @@ import {
   type Transport,
   type TransportReceiver,
 } from '../../src/ports.ts';
-import { type Identity, judgeSecond, type Rejected, RUN_ID_BYTES, UNAFFILIATED } from '../../src/rpc/handshake.ts';
+import { checkDuplicate, type Identity, NO_CLUSTER, type Rejected, RUN_ID_BYTES } from '../../src/rpc/handshake.ts';
 import { KEEP_ALIVE_MS } from '../../src/rpc/limits.ts';
 import { greet } from '../../src/rpc/test-network.ts';
 import { roll } from './chance.ts';
@@ -233,7 +233,7 @@ export class SimulatedTransport implements Transport {
   ) {
     const incarnation = new Uint8Array(RUN_ID_BYTES);
     new DataView(incarnation.buffer).setUint32(0, number);
-    this.identity = { cluster: 'simulated', node, address, runId: incarnation, ...UNAFFILIATED };
+    this.identity = { cluster: 'simulated', node, address, runId: incarnation, ...NO_CLUSTER };
   }
 
   async start(receiver: TransportReceiver): Promise<void> {
@@ -241,8 +241,8 @@ export class SimulatedTransport implements Transport {
     this.network.started(this);
   }
 
-  affiliate(affiliation: Affiliation, isConfirmed: boolean): void {
-    this.identity = { ...this.identity, affiliation, isConfirmed };
+  setClusterIdentity(affiliation: ClusterIdentity, isConfirmed: boolean): void {
+    this.identity = { ...this.identity, clusterIdentity: affiliation, isConfirmed };
     for (const [peer, { target }] of this.links) {
       if (this.isAkin(target)) continue;
       this.lose(peer, 'of another cluster');
@@ -252,7 +252,7 @@ export class SimulatedTransport implements Transport {
   }
 
   /** All simulated nodes run this release. */
-  speakFrom(): void {}
+  setMinVersion(): void {}
 
   setPeers(peers: ReadonlyMap<NodeId, readonly PeerAddress[]>): void {
     const former = [...this.peers.keys()].filter((peer) => !peers.has(peer));
@@ -388,12 +388,12 @@ export class SimulatedTransport implements Transport {
     const answering = target.find(this.node);
     const there = answering?.life.isPaused ? 'silent' : answering?.identity;
     const hello = { from: this.node, runId: this.identity.runId };
-    const refusal = judgeSecond(hello, there, answering?.address ?? this.address);
+    const refusal = checkDuplicate(hello, there, answering?.address ?? this.address);
     if (refusal === undefined) other.loseLink(target.node, target, 'another process of the node has dialed');
     return refusal;
   }
 
   private isAkin({ identity }: SimulatedTransport): boolean {
-    return kinshipOf(this.identity.affiliation, identity.affiliation) === 'same';
+    return relationOf(this.identity.clusterIdentity, identity.clusterIdentity) === 'same';
   }
 }

@@ -1,7 +1,7 @@
 import type { ClusterConfig } from '../../src/config/cluster-config.ts';
 import { formatDot } from '../../src/core/causality/dot.ts';
 import type { ClusterState } from '../../src/core/cluster/cluster-state.ts';
-import { isAtRest } from '../../src/core/cluster/ownership-change.ts';
+import { isOwnershipStable } from '../../src/core/cluster/ownership-change.ts';
 import { mayOwn } from '../../src/core/cluster/staged-changes.ts';
 import type { Epoch, NodeId, ObjectKey, Partition } from '../../src/core/ids.ts';
 import { InvariantViolation } from '../../src/core/invariant.ts';
@@ -228,7 +228,9 @@ export class Simulation {
     if (!this.faults.memberChanges.isOver) return false;
     return this.machines.every(({ node }) => {
       const state = node?.membership.view?.state;
-      return state === undefined || (isAtRest(state) && state.members.every((member) => member.state === 'active'));
+      return (
+        state === undefined || (isOwnershipStable(state) && state.members.every((member) => member.state === 'active'))
+      );
     });
   }
 
@@ -548,7 +550,7 @@ export class Simulation {
     if (event.replaced.length > 1) this.tally.note('a write replaced several siblings');
     const version = event.version && decodeVersion(event.version);
     const operation =
-      version === undefined || version.isDeletion ? undefined : Number(Buffer.from(version.value).toString());
+      version === undefined || version.isTombstone ? undefined : Number(Buffer.from(version.value).toString());
     this.history.minted({ ...event, atMs: this.world.nowMs, name: formatDot(event.dot), operation });
   }
 

@@ -126,8 +126,8 @@ export class SpecialBuckets {
 
   minted(event: Minted): void {
     if (event.version === undefined) return;
-    const { value, timestamp, isDeletion, receipts } = decodeVersion(event.version);
-    const minted = { ...event, value: Buffer.from(value).toString(), timestamp, isDeletion, receipts };
+    const { value, timestamp, isTombstone: isDeletion, receipts } = decodeVersion(event.version);
+    const minted = { ...event, value: Buffer.from(value).toString(), timestamp, isTombstone: isDeletion, receipts };
     const own = ownReceipt(minted, event.dot)?.idempotencyKey;
     const hasSeen = this.events.some(
       ({ key, dot, receipts: known }) =>
@@ -277,7 +277,7 @@ export class SpecialBuckets {
 }
 
 const remembersDelete = ({ siblings }: Container): boolean =>
-  siblings.some(({ version }) => decodeVersion(version).isDeletion);
+  siblings.some(({ version }) => decodeVersion(version).isTombstone);
 
 const latest = (events: readonly Event[]): Timestamp =>
   events.reduce((last, { timestamp }) => Math.max(last, timestamp) as Timestamp, NO_TIMESTAMP);

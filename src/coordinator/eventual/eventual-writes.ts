@@ -1,6 +1,6 @@
 /** Forwards writes to eventually consistent buckets, which keep siblings or the last write, from the client's node to the coordinator. */
 import type { ByteReader, ByteWriter } from '../../core/bytes.ts';
-import { olderMember } from '../../core/cluster/standing.ts';
+import { olderMember } from '../../core/cluster/member-status.ts';
 import { type NodeId, type ObjectKey, objectKey } from '../../core/ids.ts';
 import { NO_FACTS } from '../../core/kinds/context-facts.ts';
 import { type OpenedContext, openContext, sealContext } from '../../core/kinds/context-token.ts';
@@ -86,7 +86,7 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
       receipts: opened?.receipts,
       sums: opened?.sums,
     };
-    if (request.explain === true) this.record();
+    if (request.explain === true) this.ensureTimeline();
   }
 
   done(outcome: AppliedWrite): void {
@@ -98,13 +98,13 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
     }
   }
 
-  protected ended(error: unknown): void {
+  protected onFinalError(error: unknown): void {
     const { code, details = {} }: Partial<StoreError> = error instanceof StoreError ? error : {};
     this.log(code, details);
     this.reject(this.request.explain === true ? explained(error, this.explanation(details)) : error);
   }
 
-  protected beginHere(plan: RequestPlan, timeoutMs: number): void {
+  protected coordinateLocally(plan: RequestPlan, timeoutMs: number): void {
     const { deps, view, planned: write } = this;
     beginWrite(deps, { view, write, plan, timeoutMs, zone: localZone(deps, view) }, this);
   }
@@ -118,15 +118,15 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
   }
 
   /** There is never a second coordinator (H3): it would treat the retry as another write, and the client would find both. */
-  protected lost(reply: NoReply): void {
+  protected onCoordinatorLost(reply: NoReply): void {
     const { candidate: node = '' } = this;
     const isLost = reply.kind === 'failed' && reply.reason !== 'timeout';
     const detail = isLost
       ? `the coordinating node ${node} was lost`
       : `no response from the coordinating node ${node} in time`;
     const [failed, pending] = isLost ? [[{ node, reason: reply.reason }], []] : [[], [node]];
-    this.record().ended(reply.kind === 'failed' ? reply.reason : reply.message);
-    this.ended(new StoreError('quorum-not-met', detail, this.details('unknown', failed, pending)));
+    this.ensureTimeline().ended(reply.kind === 'failed' ? reply.reason : reply.message);
+    this.onFinalError(new StoreError('quorum-not-met', detail, this.details('unknown', failed, pending)));
   }
 
   protected override onCandidate(node: NodeId): void {
@@ -135,12 +135,12 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
   }
 
   protected override declined(reason: string, code?: StoreError['code']): void {
-    this.record().ended(reason);
+    this.ensureTimeline().ended(reason);
     super.declined(reason, code);
   }
 
   /** Starts recording all candidates. Before, at most one was asked, at the very beginning. */
-  private record(): WriteTimeline {
+  private ensureTimeline(): WriteTimeline {
     if (this.timeline !== undefined) return this.timeline;
     const { deps, view, candidate, required } = this;
     const owners = view.allOwnersOf(this.planned.partition).map(({ id }) => id);
@@ -150,7 +150,7 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
   }
 
   protected override explanation(facts: WriteFacts): WriteExplanation {
-    const timeline = this.record();
+    const timeline = this.ensureTimeline();
     timeline.ended();
     return timeline.explanation(facts);
   }
@@ -191,7 +191,7 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
   }
 
   /** Reports a full disk, overload or clock skew if a node refused for that reason: then a retry may succeed soon. */
-  protected noCoordinator({ contacts, skipped }: RequestPlan): StoreError {
+  protected noCoordinatorError({ contacts, skipped }: RequestPlan): StoreError {
     const untried = [...skipped, ...contacts].filter((contact) => isOwner(contact) && !this.hasDeclined(contact.node));
     const declines: readonly Decline[] = [
       ...this.declines,

@@ -71,7 +71,7 @@ class ReadOperation implements ReadListener {
   private readonly quorum: Quorum;
   private readonly requirements: readonly QuorumRequirement<Member>[];
   private readonly startedMs: number;
-  /** Set for reads that are slow or need an explanation: see {@link record}. */
+  /** Set for reads that are slow or need an explanation: see {@link ensureTimeline}. */
   private timeline: ReadTimeline | undefined;
   private readonly tally: ReplyTally<Member>;
   private readonly plan: RequestPlan;
@@ -82,16 +82,16 @@ class ReadOperation implements ReadListener {
   private ownersReplied = 0;
   private hedged = 0;
   /** Number of nodes that were asked, and have neither responded nor been lost. */
-  private open = 0;
+  private inFlight = 0;
   private readonly replies = new MergedReplies<Contact>();
   private timings: QuorumReport['timings'] = [];
   private timer: Timer | undefined;
-  private callOffOwn: (() => boolean) | undefined;
+  private cancelLocalRead: (() => boolean) | undefined;
   private isMet = false;
   /** No replica can supply some version any more: another source is needed. */
-  private isSeeking = false;
+  private needsOtherSource = false;
   /** Nodes that reported a version but could not supply it. */
-  private lostHolders: readonly Contact[] = [];
+  private failedHolders: readonly Contact[] = [];
   private isDone = false;
 
   constructor(
@@ -117,7 +117,7 @@ class ReadOperation implements ReadListener {
     for (const contact of contacts)
       if (!isOwner(contact)) this.tally.addFallback(contact.node, contact.owner, 'unasked');
     for (const { owner, status } of skipped) this.tally.failed(owner, status);
-    if (request.explain === true) this.record();
+    if (request.explain === true) this.ensureTimeline();
   }
 
   start(): void {
@@ -130,23 +130,23 @@ class ReadOperation implements ReadListener {
   }
 
   onReply(contact: Contact, container: Container, hidden: HiddenWrites): void {
-    this.open--;
+    this.inFlight--;
     const { self, clock, latencies } = this.deps;
     const nowMs = clock.monotonicMs();
     const ms = nowMs - this.startedMs;
     this.timings = appended(this.timings, { node: contact.node.id, ms });
     if (isOwner(contact)) this.ownersReplied++;
     // The latencies of other nodes are recorded where these are asked.
-    if (isOwner(contact) && contact.node.id === self) latencies.took('reads', self, ms, nowMs);
+    if (isOwner(contact) && contact.node.id === self) latencies.record('reads', self, ms, nowMs);
     this.replies.add(contact, container, hidden);
     this.timeline?.replied(contact.node.id, container);
     if (this.isMet || this.isDone) return this.onLateReply();
-    if (this.tally.acked(contact.node) === 'met') this.met();
+    if (this.tally.acked(contact.node) === 'met') this.onQuorumMet();
   }
 
   onFailure(contact: Contact, reason: string): void {
-    this.open--;
-    this.slowed();
+    this.inFlight--;
+    this.markSlowPath();
     this.timeline?.failed(contact.node.id, reason);
     if (this.isMet || this.isDone) return this.onLateReply();
     const fallback = reason === NO_HINT ? undefined : this.plan.replacement(contact, this.tally);
@@ -158,10 +158,10 @@ class ReadOperation implements ReadListener {
 
   /** A node may take all of the request's remaining time, so the request has timed out as well. */
   onTimeout(contact: Contact): void {
-    this.open--;
+    this.inFlight--;
     this.timeline?.failed(contact.node.id, 'timeout');
-    if (this.isDone) this.repairWhenQuiet();
-    else this.failLate();
+    if (this.isDone) this.repairWhenIdle();
+    else this.failTimeout();
   }
 
   /** Asks the next node. Returns false if none is left. */
@@ -169,7 +169,7 @@ class ReadOperation implements ReadListener {
     const contact = this.nextContact(askedAs !== 'owner');
     if (contact === undefined) return false;
     const { node, owner } = contact;
-    this.open++;
+    this.inFlight++;
     this.tally.markQueried(node);
     if (isOwner(contact)) {
       this.ownersQueried++;
@@ -177,7 +177,7 @@ class ReadOperation implements ReadListener {
     } else this.timeline?.queried(node.id, 'fallback', owner.id);
     if (node.id === this.deps.self) {
       const { durability } = this.view.state.settings;
-      this.callOffOwn = readFromSelf(this.deps, contact, this.address, durability, this);
+      this.cancelLocalRead = readFromSelf(this.deps, contact, this.address, durability, this);
     } else {
       const isDigestEnough = askedAs === 'owner' && isOwner(contact) && this.ownersQueried > 1 && !this.isInternal;
       readFromPeer(this.deps, contact, this.address, isDigestEnough, this.leftMs(), this);
@@ -203,8 +203,8 @@ class ReadOperation implements ReadListener {
   }
 
   private hedge(): void {
-    this.slowed();
-    if (this.leftMs() <= 0) return this.failLate();
+    this.markSlowPath();
+    if (this.leftMs() <= 0) return this.failTimeout();
     if (this.queryNext('hedge')) this.hedged++;
     while (this.isInternal && !this.isDone && this.queryNext('hedge'));
     if (!this.isDone) this.awaitDeadline();
@@ -212,30 +212,30 @@ class ReadOperation implements ReadListener {
 
   private awaitDeadline(): void {
     this.timer?.cancel();
-    this.timer = this.deps.clock.after(this.leftMs(), () => this.failLate());
+    this.timer = this.deps.clock.after(this.leftMs(), () => this.failTimeout());
   }
 
   private leftMs(): number {
     return this.request.timeoutMs - (this.deps.clock.monotonicMs() - this.startedMs);
   }
 
-  private met(): void {
+  private onQuorumMet(): void {
     this.isMet = true;
     this.timeline?.met();
-    if (this.replies.isComplete) return this.conclude();
-    this.slowed();
+    if (this.replies.isComplete) return this.decideResult();
+    this.markSlowPath();
     this.awaitDeadline();
     this.completeVersions();
   }
 
   private completeVersions(): void {
-    this.isSeeking = false;
+    this.needsOtherSource = false;
     this.fetchVersions((outcome) => {
       if (this.isDone) return;
-      this.isSeeking = outcome === 'failed';
-      if (outcome === 'whole') this.conclude();
-      else if (outcome === 'timeout') this.failLate();
-      else if (this.open === 0 && !this.queryNext('replacement'))
+      this.needsOtherSource = outcome === 'failed';
+      if (outcome === 'whole') this.decideResult();
+      else if (outcome === 'timeout') this.failTimeout();
+      else if (this.inFlight === 0 && !this.queryNext('replacement'))
         this.fail('quorum-impossible', 'the owners that returned the value are no longer reachable');
     });
   }
@@ -247,7 +247,7 @@ class ReadOperation implements ReadListener {
    */
   private fetchVersions(done: (outcome: FetchOutcome) => void): void {
     if (this.replies.isComplete) return done('whole');
-    const holder = this.replies.holderOfOmitted(this.lostHolders);
+    const holder = this.replies.holderOfOmitted(this.failedHolders);
     if (holder === undefined) return done('failed');
     readFromPeer(this.deps, holder, this.address, false, this.leftMs(), {
       onReply: (_, container) => {
@@ -256,7 +256,7 @@ class ReadOperation implements ReadListener {
         this.fetchVersions(done);
       },
       onFailure: () => {
-        this.lostHolders = [...this.lostHolders, holder];
+        this.failedHolders = [...this.failedHolders, holder];
         this.fetchVersions(done);
       },
       onTimeout: () => done('timeout'),
@@ -264,20 +264,20 @@ class ReadOperation implements ReadListener {
   }
 
   private onLateReply(): void {
-    if (this.isSeeking && !this.isDone) this.completeVersions();
-    else this.repairWhenQuiet();
+    if (this.needsOtherSource && !this.isDone) this.completeVersions();
+    else this.repairWhenIdle();
   }
 
   /** Fixes the result. Later responses only serve read repair. */
-  private conclude(): void {
+  private decideResult(): void {
     const { container } = this.replies;
     this.timeline?.decided(container);
     if (this.isInternal) return this.finish(container);
-    const behind = this.ownersBehind();
-    const needed = this.ownersRequired - (this.ownersReplied - behind.length);
-    const others = this.othersToBring(behind);
+    const stale = this.staleOwners();
+    const needed = this.ownersRequired - (this.ownersReplied - stale.length);
+    const others = this.otherSideWriteBack(stale);
     if (needed <= 0 && others === undefined) this.finish(container);
-    else this.writeBack(container, behind, needed, others);
+    else this.writeBack(container, stale, needed, others);
   }
 
   /** How many owners must have the result before it is returned: a quorum, or `pr` owners if the quorum needed a fallback. */
@@ -294,7 +294,7 @@ class ReadOperation implements ReadListener {
    * Returns the owners on the other side of a change that may lack the result, and how many of them must have it. Undefined if enough have it, if
    * nothing was found, or if one of several owners was enough: that promises nothing about the next read.
    */
-  private othersToBring(behind: readonly Contact[]): Omit<WriteBackTask, 'bring'> | undefined {
+  private otherSideWriteBack(stale: readonly Contact[]): Omit<WriteBackTask, 'writeTo'> | undefined {
     const { partition } = this.address;
     const others = this.view.otherSideOf(partition);
     const { container, keyDots } = this.replies;
@@ -302,46 +302,46 @@ class ReadOperation implements ReadListener {
     if (this.ownersRequired < 2 && this.view.readersOf(partition).length > 1) return undefined;
     const total = this.ownersRequiredBy(requirementsOf(this.quorum, others, localZone(this.deps, this.view)));
     const hasReplied = ({ id }: Member): boolean => this.timings.some(({ node }) => node === id);
-    const lacking = others.filter((owner) => !hasReplied(owner) || behind.some(({ node }) => node === owner));
+    const lacking = others.filter((owner) => !hasReplied(owner) || stale.some(({ node }) => node === owner));
     const needed = total - (others.length - lacking.length);
     if (needed <= 0) return undefined;
     const ids = lacking.map(({ id }) => id);
-    return { needed, behind: ids.slice(0, needed), spare: ids.slice(needed) };
+    return { needed, stale: ids.slice(0, needed), spare: ids.slice(needed) };
   }
 
-  private ownersBehind(): readonly Contact[] {
-    const behind = this.replies.stale();
-    return behind.length === 0 ? behind : behind.filter(isOwner);
+  private staleOwners(): readonly Contact[] {
+    const stale = this.replies.stale();
+    return stale.length === 0 ? stale : stale.filter(isOwner);
   }
 
   private writeBack(
     container: Container,
-    behind: readonly Contact[],
+    stale: readonly Contact[],
     needed: number,
-    others: Omit<WriteBackTask, 'bring'> | undefined,
+    others: Omit<WriteBackTask, 'writeTo'> | undefined,
   ): void {
-    this.slowed();
+    this.markSlowPath();
     this.awaitDeadline();
-    const update = this.updateFor(behind);
-    const bring = (owner: NodeId, done: ReplicateCallback) => this.bring(owner, update, done);
+    const update = this.updateFor(stale);
+    const writeTo = (owner: NodeId, done: ReplicateCallback) => this.writeTo(owner, update, done);
     const own = {
       needed,
-      behind: behind.map(({ node }) => node.id),
+      stale: stale.map(({ node }) => node.id),
       spare: this.unqueriedOwners().map(({ node }) => node.id),
     };
-    const settled = (isEnough: boolean): void => {
+    const onWrittenBack = (isEnough: boolean): void => {
       if (this.isDone) return;
       if (isEnough) this.finish(container);
-      else if (this.leftMs() < 1) this.failLate();
+      else if (this.leftMs() < 1) this.failTimeout();
       else this.fail('quorum-impossible', 'too few owners could store the value that the read found');
     };
-    writeBack({ ...own, bring }, (isEnough) => {
-      if (isEnough && others !== undefined) writeBack({ ...others, bring }, settled);
-      else settled(isEnough);
+    writeBack({ ...own, writeTo }, (isEnough) => {
+      if (isEnough && others !== undefined) writeBack({ ...others, writeTo }, onWrittenBack);
+      else onWrittenBack(isEnough);
     });
   }
 
-  private bring(owner: NodeId, update: ReplicateRequest, done: ReplicateCallback): void {
+  private writeTo(owner: NodeId, update: ReplicateRequest, done: ReplicateCallback): void {
     this.timeline?.writesBack(owner);
     this.deps.readRepairs.writeBack(owner, update, this.leftMs(), (failure) => {
       this.timeline?.wroteBack(owner, failure);
@@ -350,24 +350,24 @@ class ReadOperation implements ReadListener {
   }
 
   /** Creates the update for these owners, which count as up to date from now on. */
-  private updateFor(behind: readonly Contact[]): ReplicateRequest {
+  private updateFor(stale: readonly Contact[]): ReplicateRequest {
     const { container, keyDots, isComplete } = this.replies;
     invariant(isComplete, 'only what is known is sent on');
-    for (const contact of behind) this.replies.markRepaired(contact);
+    for (const contact of stale) this.replies.markRepaired(contact);
     const { epoch, partition, key } = this.address;
     return { epoch, partition, key, dots: keyDots, container };
   }
 
-  private repairWhenQuiet(): void {
-    if (!this.isDone || this.open > 0) return;
-    if (this.ownersBehind().length > 0) this.fetchVersions((outcome) => outcome === 'whole' && this.repair());
+  private repairWhenIdle(): void {
+    if (!this.isDone || this.inFlight > 0) return;
+    if (this.staleOwners().length > 0) this.fetchVersions((outcome) => outcome === 'whole' && this.repair());
   }
 
   private repair(): void {
-    const behind = this.ownersBehind();
-    const owners = behind.map(({ node }) => node.id);
+    const stale = this.staleOwners();
+    const owners = stale.map(({ node }) => node.id);
     this.timeline?.repairs(owners);
-    this.deps.readRepairs.repairLater(owners, this.updateFor(behind));
+    this.deps.readRepairs.repairLater(owners, this.updateFor(stale));
   }
 
   private finish(container: Container): void {
@@ -400,10 +400,10 @@ class ReadOperation implements ReadListener {
         timings,
       },
     };
-    return this.request.explain === true ? { ...result, explanation: this.record().explanation() } : result;
+    return this.request.explain === true ? { ...result, explanation: this.ensureTimeline().explanation() } : result;
   }
 
-  private failLate(): void {
+  private failTimeout(): void {
     const detail = this.isMet
       ? `could not store the value on ${this.ownersRequired} owners in time`
       : `${describeShortfall(this.tally, requiredBy(this.requirements), 'responses')} in time`;
@@ -415,27 +415,28 @@ class ReadOperation implements ReadListener {
     const details = quorumDetails(this.view, requiredBy(this.requirements), this.tally);
     this.end(code);
     const error = new StoreError(code, message, { ...details, retryable: true });
-    this.reject(this.request.explain === true ? explained(error, this.record().explanation()) : error);
+    this.reject(this.request.explain === true ? explained(error, this.ensureTimeline().explanation()) : error);
   }
 
   private end(code: ErrorCode | undefined): void {
     this.isDone = true;
     this.timer?.cancel();
-    if (this.callOffOwn?.()) this.open--;
-    this.repairWhenQuiet();
+    if (this.cancelLocalRead?.()) this.inFlight--;
+    this.repairWhenIdle();
     const { clock, slowLog } = this.deps;
     const nowMs = clock.monotonicMs();
     const tookMs = nowMs - this.startedMs;
-    if (slowLog.isSlow(tookMs, nowMs)) slowLog.write(this.request, tookMs, code, () => this.record().explanation());
+    if (slowLog.isSlow(tookMs, nowMs))
+      slowLog.write(this.request, tookMs, code, () => this.ensureTimeline().explanation());
   }
 
   /** Call this before each step that fast reads do not have, so that the log line of a slow read includes the step. */
-  private slowed(): void {
-    if (!this.isDone && this.deps.slowLog.isOn) this.record();
+  private markSlowPath(): void {
+    if (!this.isDone && this.deps.slowLog.isOn) this.ensureTimeline();
   }
 
   /** Starts recording all steps. The earlier ones are known: nodes were asked at the very beginning, and some have responded. */
-  private record(): ReadTimeline {
+  private ensureTimeline(): ReadTimeline {
     if (this.timeline !== undefined) return this.timeline;
     const { deps, view, replies, timings } = this;
     const head = { coordinator: deps.self, epoch: view.epoch, required: requiredBy(this.requirements) };

@@ -70,11 +70,11 @@ export interface WriteBackTask {
   /** How many more owners must have the result. */
   readonly needed: number;
   /** The owners that lack the result. All of them are sent it. */
-  readonly behind: readonly NodeId[];
+  readonly stale: readonly NodeId[];
   /** Owners that were not asked. Each can replace one that fails. */
   readonly spare: readonly NodeId[];
   /** Calls back once: with undefined if the owner has the result durably, otherwise with the reason. */
-  readonly bring: (owner: NodeId, done: (failure: string | undefined) => void) => void;
+  readonly writeTo: (owner: NodeId, done: (failure: string | undefined) => void) => void;
 }
 
 /**
@@ -82,7 +82,7 @@ export interface WriteBackTask {
  *
  * Calls `done` once: with true when enough owners have it, with false as soon as that has become impossible.
  */
-export function writeBack({ needed, behind, spare, bring }: WriteBackTask, done: (isEnough: boolean) => void): void {
+export function writeBack({ needed, stale, spare, writeTo }: WriteBackTask, done: (isEnough: boolean) => void): void {
   const next = spare.values();
   let missing = needed;
   let running = 0;
@@ -94,7 +94,7 @@ export function writeBack({ needed, behind, spare, bring }: WriteBackTask, done:
   };
   const send = (owner: NodeId): void => {
     running++;
-    bring(owner, (failure) => {
+    writeTo(owner, (failure) => {
       running--;
       if (failure === undefined) missing--;
       else if (!isDone) replace();
@@ -106,8 +106,8 @@ export function writeBack({ needed, behind, spare, bring }: WriteBackTask, done:
     if (value !== undefined) send(value);
   };
   // This node may be among them and call back synchronously, so all count as in flight from the start.
-  running = behind.length;
-  for (const owner of behind) {
+  running = stale.length;
+  for (const owner of stale) {
     running--;
     send(owner);
   }

@@ -1,4 +1,4 @@
-import { type ByteReader, ByteWriter, DecodeError, decoded } from '../../core/bytes.ts';
+import { type ByteReader, ByteWriter, DecodeError, tryDecode } from '../../core/bytes.ts';
 import { type Container, decodeContainer, EMPTY_CONTAINER, fill } from '../../core/causality/container.ts';
 import { type DotSet, EMPTY_DOTS } from '../../core/causality/dot-set.ts';
 import { type HiddenWrites, NO_HIDDEN_WRITES } from '../../core/causality/merged-replies.ts';
@@ -46,13 +46,13 @@ export function readFromPeer(
     if (method === METHOD.readHint) return onHintReply(contact, outcome.body, listener);
     const nowMs = clock.monotonicMs();
     hedge.record(nowMs - sentMs);
-    latencies.took('reads', contact.node.id, nowMs - sentMs, nowMs);
+    latencies.record('reads', contact.node.id, nowMs - sentMs, nowMs);
     onReadReply(contact, outcome.body, listener);
   });
 }
 
 function onReadReply(contact: Contact, body: ByteReader, listener: ReadListener): void {
-  const reply = decoded(() => readReadReply(body));
+  const reply = tryDecode(() => readReadReply(body));
   if (reply === undefined) return listener.onFailure(contact, MALFORMED);
   const { stored, causalClock, deletions } = reply;
   const container = fill(stored ?? EMPTY_CONTAINER, causalClock);
@@ -60,7 +60,7 @@ function onReadReply(contact: Contact, body: ByteReader, listener: ReadListener)
 }
 
 function onHintReply(contact: Contact, body: ByteReader, listener: ReadListener): void {
-  const reply = decoded(() => ({ hint: readHintReply(body) }));
+  const reply = tryDecode(() => ({ hint: readHintReply(body) }));
   if (reply === undefined) return listener.onFailure(contact, MALFORMED);
   const { hint } = reply;
   if (hint === undefined) listener.onFailure(contact, NO_HINT);

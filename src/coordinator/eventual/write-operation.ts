@@ -1,5 +1,5 @@
 import { appended } from '../../core/appended.ts';
-import { ByteReader, ByteWriter, decoded } from '../../core/bytes.ts';
+import { ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
 import { type Container, EMPTY_CONTAINER } from '../../core/causality/container.ts';
 import type { Actor, Dot } from '../../core/causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, hasDot, union } from '../../core/causality/dot-set.ts';
@@ -10,7 +10,7 @@ import { invariant } from '../../core/invariant.ts';
 import { DELETE } from '../../core/key-change.ts';
 import type { SumState } from '../../core/kinds/crdt/sum-states.ts';
 import { LWW_FOREVER } from '../../core/kinds/kind.ts';
-import { addMissed, type MissedWrites, secondStamp } from '../../core/kinds/missed-writes.ts';
+import { addMissed, followUpTimestamp, type MissedWrites } from '../../core/kinds/missed-writes.ts';
 import { requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { ReplyTally } from '../../core/quorum/reply-tally.ts';
 import { type ErrorCode, type ErrorDetails, messageOf, StoreError } from '../../errors.ts';
@@ -95,9 +95,9 @@ export class WriteOperation {
   /** Owners that have the write, or for which a node keeps a hint. */
   private servedOwners: Member[] = NOBODY;
   /** Number of nodes that were sent the write and have not responded. */
-  private open = 0;
+  private inFlight = 0;
   private timer: Timer | undefined;
-  private patience: Timer | undefined;
+  private graceTimer: Timer | undefined;
   private isDone = false;
   private isDurableLocally = false;
   private written: LocalWrite | undefined;
@@ -137,11 +137,11 @@ export class WriteOperation {
     const actor = local !== undefined && isOwner(local) ? permissions.actorOf(write.partition) : permissions.actor;
     if (actor === undefined) throw new Rejection('not-ready', permissions.notReadyReason(write.partition));
     if (peerClocks.isAhead && lwwUntil(view.state, write.key) === LWW_FOREVER) {
-      const detail = `the clock of this node is ${Math.round(peerClocks.leadMs)} ms ahead of most others`;
+      const detail = `the clock of this node is ${Math.round(peerClocks.skewMs)} ms ahead of most others`;
       throw new Rejection('clock-skew', detail);
     }
     checkBackpressure(store);
-    if (this.tally.outcome === 'failed') return this.failUntouched();
+    if (this.tally.outcome === 'failed') return this.failNotApplied();
     if (local === undefined) throw new Rejection('conflict', 'no owner is away for whom this node would stand in');
     this.written = this.storeLocally(local, actor);
     const { sequence } = this.written;
@@ -190,10 +190,10 @@ export class WriteOperation {
       if (!isEncoded) {
         const { epoch, partition, key } = this.address;
         // A spread with further properties after it takes 1.7 us, this 10 ns.
-        const { dots, change, blind } = written;
-        const container = change ?? written.filled;
-        const changeAt = change && written.filled.context;
-        writeReplicateRequest(request.reset(), { epoch, partition, key, dots, container, blind, changeAt });
+        const { dots, delta, blind } = written;
+        const container = delta ?? written.filled;
+        const deltaClock = delta && written.filled.context;
+        writeReplicateRequest(request.reset(), { epoch, partition, key, dots, container, blind, deltaClock });
         isEncoded = true;
       }
       this.sendRequest(contact, 'replicate');
@@ -201,7 +201,7 @@ export class WriteOperation {
   }
 
   /** Sends the whole container to an owner that has missed earlier writes to the key. */
-  private sendWhole(contact: Contact): void {
+  private sendFullContainer(contact: Contact): void {
     if (this.written === undefined) return;
     const { dots, filled: container } = this.written;
     writeReplicateRequest(request.reset(), { ...this.address, dots, container });
@@ -218,7 +218,7 @@ export class WriteOperation {
 
   /** Sends the message in `request`. */
   private sendRequest(contact: Contact, method: 'replicate' | 'hint'): void {
-    this.open++;
+    this.inFlight++;
     const { id } = contact.node;
     this.deps.batched[method].call(id, request.view(), this.leftMs, (outcome) => this.onOutcome(contact, outcome));
   }
@@ -228,11 +228,11 @@ export class WriteOperation {
   }
 
   private onOutcome(contact: Contact, outcome: CallOutcome): void {
-    this.open--;
+    this.inFlight--;
     if (outcome.kind === 'reply') this.onReply(contact, outcome.body);
     else if (outcome.kind === 'failed' && outcome.reason === 'timeout') this.failUnknown('deadline');
     else this.onFailure(contact, outcome.kind === 'failed' ? outcome.reason : outcome.message);
-    this.conclude();
+    this.finishIfMet();
     this.storeHints();
   }
 
@@ -242,11 +242,11 @@ export class WriteOperation {
       // No write is both.
       const { written } = this;
       if (written?.blind === undefined) {
-        const lacking = decoded(() => readLackingWrites(reply));
+        const lacking = tryDecode(() => readLackingWrites(reply));
         if (lacking === undefined) return this.onFailure(contact, MALFORMED);
-        if (this.deps.replicas.mayTouchKey(this.address, lacking)) return this.sendWhole(contact);
+        if (this.deps.replicas.mayTouchKey(this.address, lacking)) return this.sendFullContainer(contact);
       } else {
-        const missed = decoded(() => readMissedWrites(new ByteReader(Uint8Array.from(reply.rest()))));
+        const missed = tryDecode(() => readMissedWrites(new ByteReader(Uint8Array.from(reply.rest()))));
         if (missed === undefined) return this.onFailure(contact, MALFORMED);
         this.missed = addMissed(this.missed, missed, written.dot);
       }
@@ -261,22 +261,22 @@ export class WriteOperation {
     const nowMs = clock.monotonicMs();
     const ms = nowMs - this.startedMs;
     // Continues after the quorum is met, to include the slow nodes.
-    if (isOwner(contact)) latencies.took('writes', node.id, ms, nowMs);
+    if (isOwner(contact)) latencies.record('writes', node.id, ms, nowMs);
     if (this.isDone) return;
     this.timings = appended(this.timings, { node: node.id, ms });
     if (node.id === this.deps.self) this.isDurableLocally = true;
     this.tally.acked(node);
-    this.conclude();
+    this.finishIfMet();
   }
 
   /**
    * Responds if the quorum is met. A node that has lost data cannot tell what a blind write should replace: then this waits for all others, but no
    * longer than half of the remaining time.
    */
-  private conclude(): void {
+  private finishIfMet(): void {
     if (this.isDone || this.tally.outcome !== 'met' || !(this.isDurableLocally || !this.task.write.returnValue)) return;
-    if (this.missed?.isComplete !== false || this.open === 0) return this.finish();
-    this.patience ??= this.deps.clock.after(this.leftMs / 2, () => this.finish());
+    if (this.missed?.isComplete !== false || this.inFlight === 0) return this.finish();
+    this.graceTimer ??= this.deps.clock.after(this.leftMs / 2, () => this.finish());
   }
 
   private onFailure(contact: Contact, reason: string): void {
@@ -288,7 +288,7 @@ export class WriteOperation {
 
   /** Keeps a hint for each owner that still lacks the write once no response is pending, as far as there is room (H14). */
   private storeHints(): void {
-    if (this.open > 0 || this.written === undefined) return;
+    if (this.inFlight > 0 || this.written === undefined) return;
     const { dots, filled } = this.written;
     for (const owner of this.task.plan.owners) {
       if (this.servedOwners.includes(owner)) continue;
@@ -339,8 +339,8 @@ export class WriteOperation {
       sums: undefined,
     };
     // Where the last write wins already, a duplicate has erased what is older, and must go on doing so on all owners.
-    const takesBack = hasDot(dots, first.dot) && lwwUntil(task.view.state, address.key) !== LWW_FOREVER;
-    const write = { ...task.write, ...nothing, context: dots, timestamp: secondStamp(blind, takesBack) };
+    const undoesDuplicate = hasDot(dots, first.dot) && lwwUntil(task.view.state, address.key) !== LWW_FOREVER;
+    const write = { ...task.write, ...nothing, context: dots, timestamp: followUpTimestamp(blind, undoesDuplicate) };
     try {
       const timeoutMs = task.timeoutMs - sinceMs;
       // After a process pause, responses may be handled before the timer (H33).
@@ -357,10 +357,10 @@ export class WriteOperation {
   private end(): void {
     this.isDone = true;
     this.timer?.cancel();
-    this.patience?.cancel();
+    this.graceTimer?.cancel();
   }
 
-  private failUntouched(): void {
+  private failNotApplied(): void {
     if (this.tally.report().failed.some(({ reason }) => reason === NO_SPACE))
       this.fail('disk-full', 'too few owners have free disk space; nothing was stored', 'not_applied');
     else this.fail('quorum-impossible', 'too few owners are reachable; nothing was stored', 'not_applied');
@@ -379,7 +379,7 @@ export class WriteOperation {
     if (this.isDone) return;
     this.end();
     const { pending = [], ...details } = quorumDetails(this.task.view, this.required, this.tally);
-    const open = outcome === 'unknown' ? pending : [];
-    this.listener.failed(new StoreError(code, message, { ...details, pending: open, outcome, retryable: true }));
+    const silent = outcome === 'unknown' ? pending : [];
+    this.listener.failed(new StoreError(code, message, { ...details, pending: silent, outcome, retryable: true }));
   }
 }

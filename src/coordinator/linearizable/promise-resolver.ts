@@ -1,4 +1,4 @@
-import { ByteWriter, decoded } from '../../core/bytes.ts';
+import { ByteWriter, tryDecode } from '../../core/bytes.ts';
 import { type DotSet, isSubset, readDotSet } from '../../core/causality/dot-set.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
@@ -125,7 +125,7 @@ class AcceptorRecovery {
     writeFloorRequest(message.reset(), { epoch, partition, floor: inDoubtUntil });
     this.deps.calls.call(owner, METHOD.floor, message.view(), CALL_MS, (reply) => {
       // Owners that do not answer are asked again.
-      const clock = reply.kind === 'reply' ? decoded(() => readDotSet(reply.body)) : undefined;
+      const clock = reply.kind === 'reply' ? tryDecode(() => readDotSet(reply.body)) : undefined;
       if (clock !== undefined) clocks.set(owner, clock);
     });
   }

@@ -2,10 +2,10 @@
 import type { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import { sameDot } from '../../core/causality/dot.ts';
 import type { Sibling } from '../../core/causality/sibling-list.ts';
-import { endMs, timestampAt, timestampMs } from '../../core/causality/timestamp.ts';
+import { expiryTimeMs, timestampAt, timestampMs } from '../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
 import { objectKey } from '../../core/ids.ts';
-import { DELETE, type Delete, type Put, type ReadUpdate } from '../../core/key-change.ts';
+import { DELETE, type DecodeUpdate, type Delete, type Put } from '../../core/key-change.ts';
 import { isAbsent } from '../../core/kinds/linearizable.ts';
 import { NO_CONTENT } from '../../core/kinds/version.ts';
 import { mayBeChosenLater } from '../../core/paxos/acceptor.ts';
@@ -36,7 +36,7 @@ export interface LinearizableDeps extends PaxosRoundDeps {
   /** Generates the name of a write without an `Idempotency-Key`. */
   readonly newIdempotencyKey: () => string;
   readonly versions: Pick<NewVersions, 'digest'>;
-  readonly readUpdate: ReadUpdate;
+  readonly readUpdate: DecodeUpdate;
 }
 
 /**
@@ -160,7 +160,7 @@ function valueWrittenBy(write: LinearizableWrite, current: Sibling | undefined):
   if (found !== undefined && sameDot(found.dot, dot)) return found;
   const { value, contentType, meta } = change;
   const writtenMs = timestampMs(fencingToken);
-  const expiresMs = ttlMs === undefined ? undefined : endMs(fencingToken, writtenMs, ttlMs);
+  const expiresMs = ttlMs === undefined ? undefined : expiryTimeMs(fencingToken, writtenMs, ttlMs);
   return { dot, value, contentType, meta, timestampMs: writtenMs, expiresMs, fencingToken };
 }
 
@@ -210,7 +210,7 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
     if (task.write !== undefined || !isOwner || deps.permissions.actorOf(task.partition) === undefined)
       return this.tryNext();
     const isOneEnough = task.level === 1 || task.level === 'one';
-    new FastRead(deps, task, this.endMs, isOneEnough, {
+    new FastRead(deps, task, this.deadlineMs, isOneEnough, {
       onChosen: (current, quorum) => this.done({ verdict: 'shown', current, durable: 'flush', quorum }),
       onUndecided: () => this.tryNext(),
       failed: (error) => this.failed(isRejection(error.code) ? notApplied(error) : error),
@@ -220,17 +220,17 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
   /** A lost coordinator may still apply the write, so nobody can say that it was not applied. */
   done(outcome: LinearizableOutcome): void {
     const isApplied = outcome.verdict === 'change' || outcome.verdict === 'repeated';
-    if (this.mayHaveBegun && !isApplied) return this.ended(this.noCoordinator());
+    if (this.mayHaveBegun && !isApplied) return this.onFinalError(this.noCoordinatorError());
     this.log(undefined, {});
     this.resolve(outcome);
   }
 
-  protected ended(error: unknown): void {
+  protected onFinalError(error: unknown): void {
     this.log(error instanceof StoreError ? error.code : undefined, {});
     this.reject(this.mayHaveBegun && error instanceof StoreError ? withUnknownOutcome(error) : error);
   }
 
-  protected beginHere(_plan: RequestPlan, timeoutMs: number): void {
+  protected coordinateLocally(_plan: RequestPlan, timeoutMs: number): void {
     const { deps, task, mayHaveBegun } = this;
     enqueueRequest(deps, { ...task, mayHaveBegun, timeoutMs }, this);
   }
@@ -247,7 +247,7 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
   }
 
   /** All but the last candidate get half of the remaining time, in case they hang. */
-  protected override patienceMs(leftMs: number, isLast: boolean): number {
+  protected override attemptTimeoutMs(leftMs: number, isLast: boolean): number {
     return isLast ? leftMs : leftMs / 2;
   }
 
@@ -255,7 +255,7 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
    * The next owner takes over, and recognizes by its receipt a write that was applied. But the write may still be queued at the lost node. Wait until
    * it has timed out there: otherwise so many other writes could follow the next coordinator's that its receipt is gone by then.
    */
-  protected lost(reply: NoReply, untilMs: number): void {
+  protected onCoordinatorLost(reply: NoReply, untilMs: number): void {
     const { clock } = this.deps;
     const reason = reply.kind === 'failed' ? reply.reason : reply.message;
     if (this.written === undefined) return this.declined(reason);
@@ -263,7 +263,7 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
     clock.after(Math.max(0, untilMs - clock.monotonicMs()), () => this.declined(reason));
   }
 
-  protected noCoordinator(): StoreError {
+  protected noCoordinatorError(): StoreError {
     const { declines, mayHaveBegun, written, ageMs } = this;
     if (mayHaveBegun) {
       const detail = 'the coordinating node has not responded in time; the write may have been applied';

@@ -40,7 +40,7 @@ export const versionOf = (text: string, more: Partial<Version> = {}): Uint8Array
 export const siblingOf = (at: Dot): Sibling => ({ dot: at, version: versionOf(formatDot(at)) });
 
 const PLAIN_VERSION = {
-  ...{ timestamp: timestampAt(1), expiresMs: undefined, isDeletion: false, receipts: [], contentType: '', meta: [] },
+  ...{ timestamp: timestampAt(1), expiresMs: undefined, isTombstone: false, receipts: [], contentType: '', meta: [] },
 };
 
 /** A container with these siblings, its context all of `context` and the siblings' dots. */

@@ -24,7 +24,7 @@ import {
   EMPTY_CONTAINER,
   encodeContainer,
   fill,
-  isVoid,
+  isEmptyContainer,
   merge,
   mergeRemote,
   nextDot,
@@ -144,9 +144,9 @@ describe('container', () => {
   });
 
   it('is void without siblings and context only', () => {
-    expect(isVoid(EMPTY_CONTAINER)).toBe(true);
-    expect(isVoid(containerOf([], dots('1.1.1')))).toBe(false);
-    expect(isVoid({ siblings: [siblingOf(dot('1.1.1'))], context: EMPTY_DOTS })).toBe(false);
+    expect(isEmptyContainer(EMPTY_CONTAINER)).toBe(true);
+    expect(isEmptyContainer(containerOf([], dots('1.1.1')))).toBe(false);
+    expect(isEmptyContainer({ siblings: [siblingOf(dot('1.1.1'))], context: EMPTY_DOTS })).toBe(false);
   });
 
   it('tells whether two containers have the same siblings', () => {
@@ -238,7 +238,7 @@ describe('a coordinated write', () => {
     const copy = new ReplicaCopy();
     copy.write(a, 'x');
     copy.write(b, undefined);
-    expect(isVoid(copy.stored())).toBe(true);
+    expect(isEmptyContainer(copy.stored())).toBe(true);
     expect(copy.causalClock).toEqual(dots('1.1.1', '2.1.1'));
   });
 
@@ -247,7 +247,7 @@ describe('a coordinated write', () => {
     copy.write(b, undefined, dots('1.1.1'));
     expect(copy.stored()).toEqual({ siblings: [], context: dots('1.1.1') });
     copy.merge(containerOf([dot('1.1.1')]), [dot('1.1.1')]);
-    expect(isVoid(copy.stored())).toBe(true);
+    expect(isEmptyContainer(copy.stored())).toBe(true);
   });
 
   it('leaves exactly two siblings when two writers go on with what each last wrote (H2)', () => {

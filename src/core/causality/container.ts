@@ -55,16 +55,16 @@ export function fill({ siblings, context }: Container, causalClock: DotSet): Con
  */
 export function strip({ siblings, context }: Container, causalClock: DotSet): Container {
   const rest = subtract(context, causalClock);
-  const isScattered = runCount(rest) > runCount(context) + RUNS_SPARED_MIN;
+  const isScattered = runCount(rest) > runCount(context) + EXTRA_RUNS_MAX;
   return { siblings, context: isScattered ? context : rest };
 }
 
-const RUNS_SPARED_MIN = 16;
+const EXTRA_RUNS_MAX = 16;
 
 export function merge(a: Container, b: Container): Container {
-  const gone = siblingsIn(a.siblings, b.context).filter(({ dot }) => !hasSibling(b, dot));
+  const removed = siblingsIn(a.siblings, b.context).filter(({ dot }) => !hasSibling(b, dot));
   const added = b.siblings.filter(({ dot }) => !hasDot(a.context, dot) && !hasSibling(a, dot));
-  return { siblings: replaced(a.siblings, gone, added), context: union(a.context, b.context) };
+  return { siblings: replaced(a.siblings, removed, added), context: union(a.context, b.context) };
 }
 
 /** The actor's next dot: one above its highest counter in the clock. */
@@ -145,7 +145,7 @@ export function dotsOf({ siblings }: Pick<Container, 'siblings'>): DotSet {
 }
 
 /** Whether a stripped container adds nothing to the clock. Then no record is stored. */
-export function isVoid(stripped: Container): boolean {
+export function isEmptyContainer(stripped: Container): boolean {
   return stripped.siblings.length === 0 && stripped.context.length === 0;
 }
 

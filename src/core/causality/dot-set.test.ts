@@ -17,6 +17,7 @@ import { actorIncarnation, actorMember, type Dot, formatDot } from './dot.ts';
 import {
   addDot,
   addDots,
+  contiguousUpTo,
   type DotSet,
   dotSetOf,
   EMPTY_DOTS,
@@ -27,7 +28,6 @@ import {
   readDotSet,
   runCount,
   subtract,
-  unbrokenUpTo,
   union,
   writeDotSet,
 } from './dot-set.ts';
@@ -178,10 +178,10 @@ describe('dot set', () => {
 
   it('knows how far it has an actor\u2019s dots without a gap', () => {
     const set = dots('1.1.1', '1.1.2', '1.1.3', '1.1.6');
-    expect(['1.1.1', '1.1.3', '1.1.4', '1.1.6', '2.1.1'].map((at) => unbrokenUpTo(set, dot(at)))).toEqual([
+    expect(['1.1.1', '1.1.3', '1.1.4', '1.1.6', '2.1.1'].map((at) => contiguousUpTo(set, dot(at)))).toEqual([
       3, 3, 0, 6, 0,
     ]);
-    expect(unbrokenUpTo(floor(1, 7), dot('1.3.5'))).toBe(Number.POSITIVE_INFINITY);
+    expect(contiguousUpTo(floor(1, 7), dot('1.3.5'))).toBe(Number.POSITIVE_INFINITY);
   });
 
   it('knows the highest counter of an actor, 0 of one it has not', () => {

@@ -67,7 +67,7 @@ export function lastCounter(set: DotSet, actor: Actor): number {
 }
 
 /** The last counter of the unbroken run of the actor's dots that begins at this dot. 0 if the set lacks the dot itself. */
-export function unbrokenUpTo(set: DotSet, { actor, counter }: Dot): number {
+export function contiguousUpTo(set: DotSet, { actor, counter }: Dot): number {
   const runs = runsOf(set, actor);
   return runs === undefined ? 0 : runEnd(runs, counter);
 }

@@ -2,7 +2,7 @@
  * Immutable lists of siblings, ascending by dot.
  *
  * A set or map has a sibling for each member, maybe tens of thousands, and most of its writes change one. So a long list is copied from the one
- * before it ({@link replaced}), without a look at the siblings that stay. Indexes of the old list are handed on ({@link whenReplaced}).
+ * before it ({@link replaced}), without a look at the siblings that stay. Indexes of the old list are handed on ({@link onListReplaced}).
  */
 import { compareDots, type Dot, firstActor } from './dot.ts';
 import { type DotSet, hasDot } from './dot-set.ts';
@@ -17,49 +17,49 @@ export type Siblings = readonly Sibling[];
 
 const NO_SIBLINGS: Siblings = [];
 /** Lists from this length on are kept in memory, together with their indexes. */
-export const LONG = 64;
+export const LONG_LIST = 64;
 /** Up to this many changes are spliced in one by one. */
 const FEW = 16;
 
-type HandOn = (before: Siblings, after: Siblings, gone: Siblings, added: Siblings) => void;
+type ReplaceListener = (before: Siblings, after: Siblings, removed: Siblings, added: Siblings) => void;
 
-const heirs: HandOn[] = [];
+const listeners: ReplaceListener[] = [];
 
 /** Registers a callback for each long list that is made of another one. It can update the old list's index instead of building a new one. */
-export function whenReplaced(handOn: HandOn): void {
-  heirs.push(handOn);
+export function onListReplaced(listener: ReplaceListener): void {
+  listeners.push(listener);
 }
 
 /** The list without `gone`, which are siblings of it, and with `added`. */
-export function replaced(siblings: Siblings, gone: Siblings, added: Siblings): Siblings {
-  if (gone.length + added.length === 0) return siblings;
-  if (gone.length === siblings.length) return added.length >= LONG ? added.map(inOwnMemory) : added;
-  const isLong = siblings.length - gone.length + added.length >= LONG;
-  const own = isLong ? added.map(inOwnMemory) : added;
-  const list = spliced(siblings, gone, own);
-  if (isLong) for (const handOn of heirs) handOn(siblings, list, gone, own);
+export function replaced(siblings: Siblings, removed: Siblings, added: Siblings): Siblings {
+  if (removed.length + added.length === 0) return siblings;
+  if (removed.length === siblings.length) return added.length >= LONG_LIST ? added.map(detached) : added;
+  const isLong = siblings.length - removed.length + added.length >= LONG_LIST;
+  const own = isLong ? added.map(detached) : added;
+  const list = spliced(siblings, removed, own);
+  if (isLong) for (const listener of listeners) listener(siblings, list, removed, own);
   return list;
 }
 
 /** Copies the version. It may be a view into a whole message, which a long-lived list would keep in memory. */
-const inOwnMemory = ({ dot, version }: Sibling): Sibling => ({ dot, version: new Uint8Array(version) });
+const detached = ({ dot, version }: Sibling): Sibling => ({ dot, version: new Uint8Array(version) });
 
 /** The list without `gone`, and with `added`: both in its order. */
-export function spliced(siblings: Siblings, gone: Siblings, added: Siblings): Siblings {
-  if (gone.length + added.length === 0) return siblings;
-  if (gone.length + added.length > FEW) {
-    const left = new Set(gone);
+export function spliced(siblings: Siblings, removed: Siblings, added: Siblings): Siblings {
+  if (removed.length + added.length === 0) return siblings;
+  if (removed.length + added.length > FEW) {
+    const left = new Set(removed);
     return inOrder(siblings.filter((one) => !left.has(one)).concat(added));
   }
   const list = siblings.slice();
-  for (const { dot } of gone) list.splice(lowerBound(list, dot), 1);
+  for (const { dot } of removed) list.splice(lowerBound(list, dot), 1);
   for (const one of added) list.splice(lowerBound(list, one.dot), 0, one);
   return list;
 }
 
 /** The siblings whose dots are in the set. */
 export function siblingsIn(siblings: Siblings, dots: DotSet): Siblings {
-  if (siblings.length < LONG) return siblings.filter(({ dot }) => hasDot(dots, dot));
+  if (siblings.length < LONG_LIST) return siblings.filter(({ dot }) => hasDot(dots, dot));
   const found: Sibling[] = [];
   for (const { actor, runs } of dots) {
     for (let i = 0; i < runs.length; i += 2) {
@@ -88,7 +88,7 @@ export function lowerBound(siblings: Siblings, dot: Dot): number {
 
 /** The siblings that only one of two lists has, compared as objects. */
 export interface Difference {
-  readonly gone: Siblings;
+  readonly removed: Siblings;
   readonly added: Siblings;
 }
 
@@ -99,15 +99,15 @@ export function difference(before: Siblings, after: Siblings): Difference {
   while (start < shorter && before[start] === after[start]) start++;
   let end = 0;
   while (end < shorter - start && before[before.length - 1 - end] === after[after.length - 1 - end]) end++;
-  if (start + end === 0) return { gone: siblingsBut(before, after), added: siblingsBut(after, before) };
+  if (start + end === 0) return { removed: siblingsExcept(before, after), added: siblingsExcept(after, before) };
   const [earlier, later] = [before.slice(start, before.length - end), after.slice(start, after.length - end)];
-  return { gone: siblingsBut(earlier, later), added: siblingsBut(later, earlier) };
+  return { removed: siblingsExcept(earlier, later), added: siblingsExcept(later, earlier) };
 }
 
-const NO_DIFFERENCE: Difference = { gone: NO_SIBLINGS, added: NO_SIBLINGS };
+const NO_DIFFERENCE: Difference = { removed: NO_SIBLINGS, added: NO_SIBLINGS };
 
 /** The siblings that are not among `others`. */
-function siblingsBut(siblings: Siblings, others: Siblings): Siblings {
+function siblingsExcept(siblings: Siblings, others: Siblings): Siblings {
   if (siblings.length === 0 || others.length === 0) return siblings;
   if (siblings.length === 1 && others.length === 1) return siblings[0] === others[0] ? NO_SIBLINGS : siblings;
   let at = 0;

@@ -8,7 +8,7 @@ import {
   EMPTY_CONTAINER,
   encodeContainer,
   fill,
-  isVoid,
+  isEmptyContainer,
   merge,
   mergeRemote,
   nextDot,
@@ -125,7 +125,7 @@ class Replica {
   }
 
   private put(key: string, stored: Container): void {
-    if (isVoid(stored)) this.objects.delete(key);
+    if (isEmptyContainer(stored)) this.objects.delete(key);
     else this.objects.set(key, stored);
   }
 }

@@ -24,17 +24,17 @@ export const timestampAfter = (last: Timestamp, wallMs: number): Timestamp =>
  * Separates TTLs in ms, which are shorter, from expiry times in ms since 1970, which are later: it is 2001. So one number holds either, also in
  * messages between nodes.
  */
-const FIRST_END_MS = 1e12;
+const ABSOLUTE_EXPIRY_MS_MIN = 1e12;
 
 /** Whether `lifeMs` is an expiry time, not a TTL. */
-export const isEnd = (lifeMs: number): boolean => lifeMs >= FIRST_END_MS;
+export const isAbsoluteExpiry = (lifeMs: number): boolean => lifeMs >= ABSOLUTE_EXPIRY_MS_MIN;
 
 /**
- * The expiry time of a value that is written now with this TTL or expiry time ({@link isEnd}). A TTL counts from the stamp if that is later than the
+ * The expiry time of a value that is written now with this TTL or expiry time ({@link isAbsoluteExpiry}). A TTL counts from the stamp if that is later than the
  * clock. A node may have started beside one whose clock is ahead, and have taken that for the time: its values would expire too early by the right
  * clock.
  */
-export const endMs = (timestamp: Timestamp, nowMs: number, lifeMs: number): number => {
+export const expiryTimeMs = (timestamp: Timestamp, nowMs: number, lifeMs: number): number => {
   const fromMs = Math.max(Math.floor(nowMs), timestampMs(timestamp));
-  return isEnd(lifeMs) ? Math.max(fromMs, lifeMs) : fromMs + lifeMs;
+  return isAbsoluteExpiry(lifeMs) ? Math.max(fromMs, lifeMs) : fromMs + lifeMs;
 };

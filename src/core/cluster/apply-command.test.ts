@@ -255,14 +255,14 @@ describe('any sequence of commands', () => {
         for (const each of commands) {
           const before = history.present;
           const result = history.apply(each);
-          const after = history.present;
-          expect(after.epoch - before.epoch).toBeOneOf([0, 1]);
-          expect(after.clusterId).toBe(before.clusterId);
-          for (const [i, member] of after.members.entries()) {
+          const nextEpoch = history.present;
+          expect(nextEpoch.epoch - before.epoch).toBeOneOf([0, 1]);
+          expect(nextEpoch.clusterId).toBe(before.clusterId);
+          for (const [i, member] of nextEpoch.members.entries()) {
             expect(member.grant).toBeGreaterThanOrEqual(before.members[i]?.grant ?? 0);
             expect(member.starts.length).toBeLessThanOrEqual(STARTS_KEPT);
           }
-          if (result.kind === 'refused') expect({ ...after, proposals: 0 }).toEqual({ ...before, proposals: 0 });
+          if (result.kind === 'refused') expect({ ...nextEpoch, proposals: 0 }).toEqual({ ...before, proposals: 0 });
         }
       }),
     );

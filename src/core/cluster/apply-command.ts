@@ -46,7 +46,7 @@ import type {
   StepCommand,
 } from './command.ts';
 import { foundingConfiguration, laterRaftId, sameConfiguration, stepProblem } from './metadata-configuration.ts';
-import { advanceOwnership, isAtRest, withoutSteps, withStep } from './ownership-change.ts';
+import { advanceOwnership, isOwnershipStable, withoutSteps, withStep } from './ownership-change.ts';
 import { type ChangedMembers, isSameChange, mayOwn, withChanges, withStaged } from './staged-changes.ts';
 import { withEntry } from './with-entry.ts';
 
@@ -154,7 +154,7 @@ function newIncarnation(state: ClusterState, command: IncarnationCommand, index:
   const { host, http, rpc } = command.addresses;
   const isMoved = host !== member.host || http !== member.http || rpc !== member.rpc;
   const granted = withMember(state, { ...member, host, http, rpc, store, grant: index, starts, protocol });
-  const next = isMoved ? { ...granted, epoch: after(state) } : granted;
+  const next = isMoved ? { ...granted, epoch: nextEpoch(state) } : granted;
   return { state: advanceOwnership(next), result: { kind: 'granted', grant: index, previousStart } };
 }
 
@@ -183,7 +183,7 @@ function changeSettings(state: ClusterState, command: SettingsCommand): Applied 
   const settings = { ...state.settings, ...command.settings };
   const problem = levelProblem(settings, leastN(state));
   if (problem !== undefined) return rejected(state, 'invalid', problem);
-  return done({ ...state, settings, epoch: after(state) });
+  return done({ ...state, settings, epoch: nextEpoch(state) });
 }
 
 function changeBucket(state: ClusterState, { bucket, properties, stamp: timestamp, stage }: BucketCommand): Applied {
@@ -191,7 +191,7 @@ function changeBucket(state: ClusterState, { bucket, properties, stamp: timestam
   if (problem !== undefined) return rejected(state, 'invalid', problem);
   const buckets = withEntry(state.buckets, bucket, nextRecord(state.buckets.get(bucket), properties, timestamp, stage));
   if (buckets.size > BUCKETS_MAX) return rejected(state, 'invalid', `at most ${BUCKETS_MAX} buckets have properties`);
-  return done({ ...state, buckets, epoch: after(state) });
+  return done({ ...state, buckets, epoch: nextEpoch(state) });
 }
 
 function retire(state: ClusterState, command: RetireCommand): Applied {
@@ -202,7 +202,7 @@ function retire(state: ClusterState, command: RetireCommand): Applied {
   const earlier = state.retirements.get(number);
   const before = earlier?.floor ?? 0;
   if (floor <= before) return rejected(state, 'invalid', `actors up to grant ${before} are retired already`);
-  if (!isAtRest(state)) return rejected(state, 'superseded', 'owners are changing');
+  if (!isOwnershipStable(state)) return rejected(state, 'superseded', 'owners are changing');
   if (!isValidRetirement(command, state.ownership.length)) return rejected(state, 'invalid', 'entries of other actors');
   const incarnations = new Map(lives.map((entry) => [entry.member, entry.grant]));
   const isLate =
@@ -226,7 +226,7 @@ function stage(state: ClusterState, { change }: StageCommand): Applied {
   const changed = withChanges(state, staged);
   return typeof changed === 'string'
     ? rejected(state, 'invalid', changed)
-    : done({ ...state, staged, epoch: after(state) });
+    : done({ ...state, staged, epoch: nextEpoch(state) });
 }
 
 /** A change that others depend on stays: without it, they would block every later change. */
@@ -237,7 +237,7 @@ function discard(state: ClusterState, { change }: DiscardCommand): Applied {
   const left = withChanges(state, staged);
   if (staged.length > 0 && typeof left === 'string' && typeof withChanges(state, state.staged) !== 'string')
     return rejected(state, 'invalid', `another staged change needs this one: without it, ${left}`);
-  return done({ ...state, staged, epoch: after(state) });
+  return done({ ...state, staged, epoch: nextEpoch(state) });
 }
 
 function applyStaged(state: ClusterState, command: ApplyCommand): Applied {
@@ -250,7 +250,7 @@ function applyStaged(state: ClusterState, command: ApplyCommand): Applied {
   const { members, lastNumber, waiting, n } = changed;
   const target = { n, ownership: command.ownership };
   const next = { ...state, members, lastNumber, waiting, n: Math.max(n, state.n), target, staged: [] };
-  return done({ ...advanceOwnership(next), epoch: after(state) });
+  return done({ ...advanceOwnership(next), epoch: nextEpoch(state) });
 }
 
 function changeAccess(state: ClusterState, { change }: AccessCommand): Applied {
@@ -263,7 +263,7 @@ function locate(state: ClusterState, { origin, machine }: LocateCommand): Applie
   if (member === undefined || member.machine === machine) return done(state);
   const { machine: _, ...unlocated } = member;
   const located = machine === undefined ? unlocated : { ...unlocated, machine };
-  return done({ ...withMember(state, located), epoch: after(state) });
+  return done({ ...withMember(state, located), epoch: nextEpoch(state) });
 }
 
 function step(state: ClusterState, command: StepCommand): Applied {
@@ -330,7 +330,7 @@ const withMember = (state: ClusterState, changed: Member): ClusterState => ({
   ...state,
   members: state.members.map((member) => (member.number === changed.number ? changed : member)),
 });
-const after = (state: ClusterState): Epoch => epoch(state.epoch + 1);
+const nextEpoch = (state: ClusterState): Epoch => epoch(state.epoch + 1);
 
 function rejected(state: ClusterState | undefined, reason: CommandRejection, detail: string): Applied {
   return { state, result: { kind: 'refused', reason, detail } };

@@ -4,7 +4,7 @@ import { logIndex, memberNumber } from '../ids.ts';
 import { type RaftId, raftId } from '../raft/types.ts';
 import { createCommand, History, incarnationCommand, n2 } from './cluster-builders.ts';
 import type { Member, MemberState, MetadataConfiguration } from './cluster-state.ts';
-import { isGivenBefore, laterRaftId, nextConfiguration, stepProblem, VOTERS_MAX } from './metadata-configuration.ts';
+import { isAssignedBefore, laterRaftId, nextConfiguration, stepProblem, VOTERS_MAX } from './metadata-configuration.ts';
 
 const everyone = () => true;
 const ids = (...numbers: number[]) => numbers.map(raftId);
@@ -207,7 +207,7 @@ const votersIn = ({ voters }: MetadataConfiguration): string => voters.join(' ')
 describe('a Raft id', () => {
   it('is known to be given, from the last number and the log index', () => {
     const state = { lastNumber: memberNumber(4) };
-    const given = (id: RaftId) => isGivenBefore(id, state, logIndex(7));
+    const given = (id: RaftId) => isAssignedBefore(id, state, logIndex(7));
     expect([raftId(4), raftId(5), laterRaftId(logIndex(7)), laterRaftId(logIndex(8))].map(given)).toEqual([
       ...[true, false, true, false],
     ]);

@@ -31,7 +31,11 @@ const LATER_IDS = 2 ** 20;
 export const laterRaftId = (index: LogIndex): RaftId => raftId(LATER_IDS + index);
 
 /** Whether the id was given, to whomever, before the member number and the log index that are named. */
-export function isGivenBefore(id: RaftId, { lastNumber }: Pick<ClusterState, 'lastNumber'>, index: LogIndex): boolean {
+export function isAssignedBefore(
+  id: RaftId,
+  { lastNumber }: Pick<ClusterState, 'lastNumber'>,
+  index: LogIndex,
+): boolean {
   return id < LATER_IDS ? id <= lastNumber : id <= laterRaftId(index);
 }
 
@@ -43,10 +47,10 @@ export function foundingConfiguration(ids: readonly RaftId[]): MetadataConfigura
   return { voters: ids.slice(0, VOTERS_MAX), learners: ids.slice(VOTERS_MAX) };
 }
 
-/** The next step, or undefined if none is due. `isCurrent`: the node was heard from lately, and has the log. */
+/** The next step, or undefined if none is due. `isCaughtUp`: the node was heard from lately, and has the log. */
 export function nextConfiguration(
   { members: all, metadata }: Pick<ClusterState, 'members' | 'metadata'>,
-  isCurrent: (id: RaftId) => boolean,
+  isCaughtUp: (id: RaftId) => boolean,
 ): MetadataConfiguration | undefined {
   const { voters, learners } = metadata;
   const members = all.filter(({ state }) => state !== 'down');
@@ -54,9 +58,9 @@ export function nextConfiguration(
   const size = largestOdd(Math.min(VOTERS_MAX, Math.max(1, staying.length)));
   const votes = ({ raft }: Member): boolean => voters.includes(raft);
   const voting = members.filter(votes);
-  const ended = voters.filter((id) => !voting.some(({ raft }) => raft === id));
+  const departed = voters.filter((id) => !voting.some(({ raft }) => raft === id));
   const promotable = members.filter(
-    ({ raft, state }) => learners.includes(raft) && state !== 'leaving' && isCurrent(raft),
+    ({ raft, state }) => learners.includes(raft) && state !== 'leaving' && isCaughtUp(raft),
   );
   const newcomers = best([...voting, ...promotable], size, votes).filter((member) => !votes(member));
   const withVoters = (next: readonly RaftId[]): MetadataConfiguration => ({
@@ -67,12 +71,12 @@ export function nextConfiguration(
   const hasLeaving = voting.some(({ state }) => state === 'leaving');
   const isEven = voters.length % 2 === 0;
   const isOneTooMany = voters.length > size || (isEven && hasLeaving && newcomers.length === 0);
-  const spare = isOneTooMany && voting.length > 1 ? [worst(voting, isCurrent)] : [];
-  const removed = [...ended, ...spare].find((id) => hasMajority(without(voters, id), isCurrent));
+  const spare = isOneTooMany && voting.length > 1 ? [worst(voting, isCaughtUp)] : [];
+  const removed = [...departed, ...spare].find((id) => hasMajority(without(voters, id), isCaughtUp));
   if (removed !== undefined) return withVoters(without(voters, removed));
 
   const [newcomer] = newcomers;
-  const isReplacement = voters.length === size || hasLeaving || ended.length > 0;
+  const isReplacement = voters.length === size || hasLeaving || departed.length > 0;
   if (newcomer !== undefined && voters.length <= size && (isEven || isReplacement || newcomers.length > 1))
     return withVoters([...voters, newcomer.raft]);
   const next = withVoters(voters);
@@ -106,7 +110,7 @@ function best(members: readonly Member[], count: number, isPreferred: (member: M
   const onMachineOf = (member: Member): number =>
     chosen.filter((other) => machines.get(other) === machines.get(member)).length;
   const order = (a: Member, b: Member): number =>
-    reluctance(a, isPreferred) - reluctance(b, isPreferred) ||
+    voterPenalty(a, isPreferred) - voterPenalty(b, isPreferred) ||
     inZoneOf(a) - inZoneOf(b) ||
     onMachineOf(a) - onMachineOf(b) ||
     Number(isPreferred(b)) - Number(isPreferred(a)) ||
@@ -121,19 +125,19 @@ function best(members: readonly Member[], count: number, isPreferred: (member: M
 }
 
 /** A member that joins and votes already is as good as any. */
-function reluctance(member: Member, isPreferred: (member: Member) => boolean): number {
+function voterPenalty(member: Member, isPreferred: (member: Member) => boolean): number {
   if (member.state === 'leaving') return 2;
   return member.state === 'joining' && !isPreferred(member) ? 1 : 0;
 }
 
 /** The voter to remove: between equals, an unreachable one. */
-function worst(voting: readonly Member[], isCurrent: (id: RaftId) => boolean): RaftId {
-  const kept = best(voting, voting.length - 1, ({ raft }) => isCurrent(raft));
+function worst(voting: readonly Member[], isCaughtUp: (id: RaftId) => boolean): RaftId {
+  const kept = best(voting, voting.length - 1, ({ raft }) => isCaughtUp(raft));
   return voting.find((member) => !kept.includes(member))?.raft ?? raftId(0);
 }
 
-function hasMajority(voters: readonly RaftId[], isCurrent: (id: RaftId) => boolean): boolean {
-  return voters.filter(isCurrent).length > voters.length / 2;
+function hasMajority(voters: readonly RaftId[], isCaughtUp: (id: RaftId) => boolean): boolean {
+  return voters.filter(isCaughtUp).length > voters.length / 2;
 }
 
 const largestOdd = (count: number): number => (count % 2 === 0 ? count - 1 : count);

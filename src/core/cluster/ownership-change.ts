@@ -20,7 +20,7 @@
 import { type Epoch, epoch, type MemberNumber, partition as partitionAt } from '../ids.ts';
 import type { ClusterState, Member, OwnershipTarget, PartitionOwners } from './cluster-state.ts';
 import type { StepCommand } from './command.ts';
-import { olderMember } from './standing.ts';
+import { olderMember } from './member-status.ts';
 
 /**
  * While a member had a release before this protocol version, fewer partitions changed at a time. That stays: logs from that time are applied again, and
@@ -61,7 +61,7 @@ export function advanceOwnership(state: ClusterState): ClusterState {
       ({ owners, change }, index) => change === undefined && String(owners) === String(target.ownership[index]),
     );
   if (!isMoved && !isReached) return state;
-  return settled({ ...state, ownership, epoch: next }, isReached ? target : undefined);
+  return withMemberStates({ ...state, ownership, epoch: next }, isReached ? target : undefined);
 }
 
 /** Records that the member has done its part. */
@@ -92,7 +92,7 @@ export function holdersOf({ owners, change, former = [] }: PartitionOwners): rea
 }
 
 /** Whether no partition changes its owners, and no former owner has a copy left. */
-export function isAtRest({ ownership, target }: Pick<ClusterState, 'ownership' | 'target'>): boolean {
+export function isOwnershipStable({ ownership, target }: Pick<ClusterState, 'ownership' | 'target'>): boolean {
   return target === undefined && ownership.every(({ change, former }) => change === undefined && former === undefined);
 }
 
@@ -132,7 +132,7 @@ function withFormer({ former: _, ...partition }: PartitionOwners, former: readon
 }
 
 /** Removes members that were declared lost and own nothing. Once the target is reached, joining members become active. */
-function settled(state: ClusterState, reached: OwnershipTarget | undefined): ClusterState {
+function withMemberStates(state: ClusterState, reached: OwnershipTarget | undefined): ClusterState {
   const holders = new Set(state.ownership.flatMap(holdersOf));
   const members = state.members.filter((member) => member.state !== 'down' || holders.has(member.number));
   if (reached === undefined) return { ...state, members };

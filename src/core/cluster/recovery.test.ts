@@ -5,7 +5,7 @@ import { logIndex, memberNumber } from '../ids.ts';
 import { applyCommand } from './apply-command.ts';
 import { bucketCommand, createCommand, History, incarnationCommand, n1, n2 } from './cluster-builders.ts';
 import { laterRaftId, nextConfiguration } from './metadata-configuration.ts';
-import { drawRecovery, recoveredState } from './recovery.ts';
+import { newRecoveryId, recoveredState } from './recovery.ts';
 
 const chance = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true });
 
@@ -21,7 +21,7 @@ describe('a recovery number', () => {
   it('begins above a million entries behind the last known one, and within the grants that there are', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 4_000_000_000 }), chance, chance, (last, ...random) => {
-        const recovery = drawRecovery(logIndex(last), drawn(random)) ?? Number.NaN;
+        const recovery = newRecoveryId(logIndex(last), drawn(random)) ?? Number.NaN;
         const { state, at } = recoveredState(lost.present, n2, 's', recovery);
         expect(state.epoch).toBeGreaterThan(last + 1_000_000);
         expect(at.index).toBeLessThan(2 ** 32);
@@ -37,7 +37,7 @@ describe('a recovery number', () => {
         const random = drawn(numbers);
         let [recovery, last] = [0, logIndex(20)];
         for (let i = 0; i < 100; i++) {
-          const next = drawRecovery(last, random) ?? Number.NaN;
+          const next = newRecoveryId(last, random) ?? Number.NaN;
           expect(next).toBeGreaterThan(recovery);
           recovery = next;
           last = logIndex(recoveredState(lost.present, n1, 's', recovery).at.index + 500);
@@ -47,13 +47,13 @@ describe('a recovery number', () => {
   });
 
   it('is not to be had any more when the log indexes are used up', () => {
-    expect(drawRecovery(logIndex(2 ** 32 - 1), () => 0)).toBeUndefined();
+    expect(newRecoveryId(logIndex(2 ** 32 - 1), () => 0)).toBeUndefined();
   });
 });
 
 describe('the state of a metadata group that is founded anew', () => {
   const before = lost.present;
-  const recovery = drawRecovery(logIndex(4), () => 0.5) ?? Number.NaN;
+  const recovery = newRecoveryId(logIndex(4), () => 0.5) ?? Number.NaN;
   const { state, at } = recoveredState(before, n2, 'renamed', recovery);
 
   it('keeps what the cluster is, and who owns what', () => {

@@ -6,7 +6,7 @@
  * lower numbers. So the new log starts far above any index that the lost one can have reached, and no other code has to
  * know about recoveries.
  *
- * Laws, for a state that was recovered with a number from {@link drawRecovery}:
+ * Laws, for a state that was recovered with a number from {@link newRecoveryId}:
  * 1. Every later epoch, grant, Raft id and term is above all those of the lost group, if its log had less than a
  *    million entries that the folder lacks.
  * 2. Cluster id, secret, members, owners, settings, buckets and retirements stay, and partitions that were to get other
@@ -29,20 +29,20 @@ const BLOCKS = 2 ** 16;
 const BLOCKS_BETWEEN = 16;
 /** The block is drawn from this fraction of those left, which is enough for some hundred recoveries. */
 const SHARE = 1 / 32;
-const CHANCES = 2 ** 32;
+const RANDOM_RANGE = 2 ** 32;
 
 /**
  * Draws a recovery number, larger than all before. It consists of the block in which the new log starts and a random part, which distinguishes
  * concurrent recoveries. Undefined if no block is left. `random` is uniform in [0, 1).
  */
-export function drawRecovery(last: LogIndex, random: () => number): number | undefined {
+export function newRecoveryId(last: LogIndex, random: () => number): number | undefined {
   const first = Math.floor(last / BLOCK) + 1 + BLOCKS_BETWEEN;
   if (first >= BLOCKS) return undefined;
   const block = first + Math.floor(random() * (BLOCKS - first) * SHARE);
-  return block * CHANCES + Math.floor(random() * CHANCES);
+  return block * RANDOM_RANGE + Math.floor(random() * RANDOM_RANGE);
 }
 
-const firstIndexOf = (recovery: number): number => Math.floor(recovery / CHANCES) * BLOCK;
+const firstIndexOf = (recovery: number): number => Math.floor(recovery / RANDOM_RANGE) * BLOCK;
 
 /**
  * Returns the state that the new group starts from, and `at`, its place in the log. At first the founder, `self`, is

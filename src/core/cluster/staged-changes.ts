@@ -103,7 +103,7 @@ export const mayOwn = (member: Member): boolean => isStaying(member) && member.w
 function withChange(changed: ChangedMembers, change: StagedChange): ChangedMembers | string {
   switch (change.kind) {
     case 'join':
-      return change.again ? withKept(changed, change.id) : withJoined(changed, change.id);
+      return change.again ? withLeaveCancelled(changed, change.id) : withJoined(changed, change.id);
     case 'leave':
       return withMember(changed, change.id, { state: 'leaving' });
     case 'replace':
@@ -143,7 +143,7 @@ function withJoined(changed: ChangedMembers, id: NodeId, more: Partial<Member> =
 }
 
 /** Cancels a member's `leave`. It may have handed over partitions already, so it counts as joining until it has those that it is to have. */
-function withKept({ members, ...changed }: ChangedMembers, id: NodeId): ChangedMembers | string {
+function withLeaveCancelled({ members, ...changed }: ChangedMembers, id: NodeId): ChangedMembers | string {
   const known = members.find((member) => member.id === id);
   if (known?.state !== 'leaving') return `${id} is not leaving`;
   return { ...changed, members: members.map((one) => (one === known ? { ...one, state: 'joining' } : one)) };
@@ -156,7 +156,7 @@ function withReplaced(changed: ChangedMembers, dead: NodeId, by: NodeId): Change
   if (typeof without === 'string') return without;
   const existing = without.members.find(({ id }) => id === by);
   if (existing !== undefined)
-    return isStaying(existing) ? without : `${by} ${standingOf(existing)}, and cannot take the place of ${dead}`;
+    return isStaying(existing) ? without : `${by} ${describeState(existing)}, and cannot take the place of ${dead}`;
   return withJoined(without, by, weight === undefined ? {} : { weight });
 }
 
@@ -164,12 +164,12 @@ function withMember(changed: ChangedMembers, id: NodeId, more: Partial<Member>):
   const { members } = changed;
   const known = members.find((member) => member.id === id);
   if (known === undefined) return `${id} is not a member`;
-  if (!isStaying(known) && more.state !== 'down') return `${id} ${standingOf(known)}`;
+  if (!isStaying(known) && more.state !== 'down') return `${id} ${describeState(known)}`;
   return { ...changed, members: members.map((member) => (member === known ? { ...member, ...more } : member)) };
 }
 
 /** Why the member is to own nothing. */
-const standingOf = ({ state }: Member): string => (state === 'down' ? 'was given up' : 'is leaving');
+const describeState = ({ state }: Member): string => (state === 'down' ? 'was given up' : 'is leaving');
 
 function subjectOf(change: StagedChange): string {
   switch (change.kind) {

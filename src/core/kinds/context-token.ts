@@ -136,13 +136,13 @@ function narrow(context: DotSet, siblings: readonly Pick<Sibling, 'dot'>[]): Dot
 }
 
 /** The set with the largest count that fits. */
-function longestThatFits(most: number, setOf: (count: number) => DotSet): DotSet {
-  return setOf(mostThatFit(most, (count) => encodeBody(setOf(count), TIMESTAMP_MAX)));
+function longestThatFits(max: number, setOf: (count: number) => DotSet): DotSet {
+  return setOf(mostThatFit(max, (count) => encodeBody(setOf(count), TIMESTAMP_MAX)));
 }
 
 /** Binary search for the largest count that fits: a context of thousands of actors must not stall the node. */
-function mostThatFit(most: number, encode: (count: number) => void): number {
-  let [low, high] = [0, most];
+function mostThatFit(max: number, encode: (count: number) => void): number {
+  let [low, high] = [0, max];
   while (low < high) {
     const middle = Math.ceil((low + high) / 2);
     encode(middle);

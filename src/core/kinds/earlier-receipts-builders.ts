@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter } from '../bytes.ts';
 import { writeDot } from '../causality/dot.ts';
-import { RADIX, TIMESTAMPS } from './earlier-receipts.ts';
 import { HAS_TIMESTAMPS, roundOffset } from './encoded-version.ts';
+import { RADIX, TIMESTAMPS } from './legacy-receipts.ts';
 import { readReceipts } from './receipt.ts';
 
 /** Encodes an agreed version as release 0.4.0 has stored it, for tests that read such versions. */

@@ -8,7 +8,7 @@ export const FORMAT = 2;
 export const FORMAT_1 = 1;
 
 export const EXPIRES = 1;
-export const IS_DELETION = 2;
+export const IS_TOMBSTONE = 2;
 export const HAS_RECEIPTS = 4;
 export const IS_CRDT_ENTRY = 8;
 export const IS_LINEARIZABLE = 16;
@@ -18,7 +18,7 @@ export const HAS_TIMESTAMPS = 32;
 const TIMESTAMP_AT = 2;
 /** Varint continuation bit. */
 const CONTINUED = 0x80;
-export const FLAGS_ALL = EXPIRES | IS_DELETION | HAS_RECEIPTS | IS_CRDT_ENTRY | IS_LINEARIZABLE | HAS_TIMESTAMPS;
+export const FLAGS_ALL = EXPIRES | IS_TOMBSTONE | HAS_RECEIPTS | IS_CRDT_ENTRY | IS_LINEARIZABLE | HAS_TIMESTAMPS;
 
 /** The type number of `receipts` among the parts. */
 export const RECEIPTS = 0;
@@ -29,8 +29,8 @@ export function isPlain(version: Uint8Array): boolean {
 }
 
 /** Whether the version is a value of its own that does not end. If it is alone in its key, it is shown, and every owner has it. */
-export function isLasting(version: Uint8Array): boolean {
-  return version[0] === FORMAT_1 || ((version[1] ?? 0) & (EXPIRES | IS_DELETION | IS_CRDT_ENTRY)) === 0;
+export function isPermanent(version: Uint8Array): boolean {
+  return version[0] === FORMAT_1 || ((version[1] ?? 0) & (EXPIRES | IS_TOMBSTONE | IS_CRDT_ENTRY)) === 0;
 }
 
 /** Whether any of the siblings belongs to a data type. Hot path of every request. */
@@ -54,18 +54,18 @@ export function isLinearizable(version: Uint8Array): boolean {
 }
 
 /** Whether the version is a delete that must be remembered. */
-export function isDelete(version: Uint8Array): boolean {
-  return version[0] === FORMAT && ((version[1] ?? 0) & IS_DELETION) !== 0;
+export function isTombstone(version: Uint8Array): boolean {
+  return version[0] === FORMAT && ((version[1] ?? 0) & IS_TOMBSTONE) !== 0;
 }
 
 /** Whether the version may end without a write that covers it: it expires, or remembers a delete or a removal. */
-export function mayEnd(version: Uint8Array): boolean {
-  return version[0] === FORMAT && ((version[1] ?? 0) & (EXPIRES | IS_DELETION)) !== 0;
+export function isCollectable(version: Uint8Array): boolean {
+  return version[0] === FORMAT && ((version[1] ?? 0) & (EXPIRES | IS_TOMBSTONE)) !== 0;
 }
 
 /** Whether the version removes parts that its coordinator had not seen. */
 export function isRemoval(version: Uint8Array): boolean {
-  return isCrdtEntry(version) && ((version[1] ?? 0) & IS_DELETION) !== 0;
+  return isCrdtEntry(version) && ((version[1] ?? 0) & IS_TOMBSTONE) !== 0;
 }
 
 /** Whether the version is a page of receipts. */
@@ -103,7 +103,7 @@ function afterVarint(version: Uint8Array, start: number): number {
 
 /**
  * The offset of the receipts of a version that was agreed on: first how many of the writes went in its round, then the number of receipts. 0 if it
- * has none, or if a release before 0.5.0 has written them (./earlier-receipts.ts).
+ * has none, or if a release before 0.5.0 has written them (./legacy-receipts.ts).
  */
 export const roundOffset = (version: Uint8Array): number =>
   ((version[1] ?? 0) & HAS_TIMESTAMPS) === 0 ? 0 : afterTimes(version);

@@ -11,23 +11,23 @@ export const LWW_FOREVER = Number.POSITIVE_INFINITY as Timestamp;
  * All siblings are of one key and of this kind, and there is at least one. `until`: the bucket has said up to this stamp that the last write wins.
  * {@link ./reduction.ts} has the laws, and asks the right kind.
  */
-export interface Kind {
+export interface SiblingKind {
   /** Drops siblings that lose to another one. */
   reduce(siblings: Siblings, lwwUntil: Timestamp): Siblings;
   /** The siblings that a read shows at `nowMs`. */
   visible(siblings: Siblings, lwwUntil: Timestamp, nowMs: number): Siblings;
   /** The siblings that owners with equal clocks must both have. One owner may have dropped the others already. */
-  lasting(siblings: Siblings): Siblings;
+  permanent(siblings: Siblings): Siblings;
   /** Drops siblings that have ended, unless they are still needed. */
-  withoutEnded(siblings: Siblings, lwwUntil: Timestamp, nowMs: number, isStable: IsStable): Remaining;
+  withoutExpired(siblings: Siblings, lwwUntil: Timestamp, nowMs: number, isStable: IsStable): ExpiryResult;
   /** Whether the sibling, which may end without a write that covers it, keeps older ones from being shown until then. */
-  isGuard(sibling: Sibling, lwwUntil: Timestamp): boolean;
+  masksOlder(sibling: Sibling, lwwUntil: Timestamp): boolean;
 }
 
-export interface Remaining {
+export interface ExpiryResult {
   readonly siblings: Siblings;
   /** The end of the longest-ended sibling that had to stay. */
-  readonly waitsSinceMs: number | undefined;
+  readonly blockedSinceMs: number | undefined;
 }
 
 /**

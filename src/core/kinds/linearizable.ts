@@ -1,24 +1,24 @@
 import { compareDots } from '../causality/dot.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
-import { ballotTimestampOf, isDelete, isLinearizable } from './encoded-version.ts';
-import type { Kind } from './kind.ts';
+import { ballotTimestampOf, isLinearizable, isTombstone } from './encoded-version.ts';
+import type { SiblingKind } from './kind.ts';
 import { valueKind } from './value.ts';
 import { headOf, isExpired } from './version.ts';
 
 /** Versions that owners have agreed on by Paxos, in linearizable buckets. The one with the latest ballot wins. */
-export const linearizableKind: Kind = {
+export const linearizableKind: SiblingKind = {
   reduce: (siblings) => [latestOf(siblings)],
   visible: (siblings, lwwUntil, nowMs) => valueKind.visible([latestOf(siblings)], lwwUntil, nowMs),
-  lasting: valueKind.lasting,
+  permanent: valueKind.permanent,
   /** An expired value stays: its end has to be agreed on as well. A delete goes once every owner has it. */
-  withoutEnded: (siblings, _lwwUntil, nowMs, isStable) => {
+  withoutExpired: (siblings, _lwwUntil, nowMs, isStable) => {
     const sibling = latestOf(siblings);
     const head = headOf(sibling.version);
-    if (!isExpired(head, nowMs)) return { siblings: [sibling], waitsSinceMs: undefined };
-    if (head.isDeletion && isStable(head.timestamp, sibling.dot)) return { siblings: [], waitsSinceMs: undefined };
-    return { siblings: [sibling], waitsSinceMs: head.expiresMs };
+    if (!isExpired(head, nowMs)) return { siblings: [sibling], blockedSinceMs: undefined };
+    if (head.isTombstone && isStable(head.timestamp, sibling.dot)) return { siblings: [], blockedSinceMs: undefined };
+    return { siblings: [sibling], blockedSinceMs: head.expiresMs };
   },
-  isGuard: isAbsent,
+  masksOlder: isAbsent,
 };
 
 const latestOf = (siblings: Siblings): Sibling =>
@@ -29,7 +29,7 @@ const isLater = (one: Sibling, other: Sibling): boolean =>
 
 /** Whether the key has no value: it has no version, or a delete. */
 export function isAbsent(sibling: Sibling | undefined): boolean {
-  return sibling === undefined || isDelete(sibling.version);
+  return sibling === undefined || isTombstone(sibling.version);
 }
 
 /** Whether owners have agreed on the siblings. Ordinary writes leave others, or none. */

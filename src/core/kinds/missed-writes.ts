@@ -33,17 +33,17 @@ import type { Sibling } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import { outlivesValue } from './crdt/entries.ts';
 import { isCrdtEntry } from './encoded-version.ts';
-import { valuesIn } from './figures.ts';
 import type { Receipt } from './receipt.ts';
 import { hasReceipt, receiptWith } from './receipts.ts';
-import { headOf, ownReceipt, rememberingHeadOf } from './version.ts';
+import { valuesIn } from './sibling-stats.ts';
+import { headOf, headWithReceipts, ownReceipt } from './version.ts';
 
 /** The age of a blind write. */
 export interface BlindWrite {
   /** {@link NO_TIMESTAMP}: the write has a context, and replaces nothing else. Its coordinator only asks whether it is a duplicate. */
   readonly timestamp: Timestamp;
   /** Siblings with a later stamp must stay: the write is a retry of one that was applied, or the last write wins in its bucket. */
-  readonly sparesLater: boolean;
+  readonly keepsLater: boolean;
 }
 
 export interface MissedWrites {
@@ -77,7 +77,7 @@ export function findMissedWrites(
   latestTimestamp: Timestamp,
 ): MissedWrites | undefined {
   const version = versionOf(arriving.container, arriving.dot);
-  const own = version && ownReceipt(rememberingHeadOf(version), arriving.dot);
+  const own = version && ownReceipt(headWithReceipts(version), arriving.dot);
   const before = own && firstAttempt(own, current);
   const first = before && versionOf(current, before);
   if (before !== undefined && first === undefined) {
@@ -85,13 +85,15 @@ export function findMissedWrites(
     return { dots: dotSetOf([arriving.dot]), container: current, isComplete: true };
   }
   if (arriving.blind.timestamp === NO_TIMESTAMP) return undefined;
-  const blind = first === undefined ? arriving.blind : { timestamp: headOf(first).timestamp, sparesLater: true };
+  const blind = first === undefined ? arriving.blind : { timestamp: headOf(first).timestamp, keepsLater: true };
   const write = { ...arriving, blind };
-  const beside = current.siblings.filter(({ dot }) => !hasDot(write.container.context, dot));
-  const named = beside.filter((one) => isNamed(one, write, current, latestTimestamp) && !remembers(one.version, own));
+  const concurrent = current.siblings.filter(({ dot }) => !hasDot(write.container.context, dot));
+  const toReplace = concurrent.filter(
+    (one) => mustBeReplaced(one, write, current, latestTimestamp) && !remembers(one.version, own),
+  );
   const dots = addDots(
     replaced,
-    named.map(({ dot }) => dot),
+    toReplace.map(({ dot }) => dot),
   );
   return dots.length === 0 ? undefined : { dots, container: current, isComplete: true };
 }
@@ -105,28 +107,33 @@ function firstAttempt(own: Receipt, { siblings }: Container): Dot | undefined {
 /** Whether the write takes the place of another value that the node holds: its context covers that, or it remembers another copy of it. */
 function replacesValue({ dot, container }: ArrivingWrite, { siblings }: Container): boolean {
   const version = versionOf(container, dot);
-  if (version === undefined || headOf(version).isDeletion) return false;
+  if (version === undefined || headOf(version).isTombstone) return false;
   return valuesIn(siblings).some((one) => {
-    const head = rememberingHeadOf(one.version);
-    if (head.isDeletion || hasSibling(container, one.dot)) return false;
+    const head = headWithReceipts(one.version);
+    if (head.isTombstone || hasSibling(container, one.dot)) return false;
     return hasDot(container.context, one.dot) || remembers(version, ownReceipt(head, one.dot));
   });
 }
 
 /** Whether the version is a copy of the write with this receipt, or has replaced one. */
 function remembers(version: Uint8Array, own: Receipt | undefined): boolean {
-  return own !== undefined && !isCrdtEntry(version) && hasReceipt(rememberingHeadOf(version), own);
+  return own !== undefined && !isCrdtEntry(version) && hasReceipt(headWithReceipts(version), own);
 }
 
-function isNamed(sibling: Sibling, write: ArrivingWrite, current: Container, latestTimestamp: Timestamp): boolean {
+function mustBeReplaced(
+  sibling: Sibling,
+  write: ArrivingWrite,
+  current: Container,
+  latestTimestamp: Timestamp,
+): boolean {
   const { dot, blind, container } = write;
   // Receipts and removals outlive a deleted value.
   if (outlivesValue(sibling)) return false;
   const version = versionOf(container, dot);
   const isKnown = hasDot(current.context, dot);
   const { timestamp, isOrdered } = headOf(sibling.version);
-  if (version === undefined || headOf(version).isDeletion)
-    return (!isKnown && !blind.sparesLater) || (timestamp < blind.timestamp && blind.timestamp <= latestTimestamp);
+  if (version === undefined || headOf(version).isTombstone)
+    return (!isKnown && !blind.keepsLater) || (timestamp < blind.timestamp && blind.timestamp <= latestTimestamp);
   // A put over a counter, set or map is refused where that is known.
   if (isCrdtEntry(sibling.version)) return false;
   return (
@@ -141,15 +148,15 @@ function isNamed(sibling: Sibling, write: ArrivingWrite, current: Container, lat
 export function addMissed(all: MissedWrites | undefined, reported: MissedWrites, by: Dot): MissedWrites {
   const { dots, container, isComplete } = reported;
   const later = [{ actor: by.actor, runs: [by.counter + 1, Number.MAX_SAFE_INTEGER] }];
-  const named = union(all?.dots ?? EMPTY_DOTS, subtract(dots, later));
-  if (all === undefined) return { dots: named, container, isComplete };
-  return { dots: named, container: merge(all.container, container), isComplete: all.isComplete && isComplete };
+  const toReplace = union(all?.dots ?? EMPTY_DOTS, subtract(dots, later));
+  if (all === undefined) return { dots: toReplace, container, isComplete };
+  return { dots: toReplace, container: merge(all.container, container), isComplete: all.isComplete && isComplete };
 }
 
 /**
  * The stamp of the second write. The receipts that it leaves of covered values must not pass for a later delete once the last write wins. So it is
  * earlier than the blind write, even if it covers later ones. If it takes a duplicate back, it is earlier than what replaced the first copy, too.
  */
-export function secondStamp(blind: BlindWrite, takesBack: boolean): Timestamp {
-  return takesBack ? NO_TIMESTAMP : (Math.max(NO_TIMESTAMP, blind.timestamp - 1) as Timestamp);
+export function followUpTimestamp(blind: BlindWrite, undoesDuplicate: boolean): Timestamp {
+  return undoesDuplicate ? NO_TIMESTAMP : (Math.max(NO_TIMESTAMP, blind.timestamp - 1) as Timestamp);
 }

@@ -43,12 +43,12 @@ export function readReceipt(source: ByteReader, isTimestamped = true): Receipt {
 export function readReceipts(
   source: ByteReader,
   areTimestamped = true,
-  most = Number.POSITIVE_INFINITY,
+  max = Number.POSITIVE_INFINITY,
 ): readonly Receipt[] {
   const count = source.varint();
   if (count === 0 || count > source.remaining) throw new DecodeError(`${count} receipts`);
   const receipts: Receipt[] = [];
-  while (receipts.length < count && receipts.length < most) receipts.push(readReceipt(source, areTimestamped));
+  while (receipts.length < count && receipts.length < max) receipts.push(readReceipt(source, areTimestamped));
   for (let left = count - receipts.length; left > 0; left--) {
     source.skipBytes();
     source.u32();

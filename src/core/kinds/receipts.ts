@@ -17,7 +17,7 @@ import type { Sibling } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP } from '../causality/timestamp.ts';
 import { isPlain } from './encoded-version.ts';
 import type { Receipt } from './receipt.ts';
-import { type RememberingHead, rememberingHeadOf } from './version.ts';
+import { type HeadWithReceipts, headWithReceipts } from './version.ts';
 
 /** How many replaced writes with an `Idempotency-Key` are recognised, beside those whose value is still there. */
 const RECEIPTS_KEPT = 8;
@@ -26,18 +26,18 @@ const RECEIPTS_KEPT = 8;
 export const RECEIPTS_MS = 600_000;
 
 /** A sibling, as far as it remembers writes. */
-export interface Remembering extends Pick<RememberingHead, 'stamp' | 'receipts'> {
+export interface ReceiptHolder extends Pick<HeadWithReceipts, 'stamp' | 'receipts'> {
   readonly sibling: Pick<Sibling, 'dot'>;
 }
 
 /** The receipts that a write inherits from the siblings that it replaces. `seen` are those in the client's context. */
 export function receiptsOf(siblings: readonly Sibling[], seen: readonly Receipt[] = []): readonly Receipt[] {
   if (seen.length === 0 && siblings.every(({ version }) => isPlain(version))) return [];
-  const heads = siblings.map((sibling) => ({ sibling, ...rememberingHeadOf(sibling.version) }));
-  const unheld = seen.filter((one) => !heads.some((head) => hasReceipt(head, one)));
+  const heads = siblings.map((sibling) => ({ sibling, ...headWithReceipts(sibling.version) }));
+  const missing = seen.filter((one) => !heads.some((head) => hasReceipt(head, one)));
   const [first, ...others] = heads;
-  if (first !== undefined && others.length + unheld.length === 0) return timestamped(first).slice(0, RECEIPTS_KEPT);
-  return latest([...heads.map(timestamped), unheld]);
+  if (first !== undefined && others.length + missing.length === 0) return timestamped(first).slice(0, RECEIPTS_KEPT);
+  return latest([...heads.map(timestamped), missing]);
 }
 
 function latest(lists: readonly (readonly Receipt[])[]): readonly Receipt[] {
@@ -52,31 +52,31 @@ function latest(lists: readonly (readonly Receipt[])[]): readonly Receipt[] {
 }
 
 /** Whether later siblings have the receipts of one that goes, as in law 2. Otherwise its receipts must stay without it. */
-export function areRemembered(gone: Remembering, later: readonly Remembering[]): boolean {
-  return timestamped(gone).every((receipt) => later.some((one) => hasReceipt(one, receipt) || isPast(receipt, one)));
+export function areReceiptsInherited(gone: ReceiptHolder, later: readonly ReceiptHolder[]): boolean {
+  return timestamped(gone).every((receipt) => later.some((one) => hasReceipt(one, receipt) || isEvicted(receipt, one)));
 }
 
 export const hasReceipt = (
-  { receipts }: Pick<Remembering, 'receipts'>,
+  { receipts }: Pick<ReceiptHolder, 'receipts'>,
   { idempotencyKey }: Pick<Receipt, 'idempotencyKey'>,
 ): boolean => receipts.some((one) => one.idempotencyKey === idempotencyKey);
 
 /** The receipt of an earlier write with this `Idempotency-Key`. Undefined if the siblings do not remember one. */
 export function receiptWith(siblings: readonly Sibling[], idempotencyKey: string): Receipt | undefined {
   return siblings
-    .flatMap(({ version }) => rememberingHeadOf(version).receipts)
+    .flatMap(({ version }) => headWithReceipts(version).receipts)
     .find((receipt) => receipt.idempotencyKey === idempotencyKey);
 }
 
 /** Whether the sibling has replaced 8 writes that are later. */
-function isPast(receipt: Receipt, one: Remembering): boolean {
+function isEvicted(receipt: Receipt, one: ReceiptHolder): boolean {
   const others = timestamped(one).filter(({ dot }) => !sameDot(dot, one.sibling.dot));
   const last = others[RECEIPTS_KEPT - 1];
   return last !== undefined && compareReceipts(last, receipt) >= 0;
 }
 
 /** Fills in the stamp of the version's own receipt. */
-function timestamped({ sibling, timestamp, receipts }: Remembering): readonly Receipt[] {
+function timestamped({ sibling, timestamp, receipts }: ReceiptHolder): readonly Receipt[] {
   const isOwn = (one: Receipt): boolean => one.timestamp === NO_TIMESTAMP && sameDot(one.dot, sibling.dot);
   return receipts.some(isOwn) ? receipts.map((one) => (isOwn(one) ? { ...one, timestamp } : one)) : receipts;
 }

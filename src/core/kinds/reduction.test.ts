@@ -7,7 +7,7 @@ import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../causality/timestam
 import { encodeEntry } from './crdt/entries.ts';
 import { LWW_FOREVER } from './kind.ts';
 import { receiptWith } from './receipts.ts';
-import { lasting, reduce, visible, withoutEnded } from './reduction.ts';
+import { permanent, reduce, visible, withoutExpired } from './reduction.ts';
 import type { Version } from './version.ts';
 
 const timestamp = (at: number): Timestamp => at as Timestamp;
@@ -54,12 +54,12 @@ describe('where the last write wins', () => {
     const last = sibling('2.1.1', { timestamp: timestampAt(2) });
     const both = reduce([lost, last], LWW_FOREVER);
     expect(reduce(both, LWW_FOREVER)).toBe(both);
-    expect([receiptWith(both, 'k')?.dot, visible(both, LWW_FOREVER, 3), lasting(both)]).toEqual([
+    expect([receiptWith(both, 'k')?.dot, visible(both, LWW_FOREVER, 3), permanent(both)]).toEqual([
       lost.dot,
       [last],
       [last],
     ]);
-    expect(withoutEnded(both, LWW_FOREVER, 600_001, () => true).siblings).toEqual([last]);
+    expect(withoutExpired(both, LWW_FOREVER, 600_001, () => true).siblings).toEqual([last]);
     const aware = sibling('3.1.1', { timestamp: timestampAt(3), receipts: [receipt('k', '1.1.1')] });
     expect(reduce([...both, aware], LWW_FOREVER)).toEqual([aware]);
   });
@@ -71,7 +71,7 @@ describe('where the last write wins', () => {
   });
 
   it('a later delete hides what is older, and nothing comes back when a later value expires', () => {
-    const [old, gone] = [sibling('1.1.1'), sibling('2.1.1', { timestamp: timestamp(9999), isDeletion: true })];
+    const [old, gone] = [sibling('1.1.1'), sibling('2.1.1', { timestamp: timestamp(9999), isTombstone: true })];
     expect(visible([old, gone], LWW_FOREVER, 0)).toEqual([]);
     const brief = sibling('2.1.1', { timestamp: timestamp(9999), expiresMs: 50 });
     expect(names(visible([old, brief], LWW_FOREVER, 49))).toEqual(['2.1.1']);
@@ -95,11 +95,11 @@ describe('a write that a client has sent twice', () => {
 
   it('does not come back after its delete, from an owner that was away for longer than receipts live', () => {
     const deleted = sibling('3.1.1', {
-      ...{ timestamp: timestamp(7), isDeletion: true, expiresMs: 600_000, receipts: [receipt('k', '2.1.1')] },
+      ...{ timestamp: timestamp(7), isTombstone: true, expiresMs: 600_000, receipts: [receipt('k', '2.1.1')] },
     });
-    const left = withoutEnded([deleted], NO_TIMESTAMP, 9_000_000, () => false).siblings;
+    const left = withoutExpired([deleted], NO_TIMESTAMP, 9_000_000, () => false).siblings;
     expect(visible(reduce([first, ...left], NO_TIMESTAMP), NO_TIMESTAMP, 9_000_000)).toEqual([]);
-    expect(withoutEnded(left, NO_TIMESTAMP, 9_000_000, () => true).siblings).toEqual([]);
+    expect(withoutExpired(left, NO_TIMESTAMP, 9_000_000, () => true).siblings).toEqual([]);
   });
 
   it('does not come back beside a later write that has replaced it', () => {
@@ -123,8 +123,11 @@ describe('siblings of several kinds', () => {
     const both = [value, part];
     expect(reduce(both, LWW_FOREVER)).toBe(both);
     expect([99, 100].map((nowMs) => names(visible(both, LWW_FOREVER, nowMs)))).toEqual([['1.1.1', '2.1.1'], ['2.1.1']]);
-    expect(lasting(both)).toEqual([part]);
-    expect(withoutEnded(both, NO_TIMESTAMP, 100, () => true)).toEqual({ siblings: [part], waitsSinceMs: undefined });
+    expect(permanent(both)).toEqual([part]);
+    expect(withoutExpired(both, NO_TIMESTAMP, 100, () => true)).toEqual({
+      siblings: [part],
+      blockedSinceMs: undefined,
+    });
   });
 
   it('lose to what was agreed on, but for parts', () => {
@@ -146,46 +149,46 @@ describe('siblings of several kinds', () => {
 describe('what is over', () => {
   const never = () => false;
   const brief = sibling('1.1.1', { timestamp: timestamp(5), expiresMs: 100 });
-  const lastingOne = sibling('1.1.2', { timestamp: timestamp(4) });
+  const permanentOne = sibling('1.1.2', { timestamp: timestamp(4) });
 
   it('is dropped at its time, and not before', () => {
-    expect(withoutEnded([brief, lastingOne], NO_TIMESTAMP, 99, never)).toEqual({
-      siblings: [brief, lastingOne],
-      waitsSinceMs: undefined,
+    expect(withoutExpired([brief, permanentOne], NO_TIMESTAMP, 99, never)).toEqual({
+      siblings: [brief, permanentOne],
+      blockedSinceMs: undefined,
     });
-    expect(withoutEnded([brief, lastingOne], NO_TIMESTAMP, 100, never)).toEqual({
-      siblings: [lastingOne],
-      waitsSinceMs: undefined,
+    expect(withoutExpired([brief, permanentOne], NO_TIMESTAMP, 100, never)).toEqual({
+      siblings: [permanentOne],
+      blockedSinceMs: undefined,
     });
   });
 
   it('leaves a trace without its value where the last write wins, until no older write can come', () => {
-    const { siblings, waitsSinceMs } = withoutEnded([brief], LWW_FOREVER, 130, never);
-    expect(waitsSinceMs).toBe(100);
+    const { siblings, blockedSinceMs } = withoutExpired([brief], LWW_FOREVER, 130, never);
+    expect(blockedSinceMs).toBe(100);
     expect(Buffer.from(siblings[0]?.version ?? []).toString()).not.toContain('1.1.1');
     expect(visible(siblings, LWW_FOREVER, 100)).toEqual([]);
-    expect(reduce([...siblings, lastingOne], LWW_FOREVER)).toEqual(siblings);
-    expect(withoutEnded(siblings, LWW_FOREVER, 100, () => true)).toEqual({ siblings: [], waitsSinceMs: undefined });
+    expect(reduce([...siblings, permanentOne], LWW_FOREVER)).toEqual(siblings);
+    expect(withoutExpired(siblings, LWW_FOREVER, 100, () => true)).toEqual({ siblings: [], blockedSinceMs: undefined });
   });
 
   it('is dropped at once if it has no stamp, like the delete that takes a duplicate back', () => {
-    const removed = sibling('1.1.3', { timestamp: NO_TIMESTAMP, isDeletion: true });
+    const removed = sibling('1.1.3', { timestamp: NO_TIMESTAMP, isTombstone: true });
     for (const lwwUntil of [NO_TIMESTAMP, LWW_FOREVER])
-      expect(withoutEnded([removed, lastingOne], lwwUntil, 130, never)).toEqual({ siblings: [lastingOne] });
+      expect(withoutExpired([removed, permanentOne], lwwUntil, 130, never)).toEqual({ siblings: [permanentOne] });
   });
 
   it('stays as long as it hides an older value that only a later write may remove', () => {
     const old = unordered('1.1.1', 1);
-    const removed = sibling('2.1.1', { timestamp: timestamp(9999), isDeletion: true });
-    const { siblings, waitsSinceMs } = withoutEnded([old, removed], LWW_FOREVER, 0, () => true);
-    expect([visible(siblings, LWW_FOREVER, 0), waitsSinceMs]).toEqual([[], undefined]);
-    const expired = withoutEnded([old, { ...brief, ...removed }], LWW_FOREVER, 100, () => true);
+    const removed = sibling('2.1.1', { timestamp: timestamp(9999), isTombstone: true });
+    const { siblings, blockedSinceMs } = withoutExpired([old, removed], LWW_FOREVER, 0, () => true);
+    expect([visible(siblings, LWW_FOREVER, 0), blockedSinceMs]).toEqual([[], undefined]);
+    const expired = withoutExpired([old, { ...brief, ...removed }], LWW_FOREVER, 100, () => true);
     expect(visible(expired.siblings, LWW_FOREVER, 100)).toEqual([]);
   });
 
   it('does not count when owners compare their contents', () => {
-    const removed = sibling('1.1.3', { timestamp: timestamp(9), isDeletion: true });
-    expect(lasting([brief, lastingOne, removed])).toEqual([lastingOne]);
-    expect(lasting([brief])).toEqual([]);
+    const removed = sibling('1.1.3', { timestamp: timestamp(9), isTombstone: true });
+    expect(permanent([brief, permanentOne, removed])).toEqual([permanentOne]);
+    expect(permanent([brief])).toEqual([]);
   });
 });

@@ -22,10 +22,10 @@ import {
 } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../causality/timestamp.ts';
 import { crdtKind, onlyReceiptsExpire } from './crdt/crdt-kind.ts';
-import { expiryIn, isDelete, isLasting, isLinearizable, mayEnd, mayExpire } from './encoded-version.ts';
-import { crdtEntriesIn, valuesIn } from './figures.ts';
-import type { IsStable, Kind, Remaining } from './kind.ts';
+import { expiryIn, isCollectable, isLinearizable, isPermanent, isTombstone, mayExpire } from './encoded-version.ts';
+import type { ExpiryResult, IsStable, SiblingKind } from './kind.ts';
 import { linearizableKind } from './linearizable.ts';
+import { crdtEntriesIn, valuesIn } from './sibling-stats.ts';
 import { valueKind } from './value.ts';
 import { headOf } from './version.ts';
 
@@ -38,49 +38,54 @@ export function reduce(siblings: Siblings, lwwUntil: Timestamp): Siblings {
 
 /** The siblings that a read shows at `nowMs`. */
 export function visible(siblings: Siblings, lwwUntil: Timestamp, nowMs: number): Siblings {
-  if (areLasting(siblings)) return siblings;
+  if (arePermanent(siblings)) return siblings;
   return joined(byKind(siblings).map(([kind, own]) => kind.visible(own, lwwUntil, nowMs)));
 }
 
 /** The siblings that owners with equal clocks must both have. */
-export function lasting(siblings: Siblings): Siblings {
-  if (areLasting(siblings)) return siblings;
-  return joined(byKind(siblings).map(([kind, own]) => kind.lasting(own)));
+export function permanent(siblings: Siblings): Siblings {
+  if (arePermanent(siblings)) return siblings;
+  return joined(byKind(siblings).map(([kind, own]) => kind.permanent(own)));
 }
 
 /** Drops siblings that have ended, unless they are still needed. */
-export function withoutEnded(siblings: Siblings, lwwUntil: Timestamp, nowMs: number, isStable: IsStable): Remaining {
-  const all = byKind(siblings).map(([kind, own]) => kind.withoutEnded(own, lwwUntil, nowMs, isStable));
-  const sinceMs = Math.min(...all.map(({ waitsSinceMs = Number.POSITIVE_INFINITY }) => waitsSinceMs));
-  const waitsSinceMs = Number.isFinite(sinceMs) ? sinceMs : undefined;
-  return { siblings: joined(all.map((one) => one.siblings)), waitsSinceMs };
+export function withoutExpired(
+  siblings: Siblings,
+  lwwUntil: Timestamp,
+  nowMs: number,
+  isStable: IsStable,
+): ExpiryResult {
+  const all = byKind(siblings).map(([kind, own]) => kind.withoutExpired(own, lwwUntil, nowMs, isStable));
+  const sinceMs = Math.min(...all.map(({ blockedSinceMs = Number.POSITIVE_INFINITY }) => blockedSinceMs));
+  const blockedSinceMs = Number.isFinite(sinceMs) ? sinceMs : undefined;
+  return { siblings: joined(all.map((one) => one.siblings)), blockedSinceMs };
 }
 
 /** Whether the sibling keeps older ones from being shown, and will end without a write that covers it. */
-export function isGuard(sibling: Sibling, lwwUntil: Timestamp): boolean {
-  return mayEnd(sibling.version) && byKind([sibling]).some(([kind]) => kind.isGuard(sibling, lwwUntil));
+export function masksOlder(sibling: Sibling, lwwUntil: Timestamp): boolean {
+  return isCollectable(sibling.version) && byKind([sibling]).some(([kind]) => kind.masksOlder(sibling, lwwUntil));
 }
 
 /** The earliest time at which a sibling may be dropped that can end without a write that covers it. A set may have thousands that expire. */
 export function dueMsOf({ version }: Sibling): number | undefined {
   if (mayExpire(version)) return expiryIn(version);
-  return isDelete(version) ? timestampMs(headOf(version).timestamp) + SETTLED_MS : undefined;
+  return isTombstone(version) ? timestampMs(headOf(version).timestamp) + IN_FLIGHT_MS_MAX : undefined;
 }
 
 /** Older writes are rarely in flight for longer than this. */
-const SETTLED_MS = 5000;
+const IN_FLIGHT_MS_MAX = 5000;
 
 /** Fast path for most keys: whether there is no sibling, or one value that does not end, so that no kind needs to be asked. */
-export function areLasting(siblings: Siblings): boolean {
+export function arePermanent(siblings: Siblings): boolean {
   const [first] = siblings;
-  return first === undefined || (siblings.length === 1 && isLasting(first.version));
+  return first === undefined || (siblings.length === 1 && isPermanent(first.version));
 }
 
 /**
  * The siblings of each kind. Nearly always there is one. Writers that have not seen each other may leave values beside parts. What was agreed on replaces
  * all other values (law 3).
  */
-function byKind(siblings: Siblings): readonly (readonly [Kind, Siblings])[] {
+function byKind(siblings: Siblings): readonly (readonly [SiblingKind, Siblings])[] {
   const values = valuesIn(siblings);
   if (values.length === 0) return [[crdtKind, siblings]];
   const linearizable = values.filter(({ version }) => isLinearizable(version));
@@ -94,15 +99,15 @@ function joined(all: readonly Siblings[]): Siblings {
   return second === undefined ? first : inOrder([...first, ...second]);
 }
 
-/** The {@link lasting} siblings that a change removes and adds. `changed` has all siblings that it removes and adds. */
-export function lastingDifference(before: Siblings, after: Siblings, changed: Difference): Difference {
+/** The {@link permanent} siblings that a change removes and adds. `changed` has all siblings that it removes and adds. */
+export function permanentDifference(before: Siblings, after: Siblings, changed: Difference): Difference {
   if (areIndependent(before) && areIndependent(after))
-    return { gone: lasting(changed.gone), added: lasting(changed.added) };
-  return difference(lasting(before), lasting(after));
+    return { removed: permanent(changed.removed), added: permanent(changed.added) };
+  return difference(permanent(before), permanent(after));
 }
 
 /** Whether each sibling lasts or not, whatever the others are. */
-const areIndependent = (siblings: Siblings): boolean => areLasting(siblings) || onlyReceiptsExpire(siblings);
+const areIndependent = (siblings: Siblings): boolean => arePermanent(siblings) || onlyReceiptsExpire(siblings);
 
 /** The greatest stamp among the siblings. */
 export function lastTimestamp(siblings: readonly Sibling[]): Timestamp {

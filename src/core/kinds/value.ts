@@ -1,27 +1,27 @@
 import { compareDots } from '../causality/dot.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt, timestampMs } from '../causality/timestamp.ts';
-import { type IsStable, type Kind, LWW_FOREVER, type Remaining } from './kind.ts';
-import { areRemembered, hasReceipt, RECEIPTS_MS } from './receipts.ts';
+import { type ExpiryResult, type IsStable, LWW_FOREVER, type SiblingKind } from './kind.ts';
+import { areReceiptsInherited, hasReceipt, RECEIPTS_MS } from './receipts.ts';
 import {
   encodeVersion,
+  type HeadWithReceipts,
   headOf,
+  headWithReceipts,
   isExpired,
   NO_CONTENT,
   ownReceipt,
-  type RememberingHead,
-  rememberingHeadOf,
   type VersionHead,
 } from './version.ts';
 
 /** Values as clients have written them, and deletes that must be remembered. Each is a sibling until a write covers it, or the last write wins. */
-export const valueKind: Kind = { reduce, visible, lasting, withoutEnded, isGuard };
+export const valueKind: SiblingKind = { reduce, visible, permanent, withoutExpired, masksOlder };
 
 interface Candidate extends VersionHead {
   readonly sibling: Sibling;
 }
 
-type RememberingCandidate = Candidate & RememberingHead;
+type CandidateWithReceipts = Candidate & HeadWithReceipts;
 
 /**
  * Drops siblings that lose to a later one: because the last write wins, or because the later one has seen another copy of the same write, which a
@@ -29,19 +29,19 @@ type RememberingCandidate = Candidate & RememberingHead;
  */
 function reduce(siblings: Siblings, lwwUntil: Timestamp): Siblings {
   if (siblings.length < 2) return siblings;
-  const all = siblings.map((sibling) => ({ sibling, ...rememberingHeadOf(sibling.version) }));
+  const all = siblings.map((sibling) => ({ sibling, ...headWithReceipts(sibling.version) }));
   return all.flatMap((one) => {
     const later = all.filter((other) => isReplaced(one, other, lwwUntil));
-    return later.length === 0 ? [one.sibling] : lostTrace(one, later);
+    return later.length === 0 ? [one.sibling] : tombstoneOfLoser(one, later);
   });
 }
 
 /** Keeps the receipts of a write that has lost, unless later versions have them. Otherwise a retry would win as a new write. */
-function lostTrace(lost: RememberingCandidate, later: readonly RememberingCandidate[]): Siblings {
-  const { sibling, timestamp, isDeletion } = lost;
-  if (areRemembered(lost, later)) return [];
+function tombstoneOfLoser(lost: CandidateWithReceipts, later: readonly CandidateWithReceipts[]): Siblings {
+  const { sibling, timestamp, isTombstone } = lost;
+  if (areReceiptsInherited(lost, later)) return [];
   return [
-    isDeletion ? sibling : { ...sibling, version: traceOf(sibling.version, timestampMs(timestamp) + RECEIPTS_MS) },
+    isTombstone ? sibling : { ...sibling, version: tombstoneOf(sibling.version, timestampMs(timestamp) + RECEIPTS_MS) },
   ];
 }
 
@@ -49,12 +49,12 @@ function lostTrace(lost: RememberingCandidate, later: readonly RememberingCandid
 function visible(siblings: Siblings, lwwUntil: Timestamp, nowMs: number): Siblings {
   const kept = reduce(siblings, lwwUntil).map(candidate);
   const last = lwwUntil === LWW_FOREVER ? kept.toSorted(compareTimestamps).slice(-1) : kept;
-  return last.filter((one) => !one.isDeletion && !isExpired(one, nowMs)).map(({ sibling }) => sibling);
+  return last.filter((one) => !one.isTombstone && !isExpired(one, nowMs)).map(({ sibling }) => sibling);
 }
 
 /** Only the last sibling with an order counts, whatever the bucket's setting: the hash of a partition must not change with that. */
-function lasting(siblings: Siblings): Siblings {
-  const all = siblings.map(candidate).filter((one) => one.expiresMs === undefined && !one.isDeletion);
+function permanent(siblings: Siblings): Siblings {
+  const all = siblings.map(candidate).filter((one) => one.expiresMs === undefined && !one.isTombstone);
   const last = all
     .filter(({ isOrdered }) => isOrdered)
     .toSorted(compareTimestamps)
@@ -62,7 +62,7 @@ function lasting(siblings: Siblings): Siblings {
   return all.filter((one) => one === last || !one.isOrdered).map(({ sibling }) => sibling);
 }
 
-function isGuard({ version }: Sibling, lwwUntil: Timestamp): boolean {
+function masksOlder({ version }: Sibling, lwwUntil: Timestamp): boolean {
   return lwwUntil !== NO_TIMESTAMP && headOf(version).timestamp <= lwwUntil;
 }
 
@@ -70,7 +70,7 @@ function candidate(sibling: Sibling): Candidate {
   return { sibling, ...headOf(sibling.version) };
 }
 
-function isReplaced(one: RememberingCandidate, other: RememberingCandidate, lwwUntil: Timestamp): boolean {
+function isReplaced(one: CandidateWithReceipts, other: CandidateWithReceipts, lwwUntil: Timestamp): boolean {
   if (!one.isOrdered || !other.isOrdered || compareTimestamps(one, other) >= 0) return false;
   const own = ownReceipt(one, one.sibling.dot);
   return other.timestamp <= lwwUntil || (own !== undefined && hasReceipt(other, own));
@@ -86,30 +86,30 @@ function compareTimestamps(a: Candidate, b: Candidate): number {
  * - If the last write wins, a trace of the value or delete stays until no older write can arrive (`isStable`), which would pass for the last one.
  * - A trace that hides an older version stays as long as that. If the older version has no order, only a write that covers both ends this.
  */
-function withoutEnded(siblings: Siblings, lwwUntil: Timestamp, nowMs: number, isStable: IsStable): Remaining {
-  let waitsSinceMs: number | undefined;
+function withoutExpired(siblings: Siblings, lwwUntil: Timestamp, nowMs: number, isStable: IsStable): ExpiryResult {
+  let blockedSinceMs: number | undefined;
   const all =
     lwwUntil === LWW_FOREVER && siblings.length > 1 ? siblings.map(candidate).toSorted(compareTimestamps) : [];
-  const hiding = all.at(-1)?.sibling;
+  const masking = all.at(-1)?.sibling;
   const willBeAlone = all.slice(0, -1).every(({ isOrdered }) => isOrdered);
   const kept = siblings.flatMap((sibling) => {
-    const head = rememberingHeadOf(sibling.version);
-    const isDead = head.expiresMs === undefined ? head.isDeletion : isExpired(head, nowMs);
+    const head = headWithReceipts(sibling.version);
+    const isDead = head.expiresMs === undefined ? head.isTombstone : isExpired(head, nowMs);
     if (!isDead) return [sibling];
-    if (head.expiresMs !== undefined && !head.isDeletion && head.receipts.length > 0)
-      return [{ ...sibling, version: traceOf(sibling.version, head.expiresMs + RECEIPTS_MS) }];
-    if (sibling !== hiding && isNeedless(head, lwwUntil, isStable)) return [];
-    if (sibling !== hiding || willBeAlone) {
-      waitsSinceMs = Math.min(waitsSinceMs ?? nowMs, head.expiresMs ?? timestampMs(head.timestamp));
+    if (head.expiresMs !== undefined && !head.isTombstone && head.receipts.length > 0)
+      return [{ ...sibling, version: tombstoneOf(sibling.version, head.expiresMs + RECEIPTS_MS) }];
+    if (sibling !== masking && canDrop(head, lwwUntil, isStable)) return [];
+    if (sibling !== masking || willBeAlone) {
+      blockedSinceMs = Math.min(blockedSinceMs ?? nowMs, head.expiresMs ?? timestampMs(head.timestamp));
     }
-    return [head.isDeletion ? sibling : { ...sibling, version: traceOf(sibling.version) }];
+    return [head.isTombstone ? sibling : { ...sibling, version: tombstoneOf(sibling.version) }];
   });
-  return { siblings: kept, waitsSinceMs };
+  return { siblings: kept, blockedSinceMs };
 }
 
 /** Whether no write can arrive any more that an ended version would suppress. */
-function isNeedless(
-  { timestamp, expiresMs, receipts }: RememberingHead,
+function canDrop(
+  { timestamp, expiresMs, receipts }: HeadWithReceipts,
   lwwUntil: Timestamp,
   isStable: IsStable,
 ): boolean {
@@ -119,6 +119,6 @@ function isNeedless(
   return timestamp > lwwUntil || isStable(timestamp);
 }
 
-function traceOf(version: Uint8Array, expiresMs = headOf(version).expiresMs): Uint8Array {
-  return encodeVersion({ ...rememberingHeadOf(version), ...NO_CONTENT, expiresMs, isDeletion: true });
+function tombstoneOf(version: Uint8Array, expiresMs = headOf(version).expiresMs): Uint8Array {
+  return encodeVersion({ ...headWithReceipts(version), ...NO_CONTENT, expiresMs, isTombstone: true });
 }

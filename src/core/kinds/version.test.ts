@@ -21,7 +21,7 @@ const anyVersion: fc.Arbitrary<Version> = fc
     written: fc.option(anyTimestamp, { nil: undefined }),
     isOrdered: fc.constant(true),
     expiresMs: fc.option(fc.maxSafeNat(), { nil: undefined }),
-    isDeletion: fc.boolean(),
+    isTombstone: fc.boolean(),
     crdtTag: fc.constantFrom(undefined, 'receipts' as const, ...CRDT_TYPES),
     receipts: fc.array(anyReceipt, { maxLength: 3 }),
     roundSize: fc.nat(),

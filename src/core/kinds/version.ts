@@ -1,7 +1,6 @@
 import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../causality/timestamp.ts';
-import { withTimestamps } from './earlier-receipts.ts';
 import {
   EXPIRES,
   FLAGS_ALL,
@@ -10,9 +9,10 @@ import {
   HAS_RECEIPTS,
   HAS_TIMESTAMPS,
   IS_CRDT_ENTRY,
-  IS_DELETION,
   IS_LINEARIZABLE,
+  IS_TOMBSTONE,
 } from './encoded-version.ts';
+import { withTimestamps } from './legacy-receipts.ts';
 import { type Receipt, type ReceiptBytes, readReceipts, writeReceipts } from './receipt.ts';
 
 /** CRDTs, whose parts are siblings of their own ({@link ./crdt/entries.ts}). */
@@ -37,7 +37,7 @@ export interface VersionHead {
   /** From this time on, in ms since 1970, the version is not shown and may be dropped. Undefined: never. */
   readonly expiresMs: number | undefined;
   /** A delete that must be remembered, because an older write could still arrive. */
-  readonly isDeletion: boolean;
+  readonly isTombstone: boolean;
   /** Undefined for a plain value. */
   readonly crdtTag: CrdtTag | undefined;
 }
@@ -47,7 +47,7 @@ export function isExpired({ expiresMs }: Pick<VersionHead, 'expiresMs'>, nowMs: 
 }
 
 /** A head with the receipts of the version. They are most of its bytes, so {@link headOf} skips them. */
-export interface RememberingHead extends VersionHead {
+export interface HeadWithReceipts extends VersionHead {
   /** The receipts of this write and of earlier ones that it has replaced, the latest first. */
   readonly receipts: readonly Receipt[];
   /** How many of the writes went in the round that made the version. 1 if it was not agreed on. */
@@ -55,7 +55,7 @@ export interface RememberingHead extends VersionHead {
 }
 
 /** A client's value with its metadata. */
-export interface Version extends RememberingHead {
+export interface Version extends HeadWithReceipts {
   readonly value: Uint8Array;
   /** Empty means `application/octet-stream`. */
   readonly contentType: string;
@@ -85,7 +85,7 @@ export function encodeVersion(version: NewVersion): Uint8Array {
     timestamp,
     written,
     expiresMs,
-    isDeletion,
+    isTombstone,
     crdtTag,
     receipts,
     roundSize = 1,
@@ -96,7 +96,7 @@ export function encodeVersion(version: NewVersion): Uint8Array {
   const out = scratch.reset().u8(FORMAT);
   out.u8(
     (expiresMs === undefined ? 0 : EXPIRES) |
-      (isDeletion ? IS_DELETION : 0) |
+      (isTombstone ? IS_TOMBSTONE : 0) |
       (receipts.length === 0 ? 0 : HAS_RECEIPTS | HAS_TIMESTAMPS) |
       (crdtTag === undefined ? 0 : IS_CRDT_ENTRY) |
       (written === undefined ? 0 : IS_LINEARIZABLE),
@@ -111,21 +111,21 @@ export function encodeVersion(version: NewVersion): Uint8Array {
   return out.raw(value).copy();
 }
 
-/** Decodes a version with the first `receiptsMost` receipts. The value is a view into `bytes`. Errors: DecodeError. */
-export function decodeVersion(bytes: Uint8Array, receiptsMost = Number.POSITIVE_INFINITY): Version {
+/** Decodes a version with the first `receiptsMax` receipts. The value is a view into `bytes`. Errors: DecodeError. */
+export function decodeVersion(bytes: Uint8Array, receiptsMax = Number.POSITIVE_INFINITY): Version {
   const source = new ByteReader(bytes);
-  const head = readHead(source, receiptsMost);
+  const head = readHead(source, receiptsMax);
   const contentType = source.string();
   const count = source.varint();
   if (count > source.remaining) throw new DecodeError('more metadata than bytes');
   const meta = count === 0 ? NO_META : Array.from({ length: count }, () => [source.string(), source.string()] as const);
-  const { timestamp, written, isOrdered, expiresMs, isDeletion, crdtTag, receipts, roundSize } = head;
+  const { timestamp, written, isOrdered, expiresMs, isTombstone, crdtTag, receipts, roundSize } = head;
   return {
     timestamp,
     written,
     isOrdered,
     expiresMs,
-    isDeletion,
+    isTombstone,
     crdtTag,
     receipts,
     roundSize,
@@ -139,7 +139,7 @@ export function decodeVersion(bytes: Uint8Array, receiptsMost = Number.POSITIVE_
 export function contentBytesOf(version: Uint8Array): number {
   const source = new ByteReader(version);
   try {
-    return readHead(source, 0).isDeletion ? 0 : source.remaining;
+    return readHead(source, 0).isTombstone ? 0 : source.remaining;
   } catch (error) {
     if (error instanceof DecodeError) return 0;
     throw error;
@@ -158,12 +158,12 @@ export function openCrdtEntry(version: Uint8Array): { readonly head: VersionHead
 export const headOf = (version: Uint8Array): VersionHead => readableHead(version, 0);
 
 /** The head with at most `most` receipts. Never fails, like {@link headOf}. */
-export const rememberingHeadOf = (version: Uint8Array, most = Number.POSITIVE_INFINITY): RememberingHead =>
-  readableHead(version, most);
+export const headWithReceipts = (version: Uint8Array, max = Number.POSITIVE_INFINITY): HeadWithReceipts =>
+  readableHead(version, max);
 
-function readableHead(version: Uint8Array, receiptsMost: number): RememberingHead {
+function readableHead(version: Uint8Array, receiptsMax: number): HeadWithReceipts {
   try {
-    return readHead(new ByteReader(version), receiptsMost);
+    return readHead(new ByteReader(version), receiptsMax);
   } catch (error) {
     if (error instanceof DecodeError) return UNKNOWN_HEAD;
     throw error;
@@ -171,15 +171,15 @@ function readableHead(version: Uint8Array, receiptsMost: number): RememberingHea
 }
 
 /** The dot by which clients know the write of a version that was agreed on. It stays when the version is proposed again, with another dot. */
-export const dotOfWrite = (dot: Dot, { receipts: [own] }: Pick<RememberingHead, 'receipts'>): Dot => own?.dot ?? dot;
+export const dotOfWrite = (dot: Dot, { receipts: [own] }: Pick<HeadWithReceipts, 'receipts'>): Dot => own?.dot ?? dot;
 
 /** The write's own receipt, if it came with an `Idempotency-Key`. */
-export function ownReceipt({ receipts }: Pick<RememberingHead, 'receipts'>, dot: Dot): Receipt | undefined {
+export function ownReceipt({ receipts }: Pick<HeadWithReceipts, 'receipts'>, dot: Dot): Receipt | undefined {
   return receipts.find((receipt) => sameDot(receipt.dot, dot));
 }
 
-/** Reads the head with the first `receiptsMost` receipts, and skips the others. */
-function readHead(source: ByteReader, receiptsMost = Number.POSITIVE_INFINITY): RememberingHead {
+/** Reads the head with the first `receiptsMax` receipts, and skips the others. */
+function readHead(source: ByteReader, receiptsMax = Number.POSITIVE_INFINITY): HeadWithReceipts {
   const format = source.u8();
   if (format === FORMAT_1) {
     const timestamp = timestampAt(source.varint());
@@ -194,15 +194,13 @@ function readHead(source: ByteReader, receiptsMost = Number.POSITIVE_INFINITY): 
   const expiresMs = (flags & EXPIRES) === 0 ? undefined : source.varint();
   const hasReceipts = (flags & HAS_RECEIPTS) !== 0;
   const areTimestamped = (flags & HAS_TIMESTAMPS) !== 0;
-  const isOfBefore050 = written !== undefined && hasReceipts && !areTimestamped && receiptsMost > 0;
+  const isLegacy = written !== undefined && hasReceipts && !areTimestamped && receiptsMax > 0;
   let roundSize = written !== undefined && areTimestamped ? source.varint() : 1;
-  let receipts = hasReceipts
-    ? readReceipts(source, areTimestamped, isOfBefore050 ? undefined : receiptsMost)
-    : NO_RECEIPTS;
-  if (isOfBefore050) ({ receipts, roundSize } = withTimestamps(receipts, written, receiptsMost));
+  let receipts = hasReceipts ? readReceipts(source, areTimestamped, isLegacy ? undefined : receiptsMax) : NO_RECEIPTS;
+  if (isLegacy) ({ receipts, roundSize } = withTimestamps(receipts, written, receiptsMax));
   const crdtTag = (flags & IS_CRDT_ENTRY) === 0 ? undefined : readCrdtTag(source);
-  const isDeletion = (flags & IS_DELETION) !== 0;
-  return { timestamp, written, isOrdered: true, expiresMs, isDeletion, crdtTag, receipts, roundSize };
+  const isTombstone = (flags & IS_TOMBSTONE) !== 0;
+  return { timestamp, written, isOrdered: true, expiresMs, isTombstone, crdtTag, receipts, roundSize };
 }
 
 function readCrdtTag(source: ByteReader): CrdtTag {
@@ -214,12 +212,12 @@ function readCrdtTag(source: ByteReader): CrdtTag {
 
 const NO_META: Version['meta'] = [];
 const NO_RECEIPTS: readonly Receipt[] = [];
-const UNKNOWN_HEAD: RememberingHead = {
+const UNKNOWN_HEAD: HeadWithReceipts = {
   timestamp: NO_TIMESTAMP,
   written: undefined,
   isOrdered: false,
   expiresMs: undefined,
-  isDeletion: false,
+  isTombstone: false,
   crdtTag: undefined,
   receipts: NO_RECEIPTS,
   roundSize: 1,

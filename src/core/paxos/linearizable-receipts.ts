@@ -8,18 +8,18 @@ import { type DotSet, hasDot } from '../causality/dot-set.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { afterReceipts, firstReceiptIn, receiptCountIn, roundOffset, roundSizeIn } from '../kinds/encoded-version.ts';
 import { type Receipt, type ReceiptBytes, writeReceipt } from '../kinds/receipt.ts';
-import { type RememberingHead, rememberingHeadOf } from '../kinds/version.ts';
+import { type HeadWithReceipts, headWithReceipts } from '../kinds/version.ts';
 
 /** How many earlier writes a version remembers beside those of its own round. */
 export const RECEIPTS_KEPT = 8;
 
 /** What a version knows of the writes that have led to it. */
-type ReceiptLog = Pick<RememberingHead, 'receipts' | 'roundSize'>;
+type ReceiptLog = Pick<HeadWithReceipts, 'receipts' | 'roundSize'>;
 
 const EMPTY_LOG: ReceiptLog = { receipts: [], roundSize: 1 };
 
 export const receiptLogOf = (version: Pick<Sibling, 'version'> | undefined): ReceiptLog =>
-  version === undefined ? EMPTY_LOG : rememberingHeadOf(version.version);
+  version === undefined ? EMPTY_LOG : headWithReceipts(version.version);
 
 /** The receipts of the version, the latest first. */
 export const receiptsIn = (version: Sibling | undefined): readonly Receipt[] => receiptLogOf(version).receipts;
@@ -61,7 +61,7 @@ const out = new ByteWriter();
 export function dotsOfRound({ dot, version }: Sibling, causalClock: DotSet): readonly Dot[] {
   const before = (distance: number): Dot => ({ actor: dot.actor, counter: dot.counter - distance });
   if (dot.counter === 1 || hasDot(causalClock, before(1))) return [dot];
-  const { receipts } = rememberingHeadOf(version);
+  const { receipts } = headWithReceipts(version);
   const end = receipts.findIndex((receipt, distance) => !sameDot(receipt.dot, before(distance)));
   const roundDots = receipts.slice(1, end < 0 ? receipts.length : Math.max(1, end)).map((receipt) => receipt.dot);
   return [...roundDots.filter((one) => !hasDot(causalClock, one)).reverse(), dot];

@@ -109,9 +109,9 @@ describe('a version that is agreed on again', () => {
   });
 
   it('is a delete if there was nothing, or the value has expired', () => {
-    expect(headOf(again(undefined).version)).toMatchObject({ isDeletion: true, receipts: [] });
+    expect(headOf(again(undefined).version)).toMatchObject({ isTombstone: true, receipts: [] });
     const ended = again(short, 10);
-    expect(headOf(ended.version)).toMatchObject({ isDeletion: true, expiresMs: RECEIPTS_MS + 10 });
+    expect(headOf(ended.version)).toMatchObject({ isTombstone: true, expiresMs: RECEIPTS_MS + 10 });
     expect(receiptsIn(ended)).toEqual(receiptsIn(short));
   });
 });

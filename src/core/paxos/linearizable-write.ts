@@ -7,7 +7,7 @@
 
 import { type Dot, sameDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
-import { endMs, NO_TIMESTAMP, type Timestamp, timestampAfter, timestampMs } from '../causality/timestamp.ts';
+import { expiryTimeMs, NO_TIMESTAMP, type Timestamp, timestampAfter, timestampMs } from '../causality/timestamp.ts';
 import type { Delete, Put, Update } from '../key-change.ts';
 import { mayExpire, writtenTimestampOf } from '../kinds/encoded-version.ts';
 import { isAbsent } from '../kinds/linearizable.ts';
@@ -18,9 +18,9 @@ import {
   dotOfWrite,
   encodeVersion,
   headOf,
+  headWithReceipts,
   isExpired,
   NO_CONTENT,
-  rememberingHeadOf,
 } from '../kinds/version.ts';
 import { CLOCK_SKEW_MS_MAX } from './acceptor.ts';
 import type { Ballot } from './ballot.ts';
@@ -122,7 +122,7 @@ export function hasExpired(current: Sibling | undefined, nowMs: number): boolean
   return isExpired(headOf(current.version), nowMs);
 }
 
-export const writeDotOf = ({ dot, version }: Sibling): Dot => dotOfWrite(dot, rememberingHeadOf(version, 1));
+export const writeDotOf = ({ dot, version }: Sibling): Dot => dotOfWrite(dot, headWithReceipts(version, 1));
 
 /** The dot of the last write that a version remembers. A delete that no client has written may remember none. */
 export const lastWriteOf = (current: Sibling | undefined): Dot | undefined => receiptsIn(current)[0]?.dot;
@@ -135,16 +135,16 @@ export function versionAfterWrite(
   dot: Dot,
   nowMs: number,
 ): Uint8Array {
-  const isDeletion = change.kind === 'delete';
-  const { value, contentType, meta } = isDeletion ? NO_CONTENT : change;
-  const lifeMs = isDeletion ? tombstoneTtlMs(current, nowMs, idempotencyKey) : ttlMs;
+  const isTombstone = change.kind === 'delete';
+  const { value, contentType, meta } = isTombstone ? NO_CONTENT : change;
+  const lifeMs = isTombstone ? tombstoneTtlMs(current, nowMs, idempotencyKey) : ttlMs;
   const before = current === undefined ? NO_TIMESTAMP : writtenTimestampOf(current.version);
   // Ballots that follow each other without a new promise fall behind the clock.
   const written = Math.max(timestamp, timestampAfter(before, nowMs)) as Timestamp;
   const own: Receipt = { idempotencyKey, digest, dot, timestamp: written };
-  const expiresMs = lifeMs === undefined ? undefined : endMs(timestamp, nowMs, lifeMs);
+  const expiresMs = lifeMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs, lifeMs);
   const receipts = nextReceipts(own, current);
-  return encodeVersion({ timestamp, written, isDeletion, expiresMs, receipts, value, contentType, meta });
+  return encodeVersion({ timestamp, written, isTombstone, expiresMs, receipts, value, contentType, meta });
 }
 
 /**
@@ -154,9 +154,9 @@ export function versionAfterWrite(
 export function reproposedVersion(current: Sibling | undefined, { timestamp }: Ballot, nowMs: number): Uint8Array {
   if (current !== undefined && !hasExpired(current, nowMs))
     return encodeVersion({ ...decodeVersion(current.version), timestamp });
-  const expiresMs = endMs(timestamp, nowMs, tombstoneTtlMs(current, nowMs));
+  const expiresMs = expiryTimeMs(timestamp, nowMs, tombstoneTtlMs(current, nowMs));
   const receiptLog = receiptLogOf(current);
-  return encodeVersion({ ...receiptLog, ...NO_CONTENT, timestamp, written: timestamp, isDeletion: true, expiresMs });
+  return encodeVersion({ ...receiptLog, ...NO_CONTENT, timestamp, written: timestamp, isTombstone: true, expiresMs });
 }
 
 /**

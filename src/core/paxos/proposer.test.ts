@@ -96,7 +96,7 @@ describe('a round', () => {
     const proposer = begun(undefined);
     proposer.onPromise('a', told(accepted), 6);
     expect(proposer.onPromise('b', told(accepted), 6).kind).toBe('propose');
-    expect(headOf(proposer.propose(dot(1)).version).isDeletion).toBe(true);
+    expect(headOf(proposer.propose(dot(1)).version).isTombstone).toBe(true);
   });
 });
 

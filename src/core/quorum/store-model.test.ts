@@ -46,7 +46,7 @@ describe('the model of this store', () => {
   it('leaves out partitions and nodes of which too little is known', () => {
     const few = nodes(10, (node) => (node === 1 ? { writes: NODES.map(() => times(1, SAMPLES_MIN - 1)) } : {}));
     const random = seededRandom(7).next;
-    expect(new StoreModel(few, [[1, 0, 2]], random).isKnowing).toBe(false);
+    expect(new StoreModel(few, [[1, 0, 2]], random).hasEnoughSamples).toBe(false);
     expect(
       new StoreModel(
         few,
@@ -55,7 +55,7 @@ describe('the model of this store', () => {
           [0, 1, 2],
         ],
         random,
-      ).isKnowing,
+      ).hasEnoughSamples,
     ).toBe(true);
     const silent = nodes(10, (node) => (node === 2 ? { reads: [], writes: [] } : {}));
     // No client asks the third node, so the third of the writes that it would forward is gone.

@@ -58,7 +58,7 @@ export class StoreModel implements LatencyModel {
   }
 
   /** Whether enough was measured for any partition. Otherwise nothing can be drawn. */
-  get isKnowing(): boolean {
+  get hasEnoughSamples(): boolean {
     return this.partitions.length > 0;
   }
 
@@ -75,8 +75,8 @@ export class StoreModel implements LatencyModel {
       for (const owner of owners) {
         if (index === this.n || this.distance(reader, owner) !== distance) continue;
         const storedMs = this.sample('writes', coordinator, owner);
-        const wayMs = owner === coordinator ? 0 : Math.min(storedMs, this.sample('reads', coordinator, owner)) / 2;
-        run.visibleMs[index] = forwardMs / 2 + wayMs;
+        const oneWayMs = owner === coordinator ? 0 : Math.min(storedMs, this.sample('reads', coordinator, owner)) / 2;
+        run.visibleMs[index] = forwardMs / 2 + oneWayMs;
         run.ackedMs[index] = forwardMs + storedMs;
         firstAckMs = Math.min(firstAckMs, forwardMs + storedMs);
         if (owner === writer) writerIndex = index;

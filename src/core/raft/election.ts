@@ -49,7 +49,7 @@ export function campaign(raft: RaftState): void {
 }
 
 /** Campaigns because the leader asks for it. No pre-vote: others would refuse it, since they hear that leader. */
-export function takeOver(raft: RaftState): void {
+export function handleTimeoutNow(raft: RaftState): void {
   if (raft.role === 'leader' || !raft.isPromotable) return;
   raft.becomePreCandidate();
   raft.becomeCandidate();

@@ -17,8 +17,8 @@ const ascending = fc
 
 /** Writes and applies everything. */
 function settle(log: RaftLog): RaftLog {
-  log.handOut();
-  log.handedOutIsDone();
+  log.takeReady();
+  log.advance();
   return log;
 }
 
@@ -60,19 +60,19 @@ describe('appending', () => {
     expect(log.persisted).toBe(13);
     log.appendAfter(at(11, 1), entriesOf(12, [2]));
     expect(log.persisted).toBe(11);
-    expect(log.handOut().entries).toEqual(entriesOf(12, [2]));
+    expect(log.takeReady().entries).toEqual(entriesOf(12, [2]));
   });
 
   it('during a flush leaves of the flushed entries only those not replaced meanwhile', () => {
     const log = logOf([]);
     log.appendAfter(at(10, 1), entriesOf(11, [1, 1, 1]));
-    log.handOut();
+    log.takeReady();
     log.appendAfter(at(11, 1), entriesOf(12, [2, 2, 2]));
     // `persisted` falls back to what is being flushed. An entry may be written again, but never counts as written too early.
     log.appendAfter(at(11, 1), entriesOf(12, [1]));
-    log.handedOutIsDone();
+    log.advance();
     expect(log.persisted).toBe(11);
-    expect(log.handOut().entries).toEqual(entriesOf(12, [1]));
+    expect(log.takeReady().entries).toEqual(entriesOf(12, [1]));
   });
 });
 
@@ -88,12 +88,12 @@ describe('committing', () => {
   it('gives out each committed entry once, in order', () => {
     const log = logOf([1, 1, 1]);
     log.commitTo(logIndex(11));
-    expect(log.handOut().committed).toEqual(entriesOf(11, [1]));
+    expect(log.takeReady().committed).toEqual(entriesOf(11, [1]));
     expect(log.applied).toBe(10);
-    log.handedOutIsDone();
+    log.advance();
     expect(log.applied).toBe(11);
     log.commitTo(logIndex(13));
-    expect(log.handOut().committed).toEqual(entriesOf(12, [1, 1]));
+    expect(log.takeReady().committed).toEqual(entriesOf(12, [1, 1]));
   });
 
   it('keeps the count of uncommitted bytes through appends, replacements and restarts', () => {

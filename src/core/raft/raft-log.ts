@@ -158,13 +158,13 @@ export class RaftLog {
     return this.snapshot;
   }
 
-  /** Whether {@link handOut} has anything to give. */
+  /** Whether {@link takeReady} has anything to give. */
   get hasWork(): boolean {
     return this.unsavedSnapshot !== undefined || this.persisted < this.lastIndex || this.applying < this.committed;
   }
 
-  /** The next entries to write and to apply, each once. Call {@link handedOutIsDone} before the next time. */
-  handOut(): { snapshot: Snapshot | undefined; entries: readonly Entry[]; committed: readonly Entry[] } {
+  /** The next entries to write and to apply, each once. Call {@link advance} before the next time. */
+  takeReady(): { snapshot: Snapshot | undefined; entries: readonly Entry[]; committed: readonly Entry[] } {
     const snapshot = this.unsavedSnapshot;
     const entries = this.between(this.persisted, this.lastIndex);
     const committed = this.between(this.applying, this.committed);
@@ -174,7 +174,7 @@ export class RaftLog {
     return { snapshot, entries, committed };
   }
 
-  handedOutIsDone(): void {
+  advance(): void {
     this.persisted = this.persisting;
     this.applied = this.applying;
   }

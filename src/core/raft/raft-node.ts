@@ -4,7 +4,7 @@ import { campaign, countOwnVote, tick } from './election.ts';
 import { type RaftMessage, READ_TOKEN_LENGTH_MAX } from './message.ts';
 import { type RaftConfig, RaftState } from './raft-state.ts';
 import type { ConfirmedRead } from './read-rounds.ts';
-import { acknowledgeOwn, advanceCommit, appendProposal, broadcastAppend, takeRead } from './replication.ts';
+import { acknowledgeOwn, advanceCommit, appendProposal, broadcastAppend, handleReadIndex } from './replication.ts';
 import { step } from './step.ts';
 import { transferLeadership } from './transfer.ts';
 import type { Configuration, Entry, HardState, RaftId, Snapshot, StoredState } from './types.ts';
@@ -140,7 +140,7 @@ export class RaftNode {
     invariant(token.length <= READ_TOKEN_LENGTH_MAX, 'a read\u2019s token is short');
     const { raft } = this;
     if (raft.role === 'leader') {
-      if (!takeRead(raft, { from: raft.id, token })) return rejected('dropped');
+      if (!handleReadIndex(raft, { from: raft.id, token })) return rejected('dropped');
     } else {
       if (raft.leader === undefined) return rejected('no-leader');
       if (raft.forwardedReads.size >= raft.config.pendingReadsMax) return rejected('dropped');
@@ -183,7 +183,7 @@ export class RaftNode {
     const [before, after] = [this.hardState, raft.hardState];
     invariant(after.term >= before.term && after.commit >= before.commit, 'term and commit index never decrease');
     const isPromise = after.term !== before.term || after.vote !== before.vote;
-    const { snapshot, entries, committed } = raft.log.handOut();
+    const { snapshot, entries, committed } = raft.log.takeReady();
     const ready = {
       snapshot,
       entries,
@@ -206,7 +206,7 @@ export class RaftNode {
     invariant(this.isReadyOutstanding, 'only a Ready that was given out is done');
     const { raft } = this;
     this.isReadyOutstanding = false;
-    raft.log.handedOutIsDone();
+    raft.log.advance();
     if (raft.role === 'leader') acknowledgeOwn(raft);
     const { term, vote } = this.hardState;
     if (term === raft.term && vote === raft.id) countOwnVote(raft);

@@ -192,7 +192,7 @@ export function advanceCommit(raft: RaftState): boolean {
 }
 
 /** Accepts a read at the leader. Returns false if too many are waiting. */
-export function takeRead(raft: RaftState, read: PendingRead): boolean {
+export function handleReadIndex(raft: RaftState, read: PendingRead): boolean {
   if (raft.reads.isFull) return false;
   if (raft.hasCommittedInTerm) beginRead(raft, read);
   else raft.reads.postpone(read);

@@ -1,5 +1,5 @@
 import { unreachable } from '../invariant.ts';
-import { handleVoteReply, handleVoteRequest, takeOver } from './election.ts';
+import { handleTimeoutNow, handleVoteReply, handleVoteRequest } from './election.ts';
 import type { RaftMessage } from './message.ts';
 import type { RaftState } from './raft-state.ts';
 import {
@@ -9,10 +9,10 @@ import {
   handleAppend,
   handleHeartbeat,
   handleHeartbeatReply,
+  handleReadIndex,
   handleReadIndexReply,
   handleRejected,
   handleSnapshot,
-  takeRead,
 } from './replication.ts';
 
 /**
@@ -76,10 +76,10 @@ function dispatch(raft: RaftState, message: RaftMessage): void {
       if (raft.role === 'leader') appendProposal(raft, message.data);
       return;
     case 'read-index':
-      if (raft.role === 'leader') takeRead(raft, { from: message.from, token: message.token });
+      if (raft.role === 'leader') handleReadIndex(raft, { from: message.from, token: message.token });
       return;
     case 'timeout-now':
-      return takeOver(raft);
+      return handleTimeoutNow(raft);
     case 'stale-term':
       return;
     default:

@@ -68,8 +68,8 @@ describe('fairShares', () => {
 
   it('keeps the limits of groups and parts (law 2)', () => {
     forAll((drawn, { members: all }) => {
-      for (const { parts, least, most } of spreadGroups(drawn.members, drawn.replicas)) {
-        const held = parts.map((part) => heldBy(part, drawn, all));
+      for (const { subgroups, least, most } of spreadGroups(drawn.members, drawn.replicas)) {
+        const held = subgroups.map((subgroup) => heldBy(subgroup, drawn, all));
         for (const share of held) expect(share).toBeLessThan(drawn.partitions + 1e-6);
         expect(total(held)).toBeGreaterThan(drawn.partitions * least - 1e-6);
         expect(total(held)).toBeLessThan(drawn.partitions * most + 1e-6);
@@ -86,10 +86,10 @@ describe('fairShares', () => {
         Math.abs(heldBy(those, drawn, all) - partitions * limit) < 1e-6;
       /** Whether a limit keeps the first from having more at the cost of the second. */
       const isPrevented = (a: Holder, b: Holder): boolean => {
-        const [ofA, ofB] = [a, b].map((one) => groups.find(({ parts }) => parts.flat().includes(one)));
-        const partOfA = ofA?.parts.find((part) => part.includes(a)) ?? [];
+        const [ofA, ofB] = [a, b].map((one) => groups.find(({ subgroups }) => subgroups.flat().includes(one)));
+        const partOfA = ofA?.subgroups.find((subgroup) => subgroup.includes(a)) ?? [];
         if (!partOfA.includes(b) && holds(partOfA, 1)) return true;
-        const [inA, inB] = [ofA?.parts.flat() ?? [], ofB?.parts.flat() ?? []];
+        const [inA, inB] = [ofA?.subgroups.flat() ?? [], ofB?.subgroups.flat() ?? []];
         return ofA !== ofB && (holds(inA, ofA?.most ?? 0) || holds(inB, ofB?.least ?? 0));
       };
       for (const [i, a] of members.entries())

@@ -29,7 +29,7 @@ interface Pool {
 }
 
 type Pools = ReadonlyMap<Holder, Pool>;
-type Part = readonly Holder[];
+type Subgroup = readonly Holder[];
 
 /**
  * How many of the Q partitions each member and each zone should hold. Every partition has `copies` distinct owners, which are spread as
@@ -65,13 +65,13 @@ function poolsOf(groups: readonly SpreadGroup<Holder>[], replicas: number): Pool
     const left = replicas - sum([...limited.values()]);
     const pools = new Map([
       ...filled(
-        free.flatMap(({ parts }) => parts),
+        free.flatMap(({ subgroups }) => subgroups),
         left,
       ),
-      ...Array.from(limited, ([{ parts }, limit]) => [...filled(parts, limit)]).flat(),
+      ...Array.from(limited, ([{ subgroups }, limit]) => [...filled(subgroups, limit)]).flat(),
     ]);
     const beyond = free.flatMap((group) => {
-      const held = shareOf(group.parts.flat(), pools, 1).exact;
+      const held = shareOf(group.subgroups.flat(), pools, 1).exact;
       const limit = Math.min(group.most, Math.max(group.least, held));
       return limit === held ? [] : [{ group, limit, lack: limit - held }];
     });
@@ -82,13 +82,13 @@ function poolsOf(groups: readonly SpreadGroup<Holder>[], replicas: number): Pool
 }
 
 /** Shares `copies` by weight among the parts, none of which gets more than one. */
-function filled(parts: readonly Part[], replicas: number): Pools {
-  const weights = parts.map(weightOf);
+function filled(subgroups: readonly Subgroup[], replicas: number): Pools {
+  const weights = subgroups.map(weightOf);
   // At level 1/x a part of weight w holds min(1, w/x) of every partition: full from w = x on.
   const x = Math.min(...weights.filter((at) => sum(weights.map((weight) => Math.min(at, weight))) <= replicas * at));
-  const full = parts.filter((_, index) => (weights[index] ?? 0) >= x);
-  const rest = parts.filter((part) => !full.includes(part)).flat();
-  const pools = [...full.map((part) => [part, 1] as const), [rest, replicas - full.length] as const];
+  const full = subgroups.filter((_, index) => (weights[index] ?? 0) >= x);
+  const rest = subgroups.filter((subgroup) => !full.includes(subgroup)).flat();
+  const pools = [...full.map((subgroup) => [subgroup, 1] as const), [rest, replicas - full.length] as const];
   return new Map(
     pools.flatMap(([members, share]) => {
       const pool = { replicas: share, weight: weightOf(members) };
@@ -100,15 +100,15 @@ function filled(parts: readonly Part[], replicas: number): Pools {
 /** What the members hold together. They are whole pools, except for a part of one at most, because levels divide each other. */
 function shareOf(members: readonly Holder[], pools: Pools, partitions: number): Share {
   let whole = 0;
-  let part: Pool = { replicas: 0, weight: 1 };
+  let subgroup: Pool = { replicas: 0, weight: 1 };
   for (const those of groupsBy(members, (member) => pools.get(member))) {
     const pool = those[0] && pools.get(those[0]);
     invariant(pool !== undefined, 'every member is in a pool');
     const weight = weightOf(those);
     if (weight === pool.weight) whole += pool.replicas;
-    else part = { replicas: pool.replicas * weight, weight: pool.weight };
+    else subgroup = { replicas: pool.replicas * weight, weight: pool.weight };
   }
-  return share(partitions, whole * part.weight + part.replicas, part.weight);
+  return share(partitions, whole * subgroup.weight + subgroup.replicas, subgroup.weight);
 }
 
 /** partitions x numerator / denominator. Both sides of the division are exact, so rounding never reaches another integer. */

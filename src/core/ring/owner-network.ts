@@ -47,7 +47,7 @@ export class OwnerNetwork {
   private readonly origins: Origin[] = [];
   private readonly limits: readonly SpreadGroup<Holder>[];
   private readonly groups: Level;
-  private readonly parts: Level;
+  private readonly subgroups: Level;
   private readonly firstPartition: number;
   /** The edge for a member's copy of a partition, by partition x members + member. */
   private readonly edges = new Map<number, number>();
@@ -60,11 +60,11 @@ export class OwnerNetwork {
     this.limits = spreadGroups(members, replicas);
     this.groups = levelOf(
       members,
-      this.limits.map(({ parts }) => parts.flat()),
+      this.limits.map(({ subgroups }) => subgroups.flat()),
     );
-    this.parts = levelOf(
+    this.subgroups = levelOf(
       members,
-      this.limits.flatMap(({ parts }) => parts),
+      this.limits.flatMap(({ subgroups }) => subgroups),
     );
     const shares = fairShares(members, partitions, replicas);
     const zones = [...shares.zones.keys()];
@@ -119,12 +119,12 @@ export class OwnerNetwork {
 
   /** Lets the member have a copy of the partition. */
   private addReplica(partition: number, member: number, cost: number): void {
-    const part = this.parts.setOf[member] ?? 0;
+    const subgroup = this.subgroups.setOf[member] ?? 0;
     // A member that is alone in its part needs no node. It has one where zones are the parts, because other paths make other tables, and recorded schedules
     // of the simulator go by these.
-    const isAlone = this.parts.sets[part]?.length === 1 && this.limits.length > 1;
-    if (!isAlone && nodeFor(this.parts, partition, member) === undefined)
-      this.addNode(this.parts, partition, part, this.network.branch(this.nodeTowards(partition, member), 0, 1));
+    const isAlone = this.subgroups.sets[subgroup]?.length === 1 && this.limits.length > 1;
+    if (!isAlone && nodeFor(this.subgroups, partition, member) === undefined)
+      this.addNode(this.subgroups, partition, subgroup, this.network.branch(this.nodeTowards(partition, member), 0, 1));
     const edge = this.network.edge(this.nodeTowards(partition, member), member, { lower: 0, upper: 1, cost });
     this.edges.set(this.replicaKey(partition, member), edge);
   }
@@ -136,7 +136,7 @@ export class OwnerNetwork {
 
   /** The last node that the partition's copies share on their way to the member. */
   private nodeTowards(partition: number, member: number): number {
-    const node = nodeFor(this.parts, partition, member) ?? nodeFor(this.groups, partition, member);
+    const node = nodeFor(this.subgroups, partition, member) ?? nodeFor(this.groups, partition, member);
     invariant(node !== undefined, 'every group has its node');
     return node;
   }

@@ -233,7 +233,7 @@ function sharesOf({ members, partitions, n }: PlanRequest): {
 
 function isWellSpread({ members, n }: PlanRequest, owners: readonly MemberNumber[]): boolean {
   const inside = (those: readonly PlanMember[]) => those.filter(({ number }) => owners.includes(number)).length;
-  return spreadGroups(members, Math.min(n, members.length)).every(({ parts, least, most }) => {
+  return spreadGroups(members, Math.min(n, members.length)).every(({ subgroups: parts, least, most }) => {
     const held = inside(parts.flat());
     return held >= least && held <= most && parts.every((part) => inside(part) <= 1);
   });

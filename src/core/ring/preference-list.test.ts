@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { type MemberNumber, memberNumber, partition } from '../ids.ts';
 import { type Location, machineIn } from './location.ts';
 import { planOwnership } from './planner.ts';
-import { othersFirst, type PreferenceList, preferenceList, type Ring } from './preference-list.ts';
+import { type PreferenceList, preferenceList, type Ring, uncoveredFirst } from './preference-list.ts';
 
 describe('preferenceList', () => {
   it('names the owners, then the others as met clockwise', () => {
@@ -85,9 +85,9 @@ describe('othersFirst', () => {
     });
     const { fallbacks } = preferenceList(ring, partition(0));
     expect(fallbacks).toEqual([4, 5, 6, 7]);
-    expect(othersFirst(fallbacks, numbers([2, 3]), ring)).toEqual([5, 4, 6, 7]);
-    expect(othersFirst(fallbacks, numbers([2]), ring)).toEqual([5, 6, 4, 7]);
-    expect(othersFirst(fallbacks, numbers([1, 2, 3]), ring)).toEqual(fallbacks);
+    expect(uncoveredFirst(fallbacks, numbers([2, 3]), ring)).toEqual([5, 4, 6, 7]);
+    expect(uncoveredFirst(fallbacks, numbers([2]), ring)).toEqual([5, 6, 4, 7]);
+    expect(uncoveredFirst(fallbacks, numbers([1, 2, 3]), ring)).toEqual(fallbacks);
   });
 });
 

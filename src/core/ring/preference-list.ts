@@ -27,7 +27,7 @@ export function preferenceList(ring: Ring, partition: Partition, others: readonl
   const owners = ring.table[partition] ?? [];
   const otherSide = others.filter((member) => !owners.includes(member));
   const all = [...owners, ...otherSide];
-  return { owners, otherSide, fallbacks: othersFirst(walk(ring, partition, all), all, ring) };
+  return { owners, otherSide, fallbacks: uncoveredFirst(walk(ring, partition, all), all, ring) };
 }
 
 function walk(
@@ -47,7 +47,7 @@ function walk(
  * Moves one member from each zone that `covering` lacks to the front, followed by one from each machine that it still lacks. The others keep their
  * order.
  */
-export function othersFirst(
+export function uncoveredFirst(
   members: readonly MemberNumber[],
   covering: readonly MemberNumber[],
   { locations }: Pick<Ring, 'locations'>,

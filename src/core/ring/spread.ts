@@ -3,7 +3,7 @@ import { type Location, machineIn } from './location.ts';
 
 /** A group of members that holds between `least` and `most` copies of each partition, no two in the same part. */
 export interface SpreadGroup<Member> {
-  readonly parts: readonly (readonly Member[])[];
+  readonly subgroups: readonly (readonly Member[])[];
   readonly least: number;
   readonly most: number;
 }
@@ -21,15 +21,15 @@ export function spreadGroups<Member extends Location>(
 ): readonly SpreadGroup<Member>[] {
   invariant(replicas >= 1 && replicas <= members.length, `${replicas} distinct owners among ${members.length} members`);
   const zones = groupsBy(members, ({ zone }) => zone);
-  if (zones.length >= replicas) return [{ parts: zones, least: replicas, most: replicas }];
+  if (zones.length >= replicas) return [{ subgroups: zones, least: replicas, most: replicas }];
   const machines = groupsBy(members, machineIn);
   if (machines.length >= replicas)
-    return zones.map((zone) => ({ parts: groupsBy(zone, machineIn), least: 1, most: replicas }));
+    return zones.map((zone) => ({ subgroups: groupsBy(zone, machineIn), least: 1, most: replicas }));
   const fits = (height: number): boolean => sum(machines.map(({ length }) => Math.min(length, height))) <= replicas;
   let height = 1;
   while (height < replicas && fits(height + 1)) height++;
   return machines.map((machine) => ({
-    parts: machine.map((member) => [member]),
+    subgroups: machine.map((member) => [member]),
     least: Math.min(machine.length, height),
     most: Math.min(machine.length, height + 1),
   }));

@@ -135,7 +135,7 @@ describe('a port with a certificate', () => {
     await port.reloadCertificate();
     expect(await shown(secured(number))).toBe(second.cert);
     expect(await response(old)).toBe('x');
-    port.cut();
+    port.closeAll();
     await new Promise((resolve) => port.server.close(resolve));
   });
 });

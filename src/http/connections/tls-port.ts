@@ -82,7 +82,7 @@ export class TlsPort {
   }
 
   /** Closes all connections, except plain ones that were passed to `accept`. */
-  cut(): void {
+  closeAll(): void {
     for (const socket of [...this.silent, ...this.routed]) socket.destroy();
   }
 
@@ -136,7 +136,7 @@ export class TlsPort {
     if (isRejected)
       return reject(
         socket,
-        this.other?.isSpokenIn(first) ? this.other.tlsRequiredError : rawProblemResponse(HTTPS_REQUIRED),
+        this.other?.matches(first) ? this.other.tlsRequiredError : rawProblemResponse(HTTPS_REQUIRED),
       );
     socket.unshift(first);
     if (isTls) this.tls.emit('connection', socket);

@@ -202,8 +202,8 @@ export const errorEvent = (problem: string): string => `event: error\ndata: ${pr
 export function sendErrorEvent(ctx: RequestContext, error: StoreError, headers: FlatHeaders): boolean {
   const { method, path, outgoing } = ctx;
   const { status } = PROBLEMS[error.code];
-  const mayPass = status >= 500 || status === PROBLEMS.overloaded.status;
-  if (!mayPass || method !== 'GET' || !path.startsWith(FEED_PREFIX) || outgoing.headersSent) return false;
+  const isTransient = status >= 500 || status === PROBLEMS.overloaded.status;
+  if (!isTransient || method !== 'GET' || !path.startsWith(FEED_PREFIX) || outgoing.headersSent) return false;
   if (feedType(ctx.headers.accept) !== EVENTS_TYPE) return false;
   const retryMs = 1000 * (retryAfterS(error) ?? 1);
   const body = `retry: ${retryMs}\n${errorEvent(problemText(error, path))}`;

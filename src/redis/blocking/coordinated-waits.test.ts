@@ -56,7 +56,7 @@ async function run(id: string, line: string): Promise<void> {
   const [name = '', key = '', ...args] = line.split(' ');
   const command = COMMANDS_ON_KEYS.get(name);
   if (command === undefined) throw new Error(name);
-  const change = updateOf([{ name, command, args }], { version: 2, chance: 0 }, 1000);
+  const change = updateOf([{ name, command, args }], { version: 2, seed: 0 }, 1000);
   const terms = { timeoutMs: 2000, context: undefined, returnValue: false };
   await cluster.node(id).api.keys.write({ bucket: 'redis', key, change, ...terms });
 }

@@ -2,9 +2,9 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { runs } from '../../../test/times.ts';
 import { type Entry, NEVER } from '../value.ts';
-import { type End, type Item, itemsFrom, markOf, putBack, TAKE, takenIn } from './take.ts';
+import { type End, fingerprintOf, type Item, itemsFrom, putBack, TAKE, takenIn } from './take.ts';
 
-const moment = { nowMs: 0, chance: 0, bytesMax: 1000, drafts: {} };
+const env = { nowMs: 0, seed: 0, bytesMax: 1000, drafts: {} };
 const LONG = 'long '.repeat(20);
 
 const listOf = (items: readonly string[]): Entry | undefined =>
@@ -19,7 +19,7 @@ const textsOf = (entry: Entry | undefined, end: End): readonly string[] =>
   itemsFrom(entry, end, Number.POSITIVE_INFINITY).map(({ text }) => text);
 
 function take(before: Entry | undefined, end: End, most: number, mode: string, seen: readonly Item[]) {
-  const [reply, after] = TAKE.apply(before, { ...moment, args: [end, String(most), mode, ...seen.map(markOf)] });
+  const [reply, after] = TAKE.apply(before, { ...env, args: [end, String(most), mode, ...seen.map(fingerprintOf)] });
   const [start, count] = takenIn(Number(reply));
   return { taken: seen.slice(start, start + count), after };
 }

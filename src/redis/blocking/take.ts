@@ -7,7 +7,7 @@ import { Double, Failure, formatDouble, type Reply } from '../reply.ts';
 import type { Entry } from '../value.ts';
 
 /** A command and its arguments, as in the command table. */
-export interface Taking {
+export interface PopCommand {
   readonly name: string;
   readonly args: readonly string[];
 }
@@ -21,12 +21,12 @@ export interface Item {
   readonly score?: number;
 }
 
-type Moment = Omit<Call, 'args'>;
+type CallEnv = Omit<Call, 'args'>;
 
 /** Applies the command. An error becomes the reply, and changes nothing. */
-export function attempt({ name, args }: Taking, before: Entry | undefined, moment: Moment): Outcome {
+export function attempt({ name, args }: PopCommand, before: Entry | undefined, env: CallEnv): Outcome {
   try {
-    return COMMANDS_ON_KEYS.get(name)?.apply(before, { ...moment, args }) ?? [new Failure(`ERR no ${name}`), before];
+    return COMMANDS_ON_KEYS.get(name)?.apply(before, { ...env, args }) ?? [new Failure(`ERR no ${name}`), before];
   } catch (error) {
     if (error instanceof CommandError) return [error.reply, before];
     throw error;
@@ -34,7 +34,7 @@ export function attempt({ name, args }: Taking, before: Entry | undefined, momen
 }
 
 /** Returns the end from which the command removes items. Undefined if it only moves them. */
-export function endOf({ name, args }: Taking): End | undefined {
+export function endOf({ name, args }: PopCommand): End | undefined {
   switch (name) {
     case 'BLPOP':
       return 'LEFT';
@@ -64,16 +64,16 @@ export function itemsFrom(entry: Entry | undefined, end: End, most: number): rea
 }
 
 /** Returns the entry without its first `count` items from this end. */
-export const without = (entry: Entry | undefined, end: End, count: number, moment: Moment): Entry | undefined =>
-  attempt({ name: isOfList(end) ? 'LMPOP' : 'ZMPOP', args: ['', end, 'COUNT', String(count)] }, entry, moment)[1];
+export const without = (entry: Entry | undefined, end: End, count: number, env: CallEnv): Entry | undefined =>
+  attempt({ name: isOfList(end) ? 'LMPOP' : 'ZMPOP', args: ['', end, 'COUNT', String(count)] }, entry, env)[1];
 
-export function replyWith({ name, args: [key = ''] }: Taking, items: readonly Item[]): Reply {
+export function replyWith({ name, args: [key = ''] }: PopCommand, items: readonly Item[]): Reply {
   const parts = items.map(({ text, score }) => (score === undefined ? text : [text, new Double(score)]));
   return name === 'LMPOP' || name === 'ZMPOP' ? [key, parts] : [key, ...parts.flat()];
 }
 
 /** Returns the command that restores items whose client has disconnected. A member that was added again keeps its score. */
-export function putBack(end: End, items: readonly Item[]): Taking {
+export function putBack(end: End, items: readonly Item[]): PopCommand {
   if (isOfList(end)) return { name: end === 'LEFT' ? 'LPUSH' : 'RPUSH', args: items.map(({ text }) => text).reverse() };
   return { name: 'ZADD', args: ['NX', ...items.flatMap(({ text, score = 0 }) => [formatDouble(score), text])] };
 }
@@ -83,10 +83,10 @@ export const FIRST_WITH_UNTAKE = 17;
 
 /** `COMMAND ARGUMENT...` applies the result of {@link putBack}. The size limit of values does not apply to it. */
 export const UNTAKE: KeyCommand = {
-  least: 2,
-  most: ANY_NUMBER,
+  minArgs: 2,
+  maxArgs: ANY_NUMBER,
   isWrite: true,
-  isRepeatable: false,
+  isIdempotent: false,
   apply: (before, { args: [name = '', ...args], ...call }) => attempt({ name, args }, before, call),
 };
 
@@ -105,38 +105,40 @@ export const takenIn = (reply: number): readonly [start: number, count: number] 
  * with the items themselves would be lost.
  */
 export const TAKE: KeyCommand = {
-  least: 4,
-  most: ANY_NUMBER,
+  minArgs: 4,
+  maxArgs: ANY_NUMBER,
   isWrite: true,
-  isRepeatable: false,
+  isIdempotent: false,
   apply: (before, { args: [word, count, mode, ...seen], ...call }) => {
     const end = word as End;
-    const moment = { ...call, drafts: {} };
-    const there = itemsFrom(before, end, Number(count)).map(markOf);
+    const env = { ...call, drafts: {} };
+    const there = itemsFrom(before, end, Number(count)).map(fingerprintOf);
     const start = there[0] === undefined ? -1 : seen.indexOf(there[0]);
-    if (start < 0) return mode === 'any' ? takeAny(before, end, seen, moment) : [0, before];
-    const differs = there.findIndex((mark, at) => mark !== seen[start + at]);
+    if (start < 0) return mode === 'any' ? takeAny(before, end, seen, env) : [0, before];
+    const differs = there.findIndex((fingerprint, at) => fingerprint !== seen[start + at]);
     const taken = differs < 0 ? there.length : differs;
-    return [start * (ITEMS_MAX + 1) + taken, without(before, end, taken, moment)];
+    return [start * (ITEMS_MAX + 1) + taken, without(before, end, taken, env)];
   },
 };
 
-function takeAny(before: Entry | undefined, end: End, seen: readonly string[], moment: Moment): Outcome {
-  const there = new Map(itemsFrom(before, end, Number.POSITIVE_INFINITY).map((item) => [markOf(item), item.text]));
-  const start = seen.findIndex((mark) => there.has(mark));
+function takeAny(before: Entry | undefined, end: End, seen: readonly string[], env: CallEnv): Outcome {
+  const there = new Map(
+    itemsFrom(before, end, Number.POSITIVE_INFINITY).map((item) => [fingerprintOf(item), item.text]),
+  );
+  const start = seen.findIndex((fingerprint) => there.has(fingerprint));
   if (start < 0) return [0, before];
   const text = there.get(seen[start] ?? '') ?? '';
-  const taking = isOfList(end)
+  const pop = isOfList(end)
     ? { name: 'LREM', args: [end === 'LEFT' ? '1' : '-1', text] }
     : { name: 'ZREM', args: [text] };
-  return [start * (ITEMS_MAX + 1) + 1, attempt(taking, before, moment)[1]];
+  return [start * (ITEMS_MAX + 1) + 1, attempt(pop, before, env)[1]];
 }
 
-const MARK_CHARS_MAX = 40;
+const FINGERPRINT_CHARS_MAX = 40;
 
 /** Identifies an item by its text, or by a hash if that is long. A hash is longer than any text used here. */
-export function markOf({ text, score }: Item): string {
+export function fingerprintOf({ text, score }: Item): string {
   const whole = score === undefined ? text : `${formatDouble(score)} ${text}`;
-  if (whole.length <= MARK_CHARS_MAX) return whole;
+  if (whole.length <= FINGERPRINT_CHARS_MAX) return whole;
   return createHash('sha256').update(whole, 'latin1').digest('base64url');
 }

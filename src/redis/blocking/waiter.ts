@@ -1,10 +1,10 @@
 import { StoreError } from '../../errors.ts';
 import type { Clock, Timer } from '../../ports.ts';
 import { failureOf } from '../errors.ts';
-import { Failure, NO_LIST, type Reply } from '../reply.ts';
+import { Failure, NULL_ARRAY, type Reply } from '../reply.ts';
 
 /** A queue in which a client waits. */
-export interface Line {
+export interface Queue {
   /** Makes the queue check its key again. */
   changed(): void;
   leave(waiter: Waiter): void;
@@ -18,16 +18,16 @@ export interface WaiterOptions {
   readonly onDone: () => void;
 }
 
-const isSomething = (reply: Reply): boolean => reply !== null && reply !== NO_LIST && !(reply instanceof Failure);
+const hasItem = (reply: Reply): boolean => reply !== null && reply !== NULL_ARRAY && !(reply instanceof Failure);
 
 /** A blocked client, which may wait for several keys. It gets one reply, from one of them. */
 export class Waiter {
   readonly reply: Promise<Reply>;
-  private lines: readonly Line[] = [];
+  private queues: readonly Queue[] = [];
   /** The reply that each key offered when the client arrived: the first key with an item wins. Undefined once all are known. */
-  private first: Map<Line, Reply> | undefined = new Map();
+  private first: Map<Queue, Reply> | undefined = new Map();
   /** The first key that had an item. No other key may serve the client before it. */
-  private chosen: Line | undefined;
+  private chosen: Queue | undefined;
   private resolve: (reply: Reply) => void = () => {};
   private timer: Timer | undefined;
   /** An item is being taken for the client, which may fail. */
@@ -36,9 +36,9 @@ export class Waiter {
   private isFirst = false;
   private isDone = false;
   /** The timeout has expired, and the client only waits for operations in flight. */
-  isLate = false;
+  isTimedOut = false;
   private isGone = false;
-  private left: (() => void) | undefined;
+  private onLeft: (() => void) | undefined;
 
   constructor(private readonly options: WaiterOptions) {
     this.reply = new Promise((resolve) => {
@@ -48,51 +48,51 @@ export class Waiter {
 
   /** Whether queues must report to the client even if their keys are empty. */
   get wantsReports(): boolean {
-    return this.first !== undefined || this.chosen !== undefined || this.isLate;
+    return this.first !== undefined || this.chosen !== undefined || this.isTimedOut;
   }
 
-  begin(lines: readonly Line[]): void {
+  begin(queues: readonly Queue[]): void {
     const { clock, timeoutMs } = this.options;
-    this.lines = lines;
-    if (timeoutMs !== Number.POSITIVE_INFINITY) this.timer = clock.after(timeoutMs, () => this.late());
-    for (const line of lines) line.changed();
+    this.queues = queues;
+    if (timeoutMs !== Number.POSITIVE_INFINITY) this.timer = clock.after(timeoutMs, () => this.onTimeout());
+    for (const queue of queues) queue.changed();
   }
 
   /** Returns whether the client accepts what the queue offers. If so, call {@link serve}, {@link release} or {@link end} next. */
-  offer(line: Line, reply: Reply): boolean {
+  offer(queue: Queue, reply: Reply): boolean {
     if (this.isDone || this.isServed) return false;
-    if (this.chosen !== undefined) return line === this.chosen && this.offerChosen(reply);
+    if (this.chosen !== undefined) return queue === this.chosen && this.offerChosen(reply);
     if (this.first === undefined) {
-      if (isSomething(reply)) return this.accept();
-      if (this.isLate) this.end(NO_LIST);
+      if (hasItem(reply)) return this.accept();
+      if (this.isTimedOut) this.end(NULL_ARRAY);
       return false;
     }
-    this.first.set(line, reply);
-    if (this.first.size < this.lines.length) return false;
+    this.first.set(queue, reply);
+    if (this.first.size < this.queues.length) return false;
     const { first } = this;
     this.first = undefined;
-    const found = this.lines.find((one) => isSomething(first.get(one) ?? null) || first.get(one) instanceof Failure);
+    const found = this.queues.find((one) => hasItem(first.get(one) ?? null) || first.get(one) instanceof Failure);
     const given = found && first.get(found);
     if (given instanceof Failure) this.end(given);
     else if (found !== undefined) {
       this.chosen = found;
-      if (found === line) return this.offerChosen(reply);
+      if (found === queue) return this.offerChosen(reply);
       found.changed();
-    } else if (this.isLate) this.end(NO_LIST);
+    } else if (this.isTimedOut) this.end(NULL_ARRAY);
     return false;
   }
 
   private offerChosen(reply: Reply): boolean {
     this.chosen = undefined;
     this.isFirst = true;
-    if (isSomething(reply)) return this.accept();
+    if (hasItem(reply)) return this.accept();
     this.release();
     return false;
   }
 
   /** Returns false if the client has disconnected, so that the items can be put back. */
   serve(reply: Reply): boolean {
-    if (this.isGone && this.left !== undefined) this.goAway(this.left);
+    if (this.isGone && this.onLeft !== undefined) this.abandon(this.onLeft);
     else this.end(reply);
     return !this.isGone;
   }
@@ -102,26 +102,26 @@ export class Waiter {
     this.isServed = false;
     if (this.isFirst) this.first = new Map();
     this.isFirst = false;
-    if (this.left !== undefined) return this.goAway(this.left);
-    if (this.isLate) return this.end(NO_LIST);
-    for (const line of this.lines) line.changed();
+    if (this.onLeft !== undefined) return this.abandon(this.onLeft);
+    if (this.isTimedOut) return this.end(NULL_ARRAY);
+    for (const queue of this.queues) queue.changed();
   }
 
   /** Replies without having taken an item. */
   end(reply: Reply): void {
     if (this.isDone) return;
-    this.leaveLines();
+    this.leaveQueues();
     this.resolve(reply);
   }
 
   /**
    * Stops waiting. `left` is called unless the client still gets a reply that is in flight. `isGone`: it has disconnected, and would not receive one.
    */
-  leave(isGone: boolean, left: () => void): void {
+  leave(isGone: boolean, onLeft: () => void): void {
     if (this.isDone) return;
     this.isGone ||= isGone;
-    this.left = left;
-    if (!this.isServed) this.goAway(left);
+    this.onLeft = onLeft;
+    if (!this.isServed) this.abandon(onLeft);
   }
 
   private accept(): boolean {
@@ -136,21 +136,21 @@ export class Waiter {
   }
 
   /** Handles the timeout. An operation in flight may still yield an item. */
-  private late(): void {
-    this.isLate = true;
-    if (!this.isServed && this.first === undefined) this.end(NO_LIST);
+  private onTimeout(): void {
+    this.isTimedOut = true;
+    if (!this.isServed && this.first === undefined) this.end(NULL_ARRAY);
   }
 
-  private goAway(left: () => void): void {
-    this.leaveLines();
-    left();
+  private abandon(onLeft: () => void): void {
+    this.leaveQueues();
+    onLeft();
   }
 
-  private leaveLines(): void {
+  private leaveQueues(): void {
     if (this.isDone) return;
     this.isDone = true;
     this.timer?.cancel();
-    for (const line of this.lines) line.leave(this);
+    for (const queue of this.queues) queue.leave(this);
     this.options.onDone();
   }
 }

@@ -1,7 +1,7 @@
 import { CommandError } from '../commands/command.ts';
 import { keyIdOf, type Target } from '../key-group.ts';
-import { KeyLine, type WaitQueueDeps } from './key-line.ts';
-import type { Taking } from './take.ts';
+import type { PopCommand } from './take.ts';
+import { WaitQueue, type WaitQueueDeps } from './wait-queue.ts';
 import { Waiter } from './waiter.ts';
 
 /** Maximum number of keys per client. All are read when it arrives. */
@@ -11,22 +11,22 @@ const WAITS_MAX = 20_000;
 
 /** The clients of this node that are blocked until one of their keys has an item. */
 export class WaitingClients {
-  private readonly lines = new Map<string, KeyLine>();
+  private readonly queues = new Map<string, WaitQueue>();
   private readonly deps: WaitQueueDeps;
   private waits = 0;
   count = 0;
 
-  constructor(deps: Omit<WaitQueueDeps, 'nameOfWrite' | 'held'>) {
+  constructor(deps: Omit<WaitQueueDeps, 'newIdempotencyKey' | 'held'>) {
     let count = 0;
     const start = Buffer.from(deps.service.options.random.bytes(9)).toString('base64url');
-    this.deps = { ...deps, held: { bytes: 0 }, nameOfWrite: () => `${start}${(count++).toString(36)}` };
+    this.deps = { ...deps, held: { bytes: 0 }, newIdempotencyKey: () => `${start}${(count++).toString(36)}` };
   }
 
   /**
    * Blocks a client. `check` throws a `StoreError` if its rights have been revoked. Errors: `ERR` if it names too many keys; `TRYAGAIN` if other
    * clients already block on too many.
    */
-  begin(keys: readonly (Taking & { readonly target: Target })[], timeoutMs: number, check: () => void): Waiter {
+  begin(keys: readonly (PopCommand & { readonly target: Target })[], timeoutMs: number, check: () => void): Waiter {
     if (keys.length > KEYS_MAX) throw new CommandError(`ERR a client can block on at most ${KEYS_MAX} keys`);
     if (this.waits + keys.length > WAITS_MAX)
       throw new CommandError(`TRYAGAIN the clients of this node can block on at most ${WAITS_MAX} keys`);
@@ -37,22 +37,22 @@ export class WaitingClients {
       this.waits -= keys.length;
     };
     const waiter = new Waiter({ timeoutMs, clock: this.deps.service.options.clock, check, onDone });
-    const lines = keys.map(({ target, name, args }) => {
-      const line = this.lineAt(target);
-      line.join(waiter, { name, args });
-      return line;
+    const queues = keys.map(({ target, name, args }) => {
+      const queue = this.queueAt(target);
+      queue.join(waiter, { name, args });
+      return queue;
     });
-    waiter.begin(lines);
+    waiter.begin(queues);
     return waiter;
   }
 
-  private lineAt(target: Target): KeyLine {
+  private queueAt(target: Target): WaitQueue {
     const name = keyIdOf(target);
-    const current = this.lines.get(name);
+    const current = this.queues.get(name);
     if (current !== undefined) return current;
     const { bucket, key } = target;
-    const line = new KeyLine(this.deps, { bucket, key }, () => this.lines.delete(name));
-    this.lines.set(name, line);
-    return line;
+    const queue = new WaitQueue(this.deps, { bucket, key }, () => this.queues.delete(name));
+    this.queues.set(name, queue);
+    return queue;
   }
 }

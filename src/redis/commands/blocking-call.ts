@@ -1,5 +1,5 @@
 /** Parses blocking commands. */
-import { CommandError, countFrom1, floatIn, SYNTAX, wrongNumber } from './command.ts';
+import { CommandError, countFrom1, floatIn, SYNTAX, wrongArity } from './command.ts';
 
 /** A blocking command, as the single-key command to try on each key, in order. */
 export interface BlockingCall {
@@ -30,7 +30,7 @@ export const blockingCallOf = (name: string, words: readonly string[]): Blocking
 export const CROSS_SLOT = 'CROSSSLOT Atomic operations are limited to a single key, which rules out ';
 
 function onAll(words: readonly string[], name: string): BlockingCall {
-  if (words.length < 2) throw wrongNumber(name);
+  if (words.length < 2) throw wrongArity(name);
   // The reply contains the key.
   return { name, keys: words.slice(0, -1), argsFor: (key) => [key], timeoutMs: timeoutIn(words.at(-1)) };
 }
@@ -39,7 +39,7 @@ export const NO_KEYS = 'ERR numkeys should be greater than 0';
 
 /** `TIMEOUT COUNT KEY... ARGUMENT...`. */
 function counted([timeout, count, ...words]: readonly string[], name: string, once: string): BlockingCall {
-  if (words.length < 2) throw wrongNumber(name);
+  if (words.length < 2) throw wrongArity(name);
   const keys = countFrom1(count, NO_KEYS);
   const args = words.slice(keys);
   if (args.length === 0) throw new CommandError(SYNTAX);
@@ -53,7 +53,7 @@ function moved(
   [timeout, ...more]: readonly string[],
   name: string,
 ): BlockingCall {
-  if (from === undefined || to === undefined || timeout === undefined || more.length > 0) throw wrongNumber(name);
+  if (from === undefined || to === undefined || timeout === undefined || more.length > 0) throw wrongArity(name);
   if (from !== to) throw new CommandError(`${CROSS_SLOT}${name} from one list to another`);
   return { name: 'LMOVE', keys: [from], argsFor: () => sides, timeoutMs: timeoutIn(timeout) };
 }

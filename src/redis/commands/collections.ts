@@ -11,8 +11,8 @@ export const REPEATED_BYTES_MAX = 1024 * 1024;
 /**
  * Draws random members for `SPOP` and similar commands. Without a count, it draws one, if there is one. With a negative count, members may repeat.
  */
-export function drawn<T>(all: readonly T[], count: string | undefined, chance: number): readonly T[] {
-  const random = randomFrom(chance);
+export function sample<T>(all: readonly T[], count: string | undefined, seed: number): readonly T[] {
+  const random = randomFrom(seed);
   const many = count === undefined ? 1 : numberIn(count);
   if (Math.abs(many) > COUNT_MAX) throw new CommandError('ERR value is out of range');
   if (all.length === 0) return [];
@@ -33,8 +33,8 @@ export function drawn<T>(all: readonly T[], count: string | undefined, chance: n
 }
 
 /** A pseudorandom generator (mulberry32) with `chance` as its seed, so that commands remain pure functions. */
-export function randomFrom(chance: number): () => number {
-  let state = Math.floor(chance * 2 ** 32) | 0;
+export function randomFrom(seed: number): () => number {
+  let state = Math.floor(seed * 2 ** 32) | 0;
   return () => {
     state = (state + 0x6d2b79f5) | 0;
     let mixed = Math.imul(state ^ (state >>> 15), 1 | state);
@@ -47,7 +47,7 @@ export function randomFrom(chance: number): () => number {
  * Replies to `HSCAN` and similar commands with all matching members, as the value was read as a whole. So the cursor is always at the end, and
  * `COUNT` is only a hint.
  */
-export function scanned<T>(
+export function scanReply<T>(
   members: Iterable<readonly [name: string, rest: T]>,
   { args: [, ...options] }: Call,
   show: (name: string, rest: T, isBare: boolean) => readonly Reply[],

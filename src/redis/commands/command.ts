@@ -12,11 +12,11 @@ export interface Call {
   /** In ms since 1970. */
   readonly nowMs: number;
   /** A random number in [0, 1), drawn for this call. */
-  readonly chance: number;
+  readonly seed: number;
   /** Maximum size of a value. Only commands that write at an offset need to check it: all others grow by what they are given. */
   readonly bytesMax: number;
   /** The expiry of new values whose command names none. Undefined for reads. */
-  readonly newEndMs?: number | undefined;
+  readonly defaultExpiresMs?: number | undefined;
   /** See {@link draftOf}. */
   readonly drafts: { latest?: object | undefined };
 }
@@ -25,7 +25,7 @@ export interface Call {
 const GOLDEN_RATIO = 0.618_033_988_749_895;
 
 /** Derives a random number for each of several calls from one that was drawn for all. */
-export const chanceAt = (chance: number, index: number): number => (chance + index * GOLDEN_RATIO) % 1;
+export const seedAt = (seed: number, index: number): number => (seed + index * GOLDEN_RATIO) % 1;
 
 /**
  * The reply and the next entry. If that is the same object as before, nothing is written, unless `isChanged` says that
@@ -37,13 +37,13 @@ export type Apply = (before: Entry | undefined, call: Call) => Outcome;
 
 export interface KeyCommand {
   /** Minimum number of arguments, without the command's name and key. */
-  readonly least: number;
-  readonly most: number;
+  readonly minArgs: number;
+  readonly maxArgs: number;
   readonly isWrite: boolean;
   /**
    * Idempotent: applying the command twice has the same effect as applying it once. So it can be one of several steps that may be retried in part.
    */
-  readonly isRepeatable: boolean;
+  readonly isIdempotent: boolean;
   readonly apply: Apply;
 }
 
@@ -66,7 +66,7 @@ export class CommandError extends Error {
   }
 }
 
-export const wrongNumber = (name: string): CommandError =>
+export const wrongArity = (name: string): CommandError =>
   new CommandError(`ERR wrong number of arguments for '${name.toLowerCase()}' command`);
 
 export const SYNTAX = 'ERR syntax error';
@@ -77,21 +77,27 @@ export const WRONG_TYPE = 'WRONGTYPE Operation against a key holding the wrong k
 export const ANY_NUMBER = Number.POSITIVE_INFINITY;
 
 export function read(
-  least: number,
-  most: number,
+  minArgs: number,
+  maxArgs: number,
   replyOf: (before: Entry | undefined, call: Call) => Reply,
 ): KeyCommand {
-  return { least, most, isWrite: false, isRepeatable: true, apply: (before, call) => [replyOf(before, call), before] };
+  return {
+    minArgs,
+    maxArgs,
+    isWrite: false,
+    isIdempotent: true,
+    apply: (before, call) => [replyOf(before, call), before],
+  };
 }
 
 /** Defines a command that changes the key. */
-export function write(least: number, most: number, apply: Apply): KeyCommand {
-  return { least, most, isWrite: true, isRepeatable: false, apply };
+export function write(minArgs: number, maxArgs: number, apply: Apply): KeyCommand {
+  return { minArgs, maxArgs, isWrite: true, isIdempotent: false, apply };
 }
 
 /** Defines an idempotent write. */
-export function put(least: number, most: number, apply: Apply): KeyCommand {
-  return { ...write(least, most, apply), isRepeatable: true };
+export function put(minArgs: number, maxArgs: number, apply: Apply): KeyCommand {
+  return { ...write(minArgs, maxArgs, apply), isIdempotent: true };
 }
 
 /** Returns the entry's value, if there is one. Errors: WRONGTYPE. */
@@ -125,11 +131,11 @@ export function draftOf(
 export const changed = (before: Entry | undefined, value: Value): Entry => ({ value, expiresMs: before?.expiresMs });
 
 /** Gives a new value its bucket's expiry, so that the next command sees it. */
-export const withExpiry = (entry: Entry | undefined, newEndMs: number | undefined): Entry | undefined =>
-  entry === undefined || entry.expiresMs !== undefined ? entry : { ...entry, expiresMs: newEndMs };
+export const withExpiry = (entry: Entry | undefined, defaultExpiresMs: number | undefined): Entry | undefined =>
+  entry === undefined || entry.expiresMs !== undefined ? entry : { ...entry, expiresMs: defaultExpiresMs };
 
-const LEAST = -(2n ** 63n);
-const MOST = 2n ** 63n - 1n;
+const INT64_MIN = -(2n ** 63n);
+const INT64_MAX = 2n ** 63n - 1n;
 
 /** Parses a signed 64-bit integer. Errors: `problem`. */
 export function integerIn(text: string | undefined, problem = NOT_AN_INTEGER): bigint {
@@ -138,7 +144,7 @@ export function integerIn(text: string | undefined, problem = NOT_AN_INTEGER): b
 }
 
 export function inRange(value: bigint, problem: string): bigint {
-  if (value < LEAST || value > MOST) throw new CommandError(problem);
+  if (value < INT64_MIN || value > INT64_MAX) throw new CommandError(problem);
   return value;
 }
 
@@ -162,7 +168,7 @@ export function floatIn(text: string | undefined, problem = NOT_A_FLOAT): number
 }
 
 /** Parses a float to be stored. Unlike a bound, it must neither overflow nor underflow. */
-export function keptFloatIn(text: string | undefined): number {
+export function storableFloatIn(text: string | undefined): number {
   const value = floatIn(text);
   const isGiven =
     value === 0 ? !/[1-9]/.test(text?.split(/e/i)[0] ?? '') : Number.isFinite(value) || /inf/i.test(text ?? '');

@@ -11,7 +11,7 @@ export const isTimeUnit = (option: string): option is TimeUnit => ['EX', 'PX', '
 /** Parses the expiry of a new value, in ms since 1970. The argument must be positive. Errors: `ERR invalid expire time`. */
 export function timeIn(unit: TimeUnit, text: string, nowMs: number, command: string): number {
   if (integerIn(text) <= 0n) throw new CommandError(invalidTime(command));
-  return endOf(unit, text, nowMs, command);
+  return expiryOf(unit, text, nowMs, command);
 }
 
 export const invalidTime = (command: string): string => `ERR invalid expire time in '${command}' command`;
@@ -19,7 +19,7 @@ export const invalidTime = (command: string): string => `ERR invalid expire time
 /** The latest time that a JavaScript date can represent. Later ones, which Redis allows, are reduced to it. */
 const FARTHEST_MS = 8_640_000_000_000_000n;
 
-export function endOf(unit: TimeUnit, text: string | undefined, nowMs: number, command: string): number {
+export function expiryOf(unit: TimeUnit, text: string | undefined, nowMs: number, command: string): number {
   const time = integerIn(text);
   const ms = inRange(unit === 'EX' || unit === 'EXAT' ? time * 1000n : time, invalidTime(command));
   const end = inRange(unit === 'EX' || unit === 'PX' ? BigInt(Math.floor(nowMs)) + ms : ms, invalidTime(command));
@@ -36,16 +36,16 @@ export const EXPIRY_COMMANDS: KeyCommands = {
     if (before === undefined || before.expiresMs === NEVER) return [0, before];
     return [1, { ...before, expiresMs: NEVER }];
   }),
-  TTL: read(0, 0, left(1000, true)),
-  PTTL: read(0, 0, left(1, true)),
-  EXPIRETIME: read(0, 0, left(1000, false)),
-  PEXPIRETIME: read(0, 0, left(1, false)),
+  TTL: read(0, 0, ttlReply(1000, true)),
+  PTTL: read(0, 0, ttlReply(1, true)),
+  EXPIRETIME: read(0, 0, ttlReply(1000, false)),
+  PEXPIRETIME: read(0, 0, ttlReply(1, false)),
 };
 
 function expire(unit: TimeUnit, command: string): Apply {
   return (before, { args: [time, ...options], nowMs }) => {
     const isAllowed = conditionOf(options);
-    const expiresMs = endOf(unit, time, nowMs, command);
+    const expiresMs = expiryOf(unit, time, nowMs, command);
     if (before === undefined || !isAllowed(before.expiresMs ?? NEVER, expiresMs)) return [0, before];
     return [1, expiresMs <= nowMs ? undefined : { ...before, expiresMs }];
   };
@@ -70,7 +70,7 @@ export function conditionOf(options: readonly string[]): (current: number, next:
 }
 
 /** Returns -2 if there is no key, and -1 if it does not expire. A visible key has some time left, whatever the clock skew. */
-function left(unitMs: number, isFromNow: boolean): (before: Entry | undefined, call: Call) => Reply {
+function ttlReply(unitMs: number, isFromNow: boolean): (before: Entry | undefined, call: Call) => Reply {
   return (before, { nowMs }) => {
     if (before === undefined) return -2;
     const { expiresMs = NEVER } = before;

@@ -15,8 +15,8 @@ import {
   SYNTAX,
   write,
 } from './command.ts';
-import { conditionOf, endOf, isTimeUnit, type TimeUnit, timeIn } from './expiry.ts';
-import { endsOf, endsWithout, fieldsOf, withFields } from './hashes.ts';
+import { conditionOf, expiryOf, isTimeUnit, type TimeUnit, timeIn } from './expiry.ts';
+import { expiriesOf, expiriesWithout, fieldsOf, withFields } from './hashes.ts';
 
 export const FIELD_EXPIRY_COMMANDS: KeyCommands = {
   HEXPIRE: put(4, ANY_NUMBER, expire('EX', 'hexpire')),
@@ -25,20 +25,20 @@ export const FIELD_EXPIRY_COMMANDS: KeyCommands = {
   HPEXPIREAT: put(4, ANY_NUMBER, expire('PXAT', 'hpexpireat')),
   HPERSIST: put(3, ANY_NUMBER, (before, { args }) => {
     const replies = states(before, args, () => 1);
-    const after = withFields(before, fieldsOf(before), endsWithout(before, namesIn(args)));
+    const after = withFields(before, fieldsOf(before), expiriesWithout(before, namesIn(args)));
     return [replies, replies.includes(1) ? after : before];
   }),
-  HTTL: left(1000, true),
-  HPTTL: left(1, true),
-  HEXPIRETIME: left(1000, false),
-  HPEXPIRETIME: left(1, false),
+  HTTL: ttlCommand(1000, true),
+  HPTTL: ttlCommand(1, true),
+  HEXPIRETIME: ttlCommand(1000, false),
+  HPEXPIRETIME: ttlCommand(1, false),
   HGETDEL: write(3, ANY_NUMBER, (before, call) => {
     const names = namesIn(call.args);
     const values = valuesOf(before, names);
     if (values.every((value) => value === null)) return [values, before];
     const fields = draftOf(fieldsOf(before), call);
     for (const name of names) fields.delete(name);
-    return [values, withFields(before, fields, endsWithout(before, names))];
+    return [values, withFields(before, fields, expiriesWithout(before, names))];
   }),
   HGETEX: write(3, ANY_NUMBER, getAndExpire),
   HSETEX: write(4, ANY_NUMBER, setAndExpire),
@@ -58,17 +58,17 @@ const valuesOf = (before: Entry | undefined, names: readonly string[]): readonly
   names.map((name) => fieldsOf(before).get(name) ?? null);
 
 /** Returns -2 for each missing field, and -1 for each field that does not expire. */
-function states(before: Entry | undefined, args: readonly string[], show: (endMs: number) => number) {
-  const [fields, ends] = [fieldsOf(before), endsOf(before)];
+function states(before: Entry | undefined, args: readonly string[], show: (expiresMs: number) => number) {
+  const [fields, expiries] = [fieldsOf(before), expiriesOf(before)];
   return namesIn(args).map((name) => {
-    const endMs = ends?.get(name);
-    return !fields.has(name) ? -2 : endMs === undefined ? -1 : show(endMs);
+    const expiresMs = expiries?.get(name);
+    return !fields.has(name) ? -2 : expiresMs === undefined ? -1 : show(expiresMs);
   });
 }
 
-function left(unitMs: number, isFromNow: boolean): KeyCommand {
+function ttlCommand(unitMs: number, isFromNow: boolean): KeyCommand {
   const replyOf = (before: Entry | undefined, { args, nowMs }: Call): Reply =>
-    states(before, args, (endMs) => Math.ceil((isFromNow ? endMs - nowMs : endMs) / unitMs));
+    states(before, args, (expiresMs) => Math.ceil((isFromNow ? expiresMs - nowMs : expiresMs) / unitMs));
   return read(3, ANY_NUMBER, replyOf);
 }
 
@@ -76,33 +76,38 @@ function left(unitMs: number, isFromNow: boolean): KeyCommand {
 function expire(unit: TimeUnit, command: string): Apply {
   return (before, call) => {
     const [time, ...rest] = call.args;
-    const endMs = endOf(unit, time, call.nowMs, command);
+    const expiresMs = expiryOf(unit, time, call.nowMs, command);
     const isFirst = rest[0]?.toUpperCase() === 'FIELDS';
     const isAllowed = conditionOf(isFirst ? [] : rest.slice(0, 1));
     const names = namesIn(isFirst ? rest : rest.slice(1));
-    const ends = new Map(endsOf(before));
+    const expiries = new Map(expiriesOf(before));
     const current = fieldsOf(before);
-    const isExpired = endMs <= call.nowMs;
+    const isExpired = expiresMs <= call.nowMs;
     const done = new Set<string>();
     const replies = names.map((name) => {
       if (!current.has(name) || (isExpired && done.has(name))) return -2;
-      if (!isAllowed(ends.get(name) ?? NEVER, endMs)) return 0;
+      if (!isAllowed(expiries.get(name) ?? NEVER, expiresMs)) return 0;
       done.add(name);
-      ends.set(name, endMs);
+      expiries.set(name, expiresMs);
       return isExpired ? 2 : 1;
     });
-    return [replies, done.size === 0 ? before : ended(before, call, ends, isExpired ? done : [])];
+    return [replies, done.size === 0 ? before : withoutExpired(before, call, expiries, isExpired ? done : [])];
   };
 }
 
 /** Returns the hash with these expiry times, without the expired fields. */
-function ended(before: Entry | undefined, call: Call, ends: Map<string, number>, expired: Iterable<string>) {
+function withoutExpired(
+  before: Entry | undefined,
+  call: Call,
+  expiries: Map<string, number>,
+  expired: Iterable<string>,
+) {
   const fields = draftOf(fieldsOf(before), call);
   for (const name of expired) {
     fields.delete(name);
-    ends.delete(name);
+    expiries.delete(name);
   }
-  return withFields(before, fields, ends);
+  return withFields(before, fields, expiries);
 }
 
 /** `HGETEX KEY [EX SECONDS | ... | PERSIST] FIELDS ...`. */
@@ -110,30 +115,30 @@ function getAndExpire(before: Entry | undefined, call: Call): ReturnType<Apply> 
   const [first = '', time = ''] = call.args;
   const unit = first.toUpperCase();
   const skipped = isTimeUnit(unit) ? 2 : unit === 'PERSIST' ? 1 : 0;
-  const endMs = isTimeUnit(unit) ? timeIn(unit, time, call.nowMs, 'hgetex') : NEVER;
+  const expiresMs = isTimeUnit(unit) ? timeIn(unit, time, call.nowMs, 'hgetex') : NEVER;
   const names = namesIn(call.args.slice(skipped));
   const values = valuesOf(before, names);
   const found = names.filter((_, index) => values[index] !== null);
   if (skipped === 0 || found.length === 0) return [values, before];
-  return [values, withEnd(before, call, found, endMs)];
+  return [values, withExpiry(before, call, found, expiresMs)];
 }
 
-function withEnd(before: Entry | undefined, call: Call, names: readonly string[], endMs: number) {
-  const ends = new Map(endsWithout(before, names));
-  if (endMs !== NEVER) for (const name of names) ends.set(name, endMs);
-  return ended(before, call, ends, endMs <= call.nowMs ? names : []);
+function withExpiry(before: Entry | undefined, call: Call, names: readonly string[], expiresMs: number) {
+  const expiries = new Map(expiriesWithout(before, names));
+  if (expiresMs !== NEVER) for (const name of names) expiries.set(name, expiresMs);
+  return withoutExpired(before, call, expiries, expiresMs <= call.nowMs ? names : []);
 }
 
 /** `HSETEX KEY [FNX | FXX] [EX SECONDS | ... | KEEPTTL] FIELDS COUNT FIELD VALUE...`. */
 function setAndExpire(before: Entry | undefined, call: Call): ReturnType<Apply> {
   const rest = [...call.args];
-  let [condition, unit, endMs]: [string, string, number] = ['', '', NEVER];
+  let [condition, unit, expiresMs]: [string, string, number] = ['', '', NEVER];
   for (let word = rest[0]?.toUpperCase(); word !== undefined && word !== 'FIELDS'; word = rest[0]?.toUpperCase()) {
     rest.shift();
     if (condition === '' && (word === 'FNX' || word === 'FXX')) condition = word;
     else if (unit === '' && (word === 'KEEPTTL' || isTimeUnit(word))) {
       unit = word;
-      if (isTimeUnit(word)) endMs = timeIn(word, rest.shift() ?? '', call.nowMs, 'hsetex');
+      if (isTimeUnit(word)) expiresMs = timeIn(word, rest.shift() ?? '', call.nowMs, 'hsetex');
     } else throw new CommandError(SYNTAX);
   }
   const pairs = namesIn(rest, 2);
@@ -142,6 +147,6 @@ function setAndExpire(before: Entry | undefined, call: Call): ReturnType<Apply> 
   if (condition !== '' && !names.every((name) => current.has(name) === (condition === 'FXX'))) return [0, before];
   const fields = draftOf(current, call);
   for (const [index, name] of names.entries()) fields.set(name, pairs[2 * index + 1] ?? '');
-  const after = withFields(before, fields, endsOf(before));
-  return [1, unit === 'KEEPTTL' ? after : withEnd(after, call, names, endMs)];
+  const after = withFields(before, fields, expiriesOf(before));
+  return [1, unit === 'KEEPTTL' ? after : withExpiry(after, call, names, expiresMs)];
 }

@@ -1,8 +1,8 @@
 /** Commands on hashes. A hash without fields does not exist. */
-import { hashOf } from '../hash-ends.ts';
+import { hashOf } from '../hash-expiry.ts';
 import { Failure, OK, Pairs, type Reply, Rows } from '../reply.ts';
 import type { Entry, Hash } from '../value.ts';
-import { drawn, scanned } from './collections.ts';
+import { sample, scanReply } from './collections.ts';
 import {
   ANY_NUMBER,
   type Apply,
@@ -25,19 +25,19 @@ const NO_FIELDS: Fields = new Map();
 
 export const fieldsOf = (entry: Entry | undefined): Fields => asType(entry, 'hash')?.fields ?? NO_FIELDS;
 
-export const endsOf = (entry: Entry | undefined): Hash['ends'] => asType(entry, 'hash')?.ends;
+export const expiriesOf = (entry: Entry | undefined): Hash['expiries'] => asType(entry, 'hash')?.expiries;
 
 /** Returns the expiry times without those of fields that are overwritten or removed. */
-export function endsWithout(entry: Entry | undefined, fields: Iterable<string>): Hash['ends'] {
-  const ends = endsOf(entry);
-  if (ends === undefined) return undefined;
-  const rest = new Map(ends);
+export function expiriesWithout(entry: Entry | undefined, fields: Iterable<string>): Hash['expiries'] {
+  const expiries = expiriesOf(entry);
+  if (expiries === undefined) return undefined;
+  const rest = new Map(expiries);
   for (const field of fields) rest.delete(field);
   return rest;
 }
 
-export const withFields = (before: Entry | undefined, fields: Fields, ends: Hash['ends']): Entry | undefined =>
-  fields.size === 0 ? undefined : changed(before, hashOf(fields, ends));
+export const withFields = (before: Entry | undefined, fields: Fields, expiries: Hash['expiries']): Entry | undefined =>
+  fields.size === 0 ? undefined : changed(before, hashOf(fields, expiries));
 
 export const HASH_COMMANDS: KeyCommands = {
   HGET: read(1, 1, (before, { args: [field = ''] }) => fieldsOf(before).get(field) ?? null),
@@ -52,7 +52,7 @@ export const HASH_COMMANDS: KeyCommands = {
   HEXISTS: read(1, 1, (before, { args: [field = ''] }) => (fieldsOf(before).has(field) ? 1 : 0)),
   HSTRLEN: read(1, 1, (before, { args: [field = ''] }) => fieldsOf(before).get(field)?.length ?? 0),
   HSCAN: read(1, ANY_NUMBER, (before, call) =>
-    scanned(fieldsOf(before), call, (field, value, isBare) => (isBare ? [field] : [field, value])),
+    scanReply(fieldsOf(before), call, (field, value, isBare) => (isBare ? [field] : [field, value])),
   ),
   HRANDFIELD: read(0, 2, randomFields),
   HSET: put(2, ANY_NUMBER, (before, call) => set(before, call, 'hset')),
@@ -67,18 +67,18 @@ export const HASH_COMMANDS: KeyCommands = {
   HDEL: put(1, ANY_NUMBER, (before, call) => {
     const fields = draftOf(fieldsOf(before), call);
     const removed = call.args.filter((field) => fields.delete(field)).length;
-    return [removed, removed === 0 ? before : withFields(before, fields, endsWithout(before, call.args))];
+    return [removed, removed === 0 ? before : withFields(before, fields, expiriesWithout(before, call.args))];
   }),
   HINCRBY: write(2, 2, (before, call) => {
     const [field = '', by] = call.args;
     const current = integerIn(fieldsOf(before).get(field) ?? '0', 'ERR hash value is not an integer');
     const sum = inRange(current + integerIn(by), 'ERR increment or decrement would overflow');
-    return [sum, withFields(before, draftOf(fieldsOf(before), call).set(field, String(sum)), endsOf(before))];
+    return [sum, withFields(before, draftOf(fieldsOf(before), call).set(field, String(sum)), expiriesOf(before))];
   }),
   HINCRBYFLOAT: write(2, 2, (before, call) => {
     const [field = '', by] = call.args;
     const sum = floatSum(fieldsOf(before).get(field) ?? '0', by, 'ERR hash value is not a float');
-    return [sum, withFields(before, draftOf(fieldsOf(before), call).set(field, sum), endsOf(before))];
+    return [sum, withFields(before, draftOf(fieldsOf(before), call).set(field, sum), expiriesOf(before))];
   }),
 };
 
@@ -90,16 +90,16 @@ function set(before: Entry | undefined, call: Call, command: string): ReturnType
   const { size } = current;
   const fields = draftOf(current, call);
   for (let at = 0; at < args.length; at += 2) fields.set(args[at] ?? '', args[at + 1] ?? '');
-  const ends = endsWithout(
+  const expiries = expiriesWithout(
     before,
     args.filter((_, at) => at % 2 === 0),
   );
-  return [fields.size - size, withFields(before, fields, ends)];
+  return [fields.size - size, withFields(before, fields, expiries)];
 }
 
-function randomFields(before: Entry | undefined, { args: [count, option], chance }: Call): Reply {
+function randomFields(before: Entry | undefined, { args: [count, option], seed }: Call): Reply {
   if (option !== undefined && option.toUpperCase() !== 'WITHVALUES') return new Failure('ERR syntax error');
-  const found = drawn([...fieldsOf(before)], count, chance);
+  const found = sample([...fieldsOf(before)], count, seed);
   if (count === undefined) return found[0]?.[0] ?? null;
   return option === undefined ? found.map(([field]) => field) : new Rows(found);
 }

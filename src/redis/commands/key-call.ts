@@ -13,8 +13,8 @@ export interface KeyCall {
 type Form = (words: readonly string[], name: string) => KeyCall;
 
 const FORMS: ReadonlyMap<string, Form> = new Map<string, Form>([
-  ['OBJECT', withPart],
-  ['MEMORY', withPart],
+  ['OBJECT', withSubcommand],
+  ['MEMORY', withSubcommand],
   ['LMOVE', within],
   [
     'RPOPLPUSH',
@@ -30,11 +30,11 @@ const FORMS: ReadonlyMap<string, Form> = new Map<string, Form>([
 /** `name` is in upper case. Errors: `CROSSSLOT`; `ERR` for a wrong number of keys. */
 export function keyCallOf(name: string, words: readonly string[]): KeyCall {
   const [key, ...args] = words;
-  return FORMS.get(name)?.(words, name) ?? atOnce(name, words) ?? { name, key, args };
+  return FORMS.get(name)?.(words, name) ?? nonBlocking(name, words) ?? { name, key, args };
 }
 
 /** Converts a blocking command to its non-blocking form, for transactions and scripts. */
-function atOnce(name: string, words: readonly string[]): KeyCall | undefined {
+function nonBlocking(name: string, words: readonly string[]): KeyCall | undefined {
   const call = blockingCallOf(name, words);
   if (call === undefined) return undefined;
   const [key = '', ...others] = call.keys;
@@ -42,8 +42,8 @@ function atOnce(name: string, words: readonly string[]): KeyCall | undefined {
   return { name: call.name, key, args: call.argsFor(key) };
 }
 
-function withPart([part = '', key, ...args]: readonly string[], name: string): KeyCall {
-  return { name: `${name} ${part.toUpperCase()}`, key, args };
+function withSubcommand([subcommand = '', key, ...args]: readonly string[], name: string): KeyCall {
+  return { name: `${name} ${subcommand.toUpperCase()}`, key, args };
 }
 
 /** Parses a move within one list: both keys must be the same. */

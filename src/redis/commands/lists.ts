@@ -1,5 +1,5 @@
 /** Commands on lists. A list without items does not exist. */
-import { NO_LIST, OK, type Reply } from '../reply.ts';
+import { NULL_ARRAY, OK, type Reply } from '../reply.ts';
 import type { Entry } from '../value.ts';
 import {
   ANY_NUMBER,
@@ -67,11 +67,11 @@ export const LIST_COMMANDS: KeyCommands = {
 };
 
 /** JavaScript limits the number of arguments per call. */
-const PART = 10_000;
+const CHUNK_ITEMS = 10_000;
 
 /** Prepends the items one by one, so the last one comes first. */
 function addFirst(items: string[], added: readonly string[]): void {
-  for (let at = 0; at < added.length; at += PART) items.unshift(...added.slice(at, at + PART).reverse());
+  for (let at = 0; at < added.length; at += CHUNK_ITEMS) items.unshift(...added.slice(at, at + CHUNK_ITEMS).reverse());
 }
 
 function addLast(items: string[], added: readonly string[]): void {
@@ -103,7 +103,7 @@ function pop(take: typeof takeFirst): Apply {
     const current = itemsOf(before);
     const most = count === undefined ? 1 : numberIn(count);
     if (most < 0) throw new CommandError('ERR value is out of range, must be positive');
-    if (before === undefined) return [count === undefined ? null : NO_LIST, before];
+    if (before === undefined) return [count === undefined ? null : NULL_ARRAY, before];
     if (most === 0) return [[], before];
     const items = draftOf(current, call);
     const taken = take(items, Math.min(most, items.length));
@@ -114,7 +114,7 @@ function pop(take: typeof takeFirst): Apply {
 function popNamed(take: typeof takeFirst): Apply {
   return (before, call) => {
     const current = itemsOf(before);
-    if (before === undefined) return [NO_LIST, before];
+    if (before === undefined) return [NULL_ARRAY, before];
     const items = draftOf(current, call);
     return [[...call.args, ...take(items, 1)], withItems(before, items)];
   };
@@ -125,7 +125,7 @@ function multiPop(before: Entry | undefined, call: Call): ReturnType<Apply> {
   const take = isLeft(side) ? takeFirst : takeLast;
   const count = countIn(options);
   const current = itemsOf(before);
-  if (before === undefined) return [NO_LIST, before];
+  if (before === undefined) return [NULL_ARRAY, before];
   const items = draftOf(current, call);
   const taken = take(items, Math.min(count, items.length));
   return [[key, taken], withItems(before, items)];

@@ -17,7 +17,7 @@ it('SPOP takes members out, any of them', () => {
   expect([key.run('SPOP'), key.run('SPOP 3')]).toEqual([null, new Set()]);
   const found = new Set<unknown>();
   for (let i = 0; i < 20; i++) {
-    key.chance = i / 20;
+    key.seed = i / 20;
     key.run('SADD a b c');
     found.add(key.run('SPOP'));
     expect(key.run('SCARD')).toBe(2);

@@ -1,7 +1,7 @@
 /** Commands on sets. A set without members does not exist. */
 import { Members, type Reply } from '../reply.ts';
 import type { Entry } from '../value.ts';
-import { drawn, scanned } from './collections.ts';
+import { sample, scanReply } from './collections.ts';
 import {
   ANY_NUMBER,
   asType,
@@ -40,7 +40,7 @@ export const SET_COMMANDS: KeyCommands = {
     const [count] = call.args;
     if (numberIn(count ?? '1') < 0) throw new CommandError('ERR value is out of range, must be positive');
     const members = draftOf(membersOf(before), call);
-    const found = drawn([...members], count, call.chance);
+    const found = sample([...members], count, call.seed);
     for (const member of found) members.delete(member);
     const reply: Reply = count === undefined ? (found[0] ?? null) : new Members(found);
     return [reply, found.length === 0 ? before : withMembers(before, members)];
@@ -52,9 +52,9 @@ export const SET_COMMANDS: KeyCommands = {
     return args.map((member) => (members.has(member) ? 1 : 0));
   }),
   SCARD: read(0, 0, (before) => membersOf(before).size),
-  SRANDMEMBER: read(0, 1, (before, { args: [count], chance }) => {
-    const found = drawn([...membersOf(before)], count, chance);
+  SRANDMEMBER: read(0, 1, (before, { args: [count], seed }) => {
+    const found = sample([...membersOf(before)], count, seed);
     return count === undefined ? (found[0] ?? null) : found;
   }),
-  SSCAN: read(1, ANY_NUMBER, (before, call) => scanned(membersOf(before).entries(), call, (member) => [member])),
+  SSCAN: read(1, ANY_NUMBER, (before, call) => scanReply(membersOf(before).entries(), call, (member) => [member])),
 };

@@ -1,7 +1,7 @@
 /** Commands on sorted sets, whose members are ordered by score, then by their bytes. */
-import { Double, formatDouble, NO_LIST, type Reply, Rows } from '../reply.ts';
+import { Double, formatDouble, NULL_ARRAY, type Reply, Rows } from '../reply.ts';
 import type { Entry } from '../value.ts';
-import { drawn, scanned } from './collections.ts';
+import { sample, scanReply } from './collections.ts';
 import {
   ANY_NUMBER,
   type Apply,
@@ -13,13 +13,13 @@ import {
   draftOf,
   floatIn,
   type KeyCommands,
-  keptFloatIn,
   numberIn,
   Options,
   put,
   rangeOf,
   read,
   SYNTAX,
+  storableFloatIn,
   write,
 } from './command.ts';
 
@@ -54,7 +54,7 @@ export const SORTED_SET_COMMANDS: KeyCommands = {
   ZADD: put(2, ANY_NUMBER, add),
   ZINCRBY: write(2, 2, (before, call) => {
     const [by, member = ''] = call.args;
-    const score = sumOf(scoresOf(before).get(member) ?? 0, keptFloatIn(by));
+    const score = sumOf(scoresOf(before).get(member) ?? 0, storableFloatIn(by));
     if (score === scoresOf(before).get(member)) return [new Double(score), before];
     return [new Double(score), withScores(before, draftOf(scoresOf(before), call).set(member, score))];
   }),
@@ -90,14 +90,14 @@ export const SORTED_SET_COMMANDS: KeyCommands = {
   ZREVRANGEBYSCORE: read(2, ANY_NUMBER, rangeAs('BYSCORE', 'REV')),
   ZRANGEBYLEX: read(2, ANY_NUMBER, rangeAs('BYLEX')),
   ZREVRANGEBYLEX: read(2, ANY_NUMBER, rangeAs('BYLEX', 'REV')),
-  ZRANDMEMBER: read(0, 2, (before, { args: [count, option], chance }) => {
+  ZRANDMEMBER: read(0, 2, (before, { args: [count, option], seed }) => {
     if (option !== undefined && option.toUpperCase() !== 'WITHSCORES') throw new CommandError(SYNTAX);
-    const found = drawn(ranked(before), count, chance);
+    const found = sample(ranked(before), count, seed);
     return count === undefined ? (found[0]?.[0] ?? null) : rankedReply(found, option !== undefined);
   }),
   ZSCAN: read(1, ANY_NUMBER, (before, call) =>
     // Clients expect these scores as strings, in both protocol versions.
-    scanned(scoresOf(before), call, (member, score) => [member, formatDouble(score)]),
+    scanReply(scoresOf(before), call, (member, score) => [member, formatDouble(score)]),
   ),
 };
 
@@ -132,14 +132,16 @@ function add(before: Entry | undefined, call: Call): ReturnType<Apply> {
   if ([options.has('NX'), options.has('GT'), options.has('LT')].filter(Boolean).length > 1)
     throw new CommandError('ERR GT, LT, and/or NX options at the same time are not compatible');
   if (isSum && pairs.length > 2) throw new CommandError('ERR INCR option supports a single increment-element pair');
-  const given = pairs.flatMap((text, at) => (at % 2 === 0 ? [[keptFloatIn(text), pairs[at + 1] ?? ''] as const] : []));
+  const given = pairs.flatMap((text, at) =>
+    at % 2 === 0 ? [[storableFloatIn(text), pairs[at + 1] ?? ''] as const] : [],
+  );
   const scores = draftOf(scoresOf(before), call);
   let [added, updated]: [number, number] = [0, 0];
   let sum: number | undefined;
   for (const [score, member] of given) {
     const current = scores.get(member);
     const next = isSum ? sumOf(current ?? 0, score) : score;
-    if (current === undefined ? options.has('XX') : isOutdone(options, current, next)) continue;
+    if (current === undefined ? options.has('XX') : isSkipped(options, current, next)) continue;
     sum = next;
     if (current === undefined) added++;
     else if (current !== next) updated++;
@@ -150,7 +152,7 @@ function add(before: Entry | undefined, call: Call): ReturnType<Apply> {
   return [options.has('CH') ? added + updated : added, after];
 }
 
-const isOutdone = (options: ReadonlySet<string>, current: number, next: number): boolean =>
+const isSkipped = (options: ReadonlySet<string>, current: number, next: number): boolean =>
   options.has('NX') || (options.has('GT') && next <= current) || (options.has('LT') && next >= current);
 
 function without(before: Entry | undefined, call: Call, members: readonly string[]): ReturnType<Apply> {
@@ -193,13 +195,13 @@ function multiPop(before: Entry | undefined, call: Call): ReturnType<Apply> {
   const word = side.toUpperCase();
   if (word !== 'MIN' && word !== 'MAX') throw new CommandError(SYNTAX);
   const [found, after] = taken(before, call, word, countIn(options));
-  return [found.length === 0 ? NO_LIST : [key, found], after];
+  return [found.length === 0 ? NULL_ARRAY : [key, found], after];
 }
 
 function popNamed(side: 'MIN' | 'MAX'): Apply {
   return (before, call) => {
     const [found, after] = taken(before, call, side, 1);
-    return [found.length === 0 ? NO_LIST : [...call.args, ...found.flat()], after];
+    return [found.length === 0 ? NULL_ARRAY : [...call.args, ...found.flat()], after];
   };
 }
 
@@ -221,7 +223,7 @@ function rank(isReversed: boolean) {
     if (option !== undefined && option.toUpperCase() !== 'WITHSCORE') throw new CommandError(SYNTAX);
     const scores = scoresOf(before);
     const score = scores.get(member);
-    if (score === undefined) return option === undefined ? null : NO_LIST;
+    if (score === undefined) return option === undefined ? null : NULL_ARRAY;
     let index = 0;
     for (const one of scores) if (isBefore(one, [member, score])) index++;
     if (isReversed) index = scores.size - 1 - index;

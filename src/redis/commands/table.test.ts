@@ -31,7 +31,7 @@ it('every command answers whatever it is given, and a read changes nothing', () 
       fc.constantFrom(...names),
       fc.array(argument, { maxLength: 6 }),
       (seed, name, args) => {
-        const { least = 0, most = 0 } = COMMANDS_ON_KEYS.get(name) ?? {};
+        const { minArgs: least = 0, maxArgs: most = 0 } = COMMANDS_ON_KEYS.get(name) ?? {};
         if (args.length < least || args.length > most) return;
         const key = new TestKey();
         key.run(seed);
@@ -47,8 +47,8 @@ it('every command answers whatever it is given, and a read changes nothing', () 
 });
 
 it('what can be repeated leaves the same the second time', () => {
-  const names = [...COMMANDS_ON_KEYS].flatMap(([name, { isWrite, isRepeatable }]) =>
-    isWrite && isRepeatable ? [name] : [],
+  const names = [...COMMANDS_ON_KEYS].flatMap(([name, { isWrite, isIdempotent }]) =>
+    isWrite && isIdempotent ? [name] : [],
   );
   fc.assert(
     fc.property(
@@ -56,7 +56,7 @@ it('what can be repeated leaves the same the second time', () => {
       fc.constantFrom(...names),
       fc.array(argument, { maxLength: 5 }),
       (seed, name, args) => {
-        const { least = 0, most = 0 } = COMMANDS_ON_KEYS.get(name) ?? {};
+        const { minArgs: least = 0, maxArgs: most = 0 } = COMMANDS_ON_KEYS.get(name) ?? {};
         if (args.length < least || args.length > most) return;
         const key = new TestKey();
         key.run(seed);

@@ -1,11 +1,11 @@
-import { entryAt, toStore } from '../hash-ends.ts';
+import { entryAt, toStore } from '../hash-expiry.ts';
 import {
   BigNumber,
   Double,
   Encoded,
   Failure,
   Members,
-  NO_LIST,
+  NULL_ARRAY,
   Pairs,
   type Reply,
   Rows,
@@ -21,7 +21,7 @@ import { COMMANDS_ON_KEYS } from './table.ts';
 export class TestKey {
   /** In ms since 1970. */
   nowMs = 1_700_000_000_000;
-  chance = 0;
+  seed = 0;
   entry: Entry | undefined;
   private stored: Entry | undefined;
   /** Number of writes. */
@@ -36,7 +36,7 @@ export class TestKey {
   apply(name: string, args: readonly string[]): unknown {
     const command = COMMANDS_ON_KEYS.get(name) ?? LUA_COMMANDS.get(name);
     if (command === undefined) throw new Error(`there is no ${name}`);
-    if (args.length < command.least || args.length > command.most) throw new Error(`${name} with ${args.length}`);
+    if (args.length < command.minArgs || args.length > command.maxArgs) throw new Error(`${name} with ${args.length}`);
     const { stored } = this;
     const isCurrent = stored !== undefined && (stored.expiresMs ?? NEVER) > this.nowMs;
     this.entry = isCurrent ? entryAt(this.nowMs, { ...stored, value: valueIn(storedValue(stored.value)) }) : undefined;
@@ -44,7 +44,7 @@ export class TestKey {
       const [reply, after] = command.apply(this.entry, {
         args,
         nowMs: this.nowMs,
-        chance: this.chance,
+        seed: this.seed,
         bytesMax: 1000,
         drafts: {},
       });
@@ -63,7 +63,8 @@ export class TestKey {
 }
 
 function plain(reply: Reply): unknown {
-  if (reply === null || reply === NO_LIST || typeof reply !== 'object') return reply === NO_LIST ? 'no list' : reply;
+  if (reply === null || reply === NULL_ARRAY || typeof reply !== 'object')
+    return reply === NULL_ARRAY ? 'no list' : reply;
   if (reply instanceof Status || reply instanceof Failure || reply instanceof Verbatim) return reply.text;
   if (reply instanceof BigNumber) return reply.digits;
   if (reply instanceof Double) return reply.value;

@@ -1,6 +1,6 @@
 /** Commands that compute a value from several keys, and return or store it. Each key is read separately, without a common snapshot. */
 import type { SiblingView } from '../../coordinator/api.ts';
-import { asType, CommandError, floatIn, numberIn, Options, SYNTAX, wrongNumber } from '../commands/command.ts';
+import { asType, CommandError, floatIn, numberIn, Options, SYNTAX, wrongArity } from '../commands/command.ts';
 import { sort } from '../commands/sort.ts';
 import { inRange, ranked, rankedReply } from '../commands/sorted-sets.ts';
 import type { Reply } from '../reply.ts';
@@ -24,7 +24,7 @@ export const COMBINATIONS: Readonly<Record<string, ProcedureOf>> = {
   ZUNIONSTORE: storeScores('UNION'),
   ZDIFFSTORE: storeScores('DIFF'),
   ZRANGESTORE: ([target, source, ...args], name) => {
-    if (target === undefined || source === undefined || args.length < 2) throw wrongNumber(name);
+    if (target === undefined || source === undefined || args.length < 2) throw wrongArity(name);
     return storing(target, [source], ([entry]) => {
       const { found, hasScores } = inRange(entry, args);
       if (hasScores) throw new CommandError(SYNTAX);
@@ -33,7 +33,7 @@ export const COMBINATIONS: Readonly<Record<string, ProcedureOf>> = {
   },
   SORT: storeSorted,
   BITOP: ([operation = '', target, ...sources], name) => {
-    if (target === undefined || sources.length === 0) throw wrongNumber(name);
+    if (target === undefined || sources.length === 0) throw wrongArity(name);
     const word = operation.toUpperCase();
     if (!Object.hasOwn(BIT_OPERATIONS, word)) throw new CommandError(SYNTAX);
     if (word === 'NOT' && sources.length > 1)
@@ -74,12 +74,12 @@ const entryIn = (found: SiblingView | undefined): Entry | undefined => found && 
 type Operation = 'UNION' | 'INTER' | 'DIFF';
 type Scores = ReadonlyMap<string, number>;
 
-interface Terms {
+interface Weighting {
   readonly weights: readonly number[];
   readonly aggregate: (one: number, other: number) => number;
 }
 
-const PLAIN: Terms = { weights: [], aggregate: (one, other) => one + other };
+const PLAIN: Weighting = { weights: [], aggregate: (one, other) => one + other };
 const NOTHING: Scores = new Map();
 
 function setOf(entry: Entry | undefined): Scores {
@@ -94,7 +94,7 @@ function scoresOf(entry: Entry | undefined): Scores {
 /** Opposite infinities add up to 0, and infinity times 0 is 0. */
 const orZero = (score: number): number => (Number.isNaN(score) ? 0 : score);
 
-function combined(operation: Operation, all: readonly Scores[], { weights, aggregate }: Terms = PLAIN): Scores {
+function combined(operation: Operation, all: readonly Scores[], { weights, aggregate }: Weighting = PLAIN): Scores {
   const [first = NOTHING, ...others] = all.map(
     (scores, index) =>
       new Map(Array.from(scores, ([member, score]) => [member, orZero(score * (weights[index] ?? 1))])),
@@ -114,7 +114,7 @@ function combined(operation: Operation, all: readonly Scores[], { weights, aggre
 
 function storeSets(operation: Operation): ProcedureOf {
   return ([target, ...sources], name) => {
-    if (target === undefined || sources.length === 0) throw wrongNumber(name);
+    if (target === undefined || sources.length === 0) throw wrongArity(name);
     return storing(target, sources, (entries) => ({
       type: 'set',
       members: new Set(combined(operation, entries.map(setOf)).keys()),
@@ -125,11 +125,11 @@ function storeSets(operation: Operation): ProcedureOf {
 function storeScores(operation: Operation): ProcedureOf {
   return ([target, ...words], name) => {
     const { keys, options } = countedKeys(words, name);
-    const { terms } = termsIn(options, keys.length, operation, false);
-    if (target === undefined) throw wrongNumber(name);
+    const { weighting } = weightingIn(options, keys.length, operation, false);
+    if (target === undefined) throw wrongArity(name);
     return storing(target, keys, (entries) => ({
       type: 'zset',
-      scores: combined(operation, entries.map(scoresOf), terms),
+      scores: combined(operation, entries.map(scoresOf), weighting),
     }));
   };
 }
@@ -137,9 +137,9 @@ function storeScores(operation: Operation): ProcedureOf {
 function returnScores(operation: Operation): ProcedureOf {
   return (words, name) => {
     const { keys, options } = countedKeys(words, name);
-    const { terms, hasScores } = termsIn(options, keys.length, operation, true);
+    const { weighting, hasScores } = weightingIn(options, keys.length, operation, true);
     return returning(keys, (entries) => {
-      const scores = combined(operation, entries.map(scoresOf), terms);
+      const scores = combined(operation, entries.map(scoresOf), weighting);
       return rankedReply(ranked({ value: { type: 'zset', scores }, expiresMs: NEVER }), hasScores);
     });
   };
@@ -162,20 +162,20 @@ function countCommon(membersOf: typeof setOf): ProcedureOf {
 
 /** `COUNT KEY... OPTION...` */
 function countedKeys([count, ...words]: readonly string[], name: string) {
-  if (count === undefined || words.length === 0) throw wrongNumber(name);
+  if (count === undefined || words.length === 0) throw wrongArity(name);
   const number = numberIn(count);
   if (number < 1) throw new CommandError(`ERR at least 1 input key is needed for '${name.toLowerCase()}' command`);
   if (number > words.length) throw new CommandError(SYNTAX);
   return { keys: words.slice(0, number), options: words.slice(number) };
 }
 
-const AGGREGATES: ReadonlyMap<string, Terms['aggregate']> = new Map([
+const AGGREGATES: ReadonlyMap<string, Weighting['aggregate']> = new Map([
   ['SUM', PLAIN.aggregate],
   ['MIN', Math.min],
   ['MAX', Math.max],
 ]);
 
-function termsIn(words: readonly string[], keys: number, operation: Operation, isReturned: boolean) {
+function weightingIn(words: readonly string[], keys: number, operation: Operation, isReturned: boolean) {
   const options = new Options(words);
   let [{ weights, aggregate }, hasScores] = [PLAIN, false];
   for (let option = options.next(); option !== undefined; option = options.next()) {
@@ -188,7 +188,7 @@ function termsIn(words: readonly string[], keys: number, operation: Operation, i
       aggregate = named;
     } else throw new CommandError(SYNTAX);
   }
-  return { terms: { weights, aggregate }, hasScores };
+  return { weighting: { weights, aggregate }, hasScores };
 }
 
 /** `SORT` with `STORE`. */

@@ -28,7 +28,7 @@ async function run(line: string, id: string = 'n1'): Promise<string> {
     const [key = '', ...rest] = args;
     const command = COMMANDS_ON_KEYS.get(name);
     if (command === undefined) throw new Error(name);
-    const change = updateOf([{ name, command, args: rest }], { version: 2, chance: 0 }, 1000);
+    const change = updateOf([{ name, command, args: rest }], { version: 2, seed: 0 }, 1000);
     const terms = { timeoutMs: 2000, context: undefined, returnValue: false };
     await api.keys.write({ bucket: 'redis', key, change, ...terms });
     return '';

@@ -3,7 +3,7 @@ import type { SiblingView } from '../../coordinator/api.ts';
 import { type Dot, sameDot } from '../../core/causality/dot.ts';
 import { UNLIMITED } from '../../core/cluster/bucket-properties.ts';
 import type { Condition } from '../../core/paxos/linearizable-write.ts';
-import { asType, CommandError, SYNTAX, wrongNumber } from '../commands/command.ts';
+import { asType, CommandError, SYNTAX, wrongArity } from '../commands/command.ts';
 import { Failure, OK, type Reply } from '../reply.ts';
 import { entryOf } from '../update.ts';
 import { storedValue } from '../value.ts';
@@ -20,7 +20,7 @@ export const MOVES: Readonly<Record<string, ProcedureOf>> = {
     return { ...keys, run: (access) => move(access, keys.writes, 1, renamed(keys.writes, true)) };
   },
   SMOVE: ([from, to, member, ...more], name) => {
-    if (member === undefined) throw wrongNumber(name);
+    if (member === undefined) throw wrongArity(name);
     const keys = named(from, to, more, name);
     return { ...keys, run: (access) => move(access, keys.writes, 1, withMember(keys.writes, member)) };
   },
@@ -36,11 +36,11 @@ export const MOVES: Readonly<Record<string, ProcedureOf>> = {
   },
 };
 
-type Both = readonly [from: string, to: string];
+type KeyPair = readonly [from: string, to: string];
 
 function named(from: string | undefined, to: string | undefined, more: readonly string[], name: string) {
-  if (from === undefined || to === undefined || more.length > 0) throw wrongNumber(name);
-  const both: Both = [from, to];
+  if (from === undefined || to === undefined || more.length > 0) throw wrongArity(name);
+  const both: KeyPair = [from, to];
   return { reads: both, writes: both };
 }
 
@@ -49,9 +49,9 @@ type Found = SiblingView | undefined;
 /** The new content of both keys, or the reply if there is nothing to move. */
 type Moved = { readonly source: Content | undefined; readonly target: Content } | { readonly reply: Reply };
 
-const contentOf = (found: SiblingView): Content => ({ ...found, lifeMs: found.expiresMs ?? UNLIMITED });
+const contentOf = (found: SiblingView): Content => ({ ...found, ttlMs: found.expiresMs ?? UNLIMITED });
 
-const isStill = (found: Found): Condition => sameValue(found?.dot);
+const ifUnchanged = (found: Found): Condition => sameValue(found?.dot);
 
 /**
  * Writes the destination, then the source, each with compare-and-set. If another client has moved the source first, the destination gets its old
@@ -59,7 +59,7 @@ const isStill = (found: Found): Condition => sameValue(found?.dot);
  */
 async function move(
   keys: KeyAccess,
-  [from, to]: Both,
+  [from, to]: KeyPair,
   done: Reply,
   next: (source: Found, current: Found) => Moved,
 ): Promise<Reply> {
@@ -71,15 +71,15 @@ async function move(
     if (!isOwn) replaced = current;
     const moved = next(source, replaced);
     if ('reply' in moved) {
-      if (isOwn) await keys.write(to, replaced && contentOf(replaced), isStill(current));
+      if (isOwn) await keys.write(to, replaced && contentOf(replaced), ifUnchanged(current));
       return moved.reply;
     }
-    copied = (await keys.write(to, moved.target, isStill(current)))?.written?.dot;
-    if (copied !== undefined && (await keys.write(from, moved.source, isStill(source))) !== undefined) return done;
+    copied = (await keys.write(to, moved.target, ifUnchanged(current)))?.written?.dot;
+    if (copied !== undefined && (await keys.write(from, moved.source, ifUnchanged(source))) !== undefined) return done;
   }
 }
 
-function renamed([from, to]: Both, isNew: boolean) {
+function renamed([from, to]: KeyPair, isNew: boolean) {
   return (source: Found, current: Found): Moved => {
     if (source === undefined) return { reply: new Failure('ERR no such key') };
     if (isNew && current !== undefined) return { reply: 0 };
@@ -87,7 +87,7 @@ function renamed([from, to]: Both, isNew: boolean) {
   };
 }
 
-function withMember([from, to]: Both, member: string) {
+function withMember([from, to]: KeyPair, member: string) {
   return (source: Found, current: Found): Moved => {
     const [rest, members] = [membersOf(source), source && membersOf(current)];
     if (members === undefined || !rest.delete(member)) return { reply: 0 };
@@ -101,11 +101,11 @@ const membersOf = (found: Found): Set<string> => new Set(found && asType(entryOf
 
 /** Returns the new set with the expiry of the previous one. */
 function contentWith(before: Found, members: ReadonlySet<string>): Content {
-  const life = before === undefined ? {} : { lifeMs: before.expiresMs ?? UNLIMITED };
-  return { ...storedValue({ type: 'set', members }), meta: [], ...life };
+  const expiry = before === undefined ? {} : { ttlMs: before.expiresMs ?? UNLIMITED };
+  return { ...storedValue({ type: 'set', members }), meta: [], ...expiry };
 }
 
-async function copy(keys: KeyAccess, [from, to]: Both, isReplacing: boolean): Promise<Reply> {
+async function copy(keys: KeyAccess, [from, to]: KeyPair, isReplacing: boolean): Promise<Reply> {
   const source = await keys.read(from);
   if (source === undefined) return 0;
   const written = await keys.write(to, contentOf(source), isReplacing ? undefined : { kind: 'absent' });

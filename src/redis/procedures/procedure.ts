@@ -30,11 +30,11 @@ export type ProcedureOf = (args: readonly string[], name: string) => Procedure |
 export interface Content extends StoredValue {
   readonly meta: SiblingView['meta'];
   /** As `ttlMs` in a write request: undefined for the bucket's default. */
-  readonly lifeMs?: number;
+  readonly ttlMs?: number;
 }
 
 /** Runs the procedure. Errors: {@link CommandError}. Those of the store become replies. */
-export async function carriedOut(
+export async function runProcedure(
   { run, writes }: Procedure,
   targets: ReadonlyMap<string, Target>,
   deps: GroupDeps,
@@ -105,14 +105,14 @@ export class KeyAccess {
   async write(name: string, content: Content | undefined, condition?: Condition): Promise<WriteResult | undefined> {
     const { buckets, service, written } = this.deps;
     const { bucket, key } = this.targetOf(name);
-    const { contentType = '', value = new Uint8Array(), meta = [], lifeMs } = content ?? {};
+    const { contentType = '', value = new Uint8Array(), meta = [], ttlMs } = content ?? {};
     const limit = valueBytesMax(service, bucket);
     if (value.length > limit && value.length > (await this.largestOf(name))) throw new CommandError(tooLong(limit));
     if (!buckets.isReady(bucket)) await buckets.whenWritable(bucket);
     const change = content === undefined ? DELETE : ({ kind: 'put', contentType, value, meta } as const);
-    const terms = { condition, context: undefined, returnValue: false, ttlMs: lifeMs, timeoutMs: this.leftMs() };
+    const common = { condition, context: undefined, returnValue: false, ttlMs, timeoutMs: this.leftMs() };
     try {
-      const result = await service.api.keys.write({ bucket, key, change, ...terms });
+      const result = await service.api.keys.write({ bucket, key, change, ...common });
       this.hasWritten = true;
       written(result.quorum.owners);
       return result;

@@ -2,9 +2,9 @@ import { expect, it } from 'vitest';
 import { InProcessCluster } from '../../../test/in-process-cluster.ts';
 import { isReply } from '../../../test/messages.ts';
 import { get } from '../../../test/requests.ts';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_LEAST, RELEASE_LEAST } from '../../protocol.ts';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../../protocol.ts';
 import { encodeReply } from '../reply.ts';
-import { decodeReplies, summarised, updateOf } from '../update.ts';
+import { decodeReplies, repliesFromSummary, updateOf } from '../update.ts';
 import { EVAL } from './lua-command.ts';
 
 async function startedWith(cluster: InProcessCluster): Promise<void> {
@@ -17,7 +17,7 @@ it('a script is not run twice if its answer is lost with a node, and still has i
   const cluster = new InProcessCluster({ partitions: 2 });
   await startedWith(cluster);
   const script = 'redis.call("RPUSH", KEYS[1], tostring({}), math.random()) return redis.call("LLEN", KEYS[1])';
-  const change = updateOf([{ name: 'EVAL', command: EVAL, args: [script, 'k'] }], { version: 2, chance: 0 }, 1000);
+  const change = updateOf([{ name: 'EVAL', command: EVAL, args: [script, 'k'] }], { version: 2, seed: 0 }, 1000);
   const terms = { timeoutMs: 2000, context: undefined, returnValue: false };
   const [first = 'n1'] = cluster.node('n1').api.ringOf('redis', 'k').preferenceList;
   const asked = cluster.ids.find((id) => id !== first) ?? 'n1';
@@ -30,7 +30,7 @@ it('a script is not run twice if its answer is lost with a node, and still has i
   await cluster.pass(1500);
   const { updated } = await cluster.settle(written);
   const { reply, summary = 0 } = updated ?? {};
-  const replies = reply === undefined ? summarised(summary, 1) : decodeReplies(reply);
+  const replies = reply === undefined ? repliesFromSummary(summary, 1) : decodeReplies(reply);
   expect([isLost, ...replies.map((reply) => encodeReply(reply, 2))]).toEqual([true, ':2\r\n']);
   cluster.loses = () => false;
   const { siblings } = await cluster.settle(cluster.node('n2').api.keys.get(get('k', { bucket: 'redis' })));
@@ -39,8 +39,8 @@ it('a script is not run twice if its answer is lost with a node, and still has i
 
 it('a node names the member that runs the previous release', async () => {
   const cluster = new InProcessCluster({ partitions: 1 });
-  cluster.versions.set('n3', { least: PROTOCOL_VERSION_LEAST, latest: PROTOCOL_VERSION - 1, release: RELEASE_LEAST });
+  cluster.versions.set('n3', { least: PROTOCOL_VERSION_MIN, latest: PROTOCOL_VERSION - 1, release: RELEASE_MIN });
   await startedWith(cluster);
   expect(cluster.node('n1').api.olderMember(PROTOCOL_VERSION)).toBe('n3');
-  expect(cluster.node('n1').api.olderMember(PROTOCOL_VERSION_LEAST)).toBeUndefined();
+  expect(cluster.node('n1').api.olderMember(PROTOCOL_VERSION_MIN)).toBeUndefined();
 });

@@ -104,7 +104,7 @@ describe('a script', () => {
   it('draws other numbers in each run, unless it sets a seed', () => {
     const draws = (script: string): number => {
       const results = Array.from({ length: 100 }, (_, index) => {
-        key.chance = index / 2 ** 32;
+        key.seed = index / 2 ** 32;
         return run(script);
       });
       return new Set(results).size;
@@ -125,11 +125,11 @@ describe('a script', () => {
   });
 
   it('has the same result whatever has run before', () => {
-    const chance = 'return {tostring({}), tostring(math.random()), tostring(os.clock())}';
-    const first = run(chance);
+    const seed = 'return {tostring({}), tostring(math.random()), tostring(os.clock())}';
+    const first = run(seed);
     run('local t = {} for i = 1, 1000 do t[i] = tostring(i) .. math.random() end return #t');
     run('while true do end');
-    expect(run(chance)).toEqual(first);
+    expect(run(seed)).toEqual(first);
   });
 });
 

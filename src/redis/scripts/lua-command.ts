@@ -8,7 +8,7 @@ import {
   type KeyCommand,
   type Outcome,
   withExpiry,
-  wrongNumber,
+  wrongArity,
 } from '../commands/command.ts';
 import { type KeyStep, planOf } from '../key-plan.ts';
 import { Failure, Members, Pairs, type Reply, Rows, Status } from '../reply.ts';
@@ -38,17 +38,17 @@ const OUT_OF_MEMORY = 'ERR the script was stopped at its memory or recursion lim
 const PANIC = 'ERR the script was stopped by an error of the interpreter: nothing was changed';
 
 /** Arguments: the script, its key, and what the script gets as `ARGV`. */
-const ARGS = { least: 2, most: ANY_NUMBER };
+const ARGS = { minArgs: 2, maxArgs: ANY_NUMBER };
 export const EVAL: KeyCommand = {
   ...ARGS,
   isWrite: true,
-  isRepeatable: false,
+  isIdempotent: false,
   apply: (before, call) => run(before, call, false),
 };
 export const EVAL_RO: KeyCommand = {
   ...ARGS,
   isWrite: false,
-  isRepeatable: true,
+  isIdempotent: true,
   apply: (before, call) => run(before, call, true),
 };
 export const LUA_COMMANDS: ReadonlyMap<string, KeyCommand> = new Map(Object.entries({ EVAL, EVAL_RO }));
@@ -56,7 +56,7 @@ export const LUA_COMMANDS: ReadonlyMap<string, KeyCommand> = new Map(Object.entr
 const run = (before: Entry | undefined, { args: [text = '', key, ...args], ...call }: Call, isReadOnly: boolean) =>
   runScript({ text, key, args, isReadOnly }, before, call);
 
-type Moment = Omit<Call, 'args'>;
+type CallEnv = Omit<Call, 'args'>;
 
 export interface Script {
   readonly text: string;
@@ -72,7 +72,7 @@ let lua: LuaMachine | undefined;
 const budget = new StepBudget();
 
 /** As in Redis, a script that fails keeps its earlier changes. Errors: {@link CommandError} if it exceeds a limit; then nothing changes. */
-export function runScript({ text, key, args, ...script }: Script, before: Entry | undefined, call: Moment): Outcome {
+export function runScript({ text, key, args, ...script }: Script, before: Entry | undefined, call: CallEnv): Outcome {
   lua ??= loadLua();
   const { code, flags } = bodyOf(text);
   const hasNoWrites = flags?.includes('no-writes');
@@ -156,10 +156,10 @@ class ScriptHost implements LuaHost {
     private readonly key: string | undefined,
     private readonly isReadOnly: boolean,
     public entry: Entry | undefined,
-    private readonly moment: Moment,
+    private readonly env: CallEnv,
     private readonly machine: LuaMachine,
   ) {
-    this.random = randomFrom(moment.chance);
+    this.random = randomFrom(env.seed);
   }
 
   call(bytes: Buffer): Buffer {
@@ -170,7 +170,7 @@ class ScriptHost implements LuaHost {
       reply = this.dispatch(name?.toUpperCase(), args);
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
-      reply = error.message === wrongNumber(name ?? '').message ? WRONG_NUMBER : error.reply;
+      reply = error.message === wrongArity(name ?? '').message ? WRONG_NUMBER : error.reply;
     }
     return Buffer.from(encodeForLua(reply, this.version), 'latin1');
   }
@@ -188,7 +188,7 @@ class ScriptHost implements LuaHost {
     if (name === 'PING') return args.length > 1 ? WRONG_NUMBER : (args[0] ?? new Status('PONG'));
     if (name === 'ECHO') return args.length > 1 ? WRONG_NUMBER : (args[0] ?? WRONG_NUMBER);
     if (name === 'TIME') {
-      this.time ??= timeReply(this.moment.nowMs);
+      this.time ??= timeReply(this.env.nowMs);
       return args.length > 0 ? WRONG_NUMBER : this.time;
     }
     const plan = planOf(name, args);
@@ -219,20 +219,20 @@ class ScriptHost implements LuaHost {
   private apply({ name, command, args }: KeyStep): Reply {
     this.machine.charge(stepsOfValue(name, this.entry));
     const { drafts } = this;
-    const { nowMs, bytesMax } = this.moment;
-    const chance = this.random();
+    const { nowMs, bytesMax } = this.env;
+    const seed = this.random();
     // Listed explicitly: a copy with `...` took a fifth of a script's time.
     const [reply, after, isChanged = after !== this.entry] = command.apply(this.entry, {
       args,
       nowMs,
-      chance,
+      seed,
       bytesMax,
       drafts,
     });
     if (after !== this.entry && after?.value.type === 'string' && after.value.text.length > bytesMax)
       throw new CommandError(`ERR the value would have more than ${bytesMax} bytes`);
     this.isChanged ||= isChanged;
-    this.entry = withExpiry(after, this.moment.newEndMs ?? NEVER);
+    this.entry = withExpiry(after, this.env.defaultExpiresMs ?? NEVER);
     return reply;
   }
 }

@@ -9,7 +9,7 @@ import {
   encodeReply,
   Failure,
   Members,
-  NO_LIST,
+  NULL_ARRAY,
   Pairs,
   type Reply,
   Rows,
@@ -65,7 +65,7 @@ export function encodeForLua(reply: Reply, version: number): string {
     scratch.writeBigInt64LE(BigInt(reply));
     return text(KIND.integer, scratch.toString('latin1', 0, 8));
   }
-  if (reply === null || reply === NO_LIST) return part(KIND.null, 0);
+  if (reply === null || reply === NULL_ARRAY) return part(KIND.null, 0);
   if (reply instanceof Status) return text(KIND.status, reply.text);
   if (reply instanceof Failure) return text(KIND.error, reply.text);
   if (reply instanceof Double) {

@@ -1,5 +1,5 @@
 import { CROSS_SLOT } from '../commands/blocking-call.ts';
-import { CommandError, numberIn, wrongNumber } from '../commands/command.ts';
+import { CommandError, numberIn, wrongArity } from '../commands/command.ts';
 import type { KeyPlan } from '../key-plan.ts';
 import { EVAL, EVAL_RO } from './lua-command.ts';
 import type { Scripts } from './scripts.ts';
@@ -9,7 +9,7 @@ export const SCRIPT_NAMES: readonly string[] = ['EVAL', 'EVALSHA', 'EVAL_RO', 'E
 
 /** `EVAL SCRIPT COUNT KEY... ARGUMENT...`. Errors: {@link CommandError}. */
 export function scriptPlan(name: string, [script, count, ...rest]: readonly string[], scripts: Scripts): KeyPlan {
-  if (script === undefined || count === undefined) throw wrongNumber(name);
+  if (script === undefined || count === undefined) throw wrongArity(name);
   const keys = numberIn(count);
   if (keys < 0) throw new CommandError("ERR Number of keys can't be negative");
   if (keys > rest.length) throw new CommandError("ERR Number of keys can't be greater than number of args");

@@ -67,9 +67,9 @@ export class Scripts {
   /** Runs a script without keys on this node, since it changes nothing. */
   runWithoutKey(text: string, args: readonly string[], isReadOnly: boolean): Reply {
     const { clock, random, limits } = this.service.options;
-    const moment = { nowMs: clock.wallMs(), chance: random.next(), bytesMax: limits.valueBytes, drafts: {} };
+    const env = { nowMs: clock.wallMs(), seed: random.next(), bytesMax: limits.valueBytes, drafts: {} };
     try {
-      return runScript({ text, key: undefined, args, isReadOnly }, undefined, moment)[0];
+      return runScript({ text, key: undefined, args, isReadOnly }, undefined, env)[0];
     } catch (error) {
       if (error instanceof CommandError) return error.reply;
       throw error;

@@ -11,11 +11,11 @@ export class StepBudget {
     const passedMs = Math.max(0, nowMs - this.filledMs);
     this.left = Math.min(STEPS_MAX, this.left + passedMs * STEPS_PER_MS);
     this.filledMs = nowMs;
-    return Math.max(STEPS_USUAL, this.left);
+    return Math.max(STEPS_FREE, this.left);
   }
 
   take(steps: number): void {
-    this.left = Math.max(0, this.left - Math.max(0, steps - STEPS_USUAL));
+    this.left = Math.max(0, this.left - Math.max(0, steps - STEPS_FREE));
   }
 }
 
@@ -25,7 +25,7 @@ export class StepBudget {
  */
 export const STEPS_MAX = 12_500_000;
 /** Steps that every script may take, about 8 ms. Locks and rate limits take a twentieth of them. */
-const STEPS_USUAL = 750_000;
+const STEPS_FREE = 750_000;
 /**
  * Refill rate. A processor executes 100,000 steps per ms. The rate must be far lower, or the bucket refills while a long script runs on a busy
  * machine.

@@ -127,11 +127,11 @@ function hintFacts({ targets, refused: rejected, damaged, bytes: used, bytesMax 
 const SETTLED_MS = 6000;
 
 function differences({ partitions, unheard }: SyncView): ComponentChildren {
-  const lasting = partitions.filter(({ forMs }) => forMs > SETTLED_MS);
-  const peers = Map.groupBy(lasting, ({ peer }) => peer);
+  const persistent = partitions.filter(({ forMs }) => forMs > SETTLED_MS);
+  const peers = Map.groupBy(persistent, ({ peer }) => peer);
   return (
     <>
-      {lasting.length === 0 && (unheard === 0 ? 'none: all owners agree' : 'none so far')}
+      {persistent.length === 0 && (unheard === 0 ? 'none: all owners agree' : 'none so far')}
       {[...peers].map(([peer, found]) => {
         const here = found.reduce((sum, { missingHere }) => sum + missingHere, 0);
         const there = found.reduce((sum, { missingThere }) => sum + missingThere, 0);

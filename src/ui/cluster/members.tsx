@@ -101,9 +101,9 @@ function Machine({ nodes, rows, ...facts }: MachineProps): VNode {
       </button>
     </>
   );
-  const isWhole = up === nodes.length;
+  const areAllUp = up === nodes.length;
   const state = (
-    <span class={`state ${isWhole ? 'up' : 'suspect'}`}>{isWhole ? 'up' : `${up} of ${nodes.length} up`}</span>
+    <span class={`state ${areAllUp ? 'up' : 'suspect'}`}>{areAllUp ? 'up' : `${up} of ${nodes.length} up`}</span>
   );
   return (
     <>

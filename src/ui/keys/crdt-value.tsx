@@ -57,7 +57,7 @@ export const isDataType = (name: string): name is CrdtType => Object.hasOwn(PART
 function Counter({ made, action, apply }: PartProps): VNode {
   const [step, setStep] = useState('1');
   const amount = Number(step);
-  const isWhole = step !== '' && Number.isSafeInteger(amount);
+  const isInteger = step !== '' && Number.isSafeInteger(amount);
   return (
     <div class="row counter">
       <output>{Number(made.increment ?? 0).toLocaleString('en')}</output>
@@ -65,10 +65,10 @@ function Counter({ made, action, apply }: PartProps): VNode {
         Step
         <input inputMode="numeric" size={5} value={step} onInput={(event) => setStep(event.currentTarget.value)} />
       </label>
-      <button type="button" disabled={action.isBusy || !isWhole} onClick={() => apply({ increment: -amount })}>
+      <button type="button" disabled={action.isBusy || !isInteger} onClick={() => apply({ increment: -amount })}>
         Subtract
       </button>
-      <button type="button" disabled={action.isBusy || !isWhole} onClick={() => apply({ increment: amount })}>
+      <button type="button" disabled={action.isBusy || !isInteger} onClick={() => apply({ increment: amount })}>
         Add
       </button>
     </div>

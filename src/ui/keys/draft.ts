@@ -25,8 +25,8 @@ export function draftOf({ contentType, value, valueBase64, meta, expires = 'neve
 /** The fields of an operation in a batch. */
 export function fieldsOf({ contentType, value, valueBase64, meta, expires, ttl }: Draft): object {
   const asked = ttl.trim();
-  const life = asked === 'never' ? { expires: asked } : asked === '' ? { expires } : { ttl: asked };
-  return { contentType, value, valueBase64, meta, ...life };
+  const expiry = asked === 'never' ? { expires: asked } : asked === '' ? { expires } : { ttl: asked };
+  return { contentType, value, valueBase64, meta, ...expiry };
 }
 
 /** A draft while it is being edited. */
@@ -71,7 +71,7 @@ export function offersFor(versions: readonly Version[]): readonly Offer[] {
   const name = texts.every((text) => text.trim().startsWith('{'))
     ? 'All fields, the newest of each'
     : `${all} lists joined`;
-  return [...offers, { name, draft: { ...draft, value, expires: latestEnd(versions) } }];
+  return [...offers, { name, draft: { ...draft, value, expires: latestExpiry(versions) } }];
 }
 
 /** Merges texts, the oldest first. Undefined if they are neither lists nor objects. */
@@ -133,11 +133,11 @@ function separatorOf(texts: readonly string[]): string | undefined {
 export function blankFor(versions: readonly Version[]): Draft {
   const [newest] = versions.toSorted((a, b) => Date.parse(b.lastModified) - Date.parse(a.lastModified));
   if (newest === undefined) return EMPTY;
-  return { ...draftOf(newest), value: '', valueBase64: undefined, expires: latestEnd(versions) };
+  return { ...draftOf(newest), value: '', valueBase64: undefined, expires: latestExpiry(versions) };
 }
 
 /** The merged value expires with the latest of them. */
-function latestEnd(versions: readonly Version[]): string {
+function latestExpiry(versions: readonly Version[]): string {
   const ends = versions.map(({ expires }) => expires ?? 'never');
   return ends.includes('never') ? 'never' : ends.reduce((a, b) => (Date.parse(a) < Date.parse(b) ? b : a));
 }

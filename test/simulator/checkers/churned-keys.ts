@@ -104,7 +104,7 @@ function notLast({ machines, clients, plan }: Simulation, one: ChurnedKey): stri
 }
 
 function isAlive(version: Uint8Array, nowMs: number): boolean {
-  const { isDeletion, expiresMs = Number.POSITIVE_INFINITY } = headOf(version);
+  const { isTombstone: isDeletion, expiresMs = Number.POSITIVE_INFINITY } = headOf(version);
   return !isDeletion && expiresMs > nowMs;
 }
 

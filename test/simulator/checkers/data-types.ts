@@ -9,7 +9,7 @@ import { mergedValues } from '../../../src/core/kinds/crdt/merged-value.ts';
 import type { Step } from '../../../src/core/kinds/crdt/operation.ts';
 import { duplicateIncrements } from '../../../src/core/kinds/crdt/sums.ts';
 import { isRemoval } from '../../../src/core/kinds/encoded-version.ts';
-import { lasting, visible } from '../../../src/core/kinds/reduction.ts';
+import { permanent, visible } from '../../../src/core/kinds/reduction.ts';
 import { digitsShown, type Fields, fieldsOf, isBrief, type TypedEvent } from '../data-types.ts';
 import type { Simulation } from '../simulation.ts';
 import { digitsOf } from '../typed-operations.ts';
@@ -196,7 +196,7 @@ function copiesOf(simulation: Simulation, { key, partition }: TypedEvent): reado
 }
 
 function textOf(siblings: readonly Sibling[]): string {
-  return lasting(siblings)
+  return permanent(siblings)
     .map(({ dot, version }) => `${formatDot(dot)}=${Buffer.from(version).toString('hex')}`)
     .join(', ');
 }

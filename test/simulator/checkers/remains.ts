@@ -121,7 +121,7 @@ function objectsAt(
     });
 }
 
-const isDeleted = ({ version }: Sibling): boolean => headOf(version).isDeletion;
+const isDeleted = ({ version }: Sibling): boolean => headOf(version).isTombstone;
 const endOf = ({ version }: Sibling): number => headOf(version).expiresMs ?? Number.POSITIVE_INFINITY;
 const named = (key: ObjectKey): string => `${bucketOf(key)} ${keyOf(key)}`;
 

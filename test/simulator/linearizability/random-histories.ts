@@ -45,9 +45,9 @@ export function arbitraryHistories<I, O extends Defined>(
   exchange: fc.Arbitrary<Exchange<I, O>>,
   operationsMax: number,
 ): fc.Arbitrary<readonly Operation<I, O>[]> {
-  const draft = fc.record({ exchange, calledAt: fc.nat(8), lasting: fc.nat(6), luck: fc.nat(3) });
+  const draft = fc.record({ exchange, calledAt: fc.nat(8), permanent: fc.nat(6), luck: fc.nat(3) });
   return fc.array(draft, { minLength: 1, maxLength: operationsMax, size: 'max' }).map((drafts) =>
-    drafts.map(({ exchange: [input, output], calledAt, lasting, luck }, process) => {
+    drafts.map(({ exchange: [input, output], calledAt, permanent: lasting, luck }, process) => {
       return { process, input, calledAt, returned: luck === 0 ? undefined : { at: calledAt + lasting, output } };
     }),
   );

@@ -18,7 +18,7 @@ export const CHURN_MUTATIONS: readonly Mutation[] = [
     name: 'deletes that were agreed on are remembered for ever',
     rule: 'L6',
     file: 'core/kinds/linearizable.js',
-    find: 'if (head.isDeletion && isStable(head.timestamp, sibling.dot))',
+    find: 'if (head.isTombstone && isStable(head.timestamp, sibling.dot))',
     replace: 'if (false)',
     checkers: ['remains'],
     seedsMax: 1,

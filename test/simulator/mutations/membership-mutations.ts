@@ -73,7 +73,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'nodes of two clusters of one name speak with each other',
     rule: 'H7',
-    file: 'core/cluster/affiliation.js',
+    file: 'core/cluster/cluster-identity.js',
     find: 'if (own.clusterId !== other.clusterId)',
     replace: 'if (false)',
     checkers: ['guests'],
@@ -100,7 +100,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the group that a recovery has replaced is spoken to',
     rule: 'R7',
-    file: 'core/cluster/affiliation.js',
+    file: 'core/cluster/cluster-identity.js',
     find: 'if (theirs === NEVER || own.recoveries.includes(theirs))',
     replace: "if (theirs === NEVER) return 'same'; if (own.recoveries.includes(theirs))",
     checkers: ['lost folders', 'liveness'],

@@ -29,7 +29,7 @@ export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
     name: 'an owner serves requests from whatever view',
     rule: 'H22',
     file: 'replica/ownership.js',
-    find: 'if (epoch < since && epoch < (this.stageBefore(partition)?.since ?? since)) {',
+    find: 'if (epoch < since && epoch < (this.previousStage(partition)?.since ?? since)) {',
     replace: 'if (false) {',
     checkers: LOSSES,
     seedsMax: 1,

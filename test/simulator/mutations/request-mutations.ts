@@ -191,7 +191,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
         const sequence = versions.reserveTimestamps(copy.apply(key, before, stored, dots));`,
     replace: `{}
         const sequence = versions.reserveTimestamps(copy.apply(key, before, stored, dots));
-        if (write.change.kind !== "delete") this.capacity.checkWrite(key, before, stored);`,
+        if (write.delta.kind !== "delete") this.capacity.checkWrite(key, before, stored);`,
     checkers: ['crash', 'refusals', 'convergence'],
     seedsMax: 5,
   },
@@ -273,7 +273,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     name: 'a page of a listing ends where its owners have looked, not behind its last key',
     rule: 'I6',
     file: 'core/key-page.js',
-    find: 'last !== undefined && known.length > limit ? behindKey(last.key) : next',
+    find: 'last !== undefined && known.length > limit ? keyAfter(last.key) : next',
     replace: 'next',
     checkers: ['listings'],
     seedsMax: 11,

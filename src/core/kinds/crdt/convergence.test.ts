@@ -160,7 +160,7 @@ class Counting {
     const total = left.reduce((sum, { by }) => sum + by, 0);
     for (const copy of owners.copies) {
       for (const isTidy of [false, true]) {
-        if (isTidy) copy.dropEnded();
+        if (isTidy) copy.dropExpired();
         const { value } = copy;
         expect((this.isInMap ? (value as { milk?: unknown } | undefined)?.milk : value) ?? 0).toBe(total);
       }
@@ -268,8 +268,8 @@ describe('set and map', () => {
     expect(one.value).toEqual({ name: 'Ada' });
     owners.send(one, one.operate({ type: 'map', steps: [add('new', 'tags'), increment(1, 'visits')] }));
     owners.settle();
-    for (const copy of owners.copies) expect(copy.value).toEqual({ name: 'Ada', tags: ['new'], visits: 1 });
-    one.dropEnded();
+    for (const copy of owners.copies) expect(copy.value).toEqual({ name: 'Ada', tags: ['new'], listener: 1 });
+    one.dropExpired();
     expect(decodeEntries(one.siblings).entries).toHaveLength(3);
   });
 });
@@ -302,7 +302,7 @@ describe('a value that expires', () => {
         for (const [i, { afterMs, member, ttlMs, by, isRemoval, dropsAt }] of steps.entries()) {
           nowMs += afterMs;
           check();
-          if (dropsAt !== undefined) owners[dropsAt].dropEnded();
+          if (dropsAt !== undefined) owners[dropsAt].dropExpired();
           const at = by === 'unaware' ? new TypedCopy(actor(3 + i)) : owners[by];
           at.nowMs = nowMs;
           const expiresMs = ttlMs === undefined ? undefined : nowMs + ttlMs;

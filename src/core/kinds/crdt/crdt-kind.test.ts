@@ -19,14 +19,14 @@ describe('receipts that have expired', () => {
     current.operate(by(1), receiptFor(current, 7));
     for (const copy of [away, current]) {
       copy.nowMs = 10 * LIFE_MS;
-      copy.dropEnded(() => false);
+      copy.dropExpired(() => false);
     }
     for (const [copy, other] of [
       [away, current],
       [current, away],
     ] as const) {
       copy.takeAllFrom(other);
-      copy.dropEnded();
+      copy.dropExpired();
       expect(copy.value).toBe(1);
     }
   });
@@ -37,11 +37,11 @@ describe('receipts that have expired', () => {
     for (let i = 0; i < 4000; i++) {
       copy.nowMs += everyMs;
       copy.operate(by(1), receiptFor(copy, i));
-      if (i % 50 === 0) copy.dropEnded(() => false);
+      if (i % 50 === 0) copy.dropExpired(() => false);
     }
     expect(count(copy)).toBeGreaterThan(400);
     expect(count(copy)).toBeLessThan(600 + 2 * 128 + 50);
-    copy.dropEnded();
+    copy.dropExpired();
     expect(count(copy)).toBeLessThan(200 + 128 + 50);
   });
 });

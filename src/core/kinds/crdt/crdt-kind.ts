@@ -4,8 +4,8 @@ import { type DotSet, EMPTY_DOTS, hasDot, union } from '../../causality/dot-set.
 import type { Sibling, Siblings } from '../../causality/sibling-list.ts';
 import { timestampAt, timestampMs } from '../../causality/timestamp.ts';
 import { isReceiptPage, isRemoval } from '../encoded-version.ts';
-import { figuresOf } from '../figures.ts';
-import type { IsStable, Kind, Remaining } from '../kind.ts';
+import type { ExpiryResult, IsStable, SiblingKind } from '../kind.ts';
+import { statsOf } from '../sibling-stats.ts';
 import {
   type DecodedEntries,
   decodeEntries,
@@ -22,17 +22,17 @@ import {
 import { duplicateIncrements } from './sums.ts';
 
 /** The parts of counters, sets and maps. None of them is the whole value, so the last write does not win here. */
-export const crdtKind: Kind = {
+export const crdtKind: SiblingKind = {
   reduce: withoutRemoved,
   visible: (siblings, _lwwUntil, nowMs) => visibleEntries(siblings, nowMs),
-  lasting,
-  withoutEnded: (siblings, _lwwUntil, nowMs, isStable) => withoutEndedParts(siblings, nowMs, isStable),
-  isGuard: () => true,
+  permanent,
+  withoutExpired: (siblings, _lwwUntil, nowMs, isStable) => withoutExpiredEntries(siblings, nowMs, isStable),
+  masksOlder: () => true,
 };
 
 /** Applies removals to the parts that they have waited for. */
 function withoutRemoved(siblings: Siblings): Siblings {
-  if (!figuresOf(siblings).outliving.some(({ version }) => isRemoval(version))) return siblings;
+  if (!statsOf(siblings).bookkeeping.some(({ version }) => isRemoval(version))) return siblings;
   const { entries } = decodeEntries(siblings);
   const removed = new Map<string, DotSet>();
   for (const { entry } of entries) {
@@ -56,7 +56,7 @@ function withoutRemoved(siblings: Siblings): Siblings {
 
 /** The parts that a read shows, with the receipts and removed states that are needed to add up sums. Empty if no value is left. */
 export function visibleEntries(siblings: Siblings, nowMs: number): Siblings {
-  if (figuresOf(siblings).ending.length === 0) return siblings;
+  if (statsOf(siblings).collectable.length === 0) return siblings;
   const { entries, receipts } = decodeEntries(withoutRemoved(siblings));
   const current = valuesOf(entries).flatMap((value) =>
     isValueExpired(value, nowMs) || value.every(({ entry }) => entry.kind === 'expiry') ? [] : value,
@@ -65,12 +65,12 @@ export function visibleEntries(siblings: Siblings, nowMs: number): Siblings {
   return current.length === 0 ? [] : [...new Set([...current, ...removed, ...receipts].map(({ sibling }) => sibling))];
 }
 
-function lasting(siblings: Siblings): Siblings {
-  const { ending, outliving } = figuresOf(siblings);
+function permanent(siblings: Siblings): Siblings {
+  const { collectable, bookkeeping } = statsOf(siblings);
   // A counter, set or map of which some part expires does not last.
-  if (ending.length === siblings.length) return [];
+  if (collectable.length === siblings.length) return [];
   if (onlyReceiptsExpire(siblings))
-    return outliving.length === 0 ? siblings : siblings.filter((one) => !outlivesValue(one));
+    return bookkeeping.length === 0 ? siblings : siblings.filter((one) => !outlivesValue(one));
   const { entries } = decodeEntries(siblings);
   const values = valuesOf(entries).filter((value) => value.every((one) => one.expiresMs === undefined));
   const kept = new Set(values.flat().map(({ sibling }) => sibling));
@@ -80,8 +80,8 @@ function lasting(siblings: Siblings): Siblings {
 
 /** Whether all siblings are parts, of which only receipts may end. */
 export function onlyReceiptsExpire(siblings: Siblings): boolean {
-  const { values, ending } = figuresOf(siblings);
-  return values === 0 && ending.every(({ version }) => isReceiptPage(version));
+  const { values, collectable } = statsOf(siblings);
+  return values === 0 && collectable.every(({ version }) => isReceiptPage(version));
 }
 
 /**
@@ -91,13 +91,13 @@ export function onlyReceiptsExpire(siblings: Siblings): boolean {
  * - receipts that have expired, once no duplicate of their operations can arrive from another owner. If one has arrived, they name an increment that
  *   is in the sums twice, and stay.
  */
-export function withoutEndedParts(siblings: Siblings, nowMs: number, isStable: IsStable): Remaining {
+export function withoutExpiredEntries(siblings: Siblings, nowMs: number, isStable: IsStable): ExpiryResult {
   const decoded = decodeEntries(siblings);
-  const ended = new Set<Sibling>();
-  let waitsSinceMs: number | undefined;
+  const expired = new Set<Sibling>();
+  let blockedSinceMs: number | undefined;
   const dropOrWait = (one: Sibling, sinceMs: number, canDrop: boolean): void => {
-    if (canDrop) ended.add(one);
-    else waitsSinceMs = Math.min(waitsSinceMs ?? nowMs, sinceMs);
+    if (canDrop) expired.add(one);
+    else blockedSinceMs = Math.min(blockedSinceMs ?? nowMs, sinceMs);
   };
   const needed = removalsFrom(decoded.entries, decoded.entries);
   for (const one of decoded.entries)
@@ -113,18 +113,18 @@ export function withoutEndedParts(siblings: Siblings, nowMs: number, isStable: I
     const canDrop = isStable(timestampAt(expiresMs));
     for (const { sibling } of value) dropOrWait(sibling, expiresMs, canDrop);
   }
-  const expiredReceipts = endedPages(decoded, nowMs);
-  const unstable = new Set(expiredReceipts.filter(({ endedMs }) => !isStable(timestampAt(endedMs))));
+  const expiredReceipts = expiredPages(decoded, nowMs);
+  const unstable = new Set(expiredReceipts.filter(({ expiredMs }) => !isStable(timestampAt(expiredMs))));
   const untilMs = awaitedUntilMs([...unstable]);
   for (const one of expiredReceipts)
-    dropOrWait(one.sibling, one.endedMs, !unstable.has(one) || timestampMs(one.timestamp) > untilMs);
-  return { siblings: siblings.filter((one) => !ended.has(one)), waitsSinceMs };
+    dropOrWait(one.sibling, one.expiredMs, !unstable.has(one) || timestampMs(one.timestamp) > untilMs);
+  return { siblings: siblings.filter((one) => !expired.has(one)), blockedSinceMs };
 }
 
-type EndedPage = ReceiptPage & { readonly endedMs: number };
+type ExpiredPage = ReceiptPage & { readonly expiredMs: number };
 
 /** The pages of receipts that have expired, without those that name an increment which is in the sums twice. */
-function endedPages(decoded: DecodedEntries, nowMs: number): readonly EndedPage[] {
+function expiredPages(decoded: DecodedEntries, nowMs: number): readonly ExpiredPage[] {
   const expiredReceipts = decoded.receipts.flatMap((one) =>
     one.expiresMs !== undefined && one.expiresMs <= nowMs ? { ...one, endedMs: one.expiresMs } : [],
   );
@@ -139,7 +139,7 @@ function endedPages(decoded: DecodedEntries, nowMs: number): readonly EndedPage[
  * are kept that were written until then, and for as long after it as a receipt lives. Together with those that have not expired, that is three times
  * as much as usual.
  */
-function awaitedUntilMs(unstable: readonly EndedPage[]): number {
-  const [first] = unstable.toSorted((a, b) => a.endedMs - b.endedMs);
-  return first === undefined ? 0 : first.endedMs + (first.endedMs - timestampMs(first.timestamp));
+function awaitedUntilMs(unstable: readonly ExpiredPage[]): number {
+  const [first] = unstable.toSorted((a, b) => a.expiredMs - b.expiredMs);
+  return first === undefined ? 0 : first.expiredMs + (first.expiredMs - timestampMs(first.timestamp));
 }

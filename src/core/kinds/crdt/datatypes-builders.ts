@@ -7,7 +7,7 @@ import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../../causality/ti
 import type { IsStable } from '../kind.ts';
 import { lastTimestamp, reduce, visible } from '../reduction.ts';
 import { applyOperation, type OperationContext } from './apply-operation.ts';
-import { withoutEndedParts } from './crdt-kind.ts';
+import { withoutExpiredEntries } from './crdt-kind.ts';
 import { decodeEntries } from './entries.ts';
 import { mergedValues } from './merged-value.ts';
 import type { Operation, Step } from './operation.ts';
@@ -94,9 +94,9 @@ export class TypedCopy {
   }
 
   /** Drops what has ended. By default all owners know every write. */
-  dropEnded(isStable: IsStable = () => true): void {
+  dropExpired(isStable: IsStable = () => true): void {
     const { siblings, context } = this.copy.stored();
-    const left = withoutEndedParts(siblings, this.nowMs, isStable);
+    const left = withoutExpiredEntries(siblings, this.nowMs, isStable);
     this.copy.keep({ siblings: left.siblings, context }, this.copy.causalClock);
   }
 

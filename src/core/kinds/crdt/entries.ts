@@ -17,7 +17,7 @@ import type { Dot } from '../../causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, hasDot, readDotSet, without, writeDotSet } from '../../causality/dot-set.ts';
 import type { Sibling } from '../../causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../../causality/timestamp.ts';
-import { isCrdtEntry, isReceiptPage, isRemoval, mayEnd } from '../encoded-version.ts';
+import { isCollectable, isCrdtEntry, isReceiptPage, isRemoval } from '../encoded-version.ts';
 import { CRDT_TYPES, type CrdtTag, type CrdtType, encodeVersion, headOf, openCrdtEntry } from '../version.ts';
 import { fieldHash, ReceiptList } from './receipt-list.ts';
 import { LatestStates, NO_STATES, readSumStates, type SumState, writeSumStates } from './sum-states.ts';
@@ -207,7 +207,7 @@ export function typesIn(siblings: readonly Sibling[]): readonly ValueType[] {
 
 /** Whether one of the siblings is a part of this type that does not end. */
 export const hasPermanentEntry = (siblings: readonly Sibling[], type: CrdtType): boolean =>
-  siblings.some(({ version }) => !mayEnd(version) && headOf(version).crdtTag === type);
+  siblings.some(({ version }) => !isCollectable(version) && headOf(version).crdtTag === type);
 
 /** The context without the dots of `excluded`. */
 export function contextWithout(
@@ -261,14 +261,14 @@ export function encodeEntry(
     sinceMs,
   }: Pick<DecodedEntry, 'timestamp' | 'expiresMs'> & { readonly sinceMs: number | undefined },
 ): Uint8Array {
-  const isDeletion = entry.kind === 'removal' || entry.kind === 'removed sums';
+  const isTombstone = entry.kind === 'removal' || entry.kind === 'removed sums';
   const out = scratch
     .reset()
     .varint(sinceMs ?? 0)
     .u8(KINDS.indexOf(kindOf(entry)))
     .string(entry.field);
   writeRest(out, entry);
-  return entryVersion(type, out.view(), timestamp, isDeletion ? undefined : expiresMs, isDeletion);
+  return entryVersion(type, out.view(), timestamp, isTombstone ? undefined : expiresMs, isTombstone);
 }
 
 function writeRest(out: ByteWriter, entry: CrdtEntry): void {
@@ -301,9 +301,9 @@ function entryVersion(
   value: Uint8Array,
   timestamp: Timestamp,
   expiresMs: number | undefined,
-  isDeletion: boolean,
+  isTombstone: boolean,
 ): Uint8Array {
-  return encodeVersion({ timestamp, expiresMs, isDeletion, crdtTag, receipts: [], contentType: '', meta: [], value });
+  return encodeVersion({ timestamp, expiresMs, isTombstone, crdtTag, receipts: [], contentType: '', meta: [], value });
 }
 
 function readEntry(source: ByteReader): CrdtEntry {

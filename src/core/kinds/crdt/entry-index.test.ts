@@ -5,7 +5,7 @@ import { actor } from '../../causality/causality-builders.ts';
 import { type Container, EMPTY_CONTAINER, replaceCovered } from '../../causality/container.ts';
 import type { Actor } from '../../causality/dot.ts';
 import { EMPTY_DOTS } from '../../causality/dot-set.ts';
-import { difference, LONG } from '../../causality/sibling-list.ts';
+import { difference, LONG_LIST } from '../../causality/sibling-list.ts';
 import type { Timestamp } from '../../causality/timestamp.ts';
 import { applyOperation, type OperationContext, type OperationDelta } from './apply-operation.ts';
 import { add, assign, increment, remove } from './datatypes-builders.ts';
@@ -20,7 +20,7 @@ interface Change {
 }
 
 const FIELDS = ['', 'tags', 'visits', 'name'];
-const members = fc.integer({ min: 0, max: LONG + 20 }).map((i) => `member ${i}`);
+const members = fc.integer({ min: 0, max: LONG_LIST + 20 }).map((i) => `member ${i}`);
 const stepOn = (field: string) =>
   fc.oneof(
     { weight: 6, arbitrary: members.map((member) => add(member, field)) },
@@ -77,7 +77,7 @@ it('finds all that decides what an operation changes', () => {
         container = next;
         count += added.length + 1;
       };
-      const first = Array.from({ length: LONG + 10 }, (_, i) => add(`member ${i}`, 'tags'));
+      const first = Array.from({ length: LONG_LIST + 10 }, (_, i) => add(`member ${i}`, 'tags'));
       change({ by: actor(1, 1), steps: [...first, increment(1, 'visits')], ttlMs, repeats: false });
       for (const one of all) change(one);
     }),

@@ -4,7 +4,7 @@
  * Law: `operate` makes the same change of what {@link affectedBy} finds as of the whole list.
  */
 import { compareDots } from '../../causality/dot.ts';
-import { type Difference, inOrder, LONG, type Sibling, type Siblings } from '../../causality/sibling-list.ts';
+import { type Difference, inOrder, LONG_LIST, type Sibling, type Siblings } from '../../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../../causality/timestamp.ts';
 import { type CrdtType, headOf } from '../version.ts';
 import {
@@ -37,11 +37,11 @@ export function affectedBy(
   nowMs: number,
   setsExpiry: boolean,
 ): AffectedEntries | undefined {
-  if (siblings.length < LONG) return undefined;
+  if (siblings.length < LONG_LIST) return undefined;
   let index = indexes.get(siblings);
   if (index === undefined) {
     index = new EntryIndex();
-    index.change({ gone: [], added: siblings });
+    index.change({ removed: [], added: siblings });
     indexes.set(siblings, index);
   }
   return index.affectedBy(siblings, operation, nowMs, setsExpiry);
@@ -49,10 +49,10 @@ export function affectedBy(
 
 /** Moves the index along when one list has replaced another. */
 export function moveIndex(before: Siblings, after: Siblings, changed: Difference): void {
-  const index = before === after || before.length < LONG ? undefined : indexes.get(before);
+  const index = before === after || before.length < LONG_LIST ? undefined : indexes.get(before);
   if (index === undefined) return;
   indexes.delete(before);
-  if (after.length < LONG) return;
+  if (after.length < LONG_LIST) return;
   index.change(changed);
   indexes.set(after, index);
 }
@@ -77,8 +77,8 @@ class EntryIndex {
   /** The part of a field that was written last. Undefined if it has gone. */
   private latest: DecodedEntry | undefined;
 
-  change({ gone, added }: Difference): void {
-    for (const sibling of gone) this.count(sibling, -1);
+  change({ removed, added }: Difference): void {
+    for (const sibling of removed) this.count(sibling, -1);
     for (const sibling of added) this.count(sibling, 1);
   }
 

@@ -1,5 +1,5 @@
 /** Parses operations as clients send them, in JSON or MessagePack. {@link ./operation.ts} has the internal form. */
-import { hasUtf8 } from '../../bytes.ts';
+import { isWellFormed } from '../../bytes.ts';
 import { KEY_BYTES_MAX } from '../../ids.ts';
 import type { Step } from './operation.ts';
 
@@ -91,7 +91,7 @@ function textsIn(input: unknown, name: string, fail: Fail): readonly string[] {
 /** Why the text cannot be a member or the name of a field. Undefined if it can. */
 function textProblem(input: unknown): string | undefined {
   if (typeof input !== 'string') return 'expected text';
-  if (!hasUtf8(input)) return 'a lone surrogate is not valid UTF-8';
+  if (!isWellFormed(input)) return 'a lone surrogate is not valid UTF-8';
   return Buffer.byteLength(input) > KEY_BYTES_MAX ? `expected at most ${KEY_BYTES_MAX} bytes` : undefined;
 }
 

@@ -1,5 +1,5 @@
 import { actorIncarnation, actorMember, compareDots, type Dot, sameMember } from '../../causality/dot.ts';
-import { type DotSet, floorIncarnation, hasDot, unbrokenUpTo } from '../../causality/dot-set.ts';
+import { contiguousUpTo, type DotSet, floorIncarnation, hasDot } from '../../causality/dot-set.ts';
 import type { Sibling } from '../../causality/sibling-list.ts';
 import {
   type CrdtEntry,
@@ -26,7 +26,7 @@ const NONE: readonly never[] = [];
  * since. A sum of an earlier start of its node must be retired (rule C9).
  */
 export function mayContinue(causalClock: DotSet, { actor, counter }: Dot, earlier: Dot): boolean {
-  if (earlier.actor === actor) return unbrokenUpTo(causalClock, earlier) >= counter - 1;
+  if (earlier.actor === actor) return contiguousUpTo(causalClock, earlier) >= counter - 1;
   if (!sameMember(earlier.actor, actor) || earlier.actor > actor) return false;
   return floorIncarnation(causalClock, actorMember(actor)) >= actorIncarnation(actor) - 1;
 }

@@ -1,0 +1,104 @@
+import type { LineSplitter } from '../../core/line-splitter.ts';
+import type { TextReader } from './file-decoder.ts';
+
+/**
+ * Converts JSON text in any common layout to NDJSON for a {@link LineSplitter}, one document per line:
+ *
+ * 1. With the line endings of any system, including a single `\r`.
+ * 2. As lines, as one array, or as pretty-printed objects, such as those from `jq`.
+ *
+ * JSON escapes line breaks in strings, so those in the bytes are never part of a value.
+ */
+export class JsonReader implements TextReader {
+  private readonly flattener: JsonFlattener | undefined;
+  private endsWithReturn = false;
+
+  /** `beginning`: the first characters. */
+  constructor(
+    private readonly lines: LineSplitter,
+    beginning: string,
+  ) {
+    if (/^\s*(?:\[|\{[ \t]*[\r\n])/.test(beginning)) this.flattener = new JsonFlattener();
+  }
+
+  /** Identifies the last document in error messages. */
+  get name(): string {
+    return `${this.flattener === undefined ? 'line' : 'item'} ${this.lines.count}`;
+  }
+
+  push(text: Buffer): void {
+    this.endLines(text);
+    this.flattener?.rewrite(text);
+    this.lines.push(text);
+  }
+
+  /** Errors: an Error if the text ends within an array. */
+  end(): void {
+    this.lines.end();
+    if (this.flattener?.isInList) throw new Error('it ends within an array: the rest is missing');
+  }
+
+  /** Converts all line endings to `\n`. If a `\r\n` is split between two chunks, the `\n` becomes a space. */
+  private endLines(text: Buffer): void {
+    if (text.length === 0) return;
+    if (this.endsWithReturn && text[0] === NEWLINE) text[0] = BLANK;
+    this.endsWithReturn = text.at(-1) === RETURN;
+    for (let at = text.indexOf(RETURN); at >= 0; at = text.indexOf(RETURN, at + 1))
+      if (text[at + 1] !== NEWLINE) text[at] = NEWLINE;
+  }
+}
+
+/** Puts each item of an array, and each object, on a single line, and changes nothing else. */
+class JsonFlattener {
+  isInList = false;
+  /** The nesting depth of the position within the document. */
+  private depth = 0;
+  private isInText = false;
+  private isEscaped = false;
+  /** Nothing has been written to the current line yet. */
+  private isBlank = true;
+
+  rewrite(text: Buffer): void {
+    for (let at = 0; at < text.length; at++) {
+      const byte = text[at] ?? BLANK;
+      if (this.isInText) this.passText(byte);
+      else if (this.depth === 0 && this.endsDocument(byte)) {
+        text[at] = this.isBlank ? BLANK : NEWLINE;
+        this.isBlank = true;
+      } else if (byte === NEWLINE || byte === RETURN) text[at] = BLANK;
+      else if (byte > BLANK) this.pass(byte);
+    }
+  }
+
+  private passText(byte: number): void {
+    if (this.isEscaped) this.isEscaped = false;
+    else if (byte === BACKSLASH) this.isEscaped = true;
+    else if (byte === QUOTE) this.isInText = false;
+  }
+
+  private endsDocument(byte: number): boolean {
+    if (byte === LIST_BEGINS || byte === LIST_ENDS) {
+      this.isInList = byte === LIST_BEGINS;
+      return true;
+    }
+    return this.isInList ? byte === COMMA : byte === NEWLINE;
+  }
+
+  private pass(byte: number): void {
+    this.isBlank = false;
+    if (byte === QUOTE) this.isInText = true;
+    else if (byte === OBJECT_BEGINS || byte === LIST_BEGINS) this.depth++;
+    else if (byte === OBJECT_ENDS || byte === LIST_ENDS) this.depth = Math.max(0, this.depth - 1);
+  }
+}
+
+const NEWLINE = 0x0a;
+const RETURN = 0x0d;
+const BLANK = 0x20;
+const QUOTE = 0x22;
+const COMMA = 0x2c;
+const BACKSLASH = 0x5c;
+const LIST_BEGINS = 0x5b;
+const LIST_ENDS = 0x5d;
+const OBJECT_BEGINS = 0x7b;
+const OBJECT_ENDS = 0x7d;

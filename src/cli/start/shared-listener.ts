@@ -1,0 +1,206 @@
+/**
+ * The shared address of a machine with several processes. It passes whole connections to them, at a cost of 40 µs of processor time each, so requests
+ * have no overhead.
+ */
+import type { ChildProcess } from 'node:child_process';
+import { createServer, type Socket } from 'node:net';
+import { httpUrl } from '../../core/http-url.ts';
+import { cannotListen } from '../../errors.ts';
+import type { Metrics, ProcessMessage, SupervisorMessage } from '../../serving/machine-process.ts';
+import { type Candidate, chooseProcess } from '../connection-choice.ts';
+import { HEARTBEAT_MS, type Liveness } from '../hang-detector.ts';
+import { sayNonBlocking } from '../terminal.ts';
+
+/** A process that has not returned its metrics by then is omitted. */
+const METRICS_MS = 2000;
+/** A connection that a responsive process has not confirmed by then was lost, because the process had no descriptor for it. */
+const CONFIRMATION_MS = 5000;
+
+interface AddressOptions {
+  readonly host: string;
+  readonly port: number;
+  /** The maximum number of connections that wait for a process. Each takes a descriptor here. */
+  readonly waitingMax: number;
+  /** Called with a `FatalError` that has host and port if listening fails. */
+  readonly failed: (error: Error) => void;
+}
+
+export class SharedListener {
+  /** `pauseOnConnect`: nothing is read here, so that the process which gets the connection receives all of it. */
+  private readonly server = createServer({ pauseOnConnect: true, allowHalfOpen: true, noDelay: true }, (socket) =>
+    this.handOver(socket),
+  );
+  /** The processes that serve clients. The one selected last is at the end. */
+  private readonly processes = new Set<ServingProcess>();
+
+  constructor(private readonly options: AddressOptions) {
+    const { host, port, waitingMax, failed } = options;
+    const url = httpUrl(host, port);
+    this.server.maxConnections = waitingMax;
+    this.server.once('drop', () => sayNonBlocking(`${url} refuses clients whenever ${waitingMax} wait for a process`));
+    this.server.on('error', (cause) => {
+      if (this.server.listening) sayNonBlocking(`${url} could not accept a client: ${cause.message}`);
+      else failed(cannotListen(url, 'http', cause));
+    });
+  }
+
+  /**
+   * Adds a process. It gets connections from its first report on, until it closes or ends. Call the returned function with the result of each check of
+   * its heartbeats, and with `hung` only once it was killed.
+   */
+  add(child: ChildProcess): (liveness: Liveness) => void {
+    const added = new ServingProcess(child);
+    child.on('message', (message: ProcessMessage) => {
+      if (message.kind === 'collect') void this.collect(added, message.request);
+      else if (message.kind === 'closed') this.remove(added);
+      else if (added.receive(message)) this.include(added);
+    });
+    // By now all of its messages have been read. `disconnect` is not emitted if a process dies while a connection is being sent to it.
+    child.once('close', () => this.remove(added));
+    return (liveness) => {
+      // A killed process that waits for a disk may not end for a long time, but it never reads from a connection again.
+      if (liveness === 'hung') this.remove(added);
+      else if (added.checked(liveness === 'silent')) this.rebalance();
+    };
+  }
+
+  private include(changed: ServingProcess): void {
+    this.processes.add(changed);
+    this.rebalance();
+    if (!this.server.listening) this.server.listen(this.options.port, this.options.host);
+  }
+
+  private remove(gone: ServingProcess): void {
+    if (!this.processes.delete(gone)) return;
+    this.rebalance();
+    for (const socket of gone.takeBackAll()) this.handOver(socket);
+    // Clients are refused as by a stopped node, and switch to another machine.
+    if (this.processes.size === 0 && this.server.listening) this.server.close();
+  }
+
+  /** Reports the machine's readiness, and reassigns the connections that wait for silent processes. */
+  private rebalance(): void {
+    const all = [...this.processes];
+    const isReady = all.some((one) => one.isReady && !one.isSilent);
+    for (const one of all) one.send({ kind: 'machine', isReady });
+    for (const socket of all.flatMap((one) => (one.isSilent ? one.takeBackUnsent() : []))) this.handOver(socket);
+  }
+
+  private handOver(socket: Socket): void {
+    const chosen = chooseProcess(this.processes);
+    if (chosen === undefined) return void socket.destroy();
+    this.processes.delete(chosen);
+    this.processes.add(chosen);
+    chosen.give(socket);
+  }
+
+  private async collect(requester: ServingProcess, request: number): Promise<void> {
+    const all = await Promise.all(
+      [...this.processes].filter((one) => one === requester || !one.isSilent).map((one) => one.metrics()),
+    );
+    requester.send({ kind: 'all-metrics', request, metrics: all.filter((metrics) => metrics !== undefined) });
+  }
+}
+
+class ServingProcess implements Candidate {
+  isReady = false;
+  isSilent = false;
+  isFull = false;
+  open = 0;
+  /** Connections that can still go to another process, the oldest first. */
+  private readonly unsent: Socket[] = [];
+  /**
+   * The connection that was sent and is not confirmed. It can go to another process only once this one cannot read from it any more: otherwise both
+   * would get parts of it. Sending one at a time costs nothing, since Node also awaits an acknowledgement for each.
+   */
+  private sent: { readonly socket: Socket; waitedMs: number } | undefined;
+  private lastConnection = 0;
+  private hasReported = false;
+  private lastRequest = 0;
+  private readonly requests = new Map<number, (metrics: Metrics) => void>();
+
+  constructor(private readonly child: ChildProcess) {}
+
+  get waiting(): number {
+    return this.unsent.length + (this.sent === undefined ? 0 : 1);
+  }
+
+  give(socket: Socket): void {
+    this.unsent.push(socket);
+    if (this.sent === undefined) this.sendNext();
+  }
+
+  takeBackUnsent(): readonly Socket[] {
+    return this.unsent.splice(0);
+  }
+
+  takeBackAll(): readonly Socket[] {
+    const { sent } = this;
+    this.sent = undefined;
+    return [...(sent === undefined ? [] : [sent.socket]), ...this.takeBackUnsent()];
+  }
+
+  /** Records a check of its heartbeats. Returns whether `isSilent` has changed. */
+  checked(isSilent: boolean): boolean {
+    const hasChanged = isSilent !== this.isSilent;
+    this.isSilent = isSilent;
+    if (isSilent) return hasChanged;
+    if (this.sent !== undefined) this.sent.waitedMs += HEARTBEAT_MS;
+    if (this.sent === undefined || this.sent.waitedMs > CONFIRMATION_MS) this.sendNext();
+    return hasChanged;
+  }
+
+  /** Closes the previous connection here, and sends the next one unless the process is silent. */
+  private sendNext(): void {
+    this.sent?.socket.destroy();
+    const socket = this.isSilent ? undefined : this.unsent.shift();
+    this.sent = socket && { socket, waitedMs: 0 };
+    if (socket === undefined) return;
+    const message: SupervisorMessage = { kind: 'connection', number: ++this.lastConnection };
+    // If this fails, the process ends, and its unconfirmed connections are passed to others.
+    this.child.send(message, socket, { keepOpen: true }, () => {});
+  }
+
+  /** Returns whether its readiness has changed. */
+  receive(message: Exclude<ProcessMessage, { kind: 'collect' | 'closed' }>): boolean {
+    switch (message.kind) {
+      case 'heartbeat':
+        return false;
+      case 'taken':
+        this.open++;
+        if (message.number === this.lastConnection) this.sendNext();
+        return false;
+      case 'state': {
+        const hasChanged = !this.hasReported || this.isReady !== message.isReady;
+        this.hasReported = true;
+        this.isReady = message.isReady;
+        this.isFull = message.isFull;
+        this.open = message.open;
+        return hasChanged;
+      }
+      case 'own-metrics':
+        this.requests.get(message.request)?.(message.metrics);
+        return false;
+    }
+  }
+
+  /** Undefined if it does not answer in time. */
+  metrics(): Promise<Metrics | undefined> {
+    const request = ++this.lastRequest;
+    return new Promise((resolve) => {
+      const end = (metrics?: Metrics): void => {
+        clearTimeout(timer);
+        this.requests.delete(request);
+        resolve(metrics);
+      };
+      const timer = setTimeout(end, METRICS_MS);
+      this.requests.set(request, end);
+      this.send({ kind: 'tell-metrics', request });
+    });
+  }
+
+  /** Ignores errors: the process may just have ended. */
+  send(message: SupervisorMessage): void {
+    this.child.send(message, () => {});
+  }
+}

@@ -1,2 +1,0 @@
-/** The default name of the cluster's file. */
-export const USUAL_FILE = 'cluster.yaml';

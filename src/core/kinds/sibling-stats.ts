@@ -1,0 +1,88 @@
+import { versionBytes } from '../causality/container.ts';
+import { LONG_LIST, onListReplaced, type Sibling, type Siblings, spliced } from '../causality/sibling-list.ts';
+import { hasCrdtEntries, isCollectable, isCrdtEntry, isReceiptPage, isRemoval } from './encoded-version.ts';
+import { contentBytesOf } from './version.ts';
+
+export interface SiblingStats {
+  /** The number of siblings that are values of their own, not parts of a data type. */
+  readonly values: number;
+  /** Those that may end without a write that covers them. */
+  readonly collectable: Siblings;
+  /** Removals and pages of receipts, which stay when a counter, set or map is deleted. All of them are among `ending`. */
+  readonly bookkeeping: Siblings;
+  /** The total size of the versions. */
+  readonly bytes: number;
+}
+
+const cache = new WeakMap<Siblings, SiblingStats>();
+
+/** Statistics of the siblings. Those of a long list are cached and updated with each change, since a set may have tens of thousands of members. */
+export function statsOf(siblings: Siblings): SiblingStats {
+  if (siblings.length < LONG_LIST) return computeStats(siblings);
+  let stats = cache.get(siblings);
+  if (stats === undefined) {
+    stats = computeStats(siblings);
+    cache.set(siblings, stats);
+  }
+  return stats;
+}
+
+onListReplaced((before, after, removed, added) => {
+  const stats = cache.get(before);
+  if (stats === undefined) return;
+  const [less, more] = [computeStats(removed), computeStats(added)];
+  cache.set(after, {
+    values: stats.values - less.values + more.values,
+    collectable: spliced(stats.collectable, less.collectable, more.collectable),
+    bookkeeping: spliced(stats.bookkeeping, less.bookkeeping, more.bookkeeping),
+    bytes: stats.bytes - less.bytes + more.bytes,
+  });
+});
+
+/** The siblings that are values of their own: all, if no counter, set or map is among them. Hot path of every request. */
+export function valuesIn(siblings: Siblings): Siblings {
+  if (!hasCrdtEntries(siblings)) return siblings;
+  return statsOf(siblings).values === 0 ? NO_SIBLINGS : siblings.filter(({ version }) => !isCrdtEntry(version));
+}
+
+/** The parts of counters, sets and maps. */
+export const crdtEntriesIn = (siblings: Siblings): Siblings => siblings.filter(({ version }) => isCrdtEntry(version));
+
+/** The size of the parts of a counter, set or map, without those that outlive it. */
+export function crdtBytes(siblings: Siblings): number {
+  const { bytes, bookkeeping } = statsOf(siblings);
+  return bytes - versionBytes(bookkeeping) - versionBytes(valuesIn(siblings));
+}
+
+/**
+ * The size of the data that clients have stored in the siblings, without bookkeeping such as stamps, receipts and
+ * remembered deletes. It is 0 only if there is no value, not even an empty one.
+ */
+export function contentBytes(siblings: Siblings): number {
+  let bytes = hasCrdtEntries(siblings) ? crdtBytes(siblings) : 0;
+  for (const { version } of valuesIn(siblings)) bytes += contentBytesOf(version);
+  return bytes;
+}
+
+function computeStats(siblings: Siblings): SiblingStats {
+  let values = 0;
+  let bytes = 0;
+  let collectable: Sibling[] | undefined;
+  let bookkeeping: Sibling[] | undefined;
+  for (const sibling of siblings) {
+    const { version } = sibling;
+    if (!isCrdtEntry(version)) values++;
+    if (isCollectable(version)) {
+      collectable ??= [];
+      collectable.push(sibling);
+      if (isRemoval(version) || isReceiptPage(version)) {
+        bookkeeping ??= [];
+        bookkeeping.push(sibling);
+      }
+    }
+    bytes += version.length;
+  }
+  return { values, collectable: collectable ?? NO_SIBLINGS, bookkeeping: bookkeeping ?? NO_SIBLINGS, bytes };
+}
+
+const NO_SIBLINGS: Siblings = [];

@@ -1,0 +1,111 @@
+import type { Socket } from 'node:net';
+import { type HttpLimits, PROGRESS_BYTES } from '../http-limits.ts';
+
+/** What a connection waits for. With `answer` it is this node, otherwise its client. */
+export type Phase = 'next request' | 'head' | 'body' | 'answer' | 'sending' | 'end';
+
+/**
+ * How much longer a response may stall than an upload. The operating systems accept megabytes at once and then nothing for a while: if a client on
+ * the same machine reads 100 KB/s, 15 s pass until they accept the next 1.4 MB.
+ */
+const SENDING_FACTOR = 12;
+/** How long a client that has its last response may neither send nor close, in ms: nginx's lingering_timeout. */
+const END_MS = 5000;
+/** A client that transfers nothing for this fraction of `progressMs` is stalled: 2 s by default. */
+const STALL_SHARE = 0.2;
+
+/**
+ * Distinguishes slow clients from dead ones by a token bucket: time drains it, at each call of `look`, and transferred bytes refill it. So a client
+ * may take as long as it likes while it transfers {@link PROGRESS_BYTES} in every `progressMs`. Time in which this process was paused costs the
+ * client nothing.
+ */
+export class ProgressMonitor {
+  private sentBytes = 0;
+  private sendIdleMs = 0;
+  private readBytes = 0;
+  private readIdleMs = 0;
+  private phase: Phase | undefined;
+  private request: object | undefined;
+  private leftMs = 0;
+  private movedBytes = 0;
+
+  constructor(
+    private readonly socket: Socket,
+    private readonly limits: HttpLimits,
+  ) {}
+
+  /** Call it every `everyMs`. Returns false once the client has used up its time for what is awaited with this request. */
+  tick(phase: Phase, request: object | undefined, everyMs: number): boolean {
+    const allowanceMs = allowanceFor(phase, this.limits);
+    const sentBytes = bytesSent(this.socket);
+    const movedBytes = this.socket.bytesRead + sentBytes;
+    const isWaiting = this.socket.writableLength > 0 && sentBytes === this.sentBytes;
+    this.sendIdleMs = isWaiting ? this.sendIdleMs + everyMs : 0;
+    this.sentBytes = sentBytes;
+    this.readIdleMs = this.socket.bytesRead === this.readBytes ? this.readIdleMs + everyMs : 0;
+    this.readBytes = this.socket.bytesRead;
+    if (phase === this.phase && request === this.request) {
+      const gainedMs = ((movedBytes - this.movedBytes) / PROGRESS_BYTES) * this.limits.progressMs;
+      this.leftMs = Math.min(allowanceMs, this.leftMs + gainedMs - everyMs);
+    } else {
+      this.phase = phase;
+      this.request = request;
+      this.leftMs = allowanceMs;
+    }
+    this.movedBytes = movedBytes;
+    return this.leftMs > 0;
+  }
+
+  /** For how long the client has read nothing; 0 if that is short. */
+  get stalledMs(): number {
+    return this.ifLong(this.sendIdleMs);
+  }
+
+  /** For how long the client has sent nothing; 0 if that is short. */
+  get silentMs(): number {
+    return this.socket.bytesRead === this.readBytes ? this.ifLong(this.readIdleMs) : 0;
+  }
+
+  /** Restarts the measurement of silence. */
+  resetSilence(): void {
+    this.readIdleMs = 0;
+  }
+
+  private ifLong(ms: number): number {
+    return ms < STALL_SHARE * this.limits.progressMs ? 0 : ms;
+  }
+}
+
+function allowanceFor(phase: Phase, { progressMs, silenceMs }: HttpLimits): number {
+  switch (phase) {
+    case 'next request':
+      return silenceMs;
+    case 'head':
+    case 'body':
+      return progressMs;
+    case 'sending':
+      return SENDING_FACTOR * progressMs;
+    case 'end':
+      return END_MS;
+    case 'answer':
+      return Number.POSITIVE_INFINITY;
+  }
+}
+
+/**
+ * Internal counters of the socket, which Node's own socket timeout uses too: the public ones change only when the whole of a large response has left.
+ */
+interface Handle {
+  readonly bytesWritten: number;
+  readonly writeQueueSize: number;
+  /** The handle of a TLS socket has that of the connection, and itself counts a whole response as waiting until its end has left. */
+  readonly _parent?: Handle;
+}
+
+/** The number of bytes that the operating system has accepted since the connection was made. */
+function bytesSent({ _handle: handle }: Socket & { readonly _handle?: Handle | null }): number {
+  const { bytesWritten, writeQueueSize } = handle?._parent ?? handle ?? NOTHING_SENT;
+  return bytesWritten - writeQueueSize;
+}
+
+const NOTHING_SENT: Handle = { bytesWritten: 0, writeQueueSize: 0 };
