@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { Registry } from 'prom-client';
-import type { RunningNode } from './cli/node-process.ts';
-import { isSupervised } from './cli/stop-signals.ts';
+import type { RunningNode } from './cli/start/node-process.ts';
+import { isSupervised } from './cli/start/stop-signals.ts';
 import { type ClusterConfig, clientUrl, hasHttps, machineUrl, type NodeConfig } from './config/cluster-config.ts';
 import { nodeOf } from './config/load-config.ts';
 import { recordDifferences } from './config/record-differences.ts';

@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { KeyWriter } from '../../src/cli/key-writer.ts';
+import { KeyWriter } from '../../src/cli/data/key-writer.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import type { LocalCluster } from '../cluster/local-cluster.ts';
 import { measurement } from '../command/parts.ts';

@@ -2,9 +2,9 @@ import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { nodeFlags } from '../../src/cli/node-flags.ts';
 import { SIGNALS } from '../../src/cli/process-signals.ts';
-import { SUPERVISION } from '../../src/cli/stop-signals.ts';
+import { nodeFlags } from '../../src/cli/start/node-flags.ts';
+import { SUPERVISION } from '../../src/cli/start/stop-signals.ts';
 
 /** What is kept of a process's output, in characters. */
 const OUTPUT_MAX = 16_384;

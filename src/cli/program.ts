@@ -1,24 +1,24 @@
 import { Command, CommanderError, Option } from 'commander';
 import { ClientError } from '../client/client-error.ts';
 import { FatalError } from '../errors.ts';
+import { addApi } from './admin/api-command.ts';
+import { addBucket } from './admin/bucket-command.ts';
+import { addDrain } from './admin/drain-command.ts';
 import { addMembershipCommands } from './admin/membership-commands.ts';
-import { addApi } from './api-command.ts';
-import { addBackup } from './backup-commands.ts';
-import { addBucket } from './bucket-command.ts';
+import { addQuorums } from './admin/quorums-command.ts';
+import { addStatus } from './admin/status-command.ts';
+import { addClose, addToken } from './admin/token-command.ts';
+import { addBackup } from './backup/backup-commands.ts';
+import type { RecoverOptions } from './backup/recover-command.ts';
 import { addCatchUp } from './catch-up-command.ts';
-import { addClusterCommands, addDataCommands } from './client-commands.ts';
+import { addClusterCommands, addDataCommands } from './data/client-commands.ts';
 import { addCrdtCommands } from './data/crdt-commands.ts';
-import { addDrain } from './drain-command.ts';
 import { EXIT, type ExitWith } from './exit-codes.ts';
-import type { InitOptions } from './init-command.ts';
-import type { RunNode } from './node-process.ts';
 import { count } from './option-values.ts';
-import { addQuorums } from './quorums-command.ts';
-import type { RecoverOptions } from './recover-command.ts';
-import type { StartOptions } from './start-command.ts';
-import { addStatus } from './status-command.ts';
+import type { InitOptions } from './start/init-command.ts';
+import type { RunNode } from './start/node-process.ts';
+import type { StartOptions } from './start/start-command.ts';
 import { say, tolerateOutputErrors } from './terminal.ts';
-import { addClose, addToken } from './token-command.ts';
 
 /** Dependencies that are injected, because they belong to a higher layer. */
 export interface CliDeps {
@@ -99,7 +99,9 @@ function addStart(program: Command, runNode: RunNode, exitWith: ExitWith): void 
         'error',
       ]),
     )
-    .action(exitWith(async (options: StartOptions) => (await import('./start-command.ts')).start(options, runNode)));
+    .action(
+      exitWith(async (options: StartOptions) => (await import('./start/start-command.ts')).start(options, runNode)),
+    );
   program
     .command('init')
     .description('write an example cluster.yaml, with three nodes on this machine')
@@ -116,13 +118,17 @@ function addStart(program: Command, runNode: RunNode, exitWith: ExitWith): void 
       ).argParser(count),
     )
     .action(
-      exitWith(async (file: string, options: InitOptions) => (await import('./init-command.ts')).init(file, options)),
+      exitWith(async (file: string, options: InitOptions) =>
+        (await import('./start/init-command.ts')).init(file, options),
+      ),
     );
   program
     .command('ca')
     .description('print the certificates that clients must trust, for `curl --cacert` and applications')
     .option('--config <file>', 'the cluster file; default: cluster.yaml here')
-    .action(exitWith(async (options: { readonly config?: string }) => (await import('./ca-command.ts')).ca(options)));
+    .action(
+      exitWith(async (options: { readonly config?: string }) => (await import('./admin/ca-command.ts')).ca(options)),
+    );
 }
 
 function addRecover(program: Command, exitWith: ExitWith): void {
@@ -133,7 +139,9 @@ function addRecover(program: Command, exitWith: ExitWith): void {
     .option('--config <file>', 'the cluster file, required for a secured cluster; default: cluster.yaml here')
     .option('--without-tokens', 'remove all tokens, including any that the lost majority had revoked')
     .option('--yes', 'do not ask for confirmation')
-    .action(exitWith(async (options: RecoverOptions) => (await import('./recover-command.ts')).recover(options)));
+    .action(
+      exitWith(async (options: RecoverOptions) => (await import('./backup/recover-command.ts')).recover(options)),
+    );
 }
 
 function addBench(program: Command, exitWith: ExitWith): void {

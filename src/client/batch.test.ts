@@ -1,10 +1,10 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { MemoryStore } from '../../bench/memory-store.ts';
 import { CannedServer, closedAddress } from '../../test/canned-server.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult as Written } from '../coordinator/api.ts';
+import { packDocument } from '../encoding/message-pack.ts';
 import { StoreError } from '../errors.ts';
 import { startHttp, type TestServer } from '../http/test-edge.ts';
-import { packDocument } from './message-pack.ts';
+import { MemoryStore } from '../serving/memory-store.ts';
 import { QuorateClient } from './quorate-client.ts';
 
 /** Records the requests, and refuses some keys. */

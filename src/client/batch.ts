@@ -1,6 +1,7 @@
 /** Encodes the items of a batch, and parses the response into a result for each. */
 import { unpack } from 'msgpackr';
 import type { CrdtType } from '../core/kinds/version.ts';
+import { packDocument } from '../encoding/message-pack.ts';
 import {
   badOption,
   expiryIn,
@@ -11,7 +12,6 @@ import {
 } from './call-options.ts';
 import { ClientError } from './client-error.ts';
 import { definedFields } from './defined-fields.ts';
-import { packDocument } from './message-pack.ts';
 import { checkBucketAndKey } from './object-path.ts';
 import { badResponse, type Fields, fieldsOf, type NodeResponse, outcomeOf } from './response.ts';
 import {

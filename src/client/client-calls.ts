@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
+import { headerBytes } from '../encoding/header-text.ts';
 import { messageOf } from '../errors.ts';
 import { checkOptions, expiryIn, type PutOptions, type SignalOption } from './call-options.ts';
 import { ClientError } from './client-error.ts';
 import { definedEntries } from './defined-fields.ts';
-import { headerBytes } from './header-text.ts';
 import { badResponse, type NodeResponse, problemOf } from './response.ts';
 import { bytesOf, type EncodedValue } from './stored-value.ts';
 import type { Transport, TransportRequest } from './transport.ts';

@@ -1,9 +1,9 @@
 /** The results of calls about keys, parsed from headers and bodies of responses. */
 import { CRDT_TYPES, type CrdtType } from '../core/kinds/version.ts';
+import { headerText } from '../encoding/header-text.ts';
 import { messageOf } from '../errors.ts';
 import { ClientError } from './client-error.ts';
 import { definedFields } from './defined-fields.ts';
-import { headerText } from './header-text.ts';
 import { badResponse, type Fields, fieldsOf, jsonOf, type NodeResponse, problemOf } from './response.ts';
 
 /** Facts about a response, from its headers. */

@@ -1,11 +1,11 @@
 /** The access matrix of a closed cluster: every method of every path. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { MemoryStore } from '../../bench/memory-store.ts';
 import { type AccessRules, parseScope } from '../core/access/access-rules.ts';
 import type { AccessToken, ClusterAccess } from '../core/cluster/access.ts';
 import { newToken } from '../serving/guard.ts';
+import { MemoryStore } from '../serving/memory-store.ts';
 import { systemRandom } from '../system/system-random.ts';
-import { createAdminRoutes } from './admin-routes.ts';
+import { createAdminRoutes } from './admin/admin-routes.ts';
 import { HttpContext } from './http-context.ts';
 import { connectTo, httpOptions, readUntil, startHttp, type TestResponse, type TestServer } from './test-edge.ts';
 

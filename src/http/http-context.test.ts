@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { MemoryStore } from '../../bench/memory-store.ts';
+import { MemoryStore } from '../serving/memory-store.ts';
 import { ManualClock } from '../system/manual-clock.ts';
 import { HttpContext } from './http-context.ts';
-import { isDataPath } from './request-target.ts';
+import { isDataPath } from './request/request-target.ts';
 import { httpOptions } from './test-edge.ts';
 
 test('when many requests are served, others for data wait, and those of operators do not', async () => {

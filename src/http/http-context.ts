@@ -14,8 +14,8 @@ import { type OriginOptions, OriginPolicy } from './browser/origin-policy.ts';
 import type { UiFiles } from './browser/ui-route.ts';
 import type { HttpLimits } from './http-limits.ts';
 import { HttpMetrics } from './http-metrics.ts';
-import { creationTag } from './representations.ts';
 import type { RequestContext } from './request/request-context.ts';
+import { creationTag } from './response/representations.ts';
 import type { FlatHeaders } from './response/response.ts';
 
 export interface HttpOptions extends OriginOptions {

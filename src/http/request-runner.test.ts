@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test } from 'vitest';
-import { MemoryStore } from '../../bench/memory-store.ts';
 import type { GetRequest, GetResult } from '../coordinator/api.ts';
+import { MemoryStore } from '../serving/memory-store.ts';
 import { ManualClock } from '../system/manual-clock.ts';
 import { outcomeOf } from './request-runner.ts';
 import { createHttpServer, type HttpServer } from './server.ts';

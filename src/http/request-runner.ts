@@ -1,16 +1,16 @@
 import type { RequestKind, RequestOutcome } from '../admin/request-history.ts';
-import { jsonValue } from '../client/json-value.ts';
 import { PreconditionFailed } from '../coordinator/linearizable/requests.ts';
 import type { Permission } from '../core/access/access-rules.ts';
 import { InvariantViolation } from '../core/invariant.ts';
+import { jsonValue } from '../encoding/json-value.ts';
 import { StoreError } from '../errors.ts';
 import { fencingHeaders } from './data/kv-response.ts';
 import type { HttpContext } from './http-context.ts';
-import { versionFields } from './representations.ts';
+import { ClientGone } from './request/request-body.ts';
 import type { RequestContext } from './request/request-context.ts';
-import { ClientGone } from './request-body.ts';
-import { isKnownHeader, readHeaders, traceparentOf } from './request-headers.ts';
-import { BATCH_PREFIX, isDataPath, KV_PREFIX, namesKey, TYPES_PREFIX } from './request-target.ts';
+import { isKnownHeader, readHeaders, traceparentOf } from './request/request-headers.ts';
+import { BATCH_PREFIX, isDataPath, KV_PREFIX, namesKey, TYPES_PREFIX } from './request/request-target.ts';
+import { versionFields } from './response/representations.ts';
 import { type FlatHeaders, sendEmpty, sendErrorEvent, sendProblem } from './response/response.ts';
 
 /** Serves one request: sends its response, or rejects. */

@@ -1,9 +1,9 @@
 /** A token that is revoked while its requests are in flight: nothing more is sent for it. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { MemoryStore } from '../../bench/memory-store.ts';
 import { parseScope } from '../core/access/access-rules.ts';
 import { type ClusterAccess, UNSECURED } from '../core/cluster/access.ts';
 import { newToken } from '../serving/guard.ts';
+import { MemoryStore } from '../serving/memory-store.ts';
 import { systemRandom } from '../system/system-random.ts';
 import { connectTo, readResponses, readUntil, requestBytes, startHttp, type TestServer } from './test-edge.ts';
 import { LARGE_BYTES, LargeStore, LateStore, WaitingStore } from './test-stores.ts';

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, test } from 'vitest';
-import { MemoryStore } from '../../bench/memory-store.ts';
 import type { GetResult } from '../coordinator/api.ts';
 import { FatalError, StoreError } from '../errors.ts';
+import { MemoryStore } from '../serving/memory-store.ts';
 import { connectTo, readResponses, requestBytes, startHttp, type TestServer, unstartedServer } from './test-edge.ts';
 import { WaitingStore } from './test-stores.ts';
 

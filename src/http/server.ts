@@ -5,16 +5,16 @@ import { getRequestListener } from '@hono/node-server';
 import { httpUrl } from '../core/http-url.ts';
 import { cannotListen, StoreError } from '../errors.ts';
 import type { OtherProtocol, Service } from '../serving/service.ts';
-import { createAdminRoutes } from './admin-routes.ts';
-import { Connection, STOPPING } from './connection.ts';
+import { createAdminRoutes } from './admin/admin-routes.ts';
+import { Connection, STOPPING } from './connections/connection.ts';
 import { type TlsOptions, TlsPort } from './connections/tls-port.ts';
 import { crdtRoutes } from './data/crdt-routes.ts';
+import { kvRoutes } from './data/kv-routes.ts';
 import { HttpContext, type HttpOptions } from './http-context.ts';
 import { HEAD_BYTES_MAX, REJECTED_MAX } from './http-limits.ts';
-import { kvRoutes } from './kv-routes.ts';
 import { Incoming, RequestContext } from './request/request-context.ts';
+import { KV_PREFIX, TYPES_PREFIX } from './request/request-target.ts';
 import { type Router, run } from './request-runner.ts';
-import { KV_PREFIX, TYPES_PREFIX } from './request-target.ts';
 
 /** `secure`: TLS; default: clients are not encrypted. `other`: a second protocol on the same port. */
 export function createHttpServer(

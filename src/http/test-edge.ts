@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net';
 import { Registry } from 'prom-client';
-import { MemoryStore } from '../../bench/memory-store.ts';
 import type { Logger } from '../ports.ts';
+import { MemoryStore } from '../serving/memory-store.ts';
 import { systemClock } from '../system/system-clock.ts';
 import { systemRandom } from '../system/system-random.ts';
 import type { HttpOptions } from './http-context.ts';

@@ -1,4 +1,3 @@
-import { MemoryStore } from '../../bench/memory-store.ts';
 import type {
   GetRequest,
   GetResult,
@@ -10,6 +9,7 @@ import type {
 import type { FeedStep } from '../coordinator/change-feed.ts';
 import { actorOf } from '../core/causality/dot.ts';
 import { logIndex, memberNumber, partition } from '../core/ids.ts';
+import { MemoryStore } from '../serving/memory-store.ts';
 
 /** A store whose reads wait until they are released, and which reports when one has arrived. */
 export class WaitingStore extends MemoryStore {

@@ -1,9 +1,9 @@
 /** A queue at a limit drains, and loses nothing. */
 import { describe, expect, it } from 'vitest';
-import { MemoryStore } from '../../bench/memory-store.ts';
 import { InProcessCluster } from '../../test/in-process-cluster.ts';
 import { httpOptions } from '../http/test-edge.ts';
 import { Semaphore } from '../serving/load-limits.ts';
+import { MemoryStore } from '../serving/memory-store.ts';
 import type { Service } from '../serving/service.ts';
 import { WaitingClients } from './blocking/waiting-clients.ts';
 import { Buckets } from './buckets.ts';

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { MemoryStore } from '../../bench/memory-store.ts';
 import type { ClientNode } from '../admin/api.ts';
 import { nodeId } from '../core/ids.ts';
+import { MemoryStore } from '../serving/memory-store.ts';
 import { startRedis, TestClient } from './test-redis.ts';
 
 /** Three nodes: this is the first, and the last is unreachable. */

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { MemoryStore } from '../../bench/memory-store.ts';
 import { StoreError } from '../errors.ts';
 import { connectTo, readResponses, requestBytes } from '../http/test-edge.ts';
+import { MemoryStore } from '../serving/memory-store.ts';
 import { encoded, startRedis, TestClient } from './test-redis.ts';
 
 let redis: Awaited<ReturnType<typeof startRedis>>;

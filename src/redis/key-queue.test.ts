@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { MemoryStore } from '../../bench/memory-store.ts';
+import { MemoryStore } from '../serving/memory-store.ts';
 import { startRedis, TestClient } from './test-redis.ts';
 
 /** Records which operations are in flight concurrently. None completes before the next event-loop tick. */

@@ -1,10 +1,10 @@
 import type { Socket } from 'node:net';
-import { MemoryStore } from '../../bench/memory-store.ts';
 import type { TlsOptions } from '../http/connections/tls-port.ts';
 import type { HttpOptions } from '../http/http-context.ts';
 import type { HttpLimits } from '../http/http-limits.ts';
 import { createHttpServer, type HttpServer } from '../http/server.ts';
 import { connectTo, httpOptions } from '../http/test-edge.ts';
+import { MemoryStore } from '../serving/memory-store.ts';
 import { RedisServer } from './server.ts';
 
 /** Starts a real server for both protocols, with a store in memory. */

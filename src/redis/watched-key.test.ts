@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { MemoryStore } from '../../bench/memory-store.ts';
 import { InProcessCluster } from '../../test/in-process-cluster.ts';
 import { get } from '../../test/requests.ts';
 import { PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../protocol.ts';
+import { MemoryStore } from '../serving/memory-store.ts';
 import { startRedis, TestClient } from './test-redis.ts';
 
 type Line = string | readonly string[];

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it, test } from 'vitest';
-import { MemoryStore } from '../../bench/memory-store.ts';
 import { startHttp, type TestServer } from '../http/test-edge.ts';
 import { ManualClock } from '../system/manual-clock.ts';
 import { acquirePermit, ConcurrencyLimit, Semaphore, WriteThrottle } from './load-limits.ts';
+import { MemoryStore } from './memory-store.ts';
 
 const MOST = 1000;
 /** The delay of every timer. */

@@ -169,7 +169,7 @@ export const REQUEST_PARAMETERS: Readonly<Record<string, Parameter>> = {
         : {},
   },
   'If-None-Match': {
-    drawn: '* (on reads: src/http/kv-read.test.ts)',
+    drawn: '* (on reads: src/http/data/kv-read.test.ts)',
     draw: ({ bucket, isRead, isDelete, dice, manners }) =>
       bucket === 'refuse' && !isRead && !isDelete && dice.chance(manners.contexts / 2) ? { condition: 'absent' } : {},
   },
@@ -178,16 +178,16 @@ export const REQUEST_PARAMETERS: Readonly<Record<string, Parameter>> = {
     draw: (drawing) => (drawing.isRead || (drawing.isDelete && !drawing.isChurn) ? {} : drawRepetition(drawing)),
   },
   'Idempotency-Age': { drawn: 'whenever a conditional write goes again', draw: () => ({}) },
-  ETag: { testedIn: 'src/http/representations.test.ts' },
-  'If-Unmodified-Since': { testedIn: 'src/http/kv-write.test.ts' },
-  'Content-Encoding': { testedIn: 'src/http/kv-write.test.ts' },
-  'Content-Range': { testedIn: 'src/http/kv-write.test.ts' },
-  'Transfer-Encoding': { testedIn: 'src/http/request-head.test.ts' },
-  Origin: { testedIn: 'src/http/cors.test.ts' },
+  ETag: { testedIn: 'src/http/response/representations.test.ts' },
+  'If-Unmodified-Since': { testedIn: 'src/http/data/kv-write.test.ts' },
+  'Content-Encoding': { testedIn: 'src/http/data/kv-write.test.ts' },
+  'Content-Range': { testedIn: 'src/http/data/kv-write.test.ts' },
+  'Transfer-Encoding': { testedIn: 'src/http/request/request-head.test.ts' },
+  Origin: { testedIn: 'src/http/browser/cors.test.ts' },
   Authorization: { testedIn: 'src/http/access.test.ts' },
   Host: { testedIn: 'src/http/browser/origin-policy.test.ts' },
   'Sec-Fetch-Site': { testedIn: 'src/http/browser/origin-policy.test.ts' },
-  traceparent: { testedIn: 'src/http/traceparent.test.ts' },
+  traceparent: { testedIn: 'src/http/request/traceparent.test.ts' },
 };
 
 /** All parameters of one request. */

@@ -7,9 +7,9 @@ import { changesNamed } from '../../client/named-changes.ts';
 import type { ClusterChange, QuorateClient } from '../../client/quorate-client.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
 import { count, countOrNone } from '../option-values.ts';
-import { describeChange, describePlan, summaryOf } from '../plan-text.ts';
 import { clientOf, nextCommand, remote, show, type UrlOptions } from '../remote-command.ts';
 import { print, say } from '../terminal.ts';
+import { describeChange, describePlan, summaryOf } from './plan-text.ts';
 
 interface ApplyOptions extends UrlOptions {
   readonly acceptQuorumLoss?: true;

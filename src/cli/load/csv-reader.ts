@@ -3,8 +3,8 @@ import { finished } from 'node:stream/promises';
 import { TextDecoder } from 'node:util';
 import { CsvError, type Info, type Parser, parse } from 'csv-parse';
 import { FatalError } from '../../errors.ts';
-import { recoveryPoint } from '../broken-row.ts';
 import { EXIT } from '../exit-codes.ts';
+import { recoveryPoint } from './broken-row.ts';
 import type { TextReader } from './file-decoder.ts';
 
 export interface TableRow {

@@ -7,9 +7,9 @@ import { createServer, type Socket } from 'node:net';
 import { httpUrl } from '../../core/http-url.ts';
 import { cannotListen } from '../../errors.ts';
 import type { Metrics, ProcessMessage, SupervisorMessage } from '../../serving/machine-process.ts';
-import { type Candidate, chooseProcess } from '../connection-choice.ts';
-import { HEARTBEAT_MS, type Liveness } from '../hang-detector.ts';
 import { sayNonBlocking } from '../terminal.ts';
+import { type Candidate, chooseProcess } from './connection-choice.ts';
+import { HEARTBEAT_MS, type Liveness } from './hang-detector.ts';
 
 /** A process that has not returned its metrics by then is omitted. */
 const METRICS_MS = 2000;

@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { MemoryStore } from '../../../bench/memory-store.ts';
 import { RequestHistory, type RequestsView } from '../../admin/request-history.ts';
 import type { GetRequest, GetResult } from '../../coordinator/api.ts';
 import { StoreError } from '../../errors.ts';
+import { MemoryStore } from '../../serving/memory-store.ts';
 import { ManualClock } from '../../system/manual-clock.ts';
 import { startHttp, type TestServer } from '../test-edge.ts';
 

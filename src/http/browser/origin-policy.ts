@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { StoreError } from '../../errors.ts';
 import type { RequestContext } from '../request/request-context.ts';
-import type { RequestHeaders } from '../request-headers.ts';
+import type { RequestHeaders } from '../request/request-headers.ts';
 import { UI_PATH } from './ui-route.ts';
 
 /** By default, nginx sends the name in `proxy_pass`. Listed under `hosts`, it would admit every page. */

@@ -2,8 +2,8 @@
 
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
-import { listsEtag } from '../representations.ts';
 import type { RequestContext } from '../request/request-context.ts';
+import { listsEtag } from '../response/representations.ts';
 import { type FlatHeaders, sendBytes, sendEmpty } from '../response/response.ts';
 
 const HTML = 'text/html; charset=utf-8';

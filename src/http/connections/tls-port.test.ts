@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import { afterEach, describe, expect, it } from 'vitest';
-import { MemoryStore } from '../../../bench/memory-store.ts';
+import { MemoryStore } from '../../serving/memory-store.ts';
 import { type Certificate, certificateAuthority } from '../../system/certificate-authority.ts';
 import { createHttpServer, type HttpServer } from '../server.ts';
 import { connectTo, httpOptions, readResponses, requestBytes } from '../test-edge.ts';

@@ -5,14 +5,14 @@ import { CRDT_TYPES, type CrdtType } from '../../core/kinds/version.ts';
 import { StoreError } from '../../errors.ts';
 import type { HttpContext } from '../http-context.ts';
 import { operationBytesMax } from '../http-limits.ts';
-import { checkWriteHeaders, permissionOf, readRequest, writeRequest } from '../kv-routes.ts';
-import { badParameter, writeParameters } from '../query-parameters.ts';
+import { badParameter, writeParameters } from '../request/query-parameters.ts';
+import { badBody, readJson } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
-import { badBody, readJson } from '../request-body.ts';
+import { addressAt, TYPES_PREFIX } from '../request/request-target.ts';
+import { rejectConditionalWrite } from '../request/write-condition.ts';
 import { methodNotAllowed, type Route, type Router } from '../request-runner.ts';
-import { addressAt, TYPES_PREFIX } from '../request-target.ts';
-import { rejectConditionalWrite } from '../write-condition.ts';
 import { respondToRead, respondToWrite } from './kv-response.ts';
+import { checkWriteHeaders, permissionOf, readRequest, writeRequest } from './kv-routes.ts';
 
 /** Every path below `/v1/types/`. */
 export function crdtRoutes(http: HttpContext): Router {

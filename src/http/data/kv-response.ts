@@ -1,6 +1,7 @@
 import type { GetResult, QuorumReport, SiblingView, WriteResult } from '../../coordinator/api.ts';
 import { StoreError } from '../../errors.ts';
 import type { HttpContext } from '../http-context.ts';
+import type { RequestContext } from '../request/request-context.ts';
 import {
   DEFAULT_CONTENT_TYPE,
   etagOf,
@@ -11,8 +12,7 @@ import {
   type Representation,
   siblingsJson,
   siblingsMultipart,
-} from '../representations.ts';
-import type { RequestContext } from '../request/request-context.ts';
+} from '../response/representations.ts';
 import {
   type FlatHeaders,
   PROBLEM_TYPE,

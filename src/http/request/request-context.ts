@@ -2,8 +2,8 @@ import { IncomingMessage, type ServerResponse } from 'node:http';
 import type { Permission } from '../../core/access/access-rules.ts';
 import type { StoreError } from '../../errors.ts';
 import type { AuthState } from '../../serving/guard.ts';
-import { credentialsIn, noHeaders, type RequestHeaders } from '../request-headers.ts';
-import { splitTarget } from '../request-target.ts';
+import { credentialsIn, noHeaders, type RequestHeaders } from './request-headers.ts';
+import { splitTarget } from './request-target.ts';
 
 /** Node's own request. It carries the exchange through Hono's adapter, which knows only the request. */
 export class Incoming extends IncomingMessage {

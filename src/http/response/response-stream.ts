@@ -3,8 +3,8 @@ import { StoreError } from '../../errors.ts';
 import type { Clock } from '../../ports.ts';
 import { SMALL_BYTES } from '../../serving/load-limits.ts';
 import type { HttpContext } from '../http-context.ts';
+import { ClientGone } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
-import { ClientGone } from '../request-body.ts';
 
 /** Write-stall timeout: the client is disconnected and its buffers are freed. */
 const STALLED_MS = 60_000;

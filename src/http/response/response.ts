@@ -1,9 +1,9 @@
 import type { ServerResponse } from 'node:http';
 import { bufferOf } from '../../core/bytes.ts';
 import type { ErrorCode, StoreError } from '../../errors.ts';
-import { EVENTS_TYPE, feedType, JSON_TYPE } from '../representations.ts';
 import type { RequestContext } from '../request/request-context.ts';
-import { FEED_PREFIX } from '../request-target.ts';
+import { FEED_PREFIX } from '../request/request-target.ts';
+import { EVENTS_TYPE, feedType, JSON_TYPE } from './representations.ts';
 
 /** Alternating names and values, as `writeHead` takes them. */
 export type FlatHeaders = string[];

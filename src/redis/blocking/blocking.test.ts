@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { MemoryStore } from '../../../bench/memory-store.ts';
 import type { GetRequest, GetResult } from '../../coordinator/api.ts';
 import { StoreError } from '../../errors.ts';
+import { MemoryStore } from '../../serving/memory-store.ts';
 import { encoded, startRedis, TestClient } from '../test-redis.ts';
 
 let redis: Awaited<ReturnType<typeof startRedis>>;

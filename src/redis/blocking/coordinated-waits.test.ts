@@ -1,10 +1,10 @@
 import { beforeAll, beforeEach, expect, it } from 'vitest';
-import { MemoryStore } from '../../../bench/memory-store.ts';
 import { InProcessCluster } from '../../../test/in-process-cluster.ts';
 import { isChanged, isReply } from '../../../test/messages.ts';
 import { get } from '../../../test/requests.ts';
 import { httpOptions } from '../../http/test-edge.ts';
 import { Semaphore } from '../../serving/load-limits.ts';
+import { MemoryStore } from '../../serving/memory-store.ts';
 import type { Service } from '../../serving/service.ts';
 import { Buckets } from '../buckets.ts';
 import { blockingCallOf } from '../commands/blocking-call.ts';

@@ -1,9 +1,9 @@
 import { beforeAll, expect, it } from 'vitest';
-import { MemoryStore } from '../../../bench/memory-store.ts';
 import { InProcessCluster } from '../../../test/in-process-cluster.ts';
 import { isReply } from '../../../test/messages.ts';
 import { get } from '../../../test/requests.ts';
 import { httpOptions } from '../../http/test-edge.ts';
+import { MemoryStore } from '../../serving/memory-store.ts';
 import { Buckets } from '../buckets.ts';
 import { COMMANDS_ON_KEYS } from '../commands/table.ts';
 import { encodeReply } from '../reply.ts';

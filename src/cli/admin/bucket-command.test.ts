@@ -1,0 +1,51 @@
+import { afterEach, describe, expect, it } from 'vitest';
+import { quorate } from '../../../test/command-line.ts';
+import { startHttp, type TestServer } from '../../http/test-edge.ts';
+
+let http: TestServer | undefined;
+afterEach(() => http?.server.close());
+
+/** Runs `quorate bucket sessions` with each of these options on one node. Returns the output of the last one, and the bucket's own properties. */
+async function bucket(...commands: readonly string[]) {
+  http = await startHttp();
+  let last = { code: -1, text: '', stderr: '' };
+  for (const options of commands) {
+    const args = [
+      'bucket',
+      'sessions',
+      ...options.split(' ').filter((text) => text !== ''),
+      '--url',
+      `127.0.0.1:${http.port}`,
+    ];
+    const { code, stdout, stderr } = await quorate(args);
+    last = { code: code ?? -1, text: stdout.toString(), stderr };
+  }
+  return { ...last, own: http.store.buckets() };
+}
+
+describe('quorate bucket', () => {
+  it('prints the properties that hold', async () => {
+    const { code, text, own } = await bucket('');
+    expect([code, own]).toEqual([0, []]);
+    expect(text).toBe(
+      'r            quorum\nw            quorum\nttl          none\nconflict     siblings\nvalue-bytes  1MiB\n',
+    );
+  });
+
+  it('changes those that are named, and gives them back to the cluster', async () => {
+    const { text, own } = await bucket('--ttl 12h --conflict lww --r 1', '--value-bytes 64KiB --r default --json');
+    expect(own).toEqual([{ bucket: 'sessions', properties: { ttl: '12h', conflict: 'lww', valueBytes: 65_536 } }]);
+    expect(JSON.parse(text)).toEqual({ r: 'quorum', w: 'quorum', ttl: '12h', conflict: 'lww', valueBytes: 65_536 });
+  });
+
+  it.each([
+    ['--ttl forever', /Expected a time from 1s to 3650d/],
+    ['--conflict last', /Expected siblings, lww or refuse/],
+    ['--value-bytes 0', /Expected a size such as/],
+    ['--r 0', /Expected a number from 1/],
+  ])('%s is refused', async (options, message) => {
+    const { code, text, stderr } = await bucket(options);
+    expect([code, text]).toEqual([2, '']);
+    expect(stderr).toMatch(message);
+  });
+});

@@ -1,0 +1,54 @@
+import type { Command } from 'commander';
+import type { EffectiveProperties } from '../../admin/api.ts';
+import type { BucketChanges } from '../../client/bucket.ts';
+import { formatBytes, parseBytes } from '../../config/units.ts';
+import type { ExitWith } from '../exit-codes.ts';
+import { expecting, levelFrom, ttl } from '../option-values.ts';
+import { clientOf, remote, show, type UrlOptions } from '../remote-command.ts';
+import { table } from '../terminal.ts';
+
+const RULES = ['siblings', 'lww', 'refuse'] as const;
+const rule = expecting('siblings, lww or refuse', (text) => RULES.find((known) => known === text));
+const size = expecting('a size such as 65536 or 64KiB', (text) => parseBytes(text) || undefined);
+
+/** Resets a property to the cluster's default. */
+const DEFAULT = 'default';
+
+type Changes = { readonly [Name in keyof BucketChanges]: BucketChanges[Name] | typeof DEFAULT };
+
+export function addBucket(program: Command, exitWith: ExitWith): void {
+  remote(program, 'bucket', 'print the properties of a bucket, or change some of them; `default` restores the default')
+    .argument('<bucket>')
+    .option('--r <level>', 'replicas that must respond to a read', orDefault(levelFrom(1)))
+    .option('--w <level>', 'replicas that must acknowledge a write', orDefault(levelFrom(1)))
+    .option('--ttl <duration>', 'default time after which values expire, such as 30m or 7d', orDefault(ttl))
+    .option(
+      '--conflict <rule>',
+      'of concurrent writes, keep all (siblings) or the last one (lww); or make the bucket linearizable (refuse)',
+      orDefault(rule),
+    )
+    .option('--value-bytes <size>', 'the largest value, such as 64KiB', orDefault(size))
+    .option('--json', "print the server's JSON response")
+    .action(exitWith(bucket));
+}
+
+async function bucket(name: string, { url, json, ...requested }: UrlOptions & Changes): Promise<number> {
+  const properties = clientOf({ url }).bucket(name);
+  const changes = Object.entries(requested).map(([option, value]) => [option, value === DEFAULT ? null : value]);
+  if (changes.length > 0) await properties.configure(Object.fromEntries(changes));
+  return show(await properties.properties(), json, describe);
+}
+
+function describe({ r, w, ttl, conflict, valueBytes }: EffectiveProperties): string {
+  return table([
+    ['r', r],
+    ['w', w],
+    ['ttl', ttl ?? 'none'],
+    ['conflict', conflict],
+    ['value-bytes', formatBytes(valueBytes)],
+  ]);
+}
+
+function orDefault<Value>(parse: (text: string) => Value): (text: string) => Value | typeof DEFAULT {
+  return (text) => (text === DEFAULT ? DEFAULT : parse(text));
+}

@@ -1,0 +1,77 @@
+import { setTimeout } from 'node:timers/promises';
+import { type Command, Option } from 'commander';
+import type { DrainView } from '../../admin/api.ts';
+import { ClientError } from '../../client/client-error.ts';
+import { reasonOf } from '../../client/http-request.ts';
+import { EXIT, type ExitWith } from '../exit-codes.ts';
+import { durationMs } from '../option-values.ts';
+import { clientOf, nextCommand, remote, type TargetNode, targetNodes, type UrlOptions } from '../remote-command.ts';
+import { LiveLines, say } from '../terminal.ts';
+
+interface DrainOptions extends UrlOptions {
+  readonly timeout: number;
+  readonly cancel?: true;
+}
+
+const TIMEOUT_MS = 60_000;
+const POLL_MS = 500;
+
+export function addDrain(program: Command, exitWith: ExitWith): void {
+  remote(program, 'drain', 'prepare a node for a stop: deliver its hints, and transfer its leadership')
+    .addOption(new Option('--timeout <duration>', 'how long to wait').argParser(durationMs).default(TIMEOUT_MS, '1m'))
+    .option('--cancel', 'cancel the preparation: the node will not stop')
+    .action(exitWith(drain));
+}
+
+async function drain({ timeout, cancel, ...options }: DrainOptions): Promise<number> {
+  const nodes = await targetNodes(options);
+  if (cancel) {
+    const views = await Promise.all(nodes.map((node) => unlessDown(node, clientOf(node.options).endDrain())));
+    for (const view of views) if (view !== undefined) say(`${view.node} is no longer draining`);
+    return EXIT.ok;
+  }
+  const cancelling = nextCommand('drain --cancel', options);
+  const lines = new LiveLines();
+  const endMs = performance.now() + timeout;
+  if (nodes.length > 1) {
+    // What a process reports depends on which others are draining, so they must have heard from each other.
+    await Promise.all(nodes.map(drainNode));
+    await setTimeout(POLL_MS);
+  }
+  for (;;) {
+    const views = await Promise.all(nodes.map(drainNode));
+    const waiting = views.flatMap(({ node, waitsFor }) => waitsFor.map((reason) => ({ node, reason })));
+    const isDone = waiting.length === 0 || performance.now() >= endMs;
+    lines.show(isDone ? [] : waiting.map(({ node, reason }) => `${node} waits for ${reason}`));
+    if (waiting.length === 0) {
+      const name = views.length === 1 ? views[0]?.node : `the machine of ${views[0]?.node}`;
+      const withoutQuorum = views.reduce((sum, view) => sum + (view.withoutQuorum ?? 0), 0);
+      if (withoutQuorum > 0)
+        say(`${withoutQuorum} partitions have too few owners: they have no quorum while ${name} is stopped`);
+      say(`${name} has handed over everything: stop it now, or \`${cancelling}\``);
+      return EXIT.ok;
+    }
+    if (isDone) {
+      for (const { node, reason } of waiting) say(`${node} still waits for ${reason}`);
+      say(`it keeps its hints if you stop it now. If you do not stop it, run \`${cancelling}\``);
+      return EXIT.error;
+    }
+    await setTimeout(POLL_MS);
+  }
+}
+
+/** A process that is down may have hints, and is not draining once it is back. */
+async function drainNode(node: TargetNode): Promise<Pick<DrainView, 'waitsFor' | 'withoutQuorum'> & { node: string }> {
+  const view = await unlessDown(node, clientOf(node.options).drain());
+  return view ?? { node: node.id ?? '', waitsFor: ['its restart'] };
+}
+
+/** Undefined if the node is a process of a machine, and does not listen. */
+async function unlessDown({ id }: TargetNode, response: Promise<DrainView>): Promise<DrainView | undefined> {
+  try {
+    return await response;
+  } catch (error) {
+    if (id !== undefined && error instanceof ClientError && reasonOf(error.cause) === 'ECONNREFUSED') return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,44 @@
+import type { ClusterView } from '../../admin/api.ts';
+import { canonicalHost } from '../../core/cluster/member-location.ts';
+import { byEntry } from '../../core/cluster/processes.ts';
+import { table } from '../terminal.ts';
+
+type Member = ClusterView['members'][number];
+
+/**
+ * A row for each node, or for all processes of an entry in the same state. Machines are shown only if nodes specify them; otherwise they equal the
+ * hosts.
+ */
+export function memberTable(members: readonly Member[]): string {
+  const namesMachines = members.some(({ host, machine }) => {
+    return machine !== undefined && host !== '' && machine !== canonicalHost(host);
+  });
+  const groups = byEntry(members).flatMap(inSameState);
+  const hasProcesses = groups.some(({ length }) => length > 1);
+  const rows = groups.flatMap((nodes) => {
+    const [first] = nodes;
+    if (first === undefined) return [];
+    const { id, number, zone, machine, weight = 1, host, state, seenAs } = first;
+    const location = namesMachines ? [zone, machine ?? '-'] : [zone];
+    const ports = [span(nodes.map(({ http }) => http)), span(nodes.map(({ rpc }) => rpc))];
+    const count = hasProcesses ? [nodes.length] : [];
+    // The address of a restored cluster's member is unknown until it starts.
+    return [[id, ...count, number ?? '-', ...location, weight, host || '-', ...ports, state, seenAs]];
+  });
+  const head = ['ID', ...(hasProcesses ? ['PROCESSES'] : []), 'NUMBER', 'ZONE', ...(namesMachines ? ['MACHINE'] : [])];
+  return table([[...head, 'WEIGHT', 'HOST', 'HTTP', 'RPC', 'STATE', 'SEEN AS'], ...rows]);
+}
+
+function inSameState(nodes: readonly Member[]): readonly (readonly Member[])[] {
+  const groups = new Map<string, Member[]>();
+  for (const node of nodes) {
+    const name = JSON.stringify([node.zone, node.weight, node.state, node.seenAs]);
+    groups.set(name, [...(groups.get(name) ?? []), node]);
+  }
+  return [...groups.values()];
+}
+
+function span(ports: readonly number[]): string {
+  const [first, last] = [Math.min(...ports), Math.max(...ports)];
+  return first === last ? String(first || '-') : `${first}-${last}`;
+}

@@ -1,0 +1,59 @@
+import { afterEach, expect, it } from 'vitest';
+import { CannedServer } from '../../../test/canned-server.ts';
+import { quorate } from '../../../test/command-line.ts';
+
+const row = (r: number, w: number, probability: number) => ({
+  ...{ r, w, read: { p50Ms: 0.061, p99Ms: 12.4 }, write: { p50Ms: 4.5, p99Ms: 30 } },
+  survives: { reads: 2 - r, writes: 2 - w },
+  stale: [0, 100].map((afterMs) => ({ afterMs, probability: afterMs === 0 ? probability : 0, writtenBack: 0 })),
+});
+const KNOWN = {
+  ...{ node: 'n1', n: 2, model: 'store', samples: 900, runs: 20_000, waitsFor: [] },
+  rows: [row(1, 1, 0.0312), row(1, 2, 0)],
+};
+
+let server: CannedServer | undefined;
+afterEach(() => server?.stop());
+
+async function against(view: object, ...args: readonly string[]) {
+  const canned = await CannedServer.start(() => ({ status: 200, body: JSON.stringify(view) }));
+  server = canned;
+  const { code, stdout, stderr } = await quorate(['quorums', ...args, '--url', canned.address]);
+  return { code, stderr, text: stdout.toString(), asked: canned.requests.map(({ target }) => target) };
+}
+
+it('shows a row for each r and w', async () => {
+  const { code, text, asked } = await against(KNOWN);
+  expect({ code, asked }).toEqual({ code: 0, asked: ['/v1/cluster/quorums'] });
+  expect(text.split('\n')).toEqual([
+    'R  W  READ MS  99 %  WRITE MS  99 %  MAY LOSE  STALE AFTER 0 MS  100 MS',
+    '1  1  0.06     12    4.50      30    1         3 %               < 0.005 %',
+    '1  2  0.06     12    4.50      30    0         0                 0',
+    'from 900 latencies of this cluster',
+    '',
+  ]);
+});
+
+it('sends the aim, and names the setting that meets it', async () => {
+  const aim = ['--stale', '0.001', '--after', '10ms', '--reads', '0.5ms', '--survives', '0'];
+  const { text, asked } = await against({ ...KNOWN, aim: { stale: 0.001 }, best: { r: 1, w: 2 } }, ...aim);
+  expect(asked).toEqual(['/v1/cluster/quorums?stale=0.001&after=10ms&reads=0.5ms&survives=0']);
+  expect(text).toMatch(/\ncheapest that meets that: r=1 w=2\n$/);
+  server?.stop();
+  expect((await against({ ...KNOWN, aim: { stale: 0 }, best: null }, '--stale', '0')).text).toMatch(
+    /no setting meets that\n$/,
+  );
+});
+
+it('says what is missing while too little is known', async () => {
+  const idle = { ...KNOWN, rows: [], runs: 0, waitsFor: ['n1 to bring 100 writes to n2: 12 lately'] };
+  expect((await against(idle)).text).toBe(
+    'too little is known yet. It waits for\n  n1 to bring 100 writes to n2: 12 lately\n',
+  );
+});
+
+it('refuses a mistyped aim before it asks', async () => {
+  const { code, stderr, asked } = await against(KNOWN, '--stale', '5%');
+  expect({ code, asked }).toEqual({ code: 2, asked: [] });
+  expect(stderr).toContain('Expected a probability 0..1');
+});

@@ -1,0 +1,83 @@
+import { join } from 'node:path';
+import { receiveBackup } from '../../backup/backup-transfer.ts';
+import { credentialsOf } from '../../client/credentials.ts';
+import { openStream } from '../../client/open-stream.ts';
+import { FatalError } from '../../errors.ts';
+import type { Checksum32, StateTable } from '../../storage/devices.ts';
+import { namesIn } from '../../storage/disk.ts';
+import { makeStateFolders } from '../../storage/state-folders.ts';
+import { loadHashes } from '../../system/hash.ts';
+import { EXIT } from '../exit-codes.ts';
+import { interruptible, type TrackProgress } from '../interruptible.ts';
+import { readableCount } from '../progress.ts';
+import { targetNodes, type UrlOptions } from '../remote-command.ts';
+import { print, say } from '../terminal.ts';
+
+/**
+ * Copies a running node's data to a new folder, or for each process of a machine to a folder in it: all of them or none. Returns the exit code.
+ * Errors: ClientError, if a node does not send it; FatalError (2), if the folder is in use; FatalError, if the copy is incomplete.
+ */
+export async function backup(folder: string, options: UrlOptions): Promise<number> {
+  const nodes = await targetNodes(options);
+  const folders = nodes.map(({ id }) => (id === undefined ? folder : join(folder, id)));
+  if (!folders.includes(folder)) await requireOnly(folder, folders);
+  const { checksum32 } = await loadHashes();
+  const backups = await interruptible((signal, track) =>
+    makeStateFolders(folders, async (states) => {
+      const received: Received[] = [];
+      for (const [index, state] of states.entries())
+        received.push(await receive(nodes[index]?.options ?? options, state, checksum32, signal, track));
+      return received;
+    }),
+  );
+  for (const [index, { facts, bytes }] of backups.entries()) {
+    for (const gap of facts.gaps) say(`${folders[index]}: ${gap}`);
+    await print(
+      `${folders[index]}: ${readableCount(facts.objects)} objects, ${(bytes / 1e6).toFixed(1)} MB, verified\n`,
+    );
+  }
+  return EXIT.ok;
+}
+
+/** `restore` would take anything else in a machine's backup for a part of it. Errors: FatalError (2). */
+async function requireOnly(folder: string, own: readonly string[]): Promise<void> {
+  const existing = await namesIn(folder).catch(() => []);
+  if (existing.some((name) => !own.includes(join(folder, name))))
+    throw new FatalError(`${folder} is not empty: expected a new folder, or an empty one`, EXIT.usage);
+}
+
+interface Received {
+  readonly facts: Awaited<ReturnType<typeof receiveBackup>>;
+  readonly bytes: number;
+}
+
+async function receive(
+  { url }: UrlOptions,
+  state: StateTable,
+  checksum32: Checksum32,
+  signal: AbortSignal,
+  track: TrackProgress,
+): Promise<Received> {
+  const [node = ''] = url.urls;
+  const { body, headers } = await openStream(node, '/v1/backup', signal, credentialsOf(url));
+  const expected = Number(headers.get('quorate-objects') ?? 0);
+  const steps = {
+    received: track('objects received', expected),
+    readBack: track('objects read back', expected),
+  };
+  const facts = await receiveBackup(chunksOf(node, body, signal), state, checksum32, steps);
+  return { facts, bytes: state.space().bytes };
+}
+
+async function* chunksOf(
+  url: string,
+  body: AsyncIterable<Uint8Array>,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array, void> {
+  try {
+    yield* body;
+  } catch (error) {
+    signal.throwIfAborted();
+    throw new FatalError(`the connection with ${url} broke before the backup was complete`, 1, { cause: error });
+  }
+}

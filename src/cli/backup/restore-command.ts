@@ -1,0 +1,159 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { BackupTable } from '../../backup/backup-table.ts';
+import { foundBackup, restoreBackup } from '../../backup/backup-transfer.ts';
+import { mergeBackups, type RestoreHashes } from '../../backup/merged-backups.ts';
+import { type FoundBackup, restoredCluster } from '../../backup/restored-cluster.ts';
+import { nodesNamed } from '../../core/cluster/processes.ts';
+import { FatalError } from '../../errors.ts';
+import type { Checksum32, StateTable } from '../../storage/devices.ts';
+import { namesIn } from '../../storage/disk.ts';
+import { hasLoggedChanges } from '../../storage/file-log-device.ts';
+import { isUnfinished, makeStateFolders, openStateFolder, requireFinished } from '../../storage/state-folders.ts';
+import { loadHashes } from '../../system/hash.ts';
+import { systemRandom } from '../../system/system-random.ts';
+import { EXIT } from '../exit-codes.ts';
+import { interruptible, type TrackProgress } from '../interruptible.ts';
+import { readableCount } from '../progress.ts';
+import { print, say } from '../terminal.ts';
+import { restoredTokensNotice } from './restored-tokens.ts';
+
+export interface RestoreOptions {
+  readonly data?: string;
+  readonly newCluster?: string;
+  readonly partitions?: number | undefined;
+  readonly withoutTokens?: boolean;
+}
+
+interface OpenBackup extends FoundBackup {
+  readonly state: StateTable;
+  readonly copy: BackupTable;
+}
+
+const ONE_BACKUP = '--data takes one backup: expected --new-cluster FOLDER for several';
+const DATA_FOLDER = 'the data folder of a node, not a backup';
+
+/** Creates data folders from backups. Returns the exit code. Errors: FatalError. */
+export async function restore(
+  folders: readonly string[],
+  { data, newCluster, partitions, withoutTokens = false }: RestoreOptions,
+): Promise<number> {
+  if ((data === undefined) === (newCluster === undefined))
+    throw new FatalError('expected --data FOLDER, for one node, or --new-cluster FOLDER, for all', EXIT.usage);
+  if (data !== undefined && folders.length > 1) throw new FatalError(ONE_BACKUP, EXIT.usage);
+  if (data !== undefined && partitions !== undefined)
+    throw new FatalError('--partitions is for --new-cluster: a node has as many as its cluster', EXIT.usage);
+  if (data !== undefined && withoutTokens)
+    throw new FatalError('--without-tokens is for --new-cluster: a node gets the tokens of its cluster', EXIT.usage);
+  const hashes = await loadHashes();
+  const { checksum32 } = hashes;
+  const backups: OpenBackup[] = [];
+  try {
+    for (const folder of folders)
+      for (const inner of await backupsIn(folder)) backups.push(await openBackup(inner, checksum32));
+    await interruptible((_, track) =>
+      newCluster === undefined
+        ? restoreNode(backups, data ?? '', checksum32, track)
+        : restoreCluster(backups, newCluster, hashes, track, { partitions, withoutTokens }),
+    );
+    return EXIT.ok;
+  } finally {
+    for (const { state } of backups) await state.close();
+  }
+}
+
+const hasState = (folder: string): boolean => existsSync(join(folder, 'state', 'state.mdb'));
+
+/** The backup of a machine has a folder for each process. */
+async function backupsIn(folder: string): Promise<readonly string[]> {
+  if (hasState(folder) || (await isUnfinished(folder))) return [folder];
+  const inner = (await namesIn(folder)).map((name) => join(folder, name));
+  for (const one of inner) if (hasState(one) || (await isUnfinished(one))) return inner;
+  return [folder];
+}
+
+/** Errors: FatalError (2), if it is not a complete backup. */
+async function openBackup(folder: string, checksum32: Checksum32): Promise<OpenBackup> {
+  const rejection = (reason: string) =>
+    new FatalError(`${folder} is ${reason}: expected a folder that \`quorate backup\` created`, EXIT.usage);
+  await requireFinished(folder);
+  // Opening would make one.
+  if (!hasState(folder)) throw rejection('not a backup');
+  // The table of a node that was started on a backup has the mark until its first checkpoint, but lacks all changes.
+  if (await hasLoggedChanges(join(folder, 'log'))) throw rejection(DATA_FOLDER);
+  const state = await openStateFolder(folder);
+  const copy = new BackupTable(state, checksum32);
+  const found = foundBackup(copy);
+  if (found !== undefined) return { state, copy, ...found };
+  await state.close();
+  throw rejection(DATA_FOLDER);
+}
+
+/** Restores one node into `data`, or the processes of a machine into `data`, `data.2` and so on. */
+async function restoreNode(
+  backups: readonly OpenBackup[],
+  data: string,
+  checksum32: Checksum32,
+  track: TrackProgress,
+): Promise<void> {
+  const [first] = backups;
+  if (first === undefined) return;
+  const { node, cluster } = first.identity;
+  const { members } = first.metadata.state;
+  const processes = nodesNamed(members, node).map(({ id }) => id);
+  if (backups.slice(1).some(({ identity }) => !processes.includes(identity.node)))
+    throw new FatalError(ONE_BACKUP, EXIT.usage);
+  if (members.length === backups.length)
+    throw new FatalError(
+      `${node} was alone in its cluster, which is gone with it: expected --new-cluster FOLDER`,
+      EXIT.usage,
+    );
+  // `join` drops a slash at the end.
+  const folderOf = ({ identity }: OpenBackup): string => join(data, '.') + identity.node.slice(node.length);
+  await makeStateFolders(backups.map(folderOf), async (states) => {
+    for (const [index, backup] of backups.entries()) {
+      const [state, step] = [states[index], track(`${folderOf(backup)}: objects restored`, backup.metadata.objects)];
+      if (state !== undefined) await restoreBackup(backup.copy, backup, state, checksum32, step);
+    }
+  });
+  await print(`${backups.map((backup) => describe(backup, folderOf(backup))).join('\n')}
+Start ${node}. It joins cluster ${cluster}, fetches what is newer, and then serves:
+  quorate catch-up --url HOST:PORT
+`);
+}
+
+async function restoreCluster(
+  backups: readonly OpenBackup[],
+  parent: string,
+  hashes: RestoreHashes,
+  track: TrackProgress,
+  { partitions, withoutTokens }: Pick<RestoreOptions, 'partitions' | 'withoutTokens'>,
+): Promise<void> {
+  const plan = restoredCluster(backups, systemRandom(), partitions, withoutTokens);
+  const { founder, members, missing, changes, access } = plan;
+  const folders = backups.map(({ identity }) => join(parent, identity.node));
+  const total = Math.max(...backups.map(({ metadata: facts }) => facts.objects));
+  const step = track(`${parent}: objects restored`, total);
+  await makeStateFolders(folders, (states) => {
+    const copies = backups.flatMap(({ copy, identity, metadata: facts }, i) => {
+      const target = states[i];
+      return target === undefined ? [] : [{ identity, facts, source: copy, target }];
+    });
+    return mergeBackups(copies, plan, hashes, step);
+  });
+  if (missing > 0)
+    say(`${missing} partitions are not complete in any backup: writes that only other nodes had are lost`);
+  const lines = backups.map((backup, i) => describe(backup, folders[i] ?? ''));
+  const others = members.filter((id) => id !== founder);
+  const next = others.length === 0 ? '' : `, then ${others.join(', ')}`;
+  const empty = others.filter((id) => !changes.has(id));
+  const how = empty.length === 0 ? '' : ` ${empty.join(', ')} must have an empty data folder.`;
+  await print(`${lines.join('\n')}
+This is a new cluster: nodes and context tokens of the old one are refused. Start ${founder}${next}.${how}
+${restoredTokensNotice(access, 'restore')}`);
+}
+
+function describe({ identity, metadata: facts }: OpenBackup, folder: string): string {
+  const taken = new Date(facts.takenMs).toISOString();
+  return `${folder}: ${readableCount(facts.objects)} objects of ${identity.node}, from the backup of ${taken}`;
+}

@@ -1,0 +1,179 @@
+/** The commands that send requests to a node. */
+import { buffer } from 'node:stream/consumers';
+import type { Command } from 'commander';
+import type { KeyPlacement, RingView } from '../../admin/api.ts';
+import type { PutOptions, ReadOptions } from '../../client/call-options.ts';
+import { ClientError } from '../../client/client-error.ts';
+import { definedFields } from '../../client/defined-fields.ts';
+import type { QuorateClient } from '../../client/quorate-client.ts';
+import type { ReadResult, WriteResult } from '../../client/results.ts';
+import { EXIT, type ExitWith } from '../exit-codes.ts';
+import { load } from '../load/load-command.ts';
+import { count, encoding, levelFrom, metaEntry, timeoutMs, trueOrFalse, ttl } from '../option-values.ts';
+import { clientOf, remote, show, type UrlOptions } from '../remote-command.ts';
+import { print, say, table } from '../terminal.ts';
+import { deletePrefix } from './delete-prefix.ts';
+import { type DumpOptions, dump } from './dump-command.ts';
+import { changes, type ListCommandOptions, list, versionDocument } from './list-command.ts';
+
+interface KeyOptions extends UrlOptions {
+  readonly showContext?: true;
+  readonly timeout?: number;
+}
+
+export function addClusterCommands(program: Command, exitWith: ExitWith): void {
+  remote(program, 'ring', 'show the owners of every partition, or of one key')
+    .option('--bucket <bucket>', 'with --key: the bucket of the key')
+    .option('--key <key>', 'with --bucket: the key')
+    .option('--json', "print the server's JSON response")
+    .action(
+      exitWith(async (options: UrlOptions & { readonly bucket?: string; readonly key?: string }, command: Command) => {
+        const { json, bucket, key } = options;
+        const client = clientOf(options);
+        if (bucket === undefined && key === undefined) return show(await client.ring(), json, describeRing);
+        if (bucket === undefined || key === undefined) return command.error('--bucket and --key go together');
+        return show(await client.placement(bucket, key), json, describePlacement);
+      }),
+    );
+}
+
+export function addDataCommands(program: Command, exitWith: ExitWith): void {
+  withOutput(remote(program, 'get', 'print a value unchanged; siblings as JSON, with exit code 4'))
+    .arguments('<bucket> <key>')
+    .option('--r <level>', 'replicas that must respond', levelFrom(1))
+    .option('--pr <level>', 'how many of them must be owners', levelFrom(0))
+    .option('--sloppy <boolean>', 'whether fallbacks may replace unreachable owners', trueOrFalse)
+    .option('--timeout <duration>', "the request's deadline", timeoutMs)
+    .option('--dot <dot>', 'print only this sibling')
+    .action(exitWith(get));
+  withWrite(remote(program, 'put', 'write a value, by default from stdin'))
+    .arguments('<bucket> <key> [value]')
+    .option('--content-type <type>', 'stored and returned with the value')
+    .option('--meta <name=value>', 'user metadata; repeatable', metaEntry)
+    .option('--ttl <duration>', 'the value expires after this time, such as 30m or 7d', ttl)
+    .option('--expires <time>', 'instead of --ttl: never, or a time such as 2030-01-31T12:00:00Z')
+    .option('--if-absent', 'only if the key has no value (linearizable buckets); otherwise exit with 6')
+    .action(
+      exitWith(async (bucket: string, key: string, value: string | undefined, options: PutOptions & KeyOptions) => {
+        const bytes = value ?? (await buffer(process.stdin));
+        return write(options, (client, call) => client.put(bucket, key, bytes, call));
+      }),
+    );
+  withWrite(remote(program, 'delete', 'delete a key, or all keys with a prefix'))
+    .arguments('<bucket> [key]')
+    .option(
+      '--prefix <prefix>',
+      'instead of KEY: count the keys with this prefix, ask for confirmation, and delete them',
+    )
+    .option('--yes', 'with --prefix: do not ask for confirmation')
+    .action(
+      exitWith((bucket: string, key: string | undefined, options: DeleteOptions, command: Command) => {
+        const { prefix, yes, ...call } = options;
+        if ((key === undefined) === (prefix === undefined)) return command.error('expected either KEY or --prefix');
+        if (key !== undefined) return write(call, (client, requested) => client.delete(bucket, key, requested));
+        const { context, idempotencyKey, timeout, showContext, json } = call;
+        const ofOneKey = { context, 'idempotency-key': idempotencyKey, timeout, 'show-context': showContext, json };
+        const [first] = Object.keys(definedFields(ofOneKey));
+        if (first !== undefined) return command.error(`--${first} works for one key, not for a prefix`);
+        return deletePrefix(bucket, prefix ?? '', options);
+      }),
+    );
+  remote(program, 'list', 'print the sorted keys of a bucket, one per line')
+    .argument('<bucket>')
+    .option('--prefix <prefix>', 'only keys with this prefix')
+    .option('--start <key>', 'start at this key')
+    .option('--end <key>', 'end before this key')
+    .option('--limit <count>', 'print at most this many keys', count)
+    .option('--values', 'print one JSON document per line: the key, its context and its siblings')
+    .option('--timeout <duration>', 'the deadline for every 1,000 keys', timeoutMs)
+    .action(exitWith((bucket: string, options: ListCommandOptions) => list(bucket, options)));
+  remote(program, 'dump', 'export a bucket for `load`, one key per line; exit with 5 if keys may be missing')
+    .argument('<bucket>')
+    .option('--prefix <prefix>', 'only keys with this prefix')
+    .option('--csv', 'export a table for spreadsheets, with the fields of JSON objects as columns')
+    .option('--output <file>', 'write to this file, which is created or replaced only once the dump is complete')
+    .action(exitWith((bucket: string, options: DumpOptions) => dump(bucket, options)));
+  remote(program, 'changes', 'print the changes of a bucket, one JSON document per line, until Ctrl-C')
+    .argument('<bucket>')
+    .option('--prefix <prefix>', 'only keys with this prefix')
+    .option('--since <place>', 'now, beginning (all existing keys first), or a cursor printed earlier', 'now')
+    .option('--keys-only', 'omit the values')
+    .action(exitWith(changes));
+  remote(program, 'load', 'import the output of `dump`, a table (CSV) or a list of JSON objects')
+    .argument('<bucket>')
+    .argument('[file]', 'stdin by default')
+    .option('--key <name>', 'the column of a table, or the field of the objects, that contains the keys')
+    .option('--encoding <name>', 'such as windows-1252; UTF-8 and UTF-16 are detected', encoding)
+    .option('--w <level>', 'replicas that must acknowledge each write', levelFrom(1))
+    .action(exitWith(load));
+}
+
+interface DeleteOptions extends PutOptions, KeyOptions {
+  readonly prefix?: string;
+  readonly yes?: true;
+}
+
+function withWrite(command: Command): Command {
+  return withOutput(command)
+    .option('--w <level>', 'replicas that must acknowledge', levelFrom(1))
+    .option('--pw <level>', 'how many of them must be owners', levelFrom(0))
+    .option('--sloppy <boolean>', 'whether fallbacks may replace unreachable owners', trueOrFalse)
+    .option('--timeout <duration>', "the request's deadline", timeoutMs)
+    .option('--if-match <etag>', 'only if the value still has this ETag (linearizable buckets); otherwise exit with 6')
+    .option('--context <token>', 'replace only the versions that the read with this context returned')
+    .option('--idempotency-key <name>', 'a name for this write: retries with the same name are applied once');
+}
+
+function withOutput(command: Command): Command {
+  return command
+    .option('--show-context', 'print the causal context on stderr')
+    .option('--json', 'print one JSON document: context, quorum, and the value if there is one');
+}
+
+async function get(bucket: string, key: string, options: ReadOptions & KeyOptions): Promise<number> {
+  const { url, json, showContext, timeout, ...call } = options;
+  const result = await clientOf({ url }).get(bucket, key, { ...call, timeoutMs: timeout });
+  if (showContext) say(`context: ${result.context}`);
+  if (json || result.kind === 'siblings') await print(`${JSON.stringify(readDocument(result))}\n`);
+  else if (result.kind === 'value') await print(result.value);
+  else say(`${bucket}/${key} does not exist`);
+  return { value: EXIT.ok, siblings: EXIT.siblings, missing: EXIT.notFound }[result.kind];
+}
+
+async function write(
+  { url, json, showContext, timeout, ...call }: PutOptions & KeyOptions,
+  send: (client: QuorateClient, call: PutOptions) => Promise<WriteResult>,
+): Promise<number> {
+  try {
+    const { facts, ...written } = await send(clientOf({ url }), { ...call, timeoutMs: timeout });
+    if (showContext) say(`context: ${written.context}`);
+    if (json) await print(`${JSON.stringify({ ...written, ...facts })}\n`);
+    return EXIT.ok;
+  } catch (error) {
+    if (!(error instanceof ClientError) || error.code !== 'precondition-failed') throw error;
+    say(error.message);
+    return EXIT.unmet;
+  }
+}
+
+function readDocument({ facts, ...result }: ReadResult): object {
+  if (result.kind === 'missing') return { ...result, ...facts };
+  if (result.kind === 'value') return { ...versionDocument(result), ...facts };
+  return { ...result, siblings: result.siblings.map((sibling) => versionDocument(sibling)), ...facts };
+}
+
+function describeRing({ epoch, partitions }: RingView): string {
+  const rows = partitions.map(({ partition, owners, next }) => {
+    return [partition, owners.join(' '), next === null ? '' : `-> ${next.join(' ')}`];
+  });
+  return `epoch ${epoch}\n${table([['PARTITION', 'OWNERS', ''], ...rows])}`;
+}
+
+function describePlacement({ epoch, partition, owners, preferenceList }: KeyPlacement): string {
+  return table([
+    ['epoch', epoch],
+    ['partition', partition],
+    ['owners', owners.join(' ')],
+    ['preference list', preferenceList.join(' ')],
+  ]);
+}

@@ -1,0 +1,61 @@
+import type { DeleteOptions, ScanOptions } from '../../client/call-options.ts';
+import { checkComplete } from '../../client/listing.ts';
+import { FatalError } from '../../errors.ts';
+import { EXIT } from '../exit-codes.ts';
+import { countOf, progressText, readableCount } from '../progress.ts';
+import { clientOf, type UrlOptions } from '../remote-command.ts';
+import { confirm, forTerminal, LiveLines, print, say } from '../terminal.ts';
+import { BULK_TIMEOUT_MS, KeyWriter } from './key-writer.ts';
+
+export interface DeletePrefixOptions extends Pick<DeleteOptions, 'w' | 'pw' | 'sloppy'>, UrlOptions {
+  readonly yes?: true;
+}
+
+/**
+ * Deletes all keys with the prefix, after showing their number and asking for confirmation. Returns the exit code. Errors: ClientError `incomplete`,
+ * if keys cannot be counted; FatalError (2), if there is no terminal to ask.
+ */
+export async function deletePrefix(bucket: string, prefix: string, options: DeletePrefixOptions): Promise<number> {
+  const { url, yes, w, pw, sloppy } = options;
+  const client = clientOf({ url }, { ringAware: 'checked', batch: true });
+  // With a quorum, since an owner that has just come back may not have all keys yet.
+  const wanted: ScanOptions = { prefix, r: 'quorum', timeoutMs: BULK_TIMEOUT_MS };
+  let total = 0;
+  for await (const page of client.scan(bucket, wanted)) {
+    checkComplete(page);
+    total += page.keys.length;
+  }
+  const which = prefix === '' ? `all ${readableCount(total)} keys of ${bucket}` : keysWith(total, bucket, prefix);
+  if (total === 0) {
+    say(`nothing to delete: ${which}`);
+    return EXIT.ok;
+  }
+  // An empty prefix is more likely an empty variable.
+  if (yes && prefix === '') throw new FatalError(`--yes needs a prefix: this would delete ${which}`, EXIT.usage);
+  if (!yes && !process.stdin.isTTY) throw new FatalError(`this would delete ${which}: --yes does it`, EXIT.usage);
+  if (!yes && !(await confirm(`Delete ${which}?`))) {
+    say('nothing was deleted');
+    return EXIT.error;
+  }
+  const writer = await KeyWriter.of(client, bucket, { w, pw, sloppy });
+  const status = new LiveLines(true);
+  const { isTerminal } = status;
+  const beganMs = performance.now();
+  try {
+    for await (const page of client.scan(bucket, wanted)) {
+      checkComplete(page);
+      await writer.write(page.keys.map((key) => ({ name: forTerminal(key, isTerminal), key, bytes: 0, versions: [] })));
+      const perSecond = writer.written / ((performance.now() - beganMs) / 1000);
+      const progress = { done: writer.written, total: Math.max(total, writer.written), perSecond };
+      status.show([`deleting: ${progressText(progress, isTerminal, readableCount)}`]);
+    }
+    await writer.end();
+  } finally {
+    status.show([]);
+  }
+  await print(`deleted ${keysWith(writer.written, bucket, prefix)}\n`);
+  return writer.errors === 0 ? EXIT.ok : EXIT.error;
+}
+
+const keysWith = (count: number, bucket: string, prefix: string): string =>
+  `${countOf(count, 'key')} of ${bucket} that begin with ${JSON.stringify(prefix)}`;

@@ -1,0 +1,336 @@
+import { randomUUID } from 'node:crypto';
+import { setTimeout } from 'node:timers/promises';
+import type { BatchOptions } from '../../client/call-options.ts';
+import { ClientError } from '../../client/client-error.ts';
+import type { QuorateClient } from '../../client/quorate-client.ts';
+import type { Content, ReadResult } from '../../client/results.ts';
+import { NODE_FAILED } from '../../client/transport.ts';
+import { CRDT_RULES } from '../../core/kinds/crdt/crdt-rules.ts';
+import { FatalError, messageOf } from '../../errors.ts';
+import { type Hashes, loadHashes } from '../../system/hash.ts';
+import {
+  type DumpedCrdt,
+  type DumpedExpiry,
+  type DumpedKey,
+  type DumpedVersion,
+  dumpedKeyOf,
+} from '../load/dump-line.ts';
+import { say } from '../terminal.ts';
+import { KeyCount } from './key-count.ts';
+
+export interface KeyToWrite extends DumpedKey {
+  /** Identifies the key in errors. */
+  readonly name: string;
+  /** The approximate size in memory. */
+  readonly bytes: number;
+}
+
+/** Limits of the writes in flight: the number of keys, and their bytes. */
+const KEYS_MAX = 1800;
+const BYTES_MAX = 8 * 1024 * 1024;
+/**
+ * New writes are started when this share of the limit is free, so that the client sends them as one batch. Larger batches would not be cheaper per
+ * key, and a node serves others between them.
+ */
+const BATCH_SHARE = 1 / 3;
+/** After this many errors, the whole input is probably wrong. */
+const ERRORS_MAX = 100;
+/** The minimum number of attempts, and the minimum time to retry: as long as a node may take to restart. */
+const ATTEMPTS_MIN = 10;
+const RESTART_MS = 60_000;
+/** Failures that pass sooner are not reported. */
+const SILENT_ATTEMPTS = 3;
+const PAUSE_MS_MIN = 100;
+const PAUSE_MS_MAX = 1000;
+/** Transient errors, after which the write is retried. */
+const TRANSIENT: ReadonlySet<string> = new Set([...NODE_FAILED, 'quorum-not-met', 'deadline-exceeded']);
+/** The maximum timeout of a request, since no user is waiting for a single one. */
+export const BULK_TIMEOUT_MS = 60_000;
+
+/** Starts the writes of a counter, set or map, in order. */
+type Writes = () => readonly Promise<unknown>[];
+
+/**
+ * Writes many keys idempotently: afterwards each has exactly the given values, however often this is repeated. Keys without values are deleted. A
+ * single value replaces the existing ones, and siblings replace those from before, but not each other. A counter, set or map is set in one operation.
+ * Only a value of another type is deleted first, and it is written back if the new one is refused.
+ *
+ * So writes can be retried even if they may have been applied, which the client never does by itself.
+ */
+export class KeyWriter {
+  errors = 0;
+  private readonly done: KeyCount;
+  /** Keys whose writes are in flight. */
+  private readonly open = new Set<string>();
+  private openBytes = 0;
+  /** The earlier values of those that are deleted first. */
+  private readonly earlier = new Map<string, DumpedKey>();
+  private isClosed = false;
+  /** Called when a key's writes have ended. */
+  private ended = (): void => {};
+  private pausing: Promise<void> | undefined;
+  private hasWaited = false;
+  /** Whether the bucket is known to keep siblings. */
+  private keepsSiblings = false;
+  private progressMs = performance.now();
+  private readonly options: BatchOptions;
+
+  private constructor(
+    private readonly client: QuorateClient,
+    private readonly bucket: string,
+    options: BatchOptions,
+    { hash64 }: Hashes,
+  ) {
+    this.options = { ...options, timeoutMs: BULK_TIMEOUT_MS };
+    this.done = new KeyCount(hash64);
+  }
+
+  /** `client`: one with the option `batch`; otherwise each key takes a request of its own. */
+  static async of(client: QuorateClient, bucket: string, options: BatchOptions): Promise<KeyWriter> {
+    return new KeyWriter(client, bucket, options, await loadHashes());
+  }
+
+  /** The number of distinct keys so far. */
+  get written(): number {
+    return this.done.size;
+  }
+
+  /**
+   * Starts to write the keys. If a key occurs several times, the last one wins. Resolves once there is space for more. Errors: FatalError after many
+   * errors.
+   */
+  async write(keys: Iterable<KeyToWrite>): Promise<void> {
+    for (const key of keys) {
+      if (this.open.has(key.key)) await this.until(() => !this.open.has(key.key));
+      if (this.capacity <= 0) await this.until(() => this.capacity >= BATCH_SHARE);
+      void this.writeWithRetries(key);
+    }
+  }
+
+  /** Waits for all writes in flight. Errors: see {@link write}. */
+  async end(): Promise<void> {
+    await this.until(() => this.open.size === 0);
+  }
+
+  /** Waits until no key is deleted without its new value or its old one. Call it before exiting, even after an error. */
+  async close(): Promise<void> {
+    this.isClosed = true;
+    while (this.earlier.size > 0) {
+      await new Promise<void>((resolve) => {
+        this.ended = resolve;
+      });
+    }
+  }
+
+  /** The free share of the limits. */
+  private get capacity(): number {
+    return 1 - Math.max(this.open.size / KEYS_MAX, this.openBytes / BYTES_MAX);
+  }
+
+  /** Reports a failure on stderr. */
+  failed(name: string, error: unknown): void {
+    if (this.errors++ < ERRORS_MAX) say(`${name}: ${messageOf(error)}`);
+  }
+
+  private async until(condition: () => boolean): Promise<void> {
+    const isDone = (): boolean => condition() || this.errors >= ERRORS_MAX;
+    if (!isDone()) {
+      await new Promise<void>((resolve) => {
+        this.ended = () => {
+          if (isDone()) resolve();
+        };
+      });
+    }
+    this.checkErrorLimit();
+  }
+
+  /** Errors: FatalError after many errors. */
+  checkErrorLimit(): void {
+    if (this.errors >= ERRORS_MAX) throw new FatalError(`stopped after ${ERRORS_MAX} errors`);
+  }
+
+  /** Retries with backoff while nodes temporarily cannot accept the key. Never rejects. */
+  private async writeWithRetries(key: KeyToWrite): Promise<void> {
+    this.open.add(key.key);
+    this.openBytes += key.bytes;
+    const beganMs = performance.now();
+    let deletesFirst = false;
+    let operation: Writes | undefined;
+    for (let attempt = 1; ; attempt++) {
+      try {
+        const live = withoutExpired(key);
+        if (live.merged === undefined) await this.replace(live, deletesFirst);
+        else {
+          // The same operation in all attempts: nodes detect a retry by its idempotency key, and refuse a different operation with the same one.
+          operation ??= await this.operationOf(key.key, live.merged, await this.find(key), deletesFirst);
+          await allOf(operation());
+        }
+        this.progressMs = performance.now();
+        this.done.add(key.key);
+        break;
+      } catch (error) {
+        if (!deletesFirst && mustDeleteFirst(key, error)) {
+          deletesFirst = true;
+          operation = undefined;
+          continue;
+        }
+        if (!this.isTransient(error, attempt, beganMs)) {
+          this.failed(key.name, await this.writeBack(key.key, error));
+          break;
+        }
+        if (attempt >= SILENT_ATTEMPTS) this.reportDelay(key.name, error);
+        const { retryAfterS = 0 } = error.problem;
+        await this.pause(Math.max(retryAfterS * 1000, Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** (attempt - 1))));
+      }
+    }
+    this.open.delete(key.key);
+    this.earlier.delete(key.key);
+    this.openBytes -= key.bytes;
+    this.ended();
+  }
+
+  /** Saves the key's values before it is deleted. A listing tells how to create a counter, set or map; a read does not. */
+  private async remember(key: string): Promise<void> {
+    if (this.earlier.has(key)) return;
+    const options = { prefix: key, limit: 1, values: true, r: 'quorum', timeoutMs: BULK_TIMEOUT_MS } as const;
+    const [first] = (await this.client.list(this.bucket, options)).entries;
+    if (this.isClosed) throw new Error('not written, because the command has stopped');
+    this.earlier.set(key, first?.key === key ? dumpedKeyOf(first) : { key, versions: [] });
+  }
+
+  /** Undoes the deletion, if any, of a key whose new value has failed with `error`. Returns the error to report. */
+  private async writeBack(key: string, error: unknown): Promise<unknown> {
+    const earlier = this.earlier.get(key);
+    if (earlier === undefined) return error;
+    const { merged, versions } = earlier;
+    try {
+      const found = await this.find(earlier);
+      if (found.kind !== 'missing') return error;
+      if (merged !== undefined) await allOf((await this.operationOf(key, merged, found, false))());
+      else await allOf(versions.map((version) => this.put(key, version, found.context)));
+      return error;
+    } catch (cause) {
+      return new Error(`${messageOf(error)}. The earlier value may have been deleted: ${messageOf(cause)}`, { cause });
+    }
+  }
+
+  private isTransient(error: unknown, attempt: number, beganMs: number): error is ClientError {
+    if (!(error instanceof ClientError) || !TRANSIENT.has(error.code)) return false;
+    // Overloaded nodes are retried for as long as there is any progress.
+    const sinceMs = error.code === 'overloaded' ? Math.max(beganMs, this.progressMs) : beganMs;
+    return attempt < ATTEMPTS_MIN || performance.now() < sinceMs + RESTART_MS;
+  }
+
+  /** Reports this only once, because the other keys wait for the same reason. */
+  private reportDelay(name: string, error: unknown): void {
+    if (!this.hasWaited) say(`${name} is delayed: ${messageOf(error)}`);
+    this.hasWaited = true;
+  }
+
+  /** Keys that were refused together are retried together, to share requests again. The jitter keeps them apart from the retries of other programs. */
+  private pause(ms: number): Promise<void> {
+    this.pausing ??= setTimeout(ms * (1 + Math.random())).then(() => {
+      this.pausing = undefined;
+    });
+    return this.pausing;
+  }
+
+  /** Errors: those of the client. */
+  private replace(key: KeyToWrite, deletesFirst: boolean): Promise<unknown> {
+    const [only, another] = key.versions;
+    if (deletesFirst || another !== undefined) return this.replaceSeen(key, deletesFirst);
+    return only === undefined ? this.remove(key.key) : this.put(key.key, only);
+  }
+
+  /** Replaces the existing values by writes that do not replace each other. */
+  private async replaceSeen(key: KeyToWrite, deletesFirst: boolean): Promise<void> {
+    const { context } = await this.find(key);
+    if (deletesFirst) await this.remember(key.key);
+    const removed = deletesFirst ? [this.remove(key.key, context)] : [];
+    await allOf([...removed, ...key.versions.map((version) => this.put(key.key, version, context))]);
+    if (key.versions.length > 1 && !this.keepsSiblings) await this.requireSiblings(key);
+  }
+
+  /** Reads the key back, because only a token with admin rights could ask for the bucket's `conflict`. */
+  private async requireSiblings(key: KeyToWrite): Promise<void> {
+    const found = await this.find(key);
+    // With small quorums, that read may have missed a write.
+    const confirmed = found.kind === 'value' ? await this.find(key, 'all').catch(() => found) : found;
+    this.keepsSiblings ||= confirmed.kind === 'siblings';
+    if (confirmed.kind !== 'value' || key.versions.some(hasExpired)) return;
+    const advice = 'merge them into one value, or use a bucket with `conflict: siblings`';
+    throw new Error(`only 1 of ${key.versions.length} siblings was stored: ${advice}`);
+  }
+
+  private async operationOf(
+    key: string,
+    merged: DumpedCrdt,
+    found: ReadResult,
+    deletesFirst: boolean,
+  ): Promise<Writes> {
+    const { context } = found;
+    const isRecreated = deletesFirst || found.kind === 'siblings';
+    const current = found.kind === 'value' ? jsonOf(found) : undefined;
+    const operation = isRecreated
+      ? merged.operation
+      : CRDT_RULES[merged.type].replace({ ...merged.operation }, current);
+    const { ttl, expires } = merged;
+    const options = { ...this.options, ttl, expires, context, idempotencyKey: randomUUID() };
+    const operate = () => this.client.merged(merged.type, this.bucket, key).operate(operation, options);
+    // Reads of a linearizable bucket have no context. It refuses the operation, so its value must not be deleted.
+    if (!isRecreated || !context) return () => [operate()];
+    await this.remember(key);
+    return () => [this.remove(key, context), operate()];
+  }
+
+  private find({ key }: DumpedKey, r?: 'all'): Promise<ReadResult> {
+    return this.client.get(this.bucket, key, { r, timeoutMs: BULK_TIMEOUT_MS });
+  }
+
+  private remove(key: string, context?: string): Promise<unknown> {
+    const { w, pw, sloppy, timeoutMs } = this.options;
+    return this.client.delete(this.bucket, key, { w, pw, sloppy, timeoutMs, context });
+  }
+
+  private put(key: string, version: DumpedVersion, context?: string): Promise<unknown> {
+    const { value, contentType, meta, ttl, expires } = version;
+    // Without a spread, which would take a tenth of the time of a load.
+    const { w, pw, sloppy, timeoutMs } = this.options;
+    const options = { w, pw, sloppy, timeoutMs, context, contentType, meta, ttl, expires };
+    return this.client.put(this.bucket, key, value, options);
+  }
+}
+
+/** Waits for all writes even if one fails, because the key must not be written again while any is in flight. */
+async function allOf(writes: readonly Promise<unknown>[]): Promise<void> {
+  const results = await Promise.allSettled(writes);
+  for (const result of results) if (result.status === 'rejected') throw result.reason;
+}
+
+/** Undefined if it is not JSON, and so cannot be a counter, set or map. */
+function jsonOf(content: Content): unknown {
+  try {
+    return content.json();
+  } catch {
+    return undefined;
+  }
+}
+
+/** Drops the values that have expired. A key that has none left is deleted, so that no older value stays. */
+function withoutExpired(key: KeyToWrite): KeyToWrite {
+  const { merged, versions } = key;
+  if (merged === undefined ? !versions.some(hasExpired) : !hasExpired(merged)) return key;
+  return { key: key.key, name: key.name, bytes: key.bytes, versions: versions.filter((one) => !hasExpired(one)) };
+}
+
+const hasExpired = ({ expires }: DumpedExpiry): boolean =>
+  expires !== undefined && expires !== 'never' && Date.parse(expires) <= Date.now();
+
+/**
+ * Whether the key must be deleted before it is written. No plain value can replace a counter, set or map, nor vice versa. And a single operation that
+ * removes all old elements and adds all new ones may be too large.
+ */
+function mustDeleteFirst({ merged }: KeyToWrite, error: unknown): boolean {
+  if (!(error instanceof ClientError)) return false;
+  return error.code === 'wrong-type' || (merged !== undefined && /^(bad-body|value-too-large)$/.test(error.code));
+}

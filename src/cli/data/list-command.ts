@@ -1,0 +1,98 @@
+import type { ListOptions } from '../../client/call-options.ts';
+import type { FeedEvent } from '../../client/change-feed.ts';
+import type { ListedEntry } from '../../client/listing.ts';
+import { jsonValue } from '../../encoding/json-value.ts';
+import { EXIT } from '../exit-codes.ts';
+import { SIGNALS } from '../process-signals.ts';
+import { clientOf, type UrlOptions } from '../remote-command.ts';
+import { forTerminal, print, say } from '../terminal.ts';
+
+export interface ListCommandOptions extends Omit<ListOptions, 'cursor' | 'timeoutMs'>, Pick<UrlOptions, 'url'> {
+  readonly timeout?: number;
+}
+
+/** The page size limit of one request. */
+const LIST_LIMIT_MAX = 1000;
+
+/** Prints the available keys even if some partitions cannot be read. The exit code indicates that. */
+export async function list(bucket: string, options: ListCommandOptions): Promise<number> {
+  const { url, timeout, limit = Number.POSITIVE_INFINITY, prefix, start, end, r, values } = options;
+  const client = clientOf({ url });
+  let count = 0;
+  let isComplete = true;
+  let cursor: string | undefined;
+  do {
+    const left = limit - count;
+    const page = await client.list(bucket, {
+      prefix,
+      start,
+      end,
+      r,
+      values,
+      cursor,
+      timeoutMs: timeout,
+      ...(left < LIST_LIMIT_MAX ? { limit: left } : {}),
+    });
+    const lines = values ? page.entries.map(entryDocument) : page.keys;
+    if (!(await print(lines.map((line) => `${forTerminal(line)}\n`).join('')))) break;
+    count += lines.length;
+    isComplete &&= page.complete;
+    cursor = page.cursor;
+  } while (cursor !== undefined && count < limit);
+  return exitCodeOf(isComplete);
+}
+
+/** Says so if a listing is incomplete. */
+export function exitCodeOf(isComplete: boolean): number {
+  if (isComplete) return EXIT.ok;
+  say('keys may be missing: too few owners of some partitions responded');
+  return EXIT.quorumNotMet;
+}
+
+/** The entry in the format of the server's listing. */
+function entryDocument({ siblings, ...rest }: ListedEntry): string {
+  return JSON.stringify({ ...rest, siblings: siblings.map(versionDocument) });
+}
+
+/** The version in the format of the server's documents. */
+export function versionDocument({ value, ...rest }: { readonly value: Uint8Array }): object {
+  return { ...rest, ...jsonValue(value) };
+}
+
+interface ChangesCommandOptions extends Pick<UrlOptions, 'url'> {
+  readonly prefix?: string;
+  readonly since: string;
+  readonly keysOnly?: true;
+}
+
+/** Prints the lines of the change feed until a signal arrives or the reader closes the output. */
+export async function changes(bucket: string, options: ChangesCommandOptions): Promise<number> {
+  const { url, prefix, since, keysOnly = false } = options;
+  const { isTTY } = process.stdout;
+  const controller = new AbortController();
+  const stop = (): void => controller.abort();
+  for (const name of SIGNALS) process.on(name, stop);
+  let last: FeedEvent['kind'] | undefined;
+  try {
+    const { signal } = controller;
+    for await (const event of clientOf({ url }).changes(bucket, { prefix, since, values: !keysOnly, signal })) {
+      // Elsewhere, heartbeats also reveal whether the reader is still there.
+      const isHeartbeat = event.kind === 'cursor' && last === 'cursor';
+      last = event.kind;
+      if (event.kind === 'interrupted') say(`${event.error.message}: continues as soon as a node responds`);
+      else if (!(isTTY && isHeartbeat) && !(await print(`${forTerminal(lineOf(event, keysOnly))}\n`))) break;
+    }
+  } finally {
+    for (const name of SIGNALS) process.off(name, stop);
+  }
+  return EXIT.ok;
+}
+
+/** The event in the server's format. */
+function lineOf(event: Exclude<FeedEvent, { kind: 'interrupted' }>, keysOnly: boolean): string {
+  if (event.kind === 'cursor') return JSON.stringify({ cursor: event.cursor });
+  if (event.kind !== 'change') return JSON.stringify({ [event.kind]: event.part });
+  const { key, part, context, siblings, deleted } = event;
+  const state = keysOnly ? (deleted ? { deleted } : {}) : { siblings: siblings.map(versionDocument) };
+  return JSON.stringify({ key, part, context, ...state });
+}

@@ -1,0 +1,250 @@
+/** Parses lines of NDJSON with a key and its values: those of a dump or a listing, and simple ones written by hand. */
+import { isUtf8 } from 'node:buffer';
+import type { ListedEntry } from '../../client/listing.ts';
+import type { StoredValue } from '../../client/stored-value.ts';
+import { isWellFormed } from '../../core/bytes.ts';
+import { CRDT_RULES } from '../../core/kinds/crdt/crdt-rules.ts';
+import { CRDT_TYPES, type CrdtType } from '../../core/kinds/version.ts';
+import { decodeBase64 } from '../../encoding/json-value.ts';
+import { messageOf } from '../../errors.ts';
+
+/** A key with the values to store under it. */
+export interface DumpedKey {
+  readonly key: string;
+  /** One value, or siblings. Empty if there is `merged`. */
+  readonly versions: readonly DumpedVersion[];
+  /** A counter, set or map. */
+  readonly merged?: DumpedCrdt;
+}
+
+export interface DumpedVersion extends DumpedExpiry {
+  readonly value: StoredValue;
+  readonly contentType: string | undefined;
+  readonly meta: Readonly<Record<string, string>> | undefined;
+}
+
+export interface DumpedCrdt extends DumpedExpiry {
+  readonly type: CrdtType;
+  /** Creates the value from an empty one. */
+  readonly operation: object;
+}
+
+export interface DumpedExpiry {
+  readonly ttl: string | undefined;
+  /** `never`, or a time in ISO 8601. Replaces `ttl`. */
+  readonly expires: string | undefined;
+}
+
+/** An object that is not a line of a dump. */
+export class NoKeyError extends Error {
+  constructor(fields: readonly string[]) {
+    const found = fields.map((name) => `"${name}"`).join(', ') || 'none';
+    super(
+      `expected a field "key" with text. For other objects, use --key to name the field that contains the keys: ${found}`,
+    );
+  }
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+const VERSION_FIELDS = ['value', 'valueBase64', 'json', 'contentType', 'meta', 'ttl', 'expires'];
+/** Fields of a listing that refer to writes of the listed bucket. They have no meaning in another one, and are ignored. */
+const IGNORED_FIELDS = ['dot', 'lastModified', 'context'];
+
+const WITH_YEAR_AND_DAY = /\d{4}\D+\d|\d\D+\d{4}/;
+
+/** Undefined for the last line of a listing, and for a blank line. Errors: an Error that says what is malformed. */
+export function readDumpLine(line: Uint8Array): DumpedKey | undefined {
+  const text = textOfLine(line);
+  if (text === undefined) return undefined;
+  const fields = fieldsOf(parse(text));
+  if (fields.key === undefined && 'complete' in fields) {
+    if ('items' in fields || 'keys' in fields)
+      throw new Error('a listing must have a line for each key: save it with the header Accept: application/x-ndjson');
+    if (fields.complete === true && fields.cursor === null) return undefined;
+    throw new Error('the saved listing is incomplete');
+  }
+  const { key, siblings, ...version } = fields;
+  if (key === undefined) throw new NoKeyError(Object.keys(fields));
+  if (typeof key !== 'string') throw new Error('expected a field "key" with text');
+  for (const { number } of roundedNumbers(text))
+    throw new Error(`the number ${number} would become ${Number(number)}: write it as text`);
+  if (siblings === undefined) return { key, ...contentOf([version]) };
+  if (!Array.isArray(siblings) || siblings.length === 0) throw new Error('siblings: expected a list of values');
+  rejectUnknown(version, IGNORED_FIELDS);
+  return { key, ...contentOf(siblings.map(fieldsOf)) };
+}
+
+/** A stored key, as its line in a dump would be parsed. */
+export function dumpedKeyOf({ key, siblings }: ListedEntry): DumpedKey {
+  for (const { type, operation = {}, expires = 'never' } of siblings)
+    if (type !== undefined) return { key, versions: [], merged: { type, operation, ttl: undefined, expires } };
+  const versions = siblings.map(({ value, contentType, meta, expires = 'never' }) => {
+    return { value, contentType, meta, ttl: undefined, expires };
+  });
+  return { key, versions };
+}
+
+function contentOf(siblings: readonly Fields[]): Omit<DumpedKey, 'key'> {
+  const merged = siblings.find(({ type }) => type !== undefined);
+  if (merged === undefined) return { versions: siblings.map(versionOf) };
+  // Such a key can only come from concurrent writers.
+  if (siblings.length > 1) throw new Error(`siblings: nothing can be stored beside a ${merged.type}`);
+  return { versions: [], merged: operationOf(merged) };
+}
+
+/** Undefined for a blank line. Errors: an Error if it is not UTF-8. */
+export function textOfLine(line: Uint8Array): string | undefined {
+  if (!isUtf8(line)) throw new Error('not valid UTF-8: name the encoding of the file, such as --encoding windows-1252');
+  const text = Buffer.from(line.buffer, line.byteOffset, line.length).toString('utf8');
+  // Some editors and shells start a file with a byte order mark.
+  return text.trim() === '' ? undefined : text.replace(/^\ufeff/, '');
+}
+
+/** Errors: an Error that says why it is not JSON. */
+export function parse(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch (error) {
+    throw new Error(`not valid JSON: ${messageOf(error)}`);
+  }
+}
+
+/** Finds integers that JavaScript silently rounds, such as long ids from other stores, with their positions. `json` must be valid. */
+export function* roundedNumbers(json: string): Generator<{ readonly number: string; readonly at: number }> {
+  const textOrNumber = /"|(?<![\d.])-?\d{16,}(?![\d.eE])/g;
+  for (let found = textOrNumber.exec(json); found !== null; found = textOrNumber.exec(json)) {
+    const [part] = found;
+    if (part === '"') {
+      let end = textOrNumber.lastIndex;
+      while (json[end] !== '"') end += json[end] === '\\' ? 2 : 1;
+      textOrNumber.lastIndex = end + 1;
+    } else if (digitsOf(part) !== digitsOf(String(Number(part)))) {
+      yield { number: part, at: found.index };
+    }
+  }
+}
+
+/** The significant digits of a number, without trailing zeros: `123` of `1.23e+30`. */
+const digitsOf = (number: string): string => number.replace(/e.*|\D/g, '').replace(/0+$/, '');
+
+function fieldsOf(document: unknown): Fields {
+  if (typeof document === 'object' && document !== null && !Array.isArray(document)) return document as Fields;
+  throw new Error('expected an object, such as {"key":"a","value":"text"}');
+}
+
+function versionOf(fields: Fields): DumpedVersion {
+  rejectUnknown(fields, [...VERSION_FIELDS, ...IGNORED_FIELDS]);
+  return {
+    value: storedValueOf(fields),
+    contentType: textOf(fields, 'contentType'),
+    meta: metaOf(fields),
+    ...expiryOf(fields),
+  };
+}
+
+/** Uses only the operation, since the value itself is redundant. */
+function operationOf(fields: Fields): DumpedCrdt {
+  rejectUnknown(fields, ['type', 'operation', ...VERSION_FIELDS, ...IGNORED_FIELDS]);
+  const type = CRDT_TYPES.find((known) => known === fields.type);
+  if (type === undefined) throw new Error(`type: expected ${CRDT_TYPES.join(', ')}`);
+  const { operation = {} } = fields;
+  // The server would report this too, but only after the key has been deleted.
+  CRDT_RULES[type].read(operation, (path, reason) => new Error(`operation${path && `.${path}`}: ${reason}`));
+  if (typeof operation !== 'object' || operation === null || 'remove' in operation)
+    throw new Error('operation: expected one that makes the whole value, and removes nothing');
+  return { type, operation, ...expiryOf(fields) };
+}
+
+function expiryOf(fields: Fields): DumpedExpiry {
+  const [ttl, time] = [textOf(fields, 'ttl'), textOf(fields, 'expires')];
+  // A value that a read has returned without an expiry has none, whatever the `ttl` of the bucket into which it is loaded.
+  const neverExpires = time === 'never' || (time === undefined && ttl === undefined && 'lastModified' in fields);
+  if (neverExpires) return { ttl: undefined, expires: 'never' };
+  if (time === undefined) return { ttl, expires: undefined };
+  const ms = Date.parse(time);
+  // A past date deletes the key, so it must not be a guess: `Date.parse` reads "300" as a year, and "May 5" as in 2001.
+  if (Number.isNaN(ms) || (ms <= Date.now() && !WITH_YEAR_AND_DAY.test(time)))
+    throw new Error('expires: expected a date, such as 2030-05-01T12:00:00Z. A duration goes into the field "ttl"');
+  return { ttl: undefined, expires: new Date(ms).toISOString() };
+}
+
+function storedValueOf(fields: Fields): StoredValue {
+  const forms = ['value', 'valueBase64', 'json'].filter((name) => name in fields);
+  if (forms.length !== 1) throw new Error('expected one of the fields "value", "valueBase64" and "json"');
+  if ('json' in fields) return { json: fields.json };
+  const text = textOf(fields, 'value');
+  if (text !== undefined) return text;
+  const bytes = decodeBase64(textOf(fields, 'valueBase64'));
+  if (bytes === undefined) throw new Error('valueBase64: expected base64 with its padding');
+  return bytes;
+}
+
+function metaOf({ meta }: Fields): Readonly<Record<string, string>> | undefined {
+  if (meta === undefined) return undefined;
+  const fields = fieldsOf(meta);
+  return Object.fromEntries(Object.keys(fields).map((name) => [name, textOf(fields, name, `meta.${name}`) ?? '']));
+}
+
+function textOf(fields: Fields, name: string, path = name): string | undefined {
+  const text = fields[name];
+  if (text === undefined) return undefined;
+  const advice = path === 'value' ? '; other values go into a field "json"' : '';
+  if (typeof text !== 'string') throw new Error(`${path}: expected text${advice}`);
+  if (!isWellFormed(text)) throw new Error(`${path}: a lone surrogate is not valid UTF-8`);
+  return text;
+}
+
+/** A misspelled field must not be silently dropped. */
+function rejectUnknown(fields: Fields, known: readonly string[]): void {
+  for (const name in fields) if (!known.includes(name)) throw new Error(`there is no field ${JSON.stringify(name)}`);
+}
+
+/**
+ * Stores any JSON object as a whole, under the string or integer in the field `name`. If JavaScript would round a number in it, the original text of
+ * the object is stored. Undefined for a blank line. Errors: an Error that says what is malformed.
+ */
+export function readObject(line: Uint8Array, name: string): DumpedKey | undefined {
+  const text = textOfLine(line);
+  if (text === undefined) return undefined;
+  const document = parse(text);
+  if (typeof document !== 'object' || document === null || Array.isArray(document))
+    throw new Error(`expected an object with the field "${name}"`);
+  const rounded = [...roundedNumbers(text)];
+  const exact = rounded.length === 0 ? document : parse(withTexts(text, rounded));
+  const expiry = { meta: undefined, ttl: undefined, expires: undefined };
+  const content =
+    rounded.length === 0
+      ? { value: { json: document }, contentType: undefined }
+      : { value: text.trim(), contentType: 'application/json' };
+  return { key: keyOf(exact as Readonly<Record<string, unknown>>, name), versions: [{ ...content, ...expiry }] };
+}
+
+function keyOf(fields: Readonly<Record<string, unknown>>, name: string): string {
+  const key = fields[name];
+  if (key === undefined) {
+    const found = Object.keys(fields).map((one) => `"${one}"`);
+    throw new Error(`there is no field "${name}": the object has ${found.join(', ') || 'none'}`);
+  }
+  if (typeof key === 'string' && key !== '') return key;
+  if (Number.isSafeInteger(key)) return String(key);
+  throw new Error(`field "${name}": expected text or a whole number, and found ${JSON.stringify(key)}`);
+}
+
+/** Parses JSON, with strings in place of numbers that JavaScript would round. Errors: an Error that says why it is not JSON. */
+export function exactJson(text: string): unknown {
+  const document = parse(text);
+  const rounded = [...roundedNumbers(text)];
+  return rounded.length === 0 ? document : parse(withTexts(text, rounded));
+}
+
+/** Replaces these numbers in the JSON by strings, so that they keep their digits. */
+function withTexts(json: string, numbers: readonly { readonly number: string; readonly at: number }[]): string {
+  let end = 0;
+  const parts = numbers.map(({ number, at }) => {
+    const before = json.slice(end, at);
+    end = at + number.length;
+    return `${before}"${number}"`;
+  });
+  return `${parts.join('')}${json.slice(end)}`;
+}

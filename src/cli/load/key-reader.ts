@@ -1,0 +1,94 @@
+import { LineSplitter } from '../../core/line-splitter.ts';
+import { FatalError } from '../../errors.ts';
+import { loadHashes } from '../../system/hash.ts';
+import { KeyCount } from '../data/key-count.ts';
+import type { KeyToWrite } from '../data/key-writer.ts';
+import { EXIT } from '../exit-codes.ts';
+import { say } from '../terminal.ts';
+import { CsvReader } from './csv-reader.ts';
+import { type DumpedKey, NoKeyError, readDumpLine, readObject } from './dump-line.ts';
+import type { TextReader } from './file-decoder.ts';
+import { JsonReader } from './json-reader.ts';
+import { TableRows } from './table-rows.ts';
+
+/** More than any server accepts. */
+const LINE_BYTES_MAX = 256 * 1024 * 1024;
+
+interface Failures {
+  failed(name: string, error: unknown): void;
+}
+
+/** Extracts keys and values from a file: lines of a dump, any JSON objects, or a table. */
+export class KeyReader {
+  private count = 0;
+
+  private constructor(
+    private readonly key: string | undefined,
+    private readonly take: (key: KeyToWrite) => void,
+    private readonly failures: Failures,
+    private readonly seen: KeyCount,
+  ) {}
+
+  /** `key`: the column or field that contains the keys. `take` receives the keys, and `failures` the errors. */
+  static async of(
+    { key }: { readonly key?: string },
+    take: (key: KeyToWrite) => void,
+    failures: Failures,
+  ): Promise<KeyReader> {
+    return new KeyReader(key, take, failures, new KeyCount((await loadHashes()).hash64));
+  }
+
+  /** Returns the reader for a text with this beginning. The reader throws a {@link FatalError} (2) if it cannot determine where the keys are. */
+  begin(beginning: string): TextReader {
+    return /^\s*(?:[[{]|$)/.test(beginning) ? this.json(beginning) : this.table();
+  }
+
+  private json(beginning: string): TextReader {
+    const { key } = this;
+    const read = key === undefined ? readDumpLine : (line: Buffer) => readObject(line, key);
+    const splitter = new LineSplitter(LINE_BYTES_MAX, (line) => {
+      this.add(json.name, line?.length ?? 0, () => {
+        if (line === undefined) throw new Error('the line is too long');
+        return read(line);
+      });
+    });
+    const json = new JsonReader(splitter, beginning);
+    return json;
+  }
+
+  private table(): TextReader {
+    const rows = new TableRows(this.key, say);
+    const table = new CsvReader({
+      take: ({ cells, line }) => {
+        const bytes = cells.reduce((sum, cell) => sum + cell.length, 0);
+        this.add(`line ${line}`, bytes, () => rows.read(cells, line));
+      },
+      failed: (line, error) => this.failures.failed(`line ${line}`, error),
+    });
+    return {
+      push: (text) => table.push(text),
+      end: async () => {
+        await table.end();
+        rows.end();
+      },
+    };
+  }
+
+  private add(name: string, bytes: number, read: () => DumpedKey | undefined): void {
+    try {
+      const found = read();
+      if (found === undefined) return;
+      // In a dump, the last line of a key wins. In other files, a duplicate key more likely means the wrong column.
+      if (this.key !== undefined && !this.seen.add(found.key))
+        throw new Error(`duplicate key ${JSON.stringify(found.key)}: the first one is kept`);
+      this.count++;
+      this.take({ name, bytes, ...found });
+    } catch (error) {
+      if (error instanceof FatalError) throw error;
+      // If the first one lacks the field, so do all others.
+      if (error instanceof NoKeyError && this.count === 0)
+        throw new FatalError(`${name}: ${error.message}`, EXIT.usage);
+      this.failures.failed(name, error);
+    }
+  }
+}

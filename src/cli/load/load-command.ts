@@ -1,0 +1,102 @@
+import { createReadStream, fstatSync, openSync } from 'node:fs';
+import type { PutOptions } from '../../client/call-options.ts';
+import { bucketPath } from '../../client/object-path.ts';
+import { FatalError, messageOf } from '../../errors.ts';
+import { type KeyToWrite, KeyWriter } from '../data/key-writer.ts';
+import { EXIT } from '../exit-codes.ts';
+import { countOf, progressText, rateText, readableSize } from '../progress.ts';
+import { clientOf, type UrlOptions } from '../remote-command.ts';
+import { LiveLines, print } from '../terminal.ts';
+import { FileDecoder } from './file-decoder.ts';
+import { KeyReader } from './key-reader.ts';
+
+export interface LoadOptions extends Pick<PutOptions, 'w'>, UrlOptions {
+  /** The column or field that contains the keys, in tables and lists of arbitrary objects. */
+  readonly key?: string;
+  readonly encoding?: string;
+}
+
+interface Source {
+  readonly chunks: AsyncIterable<Buffer>;
+  /** Undefined if it is unknown. */
+  readonly bytes: number | undefined;
+}
+
+const CHUNK_BYTES = 1024 * 1024;
+
+/**
+ * Stores the keys from a file or stdin. Returns the exit code. After an interruption it can simply be repeated. Errors: ClientError, if the node does
+ * not answer; FatalError, if the file cannot be read or too many lines fail.
+ */
+export async function load(bucket: string, file: string | undefined, options: LoadOptions): Promise<number> {
+  const { url, w } = options;
+  // Checked first, so that an error which affects all lines is reported once.
+  bucketPath(bucket);
+  const source = file === undefined ? { chunks: process.stdin, bytes: undefined } : open(file);
+  const client = clientOf({ url }, { ringAware: 'checked', batch: true });
+  await client.cluster();
+  const writer = await KeyWriter.of(client, bucket, { w });
+  const status = new LiveLines(true);
+  try {
+    await loadAll(source, writer, options, (text) => status.show([`loading ${bucket}: ${text}`]), status.isTerminal);
+  } finally {
+    await writer.close();
+    status.show([]);
+  }
+  const { written, errors } = writer;
+  const failed = errors === 0 ? '' : `, ${countOf(errors, 'line')} failed`;
+  await print(`${bucket}: ${countOf(written, 'key')} loaded${failed}\n`);
+  return errors === 0 ? EXIT.ok : EXIT.error;
+}
+
+async function loadAll(
+  { chunks, bytes }: Source,
+  writer: KeyWriter,
+  options: LoadOptions,
+  show: (text: string) => void,
+  withBar: boolean,
+): Promise<void> {
+  const beganMs = performance.now();
+  /** By key: if a key occurs on several lines, the last one wins. */
+  const keys = new Map<string, KeyToWrite>();
+  const failed = (name: string, error: unknown): void => {
+    writer.failed(name, error);
+    writer.checkErrorLimit();
+  };
+  const reader = await KeyReader.of(options, (key) => keys.set(key.key, key), { failed });
+  const file = new FileDecoder((beginning) => reader.begin(beginning), options.encoding);
+  const showProgress = (done: number): void => {
+    const seconds = (performance.now() - beganMs) / 1000;
+    const rate = rateText(writer.written, seconds);
+    const progress = { done, total: bytes ?? 0, perSecond: done / seconds };
+    show(bytes === undefined ? rate : `${progressText(progress, withBar, readableSize)}, ${rate}`);
+  };
+  let done = 0;
+  try {
+    for await (const chunk of chunks) {
+      await file.push(chunk);
+      await writer.write(keys.values());
+      keys.clear();
+      done += chunk.length;
+      showProgress(done);
+    }
+    await file.end();
+  } catch (error) {
+    if (error instanceof FatalError) throw error;
+    writer.failed('the file', error);
+  }
+  await writer.write(keys.values());
+  await writer.end();
+}
+
+function open(file: string): Source {
+  try {
+    const fd = openSync(file, 'r');
+    const facts = fstatSync(fd);
+    if (facts.isDirectory()) throw new Error('it is a folder');
+    const chunks = createReadStream(file, { fd, highWaterMark: CHUNK_BYTES });
+    return { chunks, bytes: facts.isFile() ? facts.size : undefined };
+  } catch (cause) {
+    throw new FatalError(`cannot read ${file}: ${messageOf(cause)}`, EXIT.error, { cause });
+  }
+}

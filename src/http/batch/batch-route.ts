@@ -1,0 +1,155 @@
+import { quorumProblem } from '../../core/quorum/quorum-spec.ts';
+import { StoreError } from '../../errors.ts';
+import { defaultTimeoutMs } from '../data/kv-routes.ts';
+import type { HttpContext } from '../http-context.ts';
+import { BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
+import { readMessagePack } from '../request/message-pack.ts';
+import { batchParameters } from '../request/query-parameters.ts';
+import { collectBody, parseJson } from '../request/request-body.ts';
+import type { RequestHeaders } from '../request/request-headers.ts';
+import { BATCH_PREFIX, decodeBucket } from '../request/request-target.ts';
+import { rejectConditionalWrite } from '../request/write-condition.ts';
+import type { Handler, Route } from '../request-runner.ts';
+import { JSON_TYPE, LINES_TYPE } from '../response/representations.ts';
+import { sendBytes } from '../response/response.ts';
+import { type BatchItem, readItems } from './batch-items.ts';
+import {
+  BatchRunner,
+  batchJson,
+  batchMessagePack,
+  type ItemOutcome,
+  redacted,
+  valueBytesOf,
+  withoutValues,
+} from './batch-runner.ts';
+import { streamLines } from './batch-stream.ts';
+
+interface Format {
+  readonly type: string;
+  read(body: Buffer, valuesMax: number): unknown;
+  write(outcomes: readonly ItemOutcome[], headers: RequestHeaders): Buffer;
+}
+
+const JSON_FORMAT: Format = {
+  type: JSON_TYPE,
+  read: (body, valuesMax) => parseJson(body, 'body', valuesMax),
+  write: batchJson,
+};
+const MESSAGE_PACK: Format = { type: 'application/msgpack', read: readMessagePack, write: batchMessagePack };
+
+/** Serves many operations in one request, in the format in which they were sent. The token must allow each of them. */
+export function batchRoute(http: HttpContext): Route {
+  const serve: Handler = async (ctx) => {
+    const bucket = decodeBucket(ctx.path.slice(BATCH_PREFIX.length));
+    const parameters = batchParameters(ctx.query);
+    checkQuorums(http, bucket, parameters);
+    rejectItemHeaders(ctx.headers);
+    rejectConditionalWrite(ctx.headers);
+    const { contentType = '', contentEncoding } = ctx.headers;
+    if (contentEncoding !== undefined) {
+      throw new StoreError('unsupported-encoding', 'encoded bodies are not supported', { field: 'Content-Encoding' });
+    }
+    const type = contentType.replace(/\s*;.*/s, '').toLowerCase();
+    const runner = new BatchRunner(http, ctx, bucket, parameters);
+    if (type === LINES_TYPE) return streamLines(runner);
+    const format = [JSON_FORMAT, MESSAGE_PACK].find((known) => known.type === type);
+    if (format !== undefined) return serveBatch(runner, format);
+    const types = `${JSON_FORMAT.type}, ${MESSAGE_PACK.type} or ${LINES_TYPE}`;
+    throw new StoreError('unsupported-media-type', `a batch must be ${types}`, { field: 'Content-Type' });
+  };
+  return { permission: 'token', serve };
+}
+
+/** Ignoring these headers would break retry detection or overwrite values. */
+function rejectItemHeaders({ causalContext, idempotencyKey, meta }: RequestHeaders): void {
+  const reject = (field: string, itemField: string): never => {
+    throw new StoreError('bad-header', `in a batch each item has its own ${field}, as \`${itemField}\``, { field });
+  };
+  if (causalContext !== undefined) reject('Causal-Context', 'context');
+  if (idempotencyKey !== undefined) reject('Idempotency-Key', 'idempotencyKey');
+  if (meta !== undefined) reject(`Quorate-Meta-${meta[0]?.[0]}`, 'meta');
+}
+
+/** Checks the quorums of the whole request, since a mistyped one must not pass unnoticed if no item uses it. */
+function checkQuorums(http: HttpContext, bucket: string, { r, pr, w, pw }: ReturnType<typeof batchParameters>): void {
+  if (r === undefined && pr === undefined && w === undefined && pw === undefined) return;
+  const { n } = http.api.cluster();
+  const defaults = http.api.bucket(bucket);
+  const check = (name: 'r' | 'w', total = defaults[name], owners: typeof total = 0): void => {
+    const problem = quorumProblem({ total, owners }, n);
+    if (problem === undefined) return;
+    const field = problem.part === 'total' ? name : `p${name}`;
+    throw new StoreError('bad-parameter', `${field}: ${problem.reason}`, { field });
+  };
+  check('r', r, pr);
+  check('w', w, pw);
+}
+
+async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
+  const { http, ctx, bucket } = runner;
+  const { limits } = http.options;
+  const bytesMax = batchBytesMax(limits);
+  const body = await collectBody(http, ctx, bytesMax);
+  const items = await readItems(http, bucket, itemsOf(format.read(body, batchValuesMax(limits))));
+  if (items.some(({ change }) => change !== undefined)) await http.writeThrottle.take(body.length);
+  const done = await runAll(runner, items, defaultTimeoutMs(http, body.length), bytesMax);
+  const rejection = http.guard?.rejection(ctx);
+  const outcomes = rejection === undefined ? done : done.map((outcome) => redacted(outcome, rejection));
+  const headers = [...http.newHeaders(), 'Content-Type', format.type];
+  const epoch = epochOf(outcomes);
+  if (epoch > 0) headers.push('Quorate-Epoch', String(epoch));
+  sendBytes(ctx, 200, headers, format.write(outcomes, ctx.headers));
+}
+
+/** The latest epoch in which an item was served; 0 if none was. */
+function epochOf(outcomes: readonly ItemOutcome[]): number {
+  let latest = 0;
+  for (const outcome of outcomes) if (outcome.kind !== 'failed') latest = Math.max(latest, outcome.result.quorum.epoch);
+  return latest;
+}
+
+function itemsOf(batch: unknown): readonly unknown[] {
+  if (typeof batch !== 'object' || batch === null || Array.isArray(batch))
+    throw new StoreError('bad-body', 'the body: expected {"items":[...]}');
+  const other = Object.keys(batch).find((name) => name !== 'items');
+  if (other !== undefined) throw new StoreError('bad-body', `${other}: a batch has only items`, { field: other });
+  const items = 'items' in batch ? batch.items : undefined;
+  if (Array.isArray(items) && items.length <= BATCH_ITEMS_MAX) return items;
+  throw new StoreError('bad-body', `items: expected a list of at most ${BATCH_ITEMS_MAX}`, { field: 'items' });
+}
+
+function runAll(
+  runner: BatchRunner,
+  items: readonly BatchItem[],
+  defaultMs: number,
+  valueBytesMax: number,
+): Promise<readonly ItemOutcome[]> {
+  if (items.length === 0) return Promise.resolve([]);
+  const outcomes: ItemOutcome[] = new Array(items.length);
+  let left = items.length;
+  let valueBytes = 0;
+  /** If the values do not fit into the response, only their item fails: other items may be writes that were applied. */
+  const fitted = (outcome: ItemOutcome): ItemOutcome => {
+    const bytes = valueBytesOf(outcome);
+    if (bytes === 0) return outcome;
+    try {
+      if (valueBytes > 0 && valueBytes + bytes > valueBytesMax) {
+        throw new StoreError('overloaded', `the values of one response exceed ${valueBytesMax} bytes: request fewer`);
+      }
+      runner.http.budget.take(runner.ctx, bytes);
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      return withoutValues(outcome, error);
+    }
+    valueBytes += bytes;
+    return outcome;
+  };
+  return new Promise((resolve) => {
+    for (const [index, item] of items.entries()) {
+      runner.run(item, defaultMs, (outcome) => {
+        outcomes[index] = fitted(outcome);
+        if (--left === 0) resolve(outcomes);
+      });
+    }
+  });
+}

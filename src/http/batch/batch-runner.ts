@@ -1,0 +1,245 @@
+import type { GetResult, SiblingView, WriteRequest, WriteResult } from '../../coordinator/api.ts';
+import { PreconditionFailed } from '../../coordinator/linearizable/requests.ts';
+import { bufferOf } from '../../core/bytes.ts';
+import { formatDot } from '../../core/causality/dot.ts';
+import type { Condition } from '../../core/paxos/linearizable-write.ts';
+import { jsonValue } from '../../encoding/json-value.ts';
+import { packDocument } from '../../encoding/message-pack.ts';
+import { StoreError } from '../../errors.ts';
+import type { Work } from '../../serving/load-limits.ts';
+import { ageOf, permissionOf } from '../data/kv-routes.ts';
+import type { HttpContext } from '../http-context.ts';
+import { type batchParameters, TIMEOUT_MS_MAX } from '../request/query-parameters.ts';
+import type { RequestContext } from '../request/request-context.ts';
+import { type RequestHeaders, traceparentOf } from '../request/request-headers.ts';
+import { writeCondition } from '../request/write-condition.ts';
+import { asStoreError, outcomeOf } from '../request-runner.ts';
+import { etagOf, versionFields } from '../response/representations.ts';
+import { PROBLEMS } from '../response/response.ts';
+import { type BatchItem, checkOversized, lineError } from './batch-items.ts';
+
+export type ItemOutcome = (
+  | { readonly kind: 'read'; readonly result: GetResult }
+  | { readonly kind: 'written'; readonly result: WriteResult }
+  | { readonly kind: 'failed'; readonly error: StoreError }
+) & {
+  /** The names of the value in a linearizable bucket. */
+  readonly fencing?: { readonly etag: string; readonly fence: number } | undefined;
+};
+
+export type ItemDone = (outcome: ItemOutcome) => void;
+
+/** Runs the items of one request: those of one key in order, all others concurrently. Writes that begin in one event-loop tick are sent together. */
+export class BatchRunner {
+  readonly traceparent: string | undefined;
+  readonly ageMs: number | undefined;
+  /** The last item of each key, unless it has completed. */
+  private readonly latest = new Map<string, RunningItem>();
+  /** Writes that have begun in this tick. */
+  private pendingWrites: { readonly item: RunningItem; readonly request: WriteRequest }[] = [];
+
+  constructor(
+    readonly http: HttpContext,
+    readonly ctx: RequestContext,
+    readonly bucket: string,
+    readonly parameters: ReturnType<typeof batchParameters>,
+  ) {
+    this.traceparent = traceparentOf(ctx.headers);
+    this.ageMs = ageOf(ctx.headers);
+  }
+
+  /**
+   * `done` is called once, never synchronously. An explicit `timeout` includes the wait for earlier items of the key; `defaultMs` does not, or many
+   * changes of one key could never go together.
+   */
+  run(item: BatchItem, defaultMs: number, done: ItemDone): void {
+    const running = new RunningItem(this, item, defaultMs, done);
+    const before = this.latest.get(item.key);
+    this.latest.set(item.key, running);
+    if (before === undefined) running.queue();
+    else before.next = running;
+  }
+
+  write(item: RunningItem, request: WriteRequest): void {
+    if (this.pendingWrites.push({ item, request }) === 1) queueMicrotask(() => this.writeAll());
+  }
+
+  private writeAll(): void {
+    const { pendingWrites } = this;
+    this.pendingWrites = [];
+    const results = this.http.api.keys.writeAll(pendingWrites.map(({ request }) => request));
+    for (const [index, result] of results.entries()) pendingWrites[index]?.item.awaitWrite(result);
+  }
+
+  ended(item: RunningItem): void {
+    const { key } = item.item;
+    if (this.latest.get(key) === item) this.latest.delete(key);
+    this.http.batchPermits.release();
+    item.next?.queue();
+  }
+}
+
+class RunningItem implements Work {
+  /** The next item of the same key. */
+  next: RunningItem | undefined;
+  /** Counts from when no earlier item of the key is left. */
+  private readonly timeoutMs: number;
+  private deadlineMs: number;
+  private queuedMs = 0;
+
+  constructor(
+    private readonly runner: BatchRunner,
+    readonly item: BatchItem,
+    defaultMs: number,
+    private readonly done: ItemDone,
+  ) {
+    const { http, ctx } = runner;
+    const { timeoutMs } = runner.parameters;
+    const waitedMs = item.change === undefined ? 0 : http.waitedMs(ctx);
+    this.timeoutMs = (timeoutMs ?? defaultMs) - waitedMs;
+    this.deadlineMs = http.options.clock.monotonicMs() + (timeoutMs ?? TIMEOUT_MS_MAX) - waitedMs;
+  }
+
+  /** Queues the item. No earlier one of the key is left. */
+  queue(): void {
+    const { http } = this.runner;
+    this.queuedMs = http.options.clock.monotonicMs();
+    this.deadlineMs = Math.min(this.deadlineMs, this.queuedMs + this.timeoutMs);
+    http.batchPermits.acquire(this);
+  }
+
+  start(): void {
+    const { http, bucket } = this.runner;
+    if (this.item.oversized === undefined) return this.send();
+    checkOversized(http, bucket, this.item).then(
+      () => this.send(),
+      (error: unknown) => this.failed(error instanceof StoreError ? lineError(error) : error),
+    );
+  }
+
+  private send(): void {
+    const { http, ctx, bucket, parameters, traceparent, ageMs } = this.runner;
+    const { key, headers, change, ttlMs = this.runner.parameters.ttlMs } = this.item;
+    const timeoutMs = this.deadlineMs - http.options.clock.monotonicMs();
+    const { r, pr, w, pw, sloppy, explain } = parameters;
+    let condition: Condition | undefined;
+    try {
+      http.guard?.check(ctx, () => permissionOf(change === undefined ? 'read' : 'write', { bucket, key }));
+      condition = writeCondition(http, bucket, headers);
+    } catch (error) {
+      return queueMicrotask(() => this.failed(error));
+    }
+    if (timeoutMs < 1) {
+      queueMicrotask(() => this.failed(lateError(change === undefined)));
+    } else if (change === undefined) {
+      http.api.keys
+        .get({ bucket, key, timeoutMs, r, pr, sloppy, dot: undefined, explain, traceparent })
+        .then((result) => this.end({ kind: 'read', result }), this.failed);
+    } else {
+      const { causalContext: context, idempotencyKey } = headers;
+      const returnValue = parameters.returnValue && change.kind !== 'delete';
+      const options = { w, pw, sloppy, ttlMs, idempotencyKey, ageMs, returnValue, explain, traceparent };
+      this.runner.write(this, { bucket, key, timeoutMs, change, condition, context, ...options });
+    }
+  }
+
+  awaitWrite(result: Promise<WriteResult>): void {
+    result.then((written) => this.end({ kind: 'written', result: written }), this.failed);
+  }
+
+  private readonly failed = (thrown: unknown): void => {
+    const { http, ctx } = this.runner;
+    const error = asStoreError(http, ctx, thrown, this.item.change === undefined);
+    http.metrics.countError(error.code);
+    this.end({ kind: 'failed', error });
+  };
+
+  private end(outcome: ItemOutcome): void {
+    const { api, options } = this.runner.http;
+    const nowMs = options.clock.monotonicMs();
+    const counted = outcome.kind === 'failed' ? outcomeOf(PROBLEMS[outcome.error.code].status) : 'served';
+    api.requests.count(this.item.change === undefined ? 'reads' : 'writes', counted, nowMs - this.queuedMs, nowMs);
+    this.runner.ended(this);
+    const value = linearizableValue(outcome);
+    if (value?.fencingToken === undefined) return this.done(outcome);
+    const etag = etagOf(this.runner.http.creation, [value], 'value');
+    this.done({ ...outcome, fencing: { etag, fence: value.fencingToken } });
+  }
+}
+
+function linearizableValue(outcome: ItemOutcome): SiblingView | undefined {
+  if (outcome.kind === 'failed') return outcome.error instanceof PreconditionFailed ? outcome.error.current : undefined;
+  const [first] = outcome.result.siblings ?? [];
+  return outcome.kind === 'written' ? (outcome.result.written ?? first) : first;
+}
+
+function lateError(isRead: boolean): StoreError {
+  const detail = 'it timed out before it began; nothing was done';
+  return isRead
+    ? new StoreError('deadline-exceeded', detail)
+    : new StoreError('quorum-impossible', detail, { outcome: 'not_applied' });
+}
+
+const binaryValue = (value: Uint8Array): object => ({ value: bufferOf(value) });
+const NOT_FOUND = { code: 'not-found', detail: 'the key does not exist' };
+
+export function batchJson(outcomes: readonly ItemOutcome[]): Buffer {
+  return Buffer.from(JSON.stringify({ items: outcomes.map((outcome) => itemResponse(outcome, jsonValue)) }));
+}
+
+/**
+ * A fencing token is over 32 bits, which MessagePack's writer takes for a float unless it is a BigInt. `QuorateClient` of release 0.3.0, which sends
+ * no `User-Agent`, reads floats alone.
+ */
+export function batchMessagePack(outcomes: readonly ItemOutcome[], { userAgent }: RequestHeaders): Buffer {
+  const items = outcomes.map((outcome) => itemResponse(outcome, binaryValue));
+  if (userAgent === undefined) return packDocument({ items });
+  return packDocument({
+    items: items.map((item) => ('fence' in item ? { ...item, fence: BigInt(Number(item.fence)) } : item)),
+  });
+}
+
+export function lineOf(outcome: ItemOutcome): string {
+  return `${JSON.stringify(itemResponse(outcome, jsonValue))}\n`;
+}
+
+/** The size of the values in the response. */
+export function valueBytesOf(outcome: ItemOutcome): number {
+  let bytes = 0;
+  if (outcome.kind !== 'failed') for (const { value } of outcome.result.siblings ?? []) bytes += value.length;
+  return bytes;
+}
+
+/** Replaces an outcome whose values do not fit into the response. A write was applied, and must not seem to have failed. */
+export function withoutValues(outcome: ItemOutcome, error: StoreError): ItemOutcome {
+  if (outcome.kind !== 'written') return { kind: 'failed', error };
+  return { ...outcome, result: { ...outcome.result, siblings: [] } };
+}
+
+/** Removes what was read for a client that has lost its right since. */
+export function redacted(outcome: ItemOutcome, rejection: StoreError): ItemOutcome {
+  return outcome.kind === 'failed' ? outcome : withoutValues(outcome, rejection);
+}
+
+/** An item's response, with the status of an equivalent single request. */
+function itemResponse(outcome: ItemOutcome, valueFields: (value: Uint8Array) => object): object {
+  if (outcome.kind === 'failed') {
+    const { code, message: detail, details } = outcome.error;
+    const { outcome: writeOutcome, explain } = details;
+    const error = { code, detail, ...(writeOutcome && { outcome: writeOutcome }), ...(explain && { explain }) };
+    return { status: PROBLEMS[code].status, ...outcome.fencing, error };
+  }
+  const { siblings = [], explanation: explain } = outcome.result;
+  const [first] = siblings;
+  const context = outcome.result.context === '' ? outcome.fencing : { context: outcome.result.context };
+  if (first === undefined && outcome.kind === 'read')
+    return { status: 404, ...context, error: explain === undefined ? NOT_FOUND : { ...NOT_FOUND, explain } };
+  if (explain !== undefined) return { status: 200, ...context, explain };
+  if (first === undefined) return { status: 204, ...context };
+  if (siblings.length === 1) return { status: 200, ...context, ...versionFields(first, valueFields) };
+  const one = (sibling: SiblingView): object => ({
+    dot: formatDot(sibling.dot),
+    ...versionFields(sibling, valueFields),
+  });
+  return { status: 300, ...context, siblings: siblings.map(one) };
+}

@@ -1,0 +1,243 @@
+import { LineSplitter } from '../../core/line-splitter.ts';
+import { StoreError } from '../../errors.ts';
+import { defaultTimeoutMs } from '../data/kv-routes.ts';
+import { BATCH_BYTES_MAX, BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
+import { ClientGone, parseJson } from '../request/request-body.ts';
+import { LINES_TYPE } from '../response/representations.ts';
+import { sendHead } from '../response/response.ts';
+import { drained } from '../response/response-stream.ts';
+import { type BatchItem, type ItemLimits, itemLimits, lineError, readItem } from './batch-items.ts';
+import { type BatchRunner, type ItemOutcome, lineOf, redacted, valueBytesOf, withoutValues } from './batch-runner.ts';
+
+/**
+ * A streamed batch of any length, as newline-delimited JSON. Each line is answered by a line, in order, while more arrive.
+ *
+ * 1. Backpressure: reading pauses while many lines are unanswered, the client does not read the answers, or the disk is overloaded
+ *    ({@link WriteThrottle}).
+ * 2. An invalid line is answered with an error, and the next one is served.
+ * 3. What ends the stream early (the client stops sending, its token ends, or too much is held in memory) is said in a line of its own, the last one. A
+ *    node that is about to stop ends the stream. Either way, lines without an answer were not begun.
+ */
+export function streamLines(runner: BatchRunner): Promise<void> {
+  return new Promise((resolve, reject) => new LineStream(runner, resolve, reject).start());
+}
+
+/** Maximum size of one write. More would copy data that waits already, for a slow client. */
+const FLUSH_CHARS = 256 * 1024;
+
+interface Slot {
+  /** Undefined until the line's operation has completed. */
+  outcome: ItemOutcome | undefined;
+  /** The memory that the line, and then its answer, takes. */
+  bytes: number;
+}
+
+class LineStream {
+  private readonly splitter: LineSplitter;
+  private readonly itemLimits: ItemLimits;
+  private readonly valuesMax: number;
+  /** The unanswered lines, in order. */
+  private slots: Slot[] = [];
+  private slotBytes = 0;
+  /** The length of the lines that were read last and contain a change. */
+  private writtenBytes = 0;
+  /** Whether the next lines wait until writes of other batches are done. */
+  private isThrottled = false;
+  private isPaused = false;
+  /** Whether no more lines will be read. */
+  private isInputDone = false;
+  private isDone = false;
+  private isFlushDue = false;
+  private isDraining = false;
+
+  constructor(
+    private readonly runner: BatchRunner,
+    private readonly resolve: () => void,
+    private readonly reject: (error: unknown) => void,
+  ) {
+    const { http, bucket } = runner;
+    const { limits } = http.options;
+    this.itemLimits = itemLimits(http, bucket);
+    this.valuesMax = batchValuesMax(limits);
+    this.splitter = new LineSplitter(batchBytesMax(limits), (line) => this.begin(line));
+  }
+
+  start(): void {
+    const { http, ctx } = this.runner;
+    const { incoming, outgoing } = ctx;
+    if (ctx.awaitsContinue) outgoing.writeContinue();
+    // A node that stops can end the stream only by closing its connection.
+    outgoing.shouldKeepAlive = false;
+    // The last header makes nginx forward each answer immediately.
+    const headers = ['Content-Type', LINES_TYPE, 'X-Accel-Buffering', 'no'];
+    sendHead(ctx, 200, [...http.newHeaders(), ...headers]);
+    outgoing.flushHeaders();
+    ctx.failBody = this.fail;
+    ctx.abortStream = (reason) => (reason.code === 'not-ready' ? this.endReading() : this.fail(reason));
+    incoming.on('data', this.read);
+    incoming.on('end', () => {
+      if (this.isInputDone) return;
+      this.splitter.end();
+      this.endReading();
+    });
+    incoming.on('error', this.onDisconnect);
+    incoming.on('close', this.onDisconnect);
+  }
+
+  private readonly read = (chunk: Buffer): void => {
+    const { http, ctx } = this.runner;
+    if (this.isInputDone) return;
+    if (http.draining) return this.endReading();
+    ctx.noteArrival();
+    try {
+      http.recheckPermission(ctx);
+      http.budget.take(ctx, chunk.length);
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      return this.fail(error);
+    }
+    this.splitter.push(chunk);
+    this.throttleWrites();
+    this.applyBackpressure();
+  };
+
+  private throttleWrites(): void {
+    if (this.writtenBytes === 0) return;
+    const delay = this.runner.http.writeThrottle.take(this.writtenBytes, Number.POSITIVE_INFINITY);
+    this.writtenBytes = 0;
+    this.isThrottled = delay !== undefined;
+    void delay?.then(() => {
+      this.isThrottled = false;
+      this.applyBackpressure();
+    });
+  }
+
+  /** Ends the stream with this error as its last line. */
+  private readonly fail = (error: StoreError): void => {
+    if (this.isInputDone) return;
+    this.add(0).outcome = { kind: 'failed', error };
+    this.endReading();
+  };
+
+  private readonly onDisconnect = (): void => {
+    if (this.isInputDone) return;
+    this.isInputDone = true;
+    this.end(new ClientGone());
+  };
+
+  private endReading(): void {
+    const { ctx } = this.runner;
+    if (this.isInputDone) return;
+    this.isInputDone = true;
+    ctx.failBody = undefined;
+    ctx.incoming.off('data', this.read);
+    this.flushSoon();
+  }
+
+  private begin(line: Buffer | undefined): void {
+    const bytes = line?.length ?? 0;
+    const slot = this.add(bytes);
+    const done = (outcome: ItemOutcome): void => {
+      slot.outcome = this.chargeBudget(slot, outcome);
+      if (slot === this.slots[0]) this.flushSoon();
+    };
+    let item: BatchItem;
+    try {
+      if (line === undefined) throw new StoreError('value-too-large', 'the line is too long');
+      item = readItem(parseJson(line, 'line', this.valuesMax), this.itemLimits);
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      return done({ kind: 'failed', error: lineError(error) });
+    }
+    if (item.change !== undefined) this.writtenBytes += bytes;
+    this.runner.run(item, defaultTimeoutMs(this.runner.http, bytes), done);
+  }
+
+  private add(bytes: number): Slot {
+    const slot = { outcome: undefined, bytes };
+    this.slots.push(slot);
+    this.slotBytes += bytes;
+    return slot;
+  }
+
+  /** Counts the values that were read against the memory limit until they are sent. */
+  private chargeBudget(slot: Slot, outcome: ItemOutcome): ItemOutcome {
+    const { http, ctx } = this.runner;
+    const bytes = valueBytesOf(outcome);
+    if (bytes === 0 || this.isDone) return outcome;
+    try {
+      http.budget.take(ctx, bytes);
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      return withoutValues(outcome, error);
+    }
+    slot.bytes += bytes;
+    this.slotBytes += bytes;
+    return outcome;
+  }
+
+  /** Flushes once for all operations that complete in this event-loop tick. */
+  private flushSoon(): void {
+    if (this.isFlushDue || this.isDraining) return;
+    this.isFlushDue = true;
+    setImmediate(() => {
+      this.isFlushDue = false;
+      this.flush();
+    });
+  }
+
+  private flush(): void {
+    const { http, ctx } = this.runner;
+    const { outgoing } = ctx;
+    if (this.isDone) return;
+    if (outgoing.destroyed) return this.end(new ClientGone());
+    const rejection = http.guard?.rejection(ctx);
+    let text = '';
+    let responded = 0;
+    for (const { outcome, bytes } of this.slots) {
+      if (outcome === undefined || text.length > FLUSH_CHARS) break;
+      text += lineOf(rejection === undefined ? outcome : redacted(outcome, rejection));
+      this.slotBytes -= bytes;
+      responded++;
+    }
+    this.slots = this.slots.slice(responded);
+    const isTaken = text === '' || outgoing.write(text);
+    http.budget.hold(ctx, this.slotBytes + this.splitter.bufferedBytes + (isTaken ? 0 : text.length));
+    if (!isTaken) {
+      this.isDraining = true;
+      void drained(outgoing, http.options.clock).then(() => {
+        this.isDraining = false;
+        this.flush();
+      });
+    }
+    if (!this.isDraining && this.slots[0]?.outcome !== undefined) this.flushSoon();
+    if (this.isInputDone && this.slots.length === 0 && !this.isDraining) {
+      outgoing.end();
+      this.end();
+    }
+    this.applyBackpressure();
+  }
+
+  /** Pauses or resumes reading. A client that must wait is not expected to send anything, so its connection may be idle. */
+  private applyBackpressure(): void {
+    if (this.isInputDone) return;
+    const { ctx } = this.runner;
+    const isFull = this.slots.length >= BATCH_ITEMS_MAX || this.slotBytes > BATCH_BYTES_MAX;
+    const mustWait = this.isDraining || this.isThrottled || isFull;
+    if (mustWait === this.isPaused) return;
+    this.isPaused = mustWait;
+    ctx.failBody = mustWait ? undefined : this.fail;
+    if (mustWait) ctx.incoming.pause();
+    else ctx.incoming.resume();
+  }
+
+  private end(error?: ClientGone): void {
+    if (this.isDone) return;
+    this.isDone = true;
+    this.isInputDone = true;
+    this.runner.ctx.failBody = undefined;
+    this.runner.ctx.abortStream = undefined;
+    if (error === undefined) this.resolve();
+    else this.reject(error);
+  }
+}

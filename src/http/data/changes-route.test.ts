@@ -1,0 +1,118 @@
+import type { Socket } from 'node:net';
+import { afterEach, describe, expect, it } from 'vitest';
+import type { FeedRequest, FeedStep } from '../../coordinator/change-feed.ts';
+import { StoreError } from '../../errors.ts';
+import { MemoryStore } from '../../serving/memory-store.ts';
+import { ManualClock } from '../../system/manual-clock.ts';
+import { connectTo, readUntil, requestBytes, startHttp, type TestServer } from '../test-edge.ts';
+
+const edges: TestServer[] = [];
+afterEach(async () => {
+  await Promise.all(edges.splice(0).map((http) => http.server.close()));
+});
+
+const STEP: FeedStep = { events: [], positions: [], cursor: 'c1' };
+
+/** A node whose feeds begin with `begin`. */
+async function start(begin: (request: FeedRequest) => FeedStep): Promise<TestServer> {
+  const feeds = { begin, next: () => new Promise<never>(() => {}) };
+  const http = await startHttp(Object.assign(new MemoryStore(), { feeds }));
+  edges.push(http);
+  return http;
+}
+const refusing = (error: StoreError): Promise<TestServer> =>
+  start(() => {
+    throw error;
+  });
+const asBrowser = ['Accept: text/event-stream'];
+
+describe('an EventSource', () => {
+  it.each([
+    ['starts', new StoreError('not-ready', 'no view yet')],
+    ['has too much to do', new StoreError('overloaded', 'too many feeds')],
+    ['reaches no owner', new StoreError('quorum-impossible', 'no owner')],
+  ])('is told to come back by a node that %s, since it never does after an error', async (_, error) => {
+    const node = await refusing(error);
+    const sent = await node.request('GET', '/v1/changes/b', asBrowser);
+    expect([sent.status, sent.headers['content-type']]).toEqual([200, 'text/event-stream']);
+    expect(sent.text).toMatch(new RegExp(`^retry: 1000\\nevent: error\\ndata: {.*"code":"${error.code}".*}\\n\\n$`));
+    expect((await node.request('GET', '/v1/changes/b')).status).toBe(error.code === 'overloaded' ? 429 : 503);
+  });
+
+  it('is told to come back by a node that stops', async () => {
+    const http = await start(() => STEP);
+    void http.server.drain(60_000, 60_000);
+    const sent = await http.request('GET', '/v1/changes/b?since=beginning', asBrowser);
+    expect(sent.text).toMatch(/^retry: 1000\nevent: error\n/);
+  });
+
+  it('gives up if the request itself is at fault', async () => {
+    const node = await refusing(new StoreError('bad-parameter', 'since: no cursor'));
+    expect((await node.request('GET', '/v1/changes/b', asBrowser)).status).toBe(400);
+  });
+});
+
+it('one feed more than a node serves is refused, also while others wait for their first answer', async () => {
+  let begun = 0;
+  const http = await start(() => {
+    begun++;
+    return STEP;
+  });
+  const ask = (): void => {
+    connectTo(http.port).write(requestBytes('GET', '/v1/changes/b?since=now'));
+  };
+  for (let i = 0; i < 1000; i++) ask();
+  await expect.poll(() => begun, { timeout: 20_000 }).toBe(1000);
+  const rejected = await http.request('GET', '/v1/changes/b?since=beginning');
+  expect([rejected.status, rejected.headers['retry-after']]).toEqual([429, '1']);
+});
+
+it('a plus in the query is a blank', async () => {
+  const asked: FeedRequest[] = [];
+  const node = await start((request) => {
+    asked.push(request);
+    throw new StoreError('not-ready', 'no view yet');
+  });
+  await node.request('GET', '/v1/changes/b?prefix=new+york%2B&since=beginning');
+  expect(asked).toMatchObject([{ prefix: 'new york+' }]);
+});
+
+it('a feed is over as soon as its reader has left, although there is nothing to send', async () => {
+  const http = await start(() => STEP);
+  const socket = connectTo(http.port);
+  const begun = readUntil(socket, (text) => text.includes('c1'));
+  socket.write(requestBytes('GET', '/v1/changes/b?since=beginning'));
+  await begun;
+  // A client that only closes its sending side may continue to read.
+  socket.resetAndDestroy();
+  const left = 'quorate_http_requests_total{method="GET",status="0"} 1';
+  await expect.poll(async () => (await http.request('GET', '/metrics')).text).toContain(left);
+});
+
+it('a reader that has left before its turn to get all keys takes no time of others', async () => {
+  const clock = new ManualClock();
+  let copies = 0;
+  const begin = (): FeedStep => ({ ...STEP, positions: [{ kind: 'anew' }] });
+  const next = (): Promise<never> => {
+    copies++;
+    return new Promise(() => {});
+  };
+  const http = await startHttp(Object.assign(new MemoryStore(), { feeds: { begin, next } }), {}, { clock });
+  edges.push(http);
+  const read = async (): Promise<Socket> => {
+    const socket = connectTo(http.port);
+    const begun = readUntil(socket, (text) => text.includes('c1'));
+    socket.write(requestBytes('GET', '/v1/changes/b?since=beginning'));
+    await begun;
+    return socket;
+  };
+  for (let i = 0; i < 2; i++) await read();
+  await expect.poll(() => copies).toBe(2);
+  for (const socket of [await read(), await read()]) socket.resetAndDestroy();
+  const left = 'quorate_http_requests_total{method="GET",status="0"} 2';
+  await expect.poll(async () => (await http.request('GET', '/metrics')).text).toContain(left);
+  // The turns of the first two are over.
+  clock.advance(500);
+  await read();
+  await expect.poll(() => copies).toBe(3);
+});

@@ -1,0 +1,228 @@
+/** The change feed of a bucket: a response without an end. */
+import { z } from 'zod';
+import type { FeedEvent, FeedRequest, FeedStep } from '../../coordinator/change-feed.ts';
+import { KEY_BYTES_MAX } from '../../core/ids.ts';
+import { StoreError } from '../../errors.ts';
+import { sleep } from '../../ports.ts';
+import { acquirePermit } from '../../serving/load-limits.ts';
+import type { HttpContext } from '../http-context.ts';
+import { badParameter, parseBoolean, readQuery } from '../request/query-parameters.ts';
+import { ClientGone, readJson } from '../request/request-body.ts';
+import type { RequestContext } from '../request/request-context.ts';
+import { decodeBucket, FEED_PREFIX } from '../request/request-target.ts';
+import { type Route, rejectBody } from '../request-runner.ts';
+import { EVENTS_TYPE, feedType, LINES_TYPE, siblingJson } from '../response/representations.ts';
+import { errorEvent, problemText, sendEmpty, sendHead } from '../response/response.ts';
+import { ResponseChunk, type ResponseStream, sendStream } from '../response/response-stream.ts';
+
+/** The maximum number of concurrent feeds of a node. */
+const FEEDS_MAX = 1000;
+/** The cursor of 65,536 partitions takes at most 4 MiB. */
+const CURSOR_BYTES_MAX = 8 * 1024 * 1024;
+const RETRY_MS = 500;
+/** Heartbeat interval. A client considers a node dead that is silent for much longer. */
+const HEARTBEAT_MS = 5000;
+/** How long a feed survives while the owners are unreadable. */
+const FAILING_MS = 30_000;
+
+interface FeedQuery extends FeedRequest {
+  readonly values: boolean;
+}
+
+export function changesRoutes(http: HttpContext): { readonly GET: Route; readonly POST: Route } {
+  const permission: Route['permission'] = ({ path, query }) => ({
+    kind: 'read',
+    bucket: decodeBucket(path.slice(FEED_PREFIX.length)),
+    prefix: parametersOf(query).prefix ?? '',
+  });
+  const follow = (ctx: RequestContext, since: string | undefined): Promise<void> => {
+    const { prefix, values, since: given = 'now' } = parametersOf(ctx.query);
+    const bucket = decodeBucket(ctx.path.slice(FEED_PREFIX.length));
+    const last = ctx.headers.lastEventId;
+    return serveFeed(http, ctx, { bucket, prefix, values, since: since ?? last ?? given });
+  };
+  return {
+    GET: {
+      permission,
+      serve: async (ctx) => {
+        rejectBody(ctx);
+        await follow(ctx, undefined);
+      },
+    },
+    POST: {
+      permission,
+      serve: async (ctx) => {
+        const { since } = await readJson(http, ctx, z.strictObject({ since: z.string() }), CURSOR_BYTES_MAX);
+        await follow(ctx, since);
+      },
+    },
+  };
+}
+
+function parametersOf(query: string | undefined): Omit<FeedQuery, 'bucket' | 'since'> & { since: string | undefined } {
+  const given = readQuery(query, ['since', 'prefix', 'values']);
+  const prefix = given.get('prefix');
+  if (Buffer.byteLength(prefix ?? '') > KEY_BYTES_MAX) throw badParameter('prefix', 'is longer than any key');
+  return { since: given.get('since'), prefix, values: parseBoolean('values', given.get('values') ?? 'true') };
+}
+
+async function serveFeed(http: HttpContext, ctx: RequestContext, request: FeedQuery): Promise<void> {
+  const type = feedType(ctx.headers.accept);
+  if (type === undefined)
+    throw new StoreError('not-acceptable', `expected ${LINES_TYPE} or ${EVENTS_TYPE}`, { field: 'Accept' });
+  if (http.feeds.size >= FEEDS_MAX)
+    throw new StoreError('overloaded', `this node serves ${FEEDS_MAX} feeds already`, { retryAfterS: 1 });
+  // The feed counts before it waits for owners: otherwise all that arrive meanwhile would be admitted.
+  http.feeds.add(ctx);
+  try {
+    await beginFeed(http, ctx, request, type);
+  } finally {
+    http.feeds.delete(ctx);
+  }
+}
+
+async function beginFeed(http: HttpContext, ctx: RequestContext, request: FeedQuery, type: string): Promise<void> {
+  const { api, options } = http;
+  const begun = api.feeds.begin(request);
+  // The first cursor is sent immediately. For `now`, that is the owners' present position.
+  const first = request.since === 'now' ? await api.feeds.next(request, begun) : begun;
+  const feed = new Feed(http, ctx, request, type, first);
+  // The feed would never be ended.
+  if (http.draining) throw new StoreError('not-ready', 'the node is draining', { retryable: true });
+  http.recheckPermission(ctx);
+  // The last header makes nginx forward changes immediately. It would buffer up to 4 KiB.
+  const headers = [...http.newHeaders(), 'Content-Type', type, 'Vary', 'Accept', 'X-Accel-Buffering', 'no'];
+  if (ctx.method === 'HEAD') return sendEmpty(ctx, 200, headers);
+  sendHead(ctx, 200, headers);
+  // A feed does not count as a request in flight: it waits for the work of others.
+  http.inFlight--;
+  try {
+    await sendStream(http, ctx, feed);
+  } finally {
+    http.inFlight++;
+    // The duration of a feed says nothing about latency.
+    ctx.startedMs = options.clock.monotonicMs();
+  }
+}
+
+/** The endless response to one reader. */
+class Feed implements ResponseStream {
+  /** The reader's position. Without events: those that were sent must not stay in memory. */
+  private position: FeedStep;
+  private first: FeedStep | undefined;
+  private failingMs: number | undefined;
+  private permit: Promise<() => void> | undefined;
+  private releasePermit = (): void => {};
+
+  constructor(
+    private readonly http: HttpContext,
+    private readonly ctx: RequestContext,
+    private readonly request: FeedQuery,
+    private readonly type: string,
+    first: FeedStep,
+  ) {
+    this.first = first;
+    this.position = first;
+  }
+
+  /**
+   * Sends the next step. Snapshots of all keys are made for a few readers at a time: the network buffers take megabytes for each reader, even if it
+   * never reads, and filling them for hundreds of readers together would delay all requests, above all with TLS. Readers that wait get heartbeats.
+   */
+  async next(): Promise<ResponseChunk> {
+    this.releasePermit();
+    const isSnapshot = this.first === undefined && this.position.positions.some(({ kind }) => kind === 'anew');
+    if (!isSnapshot) return this.nextChunk();
+    this.permit ??= this.acquire();
+    const end = await Promise.race([this.permit, sleep(this.http.options.clock, HEARTBEAT_MS)]);
+    if (this.isDisconnected) throw new ClientGone();
+    if (typeof end !== 'function') return this.encode(this.position);
+    this.permit = undefined;
+    this.releasePermit = end;
+    return this.nextChunk();
+  }
+
+  /** Waits for the semaphore. A waiting reader cannot be removed from its queue. If it has left by its turn, the next one starts immediately. */
+  private async acquire(): Promise<() => void> {
+    const { snapshotPermits, options } = this.http;
+    const end = await acquirePermit(snapshotPermits, options.clock);
+    if (this.isDisconnected) end();
+    return end;
+  }
+
+  private get isDisconnected(): boolean {
+    const { destroyed, writableEnded } = this.ctx.outgoing;
+    return destroyed || writableEnded;
+  }
+
+  private async nextChunk(): Promise<ResponseChunk> {
+    const step = this.first ?? (await this.nextStep(this.position));
+    this.first = undefined;
+    this.position = { ...step, events: [] };
+    return this.encode(step);
+  }
+
+  private encode(step: FeedStep): ResponseChunk {
+    return this.type === EVENTS_TYPE ? asEvents(step, this.request.values) : asLines(step, this.request.values);
+  }
+
+  end(reason: StoreError | undefined): string {
+    // The reader continues at another node.
+    if (reason === undefined || this.http.draining) return '';
+    const problem = problemText(reason, this.ctx.path);
+    return this.type === EVENTS_TYPE ? errorEvent(problem) : `{"error":${problem}}\n`;
+  }
+
+  /** While the owners are unreadable, the reader gets heartbeats. Errors: StoreError, once that has lasted. */
+  private async nextStep(position: FeedStep): Promise<FeedStep> {
+    const { clock } = this.http.options;
+    try {
+      const step = await this.http.api.feeds.next(this.request, position);
+      this.failingMs = undefined;
+      return step;
+    } catch (error) {
+      if (!(error instanceof StoreError) || error.code === 'bad-parameter') throw error;
+      this.failingMs ??= clock.monotonicMs();
+      if (clock.monotonicMs() - this.failingMs > FAILING_MS) throw error;
+      await sleep(clock, RETRY_MS);
+      return position;
+    }
+  }
+}
+
+type Encoded = { readonly [values in 'true' | 'false']?: ResponseChunk };
+/** Readers that share a step share its encoded bytes. */
+const chunks = { lines: new WeakMap<FeedStep, Encoded>(), events: new WeakMap<FeedStep, Encoded>() };
+
+function encoded(kind: keyof typeof chunks, step: FeedStep, values: boolean, encode: () => string): ResponseChunk {
+  const known = chunks[kind].get(step);
+  const chunk = known?.[`${values}`] ?? new ResponseChunk(encode());
+  if (known?.[`${values}`] === undefined) chunks[kind].set(step, { ...known, [`${values}`]: chunk });
+  return chunk;
+}
+
+const asLines = (step: FeedStep, values: boolean): ResponseChunk =>
+  encoded('lines', step, values, () => {
+    const lines = step.events.map((event) =>
+      JSON.stringify(event.kind === 'change' ? changeJson(event, values) : { [event.kind]: event.partition }),
+    );
+    return [...lines, `{"cursor":"${step.cursor}"}\n`].join('\n');
+  });
+
+/** A message without data only sets the event ID with which a browser reconnects. */
+const asEvents = (step: FeedStep, values: boolean): ResponseChunk =>
+  encoded('events', step, values, () => {
+    const messages = step.events.map((event) => {
+      const data = event.kind === 'change' ? changeJson(event, values) : { part: event.partition };
+      return `event: ${event.kind}\ndata: ${JSON.stringify(data)}\n\n`;
+    });
+    return `${messages.join('')}id: ${step.cursor}\n\n`;
+  });
+
+function changeJson({ partition, entry }: Extract<FeedEvent, { kind: 'change' }>, values: boolean): object {
+  const { key, found = { context: '', siblings: [] } } = entry;
+  const { context, siblings } = found;
+  const head = { key, part: partition, context };
+  if (values) return { ...head, siblings: siblings.map(siblingJson) };
+  return siblings.length === 0 ? { ...head, deleted: true } : head;
+}

@@ -1,0 +1,215 @@
+import { createHash } from 'node:crypto';
+import type { GetRequest, WriteRequest } from '../../coordinator/api.ts';
+import type { Permission } from '../../core/access/access-rules.ts';
+import { DELETE, type KeyChange, type Put } from '../../core/key-change.ts';
+import type { Condition } from '../../core/paxos/linearizable-write.ts';
+import { StoreError } from '../../errors.ts';
+import type { Clock, Random } from '../../ports.ts';
+import { valueBytesMax, valueBytesMaxOfKey } from '../../serving/value-limit.ts';
+import type { HttpContext } from '../http-context.ts';
+import { CONTENT_TYPE_BYTES_MAX, CONTEXT_CHARS_MAX, IDEMPOTENCY_KEY_BYTES_MAX } from '../http-limits.ts';
+import { readParameters, TIMEOUT_MS_MAX, writeParameters } from '../request/query-parameters.ts';
+import { ClientGone, collectBody } from '../request/request-body.ts';
+import type { RequestContext } from '../request/request-context.ts';
+import { type RequestHeaders, traceparentOf } from '../request/request-headers.ts';
+import { decodeBucket, KV_PREFIX, kvAddress, kvPath, namesKey, type ObjectAddress } from '../request/request-target.ts';
+import { writeCondition } from '../request/write-condition.ts';
+import { methodNotAllowed, type Route, type Router, rejectBody } from '../request-runner.ts';
+import { DEFAULT_CONTENT_TYPE } from '../response/representations.ts';
+import { respondToRead, respondToWrite } from './kv-response.ts';
+import { listPermission, serveList } from './list-route.ts';
+
+const MIB = 1024 * 1024;
+const NO_META: NonNullable<RequestHeaders['meta']> = [];
+
+/** Every path below `/v1/kv/`. This is the hot path: the code avoids closures and copies. */
+export function kvRoutes(http: HttpContext): Router {
+  const get: Route = {
+    permission: ({ path }) => permissionOf('read', kvAddress(path)),
+    serve: (ctx) => read(http, ctx),
+  };
+  const put: Route = {
+    permission: ({ path }) => permissionOf('write', kvAddress(path)),
+    serve: (ctx) => change(http, ctx, 'PUT'),
+  };
+  const remove: Route = { permission: put.permission, serve: (ctx) => change(http, ctx, 'DELETE') };
+  const keys: Route = { permission: listPermission, serve: (ctx) => list(http, ctx) };
+  const post: Route = {
+    permission: ({ path }) => ({ kind: 'write', bucket: bucketIn(path), prefix: '' }),
+    serve: (ctx) => create(http, ctx),
+  };
+  return (ctx) => {
+    const { method, path } = ctx;
+    const isOfKey = namesKey(path);
+    if (method === 'GET' || method === 'HEAD') return isOfKey ? get : keys;
+    if (isOfKey && method === 'PUT') return put;
+    if (isOfKey && method === 'DELETE') return remove;
+    if (!isOfKey && method === 'POST') return post;
+    throw methodNotAllowed(ctx, isOfKey ? 'GET, HEAD, PUT, DELETE' : 'GET, HEAD, POST');
+  };
+}
+
+const bucketIn = (path: string): string => decodeBucket(path.slice(KV_PREFIX.length));
+
+/** The right to one key. */
+export function permissionOf(kind: 'read' | 'write', { bucket, key }: ObjectAddress): Permission {
+  return { kind, bucket, prefix: key };
+}
+
+async function read(http: HttpContext, ctx: RequestContext): Promise<void> {
+  respondToRead(http, ctx, await http.api.keys.get(readRequest(http, ctx, kvAddress(ctx.path))));
+}
+
+export function readRequest(http: HttpContext, ctx: RequestContext, { bucket, key }: ObjectAddress): GetRequest {
+  const parameters = readParameters(ctx.query);
+  const { r, pr, sloppy, dot, explain, timeoutMs = http.options.limits.requestTimeoutMs } = parameters;
+  rejectConditionalRead(ctx.headers);
+  rejectBody(ctx);
+  const traceparent = traceparentOf(ctx.headers);
+  return { bucket, key, timeoutMs, r, pr, sloppy, dot, explain, traceparent };
+}
+
+function list(http: HttpContext, ctx: RequestContext): Promise<void> {
+  rejectConditionalRead(ctx.headers);
+  return serveList(http, ctx);
+}
+
+async function change(http: HttpContext, ctx: RequestContext, method: 'PUT' | 'DELETE'): Promise<void> {
+  const address = kvAddress(ctx.path);
+  const parameters = writeParameters(ctx.query, method);
+  checkWriteHeaders(ctx.headers);
+  const condition = writeCondition(http, address.bucket, ctx.headers);
+  if (method === 'DELETE') rejectBody(ctx);
+  const change =
+    method === 'PUT' ? putOf(ctx.headers, await collectValue(http, ctx, address.bucket, address.key)) : DELETE;
+  const request = writeRequest(http, ctx, address, parameters, change, condition);
+  respondToWrite(http, ctx, await http.api.keys.write(request), undefined);
+}
+
+async function create(http: HttpContext, ctx: RequestContext): Promise<void> {
+  const bucket = bucketIn(ctx.path);
+  const parameters = writeParameters(ctx.query, 'POST');
+  checkWriteHeaders(ctx.headers);
+  const condition = writeCondition(http, bucket, ctx.headers);
+  const change = putOf(ctx.headers, await collectValue(http, ctx, bucket));
+  const { idempotencyKey } = ctx.headers;
+  const { clock, random } = http.options;
+  const address = {
+    bucket,
+    key: idempotencyKey === undefined ? serverKey(clock, random) : idempotentKey(idempotencyKey),
+  };
+  const request = writeRequest(http, ctx, address, parameters, change, condition);
+  respondToWrite(http, ctx, await http.api.keys.write(request), kvPath(address));
+}
+
+/** Crockford's base 32, in ascending order of bytes: keys sort like their numbers. */
+const KEY_DIGITS = '0123456789abcdefghjkmnpqrstvwxyz';
+
+/** Generates a key for `POST`, like a ULID: 48 bits of milliseconds, then 80 random bits, as 26 characters. Keys sort by time, to the millisecond. */
+export function serverKey(clock: Clock, random: Random): string {
+  return keyOfBits((BigInt(Math.max(0, Math.floor(clock.wallMs()))) << 80n) | bitsOf(random.bytes(10)));
+}
+
+/** Derives the key from the `Idempotency-Key`. A retried `POST` must find the key of the first attempt, whose receipt identifies it (H31). */
+function idempotentKey(idempotencyKey: string): string {
+  return keyOfBits(bitsOf(createHash('sha256').update(idempotencyKey, 'latin1').digest().subarray(0, 16)));
+}
+
+const bitsOf = (bytes: Uint8Array): bigint => BigInt(`0x${Buffer.from(bytes).toString('hex')}`);
+
+/** 128 bits as 26 characters. */
+function keyOfBits(bits: bigint): string {
+  let key = '';
+  for (let rest = bits; key.length < 26; rest >>= 5n) key = KEY_DIGITS.charAt(Number(rest & 31n)) + key;
+  return key;
+}
+
+/** `key` is undefined for a new one. Without a `Content-Length`, the bucket's limit holds for any key. */
+function collectValue(http: HttpContext, ctx: RequestContext, bucket: string, key?: string): Promise<Buffer> {
+  const limit = valueBytesMax(http, bucket);
+  if (key === undefined || Number(ctx.headers.contentLength ?? 0) <= limit) return collectBody(http, ctx, limit);
+  return valueBytesMaxOfKey(http, bucket, key).then((bytesMax) => {
+    if (ctx.incoming.socket.destroyed) throw new ClientGone();
+    return collectBody(http, ctx, bytesMax);
+  });
+}
+
+/** Call it once the whole body has arrived. */
+export function writeRequest(
+  http: HttpContext,
+  ctx: RequestContext,
+  { bucket, key }: ObjectAddress,
+  parameters: ReturnType<typeof writeParameters>,
+  change: KeyChange,
+  condition: Condition | undefined,
+): WriteRequest {
+  const { w, pw, sloppy, returnValue, explain, ttlMs } = parameters;
+  const { headers } = ctx;
+  const timeoutMs = http.timeLeft(ctx, parameters.timeoutMs ?? defaultTimeoutMs(http, ctx.heldBytes));
+  const { causalContext: context, idempotencyKey } = headers;
+  const traceparent = traceparentOf(headers);
+  // One literal: two that are spread into one object take 2.7 us more.
+  return {
+    bucket,
+    key,
+    timeoutMs,
+    change,
+    condition,
+    context,
+    w,
+    pw,
+    sloppy,
+    returnValue,
+    explain,
+    ttlMs,
+    idempotencyKey,
+    ageMs: ageOf(headers),
+    traceparent,
+  };
+}
+
+export function putOf({ contentType = '', meta = NO_META }: RequestHeaders, value: Buffer): Put {
+  return { kind: 'put', value, contentType: contentType === DEFAULT_CONTENT_TYPE ? '' : contentType, meta };
+}
+
+/** Large values take longer to replicate and to write: 1 s more for each MiB. */
+export function defaultTimeoutMs(http: HttpContext, valueBytes: number): number {
+  const valueMs = (valueBytes / MIB) * 1000;
+  return Math.min(TIMEOUT_MS_MAX, http.options.limits.requestTimeoutMs + Math.floor(valueMs));
+}
+
+/**
+ * `If-Modified-Since` is ignored: it means nothing with a write, and a server may ignore it with a read (RFC 9110 13.1.3). Seconds are too coarse to
+ * distinguish two writes.
+ */
+export function rejectConditionalRead({ ifMatch, ifUnmodifiedSince }: RequestHeaders): void {
+  if (ifMatch === undefined && ifUnmodifiedSince === undefined) return;
+  const field = ifMatch === undefined ? 'If-Unmodified-Since' : 'If-Match';
+  throw new StoreError('not-supported', `${field} on a read is not supported`, { field });
+}
+
+/** How long ago the write was first sent, in ms. Errors: `bad-header`. */
+export function ageOf({ idempotencyAge }: RequestHeaders): number | undefined {
+  if (idempotencyAge === undefined) return undefined;
+  if (/^\d{1,10}$/.test(idempotencyAge)) return Number(idempotencyAge);
+  throw new StoreError('bad-header', 'Idempotency-Age is a number of milliseconds', { field: 'Idempotency-Age' });
+}
+
+export function checkWriteHeaders(headers: RequestHeaders): void {
+  if (headers.contentEncoding !== undefined) {
+    throw new StoreError('unsupported-encoding', 'encoded values are not supported', { field: 'Content-Encoding' });
+  }
+  const { causalContext = '-', contentType = '', idempotencyKey = '-' } = headers;
+  if (idempotencyKey === '' || idempotencyKey.length > IDEMPOTENCY_KEY_BYTES_MAX) {
+    const detail = `Idempotency-Key has 1 to ${IDEMPOTENCY_KEY_BYTES_MAX} bytes`;
+    throw new StoreError('bad-header', detail, { field: 'Idempotency-Key' });
+  }
+  if (causalContext.length > CONTEXT_CHARS_MAX || !/^[A-Za-z0-9_-]+$/.test(causalContext)) {
+    throw new StoreError('bad-context', 'the context is too long or not valid base64url', { field: 'Causal-Context' });
+  }
+  if (contentType.length > CONTENT_TYPE_BYTES_MAX) {
+    throw new StoreError('bad-header', `Content-Type is over ${CONTENT_TYPE_BYTES_MAX} bytes`, {
+      field: 'Content-Type',
+    });
+  }
+}

@@ -1,0 +1,105 @@
+import type { ListedEntry, ListKeysRequest, ListKeysResult } from '../../coordinator/api.ts';
+import type { Permission } from '../../core/access/access-rules.ts';
+import { StoreError } from '../../errors.ts';
+import type { HttpContext } from '../http-context.ts';
+import { LIST_LIMIT_MAX, listParameters } from '../request/query-parameters.ts';
+import type { RequestContext } from '../request/request-context.ts';
+import { decodeBucket, KV_PREFIX } from '../request/request-target.ts';
+import { rejectBody } from '../request-runner.ts';
+import { JSON_TYPE, LINES_TYPE, preferredType, siblingJson } from '../response/representations.ts';
+import { sendBytes, sendEmpty, sendHead } from '../response/response.ts';
+import { ResponseChunk, type ResponseStream, sendStream } from '../response/response-stream.ts';
+
+export function listPermission({ path, query }: RequestContext): Permission {
+  return {
+    kind: 'read',
+    bucket: decodeBucket(path.slice(KV_PREFIX.length)),
+    prefix: listParameters(query).prefix ?? '',
+  };
+}
+
+/** Lists the keys of a bucket: one page as JSON, or all of them as newline-delimited JSON. */
+export async function serveList(http: HttpContext, ctx: RequestContext): Promise<void> {
+  const bucket = decodeBucket(ctx.path.slice(KV_PREFIX.length));
+  const { limit, timeoutMs = http.options.limits.requestTimeoutMs, ...query } = listParameters(ctx.query);
+  rejectBody(ctx);
+  const type = preferredType(ctx.headers.accept, [JSON_TYPE, LINES_TYPE]);
+  if (type === undefined)
+    throw new StoreError('not-acceptable', `expected ${JSON_TYPE} or ${LINES_TYPE}`, { field: 'Accept' });
+  const request = { ...query, bucket, timeoutMs, limit: limit ?? LIST_LIMIT_MAX };
+  const page = await http.api.keys.list(request);
+  http.recheckPermission(ctx);
+  const headers = [...http.newHeaders(), 'Content-Type', type, 'Vary', 'Accept'];
+  if (type === LINES_TYPE) {
+    if (ctx.method === 'HEAD') return sendEmpty(ctx, 200, headers);
+    const lines = new ListStream(http, request, limit ?? Number.POSITIVE_INFINITY, page);
+    lines.begin(ctx);
+    sendHead(ctx, 200, headers);
+    return sendStream(http, ctx, lines);
+  }
+  const entries = request.values
+    ? { items: page.entries.map(entryJson) }
+    : { keys: page.entries.map(({ key }) => key) };
+  const body = Buffer.from(JSON.stringify({ ...entries, ...endJson(page) }));
+  http.budget.take(ctx, body.length);
+  sendBytes(ctx, 200, headers, body);
+}
+
+/** One line for each entry, and a last one with the end of the listing: complete, or interrupted, with the cursor to continue from. */
+class ListStream implements ResponseStream {
+  /** How far the client has got. */
+  private at: ListEnd | undefined;
+  private left: number;
+  private first: ResponseChunk | undefined;
+
+  constructor(
+    private readonly http: HttpContext,
+    private readonly request: ListKeysRequest,
+    limit: number,
+    page: ListKeysResult,
+  ) {
+    this.left = limit;
+    this.first = this.chunkOf(page);
+  }
+
+  /** Call it before the head is sent. Errors: `overloaded`. */
+  begin(ctx: RequestContext): void {
+    this.first?.begin(this.http, ctx);
+  }
+
+  async next(): Promise<ResponseChunk | undefined> {
+    const { first, at, left, request } = this;
+    this.first = undefined;
+    if (first !== undefined) return first;
+    if (at?.cursor === undefined || left <= 0) return undefined;
+    try {
+      const query = { ...request, cursor: at.cursor, limit: Math.min(left, LIST_LIMIT_MAX) };
+      return this.chunkOf(await this.http.api.keys.list(query));
+    } catch (error) {
+      // No owner responds any more.
+      if (!(error instanceof StoreError)) throw error;
+      this.at = { ...at, isComplete: false };
+      return undefined;
+    }
+  }
+
+  end(): string | undefined {
+    return this.at && `${JSON.stringify(endJson(this.at))}\n`;
+  }
+
+  private chunkOf({ entries, cursor, isComplete }: ListKeysResult): ResponseChunk {
+    this.left -= entries.length;
+    const lines = entries.map((entry) => `${JSON.stringify(entryJson(entry))}\n`).join('');
+    return new ResponseChunk(lines, () => {
+      this.at = { cursor, isComplete: isComplete && this.at?.isComplete !== false };
+    });
+  }
+}
+
+type ListEnd = Pick<ListKeysResult, 'cursor' | 'isComplete'>;
+
+const endJson = ({ cursor, isComplete }: ListEnd): object => ({ cursor: cursor ?? null, complete: isComplete });
+
+function entryJson({ key, found }: ListedEntry): object {
+  return found === undefined ? { key } : { key, context: found.context, siblings: found.siblings.map(siblingJson) };
+}

@@ -1,0 +1,193 @@
+import { isUtf8 } from 'node:buffer';
+import { z } from 'zod';
+import { StoreError } from '../../errors.ts';
+import type { BodyBudget } from '../../serving/load-limits.ts';
+import type { HttpContext } from '../http-context.ts';
+import { JSON_BYTES_MAX } from '../http-limits.ts';
+import type { RequestContext } from './request-context.ts';
+
+/** The client disconnected before its request was complete: nobody is left to respond to. */
+export class ClientGone extends Error {
+  override readonly name = 'ClientGone';
+}
+
+const EMPTY = Buffer.alloc(0);
+
+/**
+ * Reads the whole body, or fails: half a body never becomes a value. A declared length over `bytesMax` is refused before `100 Continue`; an
+ * undeclared one is counted while it arrives.
+ *
+ * Errors: `value-too-large`, `overloaded`, `bad-body` (invalid HTTP), `request-timeout`, {@link ClientGone}; `unauthorized` and `forbidden`, if the
+ * sender has lost its right since the request began.
+ */
+export function collectBody(http: HttpContext, ctx: RequestContext, bytesMax: number): Promise<Buffer> {
+  const { budget } = http;
+  const { contentLength, transferEncoding } = ctx.headers;
+  const declared = transferEncoding === undefined ? Number(contentLength ?? 0) : undefined;
+  if (declared !== undefined && declared > bytesMax) throw tooLarge(bytesMax);
+  if (declared !== undefined) budget.take(ctx, declared);
+  if (ctx.awaitsContinue) ctx.outgoing.writeContinue();
+  if (declared === 0) return Promise.resolve(EMPTY);
+  const collector = new BodyCollector(ctx, declared, bytesMax, budget);
+  return new Promise((resolve, reject) => receive(http, ctx, collector, resolve, reject));
+}
+
+function receive(
+  http: HttpContext,
+  ctx: RequestContext,
+  collector: BodyCollector,
+  resolve: (body: Buffer) => void,
+  reject: (error: unknown) => void,
+): void {
+  const { incoming } = ctx;
+  const wasComplete = incoming.complete;
+  const fail = (error: unknown): void => {
+    ctx.failBody = undefined;
+    incoming.off('data', take);
+    reject(error);
+  };
+  const take = (chunk: Buffer): void => {
+    try {
+      collector.add(chunk);
+    } catch (error) {
+      fail(error);
+    }
+  };
+  // `close` follows every `end` too: creating an error for each of those took 9 % of the time of a PUT.
+  const onDisconnect = (): void => {
+    if (ctx.failBody !== undefined) fail(new ClientGone());
+  };
+  ctx.failBody = fail;
+  incoming.on('data', take);
+  incoming.on('end', () => {
+    ctx.failBody = undefined;
+    // A body that was complete before was sent earlier.
+    if (!wasComplete) ctx.noteArrival();
+    const rejection = http.guard?.rejection(ctx);
+    if (rejection === undefined) resolve(collector.whole());
+    else reject(rejection);
+  });
+  incoming.on('error', onDisconnect);
+  incoming.on('close', onDisconnect);
+}
+
+/**
+ * Collects the parts of a body. If its length is declared, they are copied into one buffer immediately. A body in one piece, the usual case, is not
+ * copied.
+ */
+class BodyCollector {
+  private readonly chunks: Buffer[] = [];
+  private length = 0;
+  private target: Buffer | undefined;
+
+  constructor(
+    private readonly ctx: RequestContext,
+    private readonly declared: number | undefined,
+    private readonly bytesMax: number,
+    private readonly budget: BodyBudget,
+  ) {}
+
+  add(chunk: Buffer): void {
+    if (this.declared === undefined) {
+      if (this.length + chunk.length > this.bytesMax) throw tooLarge(this.bytesMax);
+      this.budget.take(this.ctx, chunk.length);
+      this.chunks.push(chunk);
+    } else if (chunk.length === this.declared) {
+      this.target = chunk;
+    } else {
+      this.target ??= Buffer.allocUnsafeSlow(this.declared);
+      chunk.copy(this.target, this.length);
+    }
+    this.length += chunk.length;
+  }
+
+  whole(): Buffer {
+    return this.target ?? Buffer.concat(this.chunks, this.length);
+  }
+}
+
+function tooLarge(bytesMax: number): StoreError {
+  return new StoreError('value-too-large', `the body is over ${bytesMax} bytes`);
+}
+
+/**
+ * Parses the request's JSON body.
+ *
+ * Errors: `unsupported-media-type`, `unsupported-encoding`, `value-too-large`, `bad-body` naming the field's path.
+ */
+export async function readJson<T>(
+  http: HttpContext,
+  ctx: RequestContext,
+  schema: z.ZodType<T>,
+  bytesMax = JSON_BYTES_MAX,
+): Promise<T> {
+  const { contentType = '', contentEncoding } = ctx.headers;
+  if (!/^application\/json\s*(?:;|$)/i.test(contentType)) {
+    throw new StoreError('unsupported-media-type', 'the body must be application/json', { field: 'Content-Type' });
+  }
+  if (contentEncoding !== undefined) {
+    throw new StoreError('unsupported-encoding', 'encoded bodies are not supported', { field: 'Content-Encoding' });
+  }
+  const result = schema.safeParse(parseJson(await collectBody(http, ctx, bytesMax)));
+  if (result.success) return result.data;
+  const [issue] = result.error.issues;
+  const path =
+    issue === undefined ? [] : [...issue.path, ...(issue.code === 'unrecognized_keys' ? issue.keys.slice(0, 1) : [])];
+  throw badBody(path.map(String).join('.'), issue?.message ?? 'not as expected');
+}
+
+/** A strict object schema, whose error for an unknown field lists the known ones. */
+export function fieldsOnly<Shape extends z.core.$ZodLooseShape>(shape: Shape) {
+  const known = `there is no such field: expected ${Object.keys(shape).join(', ')}`;
+  return z.strictObject(shape, { error: ({ code }) => (code === 'unrecognized_keys' ? known : undefined) });
+}
+
+/** Parses JSON. `what` names the document in errors, which are `bad-body`, and `value-too-large` beyond `valuesMax` values. */
+export function parseJson(bytes: Buffer, what = 'body', valuesMax = Number.POSITIVE_INFINITY): unknown {
+  if (!isUtf8(bytes)) throw new StoreError('bad-body', `the ${what} is not valid UTF-8`);
+  if (hasMoreValues(bytes, valuesMax)) throw tooManyValues(what, valuesMax);
+  try {
+    return JSON.parse(bytes.toString('utf8'));
+  } catch (cause) {
+    throw new StoreError('bad-body', `the ${what} is not valid JSON`, {}, { cause });
+  }
+}
+
+export function tooManyValues(what: string, valuesMax: number): StoreError {
+  return new StoreError('value-too-large', `the ${what} has over ${valuesMax} values: send fewer at a time`);
+}
+
+/**
+ * Whether the document has more values than `valuesMax`. JSON.parse blocks the event loop: it takes 4 s for 16 MiB of empty objects, this check 1 ms
+ * for each MiB.
+ */
+function hasMoreValues(json: Buffer, valuesMax: number): boolean {
+  // Each value takes at least two bytes, with the comma or bracket before it.
+  if (json.length <= 2 * valuesMax) return false;
+  let values = 0;
+  for (let i = 0; i < json.length; i++) {
+    const byte = json[i] ?? 0;
+    if (byte === QUOTE) {
+      while (++i < json.length && json[i] !== QUOTE) if (json[i] === BACKSLASH) i++;
+    } else if (byte === COMMA || ((byte === LIST || byte === OBJECT) && json[i + 1] !== byte + TO_END)) {
+      if (++values > valuesMax) return true;
+    }
+  }
+  return false;
+}
+
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
+const COMMA = 0x2c;
+const LIST = 0x5b;
+const OBJECT = 0x7b;
+/** The distance from `[` to `]`, and from `{` to `}`. */
+const TO_END = 2;
+
+export function badBody(path: string, reason: string): StoreError {
+  return new StoreError(
+    'bad-body',
+    path === '' ? `the body: ${reason}` : `${path}: ${reason}`,
+    path === '' ? {} : { field: path },
+  );
+}

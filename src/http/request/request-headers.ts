@@ -1,0 +1,142 @@
+import { StoreError } from '../../errors.ts';
+import { HEAD_BYTES_MAX, META_BYTES_MAX } from '../http-limits.ts';
+
+/** The headers that this server uses, and their fields in {@link RequestHeaders}. */
+const FIELD_OF = {
+  Host: 'host',
+  Origin: 'origin',
+  'Sec-Fetch-Site': 'fetchSite',
+  Authorization: 'authorization',
+  'User-Agent': 'userAgent',
+  'Accept-Language': 'acceptLanguage',
+  Accept: 'accept',
+  'Content-Length': 'contentLength',
+  'Transfer-Encoding': 'transferEncoding',
+  'Content-Type': 'contentType',
+  'Content-Encoding': 'contentEncoding',
+  'Content-Range': 'contentRange',
+  'Causal-Context': 'causalContext',
+  'Idempotency-Key': 'idempotencyKey',
+  'Idempotency-Age': 'idempotencyAge',
+  'If-Match': 'ifMatch',
+  'If-None-Match': 'ifNoneMatch',
+  'If-Unmodified-Since': 'ifUnmodifiedSince',
+  Traceparent: 'traceparent',
+  'Last-Event-ID': 'lastEventId',
+} as const;
+
+type Field = (typeof FIELD_OF)[keyof typeof FIELD_OF];
+
+/** The values as they were sent, undefined where a header is missing. */
+export interface RequestHeaders extends Record<Field, string | undefined> {
+  /** `Quorate-Meta-*`: lower-case name without the prefix, and value. */
+  meta: [name: string, value: string][] | undefined;
+}
+
+/** Creates all fields immediately, so that the headers of all requests share one hidden class in V8. */
+export function noHeaders(): RequestHeaders {
+  return {
+    host: undefined,
+    origin: undefined,
+    fetchSite: undefined,
+    authorization: undefined,
+    userAgent: undefined,
+    acceptLanguage: undefined,
+    accept: undefined,
+    contentLength: undefined,
+    transferEncoding: undefined,
+    contentType: undefined,
+    contentEncoding: undefined,
+    contentRange: undefined,
+    causalContext: undefined,
+    idempotencyKey: undefined,
+    idempotencyAge: undefined,
+    ifMatch: undefined,
+    ifNoneMatch: undefined,
+    ifUnmodifiedSince: undefined,
+    traceparent: undefined,
+    lastEventId: undefined,
+    meta: undefined,
+  };
+}
+
+/** Headers that may be repeated. Any other repeated header makes a request ambiguous. */
+const REPEATABLE: ReadonlySet<Field> = new Set([
+  'accept',
+  'traceparent',
+  'authorization',
+  'userAgent',
+  'acceptLanguage',
+  'fetchSite',
+]);
+/** By both usual spellings, so that most names need not be converted to lower case. */
+const FIELDS: ReadonlyMap<string, Field> = new Map(
+  Object.entries(FIELD_OF).flatMap(([name, field]) => [[name, field] as const, [name.toLowerCase(), field] as const]),
+);
+export const META_PREFIX = 'quorate-meta-';
+/** The characters that a header's name may have (RFC 9110 5.6.2). */
+const TOKEN = /^[\w!#$%&'*+.^`|~-]+$/;
+
+/** Whether this server uses the header. `name` is in lower case. */
+export function isKnownHeader(name: string): boolean {
+  return FIELDS.has(name) || (name.startsWith(META_PREFIX) && TOKEN.test(name.slice(META_PREFIX.length)));
+}
+
+/** Parses Node's flat list of names and values in one pass, without the object that `IncomingMessage.headers` would build. */
+export function readHeaders(raw: readonly string[], requestLineBytes: number): RequestHeaders {
+  const headers = noHeaders();
+  let bytes = requestLineBytes;
+  for (let i = 0; i + 1 < raw.length; i += 2) {
+    const name = raw[i] ?? '';
+    const value = raw[i + 1] ?? '';
+    bytes += name.length + value.length + 4;
+    const field = FIELDS.get(name) ?? FIELDS.get(name.toLowerCase());
+    if (field === undefined) {
+      if (name.length >= META_PREFIX.length) addMeta(headers, name.toLowerCase(), value);
+    } else if (headers[field] === undefined) {
+      headers[field] = value;
+    } else if (REPEATABLE.has(field)) {
+      // Two values of `traceparent` make an invalid one, which is ignored.
+      headers[field] += `,${value}`;
+    } else {
+      throw new StoreError('bad-header', `${name} is given twice`, { field: name });
+    }
+  }
+  if (bytes > HEAD_BYTES_MAX) {
+    throw new StoreError('headers-too-large', `request line and headers are over ${HEAD_BYTES_MAX} bytes`);
+  }
+  return headers;
+}
+
+/** Adds metadata. `name` is in lower case, with its prefix; others are ignored. Errors: `bad-header`. */
+export function addMeta(headers: RequestHeaders, name: string, value: string): void {
+  if (!name.startsWith(META_PREFIX)) return;
+  const own = name.slice(META_PREFIX.length);
+  if (own === '') throw new StoreError('bad-header', 'Quorate-Meta- needs a name after it', { field: name });
+  headers.meta ??= [];
+  if (headers.meta.some(([other]) => other === own)) {
+    throw new StoreError('bad-header', `${name} is given twice`, { field: name });
+  }
+  headers.meta.push([own, value]);
+  const bytes = headers.meta.reduce((sum, [known, text]) => sum + known.length + text.length, 0);
+  if (bytes > META_BYTES_MAX) {
+    throw new StoreError('bad-header', `Quorate-Meta-* is over ${META_BYTES_MAX} bytes together`, { field: name });
+  }
+}
+
+/** Version, trace, parent and flags. Versions after `00` may have further fields. */
+const TRACEPARENT = /^(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}(?=$|-)/;
+
+/** The trace that the client assigns the request to (W3C Trace Context 3.2). Undefined if the header is missing or invalid. */
+export function traceparentOf({ traceparent }: RequestHeaders): string | undefined {
+  const known = traceparent === undefined ? undefined : TRACEPARENT.exec(traceparent)?.[0];
+  return known?.startsWith('00') && known !== traceparent ? undefined : known;
+}
+
+/** The token in `Authorization`: `Bearer TOKEN`, or `Basic` with the token as password and any user, for browsers and `curl -u`. */
+export function credentialsIn(authorization: string | undefined): string | undefined {
+  const [, scheme = '', credentials] = /^(bearer|basic) +([\w+/=-]+)$/i.exec(authorization ?? '') ?? [];
+  if (credentials === undefined || scheme.toLowerCase() === 'bearer') return credentials;
+  const pair = Buffer.from(credentials, 'base64').toString('latin1');
+  return pair.slice(pair.indexOf(':') + 1);
+}

@@ -1,0 +1,106 @@
+import { isUtf8 } from 'node:buffer';
+import { StoreError } from '../../errors.ts';
+import { badKey, checkKey, isBucket } from '../../serving/names.ts';
+
+export interface ObjectAddress {
+  readonly bucket: string;
+  readonly key: string;
+}
+
+/** Splits a request target in origin form (`/path?query`) or absolute form (`http://host/path?query`, RFC 9112 3.2.2). Neither half is decoded. */
+export function splitTarget(target: string): { readonly path: string; readonly query: string | undefined } {
+  const origin = target.charCodeAt(0) === SLASH ? target : withoutAuthority(target);
+  const mark = origin.indexOf('?');
+  return mark < 0 ? { path: origin, query: undefined } : { path: origin.slice(0, mark), query: origin.slice(mark + 1) };
+}
+
+function withoutAuthority(target: string): string {
+  const authority = /^https?:\/\/[^/?]*/i.exec(target)?.[0];
+  if (authority === undefined) return target;
+  const rest = target.slice(authority.length);
+  return rest.startsWith('/') ? rest : `/${rest}`;
+}
+
+/** Prefix of the paths of keys, `/v1/kv/BUCKET/KEY`, which most requests have. */
+export const KV_PREFIX = '/v1/kv/';
+export const BATCH_PREFIX = '/v1/batch/';
+/** Prefix of the paths of change feeds: `/v1/changes/BUCKET`. */
+export const FEED_PREFIX = '/v1/changes/';
+/** Prefix of the paths of counters, sets and maps: `/v1/types/TYPE/BUCKET/KEY`. */
+export const TYPES_PREFIX = '/v1/types/';
+
+/** Whether the path is for keys and values. All others are for feeds or operators, and bypass admission control. */
+export function isDataPath(path: string): boolean {
+  return path.startsWith(KV_PREFIX) || path.startsWith(TYPES_PREFIX) || path.startsWith(BATCH_PREFIX);
+}
+
+/** Errors: `bad-bucket`, `bad-key`, `key-too-long`. */
+export function kvAddress(path: string): ObjectAddress {
+  return addressAt(path, KV_PREFIX.length);
+}
+
+/** The bucket begins at `at`, and the key after the next slash. Errors: `bad-bucket`, `bad-key`, `key-too-long`. */
+export function addressAt(path: string, at: number): ObjectAddress {
+  const slash = path.indexOf('/', at);
+  return { bucket: decodeBucket(path.slice(at, slash)), key: decodeKey(path.slice(slash + 1)) };
+}
+
+/** Whether the path has a key after the bucket, even an empty one. */
+export function namesKey(path: string): boolean {
+  return path.indexOf('/', KV_PREFIX.length) >= 0;
+}
+
+/** Errors: `bad-bucket`. */
+export function decodeBucket(raw: string): string {
+  const bucket = raw.includes('%') ? percentDecode(raw)?.toString('latin1') : raw;
+  if (bucket === undefined || !isBucket(bucket)) {
+    throw new StoreError('bad-bucket', 'a bucket is 1-64 of A-Z a-z 0-9 . _ -, and not . or ..', { field: 'bucket' });
+  }
+  return bucket;
+}
+
+/** Fast path for keys without escapes. Errors: `bad-key`, `key-too-long`. */
+export function decodeKey(raw: string): string {
+  const key = /^[!-$&-~]*$/.test(raw) ? raw : decodeBytes(raw);
+  checkKey(key);
+  return key;
+}
+
+function decodeBytes(raw: string): string {
+  const bytes = percentDecode(raw);
+  if (bytes === undefined) throw badKey('the key has a bad percent escape');
+  if (!isUtf8(bytes)) throw badKey('the key is not UTF-8');
+  return bytes.toString('utf8');
+}
+
+/** Decodes percent escapes; undefined if one is invalid. Every other character is one byte: Node reads targets as Latin-1. */
+function percentDecode(raw: string): Buffer | undefined {
+  const bytes = Buffer.allocUnsafe(raw.length);
+  let length = 0;
+  for (let i = 0; i < raw.length; i++) {
+    let code = raw.charCodeAt(i);
+    if (code === PERCENT) {
+      const hex = raw.slice(i + 1, i + 3);
+      if (!/^[0-9A-Fa-f]{2}$/.test(hex)) return undefined;
+      code = Number.parseInt(hex, 16);
+      i += 2;
+    }
+    bytes[length++] = code;
+  }
+  return bytes.subarray(0, length);
+}
+
+/** Decodes a name or value of the query, once, as forms encode it: `+` is a space, and `%2B` a plus. Undefined if it is invalid. */
+export function decodeQueryText(raw: string): string | undefined {
+  if (/^[!-$&-*,-~]*$/.test(raw)) return raw;
+  const bytes = percentDecode(raw.replaceAll('+', ' '));
+  return bytes !== undefined && isUtf8(bytes) ? bytes.toString('utf8') : undefined;
+}
+
+/** The path of a key, as in `Location`. */
+export function kvPath(address: ObjectAddress): string {
+  return `${KV_PREFIX}${address.bucket}/${encodeURIComponent(address.key)}`;
+}
+
+const SLASH = 0x2f;
+const PERCENT = 0x25;

@@ -1,0 +1,53 @@
+import { type Dot, parseDot } from '../../core/causality/dot.ts';
+import type { Condition } from '../../core/paxos/linearizable-write.ts';
+import { StoreError } from '../../errors.ts';
+import type { HttpContext } from '../http-context.ts';
+import { etagsIn, originalEtag } from '../response/representations.ts';
+import type { RequestHeaders } from './request-headers.ts';
+
+/**
+ * The precondition of a write (compare-and-set), from its headers (RFC 9110 13.1). Linearizable buckets support `If-None-Match: *`, `If-Match: *`,
+ * and `If-Match` with ETags. Errors: conditional-unsupported, bad-header.
+ */
+export function writeCondition(http: HttpContext, bucket: string, headers: RequestHeaders): Condition | undefined {
+  const { ifMatch, ifNoneMatch, ifUnmodifiedSince } = headers;
+  if (ifMatch === undefined && ifNoneMatch === undefined && ifUnmodifiedSince === undefined) return undefined;
+  if (ifUnmodifiedSince !== undefined || http.api.bucket(bucket).conflict !== 'refuse') rejectConditionalWrite(headers);
+  if (ifMatch !== undefined && ifNoneMatch !== undefined)
+    throw new StoreError('bad-header', 'expected If-Match or If-None-Match, not both', { field: 'If-None-Match' });
+  if (ifMatch !== undefined)
+    return ifMatch.trim() === '*' ? { kind: 'present' } : { kind: 'written-by', dots: dotsIn(ifMatch, http.creation) };
+  if (ifNoneMatch?.trim() === '*') return { kind: 'absent' };
+  throw new StoreError('bad-header', 'If-None-Match on a write: expected *', { field: 'If-None-Match' });
+}
+
+/** Errors: conditional-unsupported. */
+export function rejectConditionalWrite({ ifMatch, ifNoneMatch, ifUnmodifiedSince }: RequestHeaders): void {
+  const field =
+    (ifMatch !== undefined && 'If-Match') ||
+    (ifNoneMatch !== undefined && 'If-None-Match') ||
+    (ifUnmodifiedSince !== undefined && 'If-Unmodified-Since');
+  if (field === false) return;
+  const advice = field === 'If-Unmodified-Since' ? '' : ', except in buckets with {"conflict":"refuse"}';
+  throw new StoreError('conditional-unsupported', `${field} on a write is not supported${advice}`, { field });
+}
+
+/**
+ * The writes that strong ETags of single values name ({@link ../response/representations.ts}). Other ETags match nothing. If that is only because a proxy has
+ * changed them, a new read would not help the client. Errors: bad-header.
+ */
+function dotsIn(ifMatch: string, creation: string): readonly Dot[] {
+  const named = etagsIn(ifMatch).flatMap((tag) => {
+    const given = originalEtag(tag);
+    const dot = given.startsWith(`"${creation}-`) ? parseDot(given.slice(creation.length + 2, -1)) : undefined;
+    return dot === undefined ? [] : [{ dot, given, isStrong: given === tag }];
+  });
+  const dots = named.flatMap(({ dot, isStrong }) => (isStrong ? dot : []));
+  const [first] = named;
+  if (first === undefined || dots.length > 0) return dots;
+  throw new StoreError(
+    'bad-header',
+    `a proxy that compresses responses has changed this ETag: send ${first.given}, or disable compression of values in the proxy`,
+    { field: 'If-Match' },
+  );
+}

@@ -1,0 +1,309 @@
+import type * as admin from '../admin/api.ts';
+import type { HealthView } from '../admin/health.ts';
+import type { NodesView } from '../admin/node-states.ts';
+import type { QuorumAim, QuorumsView } from '../admin/quorums-view.ts';
+import { RequestHistory } from '../admin/request-history.ts';
+import type { SyncView } from '../admin/sync-view.ts';
+import type * as api from '../coordinator/api.ts';
+import type { SlowRequest } from '../coordinator/slow-log.ts';
+import { actorOf, sameDot } from '../core/causality/dot.ts';
+import { expiryTimeMs, timestampAt } from '../core/causality/timestamp.ts';
+import {
+  type AccessChange,
+  type AccessToken,
+  type ClusterAccess,
+  changedAccess,
+  UNSECURED,
+} from '../core/cluster/access.ts';
+import { type BucketProperties, UNLIMITED } from '../core/cluster/bucket-properties.ts';
+import type { ClusterSettings } from '../core/cluster/cluster-state.ts';
+import {
+  bucketOf,
+  compareKeys,
+  epoch,
+  keyOf,
+  logIndex,
+  memberNumber,
+  type NodeId,
+  nodeId,
+  type ObjectKey,
+  objectKey,
+  partition,
+} from '../core/ids.ts';
+import type { Put, Update } from '../core/key-change.ts';
+import { keyRange } from '../core/key-range.ts';
+import { isUnchanged } from '../core/paxos/watched-state.ts';
+import { StoreError } from '../errors.ts';
+import { ChangeSignal } from '../replica/change-signal.ts';
+import { systemClock } from '../system/system-clock.ts';
+
+interface Entry {
+  readonly siblings: readonly api.SiblingView[];
+  /** Counters of all events of the key so far; the last is its newest. */
+  readonly newest: number;
+}
+
+const VALUE_BYTES_MAX = 1024 * 1024;
+const ACTOR = actorOf(memberNumber(1), logIndex(1));
+const EMPTY: Entry = { siblings: [], newest: 0 };
+
+const presentIn = ({ siblings }: Entry): api.SiblingView | undefined =>
+  siblings.find(({ expiresMs = Number.POSITIVE_INFINITY }) => expiresMs > Date.now());
+
+const lastWriteOf = ({ newest }: Entry) => (newest === 0 ? undefined : { actor: ACTOR, counter: newest });
+
+function holds(condition: api.WriteRequest['condition'], entry: Entry): boolean {
+  if (condition === undefined) return true;
+  const present = presentIn(entry);
+  if (condition.kind === 'unchanged')
+    return isUnchanged(condition, { hasValue: present !== undefined, lastWrite: lastWriteOf(entry) }, Date.now());
+  if (condition.kind !== 'written-by') return (present === undefined) === (condition.kind === 'absent');
+  return condition.dots.some((dot) => present && sameDot(dot, present.dot));
+}
+
+/**
+ * A `StoreApi` of one replica in memory: nothing is durable, nothing is sent. What the HTTP edge can do is measured and tested
+ * against it. Its contexts are plain: the counter up to which all is covered, then the single counters above it.
+ */
+export class MemoryStore implements admin.StoreApi, api.KeyApi {
+  readonly node: NodeId = nodeId('n1');
+  readonly keys: api.KeyApi = this;
+  /** There is nobody to move anything to. */
+  readonly changes: admin.ClusterChanges = {
+    stage: refuseChange,
+    discard: refuseChange,
+    apply: refuseChange,
+    plan: refuseChange,
+    transfers: async () => ({ transfers: [] }),
+  };
+  /** It has no clock that a reader could go by. */
+  readonly feeds: admin.StoreApi['feeds'] = { begin: refuseFeed, next: refuseFeed };
+  readonly watch: admin.StoreApi['watch'] = {
+    follow: (bucket, key, wake) => this.signal.follow(objectKey(bucket, key), wake),
+  };
+  readonly requests = new RequestHistory(systemClock);
+  isDraining = false;
+  access: ClusterAccess = UNSECURED;
+  private readonly entries = new Map<ObjectKey, Entry>();
+  private readonly signal = new ChangeSignal();
+  private readonly properties = new Map<string, BucketProperties>();
+  private settings: ClusterSettings = { r: 'quorum', w: 'quorum', durability: 'flush' };
+  private counter = 0;
+  private version = 1;
+
+  async get({ bucket, key, dot }: api.GetRequest): Promise<api.GetResult> {
+    const entry = this.entries.get(objectKey(bucket, key)) ?? EMPTY;
+    const { siblings, newest } = entry;
+    const quorum = this.report();
+    if (dot === undefined) return { siblings, context: formatContext([newest]), quorum, lastWrite: lastWriteOf(entry) };
+    const chosen = siblings.filter((sibling) => sameDot(sibling.dot, dot));
+    return { siblings: chosen, context: formatContext([0, ...chosen.map((sibling) => sibling.dot.counter)]), quorum };
+  }
+
+  writeAll(requests: readonly api.WriteRequest[]): readonly Promise<api.WriteResult>[] {
+    return requests.map((request) => this.write(request));
+  }
+
+  async write(request: api.WriteRequest): Promise<api.WriteResult> {
+    const { bucket, key, change, ttlMs, context, returnValue } = request;
+    const object = objectKey(bucket, key);
+    const before = this.entries.get(object) ?? EMPTY;
+    if (!holds(request.condition, before))
+      throw new StoreError('precondition-failed', 'the key has another value', { outcome: 'not_applied' });
+    if (change.kind === 'update') return this.update(request, change, before);
+    const [upTo = 0, ...single] = context === undefined ? [before.newest] : parseContext(context);
+    const kept = before.siblings.filter(({ dot }) => dot.counter > upTo && !single.includes(dot.counter));
+    const newest = ++this.counter;
+    const timestampMs = Date.now();
+    const hasEnd = ttlMs !== undefined && ttlMs !== UNLIMITED;
+    const expires = hasEnd ? { expiresMs: expiryTimeMs(timestampAt(timestampMs), timestampMs, ttlMs) } : {};
+    const added =
+      change.kind === 'put'
+        ? [{ ...contentOf(change), dot: { actor: ACTOR, counter: newest }, timestampMs, ...expires }]
+        : [];
+    const siblings = [...kept, ...added];
+    this.entries.set(object, { siblings, newest });
+    this.signal.changed(object);
+    const result = { context: formatContext([upTo, ...single, newest]), durable: 'os' as const, quorum: this.report() };
+    const [written] = this.properties.get(bucket)?.conflict === 'refuse' ? added : [];
+    return { ...result, ...(returnValue ? { siblings } : {}), ...(written === undefined ? {} : { written }) };
+  }
+
+  private async update(request: api.WriteRequest, change: Update, before: Entry): Promise<api.WriteResult> {
+    const present = presentIn(before);
+    const updated = change.apply(present, Date.now());
+    const result =
+      updated.change === undefined
+        ? { context: '', durable: 'os' as const, quorum: this.report() }
+        : await this.write({ ...request, change: updated.change, condition: undefined, ttlMs: updated.lifeMs });
+    return { ...result, updated };
+  }
+
+  /** The cursor is the last key. */
+  async list({ bucket, cursor = '', limit, values, ...bounds }: api.ListKeysRequest): Promise<api.ListKeysResult> {
+    const { from, to } = keyRange(bucket, bounds);
+    const rest = [...this.entries]
+      .filter(([key, { siblings }]) => siblings.length > 0 && compareKeys(key, from) >= 0 && compareKeys(key, to) < 0)
+      .map(([key, { siblings, newest }]) => ({
+        key: keyOf(key),
+        ...(values ? { found: { siblings, context: formatContext([newest]) } } : {}),
+      }))
+      .filter(({ key }) => compareKeys(key, cursor) > 0)
+      .sort((a, b) => compareKeys(a.key, b.key));
+    const entries = rest.slice(0, limit);
+    return { entries, cursor: rest.length > limit ? entries.at(-1)?.key : undefined, isComplete: true };
+  }
+
+  async otherBuckets(): Promise<api.OtherBuckets> {
+    const names = [...new Set([...this.entries.keys()].map(bucketOf))].filter((name) => !this.properties.has(name));
+    return { names: names.sort(), isAll: true };
+  }
+
+  clusterId(): string {
+    return 'memory';
+  }
+
+  olderMember(): NodeId | undefined {
+    return undefined;
+  }
+
+  cluster(): admin.ClusterView {
+    const member = { id: this.node, number: 1, zone: 'a', weight: 1, host: '127.0.0.1', http: 8081, rpc: 9081 };
+    return {
+      cluster: 'memory',
+      epoch: epoch(this.version),
+      leader: this.node,
+      n: 3,
+      partitions: 1,
+      settings: this.settings,
+      members: [{ ...member, state: 'active', seenAs: 'up' }],
+      staged: [],
+      problems: [],
+    };
+  }
+
+  clientNodes(): readonly admin.ClientNode[] {
+    return this.cluster().members.map((member) => ({ ...member, number: member.number ?? 0, isReady: true }));
+  }
+
+  health(): HealthView {
+    return { node: this.node, epoch: epoch(this.version), status: 'ok', summary: 'All is well.', problems: [] };
+  }
+
+  async nodes(): Promise<NodesView> {
+    return { nodes: [{ node: this.node, failed: 'this store is one node in memory' }] };
+  }
+
+  slowest(): readonly SlowRequest[] {
+    return [];
+  }
+
+  ring(): admin.RingView {
+    return { epoch: epoch(this.version), partitions: [{ partition: partition(0), owners: [this.node], next: null }] };
+  }
+
+  sync(): SyncView {
+    return { node: this.node, oldestMs: null, unheard: 0, partitions: [] };
+  }
+
+  ringOf(_bucket: string, _key: string): admin.KeyPlacement {
+    return { epoch: epoch(this.version), partition: partition(0), owners: [this.node], preferenceList: [this.node] };
+  }
+
+  catchUp(): admin.CatchUpView {
+    return { node: this.node, partitions: [], excepted: [] };
+  }
+
+  async exceptOwner(): Promise<admin.CatchUpView> {
+    throw new StoreError('conflict', 'this node is not catching up', { retryable: false });
+  }
+
+  hints(): admin.HintsView {
+    const target = { target: nodeId('n2'), count: 3, bytes: 900, oldestMs: 1500 };
+    return { bytes: 900, bytesMax: VALUE_BYTES_MAX, refused: 0, damaged: 0, targets: [target] };
+  }
+
+  /** Nothing is measured here. */
+  async quorums(aim: QuorumAim): Promise<QuorumsView> {
+    const { node } = this;
+    return { node, n: 1, model: 'store', samples: 0, runs: 0, rows: [], waitsFor: [node], aim, best: null };
+  }
+
+  buckets(): readonly { readonly bucket: string; readonly properties: BucketProperties }[] {
+    return [...this.properties].map(([bucket, properties]) => ({ bucket, properties }));
+  }
+
+  bucket(bucket: string): admin.EffectiveProperties {
+    const { r, w } = this.settings;
+    return { r, w, conflict: 'siblings', valueBytes: VALUE_BYTES_MAX, ...this.properties.get(bucket) };
+  }
+
+  async putBucket(bucket: string, properties: BucketProperties): Promise<void> {
+    this.version++;
+    this.properties.set(bucket, properties);
+  }
+
+  async putSettings(settings: Partial<ClusterSettings>): Promise<void> {
+    this.version++;
+    this.settings = { ...this.settings, ...settings };
+  }
+
+  tokens(): readonly AccessToken[] {
+    return this.access.tokens;
+  }
+
+  async addToken(token: AccessToken): Promise<void> {
+    this.changeAccess({ kind: 'add', token });
+  }
+
+  async removeToken(name: string): Promise<void> {
+    this.changeAccess({ kind: 'remove', name });
+  }
+
+  private changeAccess(change: AccessChange): void {
+    const changed = changedAccess(this.access, change);
+    if (typeof changed === 'string') throw new StoreError('conflict', changed, { retryable: false });
+    this.access = changed;
+  }
+
+  async secureCluster(): Promise<void> {
+    throw new StoreError('conflict', 'this node has no secret', { retryable: false });
+  }
+
+  draining(): admin.DrainView {
+    return { node: this.node, draining: this.isDraining, waitsFor: [] };
+  }
+
+  drain(isDraining: boolean): admin.DrainView {
+    this.isDraining = isDraining;
+    return this.draining();
+  }
+
+  notReady(): string | undefined {
+    return undefined;
+  }
+
+  private report(): api.QuorumReport {
+    const timings = [{ node: this.node, ms: 0 }];
+    return { required: 1, owners: 1, fallbacks: 0, hedged: 0, epoch: epoch(this.version), timings };
+  }
+}
+
+const contentOf = ({ value, contentType, meta }: Put) => ({ value, contentType, meta });
+
+async function refuseChange(): Promise<never> {
+  throw new StoreError('conflict', 'this store is one node in memory', { retryable: false });
+}
+
+function formatContext(counters: readonly number[]): string {
+  return counters.join('_');
+}
+
+function parseContext(context: string): number[] {
+  if (!/^\d+(?:_\d+)*$/.test(context)) throw new StoreError('bad-context', 'no context of this store');
+  return context.split('_').map(Number);
+}
+
+function refuseFeed(): never {
+  throw new StoreError('not-supported', 'this store does not tell of changes');
+}
