@@ -1,16 +1,16 @@
 import { existsSync } from 'node:fs';
 import { configDefaults, defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
-import { ClosingLine } from './test/closing-line.ts';
-import type { Run } from './test/times.ts';
-import { VECTORS_TAG } from './test/vectors.ts';
+import { ClosingLine } from './test/support/closing-line.ts';
+import type { Run } from './test/support/times.ts';
+import { VECTORS_TAG } from './test/support/vectors.ts';
 
 /** Files that `npm test` leaves to `npm run test:all`: they start real processes repeatedly, or take long. */
 const ONLY_IN_ALL = [
   'bench/**',
   'test/cluster/**',
   'test/centres.test.ts',
-  'test/closing-line.test.ts',
+  'test/support/closing-line.test.ts',
   'test/mutations.test.ts',
   'test/random-schedule.test.ts',
   'test/simulator/command.test.ts',
@@ -108,7 +108,7 @@ export default defineConfig(({ mode }) => {
     ...(run === 'long' ? [] : ONLY_IN_LONG),
   ];
   const common = {
-    setupFiles: ['test/same-draw.ts'],
+    setupFiles: ['test/support/same-draw.ts'],
     testTimeout: 120_000,
     hookTimeout: 120_000,
     expect: { poll: { timeout: 60_000 } },

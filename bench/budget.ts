@@ -7,9 +7,9 @@
 import { getHeapStatistics } from 'node:v8';
 import type { NodeId } from '../src/core/ids.ts';
 import { METHOD } from '../src/protocol.ts';
-import { InProcessCluster } from '../test/in-process-cluster.ts';
-import { isNotice, requestMethod } from '../test/messages.ts';
-import { put } from '../test/requests.ts';
+import { InProcessCluster } from '../test/support/in-process-cluster.ts';
+import { isNotice, requestMethod } from '../test/support/messages.ts';
+import { put } from '../test/support/requests.ts';
 import { formatTable } from './report/table.ts';
 import { count, digits } from './report/units.ts';
 import { median } from './statistics.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../test/in-process-cluster.ts';
+import { InProcessCluster } from '../test/support/in-process-cluster.ts';
 import type { GetRequest, WriteRequest } from './coordinator/api.ts';
 import { DELETE } from './core/key-change.ts';
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { freePorts } from '../bench/cluster/free-ports.ts';
-import { Program } from './child-process.ts';
+import { Program } from './support/child-process.ts';
 import { isPromised, stepsOf } from './tidy/document-rules.ts';
 
 const ROOT = fileURLToPath(new URL('../', import.meta.url));

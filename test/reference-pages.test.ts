@@ -7,7 +7,7 @@ import { allCommands } from '../src/cli/program.ts';
 import { HttpMetrics } from '../src/http/http-metrics.ts';
 import { registerNodeMetrics } from '../src/node-metrics.ts';
 import { RedisMetrics } from '../src/redis/metrics.ts';
-import { InProcessCluster } from './in-process-cluster.ts';
+import { InProcessCluster } from './support/in-process-cluster.ts';
 import { projectFile } from './tidy/source-text.ts';
 
 it('docs/reference/metrics.md has every metric with its help text', async () => {

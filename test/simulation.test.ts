@@ -5,10 +5,10 @@ import { readPlan } from './simulator/plan-file.ts';
 import { Pool } from './simulator/pool.ts';
 import { replayCommand } from './simulator/report.ts';
 import { NAMED_RUNS, PLANS } from './simulator/seeds.ts';
-import { looksForNewCases, times } from './times.ts';
+import { looksForNewCases, times } from './support/times.ts';
 
 const isLong = looksForNewCases();
-/** As with property tests (test/same-draw.ts): a change is not judged by the draw. */
+/** As with property tests (test/support/same-draw.ts): a change is not judged by the draw. */
 const first = Number(process.env.QUORATE_SEED ?? (isLong ? randomInt(2 ** 31) : 1));
 const drawn = Array.from({ length: times({ quick: 5, all: 50, long: 100 }) }, (_, i) => ({
   name: 'a cluster keeps its promises',

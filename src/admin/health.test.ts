@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { writeFile } from '../../test/newcomers.ts';
-import { errorOf, get, put } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { writeFile } from '../../test/support/newcomers.ts';
+import { errorOf, get, put } from '../../test/support/requests.ts';
 import { nodeId } from '../core/ids.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../protocol.ts';
 import type { HealthView } from './health.ts';

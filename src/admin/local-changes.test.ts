@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import type { StagedChange } from '../core/cluster/cluster-state.ts';
 import { isOwnershipStable as isAtRestIn } from '../core/cluster/ownership-change.ts';
 import { epoch, nodeId } from '../core/ids.ts';

@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { writeFile } from '../../test/newcomers.ts';
-import { errorOf, put } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { writeFile } from '../../test/support/newcomers.ts';
+import { errorOf, put } from '../../test/support/requests.ts';
 import { nodeId } from '../core/ids.ts';
 import type { HealthProblem } from './health.ts';
 

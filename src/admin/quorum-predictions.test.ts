@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { put } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { put } from '../../test/support/requests.ts';
 import { cheapest, type QuorumAim, type QuorumRow } from './quorums-view.ts';
 
 describe('the quorums of a cluster', () => {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { isHeartbeat } from '../../test/messages.ts';
-import { get, put, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { isHeartbeat } from '../../test/support/messages.ts';
+import { get, put, valuesOf } from '../../test/support/requests.ts';
 
 it('a node is ready once the default quorums can be had through it, also where others coordinate', async () => {
   const cluster = new InProcessCluster();

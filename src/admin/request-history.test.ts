@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../system/manual-clock.ts';
+import { ManualClock } from '../../test/support/manual-clock.ts';
 import { RequestHistory, type RequestOutcome } from './request-history.ts';
 
 const START_MS = Date.UTC(2026, 0, 1);

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { memberOf } from '../../test/newcomers.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { memberOf } from '../../test/support/newcomers.ts';
 import { isOwnershipStable } from '../core/cluster/ownership-change.ts';
 import { memberNumber } from '../core/ids.ts';
 import { type OwnershipTable, planOwnership } from '../core/ring/planner.ts';

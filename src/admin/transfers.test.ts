@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { createCommand, History, incarnationCommand, n1 } from '../core/cluster/cluster-builders.ts';
+import { createCommand, History, incarnationCommand, n1 } from '../../test/support/cluster-states.ts';
 import type { PartitionOwners } from '../core/cluster/cluster-state.ts';
 import { epoch, memberNumber, type NodeId, nodeId, partition } from '../core/ids.ts';
 import type { Transfer } from './api.ts';

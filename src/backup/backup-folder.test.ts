@@ -3,7 +3,9 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writ
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
+import { atOnce, backupOf } from '../../test/support/backups.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { dot, key, p1, TestLogger } from '../../test/support/storage.ts';
 import { encodeContainer } from '../core/causality/container.ts';
 import { dotSetOf } from '../core/causality/dot-set.ts';
 import { type Partition, partition } from '../core/ids.ts';
@@ -11,11 +13,9 @@ import { BACKUP } from '../membership/data-folder.ts';
 import type { StateTable } from '../storage/devices.ts';
 import { makeStateFolders, openStateFolder } from '../storage/state-folders.ts';
 import { clockKey, clockValue, metaStateKey, objectStateKey } from '../storage/state-format.ts';
-import { dot, key, p1, TestLogger } from '../storage/storage-builders.ts';
 import { openStoreFolder } from '../storage/store-folder.ts';
 import { loadHashes } from '../system/hash.ts';
 import { systemClock } from '../system/system-clock.ts';
-import { atOnce, backupOf } from './backup-builders.ts';
 import { BackupTable, BackupVerifier } from './backup-table.ts';
 import { foundBackup, restoreBackup } from './backup-transfer.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { p1 } from '../storage/storage-builders.ts';
+import { p1 } from '../../test/support/storage.ts';
 import { loadHashes } from '../system/hash.ts';
 import { endOf, FrameWriter, framesIn } from './backup-stream.ts';
 

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { get, put, remove, valuesOf } from '../../test/requests.ts';
+import { backupOf, restoreFolders, type TakenBackup } from '../../test/support/backups.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { get, put, remove, valuesOf } from '../../test/support/requests.ts';
 import { decodeContainer } from '../core/causality/container.ts';
 import { partition } from '../core/ids.ts';
-import { backupOf, restoreFolders, type TakenBackup } from './backup-builders.ts';
 
 const PARTITIONS = 4;
 const COMPARING = 'comparing a partition in full';

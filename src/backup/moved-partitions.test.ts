@@ -1,12 +1,12 @@
 /** Backups of a cluster whose partitions change owners before, during or after the backup. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { get, put, valuesOf } from '../../test/requests.ts';
+import { backupOf, restoreFolders, restoreTo, type TakenBackup } from '../../test/support/backups.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { get, put, valuesOf } from '../../test/support/requests.ts';
 import type { StagedChange } from '../core/cluster/cluster-state.ts';
 import { isOwnershipStable } from '../core/cluster/ownership-change.ts';
 import { nodeId, partition } from '../core/ids.ts';
 import { systemRandom } from '../system/system-random.ts';
-import { backupOf, restoreFolders, restoreTo, type TakenBackup } from './backup-builders.ts';
 import { restoredCluster } from './restored-cluster.ts';
 
 const PARTITIONS = 8;

@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { writeFile } from '../../test/newcomers.ts';
-import { errorOf, get, put, remove, valuesOf } from '../../test/requests.ts';
+import { backupOf, restoreFolders, restoreTo, type TakenBackup } from '../../test/support/backups.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { writeFile } from '../../test/support/newcomers.ts';
+import { errorOf, get, put, remove, valuesOf } from '../../test/support/requests.ts';
 import { partition } from '../core/ids.ts';
 import { systemRandom } from '../system/system-random.ts';
-import { backupOf, restoreFolders, restoreTo, type TakenBackup } from './backup-builders.ts';
 import { restoredCluster } from './restored-cluster.ts';
 
 const PARTITIONS = 8;

@@ -1,16 +1,16 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { errorOf, get, put, remove } from '../../test/requests.ts';
-import { times } from '../../test/times.ts';
+import { backupOf, restoreFolders, type TakenBackup } from '../../test/support/backups.ts';
+import { add, increment, remove as removal } from '../../test/support/crdts.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { errorOf, get, put, remove } from '../../test/support/requests.ts';
+import { seededRandom } from '../../test/support/rpc-ports.ts';
+import { times } from '../../test/support/times.ts';
 import type { GetResult, WriteRequest } from '../coordinator/api.ts';
 import { objectKey, partition } from '../core/ids.ts';
-import { add, increment, remove as removal } from '../core/kinds/crdt/datatypes-builders.ts';
 import type { Operation } from '../core/kinds/crdt/operation.ts';
 import { partitioner } from '../core/ring/partitioner.ts';
-import { seededRandom } from '../rpc/test-ports.ts';
 import { loadHashes } from '../system/hash.ts';
 import { systemRandom } from '../system/system-random.ts';
-import { backupOf, restoreFolders, type TakenBackup } from './backup-builders.ts';
 import { restoredCluster } from './restored-cluster.ts';
 
 const PARTITIONS = 2;

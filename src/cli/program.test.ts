@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
-import { type CannedAnswer, CannedServer, closedAddress, FACTS, problem } from '../../test/canned-server.ts';
-import { Program } from '../../test/child-process.ts';
-import { quorate } from '../../test/command-line.ts';
+import { type CannedAnswer, CannedServer, closedAddress, FACTS, problem } from '../../test/support/canned-server.ts';
+import { Program } from '../../test/support/child-process.ts';
+import { quorate } from '../../test/support/command-line.ts';
 import { loadConfig } from '../config/load-config.ts';
 
 let server: CannedServer | undefined;

@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { CannedServer, closedAddress } from '../../test/canned-server.ts';
+import { CannedServer, closedAddress } from '../../test/support/canned-server.ts';
+import { startHttp, type TestServer } from '../../test/support/http-server.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult as Written } from '../coordinator/api.ts';
 import { packDocument } from '../encoding/message-pack.ts';
 import { StoreError } from '../errors.ts';
-import { startHttp, type TestServer } from '../http/test-edge.ts';
 import { MemoryStore } from '../serving/memory-store.ts';
 import { QuorateClient } from './quorate-client.ts';
 

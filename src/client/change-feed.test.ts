@@ -5,7 +5,7 @@ import {
   closedAddress,
   problem,
   type RecordedRequest,
-} from '../../test/canned-server.ts';
+} from '../../test/support/canned-server.ts';
 import { changeFeed, type FeedEvent } from './change-feed.ts';
 import { FixedOrder } from './node-order.ts';
 import { QuorateClient } from './quorate-client.ts';

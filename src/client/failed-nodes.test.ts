@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { CannedServer, closedAddress, problem } from '../../test/canned-server.ts';
-import { ManualClock } from '../system/manual-clock.ts';
+import { CannedServer, closedAddress, problem } from '../../test/support/canned-server.ts';
+import { ManualClock } from '../../test/support/manual-clock.ts';
 import { FailedNodes, readyCheck } from './failed-nodes.ts';
 
 /** Nodes a and b, of which those in `ready` pass their checks; and the checks that were made. */

@@ -1,7 +1,7 @@
 import { Registry } from 'prom-client';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { CannedServer, closedAddress } from '../../test/canned-server.ts';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
+import { CannedServer, closedAddress } from '../../test/support/canned-server.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { nodeId } from '../core/ids.ts';
 import { DEFAULT_HTTP_LIMITS } from '../http/http-limits.ts';
 import { createHttpServer, type HttpServer } from '../http/server.ts';

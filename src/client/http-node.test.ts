@@ -2,8 +2,8 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
-import { FACTS } from '../../test/canned-server.ts';
-import { StoppedNode } from '../../test/stopped-node.ts';
+import { FACTS } from '../../test/support/canned-server.ts';
+import { StoppedNode } from '../../test/support/stopped-node.ts';
 import type { ClientOptions } from './call-options.ts';
 import { QuorateClient } from './quorate-client.ts';
 

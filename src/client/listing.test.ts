@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { type CannedAnswer, CannedServer, FACTS, type RecordedRequest } from '../../test/canned-server.ts';
+import { type CannedAnswer, CannedServer, FACTS, type RecordedRequest } from '../../test/support/canned-server.ts';
 import { QuorateClient } from './quorate-client.ts';
 
 let server: CannedServer | undefined;

@@ -6,7 +6,7 @@ import {
   FACTS,
   problem,
   type RecordedRequest,
-} from '../../test/canned-server.ts';
+} from '../../test/support/canned-server.ts';
 import { ClientError } from './client-error.ts';
 import { QuorateClient } from './quorate-client.ts';
 

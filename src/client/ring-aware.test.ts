@@ -5,7 +5,7 @@ import {
   closedAddress,
   FACTS,
   type RecordedRequest,
-} from '../../test/canned-server.ts';
+} from '../../test/support/canned-server.ts';
 import { QuorateClient } from './quorate-client.ts';
 
 const servers: CannedServer[] = [];

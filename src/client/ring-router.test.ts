@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../system/manual-clock.ts';
+import { ManualClock } from '../../test/support/manual-clock.ts';
 import type { KeyUse } from './node-order.ts';
 import { type RingMap, RingRouter } from './ring-router.ts';
 

@@ -1,8 +1,8 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import dns from 'node:dns';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { type CannedAnswer, CannedServer, closedAddress, FACTS, problem } from '../../test/canned-server.ts';
-import { ManualClock } from '../system/manual-clock.ts';
+import { type CannedAnswer, CannedServer, closedAddress, FACTS, problem } from '../../test/support/canned-server.ts';
+import { ManualClock } from '../../test/support/manual-clock.ts';
 import { readyCheck } from './failed-nodes.ts';
 import { FixedOrder } from './node-order.ts';
 import { QuorateClient } from './quorate-client.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { createCommand, History, n1 } from '../core/cluster/cluster-builders.ts';
+import { createCommand, History, n1 } from '../../test/support/cluster-states.ts';
 import { parseConfig } from './load-config.ts';
 import { recordDifferences } from './record-differences.ts';
 

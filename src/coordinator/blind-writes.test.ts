@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { isNotice, requestMethod } from '../../test/messages.ts';
-import { get, put, remove, valuesOf } from '../../test/requests.ts';
+import { increment } from '../../test/support/crdts.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { isNotice, requestMethod } from '../../test/support/messages.ts';
+import { get, put, remove, valuesOf } from '../../test/support/requests.ts';
 import { objectKey, partition } from '../core/ids.ts';
-import { increment } from '../core/kinds/crdt/datatypes-builders.ts';
 import { METHOD } from '../protocol.ts';
 import type { WriteRequest } from './api.ts';
 

@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { get, put, remove, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { get, put, remove, valuesOf } from '../../test/support/requests.ts';
 import type { FeedEvent, FeedRequest, FeedStep } from './change-feed.ts';
 
 const all = (since: string, more: Partial<FeedRequest> = {}): FeedRequest => ({

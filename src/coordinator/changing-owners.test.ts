@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { requestMethod } from '../../test/messages.ts';
-import { errorOf, get, put, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { requestMethod } from '../../test/support/messages.ts';
+import { errorOf, get, put, valuesOf } from '../../test/support/requests.ts';
 import type { StagedChange } from '../core/cluster/cluster-state.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
 import { METHOD } from '../protocol.ts';

@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { errorOf, get, put, remove, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { errorOf, get, put, remove, valuesOf } from '../../test/support/requests.ts';
 import { objectKey, partition } from '../core/ids.ts';
 import { openContext } from '../core/kinds/context-token.ts';
 import { tokenMacs } from '../system/token-mac.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { actor, floor } from '../core/causality/causality-builders.ts';
+import { actor, floor } from '../../test/support/causality.ts';
 import { type DotSet, dotSetOf, union } from '../core/causality/dot-set.ts';
 import { tokenMacs } from '../system/token-mac.ts';
 import { openFeedCursor, sealFeedCursor } from './cursors.ts';

@@ -1,8 +1,8 @@
 /** Writes to a key whose first owner cannot read its record: other owners serve the key until the record is repaired. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster, type InProcessOptions } from '../../test/in-process-cluster.ts';
-import { requestMethod } from '../../test/messages.ts';
-import { errorOf, get, put, remove, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster, type InProcessOptions } from '../../test/support/in-process-cluster.ts';
+import { requestMethod } from '../../test/support/messages.ts';
+import { errorOf, get, put, remove, valuesOf } from '../../test/support/requests.ts';
 import { objectKey } from '../core/ids.ts';
 import { METHOD } from '../protocol.ts';
 import { objectStateKey } from '../storage/state-format.ts';

@@ -1,8 +1,8 @@
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { errorOf, get, put, remove } from '../../test/requests.ts';
+import { add, assign, increment, remove as removal } from '../../test/support/crdts.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { errorOf, get, put, remove } from '../../test/support/requests.ts';
 import { CRDT_RULES } from '../core/kinds/crdt/crdt-rules.ts';
-import { add, assign, increment, remove as removal } from '../core/kinds/crdt/datatypes-builders.ts';
 import type { Step } from '../core/kinds/crdt/operation.ts';
 import type { CrdtType } from '../core/kinds/version.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../protocol.ts';

@@ -1,7 +1,7 @@
 /** Nodes that are about to stop, and hand over what the others need. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { put } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { put } from '../../test/support/requests.ts';
 import { nodeId } from '../core/ids.ts';
 
 let cluster: InProcessCluster;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { isRaft } from '../../test/messages.ts';
-import { put } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { isRaft } from '../../test/support/messages.ts';
+import { put } from '../../test/support/requests.ts';
 import { objectKey } from '../core/ids.ts';
 
 describe('a write that is acknowledged as flushed', () => {

@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { get, put, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { get, put, valuesOf } from '../../test/support/requests.ts';
 import { UNLIMITED } from '../core/cluster/bucket-properties.ts';
 import type { GetRequest, WriteRequest } from './api.ts';
 

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { requestMethod } from '../../test/messages.ts';
-import { errorOf, get, put, remove } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { requestMethod } from '../../test/support/messages.ts';
+import { errorOf, get, put, remove } from '../../test/support/requests.ts';
 import { formatDot } from '../core/causality/dot.ts';
 import { METHOD } from '../protocol.ts';
 import type { GetRequest, WriteRequest } from './api.ts';

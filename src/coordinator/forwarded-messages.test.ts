@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { createCommand, History } from '../../test/support/cluster-states.ts';
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { EMPTY_CONTAINER } from '../core/causality/container.ts';
 import { actorOf } from '../core/causality/dot.ts';
 import { dotSetOf } from '../core/causality/dot-set.ts';
-import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { logIndex, memberNumber, nodeId } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import { MembershipView } from '../membership/membership-view.ts';

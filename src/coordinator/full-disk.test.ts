@@ -1,7 +1,7 @@
 /** Writes with full disks: those that add data are refused and have no effect, deletes and reads continue. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { errorOf, get, put, remove, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { errorOf, get, put, remove, valuesOf } from '../../test/support/requests.ts';
 import type { WriteRequest, WriteResult } from './api.ts';
 
 const KEY = 'k';

@@ -1,7 +1,7 @@
 /** Writes that no owner can accept, and not every fallback can either. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { errorOf, get, put, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { errorOf, get, put, valuesOf } from '../../test/support/requests.ts';
 import type { WriteRequest, WriteResult } from './api.ts';
 
 const KEY = 'k';

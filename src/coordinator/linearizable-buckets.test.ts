@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { isReply, requestMethod } from '../../test/messages.ts';
-import { errorOf, get, put, remove, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { isReply, requestMethod } from '../../test/support/messages.ts';
+import { errorOf, get, put, remove, valuesOf } from '../../test/support/requests.ts';
 import { HEDGE_MS_MAX } from '../core/quorum/hedge-delay.ts';
 import { METHOD } from '../protocol.ts';
 import type { GetRequest, WriteRequest } from './api.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { put, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { put, valuesOf } from '../../test/support/requests.ts';
 
 test('a feed tells of a write that only one owner had once the others have it, too', async () => {
   const cluster = new InProcessCluster({ nodes: 4, partitions: 16 });

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { damage, KEY, started } from '../../test/damaged-records.ts';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { requestMethod } from '../../test/messages.ts';
-import { errorOf, get, put, remove, valuesOf } from '../../test/requests.ts';
+import { damage, KEY, started } from '../../test/support/damaged-records.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { requestMethod } from '../../test/support/messages.ts';
+import { errorOf, get, put, remove, valuesOf } from '../../test/support/requests.ts';
 import { METHOD } from '../protocol.ts';
 import type { ListKeysRequest, ListKeysResult, WriteRequest } from './api.ts';
 

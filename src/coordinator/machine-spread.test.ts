@@ -1,8 +1,8 @@
 /** H34: fallbacks on machines that run several nodes. */
 import { describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { memberOf } from '../../test/newcomers.ts';
-import { errorOf, get, put, remove } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { memberOf } from '../../test/support/newcomers.ts';
+import { errorOf, get, put, remove } from '../../test/support/requests.ts';
 import type { WriteRequest } from './api.ts';
 
 const KEYS = Array.from({ length: 24 }, (_, i) => `key-${i}`);

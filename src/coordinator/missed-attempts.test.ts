@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { requestMethod } from '../../test/messages.ts';
-import { errorOf, get, put, remove, valuesOf } from '../../test/requests.ts';
-import { runs } from '../../test/times.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { requestMethod } from '../../test/support/messages.ts';
+import { errorOf, get, put, remove, valuesOf } from '../../test/support/requests.ts';
+import { runs } from '../../test/support/times.ts';
 import { METHOD } from '../protocol.ts';
 import type { WriteRequest } from './api.ts';
 

@@ -1,8 +1,8 @@
 import { beforeEach, expect, it } from 'vitest';
-import { createCommand, History } from '../core/cluster/cluster-builders.ts';
+import { createCommand, History } from '../../test/support/cluster-states.ts';
+import { ManualClock } from '../../test/support/manual-clock.ts';
 import { nodeId } from '../core/ids.ts';
 import { MembershipView } from '../membership/membership-view.ts';
-import { ManualClock } from '../system/manual-clock.ts';
 import { NodeDistances } from './node-distances.ts';
 import { RequestLatencies } from './request-latencies.ts';
 

@@ -1,7 +1,7 @@
 /** No limit refuses a write that adds no data, whichever node receives it. */
 import { describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { errorOf, get, put, remove, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { errorOf, get, put, remove, valuesOf } from '../../test/support/requests.ts';
 import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
 import type { Step } from '../core/kinds/crdt/operation.ts';
 import { COMMANDS_ON_KEYS } from '../redis/commands/table.ts';

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { createCommand, History } from '../../test/support/cluster-states.ts';
 import { actorOf } from '../core/causality/dot.ts';
-import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, logIndex, memberNumber, nodeId, objectKey, partition } from '../core/ids.ts';
 import { DELETE } from '../core/key-change.ts';
 import { ReplyTally } from '../core/quorum/reply-tally.ts';

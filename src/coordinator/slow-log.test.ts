@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { requestMethod } from '../../test/messages.ts';
-import { errorOf, get, put } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { ManualClock } from '../../test/support/manual-clock.ts';
+import { requestMethod } from '../../test/support/messages.ts';
+import { errorOf, get, put } from '../../test/support/requests.ts';
 import { METHOD } from '../protocol.ts';
-import { ManualClock } from '../system/manual-clock.ts';
 import type { GetRequest, WriteRequest } from './api.ts';
 import { SlowestRequests, SlowLog } from './slow-log.ts';
 

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { requestMethod } from '../../test/messages.ts';
-import { errorOf, get, put, valuesOf } from '../../test/requests.ts';
-import { add } from '../core/kinds/crdt/datatypes-builders.ts';
+import { add } from '../../test/support/crdts.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { requestMethod } from '../../test/support/messages.ts';
+import { errorOf, get, put, valuesOf } from '../../test/support/requests.ts';
 import { METHOD } from '../protocol.ts';
 import type { WriteRequest } from './api.ts';
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import { startHttp } from '../../test/support/http-server.ts';
+import { RecordingStore } from '../../test/support/memory-stores.ts';
 import { QuorateClient } from '../client/quorate-client.ts';
-import { startHttp } from '../http/test-edge.ts';
-import { RecordingStore } from '../http/test-stores.ts';
 import { headerBytes, headerText } from './header-text.ts';
 
 test.each([

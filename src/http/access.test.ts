@@ -1,5 +1,13 @@
 /** The access matrix of a closed cluster: every method of every path. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import {
+  connectTo,
+  httpOptions,
+  readUntil,
+  startHttp,
+  type TestResponse,
+  type TestServer,
+} from '../../test/support/http-server.ts';
 import { type AccessRules, parseScope } from '../core/access/access-rules.ts';
 import type { AccessToken, ClusterAccess } from '../core/cluster/access.ts';
 import { newToken } from '../serving/guard.ts';
@@ -7,7 +15,6 @@ import { MemoryStore } from '../serving/memory-store.ts';
 import { systemRandom } from '../system/system-random.ts';
 import { createAdminRoutes } from './admin/admin-routes.ts';
 import { HttpContext } from './http-context.ts';
-import { connectTo, httpOptions, readUntil, startHttp, type TestResponse, type TestServer } from './test-edge.ts';
 
 /** The right that each method needs, in the notation of `quorate token add`. `any`: a token without a single right is enough. */
 const NEEDS: Readonly<Record<string, Readonly<Record<string, string>>>> = {

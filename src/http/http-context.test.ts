@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
+import { httpOptions } from '../../test/support/http-server.ts';
+import { ManualClock } from '../../test/support/manual-clock.ts';
 import { MemoryStore } from '../serving/memory-store.ts';
-import { ManualClock } from '../system/manual-clock.ts';
 import { HttpContext } from './http-context.ts';
 import { isDataPath } from './request/request-target.ts';
-import { httpOptions } from './test-edge.ts';
 
 test('when many requests are served, others for data wait, and those of operators do not', async () => {
   const options = { ...httpOptions(new MemoryStore()), clock: new ManualClock() };

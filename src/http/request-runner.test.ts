@@ -1,11 +1,18 @@
 import { afterEach, describe, expect, test } from 'vitest';
+import {
+  connectTo,
+  httpOptions,
+  readResponses,
+  requestBytes,
+  startHttp,
+  type TestServer,
+} from '../../test/support/http-server.ts';
+import { ManualClock } from '../../test/support/manual-clock.ts';
+import { WaitingStore } from '../../test/support/memory-stores.ts';
 import type { GetRequest, GetResult } from '../coordinator/api.ts';
 import { MemoryStore } from '../serving/memory-store.ts';
-import { ManualClock } from '../system/manual-clock.ts';
 import { outcomeOf } from './request-runner.ts';
 import { createHttpServer, type HttpServer } from './server.ts';
-import { connectTo, httpOptions, readResponses, requestBytes, startHttp, type TestServer } from './test-edge.ts';
-import { WaitingStore } from './test-stores.ts';
 
 const edges: TestServer[] = [];
 afterEach(async () => {

@@ -1,12 +1,19 @@
 /** A token that is revoked while its requests are in flight: nothing more is sent for it. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import {
+  connectTo,
+  readResponses,
+  readUntil,
+  requestBytes,
+  startHttp,
+  type TestServer,
+} from '../../test/support/http-server.ts';
+import { LARGE_BYTES, LargeStore, LateStore, WaitingStore } from '../../test/support/memory-stores.ts';
 import { parseScope } from '../core/access/access-rules.ts';
 import { type ClusterAccess, UNSECURED } from '../core/cluster/access.ts';
 import { newToken } from '../serving/guard.ts';
 import { MemoryStore } from '../serving/memory-store.ts';
 import { systemRandom } from '../system/system-random.ts';
-import { connectTo, readResponses, readUntil, requestBytes, startHttp, type TestServer } from './test-edge.ts';
-import { LARGE_BYTES, LargeStore, LateStore, WaitingStore } from './test-stores.ts';
 
 const OPERATOR = 'qt_operator_0123456789012345678901234567890123456789012';
 const SECRET = 'written after the token has ended';

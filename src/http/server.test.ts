@@ -1,9 +1,16 @@
 import { afterEach, describe, expect, test } from 'vitest';
+import {
+  connectTo,
+  readResponses,
+  requestBytes,
+  startHttp,
+  type TestServer,
+  unstartedServer,
+} from '../../test/support/http-server.ts';
+import { WaitingStore } from '../../test/support/memory-stores.ts';
 import type { GetResult } from '../coordinator/api.ts';
 import { FatalError, StoreError } from '../errors.ts';
 import { MemoryStore } from '../serving/memory-store.ts';
-import { connectTo, readResponses, requestBytes, startHttp, type TestServer, unstartedServer } from './test-edge.ts';
-import { WaitingStore } from './test-stores.ts';
 
 const edges: TestServer[] = [];
 afterEach(async () => {

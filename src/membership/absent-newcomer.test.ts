@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { memberOf, writeFile } from '../../test/newcomers.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { memberOf, writeFile } from '../../test/support/newcomers.ts';
 import { nodeId } from '../core/ids.ts';
 
 it.each(['before it was started', 'while it fetches its copies'])(

@@ -1,8 +1,8 @@
 /** H1, H24, R3: a folder that has lost data, until its loss is noticed, and until it has its next grant. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { isRaft, requestMethod } from '../../test/messages.ts';
-import { get, put, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { isRaft, requestMethod } from '../../test/support/messages.ts';
+import { get, put, valuesOf } from '../../test/support/requests.ts';
 import type { Actor, Dot } from '../core/causality/dot.ts';
 import { dotSetOf } from '../core/causality/dot-set.ts';
 import { epoch, nodeId, objectKey } from '../core/ids.ts';

@@ -1,11 +1,7 @@
 import fc from 'fast-check';
 import { pack, unpack } from 'msgpackr';
 import { describe, expect, it } from 'vitest';
-import { DecodeError } from '../core/bytes.ts';
-import { actor, dots, floor } from '../core/causality/causality-builders.ts';
-import { union } from '../core/causality/dot-set.ts';
-import { withinBytes } from '../core/causality/retirement.ts';
-import { applyCommand } from '../core/cluster/apply-command.ts';
+import { actor, dots, floor } from '../../test/support/causality.ts';
 import {
   bucketCommand,
   createCommand,
@@ -13,7 +9,11 @@ import {
   incarnationCommand,
   retireCommand,
   settingsCommand,
-} from '../core/cluster/cluster-builders.ts';
+} from '../../test/support/cluster-states.ts';
+import { DecodeError } from '../core/bytes.ts';
+import { union } from '../core/causality/dot-set.ts';
+import { withinBytes } from '../core/causality/retirement.ts';
+import { applyCommand } from '../core/cluster/apply-command.ts';
 import type { Command } from '../core/cluster/command.ts';
 import { logIndex, memberNumber, nodeId, partition } from '../core/ids.ts';
 import { InvariantViolation } from '../core/invariant.ts';

@@ -1,13 +1,13 @@
 import { pack, unpack } from 'msgpackr';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { TestDisk } from '../../test/faulty-ports.ts';
+import { createCommand, History, incarnationCommand } from '../../test/support/cluster-states.ts';
+import { TestDisk } from '../../test/support/faulty-ports.ts';
+import { openTestStore, type TestStore, turn } from '../../test/support/storage.ts';
 import { applyCommand } from '../core/cluster/apply-command.ts';
-import { createCommand, History, incarnationCommand } from '../core/cluster/cluster-builders.ts';
 import { logIndex, nodeId, term } from '../core/ids.ts';
 import { foundingState, raftId } from '../core/raft/types.ts';
 import { FatalError } from '../errors.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../protocol.ts';
-import { openTestStore, type TestStore, turn } from '../storage/storage-builders.ts';
 import { systemRandom } from '../system/system-random.ts';
 import { encodeCommand } from './command-codec.ts';
 import { DataFolder } from './data-folder.ts';

@@ -1,8 +1,8 @@
 /** A member that has left, or was removed as lost, is refused for ever, and its name may be reused. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { TestDisk } from '../../test/faulty-ports.ts';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { change, memberOf, writeFile } from '../../test/newcomers.ts';
+import type { TestDisk } from '../../test/support/faulty-ports.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { change, memberOf, writeFile } from '../../test/support/newcomers.ts';
 import { nodeId } from '../core/ids.ts';
 
 const n4 = nodeId('n4');

@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { ManualClock } from '../../test/support/manual-clock.ts';
+import { MemoryNetwork, peersInMemory } from '../../test/support/memory-network.ts';
+import { TestLogger } from '../../test/support/storage.ts';
 import { ByteReader, ByteWriter } from '../core/bytes.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
 import { METHOD } from '../protocol.ts';
 import { Calls } from '../rpc/calls.ts';
-import { MemoryNetwork, peersInMemory } from '../rpc/test-network.ts';
-import { TestLogger } from '../storage/storage-builders.ts';
-import { ManualClock } from '../system/manual-clock.ts';
 import { systemRandom } from '../system/system-random.ts';
 import {
   type Condition,

@@ -1,8 +1,8 @@
 /** H24: a node may lose its place in the metadata group after it was granted a start, and before the grant is on its disk. */
 import { pack, unpack } from 'msgpackr';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { isRaft, noticeBody } from '../../test/messages.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { isRaft, noticeBody } from '../../test/support/messages.ts';
 import { ByteWriter } from '../core/bytes.ts';
 import { partition } from '../core/ids.ts';
 import { METHOD } from '../protocol.ts';

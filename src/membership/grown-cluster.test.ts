@@ -1,8 +1,8 @@
 import { beforeEach, expect, it, type MockInstance, vi } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { change, writeFile } from '../../test/newcomers.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { MemoryTransport } from '../../test/support/memory-network.ts';
+import { change, writeFile } from '../../test/support/newcomers.ts';
 import { nodeId } from '../core/ids.ts';
-import { MemoryTransport } from '../rpc/test-network.ts';
 
 let cluster: InProcessCluster;
 let setPeers: MockInstance<MemoryTransport['setPeers']>;

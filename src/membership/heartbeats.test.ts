@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { ManualClock } from '../system/manual-clock.ts';
+import { ManualClock } from '../../test/support/manual-clock.ts';
 import { HEARTBEAT_MS } from './failure-detector.ts';
 import { PauseDetector } from './heartbeats.ts';
 

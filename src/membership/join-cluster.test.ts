@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { Loses } from '../../test/faulty-ports.ts';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { isRaft, isReply } from '../../test/messages.ts';
-import { get, put, valuesOf } from '../../test/requests.ts';
+import type { Loses } from '../../test/support/faulty-ports.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { isRaft, isReply } from '../../test/support/messages.ts';
+import { get, put, valuesOf } from '../../test/support/requests.ts';
 import { nodeId } from '../core/ids.ts';
 import { FatalError } from '../errors.ts';
 

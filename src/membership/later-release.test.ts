@@ -1,8 +1,8 @@
 /** An entry of a later release in the metadata log, which this one cannot read. */
 import { pack, unpack } from 'msgpackr';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { isRaft, noticeBody } from '../../test/messages.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { isRaft, noticeBody } from '../../test/support/messages.ts';
 import { ByteWriter } from '../core/bytes.ts';
 import { invariant } from '../core/invariant.ts';
 import { METHOD, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../protocol.ts';

@@ -1,9 +1,9 @@
 /** H1, H24, R3: a folder that was emptied, or restored from a copy, is recognised; its node comes back, and no write is missing. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { Loses } from '../../test/faulty-ports.ts';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { isProposal, isRaft, isReply, requestMethod } from '../../test/messages.ts';
-import { errorOf, get, put, valuesOf } from '../../test/requests.ts';
+import type { Loses } from '../../test/support/faulty-ports.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { isProposal, isRaft, isReply, requestMethod } from '../../test/support/messages.ts';
+import { errorOf, get, put, valuesOf } from '../../test/support/requests.ts';
 import { dotSetOf } from '../core/causality/dot-set.ts';
 import { epoch, nodeId, objectKey } from '../core/ids.ts';
 import { raftId } from '../core/raft/types.ts';

@@ -1,7 +1,7 @@
 /** The machines of the nodes in the cluster state. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { memberOf, writeFile } from '../../test/newcomers.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { memberOf, writeFile } from '../../test/support/newcomers.ts';
 import { nodeId } from '../core/ids.ts';
 
 let cluster: InProcessCluster;

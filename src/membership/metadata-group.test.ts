@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { isNotice, isRaft } from '../../test/messages.ts';
-import { errorOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { isNotice, isRaft } from '../../test/support/messages.ts';
+import { errorOf } from '../../test/support/requests.ts';
 import { HEARTBEAT_MS } from './failure-detector.ts';
 
 let cluster: InProcessCluster;

@@ -1,8 +1,8 @@
 /** Addresses come from the cluster state, and from cluster.yaml only as a fallback. */
 import { describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { memberOf, nodeIn, writeFile } from '../../test/newcomers.ts';
-import { get, put, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { memberOf, nodeIn, writeFile } from '../../test/support/newcomers.ts';
+import { get, put, valuesOf } from '../../test/support/requests.ts';
 
 const MOVED = 1000;
 const movedPort = (id: string): number => 9080 + Number(id.slice(1)) + MOVED;

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { openTestStore, type TestStore } from '../../test/support/storage.ts';
 import { logIndex, term } from '../core/ids.ts';
 import { InvariantViolation } from '../core/invariant.ts';
 import {
@@ -10,7 +11,6 @@ import {
   type Snapshot,
   type StoredState,
 } from '../core/raft/types.ts';
-import { openTestStore, type TestStore } from '../storage/storage-builders.ts';
 import { RaftStorage } from './raft-storage.ts';
 
 const configuration = { voters: [raftId(1)], outgoing: [], learners: [] };

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { memberOf } from '../../test/newcomers.ts';
-import { createCommand, History } from '../core/cluster/cluster-builders.ts';
+import { createCommand, History } from '../../test/support/cluster-states.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { memberOf } from '../../test/support/newcomers.ts';
 import { logIndex } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../protocol.ts';

@@ -1,7 +1,7 @@
 /** The voters of the metadata group, while nodes join and leave. */
 import { describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { memberOf, writeFile } from '../../test/newcomers.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { memberOf, writeFile } from '../../test/support/newcomers.ts';
 import type { StagedChange } from '../core/cluster/cluster-state.ts';
 import { nodeId } from '../core/ids.ts';
 

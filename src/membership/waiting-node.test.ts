@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { change, memberOf, nodeIn, writeFile } from '../../test/newcomers.ts';
-import { errorOf, get, put, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { change, memberOf, nodeIn, writeFile } from '../../test/support/newcomers.ts';
+import { errorOf, get, put, valuesOf } from '../../test/support/requests.ts';
 import { WAITING_MAX } from '../core/cluster/cluster-state.ts';
 import { nodeId } from '../core/ids.ts';
 

@@ -1,13 +1,13 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { dot, dots } from '../core/causality/causality-builders.ts';
+import { dot, dots } from '../../test/support/causality.ts';
+import { createCommand, History, incarnationCommand, n2 } from '../../test/support/cluster-states.ts';
+import { openTestStore, type TestStore } from '../../test/support/storage.ts';
 import { actorOf } from '../core/causality/dot.ts';
 import { hintedWrites } from '../core/causality/hinted-writes.ts';
-import { createCommand, History, incarnationCommand, n2 } from '../core/cluster/cluster-builders.ts';
 import { epoch, logIndex, memberNumber, type ObjectKey, objectKey, partition } from '../core/ids.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import { Permissions } from '../membership/permissions.ts';
 import { HintStore } from '../replica/hint-store.ts';
-import { openTestStore, type TestStore } from '../storage/storage-builders.ts';
 import { PreviousIncarnations } from './previous-incarnations.ts';
 import { handleRetirement, type RetirementReply } from './retirements.ts';
 

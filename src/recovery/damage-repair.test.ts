@@ -13,8 +13,8 @@ import {
   started,
   write,
   writeWithout,
-} from '../../test/damaged-records.ts';
-import { get, put, valuesOf } from '../../test/requests.ts';
+} from '../../test/support/damaged-records.ts';
+import { get, put, valuesOf } from '../../test/support/requests.ts';
 import { ByteWriter } from '../core/bytes.ts';
 import { decodeContainer, writeContainer } from '../core/causality/container.ts';
 import { dotSetOf, writeDotSet } from '../core/causality/dot-set.ts';

@@ -1,8 +1,8 @@
 /** An object that cannot be read from one owner's disk: everything else still works. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { requestMethod } from '../../test/messages.ts';
-import { errorOf, get, put, remove } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { requestMethod } from '../../test/support/messages.ts';
+import { errorOf, get, put, remove } from '../../test/support/requests.ts';
 import { objectKey } from '../core/ids.ts';
 import { METHOD } from '../protocol.ts';
 import { objectStateKey } from '../storage/state-format.ts';

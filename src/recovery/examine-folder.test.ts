@@ -1,14 +1,14 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { containerOf, dot, dots, floor } from '../core/causality/causality-builders.ts';
+import { containerOf, dot, dots, floor } from '../../test/support/causality.ts';
+import { createCommand, History, n1 } from '../../test/support/cluster-states.ts';
+import { openTestStore, type TestStore, turn } from '../../test/support/storage.ts';
 import { encodeContainer } from '../core/causality/container.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS, union } from '../core/causality/dot-set.ts';
 import { hintedWrites } from '../core/causality/hinted-writes.ts';
-import { createCommand, History, n1 } from '../core/cluster/cluster-builders.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import { epoch, logIndex, memberNumber, objectKey, type Partition, partition } from '../core/ids.ts';
 import { CatchUp } from '../membership/catch-up.ts';
 import { HintStore } from '../replica/hint-store.ts';
-import { openTestStore, type TestStore, turn } from '../storage/storage-builders.ts';
 import { examineFolder } from './examine-folder.ts';
 
 const [p0, p1] = [partition(0), partition(1)];

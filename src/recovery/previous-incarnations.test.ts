@@ -1,13 +1,13 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { containerOf, dot, dots, floor } from '../core/causality/causality-builders.ts';
+import { containerOf, dot, dots, floor } from '../../test/support/causality.ts';
+import { createCommand, History } from '../../test/support/cluster-states.ts';
+import { openTestStore, type TestStore } from '../../test/support/storage.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { hintedWrites } from '../core/causality/hinted-writes.ts';
 import type { Retirement } from '../core/causality/retirement.ts';
-import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, logIndex, type MemberNumber, memberNumber, nodeId, objectKey, partition } from '../core/ids.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import { HintStore } from '../replica/hint-store.ts';
-import { openTestStore, type TestStore } from '../storage/storage-builders.ts';
 import { hintedDots, PreviousIncarnations, pruneRetired, RetiredHints } from './previous-incarnations.ts';
 
 const first = memberNumber(1);

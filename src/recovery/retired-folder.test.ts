@@ -1,8 +1,8 @@
 /** A folder that is restored after the actors that wrote to it were retired by owners which had not seen all of their writes (C9, H1). */
 import { expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { requestMethod } from '../../test/messages.ts';
-import { errorOf, get, put, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { requestMethod } from '../../test/support/messages.ts';
+import { errorOf, get, put, valuesOf } from '../../test/support/requests.ts';
 import { memberNumber, objectKey } from '../core/ids.ts';
 import { METHOD } from '../protocol.ts';
 

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { isRaft, requestMethod, requestOf } from '../../test/messages.ts';
-import { get, put, remove, valuesOf } from '../../test/requests.ts';
+import { containerOf } from '../../test/support/causality.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { isRaft, requestMethod, requestOf } from '../../test/support/messages.ts';
+import { get, put, remove, valuesOf } from '../../test/support/requests.ts';
 import { ByteWriter } from '../core/bytes.ts';
-import { containerOf } from '../core/causality/causality-builders.ts';
 import { actorIncarnation, actorMember, actorOf, type Dot, formatDot } from '../core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, floorIncarnation, hasDot, hasFloor } from '../core/causality/dot-set.ts';
 import type { ClusterState } from '../core/cluster/cluster-state.ts';

@@ -1,7 +1,7 @@
 /** E8: the metadata group has lost its majority for good, and is bootstrapped again from a remaining folder. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { errorOf, get, put, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { errorOf, get, put, valuesOf } from '../../test/support/requests.ts';
 import type { ClusterAccess } from '../core/cluster/access.ts';
 import { openStore } from '../storage/open-store.ts';
 import { loadHashes } from '../system/hash.ts';

@@ -1,7 +1,7 @@
 /** Whole nodes in this process, one of which finds objects missing from its disk at the start. */
 import { describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { get, put, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { get, put, valuesOf } from '../../test/support/requests.ts';
 import { runCount } from '../core/causality/dot-set.ts';
 import { objectKey, type Partition, partition } from '../core/ids.ts';
 import { OBJECTS_VANISHED } from '../membership/membership.ts';

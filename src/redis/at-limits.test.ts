@@ -1,7 +1,7 @@
 /** A queue at a limit drains, and loses nothing. */
 import { describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { httpOptions } from '../http/test-edge.ts';
+import { httpOptions } from '../../test/support/http-server.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { Semaphore } from '../serving/load-limits.ts';
 import { MemoryStore } from '../serving/memory-store.ts';
 import type { Service } from '../serving/service.ts';

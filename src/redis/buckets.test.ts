@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { errorOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { errorOf } from '../../test/support/requests.ts';
 import { StoreError } from '../errors.ts';
 import { Buckets } from './buckets.ts';
 

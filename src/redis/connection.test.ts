@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { connectTo, readResponses, requestBytes } from '../../test/support/http-server.ts';
+import { encoded, startRedis, TestClient } from '../../test/support/redis-server.ts';
 import { StoreError } from '../errors.ts';
-import { connectTo, readResponses, requestBytes } from '../http/test-edge.ts';
 import { MemoryStore } from '../serving/memory-store.ts';
-import { encoded, startRedis, TestClient } from './test-redis.ts';
 
 let redis: Awaited<ReturnType<typeof startRedis>>;
 let client: TestClient;

@@ -1,7 +1,7 @@
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { isReply, requestMethod } from '../../test/messages.ts';
-import { errorOf, get } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { isReply, requestMethod } from '../../test/support/messages.ts';
+import { errorOf, get } from '../../test/support/requests.ts';
 import type { WriteRequest } from '../coordinator/api.ts';
 import { METHOD } from '../protocol.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';

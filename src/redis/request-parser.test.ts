@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { runs } from '../../test/times.ts';
+import { runs } from '../../test/support/times.ts';
 import { ProtocolError, type Request, type RequestLimits, RequestParser } from './request-parser.ts';
 
 const LIMITS: RequestLimits = { arguments: 8, bytes: 64 };

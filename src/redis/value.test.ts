@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { runs } from '../../test/times.ts';
+import { runs } from '../../test/support/times.ts';
 import { storedValue, type Value, valueIn } from './value.ts';
 
 const utf8 = (text: string): string => Buffer.from(text).toString('latin1');

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { get } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { startRedis, TestClient } from '../../test/support/redis-server.ts';
+import { get } from '../../test/support/requests.ts';
 import { PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../protocol.ts';
 import { MemoryStore } from '../serving/memory-store.ts';
-import { startRedis, TestClient } from './test-redis.ts';
 
 type Line = string | readonly string[];
 

@@ -1,14 +1,14 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { actor } from '../core/causality/causality-builders.ts';
+import { actor } from '../../test/support/causality.ts';
+import { createCommand, History } from '../../test/support/cluster-states.ts';
+import { ManualClock } from '../../test/support/manual-clock.ts';
+import { openReplica } from '../../test/support/replicas.ts';
 import { dotSetOf, EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { timestampAt } from '../core/causality/timestamp.ts';
-import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { nodeId, partition } from '../core/ids.ts';
 import { FailureDetector, HEARTBEAT_MS } from '../membership/failure-detector.ts';
 import { MembershipView } from '../membership/membership-view.ts';
-import { openReplica } from '../replica/replica-builders.ts';
 import type { Replicas } from '../replica/replicas.ts';
-import { ManualClock } from '../system/manual-clock.ts';
 import { CausalStability } from './causal-stability.ts';
 
 const view = new MembershipView(new History(createCommand()).present);

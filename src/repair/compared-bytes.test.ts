@@ -1,7 +1,7 @@
 /** Whole nodes in this process, whose dot logs are lost: a partition is compared in full, and few values are sent. */
 import { beforeEach, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { get, put, remove, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { get, put, remove, valuesOf } from '../../test/support/requests.ts';
 
 const VALUE_BYTES = 64 * 1024;
 const KEYS = Array.from({ length: 20 }, (_, i) => `key-${i}`);

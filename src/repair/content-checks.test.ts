@@ -1,12 +1,12 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { createCommand, History, n1, n2 } from '../../test/support/cluster-states.ts';
+import { ManualClock } from '../../test/support/manual-clock.ts';
+import { openReplica } from '../../test/support/replicas.ts';
+import { TestLogger } from '../../test/support/storage.ts';
 import { syncView } from '../admin/sync-view.ts';
-import { createCommand, History, n1, n2 } from '../core/cluster/cluster-builders.ts';
 import { memberNumber, type NodeId, nodeId, partition } from '../core/ids.ts';
 import { MembershipView } from '../membership/membership-view.ts';
-import { openReplica } from '../replica/replica-builders.ts';
 import type { Replicas } from '../replica/replicas.ts';
-import { TestLogger } from '../storage/storage-builders.ts';
-import { ManualClock } from '../system/manual-clock.ts';
 import { CONTENT_CORRUPT, CONTENT_DIFFERS, ContentChecks } from './content-repair.ts';
 
 const n3 = nodeId('n3');

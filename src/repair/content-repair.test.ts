@@ -1,8 +1,8 @@
 /** Whole nodes in this process, of which one has lost data: this is detected, and restored from the others. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { requestMethod } from '../../test/messages.ts';
-import { get, put, remove, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { requestMethod } from '../../test/support/messages.ts';
+import { get, put, remove, valuesOf } from '../../test/support/requests.ts';
 import { decodeContainer, encodeContainer } from '../core/causality/container.ts';
 import { objectKey, type Partition, partition } from '../core/ids.ts';
 import { METHOD } from '../protocol.ts';

@@ -1,12 +1,12 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { createCommand, History } from '../../test/support/cluster-states.ts';
+import { clientWrite, plainVersions } from '../../test/support/replicas.ts';
+import { openTestStore, type TestStore, turn } from '../../test/support/storage.ts';
 import { actorOf } from '../core/causality/dot.ts';
-import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, logIndex, memberNumber, nodeId, objectKey, type Partition, partition } from '../core/ids.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import { siblingHash } from '../replica/content-hash.ts';
-import { clientWrite, plainVersions } from '../replica/replica-builders.ts';
 import { Replicas } from '../replica/replicas.ts';
-import { openTestStore, type TestStore, turn } from '../storage/storage-builders.ts';
 import { loadHashes } from '../system/hash.ts';
 import { CONTENT_MISMATCH, ContentScan } from './content-scan.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { get, put, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { get, put, valuesOf } from '../../test/support/requests.ts';
 import type { Partition } from '../core/ids.ts';
 
 const PARTITIONS = 16;

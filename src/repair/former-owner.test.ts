@@ -1,17 +1,17 @@
 /** A former owner of a partition, and the present owners' clocks that it knows. */
 import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { createCommand, History } from '../../test/support/cluster-states.ts';
+import { clientWrite, plainVersions } from '../../test/support/replicas.ts';
+import { openTestStore, type TestStore, turn } from '../../test/support/storage.ts';
 import { EMPTY_CONTAINER } from '../core/causality/container.ts';
 import { actorOf } from '../core/causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS } from '../core/causality/dot-set.ts';
-import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { firstRaftId, type PartitionOwners } from '../core/cluster/cluster-state.ts';
 import { epoch, logIndex, memberNumber, nodeId, objectKey, type Partition, partition } from '../core/ids.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import { siblingHash } from '../replica/content-hash.ts';
 import { GRACE_MS } from '../replica/ownership.ts';
-import { clientWrite, plainVersions } from '../replica/replica-builders.ts';
 import { Replicas } from '../replica/replicas.ts';
-import { openTestStore, type TestStore, turn } from '../storage/storage-builders.ts';
 import { loadHashes } from '../system/hash.ts';
 import { OwnershipSteps, type PartitionSteps } from './ownership-steps.ts';
 

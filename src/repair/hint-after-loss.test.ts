@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { except, holds, KEY, started } from '../../test/damaged-records.ts';
-import { isReply, requestMethod } from '../../test/messages.ts';
-import { put } from '../../test/requests.ts';
+import { except, holds, KEY, started } from '../../test/support/damaged-records.ts';
+import { isReply, requestMethod } from '../../test/support/messages.ts';
+import { put } from '../../test/support/requests.ts';
 import { METHOD } from '../protocol.ts';
 
 const PULLS: readonly unknown[] = [METHOD.sync, METHOD.missing, METHOD.compare];

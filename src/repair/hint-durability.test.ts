@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { requestMethod } from '../../test/messages.ts';
-import { get, put, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { requestMethod } from '../../test/support/messages.ts';
+import { get, put, valuesOf } from '../../test/support/requests.ts';
 import { METHOD } from '../protocol.ts';
 
 it('a hint stays until its owner has flushed it, also where writes are acknowledged unflushed (H17)', async () => {

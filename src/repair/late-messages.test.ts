@@ -1,8 +1,8 @@
 /** Messages and requests that outlive the stage in which they began, while partitions change their owners. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { isRaft, isReply, requestMethod } from '../../test/messages.ts';
-import { errorOf, put } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { isRaft, isReply, requestMethod } from '../../test/support/messages.ts';
+import { errorOf, put } from '../../test/support/requests.ts';
 import type { StagedChange } from '../core/cluster/cluster-state.ts';
 import { isOwnershipStable } from '../core/cluster/ownership-change.ts';
 import { nodeId, partition } from '../core/ids.ts';

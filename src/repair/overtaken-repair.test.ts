@@ -1,19 +1,19 @@
 /** A repair of contents that continues while its partition is dropped, or while another one begins. */
 import { beforeEach, expect, it } from 'vitest';
+import { containerOf, dot, dots } from '../../test/support/causality.ts';
+import { createCommand, History } from '../../test/support/cluster-states.ts';
+import { MemoryNetwork, peersInMemory } from '../../test/support/memory-network.ts';
+import { plainVersions } from '../../test/support/replicas.ts';
+import { memoryLogger, seededRandom } from '../../test/support/rpc-ports.ts';
+import { openTestStore, type TestStore, turn } from '../../test/support/storage.ts';
 import { ByteWriter } from '../core/bytes.ts';
-import { containerOf, dot, dots } from '../core/causality/causality-builders.ts';
 import { encodeContainer } from '../core/causality/container.ts';
-import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, type NodeId, nodeId, objectKey, partition } from '../core/ids.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import { METHOD } from '../protocol.ts';
-import { plainVersions } from '../replica/replica-builders.ts';
 import { Replicas } from '../replica/replicas.ts';
 import { Calls } from '../rpc/calls.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
-import { MemoryNetwork, peersInMemory } from '../rpc/test-network.ts';
-import { memoryLogger, seededRandom } from '../rpc/test-ports.ts';
-import { openTestStore, type TestStore, turn } from '../storage/storage-builders.ts';
 import { ContentChecks, ContentRepair } from './content-repair.ts';
 import { ContentScan } from './content-scan.ts';
 import { readCompareRequest, writeCompareReply } from './sync-messages.ts';

@@ -1,16 +1,16 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { createCommand, History, n1, n2 } from '../../test/support/cluster-states.ts';
+import { ManualClock } from '../../test/support/manual-clock.ts';
+import { MemoryNetwork, peersInMemory } from '../../test/support/memory-network.ts';
+import { memoryLogger, seededRandom } from '../../test/support/rpc-ports.ts';
 import { ByteWriter } from '../core/bytes.ts';
 import { actorOf } from '../core/causality/dot.ts';
 import { type DotSet, dotSetOf } from '../core/causality/dot-set.ts';
-import { createCommand, History, n1, n2 } from '../core/cluster/cluster-builders.ts';
 import { logIndex, memberNumber, partition } from '../core/ids.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import { METHOD } from '../protocol.ts';
 import { Calls } from '../rpc/calls.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
-import { MemoryNetwork, peersInMemory } from '../rpc/test-network.ts';
-import { memoryLogger, seededRandom } from '../rpc/test-ports.ts';
-import { ManualClock } from '../system/manual-clock.ts';
 import { OwnerClocks } from './hinted-handoff.ts';
 import { readSyncRequest, writeSyncReply } from './sync-messages.ts';
 

@@ -1,7 +1,7 @@
 /** Whole nodes in this process, whose partitions change their owners under writes. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { get, put, valuesOf } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { get, put, valuesOf } from '../../test/support/requests.ts';
 import type { StagedChange } from '../core/cluster/cluster-state.ts';
 import { isOwnershipStable } from '../core/cluster/ownership-change.ts';
 import { memberNumber, nodeId, partition } from '../core/ids.ts';

@@ -1,7 +1,7 @@
 /** A node that is stopped (SIGTERM) while it fetches missed writes. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { InProcessCluster } from '../../test/in-process-cluster.ts';
-import { put } from '../../test/requests.ts';
+import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { put } from '../../test/support/requests.ts';
 
 const KEYS = Array.from({ length: 12 }, (_, i) => `key-${i}`);
 

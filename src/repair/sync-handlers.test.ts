@@ -1,12 +1,14 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { containerOf, dot, dots, floor } from '../../test/support/causality.ts';
+import { createCommand, History } from '../../test/support/cluster-states.ts';
+import { plainVersions } from '../../test/support/replicas.ts';
+import { openTestStore, type TestStore, turn } from '../../test/support/storage.ts';
 import { ByteReader, ByteWriter } from '../core/bytes.ts';
-import { containerOf, dot, dots, floor } from '../core/causality/causality-builders.ts';
 import { type Container, encodeContainer } from '../core/causality/container.ts';
 import type { Dot } from '../core/causality/dot.ts';
 import { type DotSet, dotCount, dotSetOf, hasDot, union } from '../core/causality/dot-set.ts';
 import { omittedDot } from '../core/causality/partial-container.ts';
 import type { Retirement } from '../core/causality/retirement.ts';
-import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import {
   epoch,
   logIndex,
@@ -21,10 +23,8 @@ import { StoreError } from '../errors.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import type { Store } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
-import { plainVersions } from '../replica/replica-builders.ts';
 import { Replicas } from '../replica/replicas.ts';
 import { IncomingRequest } from '../rpc/incoming.ts';
-import { openTestStore, type TestStore, turn } from '../storage/storage-builders.ts';
 import { InSyncPeers } from './in-sync-peers.ts';
 import { syncHandlers } from './sync-handlers.ts';
 import {

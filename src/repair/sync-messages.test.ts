@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { anyDotSet, containerOf, damaged, dot, dots } from '../../test/support/causality.ts';
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
-import { anyDotSet, containerOf, damaged, dot, dots } from '../core/causality/causality-builders.ts';
 import { encodeContainer } from '../core/causality/container.ts';
 import { NO_VERSION } from '../core/causality/partial-container.ts';
 import { epoch, objectKey, partition } from '../core/ids.ts';

@@ -1,19 +1,19 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { actor } from '../core/causality/causality-builders.ts';
+import { actor } from '../../test/support/causality.ts';
+import { createCommand, History } from '../../test/support/cluster-states.ts';
+import { increment } from '../../test/support/crdts.ts';
+import { clientWrite, plainVersions } from '../../test/support/replicas.ts';
+import { openTestStore, type TestStore } from '../../test/support/storage.ts';
 import { decodeContainer, EMPTY_CONTAINER } from '../core/causality/container.ts';
 import { dotSetOf, dotsIn } from '../core/causality/dot-set.ts';
 import { hintedWrites } from '../core/causality/hinted-writes.ts';
-import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, type MemberNumber, memberNumber, nodeId, objectKey, partition } from '../core/ids.ts';
-import { increment } from '../core/kinds/crdt/datatypes-builders.ts';
 import { mergedValues } from '../core/kinds/crdt/merged-value.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import type { ForwardedWrite, ReplicateRequest } from '../protocol.ts';
-import { openTestStore, type TestStore } from '../storage/storage-builders.ts';
 import { Fallback } from './fallback.ts';
 import { HintStore } from './hint-store.ts';
-import { clientWrite, plainVersions } from './replica-builders.ts';
 import { Replicas } from './replicas.ts';
 
 const address = { epoch: epoch(1), partition: partition(0), key: objectKey('b', 'k') };

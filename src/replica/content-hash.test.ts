@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { anyContainer, bytesOf, containerOf, dot, dots, siblingOf } from '../core/causality/causality-builders.ts';
+import { anyContainer, bytesOf, containerOf, dot, dots, siblingOf } from '../../test/support/causality.ts';
 import { type Container, EMPTY_CONTAINER } from '../core/causality/container.ts';
 import { EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { compareKeys, type ObjectKey, objectKey } from '../core/ids.ts';

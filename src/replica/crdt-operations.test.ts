@@ -1,18 +1,18 @@
 import { expect, it } from 'vitest';
-import { actor, floor } from '../core/causality/causality-builders.ts';
+import { actor, floor } from '../../test/support/causality.ts';
+import { createCommand, History } from '../../test/support/cluster-states.ts';
+import { add, increment, remove } from '../../test/support/crdts.ts';
+import { clientWrite, plainVersions } from '../../test/support/replicas.ts';
 import { type Container, EMPTY_CONTAINER } from '../core/causality/container.ts';
 import type { Actor } from '../core/causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../core/causality/timestamp.ts';
-import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, objectKey, partition } from '../core/ids.ts';
-import { add, increment, remove } from '../core/kinds/crdt/datatypes-builders.ts';
 import type { Step } from '../core/kinds/crdt/operation.ts';
 import { reduce, visible } from '../core/kinds/reduction.ts';
 import { headOf } from '../core/kinds/version.ts';
 import type { ForwardedWrite } from '../protocol.ts';
 import { CapacityGuard } from './capacity-guard.ts';
-import { clientWrite, plainVersions } from './replica-builders.ts';
 
 const address = { epoch: epoch(1), partition: partition(0), key: objectKey('b', 'k') };
 const [here, there] = [actor(1, 1), actor(2, 1)];

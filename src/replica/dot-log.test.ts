@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { actor, dots } from '../core/causality/causality-builders.ts';
+import { actor, dots } from '../../test/support/causality.ts';
 import { formatDot } from '../core/causality/dot.ts';
 import { type ObjectKey, objectKey, partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { dot, versionOf } from '../core/causality/causality-builders.ts';
+import { dot, versionOf } from '../../test/support/causality.ts';
+import { key, openTestStore, p1 } from '../../test/support/storage.ts';
 import { type Container, EMPTY_CONTAINER } from '../core/causality/container.ts';
 import { EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../core/causality/timestamp.ts';
-import { key, openTestStore, p1 } from '../storage/storage-builders.ts';
 import { Expiry } from './expiry.ts';
 import { ExpiryIndex } from './expiry-index.ts';
 

@@ -1,19 +1,19 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { actor, containerOf, dot, dots, textsOf } from '../core/causality/causality-builders.ts';
+import { actor, containerOf, dot, dots, textsOf } from '../../test/support/causality.ts';
+import { createCommand, History } from '../../test/support/cluster-states.ts';
+import { increment } from '../../test/support/crdts.ts';
+import { clientWrite, plainVersions } from '../../test/support/replicas.ts';
+import { openTestStore, type TestStore } from '../../test/support/storage.ts';
 import { dotsOf } from '../core/causality/container.ts';
 import { type DotSet, dotSetOf, dotsIn, EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { type HintedWrites, hintedWrites, mergeHinted } from '../core/causality/hinted-writes.ts';
 import { NO_TIMESTAMP } from '../core/causality/timestamp.ts';
-import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, memberNumber, nodeId, objectKey, partition } from '../core/ids.ts';
-import { increment } from '../core/kinds/crdt/datatypes-builders.ts';
 import { mergedValues } from '../core/kinds/crdt/merged-value.ts';
 import { visible } from '../core/kinds/reduction.ts';
 import { MembershipView } from '../membership/membership-view.ts';
-import { openTestStore, type TestStore } from '../storage/storage-builders.ts';
 import { counterKey, Fallback } from './fallback.ts';
 import { HintStore } from './hint-store.ts';
-import { clientWrite, plainVersions } from './replica-builders.ts';
 import { Replicas } from './replicas.ts';
 
 const [first, second, third] = [1, 2, 3].map(memberNumber);

@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { containerOf, dot, dots, textsOf } from '../core/causality/causality-builders.ts';
+import { containerOf, dot, dots, textsOf } from '../../test/support/causality.ts';
+import { openTestStore, type TestStore } from '../../test/support/storage.ts';
 import { dotsOf } from '../core/causality/container.ts';
 import { dotsIn } from '../core/causality/dot-set.ts';
 import { type HintedWrites, hintedWrites } from '../core/causality/hinted-writes.ts';
 import { epoch, memberNumber, type ObjectKey, objectKey, partition } from '../core/ids.ts';
-import { openTestStore, type TestStore } from '../storage/storage-builders.ts';
 import { HINT_SET_ASIDE } from './hint-records.ts';
 import { HintStore, type StoredHint } from './hint-store.ts';
 

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { vectorsFolder } from '../../test/vectors.ts';
+import { openTestStore, type TestStore } from '../../test/support/storage.ts';
+import { vectorsFolder } from '../../test/support/vectors.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt, timestampMs } from '../core/causality/timestamp.ts';
-import { openTestStore, type TestStore } from '../storage/storage-builders.ts';
 import { HybridClock } from './hybrid-clock.ts';
 
 let disk: TestStore;

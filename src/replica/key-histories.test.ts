@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
+import { actor } from '../../test/support/causality.ts';
+import { asBefore050 } from '../../test/support/legacy-receipts.ts';
+import { ballot, put, versionBy } from '../../test/support/paxos.ts';
 import { ByteWriter } from '../core/bytes.ts';
-import { actor } from '../core/causality/causality-builders.ts';
 import type { Sibling } from '../core/causality/sibling-list.ts';
 import { timestampAt } from '../core/causality/timestamp.ts';
 import { objectKey } from '../core/ids.ts';
-import { asBefore050 } from '../core/kinds/earlier-receipts-builders.ts';
 import { receiptCountIn } from '../core/kinds/encoded-version.ts';
-import { ballot, put, versionBy } from '../core/paxos/paxos-builders.ts';
 import { KeyHistories } from './key-histories.ts';
 
 const [first, second] = [objectKey('b', 'first'), objectKey('b', 'second')];

@@ -1,7 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { runs } from '../../test/times.ts';
-import { actor } from '../core/causality/causality-builders.ts';
+import { actor } from '../../test/support/causality.ts';
+import { createCommand, History } from '../../test/support/cluster-states.ts';
+import { add, increment, remove } from '../../test/support/crdts.ts';
+import { clientWrite, plainVersions } from '../../test/support/replicas.ts';
+import { openTestStore } from '../../test/support/storage.ts';
+import { runs } from '../../test/support/times.ts';
 import { type Container, fill, merge } from '../core/causality/container.ts';
 import type { Dot } from '../core/causality/dot.ts';
 import {
@@ -16,10 +20,8 @@ import {
 } from '../core/causality/dot-set.ts';
 import { MissingVersions } from '../core/causality/partial-container.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../core/causality/timestamp.ts';
-import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, nodeId, objectKey, partition } from '../core/ids.ts';
 import { openContext, sealContext, TOKEN_MAC_BYTES } from '../core/kinds/context-token.ts';
-import { add, increment, remove } from '../core/kinds/crdt/datatypes-builders.ts';
 import { coverable } from '../core/kinds/crdt/entries.ts';
 import { mergedValues } from '../core/kinds/crdt/merged-value.ts';
 import type { Step } from '../core/kinds/crdt/operation.ts';
@@ -28,11 +30,9 @@ import { isCrdtEntry } from '../core/kinds/encoded-version.ts';
 import { LWW_FOREVER } from '../core/kinds/kind.ts';
 import { type CrdtType, decodeVersion } from '../core/kinds/version.ts';
 import { MembershipView } from '../membership/membership-view.ts';
-import { openTestStore } from '../storage/storage-builders.ts';
 import { loadHashes } from '../system/hash.ts';
 import { siblingHash } from './content-hash.ts';
 import { NewVersions } from './new-versions.ts';
-import { clientWrite, plainVersions } from './replica-builders.ts';
 import { type LocalWrite, Replicas } from './replicas.ts';
 
 const address = { epoch: epoch(1), partition: partition(0), key: objectKey('b', 'k') };

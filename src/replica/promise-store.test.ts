@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { ballot } from '../../test/support/paxos.ts';
+import { openTestStore, type TestStore } from '../../test/support/storage.ts';
 import { NO_TIMESTAMP } from '../core/causality/timestamp.ts';
 import { objectKey, partition } from '../core/ids.ts';
 import { type Ballot, NO_BALLOT } from '../core/paxos/ballot.ts';
-import { ballot } from '../core/paxos/paxos-builders.ts';
-import { openTestStore, type TestStore } from '../storage/storage-builders.ts';
 import { HybridClock } from './hybrid-clock.ts';
 import { PromiseStore } from './promise-store.ts';
 

@@ -1,20 +1,20 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { runs } from '../../test/times.ts';
-import { actor } from '../core/causality/causality-builders.ts';
+import { actor } from '../../test/support/causality.ts';
+import { createCommand, History } from '../../test/support/cluster-states.ts';
+import { clientWrite, plainVersions } from '../../test/support/replicas.ts';
+import { openTestStore } from '../../test/support/storage.ts';
+import { runs } from '../../test/support/times.ts';
 import { fill } from '../core/causality/container.ts';
 import { sameDot } from '../core/causality/dot.ts';
 import { type DotSet, hasDot } from '../core/causality/dot-set.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../core/causality/timestamp.ts';
-import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, nodeId, objectKey, partition } from '../core/ids.ts';
 import { LWW_FOREVER } from '../core/kinds/kind.ts';
 import { addMissed, followUpTimestamp, type MissedWrites } from '../core/kinds/missed-writes.ts';
 import { decodeVersion } from '../core/kinds/version.ts';
 import { MembershipView } from '../membership/membership-view.ts';
-import { openTestStore } from '../storage/storage-builders.ts';
 import { NewVersions } from './new-versions.ts';
-import { clientWrite, plainVersions } from './replica-builders.ts';
 import { type LocalWrite, Replicas } from './replicas.ts';
 
 const address = { epoch: epoch(1), partition: partition(0), key: objectKey('b', 'k') };

@@ -1,20 +1,20 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { versionOf } from '../../test/support/causality.ts';
+import { createCommand, History } from '../../test/support/cluster-states.ts';
+import { clientWrite, plainVersions } from '../../test/support/replicas.ts';
+import { openTestStore, type TestStore } from '../../test/support/storage.ts';
 import { DecodeError } from '../core/bytes.ts';
-import { versionOf } from '../core/causality/causality-builders.ts';
 import { decodeContainer, EMPTY_CONTAINER, encodeContainer, fill } from '../core/causality/container.ts';
 import { type Actor, actorOf } from '../core/causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { NO_TIMESTAMP, timestampAt } from '../core/causality/timestamp.ts';
-import { createCommand, History } from '../core/cluster/cluster-builders.ts';
 import { epoch, logIndex, memberNumber, nodeId, type ObjectKey, objectKey, partition } from '../core/ids.ts';
 import { LWW_FOREVER } from '../core/kinds/kind.ts';
 import { decodeVersion } from '../core/kinds/version.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import type { KeyAddress } from '../protocol.ts';
-import { openTestStore, type TestStore } from '../storage/storage-builders.ts';
 import { loadHashes } from '../system/hash.ts';
 import { siblingHash } from './content-hash.ts';
-import { clientWrite, plainVersions } from './replica-builders.ts';
 import { Replicas } from './replicas.ts';
 
 const self = nodeId('n1');

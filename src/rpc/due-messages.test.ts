@@ -1,11 +1,11 @@
 import { beforeEach, expect, it } from 'vitest';
+import { ManualClock } from '../../test/support/manual-clock.ts';
+import { memoryLogger, seededRandom } from '../../test/support/rpc-ports.ts';
 import { ByteWriter } from '../core/bytes.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
 import type { TransportReceiver } from '../ports.ts';
-import { ManualClock } from '../system/manual-clock.ts';
 import { Calls } from './calls.ts';
 import type { RequestHandler } from './incoming.ts';
-import { memoryLogger, seededRandom } from './test-ports.ts';
 
 const [A, B] = [nodeId('a'), nodeId('b')];
 const BEGINS = 1;

@@ -2,6 +2,8 @@
 import { connect, createServer, type Socket } from 'node:net';
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
+import { memoryLogger, until } from '../../test/support/rpc-ports.ts';
+import { freePort, HOST, peersAt, silent, tcpTransport } from '../../test/support/tcp-cluster.ts';
 import { ByteReader, ByteWriter } from '../core/bytes.ts';
 import { nodeId } from '../core/ids.ts';
 import type { TransportReceiver } from '../ports.ts';
@@ -19,8 +21,6 @@ import {
   type ProtocolVersions,
 } from './handshake.ts';
 import type { TcpTransport } from './tcp-transport.ts';
-import { memoryLogger, until } from './test-ports.ts';
-import { freePort, HOST, peersAt, silent, tcpTransport } from './test-tcp-cluster.ts';
 
 const [A, B] = [nodeId('a'), nodeId('b')];
 const NEXT: OwnVersions = { least: PROTOCOL_VERSION, latest: PROTOCOL_VERSION + 1, release: '0.6.0' };

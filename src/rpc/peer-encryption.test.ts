@@ -1,6 +1,16 @@
 import { connect } from 'node:net';
 import { connect as connectEncrypted, createServer, type TLSSocket } from 'node:tls';
 import { afterEach, describe, expect, it } from 'vitest';
+import { memoryLogger, until } from '../../test/support/rpc-ports.ts';
+import {
+  HOST,
+  peersAt,
+  silent,
+  type TcpNodeOptions,
+  tcpNetwork,
+  tcpTransport,
+} from '../../test/support/tcp-cluster.ts';
+import { transportContract } from '../../test/support/transport-contract.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
 import type { PeerKey } from '../ports.ts';
 import { certificateAuthority } from '../system/certificate-authority.ts';
@@ -10,9 +20,6 @@ import { systemClock } from '../system/system-clock.ts';
 import { encodeFrame } from './frame.ts';
 import { encodeHello, NO_CLUSTER } from './handshake.ts';
 import type { TcpTransport } from './tcp-transport.ts';
-import { memoryLogger, until } from './test-ports.ts';
-import { HOST, peersAt, silent, type TcpNodeOptions, tcpNetwork, tcpTransport } from './test-tcp-cluster.ts';
-import { transportContract } from './transport.contract.ts';
 
 /** A secret with one line for each letter. */
 const secretOf = (letters: string) => clusterSecret([...letters].map((one) => one.repeat(43)).join('\n'), 'test');

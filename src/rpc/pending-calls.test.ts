@@ -2,8 +2,8 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { ManualClock } from '../../test/support/manual-clock.ts';
 import { nodeId } from '../core/ids.ts';
-import { ManualClock } from '../system/manual-clock.ts';
 import { PendingCalls } from './pending-calls.ts';
 
 const [A, B] = [nodeId('a'), nodeId('b')];

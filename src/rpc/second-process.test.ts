@@ -1,13 +1,13 @@
 /** A node that is started a second time elsewhere, and one that comes back before its peers have detected its end. */
 import { connect, createServer, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
+import { until } from '../../test/support/rpc-ports.ts';
+import { freePort, HOST, peersAt, silent, tcpTransport } from '../../test/support/tcp-cluster.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
 import type { PeerRejection, TransportReceiver } from '../ports.ts';
 import { encodeFrame } from './frame.ts';
 import { encodeHello, NO_CLUSTER } from './handshake.ts';
 import type { TcpTransport } from './tcp-transport.ts';
-import { until } from './test-ports.ts';
-import { freePort, HOST, peersAt, silent, tcpTransport } from './test-tcp-cluster.ts';
 
 const B = nodeId('b');
 const started: TcpTransport[] = [];

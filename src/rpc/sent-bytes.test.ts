@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { ManualClock } from '../../test/support/manual-clock.ts';
+import { MemoryNetwork, peersInMemory } from '../../test/support/memory-network.ts';
+import { memoryLogger, seededRandom } from '../../test/support/rpc-ports.ts';
 import { nodeId } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
-import { ManualClock } from '../system/manual-clock.ts';
 import { Calls } from './calls.ts';
 import type { RequestHandler } from './incoming.ts';
-import { MemoryNetwork, peersInMemory } from './test-network.ts';
-import { memoryLogger, seededRandom } from './test-ports.ts';
 
 const A = nodeId('a');
 const B = nodeId('b');

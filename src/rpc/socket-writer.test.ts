@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { until } from '../../test/support/rpc-ports.ts';
+import { HOST } from '../../test/support/tcp-cluster.ts';
 import { FrameReader } from './frame.ts';
 import { SocketWriter } from './socket-writer.ts';
-import { until } from './test-ports.ts';
-import { HOST } from './test-tcp-cluster.ts';
 
 const QUEUE_BYTES_MAX = 4 * 1024 * 1024;
 

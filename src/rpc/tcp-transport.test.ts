@@ -1,15 +1,8 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { connect, createServer, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
-import { type NodeId, nodeId } from '../core/ids.ts';
-import { FatalError } from '../errors.ts';
-import type { Clock, PeerAddress, TransportReceiver } from '../ports.ts';
-import { ManualClock } from '../system/manual-clock.ts';
-import { systemClock } from '../system/system-clock.ts';
-import { encodeFrame, FrameReader } from './frame.ts';
-import { checkReply, encodeAcceptance, encodeHello, type Identity, NO_CLUSTER } from './handshake.ts';
-import type { TcpTransport } from './tcp-transport.ts';
-import { memoryLogger, until } from './test-ports.ts';
+import { ManualClock } from '../../test/support/manual-clock.ts';
+import { memoryLogger, until } from '../../test/support/rpc-ports.ts';
 import {
   freePort,
   HOST,
@@ -19,8 +12,15 @@ import {
   type TcpNodeOptions,
   tcpNetwork,
   tcpTransport,
-} from './test-tcp-cluster.ts';
-import { transportContract } from './transport.contract.ts';
+} from '../../test/support/tcp-cluster.ts';
+import { transportContract } from '../../test/support/transport-contract.ts';
+import { type NodeId, nodeId } from '../core/ids.ts';
+import { FatalError } from '../errors.ts';
+import type { Clock, PeerAddress, TransportReceiver } from '../ports.ts';
+import { systemClock } from '../system/system-clock.ts';
+import { encodeFrame, FrameReader } from './frame.ts';
+import { checkReply, encodeAcceptance, encodeHello, type Identity, NO_CLUSTER } from './handshake.ts';
+import type { TcpTransport } from './tcp-transport.ts';
 
 const A = nodeId('a');
 const B = nodeId('b');

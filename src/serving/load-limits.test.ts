@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, test } from 'vitest';
-import { startHttp, type TestServer } from '../http/test-edge.ts';
-import { ManualClock } from '../system/manual-clock.ts';
+import { startHttp, type TestServer } from '../../test/support/http-server.ts';
+import { ManualClock } from '../../test/support/manual-clock.ts';
 import { acquirePermit, ConcurrencyLimit, Semaphore, WriteThrottle } from './load-limits.ts';
 import { MemoryStore } from './memory-store.ts';
 

@@ -1,7 +1,7 @@
 /** A bucket's size limit binds every interface, and lets a value shrink that was written before it was lowered. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { put } from '../../test/requests.ts';
-import { startRedis, TestClient } from '../redis/test-redis.ts';
+import { startRedis, TestClient } from '../../test/support/redis-server.ts';
+import { put } from '../../test/support/requests.ts';
 
 let node: Awaited<ReturnType<typeof startRedis>>;
 let client: TestClient;

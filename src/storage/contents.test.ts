@@ -1,8 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { dotSetOf } from '../core/causality/dot-set.ts';
-import type { ObjectKey } from '../core/ids.ts';
-import type { StateEntry } from './devices.ts';
-import { countKey, objectStateKey } from './state-format.ts';
+import { MemoryStateTable } from '../../test/support/memory-devices.ts';
 import {
   bytes,
   CHECKPOINT_DELAY_MS,
@@ -15,8 +12,11 @@ import {
   SMALL_LIMITS,
   type TestStore,
   turn,
-} from './storage-builders.ts';
-import { MemoryStateTable } from './test-devices.ts';
+} from '../../test/support/storage.ts';
+import { dotSetOf } from '../core/causality/dot-set.ts';
+import type { ObjectKey } from '../core/ids.ts';
+import type { StateEntry } from './devices.ts';
+import { countKey, objectStateKey } from './state-format.ts';
 
 /** Counts the entries that are read from it. */
 class CountedTable extends MemoryStateTable {

@@ -1,11 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { versionOf } from '../core/causality/causality-builders.ts';
-import { encodeContainer } from '../core/causality/container.ts';
-import { addDot, type DotSet, EMPTY_DOTS } from '../core/causality/dot-set.ts';
-import { keyOf, type Partition, partition } from '../core/ids.ts';
-import { isTombstoneRecord } from '../core/kinds/tombstone.ts';
-import type { Sequence, StoredObject } from '../ports.ts';
+import { versionOf } from '../../test/support/causality.ts';
+import { MemoryLogDevice, MemoryStateTable } from '../../test/support/memory-devices.ts';
 import {
   bytes,
   dot,
@@ -16,8 +12,12 @@ import {
   type TestStore,
   text,
   turn,
-} from './storage-builders.ts';
-import { MemoryLogDevice, MemoryStateTable } from './test-devices.ts';
+} from '../../test/support/storage.ts';
+import { encodeContainer } from '../core/causality/container.ts';
+import { addDot, type DotSet, EMPTY_DOTS } from '../core/causality/dot-set.ts';
+import { keyOf, type Partition, partition } from '../core/ids.ts';
+import { isTombstoneRecord } from '../core/kinds/tombstone.ts';
+import type { Sequence, StoredObject } from '../ports.ts';
 
 /** The operations on the store, and on the devices below it, in order. */
 type Step =

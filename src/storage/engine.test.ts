@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { StoreError } from '../errors.ts';
-import { metaStateKey, objectStateKey } from './state-format.ts';
+import { MemoryLogDevice, MemoryStateTable } from '../../test/support/memory-devices.ts';
 import {
   bytes,
   CHECKPOINT_DELAY_MS,
@@ -13,9 +12,10 @@ import {
   type TestStore,
   text,
   turn,
-} from './storage-builders.ts';
-import { type ContractStore, storeContract } from './store.contract.ts';
-import { MemoryLogDevice, MemoryStateTable } from './test-devices.ts';
+} from '../../test/support/storage.ts';
+import { type ContractStore, storeContract } from '../../test/support/store-contract.ts';
+import { StoreError } from '../errors.ts';
+import { metaStateKey, objectStateKey } from './state-format.ts';
 
 function contractStore(world: TestStore): ContractStore {
   const { store, clock, log, state } = world;

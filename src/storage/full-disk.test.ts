@@ -4,10 +4,14 @@ import { closeSync, mkdirSync, openSync, readdirSync, rmSync, statfsSync, writeF
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { BTRFS_MIB, canMountBtrfs, mountSmallDisk, type SmallDisk, WHY_NO_SMALL_DISK } from '../../test/small-disk.ts';
-import { loadHashes } from '../system/hash.ts';
-import { systemClock } from '../system/system-clock.ts';
-import type { StorageEngine } from './engine.ts';
+import { type DeviceOperation, MemoryLogDevice, MemoryStateTable } from '../../test/support/memory-devices.ts';
+import {
+  BTRFS_MIB,
+  canMountBtrfs,
+  mountSmallDisk,
+  type SmallDisk,
+  WHY_NO_SMALL_DISK,
+} from '../../test/support/small-disk.ts';
 import {
   bytes,
   checkpointed,
@@ -19,9 +23,11 @@ import {
   TestLogger,
   text,
   turn,
-} from './storage-builders.ts';
+} from '../../test/support/storage.ts';
+import { loadHashes } from '../system/hash.ts';
+import { systemClock } from '../system/system-clock.ts';
+import type { StorageEngine } from './engine.ts';
 import { openStoreFolder } from './store-folder.ts';
-import { type DeviceOperation, MemoryLogDevice, MemoryStateTable } from './test-devices.ts';
 
 const { checksum32 } = await loadHashes();
 

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { key } from '../../test/support/storage.ts';
 import { ByteWriter, DecodeError } from '../core/bytes.ts';
 import { recordsOf, spliceBetween, spliced } from './log-format.ts';
-import { key } from './storage-builders.ts';
 
 it('a record of a kind that this build does not write is an error, and never taken for a removed object', () => {
   const records = (kind: number) => {

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { key } from '../../test/support/storage.ts';
 import { compareKeys, type ObjectKey } from '../core/ids.ts';
 import { SortedKeys } from './memtable.ts';
-import { key } from './storage-builders.ts';
 
 const anyKey = fc.string({ unit: 'binary', maxLength: 4 }).map(key);
 const anySteps = fc.array(

@@ -4,12 +4,12 @@ import { chmod, cp, mkdtemp, open, readdir, readFile, rm, stat, truncate, writeF
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { ManualClock } from '../../test/support/manual-clock.ts';
+import { bytes, checkpointed, dot, key, p1, TestLogger, text } from '../../test/support/storage.ts';
+import { type ContractStore, storeContract } from '../../test/support/store-contract.ts';
 import { FatalError } from '../errors.ts';
 import { loadHashes } from '../system/hash.ts';
-import { ManualClock } from '../system/manual-clock.ts';
 import type { StorageEngine } from './engine.ts';
-import { bytes, checkpointed, dot, key, p1, TestLogger, text } from './storage-builders.ts';
-import { type ContractStore, storeContract } from './store.contract.ts';
 import { openStoreFolder } from './store-folder.ts';
 
 const { checksum32 } = await loadHashes();

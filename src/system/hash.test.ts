@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import xxhash from 'xxhash-wasm';
-import { vectorsFolder } from '../../test/vectors.ts';
+import { vectorsFolder } from '../../test/support/vectors.ts';
 import { objectKey } from '../core/ids.ts';
 import { partitioner } from '../core/ring/partitioner.ts';
 import { loadHashes } from './hash.ts';

@@ -1,6 +1,6 @@
 /** `npm run bench -- cache` for a moment. */
 import { expect, it } from 'vitest';
-import { Program } from '../child-process.ts';
+import { Program } from '../support/child-process.ts';
 
 it('the benchmark of caches has figures of each, with expiry and without', { timeout: 120_000 }, async () => {
   const few = ['--keys', '50', '--connections', '4', '--seconds', '0.5', '--repetitions', '1'];

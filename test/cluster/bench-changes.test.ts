@@ -1,6 +1,6 @@
 /** `npm run bench -- changes` for a moment. */
 import { expect, it } from 'vitest';
-import { Program } from '../child-process.ts';
+import { Program } from '../support/child-process.ts';
 
 it('the benchmark of changes has figures for each number of readers', { timeout: 120_000 }, async () => {
   const few = ['--keys', '50', '--connections', '4', '--seconds', '0.5', '--repetitions', '1'];

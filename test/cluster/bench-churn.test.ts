@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { readLongRuns } from '../../bench/report/long-runs.ts';
-import { Program } from '../child-process.ts';
+import { Program } from '../support/child-process.ts';
 
 it('the benchmark of churn reads all figures, and says that they are too few', { timeout: 120_000 }, async () => {
   const folder = mkdtempSync(join(tmpdir(), 'quorate-churn-'));

@@ -1,6 +1,6 @@
 /** `npm run bench -- layers` with few keys. */
 import { describe, expect, it } from 'vitest';
-import { Program } from '../child-process.ts';
+import { Program } from '../support/child-process.ts';
 
 const run = (...options: readonly string[]) => new Program('bench/run.js', ['layers', ...options]).finish();
 

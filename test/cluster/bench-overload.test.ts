@@ -1,6 +1,6 @@
 /** `npm run bench -- overload` for a second. */
 import { expect, it } from 'vitest';
-import { Program } from '../child-process.ts';
+import { Program } from '../support/child-process.ts';
 
 it('the benchmark of overload has figures of each load', { timeout: 120_000 }, async () => {
   const few = ['--keys', '50', '--connections', '8', '--seconds', '1', '--factor', '2'];

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { Program } from '../child-process.ts';
+import { Program } from '../support/child-process.ts';
 
 const KEYS = 60;
 

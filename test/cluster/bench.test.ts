@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { BenchReport, Section } from '../../bench/report/bench-report.ts';
 import { isBusy } from '../../bench/report/method.ts';
 import { readReport } from '../../bench/report/report-file.ts';
-import { Program } from '../child-process.ts';
+import { Program } from '../support/child-process.ts';
 import { eventually } from './http-request.ts';
 import { sharedCluster } from './shared-cluster.ts';
 

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { newSecret } from '../../src/system/cluster-secret.ts';
-import { quorate } from '../command-line.ts';
+import { quorate } from '../support/command-line.ts';
 import { eventually, jsonOf, send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';
 

@@ -4,8 +4,8 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ClientError } from '../../src/client/client-error.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
-import { quorate } from '../command-line.ts';
-import { times } from '../times.ts';
+import { quorate } from '../support/command-line.ts';
+import { times } from '../support/times.ts';
 import { eventually, headerOf, jsonOf, type Sent, send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';
 

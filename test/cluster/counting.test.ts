@@ -3,7 +3,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { Dice } from '../simulator/chance.ts';
-import { times } from '../times.ts';
+import { times } from '../support/times.ts';
 import { agreement } from './faults/agreement.ts';
 import { type FaultKind, Nemesis, PACES } from './faults/nemesis.ts';
 import { RealCluster } from './real-cluster.ts';

@@ -2,7 +2,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import type { LocalCluster } from '../../bench/cluster/local-cluster.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
-import { quorate } from '../command-line.ts';
+import { quorate } from '../support/command-line.ts';
 import { sharedCluster } from './shared-cluster.ts';
 
 let cluster: LocalCluster;

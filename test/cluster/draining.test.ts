@@ -1,6 +1,6 @@
 /** A leader that is drained and stopped: the others have a leader all the time. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { quorate } from '../command-line.ts';
+import { quorate } from '../support/command-line.ts';
 import { eventually, jsonOf, send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';
 

@@ -3,7 +3,7 @@ import { beforeAll, expect, it } from 'vitest';
 import type { LocalCluster } from '../../bench/cluster/local-cluster.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { compareKeys } from '../../src/core/ids.ts';
-import { quorate } from '../command-line.ts';
+import { quorate } from '../support/command-line.ts';
 import { sharedCluster } from './shared-cluster.ts';
 
 const KEYS = 3000;

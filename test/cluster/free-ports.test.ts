@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { freePorts } from '../../bench/cluster/free-ports.ts';
-import { Program } from '../child-process.ts';
+import { Program } from '../support/child-process.ts';
 
 /** Of 22,000 that there are: drawn twice at random, about 100 would be the same. */
 const MANY = 1500;

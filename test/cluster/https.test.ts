@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { freePorts } from '../../bench/cluster/free-ports.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
-import { type Finished, Program } from '../child-process.ts';
-import { quorate } from '../command-line.ts';
+import { type Finished, Program } from '../support/child-process.ts';
+import { quorate } from '../support/command-line.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'quorate-https-'));
 const file = join(folder, 'cluster.yaml');

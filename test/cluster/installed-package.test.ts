@@ -16,8 +16,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { freePorts } from '../../bench/cluster/free-ports.ts';
-import { TestClient } from '../../src/redis/test-redis.ts';
-import { Program } from '../child-process.ts';
+import { Program } from '../support/child-process.ts';
+import { TestClient } from '../support/redis-server.ts';
 import { stepsOf } from '../tidy/document-rules.ts';
 import { send } from './http-request.ts';
 

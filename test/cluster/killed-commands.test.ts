@@ -10,13 +10,13 @@ import { freePorts } from '../../bench/cluster/free-ports.ts';
 import { loadConfig } from '../../src/config/load-config.ts';
 import { hasLoggedChanges } from '../../src/storage/file-log-device.ts';
 import { isLockFile } from '../../src/storage/folder-lock.ts';
-import { TestLogger } from '../../src/storage/storage-builders.ts';
 import { openStoreFolder } from '../../src/storage/store-folder.ts';
 import { readClusterSecret } from '../../src/system/cluster-secret.ts';
 import { loadHashes } from '../../src/system/hash.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
-import { killedAt, Program } from '../child-process.ts';
-import { quorate } from '../command-line.ts';
+import { killedAt, Program } from '../support/child-process.ts';
+import { quorate } from '../support/command-line.ts';
+import { TestLogger } from '../support/storage.ts';
 import { eventually, send } from './http-request.ts';
 
 const MAIN = 'src/main.js';

@@ -2,7 +2,7 @@
 import { Agent } from 'node:http';
 import { setTimeout as wait } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { times } from '../times.ts';
+import { times } from '../support/times.ts';
 import { type Answer, eventually, RawConnection, type Sent, send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';
 

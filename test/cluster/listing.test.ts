@@ -1,7 +1,7 @@
 /** A bucket is listed while clients write to it and a node dies. Real processes. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
-import { quorate } from '../command-line.ts';
+import { quorate } from '../support/command-line.ts';
 import { jsonOf, send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';
 

@@ -1,7 +1,7 @@
 /** After `load`, each key has exactly the values of its line, whatever it had before. Real processes. */
 import { expect, it } from 'vitest';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
-import { quorate } from '../command-line.ts';
+import { quorate } from '../support/command-line.ts';
 import { sharedCluster } from './shared-cluster.ts';
 
 const PAST = { expires: '2020-01-01T00:00:00.000Z' };

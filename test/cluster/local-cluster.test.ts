@@ -10,7 +10,7 @@ import { machine } from '../../bench/cluster/machine.ts';
 import { metric, parseMetrics, sentBytes } from '../../bench/cluster/metrics.ts';
 import { ProcessMeter, readings } from '../../bench/cluster/process-meter.ts';
 import { memoryTarget } from '../../bench/command/memory-target.ts';
-import { Program } from '../child-process.ts';
+import { Program } from '../support/child-process.ts';
 import { eventually, send } from './http-request.ts';
 
 /** Of what a test starts. */

@@ -4,7 +4,7 @@ import { get } from 'node:https';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { newSecret } from '../../src/system/cluster-secret.ts';
-import { quorate } from '../command-line.ts';
+import { quorate } from '../support/command-line.ts';
 import { eventually } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';
 

@@ -3,8 +3,8 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { type Finished, killedAt, Program } from '../child-process.ts';
-import { mountSmallDisk, WHY_NO_SMALL_DISK } from '../small-disk.ts';
+import { type Finished, killedAt, Program } from '../support/child-process.ts';
+import { mountSmallDisk, WHY_NO_SMALL_DISK } from '../support/small-disk.ts';
 import { RealCluster } from './real-cluster.ts';
 
 const SCRIPT = fileURLToPath(new URL('../../deploy/backup.mjs', import.meta.url));

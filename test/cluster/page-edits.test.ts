@@ -1,7 +1,7 @@
 /** What an edit in the page keeps. */
 import type { Browser, Dialog, Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Firefox, hasBrowser, hasFirefox, launchBrowser } from '../browser.ts';
+import { Firefox, hasBrowser, hasFirefox, launchBrowser } from '../support/browser.ts';
 import { eventually, headerOf, jsonOf, send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';
 

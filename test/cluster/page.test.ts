@@ -1,7 +1,7 @@
 /** The page that nodes serve to people, in a real browser, with real nodes behind it. */
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { hasBrowser, launchBrowser } from '../browser.ts';
+import { hasBrowser, launchBrowser } from '../support/browser.ts';
 import { eventually, headerOf, jsonOf, send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';
 

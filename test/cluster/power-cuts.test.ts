@@ -1,6 +1,6 @@
 /** A short run of `npm run faults -- --power-cuts`. It is a process of its own, because it needs its own namespaces. */
 import { expect, it, onTestFinished } from 'vitest';
-import { Program } from '../child-process.ts';
+import { Program } from '../support/child-process.ts';
 import { whyNoPowerCuts } from './faults/power-cut-command.ts';
 import { MOMENTS } from './faults/power-cuts.ts';
 

@@ -3,8 +3,8 @@ import { copyFileSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSy
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
-import type { Program } from '../child-process.ts';
-import { quorate } from '../command-line.ts';
+import type { Program } from '../support/child-process.ts';
+import { quorate } from '../support/command-line.ts';
 import { eventually, RawConnection, send } from './http-request.ts';
 import { MACHINES, RealMachines, Writers } from './real-machines.ts';
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts } from '../../bench/cluster/free-ports.ts';
 import { clusterSecret } from '../../src/system/cluster-secret.ts';
-import { type Finished, Program } from '../child-process.ts';
+import { type Finished, Program } from '../support/child-process.ts';
 import { ProxiedNetwork } from './faults/link-proxy.ts';
 import { eventually, jsonOf, send } from './http-request.ts';
 

@@ -3,7 +3,7 @@ import { Agent } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts } from '../../bench/cluster/free-ports.ts';
-import { Program } from '../child-process.ts';
+import { Program } from '../support/child-process.ts';
 import { eventually, send } from './http-request.ts';
 
 const MAIN = 'src/main.js';

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { encoded, startRedis, TestClient } from '../../src/redis/test-redis.ts';
+import { encoded, startRedis, TestClient } from '../support/redis-server.ts';
 import { type Command, INSPECT, SCRIPTS, type Sent, TRANSACTIONS } from './redis-generators.ts';
 
 const PROGRAM = process.env.REDIS_SERVER ?? 'redis-server';

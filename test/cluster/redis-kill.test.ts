@@ -5,7 +5,7 @@ import { createClient } from '@redis/client';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { checkLinearizable, describeViolation } from '../simulator/linearizability/check-linearizable.ts';
 import { type Model, type Operation, partitionBy } from '../simulator/linearizability/model.ts';
-import { times } from '../times.ts';
+import { times } from '../support/times.ts';
 import { RealCluster } from './real-cluster.ts';
 
 const CLIENTS = 6;

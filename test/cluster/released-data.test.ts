@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { createClient } from '@redis/client';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
-import { releasedData } from '../releases.ts';
+import { releasedData } from '../support/releases.ts';
 import { type Answer, headerOf, jsonOf, send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';
 

@@ -1,9 +1,9 @@
 /** Nodes of the previous release and of this one serve together, and none is sent a message that it cannot read. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
-import { TestClient } from '../../src/redis/test-redis.ts';
 import { clusterSecret, newSecret } from '../../src/system/cluster-secret.ts';
-import { releasedProgram } from '../releases.ts';
+import { TestClient } from '../support/redis-server.ts';
+import { releasedProgram } from '../support/releases.ts';
 import { send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';
 

@@ -5,7 +5,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
-import { releasedProgram } from '../releases.ts';
+import { releasedProgram } from '../support/releases.ts';
 import { keyOfEachPartition } from './partition-keys.ts';
 import { RealCluster } from './real-cluster.ts';
 

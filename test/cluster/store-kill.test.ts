@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
-import { times } from '../times.ts';
+import { times } from '../support/times.ts';
 
 const child = fileURLToPath(new URL('../../dist/test/cluster/store-kill-child.js', import.meta.url));
 const KILLS = times({ quick: 15, all: 15, long: 50 });

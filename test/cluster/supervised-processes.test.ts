@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
-import type { Program } from '../child-process.ts';
-import { quorate } from '../command-line.ts';
+import type { Program } from '../support/child-process.ts';
+import { quorate } from '../support/command-line.ts';
 import { eventually, RawConnection } from './http-request.ts';
 import { MACHINES, RealMachines } from './real-machines.ts';
 

@@ -1,6 +1,6 @@
 /** `quorate start` without a node: every node of the file, as a user has it. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { Program } from '../child-process.ts';
+import type { Program } from '../support/child-process.ts';
 import { eventually, send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';
 

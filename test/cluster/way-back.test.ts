@@ -1,6 +1,6 @@
 /** Each node can return to the previous release, with its data and what was written since. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { releasedProgram } from '../releases.ts';
+import { releasedProgram } from '../support/releases.ts';
 import { eventually, headerOf, jsonOf, type Sent, send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';
 

@@ -6,7 +6,7 @@ import { StoreError } from '../../src/errors.ts';
 import { COMMANDS_ON_KEYS } from '../../src/redis/commands/table.ts';
 import { encodeReply } from '../../src/redis/reply.ts';
 import { decodeReplies, repliesFromSummary, updateOf } from '../../src/redis/update.ts';
-import { changeTo } from '../requests.ts';
+import { changeTo } from '../support/requests.ts';
 import { Dice, mix } from './chance.ts';
 import type { WriteEvent } from './history.ts';
 import type { Held, RegisterInput, RegisterOutput } from './linearizability/agreed-register.ts';

@@ -3,7 +3,7 @@ import { formatDot } from '../../src/core/causality/dot.ts';
 import { bucketOf, type ObjectKey, objectKey } from '../../src/core/ids.ts';
 import type { Condition } from '../../src/core/paxos/linearizable-write.ts';
 import { StoreError } from '../../src/errors.ts';
-import { changeTo } from '../requests.ts';
+import { changeTo } from '../support/requests.ts';
 import { Dice, mix } from './chance.ts';
 import type { WriteEvent } from './history.ts';
 import type { Minted } from './observed-store.ts';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { readLongRuns } from '../../bench/report/long-runs.ts';
-import { Program } from '../child-process.ts';
+import { Program } from '../support/child-process.ts';
 import { parseOptions, type SimulateOptions } from './options.ts';
 import { drawPlan } from './plan.ts';
 import { planText } from './plan-file.ts';

@@ -2,12 +2,7 @@ import type { Sequence } from '../../src/ports.ts';
 import type { StateEntry, StateSpace, StateTable, StateWrite } from '../../src/storage/devices.ts';
 import type { DiskSpace } from '../../src/storage/disk.ts';
 import { ALL_OBJECTS, completedOf, STORE_KEY } from '../../src/storage/state-format.ts';
-import {
-  type DeviceOperation,
-  MemoryLogDevice,
-  MemoryStateTable,
-  type Settle,
-} from '../../src/storage/test-devices.ts';
+import { type DeviceOperation, MemoryLogDevice, MemoryStateTable, type Settle } from '../support/memory-devices.ts';
 import { roll } from './chance.ts';
 import { LABEL, type NodeLife, type World } from './world.ts';
 

@@ -9,7 +9,7 @@ import {
 } from '../../src/ports.ts';
 import { checkDuplicate, type Identity, NO_CLUSTER, type Rejected, RUN_ID_BYTES } from '../../src/rpc/handshake.ts';
 import { KEEP_ALIVE_MS } from '../../src/rpc/limits.ts';
-import { greet } from '../../src/rpc/test-network.ts';
+import { greet } from '../support/memory-network.ts';
 import { roll } from './chance.ts';
 import { LABEL, type NodeLife, type World } from './world.ts';
 

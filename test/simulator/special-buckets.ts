@@ -8,7 +8,7 @@ import { LWW_FOREVER } from '../../src/core/kinds/kind.ts';
 import type { Receipt } from '../../src/core/kinds/receipt.ts';
 import { visible } from '../../src/core/kinds/reduction.ts';
 import { decodeVersion, ownReceipt } from '../../src/core/kinds/version.ts';
-import { changeTo } from '../requests.ts';
+import { changeTo } from '../support/requests.ts';
 import { Dice, mix } from './chance.ts';
 import type { Machine } from './machine.ts';
 import type { Minted } from './observed-store.ts';

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { quorate } from '../../../test/command-line.ts';
-import { startHttp, type TestServer } from '../../http/test-edge.ts';
+import { quorate } from '../../../test/support/command-line.ts';
+import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
 
 let http: TestServer | undefined;
 afterEach(() => http?.server.close());

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { type CannedAnswer, CannedServer, closedAddress, problem } from '../../../test/canned-server.ts';
-import { quorate } from '../../../test/command-line.ts';
+import { type CannedAnswer, CannedServer, closedAddress, problem } from '../../../test/support/canned-server.ts';
+import { quorate } from '../../../test/support/command-line.ts';
 
 const MEMBER = { id: 'n1', number: 1, zone: 'a', weight: 2, host: '127.0.0.1', http: 8081, rpc: 9081 };
 const CLUSTER = {

@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from 'vitest';
-import { CannedServer } from '../../../test/canned-server.ts';
-import { quorate } from '../../../test/command-line.ts';
+import { CannedServer } from '../../../test/support/canned-server.ts';
+import { quorate } from '../../../test/support/command-line.ts';
 
 const row = (r: number, w: number, probability: number) => ({
   ...{ r, w, read: { p50Ms: 0.061, p99Ms: 12.4 }, write: { p50Ms: 4.5, p99Ms: 30 } },

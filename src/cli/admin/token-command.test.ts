@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { CannedServer, problem } from '../../../test/canned-server.ts';
-import { quorate } from '../../../test/command-line.ts';
+import { CannedServer, problem } from '../../../test/support/canned-server.ts';
+import { quorate } from '../../../test/support/command-line.ts';
 
 const WEB = { name: 'web', id: '0a1b', read: ['products'], write: ['carts/eu/'], metrics: true, admin: false };
 const TOKEN = 'qt_0a1b_secret';

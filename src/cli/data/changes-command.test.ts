@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { type CannedAnswer, CannedServer, problem } from '../../../test/canned-server.ts';
-import { quorate } from '../../../test/command-line.ts';
+import { type CannedAnswer, CannedServer, problem } from '../../../test/support/canned-server.ts';
+import { quorate } from '../../../test/support/command-line.ts';
 
 let server: CannedServer | undefined;
 afterEach(() => server?.stop());

@@ -3,12 +3,12 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { CannedServer } from '../../../test/canned-server.ts';
-import { quorate } from '../../../test/command-line.ts';
+import { CannedServer } from '../../../test/support/canned-server.ts';
+import { quorate } from '../../../test/support/command-line.ts';
+import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
 import { QuorateClient } from '../../client/quorate-client.ts';
 import type { WriteRequest, WriteResult } from '../../coordinator/api.ts';
 import { StoreError } from '../../errors.ts';
-import { startHttp, type TestServer } from '../../http/test-edge.ts';
 import { MemoryStore } from '../../serving/memory-store.ts';
 
 /** A store that temporarily refuses some keys: `busy-...` once, and `unsure-...` three times with an unknown outcome. */

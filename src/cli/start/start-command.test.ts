@@ -5,9 +5,9 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
-import { Program } from '../../../test/child-process.ts';
-import { quorate } from '../../../test/command-line.ts';
 import type { StubBehaviour } from '../../../test/programs/stub-nodes.ts';
+import { Program } from '../../../test/support/child-process.ts';
+import { quorate } from '../../../test/support/command-line.ts';
 import { lockFolder } from '../../storage/folder-lock.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'quorate-start-'));

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { InProcessCluster } from '../../../test/in-process-cluster.ts';
-import { requestMethod } from '../../../test/messages.ts';
-import { get, put, remove, valuesOf } from '../../../test/requests.ts';
+import { InProcessCluster } from '../../../test/support/in-process-cluster.ts';
+import { requestMethod } from '../../../test/support/messages.ts';
+import { get, put, remove, valuesOf } from '../../../test/support/requests.ts';
 import { objectKey } from '../../core/ids.ts';
 import { METHOD } from '../../protocol.ts';
 import type { WriteRequest } from '../api.ts';

@@ -1,6 +1,5 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { fillForKey, repairSiblings, withoutReplaced } from './anti-entropy.ts';
 import {
   actor,
   anyContainer,
@@ -12,7 +11,8 @@ import {
   ReplicaCopy,
   siblingOf,
   textsOf,
-} from './causality-builders.ts';
+} from '../../../test/support/causality.ts';
+import { fillForKey, repairSiblings, withoutReplaced } from './anti-entropy.ts';
 import { type Container, dotsOf, EMPTY_CONTAINER, merge, strip } from './container.ts';
 import { type Dot, formatDot } from './dot.ts';
 import { type DotSet, EMPTY_DOTS, hasDot, union } from './dot-set.ts';

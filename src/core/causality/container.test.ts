@@ -1,6 +1,5 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import {
   actor,
   anyContainer,
@@ -15,7 +14,8 @@ import {
   siblingOf,
   textsOf,
   versionOf,
-} from './causality-builders.ts';
+} from '../../../test/support/causality.ts';
+import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import {
   type Container,
   coordinateWrite,

@@ -1,6 +1,5 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import {
   actor,
   anyDot,
@@ -12,7 +11,8 @@ import {
   dots,
   floor,
   textsOf,
-} from './causality-builders.ts';
+} from '../../../test/support/causality.ts';
+import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import { actorIncarnation, actorMember, type Dot, formatDot } from './dot.ts';
 import {
   addDot,

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { actor, anyDot, damaged } from '../../../test/support/causality.ts';
 import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import { logIndex, memberNumber } from '../ids.ts';
 import { InvariantViolation } from '../invariant.ts';
-import { actor, anyDot, damaged } from './causality-builders.ts';
 import {
   actorIncarnation,
   actorMember,

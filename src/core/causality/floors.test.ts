@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { actor, anyClock, anyDot, anyDots, anyFloor, damaged, dots, floor } from '../../../test/support/causality.ts';
 import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import { logIndex, memberNumber } from '../ids.ts';
-import { actor, anyClock, anyDot, anyDots, anyFloor, damaged, dots, floor } from './causality-builders.ts';
 import { actorIncarnation, actorMember, type Dot, sameDot, sameMember } from './dot.ts';
 import {
   addDot,

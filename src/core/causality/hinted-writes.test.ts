@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { anyContainer, anyDotSet, bytesOf, containerOf, dot, dots, textsOf } from '../../../test/support/causality.ts';
 import { ByteReader, ByteWriter } from '../bytes.ts';
-import { anyContainer, anyDotSet, bytesOf, containerOf, dot, dots, textsOf } from './causality-builders.ts';
 import { type Container, coordinateWrite, dotsOf, EMPTY_CONTAINER, fill, merge, mergeRemote } from './container.ts';
 import { addDot, type DotSet, dotSetOf, dotsIn, EMPTY_DOTS, isSubset, union } from './dot-set.ts';
 import { type HintedWrites, hintedWrites, mergeHinted, readHinted, sameHinted, writeHinted } from './hinted-writes.ts';

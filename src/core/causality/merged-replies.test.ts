@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { anyContainer, containerOf, dot, dots, textsOf } from '../../../test/support/causality.ts';
 import { logIndex, memberNumber } from '../ids.ts';
-import { anyContainer, containerOf, dot, dots, textsOf } from './causality-builders.ts';
 import { type Container, EMPTY_CONTAINER, fill, merge, mergeRemote, sameSiblings } from './container.ts';
 import { addDots, type DotSet, dotSetOf, dotsIn, EMPTY_DOTS, hasDot, restrictedTo } from './dot-set.ts';
 import { MergedReplies, NO_HIDDEN_WRITES } from './merged-replies.ts';

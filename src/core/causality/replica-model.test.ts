@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { runs } from '../../../test/times.ts';
+import { KEYS, World } from '../../../test/support/causal-world.ts';
+import { runs } from '../../../test/support/times.ts';
 import { merge } from './container.ts';
 import { type DotSet, EMPTY_DOTS, isSubset } from './dot-set.ts';
-import { KEYS, World } from './test-world.ts';
 
 const pick = fc.nat({ max: 1e6 });
 const anyKey = fc.constantFrom(...KEYS);

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { anyClock, damaged, dot, dots, floor } from '../../../test/support/causality.ts';
 import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import { logIndex, memberNumber, type Partition, partition } from '../ids.ts';
-import { anyClock, damaged, dot, dots, floor } from './causality-builders.ts';
 import { type DotSet, dotSetOf, dotsIn, EMPTY_DOTS, isSubset, union, without, withoutFloors } from './dot-set.ts';
 import {
   adoptableFloors,

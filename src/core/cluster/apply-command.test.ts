@@ -1,8 +1,5 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { NO_TIMESTAMP } from '../causality/timestamp.ts';
-import { logIndex, memberNumber, nodeId } from '../ids.ts';
-import { applyCommand, BUCKETS_MAX } from './apply-command.ts';
 import {
   bucketCommand,
   createCommand,
@@ -12,7 +9,10 @@ import {
   n1,
   n2,
   settingsCommand,
-} from './cluster-builders.ts';
+} from '../../../test/support/cluster-states.ts';
+import { NO_TIMESTAMP } from '../causality/timestamp.ts';
+import { logIndex, memberNumber, nodeId } from '../ids.ts';
+import { applyCommand, BUCKETS_MAX } from './apply-command.ts';
 import { STARTS_KEPT } from './cluster-state.ts';
 import type { Command, CreateCommand } from './command.ts';
 

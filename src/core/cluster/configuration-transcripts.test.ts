@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { vectorsFolder } from '../../../test/vectors.ts';
+import { vectorsFolder } from '../../../test/support/vectors.ts';
 import { type RaftId, raftId } from '../raft/types.ts';
 import type { MetadataConfiguration } from './cluster-state.ts';
 import { stepProblem } from './metadata-configuration.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { createCommand, History, incarnationCommand } from '../../../test/support/cluster-states.ts';
 import { nodeId } from '../ids.ts';
-import { createCommand, History, incarnationCommand } from './cluster-builders.ts';
 import { membersBefore } from './member-status.ts';
 
 it('a protocol version is known to all once each member has started with a release that speaks it', () => {

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { createCommand, History, incarnationCommand, n2 } from '../../../test/support/cluster-states.ts';
 import { logIndex, memberNumber } from '../ids.ts';
 import { type RaftId, raftId } from '../raft/types.ts';
-import { createCommand, History, incarnationCommand, n2 } from './cluster-builders.ts';
 import type { Member, MemberState, MetadataConfiguration } from './cluster-state.ts';
 import { isAssignedBefore, laterRaftId, nextConfiguration, stepProblem, VOTERS_MAX } from './metadata-configuration.ts';
 

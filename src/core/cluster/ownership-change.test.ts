@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { createCommand, History, incarnationCommand, n1 } from '../../../test/support/cluster-states.ts';
 import { type MemberNumber, memberNumber, nodeId } from '../ids.ts';
-import { createCommand, History, incarnationCommand, n1 } from './cluster-builders.ts';
 
 const n4 = nodeId('n4');
 const next = [1, 2, 4].map(memberNumber);

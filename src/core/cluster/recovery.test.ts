@@ -1,9 +1,16 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import {
+  bucketCommand,
+  createCommand,
+  History,
+  incarnationCommand,
+  n1,
+  n2,
+} from '../../../test/support/cluster-states.ts';
 import { actorOf } from '../causality/dot.ts';
 import { logIndex, memberNumber } from '../ids.ts';
 import { applyCommand } from './apply-command.ts';
-import { bucketCommand, createCommand, History, incarnationCommand, n1, n2 } from './cluster-builders.ts';
 import { laterRaftId, nextConfiguration } from './metadata-configuration.ts';
 import { newRecoveryId, recoveredState } from './recovery.ts';
 

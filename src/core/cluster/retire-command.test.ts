@@ -1,7 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { dots, floor } from '../causality/causality-builders.ts';
+import { dots, floor } from '../../../test/support/causality.ts';
+import {
+  createCommand,
+  done,
+  History,
+  incarnationCommand,
+  n2,
+  retireCommand,
+} from '../../../test/support/cluster-states.ts';
 import { logIndex, memberNumber, partition } from '../ids.ts';
-import { createCommand, done, History, incarnationCommand, n2, retireCommand } from './cluster-builders.ts';
 
 const rejected = (reason: string) => expect.objectContaining({ kind: 'refused', reason });
 const first = memberNumber(1);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { createCommand, History, incarnationCommand, n1, n2 } from '../../../test/support/cluster-states.ts';
 import { nodeId } from '../ids.ts';
 import type { BucketProperties } from './bucket-properties.ts';
-import { createCommand, History, incarnationCommand, n1, n2 } from './cluster-builders.ts';
 import type { ClusterSettings, StagedChange } from './cluster-state.ts';
 import { plannedOwnership, unfitQuorums, unknownNodeIn, withChanges, withStaged } from './staged-changes.ts';
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { actor, anyDotSet, dot, dots, versionOf } from '../../../test/support/causality.ts';
 import { ByteWriter } from '../bytes.ts';
-import { actor, anyDotSet, dot, dots, versionOf } from '../causality/causality-builders.ts';
 import type { Dot } from '../causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS, hasDot, isSubset, writeDotSet } from '../causality/dot-set.ts';
 import { timestampAt } from '../causality/timestamp.ts';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { dot } from '../causality/causality-builders.ts';
+import { dot } from '../../../test/support/causality.ts';
+import { asBefore050 } from '../../../test/support/legacy-receipts.ts';
 import { timestampAt } from '../causality/timestamp.ts';
-import { asBefore050 } from './earlier-receipts-builders.ts';
 import { decodeVersion, encodeVersion } from './version.ts';
 
 /** Written by release 0.4.0: the second write to a key, and then three in one round. */

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { anyDot, bytesOf, dot, versionOf } from '../causality/causality-builders.ts';
+import { anyDot, bytesOf, dot, versionOf } from '../../../test/support/causality.ts';
 import { formatDot } from '../causality/dot.ts';
 import { inOrder, type Sibling } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../causality/timestamp.ts';

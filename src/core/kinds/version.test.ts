@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { anyDot, damaged, versionOf } from '../../../test/support/causality.ts';
 import { DecodeError } from '../bytes.ts';
-import { anyDot, damaged, versionOf } from '../causality/causality-builders.ts';
 import type { Timestamp } from '../causality/timestamp.ts';
 import { expiryIn, isReceiptPage, mayExpire } from './encoded-version.ts';
 import type { Receipt } from './receipt.ts';

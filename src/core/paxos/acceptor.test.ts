@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { ballot, put, remove, versionBy } from '../../../test/support/paxos.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../causality/timestamp.ts';
 import {
   acceptNack,
@@ -9,7 +10,6 @@ import {
   remainingPromise,
 } from './acceptor.ts';
 import { NO_BALLOT, nextBallot } from './ballot.ts';
-import { ballot, put, remove, versionBy } from './paxos-builders.ts';
 
 const accepted = versionBy(put('v'), ballot(5));
 const acceptor = { promised: ballot(8), accepted, floor: NO_TIMESTAMP };

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
+import { ballot } from '../../../test/support/paxos.ts';
 import { ByteReader, ByteWriter } from '../bytes.ts';
 import type { Timestamp } from '../causality/timestamp.ts';
 import { ballotAt, compareBallots, NO_BALLOT, readBallot, writeBallot } from './ballot.ts';
-import { ballot } from './paxos-builders.ts';
 
 it('travels between nodes, also where it stands for all ballots up to a stamp', () => {
   for (const one of [NO_BALLOT, ballotAt(7 as Timestamp), ballot(7, 3)]) {

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { ballot, electorate, put, versionBy } from '../../../test/support/paxos.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { type Ballot, NO_BALLOT } from './ballot.ts';
 import { Electorate } from './electorate.ts';
-import { ballot, electorate, put, versionBy } from './paxos-builders.ts';
 
 const [old, later] = [versionBy(put('old'), ballot(5)), versionBy(put('later'), ballot(7, 2))];
 type Owners = readonly (readonly [string, Sibling | undefined, Ballot?])[];

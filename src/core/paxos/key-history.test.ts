@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { ballot, put, versionBy } from '../../../test/support/paxos.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, timestampAt } from '../causality/timestamp.ts';
 import { decodeVersion, encodeVersion } from '../kinds/version.ts';
 import { KeyHistory } from './key-history.ts';
-import { ballot, put, versionBy } from './paxos-builders.ts';
 
 const SECOND_MS = 1000;
 

@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { asBefore050 } from '../../../test/support/legacy-receipts.ts';
+import { ballot, put, remove, versionBy } from '../../../test/support/paxos.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { timestampAt } from '../causality/timestamp.ts';
-import { asBefore050 } from '../kinds/earlier-receipts-builders.ts';
 import { inheritedReceipts, receiptLogOf, receiptsIn } from './linearizable-receipts.ts';
 import { reproposedVersion } from './linearizable-write.ts';
-import { ballot, put, remove, versionBy } from './paxos-builders.ts';
 import { VersionChain } from './version-chain.ts';
 
 const at = (ms: number) => ballot(timestampAt(ms));

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { ballot, put, remove, versionBy } from '../../../test/support/paxos.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { timestampAt } from '../causality/timestamp.ts';
 import { RECEIPTS_MS } from '../kinds/receipts.ts';
@@ -12,7 +13,6 @@ import {
   verdictOn,
   writeDotOf,
 } from './linearizable-write.ts';
-import { ballot, put, remove, versionBy } from './paxos-builders.ts';
 
 const first = versionBy(put('a'), ballot(1));
 const second = versionBy(put('b'), ballot(2), first);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { runPaxos } from '../../../test/paxos/paxos-schedule.ts';
-import { times } from '../../../test/times.ts';
+import { times } from '../../../test/support/times.ts';
 
 const SCHEDULES = times({ quick: 300, all: 1000, long: 200_000 });
 

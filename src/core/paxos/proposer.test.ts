@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { swapFor } from '../../../test/paxos/paxos-request.ts';
+import { ballot, electorate, put, request, versionBy } from '../../../test/support/paxos.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { timestampAt } from '../causality/timestamp.ts';
 import { decodeVersion, headOf } from '../kinds/version.ts';
@@ -7,7 +8,6 @@ import { NO_BALLOT, nextBallot } from './ballot.ts';
 import { KeyHistory } from './key-history.ts';
 import { receiptsIn } from './linearizable-receipts.ts';
 import { GENERATED_PREFIX, type LinearizableWrite, type Verdict, writeDotOf } from './linearizable-write.ts';
-import { ballot, electorate, put, request, versionBy } from './paxos-builders.ts';
 import { type ProposedRequest, Proposer } from './proposer.ts';
 
 const owners = electorate('abc');

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { seededRandom } from '../../rpc/test-ports.ts';
+import { seededRandom } from '../../../test/support/rpc-ports.ts';
 import { type LatencyModel, QuorumSimulation, type Run } from './quorum-simulation.ts';
 
 /** Each function draws the latency of one message in ms. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../rpc/test-ports.ts';
+import { seededRandom } from '../../../test/support/rpc-ports.ts';
 import { QuorumSimulation } from './quorum-simulation.ts';
 import { type NodeLatencies, SAMPLES_MIN, StoreModel } from './store-model.ts';
 

@@ -1,10 +1,10 @@
 import { type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { createInterface } from 'node:readline';
 import { afterEach, describe, expect, test } from 'vitest';
+import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
+import { ManualClock } from '../../../test/support/manual-clock.ts';
+import { WaitingStore } from '../../../test/support/memory-stores.ts';
 import { MemoryStore } from '../../serving/memory-store.ts';
-import { ManualClock } from '../../system/manual-clock.ts';
-import { startHttp, type TestServer } from '../test-edge.ts';
-import { WaitingStore } from '../test-stores.ts';
 
 const edges: TestServer[] = [];
 afterEach(async () => {

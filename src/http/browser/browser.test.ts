@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { startHttp, type TestServer } from '../test-edge.ts';
+import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
 
 const isThere = spawnSync('chromium', ['--version']).status === 0;
 const OPERATOR = 'qt_operator_0123456789012345678901234567890123456789012';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { startHttp, type TestServer } from '../test-edge.ts';
+import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
 
 const BROWSER = 'User-Agent: Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0';
 const APP = 'https://app.example';

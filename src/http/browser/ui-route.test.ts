@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { startHttp, type TestServer } from '../test-edge.ts';
+import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
 import { readUiFiles } from './ui-route.ts';
 
 const HTML = ['Accept: text/html,application/xhtml+xml;q=0.9'];

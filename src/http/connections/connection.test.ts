@@ -2,12 +2,19 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
+import {
+  connectTo,
+  readResponses,
+  requestBytes,
+  startHttp,
+  type TestResponse,
+  type TestServer,
+} from '../../../test/support/http-server.ts';
 import type { GetRequest, GetResult, SiblingView, WriteRequest, WriteResult } from '../../coordinator/api.ts';
 import { actorOf } from '../../core/causality/dot.ts';
 import { logIndex, memberNumber } from '../../core/ids.ts';
 import { MemoryStore } from '../../serving/memory-store.ts';
 import type { HttpLimits } from '../http-limits.ts';
-import { connectTo, readResponses, requestBytes, startHttp, type TestResponse, type TestServer } from '../test-edge.ts';
 
 const MIB = 1024 * 1024;
 const DOT = { actor: actorOf(memberNumber(1), logIndex(1)), counter: 1 };

@@ -1,8 +1,5 @@
 import type { Socket } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
-import type { GetRequest, GetResult } from '../../coordinator/api.ts';
-import { MemoryStore } from '../../serving/memory-store.ts';
-import type { HttpLimits } from '../http-limits.ts';
 import {
   connectTo,
   parseResponses,
@@ -12,8 +9,11 @@ import {
   startHttp,
   type TestResponse,
   type TestServer,
-} from '../test-edge.ts';
-import { LargeStore, LateStore, WaitingStore } from '../test-stores.ts';
+} from '../../../test/support/http-server.ts';
+import { LargeStore, LateStore, WaitingStore } from '../../../test/support/memory-stores.ts';
+import type { GetRequest, GetResult } from '../../coordinator/api.ts';
+import { MemoryStore } from '../../serving/memory-store.ts';
+import type { HttpLimits } from '../http-limits.ts';
 
 /** Longer than any test runs: what ends earlier did not wait for this timeout. */
 const LONG_MS = 600_000;

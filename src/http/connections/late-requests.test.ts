@@ -1,12 +1,19 @@
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import {
+  connectTo,
+  httpOptions,
+  parseResponses,
+  readUntil,
+  requestBytes,
+  type TestResponse,
+} from '../../../test/support/http-server.ts';
+import { ManualClock } from '../../../test/support/manual-clock.ts';
+import { WaitingStore } from '../../../test/support/memory-stores.ts';
 import { PauseDetector } from '../../membership/heartbeats.ts';
-import { ManualClock } from '../../system/manual-clock.ts';
 import { DEFAULT_HTTP_LIMITS } from '../http-limits.ts';
 import { createHttpServer, type HttpServer } from '../server.ts';
-import { connectTo, httpOptions, parseResponses, readUntil, requestBytes, type TestResponse } from '../test-edge.ts';
-import { WaitingStore } from '../test-stores.ts';
 
 const TIMEOUT_MS = DEFAULT_HTTP_LIMITS.requestTimeoutMs;
 const JSON_TYPE = 'Content-Type: application/json';

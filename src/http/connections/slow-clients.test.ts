@@ -1,7 +1,5 @@
 import { once } from 'node:events';
 import { afterEach, describe, expect, test } from 'vitest';
-import { MemoryStore } from '../../serving/memory-store.ts';
-import type { HttpLimits } from '../http-limits.ts';
 import {
   connectTo,
   readResponses,
@@ -10,8 +8,10 @@ import {
   startHttp,
   type TestResponse,
   type TestServer,
-} from '../test-edge.ts';
-import { WaitingStore } from '../test-stores.ts';
+} from '../../../test/support/http-server.ts';
+import { WaitingStore } from '../../../test/support/memory-stores.ts';
+import { MemoryStore } from '../../serving/memory-store.ts';
+import type { HttpLimits } from '../http-limits.ts';
 
 const MIB = 1024 * 1024;
 

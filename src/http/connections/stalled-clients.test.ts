@@ -1,8 +1,8 @@
 /** Clients that request much and read nothing: what is held for them is counted, and kept within the limit. */
 import type { Socket } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
-import { connectTo, requestBytes, startHttp, type TestServer } from '../test-edge.ts';
-import { LARGE_BYTES, LargeStore } from '../test-stores.ts';
+import { connectTo, requestBytes, startHttp, type TestServer } from '../../../test/support/http-server.ts';
+import { LARGE_BYTES, LargeStore } from '../../../test/support/memory-stores.ts';
 
 const LIMIT = 3 * LARGE_BYTES;
 

@@ -2,11 +2,11 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import { afterEach, describe, expect, it } from 'vitest';
+import { connectTo, httpOptions, readResponses, requestBytes } from '../../../test/support/http-server.ts';
+import { LARGE_BYTES, LargeStore, WaitingStore } from '../../../test/support/memory-stores.ts';
 import { MemoryStore } from '../../serving/memory-store.ts';
 import { type Certificate, certificateAuthority } from '../../system/certificate-authority.ts';
 import { createHttpServer, type HttpServer } from '../server.ts';
-import { connectTo, httpOptions, readResponses, requestBytes } from '../test-edge.ts';
-import { LARGE_BYTES, LargeStore, WaitingStore } from '../test-stores.ts';
 import { TlsPort } from './tls-port.ts';
 
 const authority = certificateAuthority(Buffer.alloc(32, 1));

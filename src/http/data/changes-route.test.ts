@@ -1,10 +1,10 @@
 import type { Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
+import { connectTo, readUntil, requestBytes, startHttp, type TestServer } from '../../../test/support/http-server.ts';
+import { ManualClock } from '../../../test/support/manual-clock.ts';
 import type { FeedRequest, FeedStep } from '../../coordinator/change-feed.ts';
 import { StoreError } from '../../errors.ts';
 import { MemoryStore } from '../../serving/memory-store.ts';
-import { ManualClock } from '../../system/manual-clock.ts';
-import { connectTo, readUntil, requestBytes, startHttp, type TestServer } from '../test-edge.ts';
 
 const edges: TestServer[] = [];
 afterEach(async () => {

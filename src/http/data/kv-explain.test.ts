@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../coordinator/api.ts';
 import type { ReadExplanation, WriteExplanation } from '../../coordinator/explanation.ts';
 import { epoch, nodeId } from '../../core/ids.ts';
 import { StoreError } from '../../errors.ts';
 import { MemoryStore } from '../../serving/memory-store.ts';
-import { startHttp, type TestServer } from '../test-edge.ts';
 
 const READ: ReadExplanation = {
   ...{ kind: 'read', coordinator: nodeId('n1'), epoch: epoch(1), required: 1 },

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { startHttp, type TestServer } from '../test-edge.ts';
+import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
 
 let http: TestServer;
 beforeAll(async () => {

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
+import { RecordingStore } from '../../../test/support/memory-stores.ts';
 import { parseDot } from '../../core/causality/dot.ts';
 import { DELETE } from '../../core/key-change.ts';
-import { startHttp, type TestServer } from '../test-edge.ts';
-import { RecordingStore } from '../test-stores.ts';
 import { readQuery } from './query-parameters.ts';
 
 const store = new RecordingStore();

@@ -1,7 +1,5 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { WriteRequest, WriteResult } from '../../coordinator/api.ts';
-import { MemoryStore } from '../../serving/memory-store.ts';
 import {
   connectTo,
   parseResponses,
@@ -10,7 +8,9 @@ import {
   requestBytes,
   startHttp,
   type TestServer,
-} from '../test-edge.ts';
+} from '../../../test/support/http-server.ts';
+import type { WriteRequest, WriteResult } from '../../coordinator/api.ts';
+import { MemoryStore } from '../../serving/memory-store.ts';
 import { parseJson } from './request-body.ts';
 
 class CountingStore extends MemoryStore {

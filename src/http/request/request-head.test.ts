@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { connectTo, requestBytes, startHttp, type TestServer } from '../test-edge.ts';
+import { connectTo, requestBytes, startHttp, type TestServer } from '../../../test/support/http-server.ts';
 
 let http: TestServer;
 beforeAll(async () => {

@@ -1,10 +1,10 @@
 import { beforeAll, describe, expect, it } from 'vitest';
+import { httpOptions } from '../../../test/support/http-server.ts';
 import { parseDot } from '../../core/causality/dot.ts';
 import type { Condition } from '../../core/paxos/linearizable-write.ts';
 import { StoreError } from '../../errors.ts';
 import { MemoryStore } from '../../serving/memory-store.ts';
 import { HttpContext } from '../http-context.ts';
-import { httpOptions } from '../test-edge.ts';
 import { noHeaders } from './request-headers.ts';
 import { writeCondition } from './write-condition.ts';
 

@@ -2,9 +2,9 @@ import { createServer, ServerResponse } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
+import { requestBytes } from '../../../test/support/http-server.ts';
 import { StoreError } from '../../errors.ts';
 import { Incoming, RequestContext } from '../request/request-context.ts';
-import { requestBytes } from '../test-edge.ts';
 import { sendProblem } from './response.ts';
 
 test.each(['GET', 'PUT'])(

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { encoded, startRedis, TestClient } from '../../../test/support/redis-server.ts';
 import type { GetRequest, GetResult } from '../../coordinator/api.ts';
 import { StoreError } from '../../errors.ts';
 import { MemoryStore } from '../../serving/memory-store.ts';
-import { encoded, startRedis, TestClient } from '../test-redis.ts';
 
 let redis: Awaited<ReturnType<typeof startRedis>>;
 let client: TestClient;

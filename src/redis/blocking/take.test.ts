@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { runs } from '../../../test/times.ts';
+import { runs } from '../../../test/support/times.ts';
 import { type Entry, NEVER } from '../value.ts';
 import { type End, fingerprintOf, type Item, itemsFrom, putBack, TAKE, takenIn } from './take.ts';
 

@@ -1,5 +1,5 @@
 import { beforeEach, expect, it } from 'vitest';
-import { TestKey } from './test-key.ts';
+import { TestKey } from '../../../test/support/redis-key.ts';
 
 let key: TestKey;
 beforeEach(() => {

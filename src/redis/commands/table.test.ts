@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { runs } from '../../../test/times.ts';
+import { TestKey } from '../../../test/support/redis-key.ts';
+import { runs } from '../../../test/support/times.ts';
 import { COMMANDS_ON_KEYS } from './table.ts';
-import { TestKey } from './test-key.ts';
 
 const SEEDS = [
   'SET 5',

@@ -1,8 +1,8 @@
 import { beforeAll, expect, it } from 'vitest';
-import { InProcessCluster } from '../../../test/in-process-cluster.ts';
-import { isReply } from '../../../test/messages.ts';
-import { get } from '../../../test/requests.ts';
-import { httpOptions } from '../../http/test-edge.ts';
+import { httpOptions } from '../../../test/support/http-server.ts';
+import { InProcessCluster } from '../../../test/support/in-process-cluster.ts';
+import { isReply } from '../../../test/support/messages.ts';
+import { get } from '../../../test/support/requests.ts';
 import { MemoryStore } from '../../serving/memory-store.ts';
 import { Buckets } from '../buckets.ts';
 import { COMMANDS_ON_KEYS } from '../commands/table.ts';

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { startRedis, TestClient } from '../test-redis.ts';
+import { startRedis, TestClient } from '../../../test/support/redis-server.ts';
 
 let redis: Awaited<ReturnType<typeof startRedis>>;
 let client: TestClient;

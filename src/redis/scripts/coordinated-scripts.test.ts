@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { InProcessCluster } from '../../../test/in-process-cluster.ts';
-import { isReply } from '../../../test/messages.ts';
-import { get } from '../../../test/requests.ts';
+import { InProcessCluster } from '../../../test/support/in-process-cluster.ts';
+import { isReply } from '../../../test/support/messages.ts';
+import { get } from '../../../test/support/requests.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../../protocol.ts';
 import { encodeReply } from '../reply.ts';
 import { decodeReplies, repliesFromSummary, updateOf } from '../update.ts';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { TestKey } from '../commands/test-key.ts';
+import { TestKey } from '../../../test/support/redis-key.ts';
 
 let key: TestKey;
 beforeEach(() => {

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { startRedis, TestClient } from '../test-redis.ts';
+import { startRedis, TestClient } from '../../../test/support/redis-server.ts';
 
 let redis: Awaited<ReturnType<typeof startRedis>>;
 let client: TestClient;

@@ -1,7 +1,7 @@
 import { on } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Program } from '../../child-process.ts';
 import type { Dice } from '../../simulator/chance.ts';
+import type { Program } from '../../support/child-process.ts';
 import type { RealCluster } from '../real-cluster.ts';
 import type { DiskImage } from './disk-image.ts';
 import type { Findings } from './fault-report.ts';

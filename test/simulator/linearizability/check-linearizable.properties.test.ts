@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { runs } from '../../times.ts';
+import { runs } from '../../support/times.ts';
 import { checkLinearizable } from './check-linearizable.ts';
 import {
   casRegister,

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { vectorsFolder } from '../../vectors.ts';
+import { vectorsFolder } from '../../support/vectors.ts';
 import { checkLinearizable } from './check-linearizable.ts';
 import { casRegister, keyValue } from './model.ts';
 import { type EtcdValue, parseEtcdLog, parseKeyValueLog } from './porcupine-histories.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { actor, floor } from '../../../../test/support/causality.ts';
+import { add, increment, remove, TypedCopy } from '../../../../test/support/crdts.ts';
 import { repairSiblings } from '../../causality/anti-entropy.ts';
-import { actor, floor } from '../../causality/causality-builders.ts';
 import { dotSetOf } from '../../causality/dot-set.ts';
-import { add, increment, remove, TypedCopy } from './datatypes-builders.ts';
 import { mergedValues } from './merged-value.ts';
 import type { Step } from './operation.ts';
 import { fieldHash } from './receipt-list.ts';

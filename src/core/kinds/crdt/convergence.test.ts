@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { runs } from '../../../../test/times.ts';
-import { actor, floor } from '../../causality/causality-builders.ts';
+import { actor, floor } from '../../../../test/support/causality.ts';
+import { add, assign, increment, remove, type Sent, TypedCopy } from '../../../../test/support/crdts.ts';
+import { runs } from '../../../../test/support/times.ts';
 import { actorIncarnation, type Dot } from '../../causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, equalDotSets, hasDot, union } from '../../causality/dot-set.ts';
 import type { OperationContext } from './apply-operation.ts';
-import { add, assign, increment, remove, type Sent, TypedCopy } from './datatypes-builders.ts';
 import { decodeEntries } from './entries.ts';
 import type { Step } from './operation.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { actor } from '../../causality/causality-builders.ts';
-import { increment, TypedCopy } from './datatypes-builders.ts';
+import { actor } from '../../../../test/support/causality.ts';
+import { increment, TypedCopy } from '../../../../test/support/crdts.ts';
 import { decodeEntries } from './entries.ts';
 
 const LIFE_MS = 600_000;

@@ -1,14 +1,14 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { runs } from '../../../../test/times.ts';
-import { actor } from '../../causality/causality-builders.ts';
+import { actor } from '../../../../test/support/causality.ts';
+import { add, assign, increment, remove } from '../../../../test/support/crdts.ts';
+import { runs } from '../../../../test/support/times.ts';
 import { type Container, EMPTY_CONTAINER, replaceCovered } from '../../causality/container.ts';
 import type { Actor } from '../../causality/dot.ts';
 import { EMPTY_DOTS } from '../../causality/dot-set.ts';
 import { difference, LONG_LIST } from '../../causality/sibling-list.ts';
 import type { Timestamp } from '../../causality/timestamp.ts';
 import { applyOperation, type OperationContext, type OperationDelta } from './apply-operation.ts';
-import { add, assign, increment, remove } from './datatypes-builders.ts';
 import { affectedBy, moveIndex } from './entry-index.ts';
 import type { Operation, Step } from './operation.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { add, assign, increment, remove } from '../../../../test/support/crdts.ts';
 import type { CrdtType } from '../version.ts';
 import { CRDT_RULES } from './crdt-rules.ts';
-import { add, assign, increment, remove } from './datatypes-builders.ts';
 import { decodeOperation, encodeOperation } from './operation.ts';
 
 const read = (type: CrdtType, input: unknown) =>

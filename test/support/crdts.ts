@@ -1,0 +1,137 @@
+import { type Container, mergeRemote, replaceCovered, strip } from '../../src/core/causality/container.ts';
+import { type Actor, type Dot, sameDot } from '../../src/core/causality/dot.ts';
+import { addDots, type DotSet, union } from '../../src/core/causality/dot-set.ts';
+import { checkReplaced, MissingVersions } from '../../src/core/causality/partial-container.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../../src/core/causality/timestamp.ts';
+import { applyOperation, type OperationContext } from '../../src/core/kinds/crdt/apply-operation.ts';
+import { withoutExpiredEntries } from '../../src/core/kinds/crdt/crdt-kind.ts';
+import { decodeEntries } from '../../src/core/kinds/crdt/entries.ts';
+import { mergedValues } from '../../src/core/kinds/crdt/merged-value.ts';
+import type { Operation, Step } from '../../src/core/kinds/crdt/operation.ts';
+import { mayContinue } from '../../src/core/kinds/crdt/sums.ts';
+import type { IsStable } from '../../src/core/kinds/kind.ts';
+import { lastTimestamp, reduce, visible } from '../../src/core/kinds/reduction.ts';
+import { ReplicaCopy } from './causality.ts';
+
+export const increment = (by: number, field = ''): Step => ({ kind: 'increment', field, by });
+export const add = (member: string, field = ''): Step => ({ kind: 'add', field, member });
+export const remove = (member: string | undefined, field = ''): Step => ({ kind: 'remove', field, member });
+export const assign = (field: string, value: unknown): Step => ({ kind: 'assign', field, json: JSON.stringify(value) });
+
+export interface Sent {
+  /** What the operation has changed. */
+  readonly change: Container;
+  /** For owners that have missed earlier writes. */
+  readonly whole: Container;
+  readonly dots: readonly Dot[];
+}
+
+/** One owner's copy of a key with a data type, changed as a replica changes it. */
+export class TypedCopy {
+  readonly copy = new ReplicaCopy();
+  nowMs = 0;
+  private before: { readonly stored: Container; readonly causalClock: DotSet } | undefined;
+  private lastTimestamp = NO_TIMESTAMP;
+
+  constructor(public actor: Actor) {}
+
+  get siblings() {
+    return this.copy.stored().siblings;
+  }
+
+  /** The value, parsed from JSON. Undefined if there is none. */
+  get value(): unknown {
+    const [value] = mergedValues(visible(this.siblings, NO_TIMESTAMP, this.nowMs));
+    return value === undefined ? undefined : JSON.parse(value.json);
+  }
+
+  /** The facts that a client learns from a read. */
+  read(): Pick<OperationContext, 'context' | 'sums'> {
+    return { context: this.copy.filled().context, sums: mergedValues(this.siblings).flatMap(({ sums }) => sums) };
+  }
+
+  /** Undoes the last operation, as a power cut just before its flush does. */
+  forgetLast(): void {
+    if (this.before !== undefined) this.copy.keep(this.before.stored, this.before.causalClock);
+  }
+
+  /** Applies the operation, and returns what the other owners are sent. */
+  operate(operation: Operation, more: Partial<OperationContext> = {}): Sent {
+    const { copy, actor, nowMs } = this;
+    const dot = this.nextDot();
+    const stored = copy.stored();
+    this.before = { stored, causalClock: copy.causalClock };
+    this.lastTimestamp = timestampAfter(
+      Math.max(this.lastTimestamp, lastTimestamp(stored.siblings)) as Timestamp,
+      nowMs,
+    );
+    const { covered, added } = applyOperation(stored.siblings, operation, {
+      ...{ dot, nowMs, causalClock: copy.causalClock, context: undefined, expiresMs: undefined, receipt: undefined },
+      sums: [],
+      timestamp: this.lastTimestamp,
+      continues: (earlier) => mayContinue(copy.causalClock, { actor, counter: dot.counter }, earlier),
+      ...more,
+    });
+    const dots = added.length === 0 ? [dot] : added.map((one) => one.dot);
+    this.keep(replaceCovered(stored, copy.causalClock, covered, added), dots);
+    return { change: { siblings: added, context: addDots(covered, dots) }, whole: copy.filled(), dots };
+  }
+
+  take(sent: Sent): void {
+    const [mine, { causalClock }] = [this.copy.stored(), this.copy];
+    const merged = mergeRemote(mine, causalClock, this.known(sent), sent.dots);
+    if (merged !== undefined) this.keep(merged.stored, merged.added);
+  }
+
+  private known({ change, whole, dots }: Sent): Container {
+    try {
+      checkReplaced(change, dots, this.copy.causalClock);
+      return change;
+    } catch (error) {
+      if (error instanceof MissingVersions) return whole;
+      throw error;
+    }
+  }
+
+  /** Drops what has ended. By default all owners know every write. */
+  dropExpired(isStable: IsStable = () => true): void {
+    const { siblings, context } = this.copy.stored();
+    const left = withoutExpiredEntries(siblings, this.nowMs, isStable);
+    this.copy.keep({ siblings: left.siblings, context }, this.copy.causalClock);
+  }
+
+  /** A full comparison. */
+  takeAllFrom(other: TypedCopy): void {
+    this.take({ change: other.copy.filled(), whole: other.copy.filled(), dots: [] });
+    this.takeClock(other.copy.causalClock);
+  }
+
+  takeClock(causalClock: DotSet): void {
+    const all = union(this.copy.causalClock, causalClock);
+    this.copy.keep(strip(this.copy.stored(), all), all);
+  }
+
+  /** The first dot of the operation whose receipt has this fingerprint. */
+  receiptOf(fingerprint: number): Dot | undefined {
+    for (const { sibling, list } of decodeEntries(this.siblings).receipts) {
+      const [receipt] = list.with(fingerprint);
+      if (receipt !== undefined) return { actor: sibling.dot.actor, counter: receipt.counter };
+    }
+    return undefined;
+  }
+
+  has(dot: Dot): boolean {
+    return this.siblings.some((one) => sameDot(one.dot, dot));
+  }
+
+  private nextDot(): Dot {
+    return {
+      actor: this.actor,
+      counter: (this.copy.causalClock.find(({ actor }) => actor === this.actor)?.runs.at(-1) ?? 0) + 1,
+    };
+  }
+
+  private keep({ siblings, context }: Container, dots: readonly Dot[]): void {
+    this.copy.keep({ siblings: reduce(siblings, NO_TIMESTAMP), context }, addDots(this.copy.causalClock, dots));
+  }
+}

@@ -1,0 +1,23 @@
+import { ByteReader, ByteWriter } from '../../src/core/bytes.ts';
+import { writeDot } from '../../src/core/causality/dot.ts';
+import { HAS_TIMESTAMPS, roundOffset } from '../../src/core/kinds/encoded-version.ts';
+import { RADIX, TIMESTAMPS } from '../../src/core/kinds/legacy-receipts.ts';
+import { readReceipts } from '../../src/core/kinds/receipt.ts';
+
+/** Encodes an agreed version as release 0.4.0 has stored it, for tests that read such versions. */
+export function asBefore050(version: Uint8Array): Uint8Array {
+  const place = roundOffset(version);
+  if (place === 0) return version;
+  const source = new ByteReader(version.subarray(place));
+  const round = source.varint();
+  const receipts = readReceipts(source, true);
+  const distances = receipts.map(({ timestamp }, index) => timestamp - (receipts[index - 1]?.timestamp ?? 0));
+  const idempotencyKey = TIMESTAMPS + distances.map((distance) => distance.toString(RADIX)).join(' ');
+  const timestamps = receipts.slice(-1).map((last) => ({ ...last, idempotencyKey, digest: round }));
+  const out = new ByteWriter().raw(version.subarray(0, place)).varint(receipts.length + 1);
+  for (const { idempotencyKey, digest, dot } of [...receipts, ...timestamps])
+    writeDot(out.string(idempotencyKey).u32(digest), dot);
+  const earlier = out.raw(source.rest()).copy();
+  earlier[1] = (earlier[1] ?? 0) & ~HAS_TIMESTAMPS;
+  return earlier;
+}

@@ -1,0 +1,232 @@
+/** The store's devices in memory: they simulate power cuts, and a test or simulator controls when operations take effect. */
+import type {
+  LogDevice,
+  LogSegment,
+  StateEntry,
+  StateSpace,
+  StateTable,
+  StateWrite,
+} from '../../src/storage/devices.ts';
+
+/**
+ * A log in memory that knows which of its bytes would survive a power cut.
+ *
+ * Every operation awaits `settle` before it takes effect, so that a test or a simulator controls their time and order; if it rejects, the operation
+ * fails.
+ */
+export class MemoryLogDevice implements LogDevice {
+  private readonly segments = new Map<number, MemorySegment>();
+
+  constructor(
+    readonly segmentBytes: number,
+    private readonly settle: Settle = atOnce,
+  ) {}
+
+  async list(): Promise<readonly number[]> {
+    return [...this.segments.keys()].sort((a, b) => a - b);
+  }
+
+  async create(number: number, bytes: number): Promise<LogSegment> {
+    await this.settle('create');
+    return this.add(number, Buffer.alloc(bytes));
+  }
+
+  async open(number: number): Promise<LogSegment> {
+    const segment = this.segments.get(number);
+    if (segment === undefined) throw new Error(`there is no segment ${number}`);
+    return segment;
+  }
+
+  async close(): Promise<void> {}
+
+  /**
+   * The device after a power cut at this moment. For each write that was not flushed, complete or not, `kept` returns how many of its bytes have
+   * reached the disk. The new device is independent of this one.
+   */
+  afterPowerCut(kept: (writeBytes: number) => number, settle?: Settle): MemoryLogDevice {
+    const device = new MemoryLogDevice(this.segmentBytes, settle);
+    for (const [number, segment] of this.segments) device.add(number, segment.survivor(kept));
+    return device;
+  }
+
+  /** The device after a crash of the process: it shows everything that was written, flushed or not, and a power cut may still lose it. */
+  afterProcessCrash(settle?: Settle): MemoryLogDevice {
+    const device = new MemoryLogDevice(this.segmentBytes, settle);
+    for (const [number, segment] of this.segments)
+      segment.copyTo(
+        device.add(
+          number,
+          segment.survivor(() => 0),
+        ),
+      );
+    return device;
+  }
+
+  /** The device after a failed flush and a crash of the process: the operating system shows what was written, and considers it flushed. */
+  afterFailedFlush(settle?: Settle): MemoryLogDevice {
+    const device = this.afterProcessCrash(settle);
+    for (const segment of device.segments.values()) segment.forgetUnflushed();
+    return device;
+  }
+
+  /** The bytes of a segment as the operating system shows them; for tests that damage them. */
+  bytesOf(number: number): Buffer {
+    const segment = this.segments.get(number);
+    if (segment === undefined) throw new Error(`there is no segment ${number}`);
+    return segment.present;
+  }
+
+  private add(number: number, content: Buffer): MemorySegment {
+    const segment = new MemorySegment(number, content, this.segments, this.settle);
+    this.segments.set(number, segment);
+    return segment;
+  }
+}
+
+export type DeviceOperation = 'create' | 'write' | 'sync' | 'renumber' | 'remove' | 'commit';
+export type Settle = (operation: DeviceOperation) => Promise<void>;
+
+const atOnce: Settle = () => Promise.resolve();
+
+interface UnflushedWrite {
+  readonly offset: number;
+  readonly bytes: Uint8Array;
+}
+
+class MemorySegment implements LogSegment {
+  /** The content that a process sees, flushed or not. */
+  readonly present: Buffer;
+  private readonly flushed: Buffer;
+  private unflushed: UnflushedWrite[] = [];
+
+  constructor(
+    public number: number,
+    content: Buffer,
+    private readonly siblings: Map<number, MemorySegment>,
+    private readonly settle: Settle,
+  ) {
+    this.flushed = content;
+    this.present = Buffer.from(content);
+  }
+
+  get bytes(): number {
+    return this.present.length;
+  }
+
+  get name(): string {
+    return `segment ${this.number}`;
+  }
+
+  async read(offset: number, length: number): Promise<Uint8Array> {
+    return Uint8Array.prototype.slice.call(this.present, offset, offset + length);
+  }
+
+  async write(offset: number, bytes: Uint8Array): Promise<void> {
+    const copy = Uint8Array.from(bytes);
+    // A write in progress may be partly on the disk.
+    this.unflushed.push({ offset, bytes: copy });
+    await this.settle('write');
+    this.present.set(copy, offset);
+  }
+
+  async sync(): Promise<void> {
+    const covered = new Set(this.unflushed);
+    await this.settle('sync');
+    for (const { offset, bytes } of covered) this.flushed.set(bytes, offset);
+    this.unflushed = this.unflushed.filter((write) => !covered.has(write));
+  }
+
+  async renew(content: Uint8Array): Promise<void> {
+    await this.settle('create');
+    this.present.set(content);
+    this.flushed.set(content);
+    this.unflushed = [];
+  }
+
+  async renumber(number: number): Promise<void> {
+    await this.settle('renumber');
+    this.siblings.delete(this.number);
+    this.number = number;
+    this.siblings.set(number, this);
+  }
+
+  async remove(): Promise<void> {
+    await this.settle('remove');
+    this.siblings.delete(this.number);
+  }
+
+  copyTo(next: MemorySegment): void {
+    next.present.set(this.present);
+    next.unflushed = [...this.unflushed];
+    for (const { offset, bytes } of next.unflushed) next.present.set(bytes, offset);
+  }
+
+  forgetUnflushed(): void {
+    this.unflushed = [];
+  }
+
+  survivor(kept: (writeBytes: number) => number): Buffer {
+    const content = Buffer.from(this.flushed);
+    for (const { offset, bytes } of this.unflushed) content.set(bytes.subarray(0, kept(bytes.length)), offset);
+    return content;
+  }
+}
+
+/** The state table in memory: only committed data survives a power cut. */
+export class MemoryStateTable implements StateTable {
+  constructor(
+    private readonly settle: Settle = () => Promise.resolve(),
+    /** Keys as Latin-1 strings, which compare like bytes. */
+    private readonly entries = new Map<string, Uint8Array>(),
+  ) {}
+
+  get(key: Uint8Array): Uint8Array | undefined {
+    const value = this.entries.get(textOf(key));
+    return value === undefined ? undefined : Buffer.from(value);
+  }
+
+  *range(start: Uint8Array, end: Uint8Array): Generator<StateEntry, void> {
+    const [from, to] = [textOf(start), textOf(end)];
+    const found: (readonly [string, Uint8Array])[] = [];
+    for (const entry of this.entries) if (entry[0] >= from && entry[0] < to) found.push(entry);
+    found.sort(([a], [b]) => (a < b ? -1 : 1));
+    for (const [key, value] of found) yield { key: Buffer.from(key, 'latin1'), value: Buffer.from(value) };
+  }
+
+  count(start: Uint8Array, end: Uint8Array): number {
+    const [from, to] = [textOf(start), textOf(end)];
+    let count = 0;
+    for (const key of this.entries.keys()) if (key >= from && key < to) count++;
+    return count;
+  }
+
+  async write(batch: readonly StateWrite[]): Promise<void> {
+    await this.settle('commit');
+    for (const { key, value } of batch) {
+      if (value === undefined) this.entries.delete(textOf(key));
+      else this.entries.set(textOf(key), Uint8Array.from(value));
+    }
+  }
+
+  /** Damages a record, as a disk may do: replaces its bytes, or removes it. */
+  spoil(key: Uint8Array, value: Uint8Array | undefined): void {
+    if (value === undefined) this.entries.delete(textOf(key));
+    else this.entries.set(textOf(key), Uint8Array.from(value));
+  }
+
+  space(): StateSpace {
+    const bytes = [...this.entries].reduce((sum, [key, value]) => sum + key.length + value.length, 0);
+    return { bytes, reusable: 0, ahead: 0 };
+  }
+
+  async close(): Promise<void> {}
+
+  /** The table after a power cut at this moment. */
+  afterPowerCut(settle?: Settle): MemoryStateTable {
+    return new MemoryStateTable(settle, new Map(this.entries));
+  }
+}
+
+function textOf(key: Uint8Array): string {
+  return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1');
+}

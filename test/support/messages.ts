@@ -1,0 +1,54 @@
+/** What travels between nodes, as far as tests tell it apart. */
+import { unpack } from 'msgpackr';
+import { ByteReader } from '../../src/core/bytes.ts';
+import { METHOD } from '../../src/protocol.ts';
+import { ENVELOPE } from '../../src/rpc/envelope.ts';
+
+/** The method of a request; undefined for everything else. */
+export const requestMethod = (message: Uint8Array): number | undefined => requestOf(message)?.method;
+
+/** Undefined for everything that is no request. */
+export function requestOf(message: Uint8Array): { readonly method: number; readonly body: ByteReader } | undefined {
+  const reader = new ByteReader(withoutTimestamp(message));
+  if (reader.u8() !== ENVELOPE.request) return undefined;
+  reader.u32();
+  reader.varint();
+  const method = reader.u8();
+  reader.varint();
+  return { method, body: new ByteReader(reader.rest()) };
+}
+
+/** Every message begins with its sender's hybrid clock, and some go on with their deadline. */
+function withoutTimestamp(message: Uint8Array): Uint8Array {
+  const reader = new ByteReader(message);
+  reader.varint();
+  const rest = reader.rest();
+  if (rest[0] !== ENVELOPE.due) return rest;
+  const due = new ByteReader(rest);
+  due.u8();
+  due.varint();
+  return due.rest();
+}
+
+export const isReply = (message: Uint8Array): boolean => withoutTimestamp(message)[0] === ENVELOPE.reply;
+export const isNotice = (message: Uint8Array): boolean => withoutTimestamp(message)[0] === ENVELOPE.notice;
+
+export const noticeBody = (message: Uint8Array): Uint8Array => withoutTimestamp(message).subarray(2);
+
+export const isHeartbeat = (message: Uint8Array): boolean =>
+  isNotice(message) && withoutTimestamp(message)[1] === METHOD.heartbeat;
+
+/** Tells that a bucket or key has changed. */
+export const isChanged = (message: Uint8Array): boolean =>
+  isNotice(message) && withoutTimestamp(message)[1] === METHOD.changed;
+
+/** A notice of the metadata group. */
+export const isRaft = (message: Uint8Array): boolean =>
+  isNotice(message) && withoutTimestamp(message)[1] === METHOD.raft;
+
+/** What a node asks the leader of the metadata group to put into the log. */
+export const isProposal = (message: Uint8Array): boolean => {
+  if (!isRaft(message)) return false;
+  const body: unknown = unpack(noticeBody(message));
+  return typeof body === 'object' && body !== null && 'kind' in body && body.kind === 'propose';
+};

@@ -1,0 +1,41 @@
+import type { Sibling } from '../../src/core/causality/sibling-list.ts';
+import { type Timestamp, timestampAt } from '../../src/core/causality/timestamp.ts';
+import type { Ballot } from '../../src/core/paxos/ballot.ts';
+import { Electorate } from '../../src/core/paxos/electorate.ts';
+import type { LinearizableWrite, PlainWrite } from '../../src/core/paxos/linearizable-write.ts';
+import { versionAfterWrite } from '../../src/core/paxos/linearizable-write.ts';
+import type { ProposedRequest } from '../../src/core/paxos/proposer.ts';
+import { actor } from './causality.ts';
+
+/** Values for tests, written short. */
+export const ballot = (timestamp: number, member = 1): Ballot => ({
+  timestamp: timestamp as Timestamp,
+  actor: actor(member),
+});
+
+export function put(text: string, more: Partial<PlainWrite> = {}): PlainWrite {
+  const change = { kind: 'put', value: Uint8Array.from(Buffer.from(text)), contentType: '', meta: [] } as const;
+  return { change, condition: undefined, ttlMs: undefined, idempotencyKey: text, digest: 1, ...more };
+}
+
+export const remove = (name: string): PlainWrite => put(name, { change: { kind: 'delete' } });
+
+/** The request of a client that has sent its write just now, and only once. */
+export const request = (write: LinearizableWrite | undefined): ProposedRequest => ({
+  ...{ write, sent: timestampAt(3_600_000), mayHaveBegun: false },
+});
+
+/** The version that the write leaves if it is agreed on under this ballot. Its dot has the same number. */
+export function versionBy(write: PlainWrite, by: Ballot, current?: Sibling, nowMs = 0): Sibling {
+  const dot = { actor: by.actor, counter: by.timestamp };
+  return { dot, version: versionAfterWrite(write, current, by, dot, nowMs) };
+}
+
+/** Owners with names of one letter. */
+export const electorate = (...sides: readonly string[]): Electorate<string> =>
+  new Electorate(
+    sides.map((side) => [...side]),
+    { total: 'quorum', owners: 0 },
+    () => 'zone',
+    'zone',
+  );

@@ -1,0 +1,84 @@
+import type { Socket } from 'node:net';
+import type { TlsOptions } from '../../src/http/connections/tls-port.ts';
+import type { HttpOptions } from '../../src/http/http-context.ts';
+import type { HttpLimits } from '../../src/http/http-limits.ts';
+import { createHttpServer, type HttpServer } from '../../src/http/server.ts';
+import { RedisServer } from '../../src/redis/server.ts';
+import { MemoryStore } from '../../src/serving/memory-store.ts';
+import { connectTo, httpOptions } from './http-server.ts';
+
+/** Starts a real server for both protocols, with a store in memory. */
+export async function startRedis(
+  store = new MemoryStore(),
+  limits: Partial<HttpLimits> = {},
+  more: Partial<HttpOptions> = {},
+  secure?: TlsOptions,
+): Promise<{ readonly server: HttpServer; readonly port: number; readonly store: MemoryStore }> {
+  const options = { ...httpOptions(store, limits), ...more };
+  const server = createHttpServer(options, secure, (service) => new RedisServer(service));
+  const { port } = await server.listen('127.0.0.1', 0);
+  return { server, port, store };
+}
+
+export const encoded = (line: string | readonly string[]): string => {
+  const args = typeof line === 'string' ? line.split(' ') : line;
+  return `*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join('')}`;
+};
+
+/** A client that sends raw commands and returns raw replies. */
+export class TestClient {
+  readonly socket: Socket;
+  isClosed = false;
+  private received = '';
+  private waiting: (() => void) | undefined;
+
+  constructor(port: number, socket: Socket = connectTo(port)) {
+    this.socket = socket;
+    this.socket.on('data', (chunk: Buffer) => {
+      this.received += chunk.toString('latin1');
+      this.waiting?.();
+    });
+    this.socket.on('error', () => {});
+    this.socket.on('close', () => {
+      this.isClosed = true;
+      this.waiting?.();
+    });
+  }
+
+  /** Sends the commands as one pipeline, and returns all replies before that of the closing `ECHO`. */
+  async ask(...lines: readonly (string | readonly string[])[]): Promise<string> {
+    this.socket.write([...lines, 'ECHO =end='].map(encoded).join(''), 'latin1');
+    return this.until('$5\r\n=end=\r\n');
+  }
+
+  /** Returns the input before this text. */
+  async until(text: string): Promise<string> {
+    for (let from = 0; ; ) {
+      const end = this.received.indexOf(text, from);
+      if (end >= 0) {
+        const before = this.received.slice(0, end);
+        this.received = this.received.slice(end + text.length);
+        return before;
+      }
+      if (this.isClosed) throw new Error(`closed after: ${this.received}`);
+      from = Math.max(0, this.received.length - text.length);
+      await this.more();
+    }
+  }
+
+  /** Returns all input until the server closes the connection. */
+  async rest(): Promise<string> {
+    while (!this.isClosed) await this.more();
+    return this.received;
+  }
+
+  close(): void {
+    this.socket.destroy();
+  }
+
+  private more(): Promise<void> {
+    return new Promise((resolve) => {
+      this.waiting = resolve;
+    });
+  }
+}

@@ -1,0 +1,57 @@
+import type { DotSet } from '../../src/core/causality/dot-set.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../../src/core/causality/timestamp.ts';
+import { nodeId } from '../../src/core/ids.ts';
+import { DELETE, type KeyChange } from '../../src/core/key-change.ts';
+import type { MembershipView } from '../../src/membership/membership-view.ts';
+import type { ForwardedWrite, KeyAddress } from '../../src/protocol.ts';
+import { NewVersions } from '../../src/replica/new-versions.ts';
+import { Replicas, type ReplicasDeps } from '../../src/replica/replicas.ts';
+import { openTestStore } from './storage.ts';
+
+/** For tests: what a replica needs to know of versions. By default, siblings are kept, and nothing expires. */
+export function plainVersions(
+  until: Timestamp = NO_TIMESTAMP,
+  nowMs = () => 0,
+): Pick<ReplicasDeps, 'versions' | 'lwwUntil' | 'settingsKnownUntil' | 'nowMs'> {
+  const lwwUntil = () => until;
+  let last = NO_TIMESTAMP;
+  const hlc = {
+    get last() {
+      return last;
+    },
+    next: () => {
+      last = timestampAfter(last, nowMs());
+      return last;
+    },
+    reserve: (sequence: number) => sequence,
+  };
+  return {
+    versions: new NewVersions({
+      ...{ hlc, nowMs, lwwUntil, receiptMs: 600_000 },
+      ...{ checksum32: () => 0, hash64: () => 0n },
+    }),
+    lwwUntil,
+    settingsKnownUntil: () => until,
+    nowMs,
+  };
+}
+
+/** For tests: a client's write of this text, or its delete. */
+export function clientWrite(address: KeyAddress, text: string | undefined, context?: DotSet): ForwardedWrite {
+  const change: KeyChange =
+    text === undefined ? DELETE : { kind: 'put', value: Buffer.from(text), contentType: '', meta: [] };
+  return { ...address, w: 1, pw: 0, sloppy: true, returnValue: false, context, change };
+}
+
+/** For tests: the replica of n1 with an empty store. */
+export async function openReplica(currentView: () => MembershipView): Promise<Replicas> {
+  const { store, clock } = await openTestStore();
+  return new Replicas({
+    ...{ self: nodeId('n1'), store, clock, currentView, ...plainVersions(), hashOf: () => 0 },
+    ...{
+      limits: { siblings: 10, objectBytes: 10_000, valueBytes: 10_000 },
+      ownActor: () => undefined,
+      onOwnWriteLost: () => {},
+    },
+  });
+}
