@@ -204,7 +204,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     lwwUntil: lwwUntilOf,
     settingsKnownUntil: () => timestampAt(membership.settingsKnownMs),
     ownActor: () => permissions.actor,
-    onOwnWriteLost: (partition) => membership.forgot(partition),
+    onOwnWriteLost: (partition) => membership.onLostWrite(partition),
     dotLogMax: ports.dotLogMax,
     beforeTombstoneDrop: (partition, timestamp) => promises.raiseFloor(partition, timestamp),
     onKeyChanged: (key) => {
@@ -249,10 +249,10 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
   });
   const histories = new KeyHistories();
   const acceptors = new Acceptors({ replicas, store, promises, histories, hlc, permissions, admit, currentView });
-  const applyWrite = writeIngester({ replicas, store, admit, permissions });
+  const ingest = writeIngester({ replicas, store, admit, permissions });
   const epochs = {
     currentEpoch: () => membership.view?.epoch ?? NO_EPOCH,
-    waitForEpoch: (epoch: Epoch, withinMs: number) => membership.reached(epoch, withinMs),
+    waitForEpoch: (epoch: Epoch, withinMs: number) => membership.waitForEpoch(epoch, withinMs),
   };
   const allAwaitingEpoch = (handlers: readonly (readonly [number, RequestHandler])[]) =>
     handlers.map(([method, handler]) => [method, awaitingEpoch(epochs, handler)] as const);
@@ -274,7 +274,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
         [METHOD.read, readHandler({ replicas, store, clock, admit, permissions, digestBytes })],
         [METHOD.list, listHandler({ replicas, store, clock, admit, permissions })],
         [METHOD.changes, changesHandler({ replicas, store, admit, permissions, currentView })],
-        [METHOD.replicate, replicateHandler(applyWrite, store)],
+        [METHOD.replicate, replicateHandler(ingest, store)],
         [METHOD.hint, hintHandler({ fallback, hints, replicas, versions, store, admit })],
         [METHOD.promise, prepareHandler(acceptors, store)],
         [METHOD.accept, acceptHandler(acceptors, store)],
@@ -310,15 +310,15 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     },
     onDisconnected: (peer) => {
       membership.disconnected(peer);
-      replicas.disconnected(peer);
+      replicas.onDisconnect(peer);
       inSync.disconnected(peer);
     },
     onRejected: (peer, rejection) => membership.rejected(peer, rejection),
-    onTimeout: (peer, waitedMs) => membership.unanswered(peer, waitedMs),
+    onTimeout: (peer, waitedMs) => membership.timedOut(peer, waitedMs),
     pendingMax: config.limits.peerRequests,
   });
   const hedge = new HedgeDelay();
-  const readRepairs = new ReadRepairs({ self, calls, clock, ingest: applyWrite });
+  const readRepairs = new ReadRepairs({ self, calls, clock, ingest });
   const latencies = new RequestLatencies();
   const distances = new NodeDistances({
     self,
@@ -362,7 +362,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     queues: new KeyQueues(clock),
     electorates: new Electorates(self),
     ownVersions: new OwnVersions(),
-    readUpdate: (input, key) => readUpdate(input, replicas.room.valueBytesOf(key)),
+    readUpdate: (input, key) => readUpdate(input, replicas.capacity.valueBytesOf(key)),
     newIdempotencyKey: idempotencyKeyGenerator(() => random.bytes(6)),
   };
   const write = writeHandler(eventual);
@@ -411,7 +411,6 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     waitsFor: (view, partition) => membership.waitsFor(view, partition),
     caughtUp: (partition) => promises.onDataLoss(partition, floorAfterLoss(hlc.last, nowMs())),
     contents,
-    limits,
     inSync,
   });
   const feeds = new ChangeFeeds(linearizable, followed);
@@ -427,7 +426,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     logger,
     store,
     hints,
-    ingest: applyWrite,
+    ingest,
     detector,
     currentView,
   });
@@ -479,7 +478,8 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     async settle(withinMs) {
       const startMs = clock.monotonicMs();
       const endMs = startMs + withinMs;
-      const isLeader = (): boolean => clock.monotonicMs() < startMs + LEADER_TRANSFER_MS && membership.handOver();
+      const isLeader = (): boolean =>
+        clock.monotonicMs() < startMs + LEADER_TRANSFER_MS && membership.transferLeadership();
       // Nodes that do not know about the draining yet still forward writes.
       let idleMs = 0;
       while (idleMs < QUIET_MS && clock.monotonicMs() < endMs) {
@@ -502,7 +502,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
       await syncsDone;
       hints.close();
       promises.persistAll();
-      replicas.keep();
+      replicas.persistDotLogs();
       await store.close();
     },
   };

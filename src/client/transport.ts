@@ -7,7 +7,7 @@ import { type Credentials, reasonOf } from './http-request.ts';
 import type { KeyUse, NodeFacts, NodeOrder } from './node-order.ts';
 import { type NodeResponse, problemOf } from './response.ts';
 
-export interface TransportRequest extends Omit<NodeRequest, 'isRead' | 'isRepeatable'> {
+export interface TransportRequest extends Omit<NodeRequest, 'isRead' | 'isIdempotent'> {
   /** The timeout, from the call to the last byte of the response. */
   readonly deadlineMs: number;
   /** Aborts the call. */

@@ -298,7 +298,7 @@ export class ChangeFeeds {
   }
 }
 
-interface PollResult extends Pick<FeedStep, 'events' | 'places'> {
+interface PollResult extends Pick<FeedStep, 'events' | 'positions'> {
   /** More events may be available immediately. */
   readonly hasMore: boolean;
   /** Some partition currently has no owner that can serve the reader. */

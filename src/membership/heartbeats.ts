@@ -30,7 +30,7 @@ const FLAGS = [
   'isFull',
   'hasHints',
   'isCatchingUp',
-  'awaitsGrant',
+  'awaitsIncarnation',
   'lacksQuorums',
 ] as const;
 
@@ -103,7 +103,7 @@ export class Heartbeats {
       isFull: has('isFull'),
       hasHints: has('hasHints'),
       isCatchingUp: has('isCatchingUp'),
-      awaitsIncarnation: has('awaitsGrant'),
+      awaitsIncarnation: has('awaitsIncarnation'),
       lacksQuorums: has('lacksQuorums'),
       slowWritesMs,
       loopDelayMs,

@@ -29,7 +29,7 @@ function query(): Promise<RetirementReply> {
   permissions.setActor(actorOf(memberNumber(2), history.member('n2').grant));
   const { store } = disk;
   const view = new MembershipView(history.present);
-  const deps = { self: n2, store, hints, permissions, currentView: () => view, isWhole: () => true };
+  const deps = { self: n2, store, hints, permissions, currentView: () => view, hasAllData: () => true };
   const request = { member: memberNumber(1), floor: ended, entries: undefined };
   return handleRetirement({ ...deps, previous: new PreviousIncarnations(store, () => new Map()) }, request);
 }

@@ -37,7 +37,7 @@ async function start(older: readonly string[] = []) {
   const permits = { reads: new Semaphore(10), writes: new Semaphore(10) };
   const deps = {
     service,
-    turns: permits,
+    permits: permits,
     buckets: new Buckets(api, cluster.clock),
     written: () => {},
     hasCapacity: () => true,

@@ -70,7 +70,7 @@ export class Transaction {
           if (replies.set(step, reply).size === steps.length) done(this.joined(replies));
         },
       });
-      return { place: target, tasks: own.map(taskOf), watch: { watched, onChanged: () => done(NULL_ARRAY) } };
+      return { target, tasks: own.map(taskOf), watch: { watched, onChanged: () => done(NULL_ARRAY) } };
     });
   }
 
@@ -87,7 +87,7 @@ export class Transaction {
     };
     if (left === 0) checked(undefined);
     return Array.from(watches.values(), ({ target, watched }) => ({
-      place: target,
+      target,
       tasks: [],
       watch: { watched, onChanged: () => checked(NULL_ARRAY), onRead: checked },
     }));

@@ -81,8 +81,8 @@ async function nodeOf(self: NodeId, network: MemoryNetwork, view: MembershipView
   const permissions = new Permissions({ isPending: () => false, isDone: true });
   const transport = network.transport(self);
   transport.setPeers(peersInMemory(...names.filter((id) => id !== self)));
-  const takeIn = writeIngester({ replicas, store, admit: () => {}, permissions });
-  const replicate = replicateHandler(takeIn, store);
+  const ingest = writeIngester({ replicas, store, admit: () => {}, permissions });
+  const replicate = replicateHandler(ingest, store);
   const calls = new Calls({
     ...{ transport, clock, random: seededRandom(1), logger: memoryLogger(), notices: new Map(), pendingMax: 10 },
     ...{ onConnected: () => {}, onDisconnected: () => {} },
@@ -97,7 +97,7 @@ async function nodeOf(self: NodeId, network: MemoryNetwork, view: MembershipView
     ]),
   });
   await calls.start();
-  return { self, store, calls, takeIn };
+  return { self, store, calls, ingest };
 }
 
 describe('a hint', () => {

@@ -238,7 +238,7 @@ export async function deliverHint(deps: DeliverDeps, target: MemberNumber, key: 
   const { partition, container } = hint;
   for (const dots of piecesOf(hint.dots)) {
     // Each message has the whole container: an owner that adds a dot needs the effect of its write, even if the message before was lost.
-    const message = { epoch: view.epoch, partition, key, dots, container, delivery: true };
+    const message = { epoch: view.epoch, partition, key, dots, container, isHintDelivery: true };
     const sent = (recipients.length > 0 ? recipients : owners).map(
       ({ id }) => new Promise<string | undefined>((done) => replicate(deps, id, message, DELIVERY_MS, done)),
     );

@@ -197,7 +197,7 @@ export class PartitionPull implements Pull {
   };
 
   private requestCompare(after: ObjectKey | undefined, withAllVersions = false): Promise<CompareReply | undefined> {
-    const request = { epoch: this.view.epoch, partition: this.partition, after, isWhole: withAllVersions };
+    const request = { epoch: this.view.epoch, partition: this.partition, after, withAllVersions };
     return requestCompare(this.deps.calls, this.peer, request, this.noteTimeout);
   }
 

@@ -114,7 +114,7 @@ export function readSyncReply(source: ByteReader): SyncReply {
     causalClock: readDotSet(source),
   }));
   const readPartitions = () => readList(source, () => partitionOf(source.varint()));
-  const reply = { differing, refused: readPartitions(), mismatched: readPartitions(), uncompared: readPartitions() };
+  const reply = { differing, rejected: readPartitions(), mismatched: readPartitions(), uncompared: readPartitions() };
   source.end();
   return reply;
 }

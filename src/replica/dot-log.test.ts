@@ -102,7 +102,7 @@ describe('the dot log', () => {
 class Records {
   readonly kept = new Map<string, Uint8Array | undefined>();
   hasRoom = true;
-  hasRoomFor = (): boolean => this.hasRoom;
+  hasSpaceFor = (): boolean => this.hasRoom;
   meta = (name: string): Uint8Array | undefined => this.kept.get(name);
   applyMeta = (changes: readonly MetaChange[]): number => {
     for (const { key, value } of changes) this.kept.set(key, value);

@@ -60,7 +60,7 @@ class Owner {
     const hlc = { next, reserve: (sequence: number) => sequence, last: NO_TIMESTAMP };
     const deps = {
       ...{
-        stamps: hlc,
+        hlc,
         nowMs: () => nowMs,
         lwwUntil: () => until,
         receiptMs: 600_000,

@@ -117,7 +117,7 @@ interface Named {
 
 const anyStep: fc.Arbitrary<Step> = fc.record({
   at: fc.nat({ max: 2 }),
-  hasIdempotencyKey: fc.constantFrom(true, true, true, false),
+  isNamed: fc.constantFrom(true, true, true, false),
   isDelete: fc.constantFrom(false, false, false, false, true),
   context: fc.option(fc.nat({ max: 6 }), { nil: undefined }),
   arrives: fc.tuple(fc.boolean(), fc.boolean()),

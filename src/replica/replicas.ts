@@ -60,7 +60,14 @@ export interface LocalWrite extends Pick<CoordinatedWrite, 'covered'> {
 export interface ReplicasDeps
   extends Pick<
     PartitionReplicaDeps,
-    'store' | 'hashOf' | 'lastWinsUntil' | 'settingsKnownUntil' | 'ownActor' | 'forgot' | 'forgets' | 'changed'
+    | 'store'
+    | 'hashOf'
+    | 'lwwUntil'
+    | 'settingsKnownUntil'
+    | 'ownActor'
+    | 'onOwnWriteLost'
+    | 'beforeTombstoneDrop'
+    | 'onKeyChanged'
   > {
   readonly self: NodeId;
   readonly store: Store;

@@ -67,7 +67,7 @@ export class PaxosWorld {
     stages: 0,
     repeated: 0,
     followed: 0,
-    partitionsInDoubt: 0,
+    doubts: 0,
     impatient: 0,
     bursts: 0,
     undecided: 0,
@@ -360,7 +360,7 @@ export class PaxosWorld {
       others.every(({ id }) => doubtful.clocks.has(id))
     ) {
       if (![...doubtful.clocks.values()].every((clock) => isSubset(clock, owner.store.memory.causalClock))) return;
-      this.reached.partitionsInDoubt++;
+      this.reached.doubts++;
       owner.doubtful = undefined;
       return promises.resolveDoubt(PARTITION, timestamp);
     }

@@ -230,7 +230,7 @@ function drawContext({ bucket, dice, manners }: Drawing): Partial<Asks> {
 }
 
 function drawRepetition({ bucket, nodes, dice, isChurn }: Drawing): Partial<Asks> {
-  const share = isChurn ? 0.3 : { siblings: 0, last: 0, brief: 0, once: 0.8, crdts: 0.4, refuse: 0.35 }[bucket];
+  const share = isChurn ? 0.3 : { siblings: 0, last: 0, brief: 0, once: 0.8, types: 0.4, refuse: 0.35 }[bucket];
   if (!dice.chance(share)) return {};
   const again = Array.from({ length: dice.whole(1, 2) }, () => dice.whole(0, nodes - 1));
   if (dice.chance(0.3)) return { again, isAgainAtOnce: true };

@@ -127,7 +127,7 @@ export class SpecialBuckets {
   minted(event: Minted): void {
     if (event.version === undefined) return;
     const { value, timestamp, isTombstone: isDeletion, receipts } = decodeVersion(event.version);
-    const minted = { ...event, value: Buffer.from(value).toString(), timestamp, isTombstone: isDeletion, receipts };
+    const minted = { ...event, value: Buffer.from(value).toString(), timestamp, isDeletion, receipts };
     const own = ownReceipt(minted, event.dot)?.idempotencyKey;
     const hasSeen = this.events.some(
       ({ key, dot, receipts: known }) =>

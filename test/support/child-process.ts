@@ -115,7 +115,9 @@ export function killedAt(step: number, folder: string): Readonly<Record<string, 
 /** Where the compiled script is: this file is itself run from its source, or compiled. */
 function compiled(script: string): string {
   if (isAbsolute(script)) return script;
-  const places = [`../dist/${script}`, `../${script}`].map((place) => fileURLToPath(new URL(place, import.meta.url)));
+  const places = [`../../dist/${script}`, `../../${script}`].map((place) =>
+    fileURLToPath(new URL(place, import.meta.url)),
+  );
   const path = places.find((place) => existsSync(place));
   if (path === undefined) throw new Error(`${script} is not compiled: npm run build`);
   return path;

@@ -5,7 +5,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { afterAll, describe, expect, it } from 'vitest';
 import { closingLine, slowest, tooLong } from './closing-line.ts';
 
-const ROOT = fileURLToPath(new URL('..', import.meta.url));
+const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 // Within node_modules, so that the files written here find vitest.
 const folder = mkdtempSync(join(ROOT, 'node_modules', '.closing-line-'));
 afterAll(() => rmSync(folder, { recursive: true }));

@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 const PREVIOUS = { version: '0.5.0', commit: '9c21dd73e979c669b39d34f5cbd7dbf76e70a0a8' };
 
 /** Vitest runs this file where it is, and `npm run faults` its compiled copy in `dist/`. */
-const ROOT = fileURLToPath(new URL(import.meta.url.endsWith('.ts') ? '..' : '../../..', import.meta.url));
+const ROOT = fileURLToPath(new URL(import.meta.url.endsWith('.ts') ? '../..' : '../../..', import.meta.url));
 const FIXTURES = join(ROOT, 'test/fixtures/releases');
 const CACHE = join(ROOT, '.cache/releases');
 const STEP_MS_MAX = 600_000;

@@ -12,6 +12,7 @@ const EDGE_AREAS: ReadonlySet<string> = new Set([
   'rpc',
   'system',
   'config',
+  'encoding',
   'serving',
   'http',
   'redis',
@@ -115,7 +116,7 @@ function isPure({ path }: SourceFile): boolean {
 const FLOORS: readonly (readonly string[])[] = [
   ['core'],
   ['contracts'],
-  ['storage', 'rpc', 'system', 'config'],
+  ['storage', 'rpc', 'system', 'config', 'encoding'],
   ['membership'],
   ['replica'],
   ['coordinator'],

@@ -59,10 +59,10 @@ export async function recover({ data, config, withoutTokens = false, yes = false
 async function checkMajorityIsLost({ identity, state }: SurvivingFolder, keys: readonly PeerKey[]): Promise<void> {
   const { cluster, node } = identity;
   const { clusterId } = state;
-  const affiliation = { clusterId, recoveries: identity.recoveries ?? [] };
-  const incarnation = systemRandom().bytes(RUN_ID_BYTES);
-  const self = { cluster, node, incarnation, ...NO_CLUSTER, clusterIdentity: affiliation };
-  const caller = { self, clock: systemClock, keys, isClosed: keys.length > 0 };
+  const clusterIdentity = { clusterId, recoveries: identity.recoveries ?? [] };
+  const runId = systemRandom().bytes(RUN_ID_BYTES);
+  const self = { cluster, node, runId, ...NO_CLUSTER, clusterIdentity };
+  const caller = { self, clock: systemClock, keys, isSecured: keys.length > 0 };
   const voters = state.members.filter(({ raft }) => state.metadata.voters.includes(raft));
   const isThere = async ({ id, host, rpc }: Member): Promise<boolean> => {
     if (id === node) return true;

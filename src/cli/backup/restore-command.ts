@@ -132,12 +132,12 @@ async function restoreCluster(
   const plan = restoredCluster(backups, systemRandom(), partitions, withoutTokens);
   const { founder, members, missing, changes, access } = plan;
   const folders = backups.map(({ identity }) => join(parent, identity.node));
-  const total = Math.max(...backups.map(({ metadata: facts }) => facts.objects));
+  const total = Math.max(...backups.map(({ metadata }) => metadata.objects));
   const step = track(`${parent}: objects restored`, total);
   await makeStateFolders(folders, (states) => {
-    const copies = backups.flatMap(({ copy, identity, metadata: facts }, i) => {
+    const copies = backups.flatMap(({ copy, identity, metadata }, i) => {
       const target = states[i];
-      return target === undefined ? [] : [{ identity, facts, source: copy, target }];
+      return target === undefined ? [] : [{ identity, metadata, source: copy, target }];
     });
     return mergeBackups(copies, plan, hashes, step);
   });
@@ -153,7 +153,7 @@ This is a new cluster: nodes and context tokens of the old one are refused. Star
 ${restoredTokensNotice(access, 'restore')}`);
 }
 
-function describe({ identity, metadata: facts }: OpenBackup, folder: string): string {
-  const taken = new Date(facts.takenMs).toISOString();
-  return `${folder}: ${readableCount(facts.objects)} objects of ${identity.node}, from the backup of ${taken}`;
+function describe({ identity, metadata }: OpenBackup, folder: string): string {
+  const taken = new Date(metadata.takenMs).toISOString();
+  return `${folder}: ${readableCount(metadata.objects)} objects of ${identity.node}, from the backup of ${taken}`;
 }

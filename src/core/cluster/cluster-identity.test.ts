@@ -34,7 +34,7 @@ describe('the kinship of two nodes', () => {
   });
 
   it('is the same from both sides', () => {
-    const reverse = { same: 'same', foreign: 'foreign', markOutdated: 'ahead', ahead: 'outdated' };
+    const reverse = { same: 'same', foreign: 'foreign', outdated: 'ahead', ahead: 'outdated' };
     fc.assert(
       fc.property(affiliations, affiliations, (a, b) => {
         expect(relationOf(b, a)).toBe(reverse[relationOf(a, b)]);

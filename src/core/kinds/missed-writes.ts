@@ -21,7 +21,7 @@
  *   still names it.
  *
  * Why not something simpler?
- * - Replace all that has a smaller stamp: a delete by a node whose clock is ahead would take away the put that follows it.
+ * - Replace all that has a smaller timestamp: a delete by a node whose clock is ahead would take away the put that follows it.
  * - Write the value again, over all that was named: two puts that are told of each other would both be gone.
  * - Name siblings only: an owner deletes a value alone, then acknowledges the put. A third owner, which never heard of the delete, keeps the value.
  */

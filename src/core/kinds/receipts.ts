@@ -26,7 +26,7 @@ const RECEIPTS_KEPT = 8;
 export const RECEIPTS_MS = 600_000;
 
 /** A sibling, as far as it remembers writes. */
-export interface ReceiptHolder extends Pick<HeadWithReceipts, 'stamp' | 'receipts'> {
+export interface ReceiptHolder extends Pick<HeadWithReceipts, 'timestamp' | 'receipts'> {
   readonly sibling: Pick<Sibling, 'dot'>;
 }
 

@@ -24,7 +24,7 @@ export const compareBallots = (a: Ballot, b: Ballot): number => a.timestamp - b.
 export const maxBallot = (a: Ballot, b: Ballot): Ballot => (compareBallots(a, b) < 0 ? b : a);
 
 /** Whether an owner has refused, with the ballot that is in the way, and not answered with what it has or has stored. */
-export const isNack = (reply: object): reply is Ballot => 'stamp' in reply;
+export const isNack = (reply: object): reply is Ballot => 'timestamp' in reply;
 
 /** The ballot under which the version was proposed. */
 export function ballotOf(version: Sibling | undefined): Ballot {

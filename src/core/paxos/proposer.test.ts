@@ -13,7 +13,7 @@ import { type ProposedRequest, Proposer } from './proposer.ts';
 const owners = electorate('abc');
 const create = put('mine', { condition: { kind: 'absent' } });
 const dot = (counter: number) => ({ actor: ballot(1).actor, counter });
-const told = (accepted?: Sibling, promised = NO_BALLOT) => ({ accepted, onPromise: promised });
+const told = (accepted?: Sibling, promised = NO_BALLOT) => ({ accepted, promised });
 const reply = (verdict: Verdict, current: Sibling) => ({ kind: 'answer', results: [{ verdict, current }] });
 
 function begun(write: LinearizableWrite | undefined): Proposer<string> {

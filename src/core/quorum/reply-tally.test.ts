@@ -267,7 +267,7 @@ const runs: fc.Arbitrary<Run> = shapes.chain(({ n, total, owned, part }) => {
     );
     const nodes = [...owners, ...standIns.map(({ fallback }) => fallback)];
     const replies = fc.shuffledSubarray(nodes).chain((order) => fc.tuple(...order.map((node) => replyOf(node))));
-    return replies.map((all) => ({ owners, requirements, assignFallbacks: standIns, replies: all }));
+    return replies.map((all) => ({ owners, requirements, standIns, replies: all }));
   });
 });
 

@@ -52,7 +52,7 @@ export class StoreModel implements LatencyModel {
       );
       if (coordinator === undefined || !entryNodes.includes(coordinator)) return [];
       return owners.every((owner) => this.isKnown('writes', coordinator, owner))
-        ? [{ owners, coordinator, asked: entryNodes }]
+        ? [{ owners, coordinator, entryNodes }]
         : [];
     });
   }

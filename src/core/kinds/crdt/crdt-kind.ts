@@ -126,7 +126,7 @@ type ExpiredPage = ReceiptPage & { readonly expiredMs: number };
 /** The pages of receipts that have expired, without those that name an increment which is in the sums twice. */
 function expiredPages(decoded: DecodedEntries, nowMs: number): readonly ExpiredPage[] {
   const expiredReceipts = decoded.receipts.flatMap((one) =>
-    one.expiresMs !== undefined && one.expiresMs <= nowMs ? { ...one, endedMs: one.expiresMs } : [],
+    one.expiresMs !== undefined && one.expiresMs <= nowMs ? { ...one, expiredMs: one.expiresMs } : [],
   );
   const duplicates =
     expiredReceipts.length === 0 ? [] : duplicateIncrements(decoded).map(({ receipt }) => receipt.fingerprint);
