@@ -3,7 +3,8 @@ import type { NodeId, Partition } from '../core/ids.ts';
 import { objectKey } from '../core/ids.ts';
 import type { FailureDetector } from '../membership/failure-detector.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import type { Clock, Timer } from '../ports.ts';
+import { PeriodicTask } from '../periodic-task.ts';
+import type { Clock } from '../ports.ts';
 import { METHOD, writeReadRequest } from '../protocol.ts';
 import type { Calls } from '../rpc/calls.ts';
 import type { RequestLatencies } from './request-latencies.ts';
@@ -50,9 +51,14 @@ export interface DistanceDeps {
  */
 export class NodeDistances {
   private readonly estimates = new Map<NodeId, DistanceEstimate>();
-  private timer: Timer | undefined;
+  private readonly task: PeriodicTask;
 
-  constructor(private readonly deps: DistanceDeps) {}
+  constructor(private readonly deps: DistanceDeps) {
+    this.task = new PeriodicTask(deps.clock, () => {
+      this.poll();
+      this.task.runAfter(POLL_MS);
+    });
+  }
 
   /** Returns 0 (the same data centre) to 4. */
   of(node: NodeId): number {
@@ -60,14 +66,11 @@ export class NodeDistances {
   }
 
   start(): void {
-    this.timer = this.deps.clock.after(POLL_MS, () => {
-      this.poll();
-      this.start();
-    });
+    this.task.runAfter(POLL_MS);
   }
 
   stop(): void {
-    this.timer?.cancel();
+    this.task.stop();
   }
 
   private poll(): void {

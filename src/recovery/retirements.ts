@@ -43,7 +43,8 @@ import type { FailureDetector } from '../membership/failure-detector.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Permissions } from '../membership/permissions.ts';
 import { queryMembers } from '../membership/query-members.ts';
-import type { Clock, Logger, Random, Store, Timer } from '../ports.ts';
+import { PeriodicTask } from '../periodic-task.ts';
+import type { Clock, Logger, Random, Store } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import type { HintStore } from '../replica/hint-store.ts';
 import type { Calls } from '../rpc/calls.ts';
@@ -102,19 +103,21 @@ const HINTS_MAX = 1000;
 const HINT_BYTES_MAX = 8 << 20;
 
 export class Retirements {
-  private timer: Timer | undefined;
-  private isStopped = false;
+  private readonly task: PeriodicTask;
+  private calls: Calls | undefined;
 
-  constructor(private readonly deps: RetirementsDeps) {}
+  constructor(private readonly deps: RetirementsDeps) {
+    this.task = new PeriodicTask(deps.clock, () => void (this.calls && this.poll(this.calls)));
+  }
 
   start(calls: Calls): void {
-    const { clock, random, pollMs = POLL_MS } = this.deps;
-    this.timer = clock.after(pollMs * (0.5 + random.next()), () => void this.poll(calls));
+    const { random, pollMs = POLL_MS } = this.deps;
+    this.calls = calls;
+    this.task.runAfter(pollMs * (0.5 + random.next()));
   }
 
   stop(): void {
-    this.isStopped = true;
-    this.timer?.cancel();
+    this.task.stop();
   }
 
   handle(request: RetirementRequest): Promise<RetirementReply> {
@@ -132,7 +135,7 @@ export class Retirements {
       if (!(error instanceof StoreError)) throw error;
       this.deps.logger.info({ reason: error.message }, 'ended actors were not retired');
     } finally {
-      if (!this.isStopped) this.start(calls);
+      if (!this.task.isStopped) this.start(calls);
     }
   }
 
@@ -161,7 +164,7 @@ export class Retirements {
     const { floor, entries } = within;
     for (const promise of [entries, undefined]) {
       const current = await this.collectAgreement(calls, view, { member, floor, entries: promise });
-      if (current === undefined || !equalPartitionDots(current, entries) || this.isStopped) return;
+      if (current === undefined || !equalPartitionDots(current, entries) || this.task.isStopped) return;
     }
     const lives = view.state.members.map((one) => ({ member: one.number, grant: one.grant }));
     await this.deps.propose({ member, floor, entries, lives }, CALL_MS);
@@ -175,7 +178,7 @@ export class Retirements {
     request: RetirementRequest,
   ): Promise<PartitionDots | undefined> {
     const { members, ownership } = view.state;
-    if (this.isStopped) return undefined;
+    if (this.task.isStopped) return undefined;
     const out = new ByteWriter();
     writeRetirementRequest(out, request);
     const replies = await queryMembers({ self: this.deps.self, calls }, members, {

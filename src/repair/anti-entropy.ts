@@ -1,6 +1,7 @@
 import type { NodeId, Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
-import { type Clock, type Random, sleep, type Timer } from '../ports.ts';
+import { PeriodicTask } from '../periodic-task.ts';
+import { type Clock, type Random, sleep } from '../ports.ts';
 import type { CausalStability } from './causal-stability.ts';
 import { isSameSyncPoint, type SyncPoint } from './in-sync-peers.ts';
 import { runOrLog, SyncSession, type SyncSessionDeps } from './sync-session.ts';
@@ -35,18 +36,23 @@ const STRIP_PAUSE_MS = 2;
  */
 export class AntiEntropy {
   private readonly peers: SyncSchedule;
-  private timer: Timer | undefined;
+  private readonly task: PeriodicTask;
   /** Undefined while no round is in progress. */
   private running: Promise<void> | undefined;
   /** Exchanges that continue in parallel to the rounds, by peer. */
   private readonly slow = new Map<NodeId, Promise<void>>();
-  private isStopped = false;
   private readonly session: SyncSession;
   /** The state at the last complete tidying. */
   private cleanedAt: SyncPoint | undefined;
 
   constructor(private readonly options: AntiEntropyOptions) {
     this.peers = new SyncSchedule(options.clock, options.random);
+    this.task = new PeriodicTask(options.clock, () => {
+      this.running = this.run().finally(() => {
+        this.running = undefined;
+        this.schedule();
+      });
+    });
     const isAwaited = () => options.stability.isAwaited;
     this.session = new SyncSession(
       { ...options, isAwaited },
@@ -73,11 +79,10 @@ export class AntiEntropy {
 
   /** Resolves when nothing more is written to the store. Calls to other nodes must have been stopped, or it waits for them. */
   async stop(): Promise<void> {
-    this.isStopped = true;
+    this.task.stop();
     this.session.stop();
     this.options.scan.stop();
     this.options.steps.stop();
-    this.timer?.cancel();
     await this.running;
     await Promise.all(this.slow.values());
   }
@@ -106,16 +111,9 @@ export class AntiEntropy {
   }
 
   private schedule(): void {
-    if (this.isStopped || this.running !== undefined) return;
-    this.timer?.cancel();
+    if (this.task.isStopped || this.running !== undefined) return;
     const { clock } = this.options;
-    const waitMs = this.hasIncarnation ? Math.max(0, this.peers.nextMs - clock.monotonicMs()) : STARTUP_POLL_MS;
-    this.timer = clock.after(waitMs, () => {
-      this.running = this.run().finally(() => {
-        this.running = undefined;
-        this.schedule();
-      });
-    });
+    this.task.runAfter(this.hasIncarnation ? Math.max(0, this.peers.nextMs - clock.monotonicMs()) : STARTUP_POLL_MS);
   }
 
   private get hasIncarnation(): boolean {
@@ -127,15 +125,15 @@ export class AntiEntropy {
     if (!this.hasIncarnation) return;
     try {
       await scan.run(currentView()?.partitionsOf(self) ?? []);
-      if (this.isStopped) return;
+      if (this.task.isStopped) return;
       recovery.pruneRetired();
       await this.syncWith(this.duePeers());
-      if (this.isStopped) return;
+      if (this.task.isStopped) return;
       await this.options.steps.run();
-      if (this.isStopped) return;
+      if (this.task.isStopped) return;
       recovery.pruneRetired();
       await recovery.restoreDamaged();
-      if (!this.isStopped) await this.cleanUp();
+      if (!this.task.isStopped) await this.cleanUp();
     } catch (error) {
       this.warn(error);
     }
@@ -205,7 +203,7 @@ export class AntiEntropy {
     for (const replica of replicas.all()) replica.forgetFormerPeers(view, self);
     for (const partition of view.partitionsOf(self)) {
       if (replicas.of(partition).unstrippedCount > 0) await runOrLog(logger, partition, () => this.strip(partition));
-      if (this.isStopped) return;
+      if (this.task.isStopped) return;
       const replica = replicas.of(partition);
       isClean &&= replica.unstrippedCount === 0 && !replica.dotLog.isHalfFull;
       if (!replica.dotLog.isHalfFull) continue;
@@ -223,7 +221,7 @@ export class AntiEntropy {
   private async strip(partition: Partition): Promise<void> {
     const { replicas, clock } = this.options;
     if (replicas.of(partition).pull !== undefined) return;
-    for (let keys = 0; keys < STRIPPED_PER_ROUND && !this.isStopped; keys += STRIPPED_PER_STEP) {
+    for (let keys = 0; keys < STRIPPED_PER_ROUND && !this.task.isStopped; keys += STRIPPED_PER_STEP) {
       if (replicas.of(partition).strip(STRIPPED_PER_STEP) < STRIPPED_PER_STEP) return;
       await sleep(clock, STRIP_PAUSE_MS);
     }

@@ -7,7 +7,8 @@ import type { MemberNumber, ObjectKey, Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { FailureDetector } from '../membership/failure-detector.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import type { Clock, Logger, Random, Store, Timer } from '../ports.ts';
+import { PeriodicTask } from '../periodic-task.ts';
+import type { Clock, Logger, Random, Store } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import type { HintStore } from '../replica/hint-store.ts';
 import { type ReplicateDeps, replicate } from '../replica/replicate.ts';
@@ -58,8 +59,7 @@ interface Target {
 export class HintedHandoff {
   private readonly ownerClocks: OwnerClocks;
   private readonly targets = new Map<MemberNumber, Target>();
-  private timer: Timer | undefined;
-  private isStopped = false;
+  private readonly task: PeriodicTask;
   private inFlight = 0;
   private inFlightMax = 1;
   /** The number of failed attempts since the start. */
@@ -67,21 +67,20 @@ export class HintedHandoff {
 
   constructor(private readonly deps: HintedHandoffDeps) {
     this.ownerClocks = new OwnerClocks(deps.calls, deps.clock);
+    this.task = new PeriodicTask(deps.clock, () => this.poll());
   }
 
   start(): void {
-    this.timer = this.deps.clock.after(POLL_MS * this.deps.random.next(), () => this.poll());
+    this.task.runAfter(POLL_MS * this.deps.random.next());
   }
 
   stop(): void {
-    this.isStopped = true;
-    this.timer?.cancel();
+    this.task.stop();
   }
 
   private poll(): void {
-    if (this.isStopped) return;
-    const { clock, hints, currentView } = this.deps;
-    this.timer = clock.after(hints.totals().length > 0 ? POLL_MS : IDLE_POLL_MS, () => this.poll());
+    const { hints, currentView } = this.deps;
+    this.task.runAfter(hints.totals().length > 0 ? POLL_MS : IDLE_POLL_MS);
     const view = currentView();
     if (view === undefined) return;
     hints.recheck();
@@ -120,7 +119,7 @@ export class HintedHandoff {
   }
 
   private pump(number: MemberNumber, target: Target): void {
-    if (this.isStopped || !target.isAvailable || this.deps.clock.monotonicMs() < target.notBeforeMs) return;
+    if (this.task.isStopped || !target.isAvailable || this.deps.clock.monotonicMs() < target.notBeforeMs) return;
     const { calls, hints } = this.deps;
     this.inFlightMax = nextInFlightMax(this.inFlightMax, calls.stats().pending - this.inFlight + calls.serving);
     if (this.inFlight >= this.inFlightMax) return;

@@ -3,7 +3,8 @@ import type { ObjectKey, Partition } from '../core/ids.ts';
 import type { IsStable } from '../core/kinds/kind.ts';
 import { withoutExpired } from '../core/kinds/reduction.ts';
 import { StoreError } from '../errors.ts';
-import type { Clock, Timer } from '../ports.ts';
+import { PeriodicTask } from '../periodic-task.ts';
+import type { Clock } from '../ports.ts';
 import type { DueKey, ExpiryIndex } from './expiry-index.ts';
 import type { HintStore } from './hint-store.ts';
 import type { PartitionReplica } from './partition-replica.ts';
@@ -50,14 +51,16 @@ const RETRY_MS_MAX = 3_600_000;
 /** Drops expired values, and deletes that need not be remembered any more. Every replica does so by itself. */
 export class Expiry {
   private readonly expiryIndex: ExpiryIndex;
-  private timer: Timer | undefined;
+  private readonly task: PeriodicTask;
   /** The number of keys from which something was dropped, since the start. */
   dropped = 0;
   /** Time of this batch that was spent on keys that had to stay. */
   private wastedMs = 0;
+  private scheduledAtMs = 0;
 
   constructor(private readonly deps: ExpiryDeps) {
     this.expiryIndex = deps.replicas.expiryIndex;
+    this.task = new PeriodicTask(deps.clock, () => this.runBatch());
   }
 
   start(): void {
@@ -65,18 +68,19 @@ export class Expiry {
   }
 
   stop(): void {
-    this.timer?.cancel();
+    this.task.stop();
   }
 
   private schedulePoll(ms: number): void {
-    const { clock } = this.deps;
-    const fromMs = clock.monotonicMs();
-    this.timer = clock.after(ms, () => {
-      const keys = Math.ceil((clock.monotonicMs() - fromMs) * KEYS_PER_MS);
-      this.wastedMs = 0;
-      const nextMs = this.tryPoll(Math.min(BATCH_KEYS_MAX, keys)) ? NEXT_BATCH_MS : POLL_MS;
-      this.schedulePoll(Math.max(nextMs, Math.min(PAUSE_MS_MAX, PAUSE_PER_WASTED_MS * this.wastedMs)));
-    });
+    this.scheduledAtMs = this.deps.clock.monotonicMs();
+    this.task.runAfter(ms);
+  }
+
+  private runBatch(): void {
+    const keys = Math.ceil((this.deps.clock.monotonicMs() - this.scheduledAtMs) * KEYS_PER_MS);
+    this.wastedMs = 0;
+    const nextMs = this.tryPoll(Math.min(BATCH_KEYS_MAX, keys)) ? NEXT_BATCH_MS : POLL_MS;
+    this.schedulePoll(Math.max(nextMs, Math.min(PAUSE_MS_MAX, PAUSE_PER_WASTED_MS * this.wastedMs)));
   }
 
   private tryPoll(keysMax: number): boolean {

@@ -130,7 +130,7 @@ const FLOORS: readonly (readonly string[])[] = [
 ];
 
 /** Files of `src` itself that everybody shares. All others there are wiring, which nobody imports. */
-const CONTRACTS: ReadonlySet<string> = new Set(['errors.ts', 'ports.ts', 'protocol.ts']);
+const CONTRACTS: ReadonlySet<string> = new Set(['errors.ts', 'periodic-task.ts', 'ports.ts', 'protocol.ts']);
 
 /** The folders of `core/`, likewise. Its own files are below them all, but for one. */
 const CORE_FLOORS: readonly (readonly string[])[] = [

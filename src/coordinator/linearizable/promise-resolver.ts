@@ -7,7 +7,7 @@ import { ballotOf, compareBallots } from '../../core/paxos/ballot.ts';
 import { REQUEST_MS_MAX } from '../../core/paxos/linearizable-write.ts';
 import { StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
-import type { Timer } from '../../ports.ts';
+import { PeriodicTask } from '../../periodic-task.ts';
 import { METHOD } from '../../protocol.ts';
 import { writeFloorRequest } from '../../replica/paxos-messages.ts';
 import type { PromiseStore } from '../../replica/promise-store.ts';
@@ -25,8 +25,8 @@ const CALL_MS = 5000;
  * way. Promises never just time out.
  */
 export class PromiseResolver {
-  private timer: Timer | undefined;
-
+  private readonly task: PeriodicTask;
+  private pollMs = POLL_MS_MIN;
   private readonly recovery: AcceptorRecovery;
 
   constructor(
@@ -34,17 +34,19 @@ export class PromiseResolver {
     private readonly promises: PromiseStore,
   ) {
     this.recovery = new AcceptorRecovery(deps, promises);
-  }
-
-  start(ms = POLL_MS_MIN): void {
-    this.timer = this.deps.clock.after(ms, () => {
+    this.task = new PeriodicTask(deps.clock, () => {
       this.poll();
-      this.start(Math.min(POLL_MS_MAX, 2 * ms));
+      this.pollMs = Math.min(POLL_MS_MAX, 2 * this.pollMs);
+      this.task.runAfter(this.pollMs);
     });
   }
 
+  start(): void {
+    this.task.runAfter(this.pollMs);
+  }
+
   stop(): void {
-    this.timer?.cancel();
+    this.task.stop();
   }
 
   private poll(): void {
