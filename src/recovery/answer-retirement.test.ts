@@ -38,7 +38,7 @@ function keep(name: string, version = new Uint8Array(1)): void {
   const written = dots(`1.${ended}.1`);
   const siblings = [{ dot: dot(`1.${ended}.1`), version }];
   const writes = hintedWrites({ siblings, context: written }, written);
-  hints.add(memberNumber(3), { epoch: epoch(1), partition: partition(0), key: key(name) }, writes, 'counted');
+  hints.add(memberNumber(3), { epoch: epoch(1), partition: partition(0), key: key(name) }, writes, 'required');
 }
 
 beforeEach(async () => {

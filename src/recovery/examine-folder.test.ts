@@ -108,8 +108,8 @@ describe('a folder that is put back', () => {
   it('loses the hints of such writes, which say what they have overwritten, and no other', async () => {
     const address = (name: string) => ({ epoch: epoch(1), partition: p1, key: objectKey('b', name) });
     const hint = (text: string) => hintedWrites(containerOf([dot(text)], dots('1.3.1')), dots(text));
-    hints.add(second, address('agreed'), hint('1.3.2'), 'counted');
-    hints.add(second, address('lost'), hint('1.3.3'), 'counted');
+    hints.add(second, address('agreed'), hint('1.3.2'), 'required');
+    hints.add(second, address('lost'), hint('1.3.3'), 'required');
     await examine();
     await again();
     expect([...hints.keysFor(second)]).toEqual([objectKey('b', 'agreed')]);

@@ -141,7 +141,7 @@ describe('hints', () => {
   let hints: HintStore;
   const keep = (name: string, ...texts: string[]) => {
     const writes = hintedWrites(containerOf(texts.map(dot)), dotSetOf(texts.map(dot)));
-    hints.add(target, { epoch: epoch(1), partition: p0, key: objectKey('b', name) }, writes, 'counted');
+    hints.add(target, { epoch: epoch(1), partition: p0, key: objectKey('b', name) }, writes, 'required');
   };
   beforeEach(() => {
     hints = new HintStore(disk.store, disk.clock, 100_000, disk.logger);

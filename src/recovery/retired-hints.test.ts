@@ -26,7 +26,7 @@ function keep(count: number, texts: readonly string[], valueBytes = 1): void {
   const writes = hintedWrites({ siblings, context: all }, all);
   for (let i = 0; i < count; i++) {
     const key = objectKey('b', `${texts}/${i}`);
-    hints.add(memberNumber(2), { epoch: epoch(1), partition: partition(0), key }, writes, 'counted');
+    hints.add(memberNumber(2), { epoch: epoch(1), partition: partition(0), key }, writes, 'required');
   }
   reads = 0;
 }

@@ -47,7 +47,7 @@ async function keeping(ownerNumbers: readonly number[], written = dots('1.5.1'))
     away,
     { epoch: view.epoch, partition: at, key },
     hintedWrites(containerOf([dot('1.5.1')], written), written),
-    'counted',
+    'required',
   );
   return {
     hints,

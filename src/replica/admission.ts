@@ -12,10 +12,12 @@ interface Precondition {
   /** This node's role for the partition, by the view on which the message was sent. */
   readonly role: PartitionRole;
   /**
-   * The state of this node's data. `examined`: it has not lost its data since its last grant. Otherwise it would not know whose writes it must refuse
-   * (rule C9). `granted`: the folder is not an older copy. `readable`: granted, or no leader can be found.
+   * - `acceptsWrites`: the node has an incarnation, or has lost no data since the last one. Otherwise it would not know
+   *   whose writes to reject (rule C9).
+   * - `hasIncarnation`: the metadata group has numbered this start, so the data folder is not an outdated copy.
+   * - `mayRead`: the node has an incarnation, or no leader can be found.
    */
-  readonly data?: 'examined' | 'granted' | 'readable';
+  readonly readiness?: 'acceptsWrites' | 'hasIncarnation' | 'mayRead';
   /** The message brings a write: it must not come from an ended start (rule C9), nor faster than the disk accepts writes. */
   readonly isWrite?: boolean;
 }
@@ -23,14 +25,14 @@ interface Precondition {
 /** Preconditions for handling a partition message. A refusal changes nothing. */
 const PRECONDITIONS = {
   read: { role: 'owner' },
-  readPartly: { role: 'holder' },
+  readPartial: { role: 'holder' },
   list: { role: 'owner' },
-  replicate: { role: 'owner', data: 'examined', isWrite: true },
+  replicate: { role: 'owner', readiness: 'acceptsWrites', isWrite: true },
   // It names no write, but its acknowledgement counts.
-  hint: { role: 'fallback', data: 'granted', isWrite: true },
-  readHint: { role: 'fallback', data: 'readable' },
-  missing: { role: 'holder', data: 'granted' },
-  compare: { role: 'holder', data: 'granted' },
+  hint: { role: 'fallback', readiness: 'hasIncarnation', isWrite: true },
+  readHint: { role: 'fallback', readiness: 'mayRead' },
+  missing: { role: 'holder', readiness: 'hasIncarnation' },
+  compare: { role: 'holder', readiness: 'hasIncarnation' },
 } as const satisfies Record<string, Precondition>;
 
 export interface AdmissionDeps {
@@ -50,14 +52,15 @@ export type Admit = <K extends keyof typeof PRECONDITIONS>(
 
 export function admission({ ownership, permissions, store, checkIncarnation, currentView }: AdmissionDeps): Admit {
   const isReady = {
-    examined: permissions.acceptsWrites.bind(permissions),
-    granted: () => permissions.actor !== undefined,
-    readable: () => permissions.mayRead,
+    acceptsWrites: permissions.acceptsWrites.bind(permissions),
+    hasIncarnation: () => permissions.actor !== undefined,
+    mayRead: () => permissions.mayRead,
   };
   return (message, address) => {
-    const { role, data, isWrite }: Precondition = PRECONDITIONS[message];
+    const { role, readiness, isWrite }: Precondition = PRECONDITIONS[message];
     ownership.check(address, role);
-    if (data !== undefined && !isReady[data](address.partition)) throw new StoreError('not-ready', NO_INCARNATION);
+    if (readiness !== undefined && !isReady[readiness](address.partition))
+      throw new StoreError('not-ready', NO_INCARNATION);
     if (isWrite !== true) return;
     rejectEventualWrite(currentView(), address as ReplicateRequest);
     checkIncarnation(address as ReplicateRequest);

@@ -1,7 +1,6 @@
 import { type Container, hasSibling, versionBytes } from '../core/causality/container.ts';
 import { difference, type Siblings } from '../core/causality/sibling-list.ts';
 import { valueBytesIn } from '../core/cluster/bucket-properties.ts';
-import type { Member } from '../core/cluster/cluster-state.ts';
 import type { ObjectKey } from '../core/ids.ts';
 import { visibleEntries } from '../core/kinds/crdt/crdt-kind.ts';
 import { isRemoval, isTombstone } from '../core/kinds/encoded-version.ts';
@@ -24,18 +23,15 @@ export interface ObjectLimits {
  * that is above a limit may stay as large as it is, or shrink.
  */
 export class CapacityGuard {
-  private readonly currentView: () => Pick<MembershipView, 'state'> | undefined;
   /** The number of changes refused because the disk was full, since the start. */
   rejected = 0;
 
   constructor(
     private readonly store: Pick<Store, 'hasSpaceFor'>,
     private readonly limits: ObjectLimits,
-    currentView: CapacityGuard['currentView'],
+    private readonly currentView: () => Pick<MembershipView, 'state'> | undefined,
     private readonly nowMs: () => number,
-  ) {
-    this.currentView = currentView;
-  }
+  ) {}
 
   /** The size limit of the key's value: this node's, or that of its bucket. */
   valueBytesOf(key: ObjectKey): number {
@@ -99,11 +95,6 @@ export class CapacityGuard {
     throw new StoreError('overloaded', detail, { outcome: 'not_applied', retryable: true, retryAfterS: 60 });
   }
 }
-
-/** The first protocol version in which a node with a full disk accepts writes that add no data. */
-const FIRST_WITH_REDUCING_WRITES = 17;
-
-export const acceptsReducingWrites = ({ protocol }: Member): boolean => protocol >= FIRST_WITH_REDUCING_WRITES;
 
 /** Whether replacing the siblings adds data. */
 export const isGrowth = (before: Siblings, after: Siblings): boolean => reducingClaim(before, after) === undefined;

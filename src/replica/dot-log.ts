@@ -183,7 +183,7 @@ export function storeDotLogs(
   replicas: readonly { readonly partition: Partition; readonly dotLog: DotLog }[],
 ): void {
   const changes = replicas.map(({ partition, dotLog }): MetaChange => {
-    const value = dotLog.actors.size === 0 ? undefined : encoded(dotLog, RECORD_BYTES_MAX / replicas.length);
+    const value = dotLog.actors.size === 0 ? undefined : encodeLog(dotLog, RECORD_BYTES_MAX / replicas.length);
     return { key: recordOf(partition), value };
   });
   const bytes = changes.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
@@ -199,14 +199,14 @@ export function storeDotLogs(
 export function restoreDotLog(store: Pick<Store, 'meta'>, partition: Partition, dotLog: DotLog): void {
   try {
     const record = store.meta(recordOf(partition));
-    if (record !== undefined) tryDecode(() => read(new ByteReader(record), dotLog));
+    if (record !== undefined) tryDecode(() => readLog(new ByteReader(record), dotLog));
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
   }
 }
 
 /** For each actor `[actor][first counter][count]`, then the places: `[u8 kind]`, and the key of a write. The latest writes that fit. */
-function encoded(log: DotLog, bytesMax: number): Uint8Array {
+function encodeLog(log: DotLog, bytesMax: number): Uint8Array {
   const out = new ByteWriter().varint(log.actors.size);
   for (const [actor, { first, keys }] of log.actors) {
     let bytes = 0;
@@ -223,7 +223,7 @@ function encoded(log: DotLog, bytesMax: number): Uint8Array {
   return out.copy();
 }
 
-function read(source: ByteReader, log: DotLog): void {
+function readLog(source: ByteReader, log: DotLog): void {
   for (let actors = source.varint(); actors > 0; actors--) {
     const actor = readActor(source);
     const first = source.varint();

@@ -57,12 +57,12 @@ export class ExpiryIndex {
     changed = difference(before.siblings, after.siblings),
   ): void {
     if (arePermanent(changed.removed) && arePermanent(changed.added)) return;
-    const past = new Set(duesOf(changed.removed));
-    const left = past.size === 0 ? NO_SIBLINGS : statsOf(after.siblings).collectable;
-    for (const one of left) if (past.delete(dueMsOf(one) ?? 0) && past.size === 0) break;
+    const obsolete = new Set(dueTimesOf(changed.removed));
+    const left = obsolete.size === 0 ? NO_SIBLINGS : statsOf(after.siblings).collectable;
+    for (const one of left) if (obsolete.delete(dueMsOf(one) ?? 0) && obsolete.size === 0) break;
     const changes = [
-      ...[...past].map((dueMs) => ({ dueMs, value: undefined })),
-      ...duesOf(changed.added).map((dueMs) => ({ dueMs, value: NOTHING })),
+      ...[...obsolete].map((dueMs) => ({ dueMs, value: undefined })),
+      ...dueTimesOf(changed.added).map((dueMs) => ({ dueMs, value: NO_VALUE })),
     ];
     if (changes.length === 0) return;
     for (const { dueMs, value } of changes) if (value !== undefined) this.rewindTo(dueMs);
@@ -73,14 +73,14 @@ export class ExpiryIndex {
 
   /** Adds missing entries of a stored key, when all are scanned after a start. */
   onScanned(partition: Partition, key: ObjectKey, { siblings }: Container): void {
-    for (const dueMs of duesOf(siblings)) {
+    for (const dueMs of dueTimesOf(siblings)) {
       if (this.store.meta(recordOf(partition, key, dueMs)) === undefined) this.add(partition, key, dueMs);
     }
   }
 
   add(partition: Partition, key: ObjectKey, dueMs: number): void {
     this.rewindTo(dueMs);
-    this.store.applyMeta([{ key: recordOf(partition, key, dueMs), value: NOTHING }]);
+    this.store.applyMeta([{ key: recordOf(partition, key, dueMs), value: NO_VALUE }]);
   }
 
   /** The next keys that were due by `untilMs`: at most `limit`, the earliest first. Errors: storage-failed. */
@@ -112,16 +112,16 @@ export class ExpiryIndex {
 }
 
 /** The times at which siblings have to be dropped. */
-function duesOf(siblings: readonly Sibling[]): readonly number[] {
-  if (arePermanent(siblings)) return NO_DUES;
-  const dues = statsOf(siblings).collectable.flatMap((one) => dueMsOf(one) ?? []);
-  return dues.length < 2 ? dues : [...new Set(dues)];
+function dueTimesOf(siblings: readonly Sibling[]): readonly number[] {
+  if (arePermanent(siblings)) return NO_TIMES;
+  const times = statsOf(siblings).collectable.flatMap((one) => dueMsOf(one) ?? []);
+  return times.length < 2 ? times : [...new Set(times)];
 }
 
-const NO_DUES: readonly number[] = [];
+const NO_TIMES: readonly number[] = [];
 const NO_SIBLINGS: readonly Sibling[] = [];
 
-const NOTHING = new Uint8Array(0);
+const NO_VALUE = new Uint8Array(0);
 
 function recordOf(partition: Partition, key: ObjectKey, dueMs: number): string {
   return `${DUE}${timeOf(dueMs)}/${partition}/${key}`;

@@ -132,7 +132,12 @@ export class Fallback {
     try {
       const others = hints.hintsOf(key, target).map(({ container }) => container);
       const containers = [replicas.of(partition).container(key), ...others];
-      replicas.expiryIndex.changed(partition, key, allOf([...containers, before]), allOf([...containers, after]));
+      replicas.expiryIndex.changed(
+        partition,
+        key,
+        unionOfSiblings([...containers, before]),
+        unionOfSiblings([...containers, after]),
+      );
     } catch (error) {
       // A missing or stale entry is harmless.
       if (!(error instanceof StoreError)) throw error;
@@ -174,7 +179,7 @@ export class Fallback {
     extraChanges: readonly MetaChange[] = [],
   ): Sequence {
     const writes = hintedWrites(container, dotSetOf(dots));
-    const sequence = this.deps.hints.add(target, address, writes, 'counted', extraChanges);
+    const sequence = this.deps.hints.add(target, address, writes, 'required', extraChanges);
     if (sequence !== undefined) return sequence;
     const details = { outcome: 'not_applied', retryable: true, retryAfterS: 1 } as const;
     throw new StoreError('overloaded', 'no room for more hints for unreachable nodes', details);
@@ -182,7 +187,7 @@ export class Fallback {
 }
 
 /** Merges all siblings, whatever the contexts cover. */
-const allOf = (containers: readonly Container[]): Container =>
+const unionOfSiblings = (containers: readonly Container[]): Container =>
   containers.map(({ siblings }) => ({ siblings, context: EMPTY_DOTS })).reduce(merge, EMPTY_CONTAINER);
 
 /** `hint-counter/PARTITION -> actor | counter varint`: the last dot that this node gave there as a fallback. */

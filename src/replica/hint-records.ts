@@ -13,7 +13,7 @@ import { StoreError } from '../errors.ts';
 import type { Clock, Logger, Sequence } from '../ports.ts';
 
 /** A `counted` hint stands for an acknowledgement of a write. A `surplus` one is optional, and is not stored if there is little room. */
-export type HintKind = 'counted' | 'surplus';
+export type HintKind = 'required' | 'optional';
 
 export interface HintHeader {
   readonly partition: Partition;
@@ -30,7 +30,7 @@ export interface HintRecord extends HintHeader {
 export const HINTS = 'hint/';
 const VERSION = 1;
 /** A flag. */
-const COUNTED = 1;
+const REQUIRED_FLAG = 1;
 
 export const hintKey = (target: MemberNumber, key: ObjectKey): string => `${HINTS}${target}/${key}`;
 
@@ -44,7 +44,7 @@ const scratch = new ByteWriter();
 /** Valid until the next call: copy what is kept. */
 export function encodeHint({ partition, createdMs, kind, writes }: HintRecord): Uint8Array {
   const out = scratch.reset().u8(VERSION);
-  out.u8(kind === 'counted' ? COUNTED : 0).varint(Math.max(0, Math.round(createdMs)));
+  out.u8(kind === 'required' ? REQUIRED_FLAG : 0).varint(Math.max(0, Math.round(createdMs)));
   writeHinted(out.varint(partition), writes);
   return out.view();
 }
@@ -62,7 +62,7 @@ export function decodeHint(bytes: Uint8Array): HintRecord {
 export function readHeader(source: ByteReader): HintHeader {
   const version = source.u8();
   if (version !== VERSION) throw new DecodeError(`hint version ${version}`);
-  const kind = (source.u8() & COUNTED) === 0 ? 'surplus' : 'counted';
+  const kind = (source.u8() & REQUIRED_FLAG) === 0 ? 'optional' : 'required';
   const createdMs = source.varint();
   return { kind, createdMs, partition: partitionOf(source.varint()) };
 }

@@ -33,9 +33,9 @@ beforeEach(async () => {
 
 describe('the hints of a node', () => {
   it('hold one merged record per owner and key', () => {
-    hints.add(a, at('k'), write('1.1.1'), 'counted');
-    hints.add(a, at('k'), write('1.1.2', '1.1.1'), 'counted');
-    hints.add(b, at('k'), write('1.1.1'), 'counted');
+    hints.add(a, at('k'), write('1.1.1'), 'required');
+    hints.add(a, at('k'), write('1.1.2', '1.1.1'), 'required');
+    hints.add(b, at('k'), write('1.1.1'), 'required');
     expect(hints.totals().map(({ target, count }) => [target, count])).toEqual([
       [a, 1],
       [b, 1],
@@ -47,10 +47,10 @@ describe('the hints of a node', () => {
 
   it('are found again after a restart, the oldest first (H16)', () => {
     for (const name of ['z', 'm', 'c']) {
-      hints.add(a, at(name), write('1.1.1'), 'counted');
+      hints.add(a, at(name), write('1.1.1'), 'required');
       test.clock.advance(10);
     }
-    hints.add(a, at('z'), write('1.1.2'), 'counted');
+    hints.add(a, at('z'), write('1.1.2'), 'required');
     const found = again();
     expect([...found.keysFor(a)]).toEqual(['z', 'm', 'c'].map(key));
     expect(found.bytes).toBe(hints.bytes);
@@ -60,8 +60,8 @@ describe('the hints of a node', () => {
   });
 
   it('answer for a key with all that is kept of it, for whomever', () => {
-    hints.add(a, at('k'), write('1.1.1'), 'counted');
-    hints.add(b, at('k'), write('2.1.1'), 'surplus');
+    hints.add(a, at('k'), write('1.1.1'), 'required');
+    hints.add(b, at('k'), write('2.1.1'), 'optional');
     expect(textsOf(dotsIn(dotsOf(hints.mergedHint(key('k'))?.container ?? containerOf([]))))).toEqual([
       '1.1.1',
       '2.1.1',
@@ -71,13 +71,13 @@ describe('the hints of a node', () => {
   });
 
   it('stay as they are when a message comes twice', () => {
-    const first = hints.add(a, at('k'), write('1.1.1'), 'counted');
-    expect(hints.add(a, at('k'), write('1.1.1'), 'counted')).toBe(first);
+    const first = hints.add(a, at('k'), write('1.1.1'), 'required');
+    expect(hints.add(a, at('k'), write('1.1.1'), 'required')).toBe(first);
     expect(mustHold(a, 'k').sequence).toBe(first);
   });
 
   it('go when they were delivered, for good', () => {
-    hints.add(a, at('k'), write('1.1.1'), 'counted');
+    hints.add(a, at('k'), write('1.1.1'), 'required');
     expect(hints.delivered(mustHold(a, 'k'))).toBe(true);
     expect([hints.count, hints.bytes, hints.removed, hints.totals()]).toEqual([0, 0, 1, []]);
     expect(hints.mergedHint(key('k'))).toBeUndefined();
@@ -85,27 +85,27 @@ describe('the hints of a node', () => {
   });
 
   it('stay when they have changed since they were sent (H17)', () => {
-    hints.add(a, at('k'), write('1.1.1'), 'counted');
+    hints.add(a, at('k'), write('1.1.1'), 'required');
     const sent = mustHold(a, 'k');
-    hints.add(a, at('k'), write('1.1.2'), 'counted');
+    hints.add(a, at('k'), write('1.1.2'), 'required');
     expect(hints.delivered(sent)).toBe(false);
     expect(textsOf(dotsIn(mustHold(a, 'k').dots))).toEqual(['1.1.1', '1.1.2']);
     expect(again().count).toBe(1);
   });
 
   it('that were loaded count as changed once something is merged into them', () => {
-    hints.add(a, at('k'), write('1.1.1'), 'counted');
+    hints.add(a, at('k'), write('1.1.1'), 'required');
     hints = again();
     const sent = mustHold(a, 'k');
-    hints.add(a, at('k'), write('1.1.2'), 'counted');
+    hints.add(a, at('k'), write('1.1.2'), 'required');
     expect(hints.delivered(sent)).toBe(false);
   });
 
   it('are neither kept nor removed once the node is stopping', () => {
-    hints.add(a, at('k'), write('1.1.1'), 'counted');
+    hints.add(a, at('k'), write('1.1.1'), 'required');
     const hint = mustHold(a, 'k');
     hints.close();
-    expect(hints.add(a, at('other'), write('1.1.2'), 'counted')).toBeUndefined();
+    expect(hints.add(a, at('other'), write('1.1.2'), 'required')).toBeUndefined();
     expect(hints.delivered(hint)).toBe(false);
     expect(again().count).toBe(1);
   });
@@ -121,8 +121,8 @@ describe('a hint that cannot be read', () => {
   const logged = () => test.logger.lines.filter(({ level }) => level === 'error').map(({ message }) => message);
 
   beforeEach(() => {
-    for (const name of ['k', 'l', 'm']) hints.add(a, at(name), write('1.1.1'), 'counted');
-    hints.add(b, at('l'), write('1.1.1'), 'counted');
+    for (const name of ['k', 'l', 'm']) hints.add(a, at(name), write('1.1.1'), 'required');
+    hints.add(b, at('l'), write('1.1.1'), 'required');
   });
 
   it('is set aside and told of, and holds up no other (H21)', () => {
@@ -145,8 +145,8 @@ describe('a hint that cannot be read', () => {
     damage('l');
     for (const store of [hints, again()]) {
       expect(() => store.mergedHint(key('l'))).toThrow('a damaged hint');
-      expect(() => store.add(a, at('l'), write('1.1.2'), 'counted')).toThrow('a damaged hint');
-      expect(store.add(b, at('l'), write('1.1.2'), 'counted')).toBeDefined();
+      expect(() => store.add(a, at('l'), write('1.1.2'), 'required')).toThrow('a damaged hint');
+      expect(store.add(b, at('l'), write('1.1.2'), 'required')).toBeDefined();
       expect(store.mergedHint(key('k'))).toBeDefined();
     }
     expect(test.store.meta(recordOf('l'))).toEqual(Buffer.of(9));
@@ -190,7 +190,7 @@ describe('a hint that cannot be read', () => {
 
   it('gives all of its kind their turn to be read again', () => {
     const names = Array.from({ length: 250 }, (_, i) => `n${i}`);
-    for (const name of names) hints.add(a, at(name), write('1.1.1'), 'counted');
+    for (const name of names) hints.add(a, at(name), write('1.1.1'), 'required');
     const values = names.map(damage);
     for (const name of names) hints.hint(a, key(name));
     test.store.applyMeta([{ key: recordOf('n249'), value: values[249] }]);
@@ -209,7 +209,7 @@ describe('room for hints', () => {
 
   it('is bounded: at the limit more are refused, and none goes (H18)', () => {
     const small = new HintStore(test.store, test.clock, 3000, test.logger);
-    const kept = names.filter((name) => small.add(a, at(name), write('1.1.1'), 'counted') !== undefined);
+    const kept = names.filter((name) => small.add(a, at(name), write('1.1.1'), 'required') !== undefined);
     expect(kept.length).toBeGreaterThan(5);
     expect(small.count).toBe(kept.length);
     expect(small.bytes).toBeLessThanOrEqual(3000);
@@ -223,24 +223,24 @@ describe('room for hints', () => {
     for (const name of names) small.addOptional(b, at(name), write('1.1.1'));
     expect(small.bytes).toBeGreaterThan(1000);
     expect(small.bytes).toBeLessThanOrEqual(1500);
-    expect(small.add(a, at('more'), write('1.1.1'), 'counted')).toBeDefined();
+    expect(small.add(a, at('more'), write('1.1.1'), 'required')).toBeDefined();
   });
 
   it('is there again once hints were delivered', () => {
     const small = new HintStore(test.store, test.clock, 600, test.logger);
-    small.add(a, at('k'), write('1.1.1'), 'counted');
-    small.add(a, at('l'), write('1.1.1'), 'counted');
-    expect(small.add(a, at('m'), write('1.1.1'), 'counted')).toBeUndefined();
+    small.add(a, at('k'), write('1.1.1'), 'required');
+    small.add(a, at('l'), write('1.1.1'), 'required');
+    expect(small.add(a, at('m'), write('1.1.1'), 'required')).toBeUndefined();
     const hint = small.hint(a, key('k'));
     if (hint !== undefined) small.delivered(hint);
-    expect(small.add(a, at('m'), write('1.1.1'), 'counted')).toBeDefined();
+    expect(small.add(a, at('m'), write('1.1.1'), 'required')).toBeDefined();
   });
 
   it('a surplus hint that comes to count is no longer surplus, also after a restart', () => {
-    const first = hints.add(a, at('k'), write('1.1.1'), 'surplus');
-    expect(hints.add(a, at('k'), write('1.1.1'), 'counted')).toBeGreaterThan(first ?? 0);
+    const first = hints.add(a, at('k'), write('1.1.1'), 'optional');
+    expect(hints.add(a, at('k'), write('1.1.1'), 'required')).toBeGreaterThan(first ?? 0);
     const record = test.store.meta(`hint/${a}/${key('k')}`);
-    hints.add(a, at('k'), write('1.1.1'), 'surplus');
+    hints.add(a, at('k'), write('1.1.1'), 'optional');
     expect(test.store.meta(`hint/${a}/${key('k')}`)).toEqual(record);
   });
 });

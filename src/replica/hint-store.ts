@@ -135,7 +135,7 @@ export class HintStore {
     const header = {
       partition,
       createdMs: before?.createdMs ?? this.clock.wallMs(),
-      kind: before?.kind === 'counted' ? before.kind : kind,
+      kind: before?.kind === 'required' ? before.kind : kind,
     };
     if (before !== undefined && before.kind === header.kind && sameHinted(before, merged)) return before.sequence;
     const value = encodeHint({ ...header, writes: merged });
@@ -163,7 +163,7 @@ export class HintStore {
   addOptional(target: MemberNumber, address: KeyAddress, writes: HintedWrites): void {
     try {
       if (this.store.isBehind || !this.store.hasSpaceFor(0)) this.rejected++;
-      else this.add(target, address, writes, 'surplus');
+      else this.add(target, address, writes, 'optional');
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       this.rejected++;
@@ -232,7 +232,7 @@ export class HintStore {
     const found: { readonly target: MemberNumber; readonly key: ObjectKey; readonly entry: HintEntry }[] = [];
     this.store.visitMeta(HINTS, (name, value) => {
       const { target, key } = parseHintKey(name);
-      const header = tryRead(() => measured(key, value, (bytes) => readHeader(new ByteReader(bytes))));
+      const header = tryRead(() => decodeWithSize(key, value, (bytes) => readHeader(new ByteReader(bytes))));
       if (header instanceof StoreError) this.damaged.note(target, key, 0, header);
       else found.push({ target, key, entry: { ...header, sequence: 0 } });
     });
@@ -254,11 +254,11 @@ export class HintStore {
   }
 
   private record(target: MemberNumber, key: ObjectKey): (HintRecord & { readonly bytes: number }) | StoreError {
-    return tryRead(() => measured(key, this.store.meta(hintKey(target, key)), decodeHint));
+    return tryRead(() => decodeWithSize(key, this.store.meta(hintKey(target, key)), decodeHint));
   }
 
   private hasSpace(growth: number, kind: HintKind): boolean {
-    const limit = kind === 'counted' ? this.bytesMax : this.bytesMax * OPTIONAL_SHARE;
+    const limit = kind === 'required' ? this.bytesMax : this.bytesMax * OPTIONAL_SHARE;
     return growth <= 0 || this.bytes + growth <= limit;
   }
 
@@ -282,7 +282,7 @@ export class HintStore {
 }
 
 /** Adds `bytes`, the space that the hint takes, see {@link HintEntry}. */
-function measured<T extends HintHeader>(
+function decodeWithSize<T extends HintHeader>(
   key: ObjectKey,
   value: Uint8Array | undefined,
   decode: (value: Uint8Array) => T,

@@ -51,7 +51,7 @@ export class NewVersions {
       dots: [dot],
       visibleDots: [dot],
       sums: NO_STATES,
-      blind: this.blind(write, timestamp, false),
+      blind: this.blindWriteOf(write, timestamp, false),
     };
     if (change.kind === 'put') return written;
     return this.operations.withRemovedSums(written, write, { container, causalClock, mayContinue });
@@ -61,20 +61,20 @@ export class NewVersions {
    * The age of a blind write, for the other nodes. Undefined if the write replaces what its client had seen, or goes by its stamp alone. With an
    * `Idempotency-Key`, it may also be a duplicate, which only the others know.
    */
-  private blind(write: ClientWrite, timestamp: Timestamp, isRepeated: boolean): BlindWrite | undefined {
+  private blindWriteOf(write: ClientWrite, timestamp: Timestamp, isRetry: boolean): BlindWrite | undefined {
     const { key, context, change, idempotencyKey } = write;
     const isLww = this.deps.lwwUntil(key) === LWW_FOREVER;
     if (context !== undefined && idempotencyKey !== undefined && !isLww)
       return { timestamp: NO_TIMESTAMP, keepsLater: true };
     // A delete also removes counters, sets and maps. They do not go by stamps, even where the last write wins.
     if (context !== undefined || (isLww && change.kind !== 'delete')) return undefined;
-    return { timestamp, keepsLater: isRepeated || isLww };
+    return { timestamp, keepsLater: isRetry || isLww };
   }
 
   /** The age of a write that was applied before, as `dot`. Undefined if it has been replaced since. */
   blindOfRetry(write: ClientWrite, dot: Dot, container: Container): BlindWrite | undefined {
     const version = write.change.kind === 'operate' ? undefined : versionOf(container, dot);
-    return version === undefined ? undefined : this.blind(write, headOf(version).timestamp, true);
+    return version === undefined ? undefined : this.blindWriteOf(write, headOf(version).timestamp, true);
   }
 
   /** The version for a write that replaces those siblings of `before` whose dots `covered` has. Undefined for a delete that leaves nothing. */

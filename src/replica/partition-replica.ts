@@ -1,4 +1,3 @@
-import { ByteReader, DecodeError } from '../core/bytes.ts';
 import { fillForKey, repairSiblings, withoutReplaced } from '../core/causality/anti-entropy.ts';
 import {
   type Container,
@@ -7,7 +6,6 @@ import {
   fill,
   hasSibling,
   mergeRemote,
-  readContainer,
   strip,
 } from '../core/causality/container.ts';
 import type { Actor, Dot } from '../core/causality/dot.ts';
@@ -28,6 +26,7 @@ import { ContentHash, hasScanned, type SiblingHash } from './content-hash.ts';
 import { DamagedKeys, type DamageTotals, decodeStored } from './damaged-records.ts';
 import type { DotLog, DotLogs } from './dot-log.ts';
 import type { ExpiryIndex } from './expiry-index.ts';
+import { salvageContainer } from './legacy-damaged-records.ts';
 import { PeerReplica } from './peer-replica.ts';
 import type { StoredContainers } from './stored-containers.ts';
 
@@ -367,18 +366,8 @@ export class PartitionReplica {
     this.apply(key, EMPTY_CONTAINER, this.reduced(key, strip(theirs, causalClock)), added);
   }
 
-  /**
-   * Reads what is left of a damaged record. Release 0.1.0 wrote the dots that it could not restore after the container: such a record counts as
-   * damaged, but its siblings must not be lost.
-   */
   salvage(key: ObjectKey): Container {
-    try {
-      const bytes = this.deps.store.read(this.partition, key);
-      return bytes === undefined ? EMPTY_CONTAINER : readContainer(new ByteReader(bytes));
-    } catch (error) {
-      if (error instanceof StoreError || error instanceof DecodeError) return EMPTY_CONTAINER;
-      throw error;
-    }
+    return salvageContainer(this.deps.store, this.partition, key);
   }
 
   /** Whether the record has become readable: the disk may have failed only temporarily. The clock may have lost dots meanwhile, and gets them back. */

@@ -26,9 +26,9 @@ export function readHandler(deps: ReadHandlerDeps): RequestHandler {
   return (body, request) => {
     const address = readReadRequest(body);
     const { partition, partial, digest } = address;
-    admit(partial ? 'readPartly' : 'read', address);
-    const isEnough = partial && permissions.isCatchingUp(partition) && permissions.acceptsWrites(partition);
-    return isEnough || permissions.isReadable(partition) ? respond() : respondWhenReadable();
+    admit(partial ? 'readPartial' : 'read', address);
+    const servesPartial = partial && permissions.isCatchingUp(partition) && permissions.acceptsWrites(partition);
+    return servesPartial || permissions.isReadable(partition) ? respond() : respondWhenReadable();
 
     async function respond(): Promise<void> {
       const snapshot = replicas.read(address);

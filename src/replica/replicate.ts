@@ -42,8 +42,8 @@ export type IngestWrite = (
 export function writeIngester({ replicas, store, admit, permissions }: IngestDeps): IngestWrite {
   return (write, reportMissed) => {
     admit('replicate', write);
-    const replacesMore = reportMissed !== undefined && write.blind?.timestamp !== NO_TIMESTAMP;
-    const hasAllData = !replacesMore || !permissions.isCatchingUp(write.partition);
+    const mustReportMissed = reportMissed !== undefined && write.blind?.timestamp !== NO_TIMESTAMP;
+    const hasAllData = !mustReportMissed || !permissions.isCatchingUp(write.partition);
     if (!hasAllData) reportMissed?.(MAYBE_MISSED);
     const sequence = replicas.merge(
       write,

@@ -1,6 +1,6 @@
 import { DELETE } from '../../core/key-change.ts';
 import { StoreError } from '../../errors.ts';
-import { acceptsReducingWrites } from '../../replica/capacity-guard.ts';
+import { acceptsReducingWrites } from '../../replica/legacy-full-disk.ts';
 import { notApplied, Rejection } from '../../rpc/rejection.ts';
 import { isOwner, NO_SPACE } from '../request-plan.ts';
 import type { WriteDeps, WriteTask } from './write-operation.ts';

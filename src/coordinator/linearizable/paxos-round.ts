@@ -10,8 +10,9 @@ import { Proposer, type RequestResult, type Step } from '../../core/paxos/propos
 import { type ErrorDetails, StoreError } from '../../errors.ts';
 import type { ReplyAfterFlush } from '../../replica/acceptors.ts';
 import { checkBackpressure } from '../../replica/admission.ts';
-import { acceptsReducingWrites, isGrowth } from '../../replica/capacity-guard.ts';
+import { isGrowth } from '../../replica/capacity-guard.ts';
 import type { KeyHistories } from '../../replica/key-histories.ts';
+import { acceptsReducingWrites } from '../../replica/legacy-full-disk.ts';
 import {
   readAcceptReply,
   readPromiseReply,

@@ -5,7 +5,10 @@ import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 /** Idempotency record: the write with this `Idempotency-Key` was applied. */
 export interface Receipt {
   readonly idempotencyKey: string;
-  /** Hash of the request. */
+  /**
+   * The hash of the request, which detects the reuse of an `Idempotency-Key` for another one. An `Update` has a
+   * generated key and needs no hash: its receipt holds the 32-bit `summary` of its reply here, to answer a retry.
+   */
   readonly digest: number;
   readonly dot: Dot;
   /** When the coordinator accepted the write. {@link NO_TIMESTAMP} if no node knows that any more. */
