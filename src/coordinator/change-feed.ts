@@ -184,7 +184,7 @@ export class ChangeFeeds {
         ? []
         : [{ partition: partitionAt(index), clock: position.kind === 'at' ? position.clock : undefined }],
     );
-    const results = await this.queries.fetch(request.bucket, view, range, known);
+    const results = await this.queries.query(request.bucket, view, range, known);
     /** Partitions that need a snapshot, and the owner to start with if one is known. */
     const snapshots = new Map<Partition, InSnapshot>();
     for (const [index, position] of positions.entries()) {
@@ -243,7 +243,7 @@ export class ChangeFeeds {
   ): Promise<{ readonly events: readonly FeedEvent[]; readonly position: FeedPosition } | undefined> {
     const begun =
       from ??
-      (await this.queries.fetch(bucket, view, range, [{ partition, clock: undefined }])).get(partition)?.changes;
+      (await this.queries.query(bucket, view, range, [{ partition, clock: undefined }])).get(partition)?.changes;
     if (begun === undefined) return undefined;
     const { owner, clock } = begun;
     const isBeginning = from?.next === undefined;

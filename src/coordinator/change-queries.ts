@@ -64,7 +64,7 @@ export class ChangeQueries {
    * Asks one owner of each partition, preferably this node. If that one is behind the reader, does not remember the changes, or is slow, the next is
    * asked.
    */
-  async fetch(
+  async query(
     bucket: string,
     view: MembershipView,
     range: KeyRange,

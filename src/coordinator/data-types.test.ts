@@ -199,7 +199,7 @@ describe('counters, sets and maps', () => {
     const { context } = await read(get('user'));
     await write(change('map', 'user', [assign('name', 'Ada'), increment(1, 'visits'), add('a', 'tags')], { context }));
     await write(change('map', 'user', [increment(1, 'visits'), add('b', 'tags')], { context }), 'n2');
-    expect(await value('user')).toEqual({ name: 'Ada', tags: ['a', 'b'], listener: 2 });
+    expect(await value('user')).toEqual({ name: 'Ada', tags: ['a', 'b'], visits: 2 });
     expect(await errorOf(write(change('map', 'user', [increment(1, 'name')])))).toMatchObject({ code: 'wrong-type' });
     await write(change('map', 'user', [removal(undefined, 'visits'), assign('name', { first: 'Ada' })]));
     expect(await value('user')).toEqual({ name: { first: 'Ada' }, tags: ['a', 'b'] });

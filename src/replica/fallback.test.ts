@@ -157,7 +157,7 @@ describe('a fallback that counts', () => {
   });
   const counting = (field: string, idempotencyKey?: string) => {
     const change = { kind: 'operate', operation: { type: 'map', steps: [increment(1, field)] } } as const;
-    return { ...clientWrite(address, ''), delta: change, idempotencyKey };
+    return { ...clientWrite(address, ''), change, idempotencyKey };
   };
   const count = (field: string, idempotencyKey?: string) =>
     fallback.coordinate(counting(field, idempotencyKey), memberNumber(1), mine);

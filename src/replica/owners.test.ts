@@ -165,7 +165,7 @@ describe('a large counter, set or map', () => {
     two.take(one.operate('map', steps));
     const missed = one.operate('map', [increment(1, 'visits')]);
     two.take(one.operate('map', [increment(1, 'others')]));
-    expect(two.value).toEqual({ ...(one.value as object), listener: 1 });
+    expect(two.value).toEqual({ ...(one.value as object), visits: 1 });
     two.take(missed);
     expect(two.value).toEqual(one.value);
   });

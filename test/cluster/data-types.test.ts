@@ -72,9 +72,7 @@ describe('the client', () => {
     expect(await user.get()).toEqual({});
     await user.update({ name: 'Ada', visits: { increment: 2 }, address: { assign: { city: 'London' } } });
     await Promise.all(
-      clients.map((each, i) =>
-        each.map('types', 'ada').update({ listener: { increment: 1 }, tags: { add: [`t${i}`] } }),
-      ),
+      clients.map((each, i) => each.map('types', 'ada').update({ visits: { increment: 1 }, tags: { add: [`t${i}`] } })),
     );
     await user.update({ tags: { remove: ['t1'] } });
     const { visits, tags } = await user.get();

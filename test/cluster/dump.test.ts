@@ -76,7 +76,7 @@ it('gives the same counters, sets and maps, whatever was under the keys', async 
   await client.set('merged', 'tags').add(['b', 'a"\n'], { ttl: '1h' });
   const fields = {
     name: 'Ada',
-    listener: { increment: -2 },
+    visits: { increment: -2 },
     tags: { add: ['x'] },
     address: { assign: { city: 'London' } },
   };
@@ -115,10 +115,10 @@ it('replaces a counter, set or map in one step: nobody finds it gone', async () 
   const counts = Array.from({ length: 20 }, (_, i) => client.counter('busy', `hits-${i}`));
   const tags = client.set('busy', 'tags');
   const ada = client.map('busy', 'ada');
-  const fields = { name: 'Ada', list: [1], listener: { increment: 3 }, tags: { add: ['x'] } };
+  const fields = { name: 'Ada', list: [1], visits: { increment: 3 }, tags: { add: ['x'] } };
   await Promise.all([...counts.map((one) => one.increment(7)), tags.add(['a', 'b']), ada.update(fields)]);
   const dumped = (await run(['dump', 'busy'], 'n1')).stdout.toString();
-  const changes = { name: 'Bob', listener: { increment: 1 }, tags: { add: ['y'], remove: ['x'] }, more: true };
+  const changes = { name: 'Bob', visits: { increment: 1 }, tags: { add: ['y'], remove: ['x'] }, more: true };
   await Promise.all([...counts.map((one) => one.increment(5)), tags.add('c'), ada.update(changes)]);
   let isLoading = true;
   const found = new Set<string>();
@@ -134,7 +134,7 @@ it('replaces a counter, set or map in one step: nobody finds it gone', async () 
   await Promise.all(readers);
   expect(['7', '12', 'a,b', 'a,b,c']).toEqual(expect.arrayContaining([...found]));
   expect(found.size).toBeGreaterThan(0);
-  expect(await ada.get()).toEqual({ name: 'Ada', list: [1], listener: 3, tags: ['x'] });
+  expect(await ada.get()).toEqual({ name: 'Ada', list: [1], visits: 3, tags: ['x'] });
 });
 
 it('replaces a counter, set or map also where one step cannot do it', async () => {

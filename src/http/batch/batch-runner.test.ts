@@ -5,7 +5,7 @@ import { batchMessagePack, type ItemOutcome } from './batch-runner.ts';
 const fence = 2 ** 41 + 1;
 const outcome = {
   kind: 'written',
-  fencing: { etag: '"e"', fencingToken: fence },
+  fencing: { etag: '"e"', fence },
   result: { context: '' },
 } as unknown as ItemOutcome;
 

@@ -16,7 +16,7 @@ export const BLIND_WRITE_MUTATIONS: readonly Mutation[] = [
     name: 'of two blind puts that are told of each other each replaces the other',
     rule: 'C13',
     file: 'core/kinds/missed-writes.js',
-    find: 'return !isOrdered || timestamp < blind.timestamp || (timestamp === blind.timestamp && compareDots(sibling.dot, dot) < 0);',
+    find: 'return (!isOrdered || timestamp < blind.timestamp || (timestamp === blind.timestamp && compareDots(sibling.dot, dot) < 0));',
     replace: 'return true;',
     checkers: ['replacements'],
     seedsMax: 1,

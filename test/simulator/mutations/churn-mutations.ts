@@ -28,7 +28,7 @@ export const CHURN_MUTATIONS: readonly Mutation[] = [
     name: 'the time at which a value would have ended outlives the value',
     rule: 'I5',
     file: 'replica/expiry-index.js',
-    find: '...[...past].map((dueMs) => ({ dueMs, value: undefined })),',
+    find: '...[...obsolete].map((dueMs) => ({ dueMs, value: undefined })),',
     replace: '',
     checkers: ['remains'],
     seedsMax: 1,

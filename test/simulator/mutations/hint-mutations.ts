@@ -158,7 +158,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     file: 'replica/fallback.js',
     find: 'const dot = this.nextDot(partition, actor);',
     replace: `this.storedCounter = () => undefined;
-        if (hints.mergedHint(key) === undefined) replicas.copy(partition).ownDots.lastAsFallback = undefined;
+        if (hints.mergedHint(key) === undefined) replicas.of(partition).ownDots.lastAsFallback = undefined;
         const dot = this.nextDot(partition, actor);`,
     checkers: ['minting', 'crash', 'clocks', 'acknowledged writes'],
     seedsMax: 1,
@@ -178,7 +178,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     name: 'an owner that did not acknowledge a write in time gets no hint',
     rule: 'H14',
     file: 'coordinator/eventual/write-operation.js',
-    find: 'this.open > 0 || this.written',
+    find: 'this.inFlight > 0 || this.written',
     replace: 'true || this.written',
     checkers: ['hints', 'convergence'],
     seedsMax: 1,

@@ -36,9 +36,9 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     file: 'membership/membership.js',
     find: 'this.current = new MembershipView(state);',
     replace: `this.current = new MembershipView(state);
-        const { number = 0, setActor = 0 } = state.members.find(({ id }) => id === this.options.self) ?? {};
-        if (this.held > 0 && setActor > this.held) this.permissions.incarnation = number * 2 ** 32 + this.held;
-        this.held = setActor;`,
+        const { number = 0, grant = 0 } = state.members.find(({ id }) => id === this.options.self) ?? {};
+        if (this.held > 0 && grant > this.held) this.permissions.ownActor = number * 2 ** 32 + this.held;
+        this.held = grant;`,
     checkers: [
       'lost folders',
       'minting',

@@ -50,7 +50,7 @@ export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
     rule: 'H23',
     file: 'coordinator/eventual/write-operation.js',
     find: 'others.length === 0 ? requirements : [...requirements, ...requirementsOf(quorum, others, zone)]',
-    replace: 'demandsOf(quorum, plan.owners, zone)',
+    replace: 'requirementsOf(quorum, plan.owners, zone)',
     checkers: LOSSES,
     seedsMax: 1,
     scenario: LATE,

@@ -191,7 +191,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
         const sequence = versions.reserveTimestamps(copy.apply(key, before, stored, dots));`,
     replace: `{}
         const sequence = versions.reserveTimestamps(copy.apply(key, before, stored, dots));
-        if (write.delta.kind !== "delete") this.capacity.checkWrite(key, before, stored);`,
+        if (write.change.kind !== "delete") this.capacity.checkWrite(key, before, stored);`,
     checkers: ['crash', 'refusals', 'convergence'],
     seedsMax: 5,
   },
@@ -282,8 +282,8 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     name: 'a forwarded write is begun however long it was under way',
     rule: 'H33',
     file: 'node.js',
-    find: 'dueMethods: [METHOD.write, METHOD.linearizableWrite]',
-    replace: 'dueMethods: []',
+    find: 'deadlineMethods: [METHOD.write, METHOD.agree]',
+    replace: 'deadlineMethods: []',
     checkers: ['deadlines'],
     seedsMax: 60,
   },

@@ -15,7 +15,7 @@ describe('an increment', () => {
     const copy = new TypedCopy(actor(1, 1));
     copy.operate({ type: 'map', steps: [increment(5, 'visits')] });
     copy.operate({ type: 'map', steps: [remove(undefined, 'visits'), increment(1, 'visits')] });
-    expect(copy.value).toEqual({ listener: 1 });
+    expect(copy.value).toEqual({ visits: 1 });
   });
 
   it('fits wherever the total does, whatever one node has added to it', () => {

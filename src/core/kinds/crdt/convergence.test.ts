@@ -268,7 +268,7 @@ describe('set and map', () => {
     expect(one.value).toEqual({ name: 'Ada' });
     owners.send(one, one.operate({ type: 'map', steps: [add('new', 'tags'), increment(1, 'visits')] }));
     owners.settle();
-    for (const copy of owners.copies) expect(copy.value).toEqual({ name: 'Ada', tags: ['new'], listener: 1 });
+    for (const copy of owners.copies) expect(copy.value).toEqual({ name: 'Ada', tags: ['new'], visits: 1 });
     one.dropExpired();
     expect(decodeEntries(one.siblings).entries).toHaveLength(3);
   });

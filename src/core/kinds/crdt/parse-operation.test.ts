@@ -12,7 +12,7 @@ describe('an operation', () => {
     expect(read('counter', { increment: -5 })).toEqual([increment(-5)]);
     expect(read('set', { add: ['a', 'b', 'a'], remove: ['a'] })).toEqual([remove('a'), add('a'), add('b')]);
     const update = {
-      ...{ name: 'Ada', list: [1], none: null, listener: { increment: 1 }, address: { assign: { city: 'X' } } },
+      ...{ name: 'Ada', list: [1], none: null, visits: { increment: 1 }, address: { assign: { city: 'X' } } },
       tags: { add: ['x'], remove: ['y'] },
     };
     const steps = read('map', { update, remove: ['old'] });
@@ -39,9 +39,9 @@ describe('an operation', () => {
     ['set', { add: ['\ud800'] }, 'add.0: a lone surrogate'],
     ['set', { add: ['a'.repeat(1025)] }, 'add.0: expected at most 1024 bytes'],
     ['map', { update: {} }, 'expected fields'],
-    ['map', { update: { listener: { incremnt: 1 } } }, 'update.visits: expected a text, number'],
-    ['map', { update: { listener: { increment: 1, by: 1 } } }, 'update.visits.by: there is no such field'],
-    ['map', { update: { listener: { increment: 'x' } } }, 'update.visits.increment: expected a whole number'],
+    ['map', { update: { visits: { incremnt: 1 } } }, 'update.visits: expected a text, number'],
+    ['map', { update: { visits: { increment: 1, by: 1 } } }, 'update.visits.by: there is no such field'],
+    ['map', { update: { visits: { increment: 'x' } } }, 'update.visits.increment: expected a whole number'],
     ['map', { update: { address: { city: 'X' } } }, 'update.address: expected a text, number'],
     ['map', { update: { ['a'.repeat(1025)]: 1 } }, 'the name: expected at most 1024 bytes'],
     ['map', { update: { '\ud800': 1 } }, 'the name: a lone surrogate'],
