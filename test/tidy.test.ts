@@ -180,6 +180,9 @@ describe('the rule of floors', () => {
     ['cli is on the floor of http', 'src/http/a.ts', '../cli/b.ts'],
     ['http is above coordinator', 'src/coordinator/a.ts', '../http/b.ts'],
     ['wiring is above cli', 'src/cli/a.ts', '../run-node.ts'],
+    ['the server does not import the client', 'src/http/a.ts', '../client/b.ts'],
+    ['the server does not import the client', 'src/redis/a.ts', '../client/b.ts'],
+    ['the server does not import the client', 'src/serving/a.ts', '../client/b.ts'],
     ['it is for tests only', 'src/storage/a.ts', './store.contract.ts'],
     ['test/a.ts is on no floor', 'src/cli/a.ts', '../../test/a.ts'],
   ])('%s', (reason, path, specifier) => {

@@ -17,8 +17,8 @@ test('clients are limited by the requests that may be served, and by the files t
 });
 
 test('an idle connection is kept as long as the setting says', () => {
-  expect(limits(1000).silenceMs).toBe(120_000);
-  expect(limits(1000, 'timeouts: { idle: 65m }').silenceMs).toBe(3_900_000);
+  expect(limits(1000).idleMs).toBe(120_000);
+  expect(limits(1000, 'timeouts: { idle: 65m }').idleMs).toBe(3_900_000);
 });
 
 test('too few files for the node itself are fatal, with how many it needs', () => {

@@ -16,7 +16,7 @@ export interface HttpLimits {
   /** The time within which {@link PROGRESS_BYTES} of an upload must arrive, or the whole of a smaller one. In ms. */
   readonly progressMs: number;
   /** Idle timeout of a connection without a request, in ms. */
-  readonly silenceMs: number;
+  readonly idleMs: number;
 }
 
 /** The limits of servers in tests and in the benchmark. Nodes have {@link configuredLimits}. */
@@ -27,7 +27,7 @@ export const DEFAULT_HTTP_LIMITS: HttpLimits = {
   requestTimeoutMs: 2000,
   connections: 16_384,
   progressMs: 10_000,
-  silenceMs: 120_000,
+  idleMs: 120_000,
 };
 
 /** See {@link HttpLimits.progressMs}: by default a client must move 1 KiB a second. */
@@ -85,7 +85,7 @@ const CONNECTIONS_MIN = 16;
  */
 export function configuredLimits(config: ClusterConfig, openFilesMax: number): HttpLimits {
   const { valueBytes, requests, bodyBytes } = config.limits;
-  const { requestMs: requestTimeoutMs, progressMs, idleMs: silenceMs } = config.timeouts;
+  const { requestMs: requestTimeoutMs, progressMs, idleMs } = config.timeouts;
   const kept = reservedDescriptors(config);
   const least = kept + CONNECTIONS_MIN;
   if (openFilesMax < least) {
@@ -93,7 +93,7 @@ export function configuredLimits(config: ClusterConfig, openFilesMax: number): H
   }
   const wanted = Math.max(CONNECTIONS_FLOOR, CONNECTIONS_PER_REQUEST * requests);
   const connections = Math.min(wanted, openFilesMax - kept);
-  const timeouts = { requestTimeoutMs, progressMs, silenceMs };
+  const timeouts = { requestTimeoutMs, progressMs, idleMs };
   return { ...DEFAULT_HTTP_LIMITS, ...timeouts, valueBytes, requests, bodyBytes, connections };
 }
 

@@ -85,7 +85,7 @@ describe('a connection', () => {
   });
 
   test('on which nothing moves is ended, before a request and between two', async () => {
-    const http = await start(undefined, { silenceMs: 50 });
+    const http = await start(undefined, { idleMs: 50 });
     const unused = connectTo(http.port);
     await new Promise((resolve) => unused.resume().once('close', resolve));
     expect((await http.raw(alive('GET', '/healthz'))).map(({ status }) => status)).toEqual([200]);

@@ -257,8 +257,8 @@ export class HttpServer {
   }
 
   private startPolling(): void {
-    const { progressMs, silenceMs } = this.http.options.limits;
-    const everyMs = Math.min(POLL_MS, progressMs / POLLS_MIN, silenceMs / POLLS_MIN);
+    const { progressMs, idleMs } = this.http.options.limits;
+    const everyMs = Math.min(POLL_MS, progressMs / POLLS_MIN, idleMs / POLLS_MIN);
     this.pollTimer = setInterval(() => this.poll(everyMs), everyMs);
   }
 

@@ -170,7 +170,7 @@ export class Connection {
   /** Closes a connection that holds memory without making progress. Call it every `everyMs`. */
   tick(everyMs: number): void {
     const { socket, parser, deps } = this;
-    const { progressMs, silenceMs } = deps.service.options.limits;
+    const { progressMs, idleMs } = deps.service.options.limits;
     const takenBytes = socket.bytesWritten - socket.writableLength;
     this.unreadMs = socket.writableLength > 0 && takenBytes === this.takenBytes ? this.unreadMs + everyMs : 0;
     this.takenBytes = takenBytes;
@@ -178,7 +178,7 @@ export class Connection {
     this.seenBytes = socket.bytesRead;
     this.count();
     if (this.unreadMs > UNREAD_FACTOR * progressMs) return this.disconnect('it does not take its answers');
-    const mayBeSilentMs = isLoggedIn(deps.service, this.session) ? Number.POSITIVE_INFINITY : silenceMs;
+    const mayBeSilentMs = isLoggedIn(deps.service, this.session) ? Number.POSITIVE_INFINITY : idleMs;
     const isIncomplete = parser.heldBytes > 0 && !this.isPaused;
     if (this.silentMs > (isIncomplete ? progressMs : mayBeSilentMs)) socket.destroy();
   }

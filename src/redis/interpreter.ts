@@ -14,8 +14,9 @@ import { type KeyPlan, type KeyStep, planOf } from './key-plan.ts';
 import type { KeyQueue } from './key-queue.ts';
 import { KEYSPACE_COMMANDS } from './key-space.ts';
 import type { RedisMetrics } from './metrics.ts';
+import { COMBINATIONS } from './procedures/combinations.ts';
+import { MOVES } from './procedures/moves.ts';
 import { type Procedure, runProcedure } from './procedures/procedure.ts';
-import { PROCEDURES } from './procedures/procedures.ts';
 import { Encoded, encodeReply, Failure, Members, OK, type Reply, Status } from './reply.ts';
 import { SCRIPT_NAMES, scriptPlan } from './scripts/script-plan.ts';
 import type { Scripts } from './scripts/scripts.ts';
@@ -24,6 +25,8 @@ import type { Session } from './session.ts';
 import { isLoggedIn, SESSION_COMMANDS } from './session-commands.ts';
 import { Transaction, type Watch } from './transaction.ts';
 import { WatchedKey } from './watched-key.ts';
+
+const PROCEDURES = { ...MOVES, ...COMBINATIONS };
 
 export interface InterpreterDeps {
   readonly service: Service;

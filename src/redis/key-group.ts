@@ -7,9 +7,10 @@ import { valueBytesMax } from '../serving/value-limit.ts';
 import type { Buckets } from './buckets.ts';
 import type { Step } from './commands/command.ts';
 import { failureOf, wrongBucket } from './errors.ts';
+import { compatibleCondition } from './legacy-coordinators.ts';
 import type { Failure, Reply, RespVersion } from './reply.ts';
 import { applySteps, areRejectedTogether, decodeReplies, entryOf, repliesFromSummary, updateOf } from './update.ts';
-import { FIRST_WITH_UNCHANGED, type WatchedKey } from './watched-key.ts';
+import type { WatchedKey } from './watched-key.ts';
 
 export interface Task extends Step {
   readonly target: Target;
@@ -108,8 +109,8 @@ export class KeyGroup implements Work {
   }
 
   /** Waits for the semaphore. Reads have their own: they need not wait for the disk, as writes do. */
-  wait({ reads, writes: awaitWrite }: GroupDeps['permits']): void {
-    this.permits = this.isWrite ? awaitWrite : reads;
+  wait({ reads, writes }: GroupDeps['permits']): void {
+    this.permits = this.isWrite ? writes : reads;
     this.permits.acquire(this);
   }
 
@@ -156,7 +157,7 @@ export class KeyGroup implements Work {
     if (timeoutMs < 1) throw LATE;
     const change = updateOf(this.tasks, { version, seed: random.next() }, valueBytesMax(service, bucket));
     const watched = this.watch?.watched;
-    const condition = watched?.condition(service.api.olderMember(FIRST_WITH_UNCHANGED) === undefined, clock.wallMs());
+    const condition = compatibleCondition(service, watched?.condition(clock.wallMs()));
     if (watched !== undefined && condition === undefined) throw CHANGED;
     const request = { bucket, key, timeoutMs, change, condition, context: undefined, returnValue: false };
     this.queue.write(this, request);

@@ -4,9 +4,6 @@ import { type Condition, REQUEST_MS_MAX } from '../core/paxos/linearizable-write
 import { isUnchanged, type KeyState, type WatchedState } from '../core/paxos/watched-state.ts';
 import { typeOf, valueIn } from './value.ts';
 
-/** The protocol version from which coordinators support the condition `unchanged`. */
-export const FIRST_WITH_UNCHANGED = 17;
-
 /** The owners remember a delete for this long, plus the maximum clock skew (rule L6). */
 const MISSING_KEY_MS_MAX = REQUEST_MS_MAX;
 
@@ -26,14 +23,10 @@ export class WatchedKey {
     return isUnchanged(this.state, stateOf(found), nowMs);
   }
 
-  /**
-   * Returns the condition for the transaction's write, or undefined if it can no longer hold. Coordinators of the
-   * previous release can only compare values.
-   */
-  condition(isUpgraded: boolean, nowMs: number): Condition | undefined {
+  /** Returns the condition for the transaction's write, or undefined if it can no longer hold. */
+  condition(nowMs: number): Condition | undefined {
     const { state } = this;
-    if (!isUnchanged(state, state, nowMs)) return undefined;
-    return isUpgraded ? { kind: 'unchanged', ...state } : sameValue(state.hasValue ? state.lastWrite : undefined);
+    return isUnchanged(state, state, nowMs) ? { kind: 'unchanged', ...state } : undefined;
   }
 }
 

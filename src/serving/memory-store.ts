@@ -47,18 +47,18 @@ const VALUE_BYTES_MAX = 1024 * 1024;
 const ACTOR = actorOf(memberNumber(1), logIndex(1));
 const EMPTY: Entry = { siblings: [], newest: 0 };
 
-const presentIn = ({ siblings }: Entry): api.SiblingView | undefined =>
+const currentIn = ({ siblings }: Entry): api.SiblingView | undefined =>
   siblings.find(({ expiresMs = Number.POSITIVE_INFINITY }) => expiresMs > Date.now());
 
 const lastWriteOf = ({ newest }: Entry) => (newest === 0 ? undefined : { actor: ACTOR, counter: newest });
 
 function holds(condition: api.WriteRequest['condition'], entry: Entry): boolean {
   if (condition === undefined) return true;
-  const present = presentIn(entry);
+  const current = currentIn(entry);
   if (condition.kind === 'unchanged')
-    return isUnchanged(condition, { hasValue: present !== undefined, lastWrite: lastWriteOf(entry) }, Date.now());
-  if (condition.kind !== 'written-by') return (present === undefined) === (condition.kind === 'absent');
-  return condition.dots.some((dot) => present && sameDot(dot, present.dot));
+    return isUnchanged(condition, { hasValue: current !== undefined, lastWrite: lastWriteOf(entry) }, Date.now());
+  if (condition.kind !== 'written-by') return (current === undefined) === (condition.kind === 'absent');
+  return condition.dots.some((dot) => current && sameDot(dot, current.dot));
 }
 
 /**
@@ -70,14 +70,14 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
   readonly keys: api.KeyApi = this;
   /** There is nobody to move anything to. */
   readonly changes: admin.ClusterChanges = {
-    stage: refuseChange,
-    discard: refuseChange,
-    apply: refuseChange,
-    plan: refuseChange,
+    stage: rejectChange,
+    discard: rejectChange,
+    apply: rejectChange,
+    plan: rejectChange,
     transfers: async () => ({ transfers: [] }),
   };
   /** It has no clock that a reader could go by. */
-  readonly feeds: admin.StoreApi['feeds'] = { begin: refuseFeed, next: refuseFeed };
+  readonly feeds: admin.StoreApi['feeds'] = { begin: rejectFeed, next: rejectFeed };
   readonly watch: admin.StoreApi['watch'] = {
     follow: (bucket, key, wake) => this.signal.follow(objectKey(bucket, key), wake),
   };
@@ -130,8 +130,8 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
   }
 
   private async update(request: api.WriteRequest, change: Update, before: Entry): Promise<api.WriteResult> {
-    const present = presentIn(before);
-    const updated = change.apply(present, Date.now());
+    const current = currentIn(before);
+    const updated = change.apply(current, Date.now());
     const result =
       updated.change === undefined
         ? { context: '', durable: 'os' as const, quorum: this.report() }
@@ -291,7 +291,7 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
 
 const contentOf = ({ value, contentType, meta }: Put) => ({ value, contentType, meta });
 
-async function refuseChange(): Promise<never> {
+async function rejectChange(): Promise<never> {
   throw new StoreError('conflict', 'this store is one node in memory', { retryable: false });
 }
 
@@ -304,6 +304,6 @@ function parseContext(context: string): number[] {
   return context.split('_').map(Number);
 }
 
-function refuseFeed(): never {
+function rejectFeed(): never {
   throw new StoreError('not-supported', 'this store does not tell of changes');
 }

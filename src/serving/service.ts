@@ -40,7 +40,7 @@ export interface ServiceLimits {
   /** How long a client may stop reading, and how long it may take to complete a request, in ms. */
   readonly progressMs: number;
   /** The idle timeout of clients that have not authenticated, in ms. */
-  readonly silenceMs: number;
+  readonly idleMs: number;
 }
 
 /** A client protocol other than HTTP on the same port. */

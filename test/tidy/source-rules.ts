@@ -129,6 +129,9 @@ const FLOORS: readonly (readonly string[])[] = [
   ['wiring'],
 ];
 
+/** The client is for programs, the command line and the web UI. What the server shares with it is in `encoding/`. */
+const SERVER_AREAS: ReadonlySet<string> = new Set(['serving', 'http', 'redis']);
+
 /** Files of `src` itself that everybody shares. All others there are wiring, which nobody imports. */
 const CONTRACTS: ReadonlySet<string> = new Set(['errors.ts', 'periodic-task.ts', 'ports.ts', 'protocol.ts']);
 
@@ -185,6 +188,7 @@ function objection(path: string, area: string, specifier: string): string | unde
   const other = areaOf(target);
   if (other === undefined) return `${target} is on no floor`;
   if (isTest(target)) return 'it is for tests only';
+  if (other === 'client' && SERVER_AREAS.has(area)) return 'the server does not import the client';
   if (area !== 'core' || other !== 'core') return order(FLOORS, area, other);
   return order(CORE_FLOORS, coreAreaOf(path), coreAreaOf(target));
 }

@@ -187,12 +187,10 @@ export function batchJson(outcomes: readonly ItemOutcome[]): Buffer {
   return Buffer.from(JSON.stringify({ items: outcomes.map((outcome) => itemResponse(outcome, jsonValue)) }));
 }
 
-/**
- * A fencing token is over 32 bits, which MessagePack's writer takes for a float unless it is a BigInt. `QuorateClient` of release 0.3.0, which sends
- * no `User-Agent`, reads floats alone.
- */
+/** Fencing tokens exceed 32 bits, so msgpackr writes them as floats unless they are BigInts. */
 export function batchMessagePack(outcomes: readonly ItemOutcome[], { userAgent }: RequestHeaders): Buffer {
   const items = outcomes.map((outcome) => itemResponse(outcome, binaryValue));
+  // Legacy: the client of 0.3.0 sends no `User-Agent`, and reads only floats. Remove when it is no longer supported.
   if (userAgent === undefined) return packDocument({ items });
   return packDocument({
     items: items.map((item) => ('fence' in item ? { ...item, fence: BigInt(Number(item.fence)) } : item)),

@@ -230,7 +230,7 @@ export class Connection {
   private phase(): Phase {
     if (this.isSending) return 'sending';
     if (this.isDone) return this.socket.writableFinished ? 'end' : 'sending';
-    if (this.current !== undefined) return this.current.failBody === undefined ? 'answer' : 'body';
+    if (this.current !== undefined) return this.current.failBody === undefined ? 'handling' : 'body';
     return this.socket.bytesRead === this.idleBytes ? 'next request' : 'head';
   }
 

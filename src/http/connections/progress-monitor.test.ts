@@ -68,7 +68,7 @@ describe('an upload', () => {
 
 describe('an answer', () => {
   test('that is not made yet costs the client nothing', async () => {
-    expect((await connection()).secondsLeft('answer')).toBe(1000);
+    expect((await connection()).secondsLeft('handling')).toBe(1000);
   });
 
   test('may leave in large steps that are far apart', async () => {

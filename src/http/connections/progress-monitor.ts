@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import { type HttpLimits, PROGRESS_BYTES } from '../http-limits.ts';
 
 /** What a connection waits for. With `answer` it is this node, otherwise its client. */
-export type Phase = 'next request' | 'head' | 'body' | 'answer' | 'sending' | 'end';
+export type Phase = 'next request' | 'head' | 'body' | 'handling' | 'sending' | 'end';
 
 /**
  * How much longer a response may stall than an upload. The operating systems accept megabytes at once and then nothing for a while: if a client on
@@ -76,10 +76,10 @@ export class ProgressMonitor {
   }
 }
 
-function allowanceFor(phase: Phase, { progressMs, silenceMs }: HttpLimits): number {
+function allowanceFor(phase: Phase, { progressMs, idleMs }: HttpLimits): number {
   switch (phase) {
     case 'next request':
-      return silenceMs;
+      return idleMs;
     case 'head':
     case 'body':
       return progressMs;
@@ -87,7 +87,7 @@ function allowanceFor(phase: Phase, { progressMs, silenceMs }: HttpLimits): numb
       return SENDING_FACTOR * progressMs;
     case 'end':
       return END_MS;
-    case 'answer':
+    case 'handling':
       return Number.POSITIVE_INFINITY;
   }
 }

@@ -74,7 +74,7 @@ describe('a connection without a request', () => {
   });
 
   test('is closed in silence, whether there was one before or not', async () => {
-    const http = await start({ silenceMs: 50 });
+    const http = await start({ idleMs: 50 });
     expect(await http.raw('')).toEqual([]);
     expect(codesOf(await http.raw(alive('GET', '/healthz')))).toEqual([200]);
   });

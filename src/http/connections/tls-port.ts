@@ -53,7 +53,7 @@ export class TlsPort {
 
   constructor(
     private readonly options: TlsOptions,
-    private readonly limits: Pick<HttpLimits, 'silenceMs'>,
+    private readonly limits: Pick<HttpLimits, 'idleMs'>,
     private readonly logger: Logger,
     private readonly accept: (socket: Socket) => void,
     private readonly other?: OtherProtocol,
@@ -104,7 +104,7 @@ export class TlsPort {
 
   private connected(socket: Socket): void {
     const drop = (): void => void socket.destroy();
-    const timer = setTimeout(drop, this.limits.silenceMs);
+    const timer = setTimeout(drop, this.limits.idleMs);
     this.silent.add(socket);
     const stopWaiting = (): void => {
       clearTimeout(timer);

@@ -128,8 +128,8 @@ function addValidators(
   const etag = etagOf(http.creation, siblings, form);
   headers.push('ETag', etag, 'Last-Modified', httpDate(Math.min(modifiedMs, nowMs)));
   if (modifiedMs > nowMs - NEW_MS) headers.push('Date', httpDate(nowMs));
-  const [{ expiresMs, fencingToken: fence } = {}] = siblings;
-  if (fence !== undefined) headers.push('Quorate-Fence', String(fence));
+  const [{ expiresMs, fencingToken } = {}] = siblings;
+  if (fencingToken !== undefined) headers.push('Quorate-Fence', String(fencingToken));
   if (form !== 'value') headers.push('Vary', 'Accept');
   else if (expiresMs !== undefined) headers.push('Expires', httpDate(expiresMs));
   return etag;

@@ -78,9 +78,6 @@ export function putBack(end: End, items: readonly Item[]): PopCommand {
   return { name: 'ZADD', args: ['NX', ...items.flatMap(({ text, score = 0 }) => [formatDouble(score), text])] };
 }
 
-/** The protocol version from which coordinators support {@link UNTAKE}. */
-export const FIRST_WITH_UNTAKE = 17;
-
 /** `COMMAND ARGUMENT...` applies the result of {@link putBack}. The size limit of values does not apply to it. */
 export const UNTAKE: KeyCommand = {
   minArgs: 2,

@@ -7,6 +7,7 @@ import type { KeyCommand, Step } from '../commands/command.ts';
 import { COMMANDS_ON_KEYS } from '../commands/table.ts';
 import { failureOf } from '../errors.ts';
 import { bytesOf, type GroupDeps, type Target } from '../key-group.ts';
+import { compatibleUntake } from '../legacy-coordinators.ts';
 import { Encoded, encodeReply, Failure } from '../reply.ts';
 import { decodeReplies, entryOf, repliesFromSummary, updateOf } from '../update.ts';
 import { type Entry, sizeOf } from '../value.ts';
@@ -14,7 +15,6 @@ import {
   attempt,
   type End,
   endOf,
-  FIRST_WITH_UNTAKE,
   fingerprintOf,
   ITEMS_MAX,
   itemsFrom,
@@ -275,10 +275,7 @@ export class WaitQueue implements Queue {
 
   /** Returns false if nothing was changed, and a later attempt may succeed. */
   private async tryToPutBack({ name, args }: PopCommand): Promise<boolean> {
-    const step =
-      this.deps.service.api.olderMember(FIRST_WITH_UNTAKE) === undefined
-        ? { name: 'UNTAKE', command: UNTAKE, args: [name, ...args] }
-        : { name, command: COMMANDS_ON_KEYS.get(name) as KeyCommand, args };
+    const step = compatibleUntake(this.deps.service, { name: 'UNTAKE', command: UNTAKE, args: [name, ...args] });
     try {
       const reply = await this.write(step);
       if (reply.startsWith('-WRONGTYPE')) throw new StoreError('wrong-type', reply.trim());

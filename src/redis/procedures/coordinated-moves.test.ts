@@ -8,8 +8,9 @@ import { Buckets } from '../buckets.ts';
 import { COMMANDS_ON_KEYS } from '../commands/table.ts';
 import { encodeReply } from '../reply.ts';
 import { updateOf } from '../update.ts';
+import { COMBINATIONS } from './combinations.ts';
+import { MOVES } from './moves.ts';
 import { KeyAccess } from './procedure.ts';
-import { PROCEDURES } from './procedures.ts';
 
 const cluster = new InProcessCluster({ partitions: 2 });
 
@@ -23,7 +24,7 @@ beforeAll(async () => {
 async function run(line: string, id: string = 'n1'): Promise<string> {
   const [name = '', ...args] = line.split(' ');
   const { api } = cluster.node(id);
-  const procedure = PROCEDURES[name]?.(args, name);
+  const procedure = (MOVES[name] ?? COMBINATIONS[name])?.(args, name);
   if (procedure === undefined) {
     const [key = '', ...rest] = args;
     const command = COMMANDS_ON_KEYS.get(name);

@@ -126,13 +126,13 @@ class FlatReply {
   private next(): Reply {
     const kind = this.bytes[this.at];
     if (kind === KIND.string) return this.text();
-    if (kind === KIND.status) return this.typed(this.text());
+    if (kind === KIND.status) return this.marked(this.text());
     const value = this.bytes.readBigInt64LE(this.at + 5);
     this.at += 13;
     return Number.isSafeInteger(Number(value)) ? Number(value) : value;
   }
 
-  private typed(marker: string): Reply {
+  private marked(marker: string): Reply {
     const items = (each: number) => Array.from({ length: each * Number(marker.slice(1)) }, () => this.next());
     switch (marker[0]) {
       case '*':
