@@ -1,4 +1,5 @@
-/** The longest common subsequence of two lists (Myers 1986, "An O(ND) Difference Algorithm"), and text diffs based on it. */
+/** Text diffs, based on the longest common subsequence of two lists. */
+import { diffArrays } from 'diff';
 
 /** With more differences, everything between the common prefix and suffix counts as different, because the cost is quadratic. */
 const DIFFERENCES_MAX = 1000;
@@ -10,43 +11,14 @@ export function positionsIn(a: readonly string[], b: readonly string[]): readonl
   while (start < a.length && start < b.length && a[start] === b[start]) positions[start] = start++;
   let [aEnd, bEnd] = [a.length, b.length];
   while (aEnd > start && bEnd > start && a[aEnd - 1] === b[bEnd - 1]) positions[--aEnd] = --bEnd;
-  for (const [x, y] of matches(a.slice(start, aEnd), b.slice(start, bEnd))) positions[start + x] = start + y;
+  const changes = diffArrays(a.slice(start, aEnd), b.slice(start, bEnd), { maxEditLength: DIFFERENCES_MAX }) ?? [];
+  let [x, y] = [start, start];
+  for (const { added, removed, count } of changes) {
+    if (added) y += count;
+    else if (removed) x += count;
+    else for (let i = 0; i < count; i++) positions[x++] = y++;
+  }
   return positions;
-}
-
-function matches(a: readonly string[], b: readonly string[]): readonly (readonly [number, number])[] {
-  const most = Math.min(a.length + b.length, DIFFERENCES_MAX);
-  // The furthest x on each diagonal x - y, for each number of differences.
-  const steps: Int32Array[] = [];
-  const reached = new Int32Array(2 * most + 3);
-  const at = (diagonal: number): number => reached[most + 1 + diagonal] ?? 0;
-  for (let differences = 0; differences <= most; differences++) {
-    steps.push(reached.slice());
-    for (let diagonal = -differences; diagonal <= differences; diagonal += 2) {
-      const isDown = diagonal === -differences || (diagonal !== differences && at(diagonal - 1) < at(diagonal + 1));
-      let x = isDown ? at(diagonal + 1) : at(diagonal - 1) + 1;
-      while (x < a.length && x - diagonal < b.length && a[x] === b[x - diagonal]) x++;
-      reached[most + 1 + diagonal] = x;
-      if (x >= a.length && x - diagonal >= b.length) return wayBack(steps, most, a.length, b.length);
-    }
-  }
-  return [];
-}
-
-function wayBack(steps: readonly Int32Array[], most: number, aLength: number, bLength: number): [number, number][] {
-  const found: [number, number][] = [];
-  let [x, y] = [aLength, bLength];
-  for (let differences = steps.length - 1; differences >= 0; differences--) {
-    const at = (diagonal: number): number => steps[differences]?.[most + 1 + diagonal] ?? 0;
-    const diagonal = x - y;
-    const isDown = diagonal === -differences || (diagonal !== differences && at(diagonal - 1) < at(diagonal + 1));
-    const before = isDown ? diagonal + 1 : diagonal - 1;
-    const fromX = differences === 0 ? 0 : at(before);
-    const fromY = differences === 0 ? 0 : fromX - before;
-    while (x > fromX && y > fromY) found.push([--x, --y]);
-    [x, y] = [fromX, fromY];
-  }
-  return found;
 }
 
 export interface Piece {
