@@ -1,5 +1,6 @@
 /** Follows the change feed of a bucket, with failover between nodes. */
 import { setTimeout as delay } from 'node:timers/promises';
+import { backoffMs } from './backoff.ts';
 import { ClientError } from './client-error.ts';
 import { whenAborted } from './deadline.ts';
 import { type Credentials, reasonOf } from './http-request.ts';
@@ -21,9 +22,7 @@ export interface Feed {
 const TIMEOUTS = { silenceMs: 3000, hangMsMax: 3000, waitMsMax: 30_000 };
 /** A feed stays with a node for this long, even if a preferred one is ready again. That one may serve requests, but refuse feeds. */
 const STAY_MS = 60_000;
-/** Exponential backoff: the first pause is the shortest; each is up to twice as long as the one before. */
-const PAUSE_MS = 50;
-const PAUSE_MS_MAX = 10_000;
+const BACKOFF = { firstMs: 50, maxMs: 10_000, jitter: [0.5, 1] } as const;
 /** After a connection that has lasted this long, the backoff starts over. */
 const STEADY_MS = 10_000;
 /** How often each node is asked before the first event. */
@@ -89,9 +88,8 @@ export async function* changeFeed(
         if (!hasBegun && failures >= ROUNDS * rotation.count) throw rejection;
         if (hasBegun && !isInterrupted) yield { kind: 'interrupted', error };
         isInterrupted = true;
-        const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_MS * 2 ** failures) * (1 - Math.random() / 2);
         // Rejects when the feed ends.
-        await delay(pauseMs, undefined, { signal: ended }).catch(() => {});
+        await delay(backoffMs(BACKOFF, failures), undefined, { signal: ended }).catch(() => {});
       }
     }
   } finally {

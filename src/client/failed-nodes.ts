@@ -1,18 +1,18 @@
 /** Circuit breaker: nodes that have failed are asked last until they are ready again. */
 import type { Clock } from '../ports.ts';
 import { systemClock } from '../system/system-clock.ts';
+import { backoffMs } from './backoff.ts';
 import { type Credentials, connectionsTo, getInBackground } from './http-request.ts';
 
 /** Checks whether a node accepts requests. Never rejects. */
 export type ReadyCheck = (url: string) => Promise<boolean>;
 
 /** The delay from a failure to the first check, and between two checks. */
-const PAUSE_MS = 5000;
-/** The maximum delay. It doubles for a node that fails again soon after it was ready. */
-const PAUSE_MS_MAX = 80_000;
+const BACKOFF = { firstMs: 5000, maxMs: 80_000 };
 
 interface Failure {
-  readonly pauseMs: number;
+  /** How often in a row the node has failed again soon after it was ready. Each time doubles the delay. */
+  readonly relapses: number;
   /** When the next check is due. Infinite during one. */
   checkMs: number;
   /** Undefined until the node is back. */
@@ -36,9 +36,9 @@ export class FailedNodes {
     const before = this.failures.get(url);
     if (before !== undefined && before.backMs === undefined) return;
     const nowMs = this.clock.monotonicMs();
-    const isSoon = before?.backMs !== undefined && nowMs - before.backMs < before.pauseMs;
-    const pauseMs = isSoon ? Math.min(PAUSE_MS_MAX, before.pauseMs * 2) : PAUSE_MS;
-    this.failures.set(url, { pauseMs, checkMs: nowMs + jittered(pauseMs), backMs: undefined });
+    const isSoon = before?.backMs !== undefined && nowMs - before.backMs < backoffMs(BACKOFF, before.relapses);
+    const relapses = isSoon ? before.relapses + 1 : 0;
+    this.failures.set(url, { relapses, checkMs: nowMs + checkDelayMs(relapses), backMs: undefined });
   }
 
   /** Notes that the node has served a request. */
@@ -67,11 +67,11 @@ export class FailedNodes {
     const isReady = await this.isReady(url);
     const nowMs = this.clock.monotonicMs();
     if (isReady) failure.backMs ??= nowMs;
-    failure.checkMs = nowMs + jittered(failure.pauseMs);
+    failure.checkMs = nowMs + checkDelayMs(failure.relapses);
   }
 }
 
-const jittered = (ms: number): number => ms * (1 - Math.random() / 2);
+const checkDelayMs = (relapses: number): number => backoffMs({ ...BACKOFF, jitter: [0.5, 1] }, relapses);
 
 /** Timeout of a readiness check. */
 const TIMEOUT_MS = 5000;

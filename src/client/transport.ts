@@ -1,5 +1,6 @@
 /** Sends one request to the first node that can serve it, within one timeout. */
 import { invariant } from '../core/invariant.ts';
+import { backoffMs } from './backoff.ts';
 import { ClientError } from './client-error.ts';
 import { Deadline } from './deadline.ts';
 import { abortedError, HttpNode, type NodeRequest } from './http-node.ts';
@@ -127,7 +128,7 @@ export class Transport {
         return { result: combined(rejection, result), pauseMs: undefined };
       }
       this.order.failed(attempt.url);
-      if (problem.code === 'overloaded') pauseMs = backoffMs(pauseMs, problem.problem.retryAfterS);
+      if (problem.code === 'overloaded') pauseMs = overloadPauseMs(pauseMs, problem.problem.retryAfterS);
       // A write that may have been applied is treated as applied.
       if (problem.outcome === 'unknown' && !request.isIdempotent) return { result, pauseMs: undefined };
       if (deadline.isExpired) urls.length = 0;
@@ -193,9 +194,9 @@ function withAge(request: SentRequest): NodeRequest {
  * The pause that an overloaded node requests (`Retry-After`), with jitter up to twice as long: clients that were refused together must not return
  * together. Undefined if a node does not request one.
  */
-function backoffMs(pauseMs: number | undefined, retryAfterS: number | undefined): number | undefined {
+function overloadPauseMs(pauseMs: number | undefined, retryAfterS: number | undefined): number | undefined {
   if (pauseMs === undefined || retryAfterS === undefined) return undefined;
-  return Math.max(pauseMs, retryAfterS * 1000 * (1 + Math.random()));
+  return Math.max(pauseMs, backoffMs({ firstMs: retryAfterS * 1000, jitter: [1, 2] }));
 }
 
 function problemIn(result: NodeResponse | ClientError): ClientError | undefined {

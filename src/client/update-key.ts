@@ -1,5 +1,6 @@
 import { setTimeout } from 'node:timers/promises';
 import { bufferOf } from '../core/bytes.ts';
+import { backoffMs } from './backoff.ts';
 import type { PutOptions } from './call-options.ts';
 import { type WriteId, writeOnce } from './client-calls.ts';
 import { ClientError } from './client-error.ts';
@@ -77,7 +78,7 @@ function valuesOf(read: ReadResult): readonly Content[] {
 
 /** Exponential backoff with jitter, so that clients that disturb each other spread out: each round over twice the time. */
 async function pauseAfter(round: number, tookMs: number, signal: AbortSignal | undefined): Promise<void> {
-  const pauseMs = Math.random() * Math.min(ROUND_PAUSE_MS_MAX, tookMs * 2 ** round);
+  const pauseMs = backoffMs({ firstMs: tookMs, maxMs: ROUND_PAUSE_MS_MAX, jitter: [0, 1] }, round);
   // If the signal is aborted, the next call reports that.
   await setTimeout(pauseMs, undefined, signal === undefined ? {} : { signal }).catch(() => {});
 }

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
+import { backoffMs } from '../../client/backoff.ts';
 import type { BatchOptions } from '../../client/call-options.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
@@ -40,8 +41,7 @@ const ATTEMPTS_MIN = 10;
 const RESTART_MS = 60_000;
 /** Failures that pass sooner are not reported. */
 const SILENT_ATTEMPTS = 3;
-const PAUSE_MS_MIN = 100;
-const PAUSE_MS_MAX = 1000;
+const BACKOFF = { firstMs: 100, maxMs: 1000, jitter: [1, 2] } as const;
 /** Transient errors, after which the write is retried. */
 const TRANSIENT: ReadonlySet<string> = new Set([...NODE_FAILED, 'quorum-not-met', 'deadline-exceeded']);
 /** The maximum timeout of a request, since no user is waiting for a single one. */
@@ -180,7 +180,7 @@ export class KeyWriter {
         }
         if (attempt >= SILENT_ATTEMPTS) this.reportDelay(key.name, error);
         const { retryAfterS = 0 } = error.problem;
-        await this.pause(Math.max(retryAfterS * 1000, Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** (attempt - 1))));
+        await this.pause(backoffMs({ ...BACKOFF, minMs: retryAfterS * 1000 }, attempt - 1));
       }
     }
     this.open.delete(key.key);
@@ -227,9 +227,9 @@ export class KeyWriter {
     this.hasWaited = true;
   }
 
-  /** Keys that were refused together are retried together, to share requests again. The jitter keeps them apart from the retries of other programs. */
+  /** Keys that were refused together are retried together, to share requests again. */
   private pause(ms: number): Promise<void> {
-    this.pausing ??= setTimeout(ms * (1 + Math.random())).then(() => {
+    this.pausing ??= setTimeout(ms).then(() => {
       this.pausing = undefined;
     });
     return this.pausing;

@@ -1,0 +1,14 @@
+import { expect, it } from 'vitest';
+import { backoffMs } from './backoff.ts';
+
+it('doubles up to the maximum, unless the minimum is higher', () => {
+  const backoff = { firstMs: 100, maxMs: 1000 };
+  expect([0, 1, 3, 4, 5000].map((doublings) => backoffMs(backoff, doublings))).toEqual([100, 200, 800, 1000, 1000]);
+  expect(backoffMs({ ...backoff, minMs: 3000 }, 4)).toBe(3000);
+});
+
+it('applies the jitter after the limits', () => {
+  const pauses = Array.from({ length: 100 }, () => backoffMs({ firstMs: 100, maxMs: 1000, jitter: [2, 3] }, 9));
+  expect(pauses.filter((ms) => ms < 2000 || ms > 3000)).toEqual([]);
+  expect(new Set(pauses).size).toBeGreaterThan(1);
+});
