@@ -56,6 +56,7 @@ import { credentialsOf } from './credentials.ts';
 import { definedFields } from './defined-fields.ts';
 import { readyCheck } from './failed-nodes.ts';
 import type { Credentials } from './http-request.ts';
+import { isLegacyNode } from './legacy-nodes.ts';
 import { allPages, type ListedEntry, type ListedLines, type ListPage, listedLines, listPage } from './listing.ts';
 import { FixedOrder, type KeyUse, type NodeOrder, nodeUrls } from './node-order.ts';
 import {
@@ -125,7 +126,7 @@ export class QuorateClient {
     this.calls = new ClientCalls(this.transport, deadlineMs);
     if (batch)
       this.batcher = new CallBatcher(
-        (...together) => this.sendBatch(...together),
+        (...batch) => this.sendBatch(...batch),
         deadlineMs,
         (...target) => this.nodeOf(...target),
       );
@@ -207,12 +208,12 @@ export class QuorateClient {
     checkOptions(options);
     return updateKey(next, {
       read: () => this.get(bucket, key, { ...options, dot: undefined }),
-      write: async (value, withRetries) => {
+      write: async (value, conditions) => {
         const [method, encoded] = value === undefined ? (['DELETE'] as const) : (['PUT', encodeValue(value)] as const);
         const response = await this.calls.write(
           method,
           { ...targetOf(bucket, key), isUpdate: true },
-          { ...options, ...withRetries },
+          { ...options, ...conditions },
           encoded,
           method === 'PUT',
         );
@@ -394,10 +395,9 @@ export class QuorateClient {
     );
   }
 
-  /** Nodes of an earlier release cannot list a single partition. They do not return `creation` either. */
   private async partitionsToScan(): Promise<number> {
-    const { creation, partitions } = await this.cluster();
-    return creation === undefined ? 0 : partitions;
+    const cluster = await this.cluster();
+    return isLegacyNode(cluster) ? 0 : cluster.partitions;
   }
 
   /** All keys of a bucket, fetched on demand: `for await (const key of client.keys('users', { prefix: 'a' }))`. */

@@ -6,6 +6,7 @@ import { loadHashes } from '../system/hash.ts';
 import { systemClock } from '../system/system-clock.ts';
 import { FailedNodes, type ReadyCheck, readyCheck } from './failed-nodes.ts';
 import type { Credentials } from './http-request.ts';
+import { isLegacyNode } from './legacy-nodes.ts';
 import { FixedOrder, type KeyUse, memberUrl, type NodeFacts, type NodeOrder, nodeUrls } from './node-order.ts';
 import { badResponse, documentOf, type NodeResponse, problemOf } from './response.ts';
 import { Transport } from './transport.ts';
@@ -200,15 +201,15 @@ export async function fetchRing(
  * Whether a node of this cluster responds here. From another machine, or from outside a container, a member's address may belong to no node, or to
  * one of another cluster.
  */
-async function isInCluster(url: string, { creation }: ClusterView, credentials?: Credentials): Promise<boolean> {
-  if (creation === undefined) return false;
+async function isInCluster(url: string, cluster: ClusterView, credentials?: Credentials): Promise<boolean> {
+  if (isLegacyNode(cluster)) return false;
   try {
     const response = await get(
       new Transport(new FixedOrder([url], readyCheck(credentials)), credentials),
       '/v1/cluster',
       CHECK_MS,
     );
-    return documentOf<ClusterView>(response, 'epoch').creation === creation;
+    return documentOf<ClusterView>(response, 'epoch').creation === cluster.creation;
   } catch {
     return false;
   }

@@ -1,5 +1,5 @@
 /** Checks settings of cluster.yaml against each other, as far as they are well-formed, so that all problems are reported together. */
-import { existsSync } from 'node:fs';
+
 import { BlockList, isIP } from 'node:net';
 import { homedir } from 'node:os';
 import { isAbsolute, join, relative, resolve } from 'node:path';
@@ -9,6 +9,7 @@ import { canonicalHost } from '../core/cluster/member-location.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
 import { isWithin } from '../core/quorum/quorum-spec.ts';
 import { CONFIG_SCHEMA, LIMITS_SCHEMA, NODE_SCHEMA, NODES_MAX, REPLICATION_SCHEMA } from './cluster-config.ts';
+import { literalTildeProblem } from './legacy-tilde.ts';
 import { expandProcesses } from './processes.ts';
 import { DEPENDENT_LIMITS, formatSetting, LIMIT_SETTINGS, withRaisedDefaults } from './settings.ts';
 
@@ -243,11 +244,7 @@ function overlap(one: string, other: string): boolean {
 function unexpanded(data: string, folder: string): string | undefined {
   if (/\$\{?\w|%\w+%/.test(data)) return `${data} has a variable, which is not expanded here: write the folder out`;
   if (/^~(?!\/)/.test(data)) return `${data} is not a folder: write ~/NAME for one in your home folder`;
-  // Version 0.1.0 took the tilde for a folder's name.
-  if (data.startsWith('~/') && existsSync(resolve(folder, data))) {
-    return `~ is your home folder, but there is data in ./${data}: write that, or move it to your home folder`;
-  }
-  return undefined;
+  return literalTildeProblem(data, folder);
 }
 
 /** The absolute path of a data folder that a file in `folder` specifies. `~/` is the home folder. */

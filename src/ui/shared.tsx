@@ -1,6 +1,7 @@
 /** Components that several views share. */
 import type { ComponentChildren, VNode } from 'preact';
-import { Problem, Unreachable, wordsOf } from './api.ts';
+import { Unreachable, wordsOf } from './api.ts';
+import { isUnsupported } from './legacy-nodes.ts';
 import { withPlainEnds } from './text-diff.ts';
 
 export interface SectionProps {
@@ -31,8 +32,8 @@ export function Prose({ text }: { readonly text: string }): VNode {
 /** Why a section is empty. Renders nothing while the node is unreachable, which is reported once for the whole page. */
 export function Missing({ error, what }: { readonly error: unknown; readonly what: string }): VNode | null {
   if (error === undefined || error instanceof Unreachable) return null;
-  const isOlder = error instanceof Problem && (error.status === 404 || error.status === 405);
-  return <p class="soft">{isOlder ? `This node runs a release that does not report ${what} yet.` : wordsOf(error)}</p>;
+  const text = isUnsupported(error) ? `This node runs a release that does not report ${what} yet.` : wordsOf(error);
+  return <p class="soft">{text}</p>;
 }
 
 /** The result of the user's last action. */

@@ -12,6 +12,7 @@ import { durationMs } from '../option-values.ts';
 import { progressLines } from '../progress.ts';
 import { clientOf, nextCommand, remote, show, type UrlOptions } from '../remote-command.ts';
 import { LiveLines, print, say, table } from '../terminal.ts';
+import { healthOf, legacyVerdict, transfersOf, type Verdict } from './legacy-status.ts';
 import { memberTable } from './member-table.ts';
 import { releaseLines, secretLines } from './node-differences.ts';
 import { describeChange } from './plan-text.ts';
@@ -120,16 +121,6 @@ async function movesLeft(client: QuorateClient, withBars: boolean): Promise<read
   return changing.map(({ id, state }) => `${id} is ${state}`);
 }
 
-/** Empty for a node of a release without transfers. */
-async function transfersOf(client: QuorateClient): Promise<readonly Transfer[]> {
-  try {
-    return (await client.transfers()).transfers;
-  } catch (error) {
-    if (error instanceof ClientError && error.code === 'not-supported') return [];
-    throw error;
-  }
-}
-
 /** Empty if the node cannot ask the others, because the rest of the status matters more. */
 async function statesOf(client: QuorateClient): Promise<NodesView['nodes']> {
   try {
@@ -206,8 +197,6 @@ function securingHints(access: AccessView | undefined, command: string): readonl
   return access.waitsFor.map((member) => `unsecured, and cannot be secured yet: waits for ${member}`);
 }
 
-type Verdict = Pick<HealthView, 'status' | 'summary'>;
-
 const CODES: Readonly<Record<HealthView['status'], number>> = {
   ok: EXIT.ok,
   degraded: EXIT.degraded,
@@ -218,7 +207,7 @@ const CODES: Readonly<Record<HealthView['status'], number>> = {
 export async function checkHealth(client: QuorateClient, json: true | undefined): Promise<number> {
   let verdict: Verdict;
   try {
-    verdict = (await healthOf(client)) ?? olderVerdict(await client.cluster());
+    verdict = (await healthOf(client)) ?? legacyVerdict(await client.cluster());
   } catch (error) {
     if (!(error instanceof ClientError) || !SILENT.has(error.code)) throw error;
     await print(json ? `${JSON.stringify(error.problem)}\n` : `${error.message}\n`);
@@ -229,22 +218,3 @@ export async function checkHealth(client: QuorateClient, json: true | undefined)
 }
 
 const SILENT: ReadonlySet<string> = new Set(['unreachable', 'no-answer']);
-
-/** Undefined from a node of a release without health checks. */
-export async function healthOf(client: QuorateClient): Promise<HealthView | undefined> {
-  try {
-    return await client.health();
-  } catch (error) {
-    if (error instanceof ClientError && error.code === 'not-found') return undefined;
-    throw error;
-  }
-}
-
-/** Derives the health from which nodes such a node can reach. */
-function olderVerdict({ members, problems = [] }: ClusterView): Verdict {
-  const unreachable = members.filter(({ state, seenAs }) => state !== 'down' && state !== 'waiting' && seenAs !== 'up');
-  const found = problems.length > 0 ? problems : unreachable.map(({ id, seenAs }) => `${id} is seen as ${seenAs}`);
-  return found.length === 0
-    ? { status: 'ok', summary: 'All members are up.' }
-    : { status: 'degraded', summary: `${found.join('; ')}.` };
-}

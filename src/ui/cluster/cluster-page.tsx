@@ -1,8 +1,9 @@
 import type { ComponentChildren, VNode } from 'preact';
 import type { CatchUpView, HintsView, RingView, TransfersView } from '../../admin/api.ts';
 import type { SyncView } from '../../admin/sync-view.ts';
-import { Problem, Unreachable } from '../api.ts';
+import { Unreachable } from '../api.ts';
 import { bytes, count, list, seconds } from '../format.ts';
+import { lacksHealth } from '../legacy-nodes.ts';
 import type { Overview } from '../overview.ts';
 import { Bar, Missing, Prose, Section } from '../shared.tsx';
 import { usePoll } from '../use-poll.ts';
@@ -39,7 +40,6 @@ function Headline({ cluster, health }: Overview): ComponentChildren {
   if (data === undefined) {
     if (error === undefined) return <h1 class="headline">…</h1>;
     const problems = cluster.data?.problems ?? [];
-    const isOlder = error instanceof Problem && error.status === 404;
     return (
       <>
         <h1 class={`headline ${problems.length === 0 ? '' : 'degraded'}`}>
@@ -52,7 +52,7 @@ function Headline({ cluster, health }: Overview): ComponentChildren {
             </li>
           ))}
         </ul>
-        {!isOlder && <Missing error={error} what="the health of the cluster" />}
+        {!lacksHealth(error) && <Missing error={error} what="the health of the cluster" />}
       </>
     );
   }

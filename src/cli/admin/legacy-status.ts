@@ -1,0 +1,36 @@
+/** Fallbacks for nodes before 0.3.0, which lack some routes. This file can go when `status` no longer supports them. */
+import type { ClusterView, Transfer } from '../../admin/api.ts';
+import type { HealthView } from '../../admin/health.ts';
+import { ClientError } from '../../client/client-error.ts';
+import type { QuorateClient } from '../../client/quorate-client.ts';
+
+export type Verdict = Pick<HealthView, 'status' | 'summary'>;
+
+/** Empty for a node of a release without transfers. */
+export async function transfersOf(client: QuorateClient): Promise<readonly Transfer[]> {
+  try {
+    return (await client.transfers()).transfers;
+  } catch (error) {
+    if (error instanceof ClientError && error.code === 'not-supported') return [];
+    throw error;
+  }
+}
+
+/** Undefined from a node of a release without health checks. */
+export async function healthOf(client: QuorateClient): Promise<HealthView | undefined> {
+  try {
+    return await client.health();
+  } catch (error) {
+    if (error instanceof ClientError && error.code === 'not-found') return undefined;
+    throw error;
+  }
+}
+
+/** Derives the health from which nodes such a node can reach. */
+export function legacyVerdict({ members, problems = [] }: ClusterView): Verdict {
+  const unreachable = members.filter(({ state, seenAs }) => state !== 'down' && state !== 'waiting' && seenAs !== 'up');
+  const found = problems.length > 0 ? problems : unreachable.map(({ id, seenAs }) => `${id} is seen as ${seenAs}`);
+  return found.length === 0
+    ? { status: 'ok', summary: 'All members are up.' }
+    : { status: 'degraded', summary: `${found.join('; ')}.` };
+}
