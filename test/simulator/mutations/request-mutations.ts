@@ -281,7 +281,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a forwarded write is begun however long it was under way',
     rule: 'H33',
-    file: 'node.js',
+    file: 'wiring/rpc-layer.js',
     find: 'deadlineMethods: [METHOD.write, METHOD.agree]',
     replace: 'deadlineMethods: []',
     checkers: ['deadlines'],

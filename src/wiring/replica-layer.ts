@@ -1,0 +1,97 @@
+import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../core/causality/timestamp.ts';
+import { lwwUntil } from '../core/cluster/bucket-properties.ts';
+import type { ObjectKey } from '../core/ids.ts';
+import { Recovery } from '../recovery/recovery.ts';
+import { Acceptors } from '../replica/acceptors.ts';
+import { admission } from '../replica/admission.ts';
+import { ChangeSignal, ChangeWatch } from '../replica/change-signal.ts';
+import { siblingHash } from '../replica/content-hash.ts';
+import { Fallback } from '../replica/fallback.ts';
+import { HintStore } from '../replica/hint-store.ts';
+import { HybridClock } from '../replica/hybrid-clock.ts';
+import { KeyHistories } from '../replica/key-histories.ts';
+import { NewVersions } from '../replica/new-versions.ts';
+import { PromiseStore } from '../replica/promise-store.ts';
+import { Replicas } from '../replica/replicas.ts';
+import { writeIngester } from '../replica/replicate.ts';
+import type { NodeBase } from './membership-layer.ts';
+
+export type ReplicaLayer = ReturnType<typeof createReplicaLayer>;
+
+interface Hooks {
+  readonly notifyChanged: ConstructorParameters<typeof ChangeWatch>[2];
+  readonly isStopped: () => boolean;
+}
+
+/** This node's data, and the components through which requests read and change it. */
+export function createReplicaLayer(base: NodeBase, { notifyChanged, isStopped }: Hooks) {
+  const { config, ports, membership, common } = base;
+  const { store, clock, logger } = common;
+  const followed = new ChangeSignal();
+  // Only changes on this node, because those reported by other nodes must not be forwarded.
+  const changedHere = new ChangeSignal();
+  const changeWatch = new ChangeWatch(changedHere, clock, notifyChanged);
+  const data = createReplicas(base, (key) => {
+    followed.changed(key);
+    changedHere.changed(key);
+  });
+  const { replicas, versions, promises, hlc } = data;
+  const hints = new HintStore(store, clock, config.limits.hintBytes, logger, (...change) =>
+    fallback.hintChanged(...change),
+  );
+  const fallback: Fallback = new Fallback({ store, hints, replicas, versions });
+  const recovery = new Recovery({
+    ...common,
+    replicas,
+    hints,
+    isStopped,
+    isLeader: () => membership.raftMetrics?.isLeader ?? false,
+    propose: (...args) => membership.retire(...args),
+    pollMs: ports.retirementMs,
+  });
+  const admit = admission({
+    ...common,
+    ownership: replicas.ownership,
+    checkIncarnation: (write) => recovery.check(write),
+  });
+  const histories = new KeyHistories();
+  const acceptors = new Acceptors({ ...common, replicas, promises, histories, hlc, admit });
+  const ingest = writeIngester({ ...common, replicas, admit });
+  return { ...data, followed, changeWatch, hints, fallback, recovery, admit, histories, acceptors, ingest };
+}
+
+function createReplicas(
+  { config, ports, membership, common, nowMs }: NodeBase,
+  onKeyChanged: (key: ObjectKey) => void,
+) {
+  const { store, currentView, permissions } = common;
+  const hlc = new HybridClock(store, nowMs);
+  const lwwUntilOf = (key: ObjectKey): Timestamp => {
+    const view = currentView();
+    return view === undefined ? NO_TIMESTAMP : lwwUntil(view.state, key);
+  };
+  const promises = new PromiseStore(store, hlc);
+  const versions = new NewVersions({
+    hlc,
+    nowMs,
+    checksum32: ports.checksum32,
+    hash64: ports.hash64,
+    lwwUntil: lwwUntilOf,
+    receiptMs: config.timeouts.idempotencyMs,
+  });
+  const replicas = new Replicas({
+    ...common,
+    limits: config.limits,
+    hashOf: siblingHash(ports.checksum32),
+    versions,
+    nowMs,
+    lwwUntil: lwwUntilOf,
+    settingsKnownUntil: () => timestampAt(membership.settingsKnownMs),
+    ownActor: () => permissions.actor,
+    onOwnWriteLost: (partition) => membership.onLostWrite(partition),
+    dotLogMax: ports.dotLogMax,
+    beforeTombstoneDrop: (partition, timestamp) => promises.raiseFloor(partition, timestamp),
+    onKeyChanged,
+  });
+  return { hlc, lwwUntilOf, promises, versions, replicas };
+}

@@ -1,0 +1,110 @@
+import type { LocalApi } from '../admin/local-api.ts';
+import { stateHandler } from '../admin/node-states.ts';
+import { latencyHandler } from '../admin/quorum-predictions.ts';
+import { reportHandler } from '../admin/transfers.ts';
+import { type Epoch, epoch } from '../core/ids.ts';
+import { METHOD } from '../protocol.ts';
+import { syncHandlers } from '../repair/sync-handlers.ts';
+import { acceptHandler, floorHandler, prepareHandler } from '../replica/acceptors.ts';
+import { changesHandler } from '../replica/changed-keys.ts';
+import { emptyBucketHandler } from '../replica/empty-bucket.ts';
+import { hintHandler, readHintHandler } from '../replica/fallback.ts';
+import { listHandler } from '../replica/key-listing.ts';
+import { readHandler } from '../replica/read-handler.ts';
+import { replicateHandler } from '../replica/replicate.ts';
+import { Calls } from '../rpc/calls.ts';
+import { awaitingEpoch, type RequestHandler } from '../rpc/incoming.ts';
+import type { CoordinatorLayer } from './coordinator-layer.ts';
+import type { NodeBase } from './membership-layer.ts';
+import type { RepairLayer, SyncState } from './repair-layer.ts';
+import type { ReplicaLayer } from './replica-layer.ts';
+
+/** The layers that both send calls and serve them. They are created after the RPC layer. */
+interface UpperLayers {
+  readonly coordinator: () => CoordinatorLayer;
+  readonly repair: () => RepairLayer;
+  readonly api: () => LocalApi;
+}
+
+const NO_EPOCH = epoch(0);
+
+/** The RPC endpoint, with the handler of every method. */
+export function createCalls(base: NodeBase, replica: ReplicaLayer, sync: SyncState, upper: UpperLayers): Calls {
+  const { config, ports, membership } = base;
+  const { transport, clock, random, logger, store, antiEntropy: hasAntiEntropy = true } = ports;
+  const { hlc, replicas, recovery, changeWatch, followed } = replica;
+  const epochs = {
+    currentEpoch: () => membership.view?.epoch ?? NO_EPOCH,
+    waitForEpoch: (epoch: Epoch, withinMs: number) => membership.waitForEpoch(epoch, withinMs),
+  };
+  return new Calls({
+    transport,
+    clock,
+    random,
+    logger,
+    hlc,
+    requests: new Map([
+      ...membership.requests,
+      [METHOD.report, reportHandler({ store, incoming: () => upper.repair().incoming() })],
+      [METHOD.state, stateHandler(() => upper.api().state())],
+      [METHOD.latencies, latencyHandler(() => upper.coordinator().deps)],
+      ...recovery.requests,
+      ...dataHandlers(base, replica, sync, upper).map(
+        ([method, handler]) => [method, awaitingEpoch(epochs, handler)] as const,
+      ),
+    ]),
+    notices: new Map([
+      ...membership.notices,
+      [METHOD.watch, (from, body) => changeWatch.watch(from, body.string())],
+      [METHOD.changed, (_, body) => followed.wake(body.string())],
+    ]),
+    deadlineMethods: [METHOD.write, METHOD.agree],
+    onConnected: (peer) => {
+      membership.connected(peer);
+      if (hasAntiEntropy) upper.repair().antiEntropy.connected(peer);
+    },
+    onDisconnected: (peer) => {
+      membership.disconnected(peer);
+      replicas.onDisconnect(peer);
+      sync.inSync.disconnected(peer);
+    },
+    onRejected: (peer, rejection) => membership.rejected(peer, rejection),
+    onTimeout: (peer, waitedMs) => membership.timedOut(peer, waitedMs),
+    pendingMax: config.limits.peerRequests,
+  });
+}
+
+/** The handlers that must not run before this node has the epoch of the request. */
+function dataHandlers(
+  { ports, membership, common }: NodeBase,
+  { replicas, admit, ingest, fallback, hints, versions, acceptors }: ReplicaLayer,
+  sync: SyncState,
+  upper: UpperLayers,
+): (readonly [number, RequestHandler])[] {
+  const { store, clock, permissions, currentView } = common;
+  const { digestBytes } = ports;
+  return [
+    [METHOD.write, (body, request) => upper.coordinator().handleWrite(body, request)],
+    [METHOD.read, readHandler({ replicas, store, clock, admit, permissions, digestBytes })],
+    [METHOD.list, listHandler({ replicas, store, clock, admit, permissions })],
+    [METHOD.changes, changesHandler({ replicas, store, admit, permissions, currentView })],
+    [METHOD.replicate, replicateHandler(ingest, store)],
+    [METHOD.hint, hintHandler({ fallback, hints, replicas, versions, store, admit })],
+    [METHOD.promise, prepareHandler(acceptors, store)],
+    [METHOD.accept, acceptHandler(acceptors, store)],
+    [METHOD.floor, floorHandler(acceptors, store)],
+    [METHOD.agree, (body, request) => upper.coordinator().handleLinearizable(body, request)],
+    [METHOD.vacancy, emptyBucketHandler({ store, hints, currentView })],
+    [METHOD.readHint, readHintHandler({ fallback, hints, replicas, versions, store, admit })],
+    ...syncHandlers({
+      ...sync,
+      replicas,
+      store,
+      clock,
+      admit,
+      retirements: () => membership.view?.state.retirements.values() ?? [],
+      hasIncarnation: () => permissions.actor !== undefined,
+      noteInSync: (peer) => upper.repair().antiEntropy.noteInSync(peer),
+    }),
+  ];
+}
