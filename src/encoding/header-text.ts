@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 
-/** Decodes a header. Node and fetch return one character for each byte. Valid UTF-8 is decoded as such; anything else as Latin-1. */
+/** Decodes a header, which has one character per byte: as UTF-8 if that is valid, otherwise as Latin-1. */
 export function headerText(header: string): string {
   const bytes = Buffer.from(header, 'latin1');
   return isUtf8(bytes) ? bytes.toString('utf8') : header;

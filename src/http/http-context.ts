@@ -25,9 +25,7 @@ export interface HttpOptions extends OriginOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** The product's version, which `/v1/version` shows. */
   readonly version: string;
-  /** The metrics of the whole node, which `/metrics` shows. */
   readonly metrics: Registry;
   /** Begins a backup of the node's store. Errors: not-ready, overloaded. Default: there is no store. */
   readonly backup?: () => BackupStream;
@@ -43,11 +41,11 @@ export interface HttpOptions extends OriginOptions {
   readonly page?: UiFiles;
 }
 
-/** Every request takes a moment in this process. */
+/** Shorter waits are normal processing time. */
 const NEGLIGIBLE_WAIT_MS = 100;
 const SNAPSHOTS_MAX = 2;
 
-/** The HTTP edge of a node: state that all requests of its server share. */
+/** The state that all requests of a node's HTTP server share. */
 export class HttpContext implements Service {
   readonly api: StoreApi;
   readonly budget: BodyBudget;
@@ -55,7 +53,7 @@ export class HttpContext implements Service {
   readonly concurrency: ConcurrencyLimit;
   /** Semaphore for the items of batches: as many run concurrently as there may be requests. */
   readonly batchPermits: Semaphore;
-  /** Semaphore for readers of change feeds that are sent a snapshot. Otherwise requests would wait for all of them. */
+  /** Limits the readers of change feeds that are sent a snapshot, which would otherwise delay requests. */
   readonly snapshotPermits = new Semaphore(SNAPSHOTS_MAX);
   readonly writeThrottle: WriteThrottle;
   readonly metrics: HttpMetrics;
@@ -64,7 +62,6 @@ export class HttpContext implements Service {
   /** Requests in flight. Those that wait for an earlier one on their connection do not count. */
   inFlight = 0;
   draining = false;
-  /** Responses of change feeds, which have no end. */
   readonly feeds = new Set<RequestContext>();
   private rejectedRequests = 0;
   private hasBeenReady = false;
@@ -88,7 +85,6 @@ export class HttpContext implements Service {
     }));
   }
 
-  /** Disconnects a client that takes too much memory. */
   evict(connection: { disconnect(): void }): void {
     connection.disconnect();
     const { limits, logger } = this.options;
@@ -99,7 +95,6 @@ export class HttpContext implements Service {
     );
   }
 
-  /** The headers of every response, in a new list to add to. */
   newHeaders(): FlatHeaders {
     const headers = [
       'Quorate-Node',
@@ -116,7 +111,7 @@ export class HttpContext implements Service {
     return headers;
   }
 
-  /** Rechecks the token before sending delayed data. Errors: `unauthorized`, `forbidden`, if its right has ended since. */
+  /** Rechecks the token before sending delayed data. Errors: `unauthorized`, `forbidden`. */
   recheckPermission(ctx: RequestContext): void {
     const rejection = this.guard?.rejection(ctx);
     if (rejection !== undefined) throw rejection;
@@ -126,7 +121,7 @@ export class HttpContext implements Service {
     return this.guard?.isSecured === true;
   }
 
-  /** Distinguishes this creation of the cluster from others in ETags. Valid once the store has served a request: it knows its cluster then. */
+  /** Identifies this creation of the cluster in ETags. Valid once the store has served a request. */
   get creation(): string {
     this.creationTag ??= creationTag(this.api.clusterId());
     return this.creationTag;
@@ -138,15 +133,12 @@ export class HttpContext implements Service {
     return waitedMs < NEGLIGIBLE_WAIT_MS ? 0 : waitedMs;
   }
 
-  /**
-   * Returns the remaining timeout of a change, which counts from when its client may have sent it. Call it just before the change begins. Errors:
-   * not-ready.
-   */
+  /** The rest of a change's timeout, counted from when it may have been sent. Call it last. Errors: not-ready. */
   timeLeft(ctx: RequestContext, timeoutMs: number): number {
     return timeLeft(timeoutMs, this.waitedMs(ctx));
   }
 
-  /** Why the node is not ready yet, in human-readable form. Undefined once it has been ready: later problems show in each response. */
+  /** Why the node is not ready yet. Undefined once it has been ready: later problems show in each response. */
   startupProblem(): string | undefined {
     if (this.hasBeenReady) return undefined;
     const missing = this.api.notReady();
@@ -154,7 +146,7 @@ export class HttpContext implements Service {
     return missing;
   }
 
-  /** Why load balancers should send no requests here, in human-readable form. Undefined if they may. */
+  /** Why load balancers should send no requests here, if there is a reason. */
   notReadyReason(): string | undefined {
     return this.draining || this.api.isDraining ? 'the node is draining' : this.startupProblem();
   }
@@ -166,8 +158,8 @@ export class HttpContext implements Service {
   }
 
   /**
-   * Admission control. Undefined if the request may begin; otherwise resolves when it may. Ignores readiness, which is for load balancers: a request
-   * may succeed before. Only data requests wait, or are refused during an overload; operators' requests are admitted. Errors: `overloaded`.
+   * Admission control. Undefined if the request may begin; otherwise resolves when it may. Only data requests are
+   * queued or rejected during an overload. Readiness is ignored: it is for load balancers. Errors: `overloaded`.
    */
   admit(isDataRequest: boolean): Promise<void> | undefined {
     if (this.inFlight > this.options.limits.requests) {

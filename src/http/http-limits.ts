@@ -3,19 +3,16 @@ import { FatalError } from '../errors.ts';
 
 /** The limits of a node's HTTP server. Beyond one, requests fail with a typed error instead of waiting. */
 export interface HttpLimits {
-  /** The largest value, in bytes; a bucket may set less. */
   readonly valueBytes: number;
   /** Concurrent requests. Those that wait for an earlier one on their connection do not count. */
   readonly requests: number;
   /** Bytes of bodies in memory: of requests, and of responses that their clients have not read. */
   readonly bodyBytes: number;
-  /** The default timeout of a request, in ms. */
   readonly requestTimeoutMs: number;
-  /** Concurrent connections, most of them idle. */
   readonly connections: number;
   /** The time within which {@link PROGRESS_BYTES} of an upload must arrive, or the whole of a smaller one. In ms. */
   readonly progressMs: number;
-  /** Idle timeout of a connection without a request, in ms. */
+  /** Idle timeout of a connection without a request. */
   readonly idleMs: number;
 }
 
@@ -34,28 +31,23 @@ export const DEFAULT_HTTP_LIMITS: HttpLimits = {
 export const PROGRESS_BYTES = 10 * 1024;
 /** How many connections over the limit get an error response at a time. Further ones are closed without one. */
 export const REJECTED_MAX = 64;
-/** Request line and headers together, in bytes. */
 export const HEAD_BYTES_MAX = 16 * 1024;
-/** An `Idempotency-Key`, in bytes. */
 export const IDEMPOTENCY_KEY_BYTES_MAX = 64;
-/** A JSON body, in bytes. */
 export const JSON_BYTES_MAX = 64 * 1024;
-/** Items of a batch in memory: all of a JSON or MessagePack batch, and the unanswered lines of a streamed one. */
+/** Items in memory: all of a JSON or MessagePack batch, or the pending lines of a streamed one. */
 export const BATCH_ITEMS_MAX = 1000;
-/** A JSON or MessagePack batch, the values in its response, and a line of a streamed batch, in bytes; {@link batchBytesMax} may be more. */
+/** Limits a batch, the values in its response, and a line of a streamed batch. See {@link batchBytesMax}. */
 export const BATCH_BYTES_MAX = 16 * 1024 * 1024;
-/** Texts, numbers, lists and so on in a JSON or MessagePack batch, and in a line of a streamed one; {@link batchValuesMax} may be more. */
+/** Strings, numbers, lists and so on in a batch, or in a line of a streamed one. See {@link batchValuesMax}. */
 const BATCH_VALUES_MAX = 512 * 1024;
-/** A `Causal-Context`, in characters. */
 export const CONTEXT_CHARS_MAX = 4096;
 /** Names and values of a value's `Quorate-Meta-*` headers together, in bytes. */
 export const META_BYTES_MAX = 2048;
-/** A stored `Content-Type`, in bytes. */
 export const CONTENT_TYPE_BYTES_MAX = 256;
 
 /**
- * The size limit of an operation on a counter, set or map, as it is sent. It does not fall with `valueBytes`, since a
- * removal must be able to name members that were added before. The coordinator limits the resulting value.
+ * The size limit of a CRDT operation. It does not fall with `valueBytes`, since a removal must be able to name members
+ * that were added before. The coordinator limits the resulting value.
  */
 export function operationBytesMax({ valueBytes }: HttpLimits): number {
   return Math.max(DEFAULT_HTTP_LIMITS.valueBytes, valueBytes);
@@ -78,10 +70,8 @@ const CONNECTIONS_FLOOR = 1024;
 const CONNECTIONS_MIN = 16;
 
 /**
- * Derives the limits from cluster.yaml. A setting that is not passed on here has no effect on the HTTP server.
- *
- * Clients get only those of the process's `openFilesMax` file descriptors that neither the store nor other nodes may need: otherwise many
- * clients could make a write fail. Errors: {@link FatalError} when too few are left.
+ * Derives the limits from cluster.yaml. Clients get only the file descriptors that neither the store nor other nodes
+ * may need: otherwise many clients could make a write fail. Errors: {@link FatalError} if too few are left.
  */
 export function configuredLimits(config: ClusterConfig, openFilesMax: number): HttpLimits {
   const { valueBytes, requests, bodyBytes } = config.limits;

@@ -8,17 +8,14 @@ const METHODS: readonly string[] = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'oth
 /** All statuses are below this. 0 stands for a client that disconnected. */
 const STATUSES = 600;
 
-/** Latencies of one method. */
 interface Latency {
-  /** Requests by bucket of {@link BOUNDS_S}. */
   readonly buckets: Float64Array;
   sumS: number;
 }
 
-/** The server's present load, and counts of requests since the start. */
+/** The server's current load, and counts of requests since the start. */
 export interface HttpLoad {
   readonly inFlight: number;
-  /** The maximum number of concurrent requests. */
   readonly limit: number;
   readonly bodyBytes: number;
   readonly withoutToken: number;

@@ -13,12 +13,10 @@ import { BATCH_PREFIX, isDataPath, KV_PREFIX, namesKey, TYPES_PREFIX } from './r
 import { versionFields } from './response/representations.ts';
 import { type FlatHeaders, sendEmpty, sendErrorEvent, sendProblem } from './response/response.ts';
 
-/** Serves one request: sends its response, or rejects. */
 export type Handler = (ctx: RequestContext) => Promise<void>;
 
-/** A method of a path, with the right that it needs. */
 export interface Route {
-  /** The right that the request needs. `token`: any valid token. `nothing`: no token. Errors: those of an invalid path or query. */
+  /** `token`: any valid token. `nothing`: no token. Errors: those of an invalid path or query. */
   readonly permission: ((ctx: RequestContext) => Permission) | 'token' | 'nothing';
   readonly serve: Handler;
 }
@@ -29,12 +27,12 @@ export type Router = (ctx: RequestContext) => Route;
 /** The length of a request line beside its method and target: two spaces, the version and the line break. */
 const LINE_EXTRA_BYTES = '  HTTP/1.1\r\n'.length;
 
-/** Runs the request's handler, and turns everything that it throws into a response. Every request ends in {@link finish}, once. */
+/** Runs the handler, and turns whatever it throws into a response. Every request ends in {@link finish}, once. */
 export function run(http: HttpContext, ctx: RequestContext, routeOf: Router): void {
   http.inFlight++;
   try {
     checkHead(http, ctx);
-    // Browsers send no token with a CORS preflight. If one is refused, no page learns the reason.
+    // Browsers send no token with a CORS preflight. If one is rejected, no page learns the reason.
     const served = isPreflight(ctx) ? servePreflight(http, ctx) : admitAndServe(http, ctx, routeOf(ctx));
     served.then(
       () => finish(http, ctx, ctx.outgoing.statusCode),
@@ -43,12 +41,12 @@ export function run(http: HttpContext, ctx: RequestContext, routeOf: Router): vo
   } catch (error) {
     // The error may be in the head, but an allowed web page must still be able to read the response.
     ctx.allowedOrigin ??= allowedOriginOf(http, ctx);
-    // Asynchronously: the end of one request begins the next on its connection, and many may be refused in a row.
+    // Avoids deep recursion: the end of one request begins the next, and many may be rejected in a row.
     queueMicrotask(() => fail(http, ctx, error));
   }
 }
 
-/** Authenticates and authorizes the request before anything else is done for the client. Errors: `unauthorized`, `forbidden`, `overloaded`. */
+/** Authorizes the request before any other work. Errors: `unauthorized`, `forbidden`, `overloaded`. */
 function admitAndServe(http: HttpContext, ctx: RequestContext, { permission, serve }: Route): Promise<void> {
   if (permission !== 'nothing' && http.guard !== undefined) {
     ctx.permissionOf = permission === 'token' ? undefined : () => permission(ctx);
@@ -76,7 +74,7 @@ async function serveWhenAdmitted(
   return handler(ctx);
 }
 
-/** Validates the head. Errors: those of an invalid head. */
+/** Errors: those of an invalid head. */
 function checkHead(http: HttpContext, ctx: RequestContext): void {
   const { incoming, method } = ctx;
   ctx.headers = readHeaders(incoming.rawHeaders, method.length + ctx.targetBytes + LINE_EXTRA_BYTES);
@@ -104,10 +102,7 @@ export function asStoreError(http: HttpContext, ctx: RequestContext, error: unkn
   return isRead || !isDataPath(ctx.path) ? known : withOutcome(known);
 }
 
-/**
- * Adds the outcome to errors of writes. A write that was begun has one already. One that fails before that was not applied, unless the error is a
- * bug, which may have happened later.
- */
+/** Adds the outcome to a write's error if it has none: the write was never begun, unless the error is a bug. */
 function withOutcome(error: StoreError): StoreError {
   const { code, message, details } = error;
   if (details.outcome !== undefined) return error;
@@ -115,7 +110,7 @@ function withOutcome(error: StoreError): StoreError {
   return new StoreError(code, message, { ...details, outcome }, { cause: error });
 }
 
-/** Shortly after its start a node has not connected to the others yet. Errors that follow from that become `not-ready`, so that clients retry. */
+/** Turns errors from not being connected yet after a start into `not-ready`, so that clients retry. */
 function asNotReady(http: HttpContext, error: StoreError, isRead: boolean): StoreError {
   const isLateRead = error.code === 'deadline-exceeded' && isRead;
   const missing = isLateRead || error.code === 'quorum-impossible' ? http.startupProblem() : undefined;
@@ -160,7 +155,7 @@ function respondWithError(http: HttpContext, ctx: RequestContext, error: StoreEr
   }
 }
 
-/** Adds the present value for a client that has asked for it, and may still see it. */
+/** Adds the current value for a client that has requested it, and may still see it. */
 function withCurrent(http: HttpContext, ctx: RequestContext, error: StoreError): StoreError {
   if (!(error instanceof PreconditionFailed) || error.current === undefined || !error.returnsValue) return error;
   if (http.guard?.rejection(ctx) !== undefined) return error;
@@ -179,10 +174,7 @@ function finish(http: HttpContext, ctx: RequestContext, status: number): void {
   ctx.connection.next();
 }
 
-/**
- * The kind of request for the statistics. Listings take as long as they are, and the items of a batch are counted individually. A batch that was
- * refused as a whole has none.
- */
+/** For the statistics. Listings do not count, and batches count by item unless they are rejected as a whole. */
 function kindOf({ method, path }: RequestContext, status: number): RequestKind | undefined {
   if (path.startsWith(KV_PREFIX) || path.startsWith(TYPES_PREFIX)) {
     if (method === 'PUT' || method === 'DELETE' || method === 'POST') return 'writes';
@@ -199,10 +191,7 @@ export function outcomeOf(status: number): RequestOutcome {
   return isStoreFailure(status) ? 'failed' : 'served';
 }
 
-/**
- * Refuses transfer codings (RFC 9112 6.1 and 6.3). Errors: `unsupported-transfer-coding`; `bad-header` if the codings leave the end of the body
- * undefined.
- */
+/** RFC 9112 6.1 and 6.3. Errors: `unsupported-transfer-coding`; `bad-header` if the body's end is undefined. */
 function rejectCodings(transferEncoding: string): void {
   const codings = transferEncoding.toLowerCase().split(/\s*,\s*/);
   const field = 'Transfer-Encoding';
@@ -220,13 +209,9 @@ export function rejectBody(ctx: RequestContext): void {
   if (ctx.hasBody) throw new StoreError('bad-body', `${ctx.method} takes no body here`);
 }
 
-/** CORS (Fetch standard): preflight requests, and the response headers for web pages from other origins. */
-
 const METHODS = 'GET, HEAD, PUT, POST, DELETE';
-/** How long browsers cache the preflight's result. */
 const MAX_AGE_S = 600;
 
-/** Whether this is a CORS preflight, from a page that is allowed to call. */
 function isPreflight({ method, allowedOrigin, incoming }: RequestContext): boolean {
   return (
     method === 'OPTIONS' &&

@@ -26,14 +26,10 @@ export function createHttpServer(
   return new HttpServer(http, tls, other?.(http));
 }
 
-/** Interval of the checks for slow and silent clients. Tests, with limits under a second, check more often. */
 const POLL_MS = 1000;
 const POLLS_MIN = 5;
 const DRAIN_CHECK_MS = 20;
-/**
- * Skips the stream for a request without a body, such as every read: 3 % less processor time for a GET. Node supports this option from 24.12 on
- * (nodejs.org/api/http.html, http.createServer) and ignores it before.
- */
+/** Skips the stream of a request without a body: 3 % less processor time for a GET. Node before 24.12 ignores it. */
 export const WITHOUT_EMPTY_BODIES = { optimizeEmptyRequests: true };
 
 /** The HTTP server of one node. Clients over the limit on connections get an error response, and are disconnected. */
@@ -41,7 +37,6 @@ export class HttpServer {
   private readonly server: Server<typeof Incoming, typeof ServerResponse>;
   /** Accepts connections for the server, and passes on the decrypted ones. */
   private readonly tlsPort: TlsPort | undefined;
-  /** The server that listens. */
   private readonly port: NetServer;
   private readonly connections = new Map<Duplex, Connection>();
   /** Connections that were accepted elsewhere for this server. */
@@ -52,7 +47,6 @@ export class HttpServer {
   private readonly crdts: Router;
   private readonly admin: (incoming: Incoming, outgoing: ServerResponse) => Promise<void>;
   private pollTimer: NodeJS.Timeout | undefined;
-  /** The access rights at the last check. */
   private rights: unknown;
   /** Whether there may be stalled clients. False once none was found, until the next check. */
   private mayBeStalled = false;
@@ -68,12 +62,12 @@ export class HttpServer {
     this.server = createServer({
       IncomingMessage: Incoming,
       ServerResponse,
-      // Node does not count separators, so `readHeaders` checks the exact limit. If web pages are allowed, Node's limit is higher: once Node refuses
-      // a head, the page's origin is unknown, and the page could not read the response.
+      // Node does not count separators, so `readHeaders` checks the exact limit. With CORS, Node's limit is higher: if
+      // Node rejects a head, the page's origin is unknown, and the page could not read the response.
       maxHeaderSize: http.originPolicy.origins.size === 0 ? HEAD_BYTES_MAX : 4 * HEAD_BYTES_MAX,
       // Node's own response would have no problem document.
       requireHostHeader: false,
-      // Node limits the duration of a request, even while it waits in a queue. Here a client must make progress: see `Connection.watch`.
+      // Node's timeouts include time in a queue. Here a client must make progress: see `Connection.tick`.
       headersTimeout: 0,
       requestTimeout: 0,
       keepAliveTimeout: 0,
@@ -86,7 +80,7 @@ export class HttpServer {
     this.tlsPort = tls && new TlsPort(tls, limits, logger, (socket) => this.server.emit('connection', socket), other);
     this.port = this.tlsPort?.server ?? this.server;
     this.limitOwnPort();
-    // A client may close its sending side after its last request and still read the response. Node's types lack this property.
+    // A client may half-close after its last request and still read the response. Node's types lack this property.
     Object.assign(this.server, { httpAllowHalfOpen: true });
     // `Server.close` calls this. Node's own method would cut connections whose last response is still being sent.
     this.server.closeIdleConnections = () => this.forEachConnection((connection) => connection.close());
@@ -112,7 +106,6 @@ export class HttpServer {
     });
   }
 
-  /** Whether load balancers may send requests here. */
   get isReady(): boolean {
     return this.http.notReadyReason() === undefined;
   }
@@ -132,7 +125,6 @@ export class HttpServer {
     this.port.emit('connection', socket);
   }
 
-  /** Whether the limit on connections is reached. */
   get isFull(): boolean {
     return this.sockets >= this.http.options.limits.connections;
   }
@@ -147,10 +139,10 @@ export class HttpServer {
   }
 
   /**
-   * Graceful shutdown, without losing a request. For `noticeMs` all requests are served as before, while `/readyz` returns 503 and responses close
-   * their connections, so that load balancers and clients switch to other nodes. Then no more connections are accepted, and each open one is closed
-   * as soon as the requests that were read from it have their responses. Feeds end first, other long responses then. Those that are left `withinMs`
-   * after the call are cut. `closed` is called when no more connections are accepted: {@link take} must not be called from then on.
+   * Graceful shutdown, without losing a request. For `noticeMs` requests are served as before, while `/readyz` returns
+   * 503 and responses close their connections, so that clients switch to other nodes. Then the port closes and `closed`
+   * is called, after which {@link take} must not be. Each connection closes once its requests have their responses.
+   * Feeds end first, then other streamed responses. Whatever is left `withinMs` after the call is cut.
    */
   async drain(withinMs: number, noticeMs = 0, closed: () => void = () => {}): Promise<void> {
     this.http.draining = true;
@@ -181,7 +173,6 @@ export class HttpServer {
     clearInterval(this.pollTimer);
   }
 
-  /** Closes everything immediately. */
   close(): Promise<void> {
     return this.drain(0);
   }
@@ -227,7 +218,7 @@ export class HttpServer {
     connection.fail(new StoreError('overloaded', 'this node has reached its limit of client connections'));
   }
 
-  /** Detects another protocol on the connection. HTTP pays nothing for this: only what its parser refuses is checked. */
+  /** Detects another protocol. HTTP pays nothing for this: only what its parser rejects is checked. */
   private isOther(socket: Duplex, first: Buffer): boolean {
     const connection = this.connections.get(socket);
     return connection?.bytesRead === first.length && this.other?.matches(first) === true;
@@ -301,16 +292,15 @@ export class HttpServer {
     if (ctx.path.startsWith(TYPES_PREFIX)) return run(this.http, ctx, this.crdts);
     const { incoming, outgoing } = ctx;
     incoming.ctx = ctx;
-    // The adapter would refuse or rewrite some valid targets and hosts. Routes use the exchange's own path.
+    // The adapter would reject or rewrite some valid targets and hosts. Routes use the context's own path.
     incoming.url = 'http://localhost/';
     void this.admin(incoming, outgoing);
   }
 }
 
-/** Node's error, with the input that the parser could not read. */
 type ParserError = NodeJS.ErrnoException & { readonly rawPacket?: Buffer };
 
-/** Translates the error code of Node's HTTP parser. Undefined if the connection broke, so that no client is left to tell. */
+/** Translates an error code of Node's HTTP parser. Undefined if the connection broke. */
 function problemOfParserError(code: string | undefined): StoreError | undefined {
   if (code === 'HPE_HEADER_OVERFLOW')
     return new StoreError('headers-too-large', 'request line and headers are over 16 KiB');

@@ -6,14 +6,14 @@ import { wrongBucket } from './errors.ts';
 
 /** Poll interval while another node is opening a bucket. */
 const POLL_MS = 30;
-/** How long the refusal of an unsuitable bucket is cached. */
+/** How long the rejection of an unsuitable bucket is cached. */
 const REJECTED_MS = 5000;
 /** Timeout for creating a bucket, which takes two changes of the cluster state and a request to each node. */
 const CREATE_MS = 10_000;
 
 /**
- * The buckets in which Redis clients keep their keys. Only linearizable buckets qualify: in any other, `SET NX` and `INCR` could not keep their
- * guarantees. A bucket that was never used becomes linearizable at the first write.
+ * The buckets in which Redis clients keep their keys. Only linearizable buckets qualify: in any other, `SET NX` and
+ * `INCR` could not keep their guarantees. A bucket that was never used becomes linearizable at the first write.
  */
 export class Buckets {
   /** Buckets known to be linearizable, which is permanent. */
@@ -31,15 +31,12 @@ export class Buckets {
     return this.ready.has(bucket);
   }
 
-  /** Whether the bucket is linearizable, or about to be. Reads of any other find nothing, or values that are not for Redis clients. */
+  /** Whether the bucket is linearizable, or converting. No other has values for Redis clients. */
   isLinearizable(bucket: string): boolean {
     return this.ready.has(bucket) || this.api.bucket(bucket).conflict === 'refuse';
   }
 
-  /**
-   * Waits while another client has the bucket created: it refuses all requests for a moment. Undefined if reads need not wait. Errors: those of a
-   * read.
-   */
+  /** Waits while the bucket is converting, which rejects all requests. Undefined if it is not. Errors: as a read. */
   whenReadable(bucket: string): Promise<void> | undefined {
     if (this.ready.has(bucket) || !this.isLinearizable(bucket)) return undefined;
     return this.awaitServing(bucket, CREATE_MS).then((rejection) => {
@@ -65,7 +62,7 @@ export class Buckets {
   private async convert(bucket: string): Promise<void> {
     const { api } = this;
     if (api.bucket(bucket).conflict !== 'refuse') await this.create(bucket);
-    // Another node may have closed the bucket for a moment, to make it linearizable.
+    // Another node may be converting the bucket.
     if ((await this.awaitServing(bucket, CREATE_MS)) !== undefined) {
       // That node was lost. This one completes the change, unless another has.
       const failure = await api

@@ -1,6 +1,4 @@
-/**
- * Discovery commands, for clients of Redis Cluster and Redis Sentinel. Every node is a master without replicas, since all of them accept all keys.
- */
+/** Discovery for clients of Redis Cluster and Sentinel. All nodes accept all keys, so each is a lone master. */
 import { createHash } from 'node:crypto';
 import type { ClientNode } from '../admin/api.ts';
 import { StoreError } from '../errors.ts';
@@ -15,7 +13,7 @@ interface Context {
   readonly session: Session;
 }
 
-/** Some clients for a single server ask whether it is a cluster, and would behave differently then: see {@link Session.expectsStandalone}. */
+/** For clients that would change their behaviour in a cluster: see {@link Session.expectsStandalone}. */
 const DISABLED = 'ERR This instance has cluster support disabled';
 
 export function cluster({ service, session }: Context, [word = '', key]: readonly string[]): Reply {

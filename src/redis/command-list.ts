@@ -3,7 +3,7 @@ import { ANY_NUMBER, CommandError } from './commands/command.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
 import { NULL_ARRAY, Pairs, type Reply, Status } from './reply.ts';
 
-/** Positions of the first and last key, counted from the name, and the step between keys. Negative positions count from the end. */
+/** Positions of the first and last key after the name, negative from the end, and the step between keys. */
 type KeyPositions = readonly [first: number, last: number, step: number];
 
 /** Commands whose first argument is the number of keys. */
@@ -74,7 +74,6 @@ export function describeCommands(others: readonly string[], [word, ...names]: re
   }
 }
 
-/** Returns the keys of a complete command. */
 function keysIn([name = '', ...args]: readonly string[]): readonly string[] {
   const word = name.toUpperCase();
   if (word.startsWith('EVAL')) return args.slice(2, 2 + Number(args[1]));
@@ -90,7 +89,6 @@ function keysIn([name = '', ...args]: readonly string[]): readonly string[] {
   return keys;
 }
 
-/** Returns whether the command names keys. `name` is in upper case. */
 export const hasKeys = (name: string): boolean => Object.hasOwn(KEYS_OF, name) || COMMANDS_ON_KEYS.has(name);
 
 const positionsOf = (name: string): KeyPositions =>

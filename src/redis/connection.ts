@@ -10,30 +10,28 @@ import { ProtocolError, type Request, type RequestLimits, RequestParser } from '
 import { Session } from './session.ts';
 import { isLoggedIn } from './session-commands.ts';
 
-/** Shared by all connections of a node. */
 export interface ConnectionDeps extends InterpreterDeps {
   readonly permits: QueueDeps['permits'];
   /** Schedules {@link Connection.send}, once for all replies that are ready until then. */
   readonly sendSoon: (connection: Connection) => void;
 }
 
-/** Request limits for unauthenticated clients. */
 const UNAUTHENTICATED_LIMITS: RequestLimits = { arguments: 10, bytes: 16 * 1024 };
 const ARGUMENTS_MAX = 1024 * 1024;
 /** Lower bound for the size limit of a command, in bytes. More than one value must fit. */
 const REQUEST_BYTES_MIN = 16 * 1024 * 1024;
 /** Backpressure: unsent reply bytes above which no new command starts. */
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
-/** Pipelining limits: the number and bytes of commands that are read ahead. Clients write a whole pipeline before they read its replies. */
+/** Limits on the commands that are read ahead. Clients write a whole pipeline before they read its replies. */
 const PIPELINE_MAX = 100_000;
 const PIPELINE_BYTES_MAX = 32 * 1024 * 1024;
 /** Length from which replies are sent in several writes. */
 const WRITE_CHARS = 1024 * 1024;
 /** Connections that hold no more than this do not count towards the memory budget. */
 const SMALL_BYTES = 64 * 1024;
-/** How much longer replies may stall than requests: operating systems accept megabytes at once, and then nothing for a while. */
+/** How much longer replies may stall than requests: operating systems accept data in bursts of megabytes. */
 const UNREAD_FACTOR = 6;
-/** Every command takes a moment to arrive. A longer delay means that it waited while the process was paused. */
+/** Shorter waits are normal processing time. A longer one means that the process was paused. */
 const NEGLIGIBLE_WAIT_MS = 100;
 
 /** How long a client may keep sending after its last reply. */
@@ -47,10 +45,8 @@ interface PendingReply {
 
 const GONE = new StoreError('overloaded', 'the client has gone');
 
-/** A client's connection, which reads commands and sends their replies in order. */
 export class Connection {
   readonly session: Session;
-  /** This connection's share of the node's memory budget for clients. */
   heldBytes = 0;
   private readonly parser: RequestParser;
   private readonly queue: KeyQueue;
@@ -59,7 +55,6 @@ export class Connection {
   private requestBytes = 0;
   private replyBytes = 0;
   private waitedMs = 0;
-  /** Admission control is delaying the next command. */
   private awaitsAdmission = false;
   private isPaused = false;
   /** Nothing more is read, and the connection closes after the last reply. */
@@ -68,9 +63,8 @@ export class Connection {
   private hasQuit = false;
   /** False once the client has disconnected or the node stops. A `QUIT` waits behind a blocked command. */
   private mayWait = true;
-  /** Set while the first unanswered command blocks. */
+  /** Set while the first pending command blocks. */
   private waiter: Waiter | undefined;
-  /** The client has disconnected, and receives no more replies. */
   private isDisconnected = false;
   private seenBytes = 0;
   private silentMs = 0;
@@ -147,7 +141,7 @@ export class Connection {
     this.count();
   }
 
-  /** Sends all replies that are next in order, unless the client reads too slowly: in the socket, each has a buffer of its own. */
+  /** Sends the replies that are next in order, unless the client reads too slowly: each write takes a buffer. */
   send(): void {
     if (!this.socket.destroyed && this.socket.writableLength >= UNSENT_BYTES_MAX) return;
     let [text, count]: [string, number] = ['', 0];
@@ -281,7 +275,6 @@ export class Connection {
     }
   }
 
-  /** Resumes what waited for the client to read. */
   private resume(): void {
     this.begin();
     this.limitPipeline();
@@ -299,7 +292,7 @@ export class Connection {
     if (!this.awaitsAdmission) this.queue.begin();
   }
 
-  /** Returns the callback for the next command's reply. The first unanswered command counts as a request of the node. */
+  /** Returns the callback for the next command's reply. The first pending command counts as a request in flight. */
   private pendingReply(requestBytes: number): (reply: Reply) => void {
     const pendingReply: PendingReply = { text: undefined, requestBytes };
     const { version } = this.session;
@@ -314,7 +307,7 @@ export class Connection {
     };
   }
 
-  /** Limits the length of a reply: a transaction can read a large value many times, and strings have a maximum length. */
+  /** Limits a reply to the maximum length of strings: a transaction can read a large value many times. */
   private encoded(reply: Reply, version: RespVersion): string {
     try {
       const text = encodeReply(reply, version);
@@ -347,7 +340,6 @@ export class Connection {
     });
   }
 
-  /** Called when all commands have their replies. */
   private endRequest(): void {
     const { service } = this.deps;
     service.inFlight--;

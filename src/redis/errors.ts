@@ -2,8 +2,8 @@ import { type ErrorCode, StoreError } from '../errors.ts';
 import { Failure } from './reply.ts';
 
 /**
- * Maps errors to the error codes of Redis, on which libraries act. Some retry automatically after `TRYAGAIN` and `LOADING`, so a write that may have
- * been applied never gets one of these.
+ * Maps errors to the error codes of Redis, on which libraries act. Some retry automatically after `TRYAGAIN` and
+ * `LOADING`, so a write that may have been applied never gets one of these.
  */
 export function failureOf(error: StoreError, isWrite: boolean): Failure {
   const { code, message, details } = error;
@@ -30,7 +30,6 @@ const WORDS: Partial<Record<ErrorCode, string>> = {
   'disk-full': 'OOM',
 };
 
-/** Explains why a bucket is not for Redis clients. */
 export const wrongBucket = (bucket: string, why: string): StoreError =>
   new StoreError(
     'conflict',

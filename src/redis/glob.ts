@@ -14,8 +14,8 @@ type CharMatcher = (code: number) => boolean;
 const ANY = Symbol('any text');
 
 /**
- * Compiles a pattern. Matching takes at most as many steps as the product of both lengths, so no pattern can block the node. Errors:
- * {@link CommandError} if it is too long.
+ * Compiles a pattern. Matching takes at most as many steps as the product of both lengths, so no pattern can block the
+ * node. Errors: {@link CommandError} if it is too long.
  */
 export function glob(pattern: string): Glob {
   if (pattern.length > PATTERN_CHARS_MAX)

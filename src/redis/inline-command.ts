@@ -1,6 +1,6 @@
 /** Inline commands, as people and health checks type them: a line of words, without lengths. */
 
-/** Recognizes HTTP by its request line, such as `GET /path HTTP/1.1`. No web page can omit it, and no command contains it. */
+/** Recognizes an HTTP request line. No web page can omit it, and no command contains it. */
 const HTTP = /\bHTTP\/\d/i;
 /** Whitespace, then a word: quoted, with escapes within double quotes, or up to the next whitespace. */
 const WORD = /[ \t]*(?:"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|([^ \t"']+))(?=[ \t]|$)/sy;
@@ -16,7 +16,6 @@ export function beginsWithCommand(first: Uint8Array, isCommand: (word: string) =
   return start.startsWith('*') || (end !== undefined && word !== undefined && isCommand(word) && !HTTP.test(start));
 }
 
-/** Maximum length of a line. */
 export const INLINE_BYTES_MAX = 16 * 1024;
 
 /** Splits a line into words. A blank line has none. Returns an error message if the line is malformed. */

@@ -37,19 +37,15 @@ export interface InterpreterDeps {
   readonly clients: () => readonly string[];
 }
 
-/** The connection that sent the commands. */
 export interface Origin {
   /** How long the commands may have waited already because the process was paused. */
   waitedMs(): number;
-  /** Closes the connection after the last reply. */
   quit(): void;
-  /** Marks the client as blocked, or as unblocked if `waiter` is undefined. */
   setBlocked(waiter: Waiter | undefined): void;
 }
 
 type Done = (reply: Reply) => void;
 
-/** Maximum size of a reply, such as the values of several keys. */
 export const REPLY_BYTES_MAX = 64 * 1024 * 1024;
 export const TOO_LONG = new Failure(
   `ERR the reply would have more than ${REPLY_BYTES_MAX} bytes: request less at a time`,
@@ -73,19 +69,17 @@ function joining(count: number, join: KeyPlan['join'] & object, done: Done): (in
   };
 }
 
-/** Refused within `MULTI`: they would change the bucket of later commands, which is determined when these are queued. */
+/** Rejected within `MULTI`: they would change the bucket of later commands, which is fixed when these are queued. */
 const NOT_IN_MULTI: readonly string[] = ['AUTH', 'HELLO', 'SELECT'];
 
 const BEFORE_LOGIN: readonly string[] = ['AUTH', 'HELLO', 'QUIT', 'RESET'];
 
-/** Commands that control transactions, or the connection as a whole. */
 type ControlCommand = 'MULTI' | 'EXEC' | 'DISCARD' | 'WATCH' | 'UNWATCH' | 'QUIT' | 'WAIT';
 
 const WITHOUT_ARGUMENTS: readonly string[] = ['MULTI', 'EXEC', 'DISCARD', 'UNWATCH'];
 
 const WATCHED_MAX = 1024;
 
-/** Parses and dispatches the commands of a client. */
 export class Interpreter {
   private transaction: Transaction | undefined;
   private watched = new Map<string, Watch>();
@@ -102,7 +96,6 @@ export class Interpreter {
     return this.transaction?.heldBytes ?? 0;
   }
 
-  /** Rejects a command that could not be read. */
   reject(problem: string, done: Done): void {
     if (this.transaction !== undefined) this.transaction.isAborted = true;
     done(new Failure(problem));
@@ -176,7 +169,6 @@ export class Interpreter {
     return SCRIPT_NAMES.includes(name) ? scriptPlan(name, args, this.deps.scripts) : planOf(name, args);
   }
 
-  /** Queues a command without a key until `EXEC`. */
   private enqueue(compute: () => Reply, args: readonly string[], done: Done): void {
     const join = (): Reply => {
       try {
@@ -198,14 +190,14 @@ export class Interpreter {
     }
     if (steps.length === 0) return this.runWithoutKey(() => join?.([]) ?? null, done);
     const onReplyAt = join === undefined ? () => done : joining(steps.length, join, done);
-    // A spread would take a fiftieth of the time of a GET.
+    // A spread would add 2 % to the time of a GET.
     const taskOf = ({ name, command, args }: KeyStep, index: number): Task => {
       return { name, command, args, target: targets[index] as Target, onReply: onReplyAt(index) };
     };
     this.queue.add(steps.map(taskOf));
   }
 
-  /** Runs a script without keys in an event-loop tick of its own: a pipeline of them must not keep the node from other clients. */
+  /** Runs a script without keys in its own event-loop tick, so that a pipeline of them cannot starve other clients. */
   private runWithoutKey(compute: () => Reply, done: Done): void {
     const { clock } = this.deps.service.options;
     const work = () =>

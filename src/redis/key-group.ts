@@ -17,12 +17,11 @@ export interface Task extends Step {
   onReply(reply: Reply): void;
 }
 
-/** The target of a task, and how to execute it. */
 export interface Target {
   readonly bucket: string;
   readonly key: string;
   readonly version: RespVersion;
-  /** Reads ask only one owner, and may be stale. */
+  /** Reads query only one owner, and may be stale. */
   readonly isReadOnly: boolean;
   /** How long the client may have waited already because the process was paused. */
   readonly waitedMs: number;
@@ -30,17 +29,14 @@ export interface Target {
 
 export const keyIdOf = ({ bucket, key }: Target): string => `${bucket}\0${key}`;
 
-/** Shared by the groups of a connection. */
 export interface GroupDeps {
   readonly service: Service;
   readonly buckets: Buckets;
-  /** Semaphores shared by all connections. Pipelines may have more keys than the owners can agree on in time: the rest waits here. */
+  /** Shared by all connections. Pipelines may have more keys than Paxos can handle in time: the rest waits here. */
   readonly permits: Readonly<Record<'reads' | 'writes', Semaphore>>;
-  /** Reports how many owners have a write. */
   readonly written: (owners: number) => void;
 }
 
-/** The queue to which a group belongs. */
 interface Queue {
   readonly deps: GroupDeps;
   /** When a request of the connection last succeeded, on the monotonic clock. */
@@ -49,24 +45,23 @@ interface Queue {
   ended(group: KeyGroup, isServed: boolean): void;
 }
 
-/** Maximum number of tasks in a group, and bytes of their arguments. */
 const TASKS_MAX = 64;
 const BYTES_MAX = 256 * 1024;
-/** Maximum number of reads in a group with writes. Their replies come from another node, and each may be as long as the value. */
+/** Maximum number of reads in a group with writes. Each reply crosses the network, and may be as long as the value. */
 const READS_MAX = 4;
 /** Maximum age of a command when it starts, unless the client receives replies meanwhile. */
 const WAIT_MS_MAX = 60_000;
 
 export interface WatchOptions {
   readonly watched: WatchedKey | undefined;
-  /** Called instead of the tasks' `answered` if the key has changed since it was watched. Undefined for `WATCH` itself. */
+  /** Called instead of the tasks' `onReply` if the watched key has changed. Undefined for `WATCH` itself. */
   readonly onChanged?: () => void;
   /** Set if the group has no tasks, and only reads the key's state. */
   readonly onRead?: (failure: Failure | undefined) => void;
 }
 
 /**
- * A batch of tasks on one key, executed as one request. If a limit refuses that, they are executed one by one, unless
+ * A batch of tasks on one key, executed as one request. If a limit rejects that, they are executed one by one, unless
  * they are a transaction: a command that frees space must not fail because of its neighbour in a pipeline.
  */
 export class KeyGroup implements Work {
@@ -84,7 +79,7 @@ export class KeyGroup implements Work {
 
   constructor(
     private readonly queue: Queue,
-    /** {@link keyIdOf} `place`. */
+    /** {@link keyIdOf} the target. */
     readonly keyId: string,
     readonly target: Target,
     private readonly watch: WatchOptions | undefined,
@@ -92,7 +87,6 @@ export class KeyGroup implements Work {
     this.addedMs = queue.deps.service.options.clock.monotonicMs();
   }
 
-  /** Returns whether the task can join this group. */
   accepts({ command, args, target: { version, isReadOnly } }: Task): boolean {
     if (version !== this.target.version || isReadOnly !== this.target.isReadOnly) return false;
     const reads = this.reads + (command.isWrite ? 0 : 1);
@@ -114,7 +108,6 @@ export class KeyGroup implements Work {
     this.permits.acquire(this);
   }
 
-  /** Called when the semaphore admits the group. */
   start(): void {
     this.isBegun = true;
     this.startedMs = this.queue.deps.service.options.clock.monotonicMs();

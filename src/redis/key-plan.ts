@@ -1,4 +1,4 @@
-/** Plans the steps of a command on each of its keys. Commands on several keys have one step per key, and are not atomic. */
+/** Plans a command as one step per key. Commands on several keys are not atomic. */
 import { CROSS_SLOT } from './commands/blocking-call.ts';
 import type { Step } from './commands/command.ts';
 import { CommandError, type KeyCommand, wrongArity } from './commands/command.ts';
@@ -53,7 +53,6 @@ const ON_SEVERAL_KEYS: Readonly<Record<string, Planner>> = {
   ),
 };
 
-/** Returns the text of an error reply, encoded or not. */
 function errorIn(reply: Reply): string | undefined {
   if (reply instanceof Failure) return reply.text;
   return reply instanceof Encoded && reply.text.startsWith('-') ? reply.text.slice(1) : undefined;

@@ -6,10 +6,7 @@ import type { Failure, Reply } from './reply.ts';
 import type { WatchedKey } from './watched-key.ts';
 
 export interface QueueDeps extends GroupDeps {
-  /**
-   * Backpressure: false while too many reply bytes are unsent. `isFirst`: for the oldest command, for which the other replies may be waiting, so that
-   * only the client can delay it.
-   */
+  /** Backpressure: false while too many reply bytes are unsent. With `isFirst`, only a slow client counts. */
   readonly hasCapacity: (isFirst: boolean) => boolean;
 }
 
@@ -26,7 +23,6 @@ const GROUPS_MAX = 64;
 /** Commands that may run concurrently, since no client could observe it. */
 interface Stage {
   isWrite: boolean;
-  /** The latest group of each key. */
   readonly groups: Map<string, KeyGroup>;
   readonly waiting: Waiting[];
   /** Number of groups that are waiting or in flight. */
@@ -39,12 +35,10 @@ interface Waiting {
 }
 
 /**
- * Executes the commands of one connection in an order that no client can distinguish from theirs. A client that finds `B` written must also find `A`, which
- * the client has written before. So a write starts when everything before it is done, and everything after it waits for it, even reads: if two
- * clients each write a key and then read the other's, they must not both miss the other's write.
- *
- * These run concurrently: reads; the keys of one command, such as `MSET`, or of one transaction. Successive commands on one key are batched into one
- * change.
+ * Executes a connection's commands so that they appear to run in order. A write starts when everything before it is
+ * done, and everything after it waits for it, even reads: if two clients each write a key and then read the other's,
+ * they must not both miss the other's write. Reads run concurrently, as do the keys of one command, such as `MSET`, or
+ * of one transaction. Successive commands on one key are batched into one change.
  */
 export class KeyQueue {
   /** The first stage is running. */
@@ -75,7 +69,6 @@ export class KeyQueue {
     }
   }
 
-  /** Applies each part atomically. */
   addAtomic(parts: readonly AtomicPart[]): void {
     const stage = this.newStage(true);
     for (const { target, tasks, watch } of parts) {
@@ -125,7 +118,6 @@ export class KeyQueue {
     }
   }
 
-  /** Batches the write with others that start in this event-loop tick. */
   write(group: KeyGroup, request: WriteRequest): void {
     if (this.pendingWrites.push({ group, request }) === 1) queueMicrotask(() => this.writeAll());
   }

@@ -1,4 +1,3 @@
-/** Commands on all keys of a database. */
 import type { ListedEntry } from '../coordinator/api.ts';
 import { DELETE } from '../core/key-change.ts';
 import { StoreError } from '../errors.ts';
@@ -27,7 +26,6 @@ export const KEYSPACE_COMMANDS: Readonly<
       readonly minArgs: number;
       readonly maxArgs: number;
       readonly isWrite: boolean;
-      /** Affects all databases of the user. */
       readonly isForAll?: boolean;
       readonly run: SpaceCommand;
     }
@@ -42,19 +40,16 @@ export const KEYSPACE_COMMANDS: Readonly<
   FLUSHALL: { minArgs: 0, maxArgs: 1, isWrite: true, isForAll: true, run: flush },
 };
 
-/** Number of keys in one page of a listing. */
 const PAGE_KEYS = 1000;
 const DELETES_AT_ONCE = 100;
-/** Maximum size of all names in one reply. */
 const NAMES_BYTES_MAX = 16 * 1024 * 1024;
-/** Default of `COUNT`. */
 const COUNT = 10;
 /** Fraction of the request timeout after which `SCAN` returns early. */
 const SCAN_SHARE = 0.25;
 
 /**
- * A stateless scan: the cursor is the number of the next partition, so any node can continue, and no key is skipped. A reply has all keys of a
- * partition: `COUNT` is a hint, and says how many are enough. A database with few keys fits into one reply.
+ * A stateless scan: the cursor is the next partition's number, so any node can continue, and no key is skipped. A reply
+ * has whole partitions: `COUNT` says how many keys are enough. A database with few keys fits into one reply.
  */
 async function scan(space: KeySpace, [cursor = '', ...args]: readonly string[]): Promise<Reply> {
   const { clock, limits } = space.service.options;

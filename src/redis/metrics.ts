@@ -1,7 +1,6 @@
 import type { Registry } from 'prom-client';
 import { liveCounter, liveGauge } from '../system/live-metrics.ts';
 
-/** Metrics of a node's Redis clients, counted since its start. */
 export class RedisMetrics {
   /** Connections closed because of input that is not a command. */
   malformed = 0;

@@ -1,8 +1,6 @@
 /**
- * A reply to a Redis client, before it is encoded in the protocol version of its connection.
- *
- * Strings are *byte strings* everywhere in this folder: each character stands for one byte. So nothing needs decoding, and `<` compares as Redis
- * does.
+ * A reply before it is encoded in the connection's protocol version. Strings are *byte strings* everywhere in this
+ * folder: each character stands for one byte. So nothing needs decoding, and `<` compares as Redis does.
  */
 export type Reply =
   /** A byte string. */
@@ -35,12 +33,10 @@ export class Failure {
   constructor(readonly text: string) {}
 }
 
-/** A floating-point number. */
 export class Double {
   constructor(readonly value: number) {}
 }
 
-/** An integer of any size. */
 export class BigNumber {
   constructor(readonly digits: string) {}
 }
@@ -68,7 +64,6 @@ export class Rows {
   constructor(readonly all: readonly (readonly Reply[])[]) {}
 }
 
-/** A reply that is encoded already. */
 export class Encoded {
   constructor(readonly text: string) {}
 }
@@ -76,10 +71,8 @@ export class Encoded {
 /** A null array, where {@link Reply} null is a null string. Only RESP2 tells them apart, and its clients do. */
 export const NULL_ARRAY = Symbol('no list');
 
-/** The protocol versions RESP2 and RESP3. */
 export type RespVersion = 2 | 3;
 
-/** Encodes the reply as a byte string. */
 export function encodeReply(reply: Reply, version: RespVersion): string {
   if (typeof reply === 'string') return `$${reply.length}\r\n${reply}\r\n`;
   if (typeof reply === 'number' || typeof reply === 'bigint') return `:${reply}\r\n`;

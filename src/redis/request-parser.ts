@@ -1,10 +1,9 @@
 import { INLINE_BYTES_MAX, wordsIn } from './inline-command.ts';
 
-/** Limits on one command. */
 export interface RequestLimits {
   /** Number of arguments, including the command's name. */
   readonly arguments: number;
-  /** Total size of the arguments. A larger command is skipped without storing it, and refused. */
+  /** Total size of the arguments. A larger command is skipped without storing it, and rejected. */
   readonly bytes: number;
 }
 
@@ -30,7 +29,8 @@ const MINUS = 0x2d;
 const ZERO = 0x30;
 
 /**
- * An incremental parser for commands: arrays of byte strings, as client libraries send them, and inline commands. Empty ones are skipped.
+ * An incremental parser for commands: arrays of byte strings, as client libraries send them, and inline commands. Empty
+ * ones are skipped.
  *
  * 1. A line of HTTP, which a web page may send here, is an error.
  * 2. Memory is allocated for what has arrived, never for a length that was only announced.
@@ -40,9 +40,7 @@ export class RequestParser {
   /** A buffer that starts with the input that was not parsed yet. */
   private buffer = NOTHING;
   private waitingBytes = 0;
-  /** Minimum number of bytes with which parsing can continue. */
   private neededBytes = 1;
-  /** Number of arguments that the current command still lacks. */
   private missing = 0;
   private args: string[] = [];
   /** Total announced length of the arguments so far. */
@@ -50,19 +48,17 @@ export class RequestParser {
   private isTooLong = false;
   /** The length of the current argument, once its length line has been read. */
   private length: number | undefined;
-  /** Remaining bytes of a command that is being skipped. */
   private bytesToSkip = 0;
 
   constructor(public limits: RequestLimits) {}
 
-  /** Memory that an incomplete command takes, in bytes. */
   get heldBytes(): number {
     let bytes = this.buffer.length;
     for (const arg of this.args) bytes += arg.length;
     return bytes;
   }
 
-  /** Calls `take` with each complete command. Errors: {@link ProtocolError}, after the commands before it were passed on. */
+  /** Calls `take` with each complete command. Errors: {@link ProtocolError}, after the commands before it. */
   push(chunk: Buffer, take: (request: Request) => void): void {
     const skipped = Math.min(this.bytesToSkip, chunk.length);
     this.bytesToSkip -= skipped;
@@ -77,7 +73,7 @@ export class RequestParser {
     else this.buffer = NOTHING;
   }
 
-  /** Appends to the buffer and returns its content. The buffer doubles when it is full, so even single bytes are copied only a few times. */
+  /** Returns the buffer's content. It doubles when full, so even single bytes are copied only a few times. */
   private append(bytes: Buffer): Buffer {
     const total = this.waitingBytes + bytes.length;
     if (total > this.buffer.length) {

@@ -1,11 +1,9 @@
-/** The sections of `INFO`, named as in Redis. */
 import type { Service } from '../serving/service.ts';
 import type { WaitingClients } from './blocking/waiting-clients.ts';
 import { REDIS_VERSION } from './redis-version.ts';
 
 export interface InfoSource {
   readonly service: Service;
-  /** Describes the connections of this node. */
   readonly clients: () => readonly string[];
   readonly waiting: Pick<WaitingClients, 'count'>;
 }
@@ -26,15 +24,15 @@ const SECTIONS: Readonly<Record<string, (context: InfoSource) => Fields>> = {
   Clients: ({ clients, waiting }) => ({ connected_clients: clients().length, blocked_clients: waiting.count }),
   Persistence: ({ service }) => ({ loading: service.api.notReady() === undefined ? 0 : 1, aof_enabled: 1 }),
   Replication: () => ({ role: 'master', connected_slaves: 0 }),
-  /** Programs for a single server refuse a cluster, or use only one database. */
+  /** Programs for a single server reject a cluster, or use only one database. */
   Cluster: () => ({ cluster_enabled: 0 }),
 };
 
-/** Returns whether the keys must be counted, which takes as long as `DBSIZE`. Libraries send `INFO` on each connect, and must not wait for that. */
+/** Counting keys takes as long as `DBSIZE`. Libraries send `INFO` on each connect, and must not wait for that. */
 export const wantsKeyspace = (requested: readonly string[]): boolean =>
   requested.some((word) => ['keyspace', ...ALL_SECTIONS].includes(word.toLowerCase()));
 
-/** `asked`: names of sections. `keyspace`: number of keys by database. */
+/** `keyspace`: number of keys by database. */
 export function info(
   context: InfoSource,
   requested: readonly string[],

@@ -12,19 +12,14 @@ import { encodeReply, Failure } from './reply.ts';
 import { Scripts } from './scripts/scripts.ts';
 import { describeClient, SESSION_COMMANDS } from './session-commands.ts';
 
-/** Interval of the checks for stalled clients. */
 const POLL_MS = 1000;
-/** TCP keep-alive delay. */
 const KEEP_ALIVE_MS = 60_000;
-/** Maximum number of keys that are read concurrently, and of keys that are written. More would take longer, until all of them time out. */
+/** Maximum number of keys that are read concurrently, and of keys that are written. More would all time out. */
 const PERMITS = 256;
 
 const OTHER_COMMANDS: readonly string[] = ['MULTI', 'QUIT'];
 
-/**
- * Returns whether a connection may begin with this word as an inline command. An inline `HELLO` may come from any protocol, and gets the response of
- * HTTP.
- */
+/** Whether a connection may begin with this inline command. `HELLO` may be of any protocol, so HTTP handles it. */
 const isCommand = (word: string): boolean =>
   (word !== 'HELLO' && [SESSION_COMMANDS, KEYSPACE_COMMANDS].some((commands) => Object.hasOwn(commands, word))) ||
   hasKeys(word) ||

@@ -134,7 +134,7 @@ function hello({ service, session }: SessionContext, [version, ...args]: readonl
 /** Authenticates the client. The user names the bucket, and the password is a token. Errors: `WRONGPASS`. */
 function logIn(service: Service, session: Session, user: string, password: string): void {
   const { token, auth } = session;
-  // An open cluster accepts any password. A long one cannot be a token, and would only take memory.
+  // A cluster without a secret accepts any password. A long one cannot be a token, and would only take memory.
   session.token = password.length > TOKEN_CHARS_MAX ? '' : password;
   session.auth = undefined;
   try {
@@ -149,7 +149,7 @@ function logIn(service: Service, session: Session, user: string, password: strin
   }
 }
 
-/** Returns whether the client may send commands. Each command also checks its own right. */
+/** Whether the client may send commands. Each command also checks its own permission. */
 export const isLoggedIn = ({ guard }: Pick<Service, 'guard'>, { auth }: Session): boolean =>
   guard === undefined || auth !== undefined || !guard.isSecured;
 

@@ -3,27 +3,23 @@ import { isBucket } from '../serving/names.ts';
 import { CommandError } from './commands/command.ts';
 import type { RespVersion } from './reply.ts';
 
-/** The bucket of clients that name no user. */
 const DEFAULT_BUCKET = 'redis';
 const DEFAULT_USER = 'default';
 /** The default of Redis. */
 const DATABASES = 16;
 
-/** The state of a connection. */
 export class Session {
   version: RespVersion = 2;
   name = '';
   /** Reads may be stale: the client has sent `READONLY`. */
   isReadOnly = false;
   /**
-   * The client expects a single server, and would behave differently if it were told of a cluster: StackExchange.Redis, which asks for the number of
-   * databases before it asks for the nodes of a cluster, would then use only one database; rueidis and valkey-go would refuse commands on several
-   * keys.
+   * The client must not learn of a cluster. StackExchange.Redis, which queries the number of databases before the
+   * nodes, would then use only one database; rueidis and valkey-go would reject commands on several keys.
    */
   expectsStandalone = false;
   /** Number of owners that have the client's last write. */
   owners = 1;
-  /** The client's password. */
   token: string | undefined;
   auth: AuthState | undefined;
   database = 0;
@@ -56,7 +52,6 @@ export class Session {
     this.database = Number(text);
   }
 
-  /** Restores the state of a new connection, including the protocol version. */
   reset(): void {
     this.version = 2;
     this.name = '';

@@ -1,6 +1,5 @@
 import type { ClientNode } from '../admin/api.ts';
 
-/** Number of hash slots in a Redis Cluster. Clients send each key to the node that has its slot. */
 export const SLOTS = 16_384;
 
 export interface SlotRange {
@@ -11,8 +10,8 @@ export interface SlotRange {
 }
 
 /**
- * Spreads the slots evenly over the ready nodes. Every node accepts all keys, so this only balances the clients. The slots of a node that is not
- * ready are spread over the others, which keep their own.
+ * Spreads the slots evenly over the ready nodes. Every node accepts all keys, so this only balances the clients. The
+ * slots of a node that is not ready are spread over the others, which keep their own.
  */
 export function slotRanges(nodes: readonly ClientNode[]): readonly SlotRange[] {
   const ready = nodes.filter(({ isReady }) => isReady);
@@ -30,7 +29,7 @@ function split(from: number, end: number, nodes: readonly ClientNode[]): readonl
 /** The polynomial of CRC-16/XMODEM. */
 const POLYNOMIAL = 0x1021;
 
-/** Computes the slot of a key as clients do: from its hash tag, the text within the first braces, or else from all of it. */
+/** The slot of a key's hash tag, the text within the first braces, or else of the whole key. */
 export function slotOf(key: string): number {
   const tag = /^[^{]*\{([^}]+)\}/.exec(key)?.[1] ?? key;
   let sum = 0;

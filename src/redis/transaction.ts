@@ -11,16 +11,15 @@ export interface Watch {
   readonly watched: WatchedKey;
 }
 
-/** The watched keys of a connection, by {@link keyIdOf} their place: a client may select another database meanwhile. */
+/** A connection's watched keys, by {@link keyIdOf} their target: the client may select another database meanwhile. */
 export type Watches = ReadonlyMap<string, Watch>;
 
 /** Approximate overhead of a step. */
 const STEP_BYTES = 100;
 
-/** The commands between `MULTI` and `EXEC`. */
 export class Transaction {
   private readonly plans: KeyPlan[] = [];
-  /** A command was refused, so `EXEC` must apply none. */
+  /** A command was rejected, so `EXEC` must apply none. */
   isAborted = false;
 
   heldBytes = 0;
@@ -74,10 +73,7 @@ export class Transaction {
     });
   }
 
-  /**
-   * A transaction without keys only reads the watched ones. If each is unchanged at its read, all were unchanged when
-   * the first read began.
-   */
+  /** Only reads the watched keys. If each is unchanged at its read, all were unchanged when the first read began. */
   private checks(watches: Watches, done: (reply: Reply) => void): readonly AtomicPart[] {
     let left = watches.size;
     let rejection: Reply | undefined;

@@ -1,4 +1,3 @@
-/** Commands on one key as one update of the store, and their encoding for the key's coordinator. */
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { UNLIMITED } from '../core/cluster/bucket-properties.ts';
 import { type CurrentValue, DELETE, type Delete, type Put, type Update } from '../core/key-change.ts';
@@ -12,7 +11,6 @@ import { LUA_COMMANDS } from './scripts/lua-command.ts';
 import { type Entry, NEVER, storedValue, valueIn } from './value.ts';
 
 export interface StepsOptions {
-  /** The protocol version of the replies. */
   readonly version: RespVersion;
   /** A random number in [0, 1), drawn for each update. */
   readonly seed: number;
@@ -21,17 +19,13 @@ export interface StepsOptions {
 const INTERNAL_COMMANDS = new Map(Object.entries({ TAKE, UNTAKE }));
 
 const UINT32_RANGE = 2 ** 32;
-/**
- * Maximum number of steps that are checked one by one if the value becomes too large. Each check encodes the whole value, so more of them would block
- * the node.
- */
+/** Maximum number of steps that are checked one by one for an oversized value: each check encodes all of it. */
 const CHECKED_MAX = 8;
 const REJECTED_TOGETHER = ' after all these commands: nothing was changed';
 /** Maximum size of all replies to one update. They go to the client's node in one message. */
 const REPLY_BYTES_MAX = 16 * 1024 * 1024;
 const TOO_LONG = new Failure('ERR the command was applied, but its reply and those before it are too long');
 
-/** Returns an update that applies all steps in order, atomically. */
 export function updateOf(steps: readonly Step[], { version, seed }: StepsOptions, valueBytesMax: number): Update {
   const out = new ByteWriter()
     .u8(version)
@@ -113,7 +107,7 @@ class RedisUpdate implements Update {
   }
 }
 
-/** Whether all writes were refused because the value would be too large, although some of them may fit alone. */
+/** Whether all writes were rejected because the value would be too large, although some of them may fit alone. */
 export function areRejectedTogether(steps: readonly Step[], replies: readonly Reply[]): boolean {
   const isRejected = (reply: Reply | undefined): boolean =>
     reply instanceof Encoded && reply.text.startsWith('-') && reply.text.endsWith(`${REJECTED_TOGETHER}\r\n`);
@@ -127,8 +121,9 @@ export const entryOf = (current: CurrentValue, nowMs: number): Entry | undefined
 export type CallEnv = Omit<Call, 'args' | 'drafts'>;
 
 /**
- * Applies the steps in order. A step that fails does not affect the others, as in Redis. `isChecked`: the size of the value is checked after each
- * step, which is slow. A key that is created and deleted again counts as changed, so that `WATCH` notices it.
+ * Applies the steps in order. A step that fails does not affect the others, as in Redis. `isChecked`: the size of the
+ * value is checked after each step, which is slow. A key that is created and deleted again counts as changed, so that
+ * `WATCH` notices it.
  */
 export function applySteps(
   steps: readonly Step[],
@@ -196,10 +191,7 @@ const ALL_OK = 1;
 const NULL = 2;
 const FIRST_NUMBER = 16;
 
-/**
- * Encodes a reply in 32 bits, if it is `OK`, null or a small number. They are remembered with the write: a retry gets its reply from them, as it must
- * not be applied again.
- */
+/** Encodes `OK`, null or a small number in 32 bits. They are stored with the write, and give a retry its reply. */
 export function summaryOf(texts: readonly string[]): number {
   if (texts.every((text) => text === '+OK\r\n')) return ALL_OK;
   const [text = ''] = texts;
@@ -212,7 +204,6 @@ export function summaryOf(texts: readonly string[]): number {
 
 const REPLY_LOST = new Failure('ERR the command was applied, but its reply was lost with a node: do not retry it');
 
-/** Returns the replies to `count` steps that were applied before. */
 export function repliesFromSummary(summary: number, count: number): readonly Reply[] {
   if (summary === ALL_OK) return Array.from({ length: count }, () => new Encoded('+OK\r\n'));
   if (summary === NULL) return [null];

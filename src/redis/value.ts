@@ -43,8 +43,8 @@ const CONTENT_TYPES = {
 } as const;
 
 /**
- * Encodes a value. Strings are stored as they are. Hashes are JSON objects, sets and lists are arrays, and sorted sets are objects with a score for
- * each member.
+ * Encodes a value. Strings are stored as they are. Hashes are JSON objects, sets and lists are arrays, and sorted sets
+ * are objects with a score for each member.
  */
 export function storedValue(value: Value): StoredValue {
   if (value.type === 'string') return { contentType: '', value: Buffer.from(value.text, 'latin1') };
@@ -68,7 +68,7 @@ function jsonObject<T>(entries: ReadonlyMap<string, T>, jsonValue: (value: T) =>
   return `{${Array.from(entries, ([name, value]) => `${jsonText(name)}:${jsonValue(value)}`).join()}${more}}`;
 }
 
-/** The member of a stored hash with the expiry of its fields. Its value is an object, while those of fields are strings. */
+/** The member of a stored hash with the expiry of its fields. Unlike theirs, its value is an object. */
 const EXPIRIES = '\0expires';
 
 function expiriesMember({ expiries, keyExpiresMs }: Hash): string {
@@ -77,7 +77,7 @@ function expiriesMember({ expiries, keyExpiresMs }: Hash): string {
   return `,${JSON.stringify(EXPIRIES)}:{"fields":${jsonObject(expiries, String)}${key}}`;
 }
 
-/** Decodes a stored value. If HTTP clients have labelled a value as a hash, set or list, but it is not one, it counts as a string. */
+/** Decodes a stored value. One that HTTP clients have mislabelled as a hash, set or list counts as a string. */
 export function valueIn(stored: StoredValue): Value {
   const type = typeOf(stored.contentType);
   const { value } = stored;
@@ -174,7 +174,6 @@ function textIn(text: string): string {
 // biome-ignore lint/suspicious/noControlCharactersInRegex: it is about bytes.
 export const isAscii = (text: string): boolean => /^[\x00-\x7f]*$/.test(text);
 
-/** Number of members, or bytes of a string. */
 export function sizeOf(value: Value): number {
   switch (value.type) {
     case 'string':

@@ -7,7 +7,6 @@ import { typeOf, valueIn } from './value.ts';
 /** The owners remember a delete for this long, plus the maximum clock skew (rule L6). */
 const MISSING_KEY_MS_MAX = REQUEST_MS_MAX;
 
-/** What `WATCH` has seen of a key. */
 export class WatchedKey {
   /** If the read fails, the key counts as changed. */
   private state: WatchedState = { hasValue: false, lastWrite: undefined, untilMs: 0 };
@@ -30,7 +29,6 @@ export class WatchedKey {
   }
 }
 
-/** The condition that the key still has the value with this dot, or has none. */
 export const sameValue = (dot: Dot | undefined): Condition =>
   dot === undefined ? { kind: 'absent' } : { kind: 'written-by', dots: [dot] };
 

@@ -3,21 +3,19 @@ import { type AccessRules, describePermission, isAllowed, type Permission } from
 import type { AccessToken, ClusterAccess } from '../core/cluster/access.ts';
 import { StoreError } from '../errors.ts';
 
-/** The access rights of a request's sender. */
 export interface AuthState {
   /** The cluster's access state from which `rules` was derived. */
   readonly state: ClusterAccess | undefined;
-  /** `operator`: full access. `anybody`: an anonymous client of an open cluster, who may do everything but manage tokens. */
+  /** `anybody`: an anonymous client of an unsecured cluster, who may do everything but manage tokens. */
   readonly rules: AccessRules | 'operator' | 'anybody';
 }
 
-/** A request or a connection to be authorized. */
 export interface Bearer {
   /** The bearer token that was sent. It may not be one of this cluster's: a proxy may have added it. */
   readonly token: string | undefined;
-  /** The rights of its token. Undefined until it has been checked. */
+  /** The permissions of its token. Undefined until it has been checked. */
   auth: AuthState | undefined;
-  /** The right that it needs for as long as it lasts. Undefined if any token will do. */
+  /** The permission that it needs for as long as it lasts. Undefined if any token will do. */
   readonly permissionOf?: (() => Permission) | undefined;
 }
 
@@ -34,12 +32,12 @@ const TOKEN_PREFIX = 'qt_';
 /**
  * Authenticates and authorizes requests by their bearer token.
  *
- * 1. A closed cluster serves only requests with a token.
- * 2. An open cluster also enforces the rules of tokens that are sent, so that programs can be tested before it is closed.
+ * 1. A secured cluster serves only requests with a token.
+ * 2. An unsecured one enforces the rules of tokens that are sent, so that programs can be tested beforehand.
  * 3. No response, error or log line contains any part of a token, and digests are compared in constant time.
  */
 export class Guard {
-  /** Requests admitted without a token, because the cluster is open. */
+  /** Requests admitted without a token, because the cluster is not secured. */
   withoutToken = 0;
   private readonly operators: readonly Buffer[];
   private tokens: readonly AccessToken[] = [];
@@ -55,15 +53,12 @@ export class Guard {
     return this.options.state()?.isClosed ?? true;
   }
 
-  /** An opaque value that changes whenever access rights change. */
+  /** An opaque value that changes whenever permissions change. */
   get version(): unknown {
     return this.options.state();
   }
 
-  /**
-   * Authorizes the request if its token has the right that it needs. Without `permissionOf`, any token will do. Errors: `unauthorized`, `forbidden`,
-   * `not-ready`.
-   */
+  /** Without `permissionOf`, any token will do. Errors: `unauthorized`, `forbidden`, `not-ready`. */
   check(bearer: Bearer, permissionOf?: () => Permission): void {
     const state = this.options.state();
     if (bearer.auth === undefined || bearer.auth.state !== state) {
@@ -83,8 +78,8 @@ export class Guard {
   }
 
   /**
-   * Returns why an admitted request may not continue, if its right has been revoked since. Call it before sending data for which the request has
-   * waited, and before applying a change that had to wait. Unless the cluster's tokens have changed, this only compares two references.
+   * Returns an error if an admitted request has lost its permission. Call it after a wait, before sending data or
+   * applying a change. Unless the cluster's tokens have changed, this only compares two references.
    */
   rejection(bearer: Bearer): StoreError | undefined {
     const { auth, permissionOf } = bearer;
@@ -122,7 +117,6 @@ export class Guard {
   }
 }
 
-/** The digest of no token. */
 const NO_DIGEST = Buffer.alloc(32);
 
 interface KnownToken {
@@ -144,7 +138,7 @@ export function newToken(
 
 const idOf = (token: string): string => token.slice(TOKEN_PREFIX.length, token.indexOf('_', TOKEN_PREFIX.length));
 
-/** `crypto.hash` needs Node 20.12. With a string of one character per byte it takes 1 us, and 3 us with a buffer in native memory. */
+/** `crypto.hash` needs Node 20.12. It takes 1 us with a Latin-1 string, and 3 us with a native buffer. */
 const digestOf: (token: string) => Buffer =
   crypto.hash === undefined
     ? (token) => crypto.createHash('sha256').update(token).digest()

@@ -1,13 +1,12 @@
 /**
  * Admission control and backpressure, so that a node finishes the work that it has accepted:
  *
- * - {@link ConcurrencyLimit}: an adaptive limit of concurrent data requests. Those over it are queued for a moment, and then refused.
- * - {@link Semaphore}: a semaphore for items of batches, and for readers of change feeds that are sent all current keys. They are queued, and never
- *   refused.
+ * - {@link ConcurrencyLimit}: an adaptive limit of concurrent data requests. Others are queued briefly, then rejected.
+ * - {@link Semaphore}: for items of batches, and snapshots of change feeds. They are queued, and never rejected.
  * - {@link WriteThrottle}: a rate limit for the bytes that batches write.
  * - {@link BodyBudget}: a memory budget for the bodies of requests and responses.
  *
- * `Edge#admit` refuses requests over `limits.requests`, and changes-route.ts has a limit for change feeds.
+ * `HttpContext#admit` enforces `limits.requests`, and changes-route.ts has a limit for change feeds.
  */
 import { StoreError } from '../errors.ts';
 import { type Clock, sleep } from '../ports.ts';
@@ -20,15 +19,14 @@ const LATE_MS = 25;
 const WORK_MS_MAX = 100;
 /** How long a request may be queued: half of the usual timeout of clients. */
 const QUEUE_TIMEOUT_MS = 1000;
-/** The same, once requests have been refused after {@link QUEUE_TIMEOUT_MS}. */
+/** The same, once requests have been rejected after {@link QUEUE_TIMEOUT_MS}. */
 const SHORT_QUEUE_TIMEOUT_MS = 20;
 /** The event loop counts as steady this long after the last late check but one. */
 const STEADY_MS = 500;
-/** The minimum limit: enough to keep a processor busy, and never to refuse a few dozen clients that send one request at a time. */
+/** Enough to keep a processor busy, and never to reject a few dozen clients that send one request at a time. */
 const LIMIT_MIN = 32;
-/** The multiplicative decrease of the limit after a late check. */
 const SHRINK = 0.8;
-/** The increase of the limit after a punctual check soon after late ones. So the limit grows only if fewer than one check in 20 is late. */
+/** Growth after a punctual check soon after late ones: the limit grows only if under one check in 20 is late. */
 const GROWTH = 1.01;
 
 interface Waiting {
@@ -39,18 +37,14 @@ interface Waiting {
 }
 
 /**
- * An adaptive limit of concurrent data requests. An overloaded node without one works on everything, and finishes little before its deadline: by
- * Little's law, latency is concurrency divided by throughput.
- *
- * The limit is controlled by the delay of the event loop, which neither a slow disk nor another node causes. It works like TCP congestion control: a
- * multiplicative decrease, then slow growth, and doubling once the loop is steady.
+ * An adaptive limit of concurrent data requests: without one, an overloaded node finishes little before its deadline
+ * (Little's law). It follows the delay of the event loop, which neither a slow disk nor another node causes, like TCP
+ * congestion control: a multiplicative decrease, then slow growth, and doubling once the loop is steady.
  */
 export class ConcurrencyLimit {
-  /** Requests refused. */
   rejected = 0;
   /** The current limit, which may be a fraction. */
   private window: number;
-  /** In order of arrival. */
   private readonly waiting: Waiting[] = [];
   private isPolling = false;
   private hasNewRequests = false;
@@ -60,7 +54,7 @@ export class ConcurrencyLimit {
   private lateMs = Number.NEGATIVE_INFINITY;
   /** The last late check but one, since a single one may be a mere pause. */
   private lateBeforeMs = Number.NEGATIVE_INFINITY;
-  /** Whether a request has been refused after waiting, and no check has found the queue empty since. */
+  /** Whether a request has been rejected after waiting, and no check has found the queue empty since. */
   private isOverloaded = false;
 
   /** `inFlight`: the number of requests being served or queued, including the one to be admitted. */
@@ -72,7 +66,7 @@ export class ConcurrencyLimit {
     this.window = Math.min(LIMIT_MIN, max);
   }
 
-  /** Above this number of requests, some are refused. */
+  /** Above this number of requests, some are rejected. */
   get limit(): number {
     return this.isOverloaded ? Math.floor(this.window) : this.max;
   }
@@ -136,10 +130,9 @@ export class ConcurrencyLimit {
   }
 }
 
-/** Made once: its stack would take a fifth of the time of a refusal, and refusals must be cheap. */
+/** Made once: its stack would take a fifth of the time of a rejection, and rejections must be cheap. */
 const OVERLOADED = new StoreError('overloaded', 'this node is overloaded: it cannot serve more requests in time');
 
-/** A semaphore with a FIFO queue. */
 export class Semaphore {
   private free: number;
   private readonly waiting: Work[] = [];
@@ -185,17 +178,16 @@ export async function acquirePermit(semaphore: Semaphore, clock: Clock): Promise
   return release;
 }
 
-/** The maximum delay that one batch causes for the next, so that a few always get through, however slow the disk is. */
+/** Maximum delay that one batch causes for the next, so that a few get through however slow the disk is. */
 const BATCH_MS_MAX = 100;
 /** The rest of a write's timeout is left for the write itself. */
 const WAIT_MS_MAX = 1000;
 
 /**
- * A rate limiter for clients that write many keys at a time. It delays them before the disk is so far behind that all writes are refused. Batches are
- * queued behind each other, so that together they keep to the store's rate. Single writes are never delayed.
+ * A rate limiter that delays batches before the disk is so far behind that all writes are rejected. Batches queue
+ * behind each other, so that together they keep to the store's rate. Single writes are never delayed.
  */
 export class WriteThrottle {
-  /** When the next batch may begin. */
   private nextMs = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -204,7 +196,7 @@ export class WriteThrottle {
     private readonly rate: () => number = () => Number.POSITIVE_INFINITY,
   ) {}
 
-  /** Undefined if the batch may start immediately; otherwise resolves when it may. Errors: `overloaded`, if that takes longer than `waitMsMax`. */
+  /** Undefined if the batch may start now; otherwise resolves when it may. Errors: `overloaded` after `waitMsMax`. */
   take(bytes: number, waitMsMax = WAIT_MS_MAX): Promise<void> | undefined {
     const nowMs = this.clock.monotonicMs();
     const waitMs = Math.max(0, this.nextMs - nowMs);
@@ -217,27 +209,22 @@ export class WriteThrottle {
   }
 }
 
-/** A request or a connection, with the bytes held in memory for it. */
 export interface Holder {
   heldBytes: number;
 }
 
-/**
- * Up to this size a body is small, and may use the share of the budget that is reserved for such bodies. So most writes still succeed while large
- * responses wait for slow readers.
- */
+/** Bodies up to this size may use a reserved share of the budget, so that slow readers do not block most writes. */
 export const SMALL_BYTES = 64 * 1024;
 const LARGE_SHARE = 15 / 16;
 
 /**
- * A memory budget for the bodies of requests, until they are answered, and of responses, until the client has read them. A single body may exceed it
- * while nothing else is held: the siblings of a key may do so together, and must remain readable.
- *
- * When the budget is exhausted, responses to clients that have stopped reading are aborted first, and only then is the new body refused.
+ * A memory budget for request bodies, until they have a response, and for responses, until they are read. A single body
+ * may exceed it while nothing else is held, so that a key's siblings remain readable. When it is exhausted, responses
+ * to stalled clients are aborted first, and only then is the new body rejected.
  */
 export class BodyBudget {
   rejected = 0;
-  /** Other bytes that connections hold, as last measured: the tails of earlier responses, and bodies of waiting requests. */
+  /** Other bytes that connections hold, as last measured: tails of earlier responses, bodies of waiting requests. */
   overheadBytes = 0;
   /** Aborts the response that has been stalled for longest. False if all clients are reading. */
   evictSlowest: () => boolean = () => false;
@@ -273,7 +260,7 @@ export class BodyBudget {
     this.hold(holder, 0);
   }
 
-  /** Returns to the budget after bytes that could not be refused. */
+  /** Evicts clients until the bytes that could not be rejected fit into the budget. */
   enforceLimit(): void {
     while (this.heldBytes > this.bytesMax && this.evictSlowest());
   }

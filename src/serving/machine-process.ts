@@ -1,4 +1,4 @@
-/** A node's side of running as one of several processes of a machine: it also gets connections from the machine's shared port. */
+/** One of several node processes on a machine, which also gets connections from the machine's shared port. */
 import type { Socket } from 'node:net';
 import { AggregatorRegistry, type Registry } from 'prom-client';
 import type { ClusterView } from '../admin/api.ts';
@@ -7,7 +7,6 @@ import { nodesNamed, processName } from '../core/cluster/processes.ts';
 import type { NodeId } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 
-/** A message from a process to its supervisor. */
 export type ProcessMessage =
   /** Shows that the event loop runs. `hasStarted`: the node has opened its data folder, and listens. */
   | { readonly kind: 'heartbeat'; readonly hasStarted: boolean }
@@ -21,7 +20,6 @@ export type ProcessMessage =
   | { readonly kind: 'collect'; readonly request: number }
   | { readonly kind: 'own-metrics'; readonly request: number; readonly metrics: Metrics };
 
-/** A message from the supervisor to a process. */
 export type SupervisorMessage =
   /** Carries the socket, unless the client has closed it meanwhile. */
   | { readonly kind: 'connection'; readonly number: number }
@@ -34,7 +32,6 @@ export type SupervisorMessage =
 /** In the format of `Registry.getMetricsAsJSON`. */
 export type Metrics = Awaited<ReturnType<Registry['getMetricsAsJSON']>>;
 
-/** The process itself, with its IPC channel to the supervisor. */
 export type Channel = Pick<NodeJS.Process, 'on' | 'send'>;
 
 export interface MachineProcessDeps {
@@ -42,15 +39,13 @@ export interface MachineProcessDeps {
   readonly group: ProcessGroup;
   readonly metrics: Registry;
   readonly channel: Channel;
-  /** Serves a connection in the same way as those to the node's own port. */
   readonly serve: (socket: Socket) => void;
   readonly isReady: () => boolean;
-  /** Whether the node has reached its limit of connections. */
   readonly isFull: () => boolean;
 }
 
 const REPORT_MS = 100;
-/** Processes that have not answered by then are omitted. */
+/** Processes that have not replied by then are omitted. */
 const METRICS_MS = 3000;
 
 export class MachineProcess {
@@ -71,19 +66,17 @@ export class MachineProcess {
     this.report();
   }
 
-  /** Refuses new connections. Existing ones continue. */
+  /** Rejects new connections. Existing ones continue. */
   close(): void {
     this.isClosed = true;
     clearInterval(this.reporting);
     this.send({ kind: 'closed' });
   }
 
-  /** Whether a connection was made to the machine's shared port. */
   isSharedPort({ localPort }: Pick<Socket, 'localPort'>): boolean {
     return localPort === this.deps.group.http;
   }
 
-  /** The members of the cluster that are processes of this machine. */
   processes(members: ClusterView['members']): readonly NodeId[] {
     return nodesNamed(members, this.deps.group.id).map(({ id }) => id);
   }
@@ -92,7 +85,7 @@ export class MachineProcess {
     return this.isMachineReady || this.deps.isReady();
   }
 
-  /** The metrics of all processes, each with the label `node`, as Prometheus text. Errors: overloaded, if the supervisor does not answer in time. */
+  /** The Prometheus text of all processes, labelled by `node`. Errors: overloaded, if the supervisor times out. */
   allMetrics(): Promise<string> {
     const request = ++this.lastRequest;
     return new Promise((resolve, reject) => {
@@ -108,7 +101,7 @@ export class MachineProcess {
     });
   }
 
-  /** `quorate_ready` as 0 for every process. The first value counts, so this shows for those that have not answered, and alerts fire. */
+  /** `quorate_ready` as 0 for every process. The first value counts, so this shows for those that have not replied. */
   private noneReady(reported: Metrics): Metrics {
     const { id, processes } = this.deps.group;
     const values = Array.from({ length: processes }, (_, i) => ({
@@ -137,7 +130,7 @@ export class MachineProcess {
   private take(number: number, socket: Socket | undefined): void {
     // Nothing has been read from it, and the supervisor still has a handle to it.
     if (this.isClosed) return void socket?.destroy();
-    // Sent before anything is read, because the supervisor passes connections that were not accepted to another process.
+    // Sent before anything is read: the supervisor passes unconfirmed connections to another process.
     this.send({ kind: 'taken', number });
     if (socket === undefined) return;
     this.open++;

@@ -39,7 +39,7 @@ import { systemClock } from '../system/system-clock.ts';
 
 interface Entry {
   readonly siblings: readonly api.SiblingView[];
-  /** Counters of all events of the key so far; the last is its newest. */
+  /** The counter of the key's latest write. */
   readonly newest: number;
 }
 
@@ -62,13 +62,13 @@ function holds(condition: api.WriteRequest['condition'], entry: Entry): boolean 
 }
 
 /**
- * A `StoreApi` of one replica in memory: nothing is durable, nothing is sent. What the HTTP edge can do is measured and tested
- * against it. Its contexts are plain: the counter up to which all is covered, then the single counters above it.
+ * A `StoreApi` of one replica in memory, for tests and benchmarks of the servers. A context is the counter up to which
+ * all writes are covered, then the single counters above it.
  */
 export class MemoryStore implements admin.StoreApi, api.KeyApi {
   readonly node: NodeId = nodeId('n1');
   readonly keys: api.KeyApi = this;
-  /** There is nobody to move anything to. */
+  /** A single replica has no membership changes. */
   readonly changes: admin.ClusterChanges = {
     stage: rejectChange,
     discard: rejectChange,
@@ -76,7 +76,7 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
     plan: rejectChange,
     transfers: async () => ({ transfers: [] }),
   };
-  /** It has no clock that a reader could go by. */
+  /** Change feeds need a causal clock, which this store lacks. */
   readonly feeds: admin.StoreApi['feeds'] = { begin: rejectFeed, next: rejectFeed };
   readonly watch: admin.StoreApi['watch'] = {
     follow: (bucket, key, wake) => this.signal.follow(objectKey(bucket, key), wake),

@@ -1,4 +1,3 @@
-/** Validation of bucket names and keys. */
 import { KEY_BYTES_MAX } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 

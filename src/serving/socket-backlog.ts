@@ -1,9 +1,7 @@
 import { StoreError } from '../errors.ts';
 import type { PauseDetector } from '../membership/heartbeats.ts';
 
-/** A client's connection. */
 export interface Source {
-  /** The number of bytes read so far. */
   readonly bytesRead: number;
   /** False while reading is paused, or while bytes that were read have not been processed. */
   readonly isReading: boolean;
@@ -28,16 +26,14 @@ const BUFFERED_BYTES_MAX = 16 * 1024 * 1024;
 const UNACCEPTED_MAX = 511;
 /** Node accepts one connection per event-loop tick. After this many ticks without one, none was waiting. */
 const QUIET_TICKS = 2;
-/** The interval of checking sockets that take longer to drain. */
 const POLL_MS = 20;
 
 /**
- * Determines since when a request may have been waiting in its socket's buffer (H33). Normally it has just arrived. But after a pause of this
- * process, requests that clients sent meanwhile look new, although some of those clients have timed out. So everything that arrives on a connection
- * counts as older by the length of the pause, until its buffer has been found empty.
+ * Estimates how long a request may have waited in its socket's buffer (H33). After a pause of this process, requests
+ * that were sent meanwhile look new, although their clients may have timed out. So everything that arrives on a
+ * connection counts as older by the length of the pause, until its buffer has been found empty.
  */
 export class SocketBacklog {
-  /** All open connections. */
   private readonly sources = new Set<Source>();
   private readonly marks = new Map<Source, Mark>();
   /** The length of the pause whose buffered requests are still being read. */
@@ -47,7 +43,6 @@ export class SocketBacklog {
   private unaccepted = 0;
   private quietTicks = 0;
 
-  /** `pause`: undefined if pauses are not detected. */
   constructor(private readonly pause: PauseDetector | undefined) {
     pause?.onEnd((beganMs, endedMs) => {
       // Requests of an earlier pause may still be buffered.
@@ -59,10 +54,7 @@ export class SocketBacklog {
     });
   }
 
-  /**
-   * The earliest time at which the client may have sent what is being read from its connection. Time in which this node paused reading, because the
-   * client sends faster than it can process, does not count.
-   */
+  /** The earliest time at which the client may have sent what is being read. Backpressure does not count. */
   sentMs(source: Source, nowMs: number): number {
     this.pause?.check(nowMs);
     return this.marks.has(source) ? nowMs - this.pausedMs : nowMs;
@@ -106,8 +98,8 @@ export class SocketBacklog {
 }
 
 /**
- * The rest of a change's timeout after it may have waited for `waitedMs`. No change is started after its deadline (H33): the client may have retried
- * it elsewhere, and others may have written since. Errors: not-ready.
+ * The rest of a change's timeout after `waitedMs`. No change starts after its deadline (H33): the client may have
+ * retried it elsewhere, and others may have written since. Errors: not-ready.
  */
 export function timeLeft(timeoutMs: number, waitedMs: number): number {
   if (waitedMs < timeoutMs) return timeoutMs - waitedMs;

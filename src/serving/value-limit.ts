@@ -1,4 +1,3 @@
-/** The size limit of values, for all client protocols. */
 import type { StoreApi } from '../admin/api.ts';
 import { StoreError } from '../errors.ts';
 import type { Service } from './service.ts';

@@ -1,4 +1,4 @@
-/** The documents of the admin API: validates those that operators send, and removes secrets from those that they get. */
+/** Validates the request bodies of the admin API, and removes secrets from its responses. */
 import { z } from 'zod';
 import type { TokenRights, TokenView } from '../../admin/api.ts';
 import { AIM_FIELDS, type QuorumAim } from '../../admin/quorums-view.ts';
@@ -21,7 +21,6 @@ import type { HttpContext } from '../http-context.ts';
 import { badParameter, readQuery } from '../request/query-parameters.ts';
 import { fieldsOnly } from '../request/request-body.ts';
 
-/** The properties of a bucket, in a cluster with `n` owners for each key. */
 export function propertiesSchema(n: number, valueBytesMax: number) {
   return fieldsOnly({
     r: levelSchema(n).exactOptional(),
@@ -35,7 +34,6 @@ export function propertiesSchema(n: number, valueBytesMax: number) {
   });
 }
 
-/** The cluster's settings. */
 export function settingsSchema(n: number) {
   return fieldsOnly({
     r: levelSchema(n).exactOptional(),
@@ -65,13 +63,11 @@ export const PLANNED = fieldsOnly({
   acceptQuorumLoss: z.boolean({ error: 'expected true or false' }).exactOptional(),
 });
 
-/** The limits are those of cluster.yaml. */
 function wholeNumber(max: number, min = 1) {
   const error = `expected a whole number ${min}..${max}`;
   return z.int({ error }).min(min, { error }).max(max, { error });
 }
 
-/** A quorum level in a JSON body: a number from 1 to `n`, or a word. */
 function levelSchema(n: number): z.ZodType<QuorumLevel> {
   const number = z.custom<number>((value) => typeof value === 'number' && resolveLevel(value, n) !== undefined);
   return z.union([number, z.enum(LEVEL_WORDS)], { error: `expected 1..${n}, ${LEVEL_NAMES}` });
@@ -89,7 +85,6 @@ const scopes = z
   .default([]);
 const flag = z.boolean({ error: 'expected true or false' }).default(false);
 
-/** A new token. */
 export const TOKEN = fieldsOnly({
   name: z
     .string({ error: 'expected a name' })
@@ -106,7 +101,7 @@ function isScope({ bucket, prefix }: KeyScope): boolean {
   return (bucket === ALL_BUCKETS || isBucket(bucket)) && Buffer.byteLength(prefix) <= KEY_BYTES_MAX;
 }
 
-/** Parses what the quorums are to achieve, from the query of `GET /v1/cluster/quorums`. Errors: `bad-parameter`. */
+/** Parses the query of `GET /v1/cluster/quorums`. Errors: `bad-parameter`. */
 export function aimOf(query: string | undefined): QuorumAim {
   const given = readQuery(query, Object.keys(AIM_FIELDS));
   if (given.has('after') && !given.has('stale')) throw badParameter('after', 'goes with stale');
@@ -121,12 +116,10 @@ export function aimOf(query: string | undefined): QuorumAim {
   return aim;
 }
 
-/** A token without its digest. */
 export function tokenView({ name, id, rules }: AccessToken): TokenView {
   return { name, id, ...rightsView(rules) };
 }
 
-/** What the request's token allows. Empty if that is everything. */
 export function rightsOf(auth: AuthState | undefined): { readonly rights?: TokenRights } {
   const { rules = 'anybody' } = auth ?? {};
   return typeof rules === 'string' ? {} : { rights: rightsView(rules) };
@@ -136,7 +129,6 @@ function rightsView({ read, write, metrics, admin }: AccessRules): TokenRights {
   return { read: read.map(formatScope), write: write.map(formatScope), metrics, admin };
 }
 
-/** The requests of the last hour, and the slowest ones. */
 export function requestsView({ api, options }: HttpContext): RequestsView {
   const { fromMs, ...steps } = api.requests.lastHour();
   const slow = api.slowest().map(({ atMs, kind, bucket, key, tookMs, code, explain }) => ({

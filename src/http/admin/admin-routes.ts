@@ -1,4 +1,3 @@
-/** All routes except those of keys and values: buckets, the cluster, health and metrics. */
 import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import { type Context, Hono } from 'hono';
 import { z } from 'zod';
@@ -32,16 +31,15 @@ import {
   tokenView,
 } from './admin-documents.ts';
 
-/** The exchange is the environment of Hono's context. Hono only finds the handler, which responds through Node's own response. */
+/** Hono only finds the handler, which responds through Node's own response. */
 interface Environment {
   Bindings: RequestContext;
 }
 export type AdminRoutes = Hono<Environment>;
 
-/** The routes of a path by method. GET also serves HEAD, without the body. */
 type Methods = Readonly<Partial<Record<'GET' | 'PUT' | 'POST' | 'DELETE', Route>>>;
 
-/** All routes but those of `/v1/kv` and `/v1/types`. They match the path as sent: decoding or normalising it would change keys and buckets. */
+/** All routes but `/v1/kv` and `/v1/types`. Paths match as sent: decoding or normalising would change keys. */
 export function createAdminRoutes(http: HttpContext): AdminRoutes {
   const app: AdminRoutes = new Hono({ getPath: (_request, options) => options?.env?.path ?? '/' });
   const serve = (context: Context<Environment>, router: Router): Response => {
@@ -65,7 +63,6 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
   const { api } = http;
   const { limits, metrics, version } = http.options;
 
-  /** Responds with a JSON document. */
   const document = (permission: RoutePermission, read: (ctx: RequestContext) => unknown): Route => ({
     permission,
     serve: async (ctx) => {
@@ -75,13 +72,12 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
       sendJson(ctx, http.newHeaders(), found);
     },
   });
-  /** Responds with a document, and refuses a body. */
+  /** Responds with a document, and rejects a body. */
   const view = (permission: RoutePermission, read: (ctx: RequestContext) => unknown): Route =>
     document(permission, (ctx) => {
       rejectBody(ctx);
       return read(ctx);
     });
-  /** The query says what the quorums are to achieve. */
   const quorums: Route = {
     permission: admin,
     serve: async (ctx) => {
@@ -239,7 +235,7 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
   };
 }
 
-/** `others` have keys, but no properties of their own. Empty if no owner can say. */
+/** `others` have keys, but no properties of their own. Empty if no owner replies. */
 async function allBuckets(api: StoreApi, timeoutMs: number): Promise<object> {
   const buckets = api.buckets();
   try {
@@ -277,7 +273,7 @@ function byMethod(methods: Methods): Router {
   };
 }
 
-/** Refuses requests about one node at an address that several nodes share. Errors: conflict. */
+/** Rejects requests about one node at an address that several nodes share. Errors: conflict. */
 function requireOneNode(http: HttpContext, ctx: RequestContext): void {
   if (http.addressedMachine(ctx) === undefined) return;
   const detail = 'this request is for one node, but several processes share this address: use the port of one';
@@ -299,7 +295,7 @@ function addToken(http: HttpContext): Handler {
     const { token, ...kept } = newToken((length) => random.bytes(length));
     const added: AccessToken = { ...kept, name, rules };
     await api.addToken(added, http.timeLeft(ctx, timeoutMs));
-    // Otherwise a token that was revoked meanwhile could leave another one.
+    // Otherwise a token that was revoked meanwhile could create another one.
     http.recheckPermission(ctx);
     const document: NewToken = { ...tokenView(added), token };
     const headers = [...http.newHeaders(), 'Content-Type', JSON_TYPE];
@@ -307,7 +303,7 @@ function addToken(http: HttpContext): Handler {
   };
 }
 
-/** Streams a backup of the node's store. The client chooses where to write it: a node never gets a path on its own disk. */
+/** Streams a backup of the node's store to the client, which never names a path on the node's disk. */
 function backupHandler(http: HttpContext): Handler {
   const { backup } = http.options;
   return async (ctx) => {

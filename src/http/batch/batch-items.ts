@@ -1,4 +1,3 @@
-/** Parses the items of a batch, in JSON and MessagePack. */
 import { validateHeaderName, validateHeaderValue } from 'node:http';
 import { bufferOf, isWellFormed } from '../../core/bytes.ts';
 import { DELETE, type KeyChange, type Operate } from '../../core/key-change.ts';
@@ -17,7 +16,7 @@ import { expiryFrom } from '../request/query-parameters.ts';
 import { addMeta, META_PREFIX, noHeaders, type RequestHeaders } from '../request/request-headers.ts';
 import { PROBLEMS } from '../response/response.ts';
 
-/** One read or write. It also has what a single request has in its headers: the same functions validate both. */
+/** One read or write, with the headers of the equivalent single request: the same functions validate both. */
 export interface BatchItem {
   readonly key: string;
   readonly headers: RequestHeaders;
@@ -29,7 +28,6 @@ export interface BatchItem {
   readonly oversized?: string | undefined;
 }
 
-/** Size limits of an item, in bytes. */
 export interface ItemLimits {
   readonly value: number;
   readonly operation: number;
@@ -39,7 +37,6 @@ export function itemLimits(http: HttpContext, bucket: string): ItemLimits {
   return { value: valueBytesMax(http, bucket), operation: operationBytesMax(http.options.limits) };
 }
 
-/** The unchecked fields of an item. */
 type Fields = Readonly<Record<string, unknown>>;
 
 const DELETE_FIELDS: readonly string[] = ['op', 'key', 'context', 'ifMatch', 'ifNoneMatch', 'idempotencyKey'];
@@ -49,7 +46,6 @@ const FIELDS: Readonly<Record<string, readonly string[]>> = {
   put: [...DELETE_FIELDS, 'value', 'valueBase64', 'contentType', 'meta', 'ttl', 'expires'],
   update: [...DELETE_FIELDS, 'type', 'operation', 'ttl', 'expires'],
 };
-/** Maps headers in error messages to the fields of an item. */
 const FIELD_OF_HEADER: Readonly<Record<string, string>> = {
   'Causal-Context': 'context',
   'Content-Type': 'contentType',
@@ -57,7 +53,7 @@ const FIELD_OF_HEADER: Readonly<Record<string, string>> = {
 };
 const NO_HEADERS = noHeaders();
 
-/** Parses an item. Errors: `bad-body`, and those of a single request with the same mistake; their `field` is one of the item's. */
+/** Errors: `bad-body`, and those of a single request with the same mistake; their `field` is one of the item's. */
 export function readItem(sent: unknown, limits: ItemLimits): BatchItem {
   if (typeof sent !== 'object' || sent === null || Array.isArray(sent)) throw badField('', 'expected an object');
   const fields = sent as Fields;
@@ -78,7 +74,7 @@ export function readItem(sent: unknown, limits: ItemLimits): BatchItem {
   return { key, headers, change, ttlMs: expiryIn(fields), oversized };
 }
 
-/** Returns the item as a valid one if the key's present value is no smaller. Errors: `value-too-large`. */
+/** Accepts the item if the key's current value is no smaller. Errors: `value-too-large`. */
 export async function checkOversized(http: HttpContext, bucket: string, item: BatchItem): Promise<BatchItem> {
   const { oversized: field = 'value', ...valid } = item;
   const bytesMax = await valueBytesMaxOfKey(http, bucket, item.key);
@@ -110,7 +106,6 @@ export async function readItems(
   }
 }
 
-/** The error of a line in a streamed batch: its message names the field. */
 export function lineError(error: StoreError): StoreError {
   const { field } = error.details;
   return field === undefined ? error : new StoreError(error.code, `${field}: ${error.message}`);
@@ -170,7 +165,7 @@ function valueIn({ value, valueBase64 }: Fields): Buffer {
   return bytes;
 }
 
-/** An operation on a counter, set or map, as in {@link ../data/crdt-routes.ts}. */
+/** A CRDT operation, as in {@link ../data/crdt-routes.ts}. */
 function operationIn({ type: sent, operation: steps }: Fields, bytesMax: number): Operate {
   const type = CRDT_TYPES.find((known) => known === sent);
   if (type === undefined) throw badField('type', `expected ${CRDT_TYPES.join(', ')}`);

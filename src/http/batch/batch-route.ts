@@ -70,7 +70,7 @@ function rejectItemHeaders({ causalContext, idempotencyKey, meta }: RequestHeade
   if (meta !== undefined) reject(`Quorate-Meta-${meta[0]?.[0]}`, 'meta');
 }
 
-/** Checks the quorums of the whole request, since a mistyped one must not pass unnoticed if no item uses it. */
+/** Checks the request's quorums, so that a mistyped one is noticed even if no item uses it. */
 function checkQuorums(http: HttpContext, bucket: string, { r, pr, w, pw }: ReturnType<typeof batchParameters>): void {
   if (r === undefined && pr === undefined && w === undefined && pw === undefined) return;
   const { n } = http.api.cluster();
@@ -128,7 +128,7 @@ function runAll(
   const outcomes: ItemOutcome[] = new Array(items.length);
   let left = items.length;
   let valueBytes = 0;
-  /** If the values do not fit into the response, only their item fails: other items may be writes that were applied. */
+  /** If the values do not fit into the response, only their item fails: others may be applied writes. */
   const fitted = (outcome: ItemOutcome): ItemOutcome => {
     const bytes = valueBytesOf(outcome);
     if (bytes === 0) return outcome;

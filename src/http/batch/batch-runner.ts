@@ -23,19 +23,17 @@ export type ItemOutcome = (
   | { readonly kind: 'written'; readonly result: WriteResult }
   | { readonly kind: 'failed'; readonly error: StoreError }
 ) & {
-  /** The names of the value in a linearizable bucket. */
+  /** The ETag and fencing token of a value in a linearizable bucket. */
   readonly fencing?: { readonly etag: string; readonly fence: number } | undefined;
 };
 
 export type ItemDone = (outcome: ItemOutcome) => void;
 
-/** Runs the items of one request: those of one key in order, all others concurrently. Writes that begin in one event-loop tick are sent together. */
+/** Runs a request's items: those of one key in order, others concurrently. Writes of one tick are sent together. */
 export class BatchRunner {
   readonly traceparent: string | undefined;
   readonly ageMs: number | undefined;
-  /** The last item of each key, unless it has completed. */
   private readonly latest = new Map<string, RunningItem>();
-  /** Writes that have begun in this tick. */
   private pendingWrites: { readonly item: RunningItem; readonly request: WriteRequest }[] = [];
 
   constructor(
@@ -49,8 +47,8 @@ export class BatchRunner {
   }
 
   /**
-   * `done` is called once, never synchronously. An explicit `timeout` includes the wait for earlier items of the key; `defaultMs` does not, or many
-   * changes of one key could never go together.
+   * `done` is called once, never synchronously. An explicit `timeout` includes the wait for earlier items of the key;
+   * `defaultMs` does not, or a long series of changes to one key would time out.
    */
   run(item: BatchItem, defaultMs: number, done: ItemDone): void {
     const running = new RunningItem(this, item, defaultMs, done);
@@ -100,7 +98,6 @@ class RunningItem implements Work {
     this.deadlineMs = http.options.clock.monotonicMs() + (timeoutMs ?? TIMEOUT_MS_MAX) - waitedMs;
   }
 
-  /** Queues the item. No earlier one of the key is left. */
   queue(): void {
     const { http } = this.runner;
     this.queuedMs = http.options.clock.monotonicMs();
@@ -201,20 +198,19 @@ export function lineOf(outcome: ItemOutcome): string {
   return `${JSON.stringify(itemResponse(outcome, jsonValue))}\n`;
 }
 
-/** The size of the values in the response. */
 export function valueBytesOf(outcome: ItemOutcome): number {
   let bytes = 0;
   if (outcome.kind !== 'failed') for (const { value } of outcome.result.siblings ?? []) bytes += value.length;
   return bytes;
 }
 
-/** Replaces an outcome whose values do not fit into the response. A write was applied, and must not seem to have failed. */
+/** For values that do not fit into the response. An applied write must not seem to have failed. */
 export function withoutValues(outcome: ItemOutcome, error: StoreError): ItemOutcome {
   if (outcome.kind !== 'written') return { kind: 'failed', error };
   return { ...outcome, result: { ...outcome.result, siblings: [] } };
 }
 
-/** Removes what was read for a client that has lost its right since. */
+/** Removes what was read for a client that has lost its permission since. */
 export function redacted(outcome: ItemOutcome, rejection: StoreError): ItemOutcome {
   return outcome.kind === 'failed' ? outcome : withoutValues(outcome, rejection);
 }

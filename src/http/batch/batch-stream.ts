@@ -10,25 +10,25 @@ import { type BatchItem, type ItemLimits, itemLimits, lineError, readItem } from
 import { type BatchRunner, type ItemOutcome, lineOf, redacted, valueBytesOf, withoutValues } from './batch-runner.ts';
 
 /**
- * A streamed batch of any length, as newline-delimited JSON. Each line is answered by a line, in order, while more arrive.
+ * A streamed batch of any length, as newline-delimited JSON. Each line gets a response line, in order.
  *
- * 1. Backpressure: reading pauses while many lines are unanswered, the client does not read the answers, or the disk is overloaded
- *    ({@link WriteThrottle}).
- * 2. An invalid line is answered with an error, and the next one is served.
- * 3. What ends the stream early (the client stops sending, its token ends, or too much is held in memory) is said in a line of its own, the last one. A
- *    node that is about to stop ends the stream. Either way, lines without an answer were not begun.
+ * 1. Backpressure: reading pauses while many lines are pending, the client does not read the responses, or the disk is
+ *    overloaded ({@link WriteThrottle}).
+ * 2. An invalid line gets an error, and the next one is served.
+ * 3. If the client stalls, its token is revoked or memory runs out, a last line has the error. A node that is about to
+ *    stop just ends the stream. Either way, lines without a response were not begun.
  */
 export function streamLines(runner: BatchRunner): Promise<void> {
   return new Promise((resolve, reject) => new LineStream(runner, resolve, reject).start());
 }
 
-/** Maximum size of one write. More would copy data that waits already, for a slow client. */
+/** Maximum size of one write. For a slow client, more would only copy data that is buffered already. */
 const FLUSH_CHARS = 256 * 1024;
 
 interface Slot {
   /** Undefined until the line's operation has completed. */
   outcome: ItemOutcome | undefined;
-  /** The memory that the line, and then its answer, takes. */
+  /** The memory that the line, and then its response, takes. */
   bytes: number;
 }
 
@@ -36,15 +36,13 @@ class LineStream {
   private readonly splitter: LineSplitter;
   private readonly itemLimits: ItemLimits;
   private readonly valuesMax: number;
-  /** The unanswered lines, in order. */
+  /** The lines without a response, in order. */
   private slots: Slot[] = [];
   private slotBytes = 0;
   /** The length of the lines that were read last and contain a change. */
   private writtenBytes = 0;
-  /** Whether the next lines wait until writes of other batches are done. */
   private isThrottled = false;
   private isPaused = false;
-  /** Whether no more lines will be read. */
   private isInputDone = false;
   private isDone = false;
   private isFlushDue = false;
@@ -68,7 +66,7 @@ class LineStream {
     if (ctx.awaitsContinue) outgoing.writeContinue();
     // A node that stops can end the stream only by closing its connection.
     outgoing.shouldKeepAlive = false;
-    // The last header makes nginx forward each answer immediately.
+    // The last header makes nginx forward each line immediately.
     const headers = ['Content-Type', LINES_TYPE, 'X-Accel-Buffering', 'no'];
     sendHead(ctx, 200, [...http.newHeaders(), ...headers]);
     outgoing.flushHeaders();
@@ -112,7 +110,6 @@ class LineStream {
     });
   }
 
-  /** Ends the stream with this error as its last line. */
   private readonly fail = (error: StoreError): void => {
     if (this.isInputDone) return;
     this.add(0).outcome = { kind: 'failed', error };
@@ -218,7 +215,7 @@ class LineStream {
     this.applyBackpressure();
   }
 
-  /** Pauses or resumes reading. A client that must wait is not expected to send anything, so its connection may be idle. */
+  /** Pauses or resumes reading. While it is paused, the client's connection may be idle. */
   private applyBackpressure(): void {
     if (this.isInputDone) return;
     const { ctx } = this.runner;

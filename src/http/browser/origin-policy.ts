@@ -8,7 +8,6 @@ import { UI_PATH } from './ui-route.ts';
 const HOST_CHANGED = 'a proxy has changed its `Host`: `proxy_set_header Host $http_host;` in nginx passes it on';
 
 export interface OriginOptions {
-  /** The origins whose web pages are allowed (CORS). */
   readonly origins?: readonly string[] | undefined;
   /** Hostnames of the node. Addresses and `localhost` are always allowed. */
   readonly hosts?: readonly string[] | undefined;
@@ -19,11 +18,13 @@ export interface OriginOptions {
 /**
  * Protects the node against web pages that no setting lists (CSRF and DNS rebinding).
  *
- * Browsers name a page's origin in `Origin`, but not with a GET to the page's own origin. So a page can have its name pointed at a node (DNS
- * rebinding), and read everything. It cannot hide that name, which its browser sends as `Host`, unless a proxy replaces it.
+ * Browsers name a page's origin in `Origin`, but not with a GET to the page's own origin. So a page can have its name
+ * pointed at a node (DNS rebinding), and read everything. It cannot hide that name, which its browser sends as `Host`,
+ * unless a proxy replaces it.
  *
- * `Sec-Fetch-Site` passes through proxies, and no page can set it. Browsers send it only where no name can be pointed elsewhere: over HTTPS, whose
- * certificate proves the name, and to `localhost` and addresses of loopback. So the name needs no other proof there, and `same-origin` is the node's page.
+ * `Sec-Fetch-Site` passes through proxies, and no page can set it. Browsers send it only where no name can be pointed
+ * elsewhere: over HTTPS, whose certificate proves the name, and to `localhost` and addresses of loopback. So the name
+ * needs no other proof there, and `same-origin` is the node's page.
  */
 export class OriginPolicy {
   readonly origins: ReadonlySet<string>;
@@ -37,8 +38,8 @@ export class OriginPolicy {
   }
 
   /**
-   * Returns the page's origin if CORS headers must allow it to read the response. `isSecured`: a page at a hostname of its own has no token, so that
-   * only other origins must be refused. Errors: `forbidden-host`, `forbidden-origin`.
+   * Returns the page's origin if CORS headers must allow it to read the response. `isSecured`: a DNS-rebinding page has
+   * no token, so only other origins must be rejected. Errors: `forbidden-host`, `forbidden-origin`.
    */
   check({ path, headers }: Pick<RequestContext, 'path' | 'headers'>, isSecured: boolean): string | undefined {
     const { origin } = headers;
@@ -77,8 +78,9 @@ export class OriginPolicy {
 }
 
 /**
- * Detects browsers, all of which name their engine, Gecko or one like it. PowerShell is a `Mozilla` too, and programs on Apple's systems send a
- * language. Not `Sec-Fetch-*`: browsers omit it without TLS, and Node's `fetch` sends one of them.
+ * Detects browsers, all of which name their engine, Gecko or one like it. PowerShell is a `Mozilla` too, and programs
+ * on Apple's systems send a language. Not `Sec-Fetch-*`: browsers omit it without TLS, and Node's `fetch` sends one of
+ * them.
  */
 function isBrowser({ userAgent, acceptLanguage = '*' }: RequestHeaders): boolean {
   return userAgent === undefined ? acceptLanguage !== '*' : /^Mozilla\/.*(?:Gecko|Trident)/.test(userAgent);

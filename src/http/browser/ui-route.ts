@@ -1,4 +1,4 @@
-/** The web UI, which shows the cluster and its keys. It has no rights of its own: all its data comes from `/v1`. */
+/** Serves the web UI. It has no permissions of its own: all its data comes from `/v1`. */
 
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
@@ -22,7 +22,6 @@ interface UiFile {
 /** By path. No request can reach any other file. */
 export type UiFiles = ReadonlyMap<string, UiFile>;
 
-/** The path of the web UI. Its other files are beside it. */
 export const UI_PATH = '/ui/';
 
 /** Reads the output of `npm run build`. Empty if there is none. */
@@ -40,7 +39,6 @@ function uiFile(contentType: string, bytes: Uint8Array): UiFile {
   return { contentType, bytes, etag: `"${createHash('sha256').update(bytes).digest('base64url')}"` };
 }
 
-/** What a browser gets at `/`. */
 const WELCOME = uiFile(
   HTML,
   Buffer.from(`<!doctype html>
@@ -56,8 +54,8 @@ const WELCOME = uiFile(
 );
 
 /**
- * Stored values can be HTML pages too, with the same origin. So the policy allows only the web UI's own files, forbids framing, and sends no
- * referrer. `trusted-types 'none'` makes the browser refuse any text that is used as markup.
+ * Stored values can be HTML pages too, with the same origin. So the policy allows only the web UI's own files, forbids
+ * framing, and sends no referrer. `trusted-types 'none'` makes the browser refuse any text that is used as markup.
  */
 const POLICY = [
   "default-src 'none'",
@@ -85,13 +83,13 @@ const HEADERS = [
   'DENY',
 ];
 
-/** Like the other routes. Everyone who can reach the node may load the web UI. */
+/** Everyone who can reach the node may load the web UI. */
 interface UiRoute {
   readonly permission: 'nothing';
   readonly serve: (ctx: RequestContext) => Promise<void>;
 }
 
-/** The route to a file of the web UI, or, for browsers alone, to the link at `/`. Undefined for all other requests. */
+/** The route to a file of the web UI or, for browsers only, to the link at `/`. Otherwise undefined. */
 export function uiRoute(files: UiFiles, { method, path, headers }: RequestContext): UiRoute | undefined {
   if (files.size === 0 || (method !== 'GET' && method !== 'HEAD')) return undefined;
   if (`${path}/` === UI_PATH) return { permission: 'nothing', serve: redirect };
@@ -107,7 +105,7 @@ function send(ctx: RequestContext, { contentType, bytes, etag }: UiFile): void {
   sendBytes(ctx, 200, [...headers, 'Content-Type', contentType], bytes);
 }
 
-/** The web UI finds its files, and `/v1`, by relative paths: so it also works behind a proxy that adds a prefix. */
+/** The web UI uses relative paths, so that it also works behind a proxy that adds a prefix. */
 async function redirect(ctx: RequestContext): Promise<void> {
   sendBytes(ctx, 308, [...HEADERS, 'Location', 'ui/'], new Uint8Array());
 }

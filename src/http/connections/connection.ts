@@ -8,53 +8,48 @@ import type { RequestContext } from '../request/request-context.ts';
 import { rawProblemResponse } from '../response/response.ts';
 import { type Phase, ProgressMonitor } from './progress-monitor.ts';
 
-/** Maximum of unsent response bytes with which the next request begins. */
+/** Backpressure: unsent response bytes above which no new request begins. */
 const UNSENT_BYTES_MAX = 16 * 1024;
-/** Backpressure: above this many waiting requests, or bytes of their bodies, reading stops. One read, of 64 KiB, may exceed that. */
+/** Backpressure: reading stops above this many waiting requests, or body bytes. One read (64 KiB) may overshoot. */
 const WAITING_MAX = 64;
 const WAITING_BYTES_MAX = 64 * 1024;
 /** The approximate memory of a waiting request, beside its body. Node parses up to 1,700 from one read. */
 const WAITING_HEAD_BYTES = 1024;
 /** The fraction of the node's memory for bodies that waiting requests may take. */
 const WAITING_SHARE = 0.5;
-/** While the node stops, a client that reads nothing of its response for this fraction of `progressMs` is disconnected: after 5 s by default. */
+/** During a drain, a client that reads nothing for this fraction of `progressMs` is disconnected: 5 s by default. */
 const DRAIN_STALL_SHARE = 0.5;
 /** Ends long responses, and stalled requests. */
 export const STOPPING = new StoreError('not-ready', 'the node is about to stop', { retryable: true });
 
 /**
- * One client's connection. Pipelined requests are served one after another: a write and the read sent after it must not overtake each other (RFC 9112
- * 9.3.2 would allow it between safe methods alone). Backpressure for a client that sends requests without reading the responses: the next request
- * waits until the responses before it have left, and while too many wait, reading stops.
- *
- * A request that is begun gets a response, and none is begun after the last response.
+ * One client's connection. Pipelined requests are served in order, so that a read cannot overtake a write (RFC 9112
+ * 9.3.2). Backpressure: the next request waits until earlier responses have been sent, and while too many wait, reading
+ * stops. Every request that is begun gets a response, and none is begun after the last response.
  */
 export class Connection {
   private readonly progress: ProgressMonitor;
   private readonly waiting: RequestContext[] = [];
   /** The size of the waiting requests' bodies, without the last, which may still be arriving. */
   private waitingBytes = 0;
-  /** The last count: see {@link Connection.countOverhead}. */
   private overheadBytes = 0;
-  /** The exchange that is being served, or whose response is still being sent. */
+  /** The request that is being served, or whose response is still being sent. */
   private current: RequestContext | undefined;
   private isSending = false;
   /** Unsent bytes of the current response and those before it. */
   private unsentBytes = 0;
-  /** The newest exchange that was begun. */
+  /** The newest request that was begun. */
   private last: RequestContext | undefined;
   private failure: StoreError | undefined;
-  /** Whether the last response is complete. */
   private isDone = false;
   /** Whether requests have arrived before the responses to earlier ones: more may be in flight. */
   private isPipelined = false;
-  /** Whether reading is paused. */
   private isPaused = false;
   /** Whether reading stays paused: the node is closing its connections. */
   private isClosing = false;
   /**
-   * `bytesRead` when the connection was first seen at rest after `lastAtIdle`: anything more is the head of the next request. If part of a
-   * head had come by then, the connection passes for idle.
+   * `bytesRead` when the connection was first seen idle after `lastAtIdle`: anything more is the head of the next
+   * request. If part of a head had arrived by then, the connection counts as idle.
    */
   private idleBytes = 0;
   private lastAtIdle: RequestContext | undefined;
@@ -82,10 +77,7 @@ export class Connection {
     return this.socket instanceof TLSSocket;
   }
 
-  /**
-   * Whether data is read as it arrives. Node pauses the socket while nobody consumes the body: data that was buffered by then is old when it is
-   * consumed.
-   */
+  /** Whether data is read as it arrives. Node pauses the socket while nobody consumes the body. */
   get isReading(): boolean {
     const newest = (this.waiting.at(-1) ?? this.last)?.incoming;
     if (this.isPaused || newest === undefined) return !this.isPaused;
@@ -103,7 +95,7 @@ export class Connection {
     else this.wait(ctx, this.current);
   }
 
-  /** Call it when the current exchange has its response, which counts against the node's memory limit until nearly all of it has left. */
+  /** Call it once the current request has its response, which counts as held memory until nearly all of it is sent. */
   next(): void {
     const { current, socket } = this;
     invariant(current !== undefined, 'an exchange ends after it was begun, once');
@@ -130,8 +122,8 @@ export class Connection {
   }
 
   /**
-   * Call it when the client sends something other than HTTP, or nothing. The error is the response to the request whose body is incomplete. If there
-   * is none, it becomes the connection's last response, after those that are due.
+   * Call it when the client sends something other than HTTP, or nothing. The error is the response to the request whose
+   * body is incomplete. If there is none, it becomes the connection's last response, after those that are due.
    */
   fail(problem: StoreError): void {
     if (this.failure !== undefined || this.isDone) return;
@@ -153,7 +145,7 @@ export class Connection {
     }
   }
 
-  /** Counts the memory that is held for the client beside its exchanges: ends of earlier responses, and bodies of waiting requests. */
+  /** Counts other memory held for the client: tails of earlier responses, and bodies of waiting requests. */
   countOverhead(): void {
     const { socket } = this;
     const isCounted = this.isSending || this.current?.abortStream !== undefined;
@@ -168,7 +160,6 @@ export class Connection {
     return socket.writableLength > 0 && !socket.destroyed ? progress.stalledMs : 0;
   }
 
-  /** Disconnects a client whose requests or responses take too much memory. */
   disconnect(): void {
     this.isDone = true;
     this.socket.destroy();
@@ -177,7 +168,7 @@ export class Connection {
     if (this.current !== undefined) this.http.budget.release(this.current);
   }
 
-  /** Call it when access rights have changed: ends responses without a right. One that has not begun yet checks that itself. */
+  /** Call it when permissions have changed: ends responses that are no longer allowed. Later ones check themselves. */
   checkPermission(): void {
     const { current } = this;
     const rejection = current && this.http.guard?.rejection(current);
@@ -194,8 +185,8 @@ export class Connection {
   }
 
   /**
-   * Closes the connection if no request is arriving or being served; otherwise reads only the rest of the newest. Call it until the connection is
-   * closed. Stalled clients do not delay the others: one that has sent a part of a request is told to retry it elsewhere.
+   * Closes the connection if it is idle; otherwise reads only the rest of the newest request. Call it until the
+   * connection is closed. A client that stalls within a request gets an error, and can retry elsewhere.
    */
   close(): void {
     // Until now silence was allowed.
@@ -290,7 +281,6 @@ export class Connection {
     }
   }
 
-  /** Drops all waiting requests. */
   private dropWaiting(): void {
     for (const ctx of this.waiting) this.http.budget.release(ctx);
     this.waiting.length = 0;
@@ -317,8 +307,8 @@ export class Connection {
   }
 
   /**
-   * Closes the connection once what was written has left. While the client may still be sending, only this side is closed at first, and input is
-   * ignored: a full close would make the client's system discard the response (RFC 9112 9.6).
+   * Closes the connection once what was written is sent. While the client may still be sending, it half-closes and
+   * ignores input: a full close would make the client's system discard the response (RFC 9112 9.6).
    */
   private end(): void {
     const { socket, last } = this;
@@ -330,19 +320,19 @@ export class Connection {
     this.isDone = true;
     this.isPaused = false;
     socket.end();
-    // Node reads again only through its own listener for `resume`, which it removes together with the one for `data`: first resume, then remove.
+    // Resume first: removing the listener for `data` also removes Node's own for `resume`, which restarts reading.
     socket.pause();
     socket.once('resume', () => socket.removeAllListeners('data').on('data', ignore));
     socket.resume();
   }
 }
 
-/** Sets whether the connection stays open after this response. Once its head is sent, that is final: the client may send its next request. */
+/** Sets whether the connection stays open after this response. That is final once its head is sent. */
 function keepOpen({ outgoing }: RequestContext, isKept: boolean): void {
   if (!outgoing.headersSent) outgoing.shouldKeepAlive = isKept;
 }
 
-/** Responds with the error to an exchange whose request is incomplete, and closes the connection after it. */
+/** Responds to an incomplete request with the error, and then closes the connection. */
 function failIncomplete(ctx: RequestContext, problem: StoreError): void {
   if (ctx.incoming.complete) return;
   ctx.outgoing.shouldKeepAlive = false;

@@ -1,12 +1,12 @@
 import type { Socket } from 'node:net';
 import { type HttpLimits, PROGRESS_BYTES } from '../http-limits.ts';
 
-/** What a connection waits for. With `answer` it is this node, otherwise its client. */
+/** What a connection waits for: this node if it is `handling`, otherwise its client. */
 export type Phase = 'next request' | 'head' | 'body' | 'handling' | 'sending' | 'end';
 
 /**
- * How much longer a response may stall than an upload. The operating systems accept megabytes at once and then nothing for a while: if a client on
- * the same machine reads 100 KB/s, 15 s pass until they accept the next 1.4 MB.
+ * How much longer a response may stall than an upload. Operating systems accept data in bursts: if a local client reads
+ * 100 KB/s, 15 s pass until they accept the next 1.4 MB.
  */
 const SENDING_FACTOR = 12;
 /** How long a client that has its last response may neither send nor close, in ms: nginx's lingering_timeout. */
@@ -15,9 +15,8 @@ const END_MS = 5000;
 const STALL_SHARE = 0.2;
 
 /**
- * Distinguishes slow clients from dead ones by a token bucket: time drains it, at each call of `look`, and transferred bytes refill it. So a client
- * may take as long as it likes while it transfers {@link PROGRESS_BYTES} in every `progressMs`. Time in which this process was paused costs the
- * client nothing.
+ * Tells slow clients from dead ones by a token bucket: each `tick` drains it, and transferred bytes refill it. A client
+ * must transfer {@link PROGRESS_BYTES} per `progressMs`. Pauses of this process do not count.
  */
 export class ProgressMonitor {
   private sentBytes = 0;
@@ -34,7 +33,7 @@ export class ProgressMonitor {
     private readonly limits: HttpLimits,
   ) {}
 
-  /** Call it every `everyMs`. Returns false once the client has used up its time for what is awaited with this request. */
+  /** Call it every `everyMs`. Returns false once the client has timed out in this phase of the request. */
   tick(phase: Phase, request: object | undefined, everyMs: number): boolean {
     const allowanceMs = allowanceFor(phase, this.limits);
     const sentBytes = bytesSent(this.socket);
@@ -66,7 +65,6 @@ export class ProgressMonitor {
     return this.socket.bytesRead === this.readBytes ? this.ifLong(this.readIdleMs) : 0;
   }
 
-  /** Restarts the measurement of silence. */
   resetSilence(): void {
     this.readIdleMs = 0;
   }
@@ -92,13 +90,11 @@ function allowanceFor(phase: Phase, { progressMs, idleMs }: HttpLimits): number 
   }
 }
 
-/**
- * Internal counters of the socket, which Node's own socket timeout uses too: the public ones change only when the whole of a large response has left.
- */
+/** Internal counters, as Node's socket timeout uses: the public ones change only once a whole response is sent. */
 interface Handle {
   readonly bytesWritten: number;
   readonly writeQueueSize: number;
-  /** The handle of a TLS socket has that of the connection, and itself counts a whole response as waiting until its end has left. */
+  /** A TLS socket's underlying handle. Its own counts a whole response as unsent until the end is sent. */
   readonly _parent?: Handle;
 }
 

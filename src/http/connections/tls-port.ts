@@ -8,26 +8,22 @@ import type { CertificateSource } from '../../system/node-certificate.ts';
 import type { HttpLimits } from '../http-limits.ts';
 import { rawProblemResponse } from '../response/response.ts';
 
-/** The TLS settings of a node for its clients. */
 export interface TlsOptions {
   readonly certificate: CertificateSource;
-  /** Whether clients must use HTTPS. */
   readonly rejectsPlain: () => boolean;
 }
 
 /** The first byte of a TLS connection (RFC 8446, 5.1). HTTP begins with a letter. */
 const TLS_HANDSHAKE = 0x16;
-/** Poll interval for a new certificate. */
 const POLL_MS = 2000;
-/** Handshake timeout. */
 const HANDSHAKE_MS = 10_000;
-/** How long a refused client may continue to send, so that its system does not discard the response. */
+/** How long a rejected client may continue to send, so that its system does not discard the response. */
 const LINGER_MS = 2000;
 const isNode20 = process.versions.node.startsWith('20.');
 
 const SETTINGS: SecureContextOptions = {
   minVersion: 'TLSv1.2',
-  // Node 20 would choose P-384, which takes twice the processor time for a handshake. Later versions choose well themselves.
+  // Node 20 would choose P-384, which doubles the processor time of a handshake.
   ...(isNode20 && { ecdhCurve: 'X25519:P-256:P-384' }),
 };
 
@@ -39,16 +35,14 @@ const HTTPS_REQUIRED = new StoreError(
 
 /** A port for HTTPS, and for plain HTTP as long as that is allowed. */
 export class TlsPort {
-  /** The listening server. Decrypted connections are passed to `accept`. */
   readonly server: Server = createServer({ allowHalfOpen: true, noDelay: true });
   private readonly tls: TlsServer;
   private certificate: Certificate | undefined;
   private pollTimer: NodeJS.Timeout | undefined;
-  /** Connections that have not sent anything yet. */
   private readonly silent = new Set<Socket>();
   /** Connections during the handshake, by {@link peerOf}. */
   private readonly handshaking = new Map<string, Socket>();
-  /** Encrypted connections, and refused ones. */
+  /** Encrypted connections, and rejected ones. */
   private readonly routed = new Set<Socket>();
 
   constructor(
@@ -76,7 +70,6 @@ export class TlsPort {
     this.pollTimer = setInterval(() => this.reloadCertificate().catch((err) => this.failed(err)), POLL_MS).unref();
   }
 
-  /** Closes connections without a request. */
   closeIdle(): void {
     for (const socket of [...this.silent, ...this.handshaking.values()]) socket.destroy();
   }

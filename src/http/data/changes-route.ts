@@ -1,4 +1,4 @@
-/** The change feed of a bucket: a response without an end. */
+/** The change feed of a bucket: an endless response. */
 import { z } from 'zod';
 import type { FeedEvent, FeedRequest, FeedStep } from '../../coordinator/change-feed.ts';
 import { KEY_BYTES_MAX } from '../../core/ids.ts';
@@ -15,7 +15,6 @@ import { EVENTS_TYPE, feedType, LINES_TYPE, siblingJson } from '../response/repr
 import { errorEvent, problemText, sendEmpty, sendHead } from '../response/response.ts';
 import { ResponseChunk, type ResponseStream, sendStream } from '../response/response-stream.ts';
 
-/** The maximum number of concurrent feeds of a node. */
 const FEEDS_MAX = 1000;
 /** The cursor of 65,536 partitions takes at most 4 MiB. */
 const CURSOR_BYTES_MAX = 8 * 1024 * 1024;
@@ -84,10 +83,10 @@ async function serveFeed(http: HttpContext, ctx: RequestContext, request: FeedQu
 async function beginFeed(http: HttpContext, ctx: RequestContext, request: FeedQuery, type: string): Promise<void> {
   const { api, options } = http;
   const begun = api.feeds.begin(request);
-  // The first cursor is sent immediately. For `now`, that is the owners' present position.
+  // The first cursor is sent immediately. For `now`, that is the owners' current position.
   const first = request.since === 'now' ? await api.feeds.next(request, begun) : begun;
   const feed = new Feed(http, ctx, request, type, first);
-  // The feed would never be ended.
+  // The drain has already ended all feeds, and would miss this one.
   if (http.draining) throw new StoreError('not-ready', 'the node is draining', { retryable: true });
   http.recheckPermission(ctx);
   // The last header makes nginx forward changes immediately. It would buffer up to 4 KiB.
@@ -105,7 +104,6 @@ async function beginFeed(http: HttpContext, ctx: RequestContext, request: FeedQu
   }
 }
 
-/** The endless response to one reader. */
 class Feed implements ResponseStream {
   /** The reader's position. Without events: those that were sent must not stay in memory. */
   private position: FeedStep;
@@ -126,8 +124,8 @@ class Feed implements ResponseStream {
   }
 
   /**
-   * Sends the next step. Snapshots of all keys are made for a few readers at a time: the network buffers take megabytes for each reader, even if it
-   * never reads, and filling them for hundreds of readers together would delay all requests, above all with TLS. Readers that wait get heartbeats.
+   * Sends the next step. Only a few readers get a snapshot at a time: filling megabytes of socket buffers for hundreds
+   * of them would delay all requests, above all with TLS. Readers that wait get heartbeats.
    */
   async next(): Promise<ResponseChunk> {
     this.releasePermit();
@@ -142,7 +140,7 @@ class Feed implements ResponseStream {
     return this.nextChunk();
   }
 
-  /** Waits for the semaphore. A waiting reader cannot be removed from its queue. If it has left by its turn, the next one starts immediately. */
+  /** A waiter cannot leave the semaphore's queue, so a reader that has disconnected releases its permit at once. */
   private async acquire(): Promise<() => void> {
     const { snapshotPermits, options } = this.http;
     const end = await acquirePermit(snapshotPermits, options.clock);
@@ -173,7 +171,7 @@ class Feed implements ResponseStream {
     return this.type === EVENTS_TYPE ? errorEvent(problem) : `{"error":${problem}}\n`;
   }
 
-  /** While the owners are unreadable, the reader gets heartbeats. Errors: StoreError, once that has lasted. */
+  /** Returns heartbeats while the owners are unreadable. Errors: StoreError, after {@link FAILING_MS}. */
   private async nextStep(position: FeedStep): Promise<FeedStep> {
     const { clock } = this.http.options;
     try {

@@ -14,7 +14,7 @@ import { methodNotAllowed, type Route, type Router } from '../request-runner.ts'
 import { respondToRead, respondToWrite } from './kv-response.ts';
 import { checkWriteHeaders, permissionOf, readRequest, writeRequest } from './kv-routes.ts';
 
-/** Every path below `/v1/types/`. */
+/** The routes of CRDTs (counters, sets and maps): every path below `/v1/types/`. */
 export function crdtRoutes(http: HttpContext): Router {
   return (ctx) => {
     const { method, path } = ctx;

@@ -29,9 +29,8 @@ const SIBLING_TYPES = [JSON_TYPE, MULTIPART_TYPE];
 const NEW_MS = 2000;
 
 /**
- * Responds to a read: 200 with the value or the explanation, 300 with the siblings, 304, or 404 with what the read had seen.
- *
- * Errors: `not-acceptable` (300 only), `overloaded` (unread responses take too much memory), `unauthorized` and `forbidden`.
+ * Responds to a read: 200 with the value or the explanation, 300 with the siblings, 304, or 404 with the context.
+ * Errors: `not-acceptable` (300 only), `overloaded` (by unread responses), `unauthorized`, `forbidden`.
  */
 export function respondToRead(http: HttpContext, ctx: RequestContext, result: GetResult): void {
   http.recheckPermission(ctx);
@@ -56,8 +55,8 @@ export function respondToRead(http: HttpContext, ctx: RequestContext, result: Ge
 }
 
 /**
- * Responds to a write: 204, or 201 for a new key, or the explanation, or the value as a GET would return it. The write was applied: nothing here may
- * fail. If its sender has lost its right meanwhile, it does not see other values.
+ * Responds to a write: 204, 201 for a new key, the explanation, or the value as a GET would return it. The write was
+ * applied, so nothing here may fail. A client that has lost its permission meanwhile sees no other values.
  */
 export function respondToWrite(
   http: HttpContext,
@@ -86,7 +85,7 @@ export function respondToWrite(
   }
 }
 
-/** The names of a value in a linearizable bucket. */
+/** The ETag and fencing token of a value in a linearizable bucket. */
 export function fencingHeaders(http: HttpContext, value: SiblingView): FlatHeaders {
   return ['ETag', etagOf(http.creation, [value], 'value'), 'Quorate-Fence', String(value.fencingToken)];
 }
@@ -112,10 +111,8 @@ function addQuorumHeaders(headers: FlatHeaders, context: string, report: string,
 }
 
 /**
- * Adds the validators for caches and conditional reads, and returns the ETag.
- *
- * `Last-Modified` is never later than `Date` (RFC 9110 8.8.2.1), even if the clock of the write's coordinator is ahead. The `Date` that Node adds may
- * be some event-loop ticks old, which matters for new values.
+ * Adds the cache validators, and returns the ETag. `Last-Modified` is never later than `Date` (RFC 9110 8.8.2.1), even
+ * if the coordinator's clock is ahead. Node's own `Date` may be some ticks old, which matters for new values.
  */
 function addValidators(
   http: HttpContext,
@@ -135,7 +132,6 @@ function addValidators(
   return etag;
 }
 
-/** Sends 200 with the only value, or 300 with the siblings in the requested form. */
 function sendSiblings(
   ctx: RequestContext,
   headers: FlatHeaders,

@@ -51,7 +51,6 @@ export function kvRoutes(http: HttpContext): Router {
 
 const bucketIn = (path: string): string => decodeBucket(path.slice(KV_PREFIX.length));
 
-/** The right to one key. */
 export function permissionOf(kind: 'read' | 'write', { bucket, key }: ObjectAddress): Permission {
   return { kind, bucket, prefix: key };
 }
@@ -105,19 +104,18 @@ async function create(http: HttpContext, ctx: RequestContext): Promise<void> {
 /** Crockford's base 32, in ascending order of bytes: keys sort like their numbers. */
 const KEY_DIGITS = '0123456789abcdefghjkmnpqrstvwxyz';
 
-/** Generates a key for `POST`, like a ULID: 48 bits of milliseconds, then 80 random bits, as 26 characters. Keys sort by time, to the millisecond. */
+/** Generates a key for `POST`, like a ULID: 48 bits of milliseconds, then 80 random bits. */
 export function serverKey(clock: Clock, random: Random): string {
   return keyOfBits((BigInt(Math.max(0, Math.floor(clock.wallMs()))) << 80n) | bitsOf(random.bytes(10)));
 }
 
-/** Derives the key from the `Idempotency-Key`. A retried `POST` must find the key of the first attempt, whose receipt identifies it (H31). */
+/** A retried `POST` must get the key of its first attempt, which has its receipt (H31). */
 function idempotentKey(idempotencyKey: string): string {
   return keyOfBits(bitsOf(createHash('sha256').update(idempotencyKey, 'latin1').digest().subarray(0, 16)));
 }
 
 const bitsOf = (bytes: Uint8Array): bigint => BigInt(`0x${Buffer.from(bytes).toString('hex')}`);
 
-/** 128 bits as 26 characters. */
 function keyOfBits(bits: bigint): string {
   let key = '';
   for (let rest = bits; key.length < 26; rest >>= 5n) key = KEY_DIGITS.charAt(Number(rest & 31n)) + key;
@@ -178,10 +176,7 @@ export function defaultTimeoutMs(http: HttpContext, valueBytes: number): number 
   return Math.min(TIMEOUT_MS_MAX, http.options.limits.requestTimeoutMs + Math.floor(valueMs));
 }
 
-/**
- * `If-Modified-Since` is ignored: it means nothing with a write, and a server may ignore it with a read (RFC 9110 13.1.3). Seconds are too coarse to
- * distinguish two writes.
- */
+/** `If-Modified-Since` is ignored (RFC 9110 13.1.3): seconds are too coarse to distinguish two writes. */
 export function rejectConditionalRead({ ifMatch, ifUnmodifiedSince }: RequestHeaders): void {
   if (ifMatch === undefined && ifUnmodifiedSince === undefined) return;
   const field = ifMatch === undefined ? 'If-Unmodified-Since' : 'If-Match';

@@ -18,7 +18,6 @@ export function listPermission({ path, query }: RequestContext): Permission {
   };
 }
 
-/** Lists the keys of a bucket: one page as JSON, or all of them as newline-delimited JSON. */
 export async function serveList(http: HttpContext, ctx: RequestContext): Promise<void> {
   const bucket = decodeBucket(ctx.path.slice(KV_PREFIX.length));
   const { limit, timeoutMs = http.options.limits.requestTimeoutMs, ...query } = listParameters(ctx.query);
@@ -45,9 +44,8 @@ export async function serveList(http: HttpContext, ctx: RequestContext): Promise
   sendBytes(ctx, 200, headers, body);
 }
 
-/** One line for each entry, and a last one with the end of the listing: complete, or interrupted, with the cursor to continue from. */
+/** One line per entry, and a last one that says whether the listing is complete, or else has the cursor. */
 class ListStream implements ResponseStream {
-  /** How far the client has got. */
   private at: ListEnd | undefined;
   private left: number;
   private first: ResponseChunk | undefined;

@@ -7,10 +7,8 @@ import { tooManyValues } from './request-body.ts';
 const DEPTH_MAX = 6 + JSON_LEVELS_MAX;
 
 /**
- * Parses MessagePack from a client: maps with text as names, lists, text, binary, numbers, booleans and nil.
- *
- * Not `unpack` of msgpackr, which trusts the declared length of a list: a few bytes could allocate gigabytes. Binary values are views of `body`.
- * Errors: `bad-body`; `value-too-large` beyond `valuesMax`.
+ * Parses MessagePack from a client. `unpack` of msgpackr trusts declared lengths: a few bytes could allocate gigabytes.
+ * Binary values are views of `body`. Errors: `bad-body`; `value-too-large` beyond `valuesMax`.
  */
 export function readMessagePack(body: Buffer, valuesMax = Number.POSITIVE_INFINITY): unknown {
   const reader = new Reader(body, valuesMax);
@@ -79,7 +77,6 @@ class Reader {
     }
   }
 
-  /** An unsigned number of 1, 2 or 4 bytes. */
   private length(size: number): number {
     const end = this.at + size;
     if (end > this.body.length) throw malformed('it is truncated');
@@ -104,7 +101,6 @@ class Reader {
     return text;
   }
 
-  /** Checks the limits before the values of a list or map are read. */
   private enter(length: number, depth: number): void {
     if (depth >= DEPTH_MAX) throw malformed('it is nested too deeply');
     if (length > this.body.length - this.at) throw malformed('it is truncated');

@@ -13,10 +13,8 @@ const PUT_NAMES = [...DELETE_NAMES, 'ttl', 'expires', 'returnvalue'];
 const BATCH_NAMES = ['r', 'pr', 'w', 'pw', 'sloppy', 'timeout', 'ttl', 'expires', 'returnvalue', 'explain'];
 const LIST_NAMES = ['prefix', 'start', 'end', 'limit', 'cursor', 'values', 'partition', 'r', 'timeout'];
 const NOTHING: ReadonlyMap<string, string> = new Map();
-/** The maximum timeout of a request. */
 export const TIMEOUT_MS_MAX = 60_000;
 
-/** The parameters of a read, undefined where not given. Errors: `bad-parameter`. */
 export function readParameters(query: string | undefined) {
   return readOf(readQuery(query, READ_NAMES));
 }
@@ -30,7 +28,6 @@ const readOf = (given: ReadonlyMap<string, string>) => ({
   timeoutMs: timeoutOf(given.get('timeout')),
 });
 
-/** The parameters of a write, undefined where not given. Errors: `bad-parameter`. */
 export function writeParameters(query: string | undefined, method: 'PUT' | 'POST' | 'DELETE') {
   return writeOf(readQuery(query, method === 'DELETE' ? DELETE_NAMES : PUT_NAMES));
 }
@@ -45,7 +42,6 @@ const writeOf = (given: ReadonlyMap<string, string>) => ({
   ttlMs: expiryOf(given.get('ttl'), given.get('expires')),
 });
 
-/** The parameters of a batch, undefined where not given. Errors: `bad-parameter`. */
 export function batchParameters(query: string | undefined) {
   const given = readQuery(query, BATCH_NAMES);
   return { ...readOf(given), ...writeOf(given) };
@@ -54,7 +50,6 @@ export function batchParameters(query: string | undefined) {
 /** The maximum of keys in one response, and the default of `limit`. */
 export const LIST_LIMIT_MAX = 1000;
 
-/** The parameters of a listing, undefined where not given. Errors: `bad-parameter`. */
 export function listParameters(query: string | undefined) {
   const given = readQuery(query, LIST_NAMES);
   const limit = given.get('limit');
@@ -83,23 +78,18 @@ function partitionOf(text: string | undefined): number | undefined {
   throw badParameter('partition', 'is the number of a partition');
 }
 
-/** Parses the `r` of a listing. Levels by zone are not allowed, because the partitions have owners in different zones. */
+/** Levels by zone are not allowed in a listing, because the partitions have owners in different zones. */
 function countLevel(text: string | undefined): CountLevel | undefined {
   const read = level('r', text, 1);
   if (read !== 'local_quorum' && read !== 'each_quorum') return read;
   throw badParameter('r', 'does not support levels by zone: expected one, quorum, all or a number');
 }
 
-/** Parses `timeout` in milliseconds, the only parameter of changes to buckets and settings. */
 export function changeTimeoutMs(query: string | undefined): number | undefined {
   return timeoutOf(readQuery(query, ['timeout']).get('timeout'));
 }
 
-/**
- * The query's parameters by name, decoded once; `raw` leaves the values percent-encoded, as in a path.
- *
- * Errors: `bad-parameter` for one that is repeated, malformed or not among `allowed`.
- */
+/** `raw` leaves values percent-encoded. Errors: `bad-parameter` if one is repeated, malformed or not `allowed`. */
 export function readQuery(
   query: string | undefined,
   allowed: readonly string[],
@@ -183,12 +173,10 @@ export function expiryFrom(
 
 /** A JSON time (RFC 3339): in any time zone, and with up to nanoseconds. */
 const JSON_TIME = z.regexes.datetime({ offset: true });
-/** A time as in the header `Expires`. */
 const HTTP_TIME = /^[A-Z][a-z]{2}, \d\d [A-Z][a-z]{2} \d{4} \d\d:\d\d:\d\d GMT$/;
-/** The allowed forms, human-readable. */
 const EXPIRY_FORMS = 'never, or a time after 2001 with its zone, such as 2031-05-01T12:00:00Z';
 
-/** Parses an expiry time: one of {@link EXPIRY_FORMS}, or the form of the header `Expires`. Undefined for anything else. */
+/** Parses one of {@link EXPIRY_FORMS}, or the form of the header `Expires`. Undefined for anything else. */
 function parseExpiry(text: string): number | undefined {
   if (text === 'never') return UNLIMITED;
   const ms = JSON_TIME.test(text) || HTTP_TIME.test(text) ? Date.parse(text) : Number.NaN;

@@ -6,7 +6,7 @@ import type { HttpContext } from '../http-context.ts';
 import { JSON_BYTES_MAX } from '../http-limits.ts';
 import type { RequestContext } from './request-context.ts';
 
-/** The client disconnected before its request was complete: nobody is left to respond to. */
+/** The client disconnected before its request was complete. */
 export class ClientGone extends Error {
   override readonly name = 'ClientGone';
 }
@@ -14,11 +14,9 @@ export class ClientGone extends Error {
 const EMPTY = Buffer.alloc(0);
 
 /**
- * Reads the whole body, or fails: half a body never becomes a value. A declared length over `bytesMax` is refused before `100 Continue`; an
- * undeclared one is counted while it arrives.
- *
- * Errors: `value-too-large`, `overloaded`, `bad-body` (invalid HTTP), `request-timeout`, {@link ClientGone}; `unauthorized` and `forbidden`, if the
- * sender has lost its right since the request began.
+ * Reads the whole body, or fails. A declared length over `bytesMax` is rejected before `100 Continue`; an undeclared
+ * one is counted while it arrives. Errors: `value-too-large`, `overloaded`, `bad-body`, `request-timeout`,
+ * {@link ClientGone}; `unauthorized` and `forbidden` if the client has lost its permission meanwhile.
  */
 export function collectBody(http: HttpContext, ctx: RequestContext, bytesMax: number): Promise<Buffer> {
   const { budget } = http;
@@ -71,10 +69,7 @@ function receive(
   incoming.on('close', onDisconnect);
 }
 
-/**
- * Collects the parts of a body. If its length is declared, they are copied into one buffer immediately. A body in one piece, the usual case, is not
- * copied.
- */
+/** Copies the chunks of a body into one buffer, at once if its length is declared. A single chunk is not copied. */
 class BodyCollector {
   private readonly chunks: Buffer[] = [];
   private length = 0;
@@ -110,11 +105,7 @@ function tooLarge(bytesMax: number): StoreError {
   return new StoreError('value-too-large', `the body is over ${bytesMax} bytes`);
 }
 
-/**
- * Parses the request's JSON body.
- *
- * Errors: `unsupported-media-type`, `unsupported-encoding`, `value-too-large`, `bad-body` naming the field's path.
- */
+/** Errors: `unsupported-media-type`, `unsupported-encoding`, `value-too-large`, `bad-body` naming the field. */
 export async function readJson<T>(
   http: HttpContext,
   ctx: RequestContext,
@@ -142,7 +133,7 @@ export function fieldsOnly<Shape extends z.core.$ZodLooseShape>(shape: Shape) {
   return z.strictObject(shape, { error: ({ code }) => (code === 'unrecognized_keys' ? known : undefined) });
 }
 
-/** Parses JSON. `what` names the document in errors, which are `bad-body`, and `value-too-large` beyond `valuesMax` values. */
+/** `what` names the document in errors. Errors: `bad-body`; `value-too-large` beyond `valuesMax` values. */
 export function parseJson(bytes: Buffer, what = 'body', valuesMax = Number.POSITIVE_INFINITY): unknown {
   if (!isUtf8(bytes)) throw new StoreError('bad-body', `the ${what} is not valid UTF-8`);
   if (hasMoreValues(bytes, valuesMax)) throw tooManyValues(what, valuesMax);
@@ -157,10 +148,7 @@ export function tooManyValues(what: string, valuesMax: number): StoreError {
   return new StoreError('value-too-large', `the ${what} has over ${valuesMax} values: send fewer at a time`);
 }
 
-/**
- * Whether the document has more values than `valuesMax`. JSON.parse blocks the event loop: it takes 4 s for 16 MiB of empty objects, this check 1 ms
- * for each MiB.
- */
+/** Guards JSON.parse, which blocks for 4 s on 16 MiB of empty objects. This check takes 1 ms per MiB. */
 function hasMoreValues(json: Buffer, valuesMax: number): boolean {
   // Each value takes at least two bytes, with the comma or bracket before it.
   if (json.length <= 2 * valuesMax) return false;

@@ -5,20 +5,17 @@ import type { AuthState } from '../../serving/guard.ts';
 import { credentialsIn, noHeaders, type RequestHeaders } from './request-headers.ts';
 import { splitTarget } from './request-target.ts';
 
-/** Node's own request. It carries the exchange through Hono's adapter, which knows only the request. */
+/** Carries the {@link RequestContext} through Hono's adapter, which knows only Node's request. */
 export class Incoming extends IncomingMessage {
   ctx: RequestContext | undefined;
 }
 
-/** The connection of a request. */
 interface RequestSource {
-  /** Called once the response is complete. */
   next(): void;
   /** The earliest time at which the client may have sent what has just been read. */
   sentMs(nowMs?: number): number;
 }
 
-/** One request and its response. */
 export class RequestContext {
   readonly method: string;
   /** The path as it was sent: neither decoded nor normalised. */
@@ -27,27 +24,25 @@ export class RequestContext {
   /** The earliest time at which the client may have sent the latest part of the request. */
   sentMs: number;
   readonly targetBytes: number;
-  /** The `Allow` header of a 405. */
   allow: string | undefined;
   headers: RequestHeaders = NO_HEADERS;
   /** The origin of the web page that has sent the request, if that is allowed. */
   allowedOrigin: string | undefined;
   /** What its token allows. Undefined until that is checked. */
   auth: AuthState | undefined;
-  /** The right that it needs until it ends. Undefined if any token will do. */
+  /** The permission that it needs until it ends. Undefined if any token will do. */
   permissionOf: (() => Permission) | undefined;
   /** Bytes of the bodies of request and response that count against the node's limit. */
   heldBytes = 0;
   /** Rejects the body that is being read; undefined if none is. */
   failBody: ((error: StoreError) => void) | undefined;
-  /** Ends a long response early, once what has been begun is sent; undefined for all others. May be called again. */
+  /** Ends a streamed response after its current chunk; undefined for other responses. May be called again. */
   abortStream: ((reason: StoreError) => void) | undefined;
 
   constructor(
     readonly connection: RequestSource,
     readonly incoming: Incoming,
     readonly outgoing: ServerResponse,
-    /** The client waits for `100 Continue` before it sends the body. */
     readonly awaitsContinue: boolean,
     public startedMs: number,
   ) {
@@ -69,7 +64,6 @@ export class RequestContext {
     if (!this.incoming.socket.destroyed) this.sentMs = this.connection.sentMs();
   }
 
-  /** Whether the request has a body, arrived or not. */
   get hasBody(): boolean {
     const { contentLength, transferEncoding } = this.headers;
     return transferEncoding !== undefined || (contentLength !== undefined && Number(contentLength) > 0);

@@ -1,7 +1,6 @@
 import { StoreError } from '../../errors.ts';
 import { HEAD_BYTES_MAX, META_BYTES_MAX } from '../http-limits.ts';
 
-/** The headers that this server uses, and their fields in {@link RequestHeaders}. */
 const FIELD_OF = {
   Host: 'host',
   Origin: 'origin',
@@ -77,12 +76,11 @@ export const META_PREFIX = 'quorate-meta-';
 /** The characters that a header's name may have (RFC 9110 5.6.2). */
 const TOKEN = /^[\w!#$%&'*+.^`|~-]+$/;
 
-/** Whether this server uses the header. `name` is in lower case. */
 export function isKnownHeader(name: string): boolean {
   return FIELDS.has(name) || (name.startsWith(META_PREFIX) && TOKEN.test(name.slice(META_PREFIX.length)));
 }
 
-/** Parses Node's flat list of names and values in one pass, without the object that `IncomingMessage.headers` would build. */
+/** Parses Node's flat list of names and values in one pass, without building `IncomingMessage.headers`. */
 export function readHeaders(raw: readonly string[], requestLineBytes: number): RequestHeaders {
   const headers = noHeaders();
   let bytes = requestLineBytes;
@@ -127,13 +125,13 @@ export function addMeta(headers: RequestHeaders, name: string, value: string): v
 /** Version, trace, parent and flags. Versions after `00` may have further fields. */
 const TRACEPARENT = /^(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}(?=$|-)/;
 
-/** The trace that the client assigns the request to (W3C Trace Context 3.2). Undefined if the header is missing or invalid. */
+/** The request's trace (W3C Trace Context 3.2). Undefined if the header is missing or invalid. */
 export function traceparentOf({ traceparent }: RequestHeaders): string | undefined {
   const known = traceparent === undefined ? undefined : TRACEPARENT.exec(traceparent)?.[0];
   return known?.startsWith('00') && known !== traceparent ? undefined : known;
 }
 
-/** The token in `Authorization`: `Bearer TOKEN`, or `Basic` with the token as password and any user, for browsers and `curl -u`. */
+/** The token in `Authorization`: `Bearer TOKEN`, or the password of `Basic`, for browsers and `curl -u`. */
 export function credentialsIn(authorization: string | undefined): string | undefined {
   const [, scheme = '', credentials] = /^(bearer|basic) +([\w+/=-]+)$/i.exec(authorization ?? '') ?? [];
   if (credentials === undefined || scheme.toLowerCase() === 'bearer') return credentials;

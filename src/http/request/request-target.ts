@@ -7,7 +7,7 @@ export interface ObjectAddress {
   readonly key: string;
 }
 
-/** Splits a request target in origin form (`/path?query`) or absolute form (`http://host/path?query`, RFC 9112 3.2.2). Neither half is decoded. */
+/** Splits a target in origin form (`/path?query`) or absolute form (RFC 9112 3.2.2), without decoding it. */
 export function splitTarget(target: string): { readonly path: string; readonly query: string | undefined } {
   const origin = target.charCodeAt(0) === SLASH ? target : withoutAuthority(target);
   const mark = origin.indexOf('?');
@@ -21,15 +21,13 @@ function withoutAuthority(target: string): string {
   return rest.startsWith('/') ? rest : `/${rest}`;
 }
 
-/** Prefix of the paths of keys, `/v1/kv/BUCKET/KEY`, which most requests have. */
 export const KV_PREFIX = '/v1/kv/';
 export const BATCH_PREFIX = '/v1/batch/';
-/** Prefix of the paths of change feeds: `/v1/changes/BUCKET`. */
 export const FEED_PREFIX = '/v1/changes/';
-/** Prefix of the paths of counters, sets and maps: `/v1/types/TYPE/BUCKET/KEY`. */
+/** Prefix of the paths of CRDTs: `/v1/types/TYPE/BUCKET/KEY`. */
 export const TYPES_PREFIX = '/v1/types/';
 
-/** Whether the path is for keys and values. All others are for feeds or operators, and bypass admission control. */
+/** Whether the path is for keys and values. Feeds and operators' paths bypass admission control. */
 export function isDataPath(path: string): boolean {
   return path.startsWith(KV_PREFIX) || path.startsWith(TYPES_PREFIX) || path.startsWith(BATCH_PREFIX);
 }
@@ -73,7 +71,7 @@ function decodeBytes(raw: string): string {
   return bytes.toString('utf8');
 }
 
-/** Decodes percent escapes; undefined if one is invalid. Every other character is one byte: Node reads targets as Latin-1. */
+/** Undefined if an escape is invalid. Every other character is one byte: Node reads targets as Latin-1. */
 function percentDecode(raw: string): Buffer | undefined {
   const bytes = Buffer.allocUnsafe(raw.length);
   let length = 0;
@@ -90,14 +88,13 @@ function percentDecode(raw: string): Buffer | undefined {
   return bytes.subarray(0, length);
 }
 
-/** Decodes a name or value of the query, once, as forms encode it: `+` is a space, and `%2B` a plus. Undefined if it is invalid. */
+/** Decodes as forms encode: `+` is a space, and `%2B` a plus. Undefined if the text is invalid. */
 export function decodeQueryText(raw: string): string | undefined {
   if (/^[!-$&-*,-~]*$/.test(raw)) return raw;
   const bytes = percentDecode(raw.replaceAll('+', ' '));
   return bytes !== undefined && isUtf8(bytes) ? bytes.toString('utf8') : undefined;
 }
 
-/** The path of a key, as in `Location`. */
 export function kvPath(address: ObjectAddress): string {
   return `${KV_PREFIX}${address.bucket}/${encodeURIComponent(address.key)}`;
 }

@@ -6,8 +6,8 @@ import { etagsIn, originalEtag } from '../response/representations.ts';
 import type { RequestHeaders } from './request-headers.ts';
 
 /**
- * The precondition of a write (compare-and-set), from its headers (RFC 9110 13.1). Linearizable buckets support `If-None-Match: *`, `If-Match: *`,
- * and `If-Match` with ETags. Errors: conditional-unsupported, bad-header.
+ * The precondition of a write (compare-and-set), from its headers (RFC 9110 13.1). Linearizable buckets support
+ * `If-None-Match: *`, `If-Match: *`, and `If-Match` with ETags. Errors: conditional-unsupported, bad-header.
  */
 export function writeCondition(http: HttpContext, bucket: string, headers: RequestHeaders): Condition | undefined {
   const { ifMatch, ifNoneMatch, ifUnmodifiedSince } = headers;
@@ -33,8 +33,8 @@ export function rejectConditionalWrite({ ifMatch, ifNoneMatch, ifUnmodifiedSince
 }
 
 /**
- * The writes that strong ETags of single values name ({@link ../response/representations.ts}). Other ETags match nothing. If that is only because a proxy has
- * changed them, a new read would not help the client. Errors: bad-header.
+ * The dots in strong ETags of single values; other ETags match nothing. Errors: bad-header if a proxy has changed them,
+ * since a new read would not help the client.
  */
 function dotsIn(ifMatch: string, creation: string): readonly Dot[] {
   const named = etagsIn(ifMatch).flatMap((tag) => {

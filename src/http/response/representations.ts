@@ -1,4 +1,3 @@
-/** The forms of values in responses: a single value as it is, siblings as JSON or multipart. */
 import { createHash } from 'node:crypto';
 import type { SiblingView } from '../../coordinator/api.ts';
 import { bufferOf } from '../../core/bytes.ts';
@@ -9,12 +8,9 @@ import { jsonValue } from '../../encoding/json-value.ts';
 export type Representation = 'value' | 'json' | 'multipart';
 
 export const JSON_TYPE = 'application/json';
-/** Newline-delimited JSON. */
 export const LINES_TYPE = 'application/x-ndjson';
-/** Server-sent events. */
 export const EVENTS_TYPE = 'text/event-stream';
 
-/** The default content type. */
 export const DEFAULT_CONTENT_TYPE = 'application/octet-stream';
 
 /** Siblings as JSON. A value is a string whenever its bytes are valid UTF-8, else base64. */
@@ -26,7 +22,6 @@ export function siblingJson(sibling: SiblingView): object {
   return { dot: formatDot(sibling.dot), ...versionFields(sibling, jsonValue) };
 }
 
-/** A version as the fields of a document. `valueFields`: its value in the document's format. */
 export function versionFields(
   { contentType, value, timestampMs, expiresMs, meta, merged }: SiblingView,
   valueFields: (value: Uint8Array) => object,
@@ -42,8 +37,8 @@ export function versionFields(
 }
 
 /**
- * Siblings as `multipart/mixed` (RFC 2046 5.1), one part each, the value as it is. The boundary follows from the dots and the values alone:
- * the bytes, and so the strong ETag, are the same on every node.
+ * Siblings as `multipart/mixed` (RFC 2046 5.1), one part each, the value as it is. The boundary follows from the dots
+ * and the values alone: the bytes, and so the strong ETag, are the same on every node.
  */
 export function siblingsMultipart(siblings: readonly SiblingView[]): {
   readonly contentType: string;
@@ -80,8 +75,8 @@ function unusedBoundary(siblings: readonly SiblingView[]): string {
 }
 
 /**
- * A strong validator. Within one creation of a cluster, a dot names one value, so the same dots in the same representation mean the same bytes on
- * every node. The tag of a single value has its dot; that of siblings has a digest of their dots and the representation's name.
+ * A strong validator: within one creation of a cluster, the same dots in the same representation mean the same bytes on
+ * every node. A single value's tag has its dot; that of siblings a digest of their dots and the representation.
  */
 export function etagOf(creation: string, siblings: readonly SiblingView[], representation: Representation): string {
   const [first] = siblings;
@@ -90,7 +85,6 @@ export function etagOf(creation: string, siblings: readonly SiblingView[], repre
   return `"${creation}-${representation}-${digestOfDots(siblings)}"`;
 }
 
-/** Distinguishes the ETags of one creation of a cluster from those of another, in 8 characters. */
 export function creationTag(clusterId: string): string {
   return createHash('sha256').update(clusterId).digest().subarray(0, 6).toString('base64url');
 }
@@ -113,8 +107,8 @@ export function listsEtag(ifNoneMatch: string, etag: string): boolean {
 export const etagsIn = (list: string): readonly string[] => list.match(/(?:W\/)?"[^"]*"/g) ?? [];
 
 /**
- * Recovers the original strong ETag after a proxy has compressed the response. nginx makes the tag weak then. Apache, Caddy and Jetty append the name
- * of the coding, and do not remove it from what clients send.
+ * Recovers the original strong ETag after a proxy has compressed the response. nginx makes the tag weak then. Apache,
+ * Caddy and Jetty append the name of the coding, and do not remove it from what clients send.
  */
 export const originalEtag = (etag: string): string =>
   etag.replace(/^W\//, '').replace(/--?(?:gzip|br|zstd|deflate)"$/, '"');
@@ -129,8 +123,8 @@ export const feedType = (accept: string | undefined): string | undefined =>
   preferredType(accept, [LINES_TYPE, EVENTS_TYPE]);
 
 /**
- * Content negotiation: returns the offer that an `Accept` header prefers, by the most specific range that covers it (RFC 9110 12.5.1); the earlier of
- * equals. Undefined if it accepts none. Malformed ranges are ignored; a header without a well-formed one accepts everything.
+ * Content negotiation (RFC 9110 12.5.1): the offer that `Accept` prefers, the earlier of equals, or undefined.
+ * Malformed ranges are ignored; a header without a well-formed one accepts everything.
  */
 export function preferredType(accept: string | undefined, offers: readonly string[]): string | undefined {
   const ranges = accept?.split(',').flatMap(parseRange) ?? [];
@@ -175,7 +169,6 @@ function textOfSecond(format: (date: Date) => string): (second: number) => strin
 const httpSecond = textOfSecond((date) => date.toUTCString());
 const isoSecond = textOfSecond((date) => date.toISOString().slice(0, -'000Z'.length));
 
-/** An HTTP date (RFC 9110 5.6.7). */
 export function httpDate(wallMs: number): string {
   return httpSecond(Math.floor(wallMs / 1000));
 }

@@ -10,23 +10,23 @@ import type { RequestContext } from '../request/request-context.ts';
 const STALLED_MS = 60_000;
 /** The size of one write to Node. The rest waits here, once for all readers, and can be withheld. */
 const SLICE_BYTES = SMALL_BYTES;
-/** The fraction of the node's memory for bodies that parts of long responses may take: other requests must find memory while many readers are slow. */
+/** The fraction of the memory for bodies that chunks may take, so that slow readers leave some for other requests. */
 const CHUNKS_SHARE = 0.5;
 
-/** A part of a long response. Several responses may send the same one: it is in memory once, and counts for the first of those that still send it. */
+/** A chunk of a streamed response. Responses may share one: it counts once, for the first that still sends it. */
 export class ResponseChunk {
   readonly bytes: Uint8Array;
   private readonly senders = new Set<RequestContext>();
 
   constructor(
     content: Uint8Array | string,
-    /** Called once the whole part was sent. */
+    /** Called once the whole chunk was sent. */
     readonly sent?: () => void,
   ) {
     this.bytes = typeof content === 'string' ? Buffer.from(content) : content;
   }
 
-  /** Counts the part for this response, which is about to send it. Errors: `overloaded`. */
+  /** Charges the chunk to the response that is about to send it. Errors: `overloaded`. */
   begin({ budget }: HttpContext, ctx: RequestContext): void {
     if (this.senders.has(ctx)) return;
     const { length } = this.bytes;
@@ -44,29 +44,23 @@ export class ResponseChunk {
   }
 }
 
-/** The content of a long response, in order. */
 export interface ResponseStream {
-  /** The next part, once there is one; undefined after the last. Errors: StoreError, which ends the response early. */
+  /** The next chunk; undefined after the last. Errors: StoreError, which ends the response early. */
   next(): Promise<ResponseChunk | undefined>;
-  /** The end of the response, which is early if there is a reason. Undefined if the format cannot express that: the connection is closed. */
+  /** The last bytes, with the reason of an early end. Undefined closes the connection, if the format cannot say it. */
   end(reason: StoreError | undefined): string | undefined;
 }
 
 /**
- * Streams a response that is too long for memory, as fast as its client reads it. All long responses use this function, and it ends them early
- *
- * 1. once the client's token no longer has the right, which is checked before each piece: pending data is not sent;
- * 2. if the node has no memory for the next part;
- * 3. when the node stops.
- *
- * Errors: {@link ClientGone}.
+ * Streams a response as fast as its client reads it. It ends early if the token loses its permission (checked before
+ * each write), if there is no memory for the next chunk, or when the node stops. Errors: {@link ClientGone}.
  */
 export async function sendStream(http: HttpContext, ctx: RequestContext, stream: ResponseStream): Promise<void> {
   const { outgoing } = ctx;
   const sender = new StreamSender(http, ctx, stream);
   let reason: StoreError | undefined;
   try {
-    // Each part is sent in a call of its own: this function may wait long for the next one, and would keep the last in memory.
+    // One call per chunk: otherwise this function would keep the last one in memory while it waits for the next.
     while (await sender.next());
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
@@ -83,7 +77,7 @@ export async function sendStream(http: HttpContext, ctx: RequestContext, stream:
 }
 
 class StreamSender {
-  /** Whether the client has the beginning of a part, but not its end. */
+  /** Whether the client has the beginning of a chunk, but not its end. */
   isWithinChunk = false;
   private reason: StoreError | undefined;
   private fail: (reason: StoreError | ClientGone) => void = () => {};
@@ -101,7 +95,7 @@ class StreamSender {
     ctx.outgoing.once('close', () => this.fail(new ClientGone()));
   }
 
-  /** Sends the next part. Returns false after the last. */
+  /** Sends the next chunk. Returns false after the last. */
   async next(): Promise<boolean> {
     const chunk = await this.nextChunk();
     if (chunk === undefined) return false;

@@ -24,8 +24,9 @@ export function sendBytes(ctx: RequestContext, status: number, headers: FlatHead
 }
 
 /**
- * Writes head and body as one string. `end(text)` would add an empty string and write both as a vector: 0.6 us more, of the 14 that a GET takes here.
- * Without the cork, Node would write the head immediately and the body at the end of the event-loop tick.
+ * Writes head and body as one string. `end(text)` would add an empty string and write both as a vector: 0.6 us more, of
+ * the 14 that a GET takes here. Without the cork, Node would write the head immediately and the body at the end of the
+ * event-loop tick.
  */
 function endInOneWrite(outgoing: ServerResponse, text: string): void {
   const { socket } = outgoing;
@@ -55,7 +56,7 @@ export function sendJson(ctx: RequestContext, headers: FlatHeaders, value: unkno
   sendBytes(ctx, 200, headers, Buffer.from(JSON.stringify(value)));
 }
 
-/** Responds with the error's problem document. Closes the connection if much of the request's body has not been read. */
+/** Responds with the problem document. Closes the connection if much of the request's body is unread. */
 export function sendProblem(ctx: RequestContext, error: StoreError, headers: FlatHeaders): void {
   const { outgoing, incoming } = ctx;
   if (outgoing.headersSent || outgoing.destroyed) {
@@ -84,7 +85,6 @@ interface ProblemKind {
   readonly retryable: boolean;
 }
 
-/** Maps each error code to its HTTP status. */
 export const PROBLEMS: Readonly<Record<ErrorCode, ProblemKind>> = {
   'bad-parameter': { status: 400, title: 'Bad query parameter', retryable: false },
   'bad-key': { status: 400, title: 'Bad key', retryable: false },
@@ -131,15 +131,14 @@ export const PROBLEM_TYPE = 'application/problem+json';
 /** Codes whose response always has a `Retry-After`; their errors may set another time. */
 const RETRY_AFTER_S: Partial<Record<ErrorCode, number>> = { overloaded: 1, 'not-ready': 1, 'no-leader': 1 };
 
-/** Seconds for `Retry-After`, undefined if the response has none. */
 function retryAfterS(error: StoreError): number | undefined {
   return error.details.retryAfterS ?? RETRY_AFTER_S[error.code];
 }
 
-/** The facts in a problem document. Every {@link StoreError} has them; the most frequent error, 404, avoids the cost of a stack trace. */
+/** A {@link StoreError} without the stack trace, whose cost the most frequent error, 404, avoids. */
 export type ProblemFacts = Pick<StoreError, 'code' | 'message' | 'details'>;
 
-/** The problem document (RFC 9457) as text. `instance` is the request's path, undefined when it could not be read. */
+/** The problem document (RFC 9457). `instance` is the request's path, undefined if it could not be read. */
 export function problemText(error: ProblemFacts, instance: string | undefined): string {
   const kind = PROBLEMS[error.code];
   const {
@@ -192,12 +191,11 @@ export function rawProblemResponse(error: StoreError): string {
   return `${head.join('\r\n')}\r\n\r\n${body}`;
 }
 
-/** `event: error` with the problem document. */
 export const errorEvent = (problem: string): string => `event: error\ndata: ${problem}\n\n`;
 
 /**
- * Reports a temporary error to a browser's `EventSource` as an event. An `EventSource` reconnects after a response that ends, but never after any
- * status but 200. So an error that passes (a node starts, stops or is overloaded) is sent as an event. Returns false for all other requests.
+ * Sends a temporary error to a browser's `EventSource` as an event, since it never reconnects after a status other than
+ * 200. Returns false for all other requests and errors.
  */
 export function sendErrorEvent(ctx: RequestContext, error: StoreError, headers: FlatHeaders): boolean {
   const { method, path, outgoing } = ctx;

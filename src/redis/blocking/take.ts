@@ -6,16 +6,13 @@ import { COMMANDS_ON_KEYS } from '../commands/table.ts';
 import { Double, Failure, formatDouble, type Reply } from '../reply.ts';
 import type { Entry } from '../value.ts';
 
-/** A command and its arguments, as in the command table. */
 export interface PopCommand {
   readonly name: string;
   readonly args: readonly string[];
 }
 
-/** The end of a list or a sorted set. */
 export type End = 'LEFT' | 'RIGHT' | 'MIN' | 'MAX';
 
-/** An item of a list, or a member of a sorted set. */
 export interface Item {
   readonly text: string;
   readonly score?: number;
@@ -63,7 +60,6 @@ export function itemsFrom(entry: Entry | undefined, end: End, most: number): rea
   return partOf(ranked(entry)).map(([text, score]) => ({ text, score }));
 }
 
-/** Returns the entry without its first `count` items from this end. */
 export const without = (entry: Entry | undefined, end: End, count: number, env: CallEnv): Entry | undefined =>
   attempt({ name: isOfList(end) ? 'LMPOP' : 'ZMPOP', args: ['', end, 'COUNT', String(count)] }, entry, env)[1];
 
@@ -72,7 +68,7 @@ export function replyWith({ name, args: [key = ''] }: PopCommand, items: readonl
   return name === 'LMPOP' || name === 'ZMPOP' ? [key, parts] : [key, ...parts.flat()];
 }
 
-/** Returns the command that restores items whose client has disconnected. A member that was added again keeps its score. */
+/** The command that restores the items of a disconnected client. A member that was added again keeps its score. */
 export function putBack(end: End, items: readonly Item[]): PopCommand {
   if (isOfList(end)) return { name: end === 'LEFT' ? 'LPUSH' : 'RPUSH', args: items.map(({ text }) => text).reverse() };
   return { name: 'ZADD', args: ['NX', ...items.flatMap(({ text, score = 0 }) => [formatDouble(score), text])] };
@@ -94,12 +90,10 @@ export const ITEMS_MAX = 2 ** 15 - 1;
 export const takenIn = (reply: number): readonly [start: number, count: number] => [reply >> 15, reply & ITEMS_MAX];
 
 /**
- * `END COUNT MODE SEEN...` takes up to COUNT items if the first one present is among those seen, and the others follow in the same order. So nodes
- * that have seen the same items can each take some of them, in one round trip to the owners. In mode `any`, it takes a single seen item wherever it
- * is.
- *
- * The reply is a number that encodes which items were taken. A number is stored with the key and survives the loss of a coordinator, while a reply
- * with the items themselves would be lost.
+ * `END COUNT MODE SEEN...` takes up to COUNT items if the first one is among those seen, and the others follow in the
+ * same order. So nodes that have seen the same items can each take some, in one round trip to the owners. In mode
+ * `any`, it takes a single seen item wherever it is. The reply encodes which items were taken as a number: unlike the
+ * items themselves, that is stored with the key and survives the loss of a coordinator.
  */
 export const TAKE: KeyCommand = {
   minArgs: 4,

@@ -35,12 +35,11 @@ export interface WaitQueueDeps extends Omit<GroupDeps, 'written'> {
   readonly held: { bytes: number };
 }
 
-/** Maximum number of clients in a batch. */
 const BATCH_MAX = 64;
 const RETRY_MS = 300;
 /** How long a write with an unknown outcome is retried. Its idempotency key is remembered for longer. */
 const RETRY_FOR_MS = 30_000;
-/** Attempts after which any item that was seen will do, not only the first: other clients may keep pushing items in front of it. */
+/** Attempts after which any seen item will do: other clients may keep pushing items in front of the first. */
 const ATTEMPTS_MAX = 3;
 /** Items that `TAKE` names beyond those wanted, in case other nodes take the first ones. */
 const SPARE = 32;
@@ -65,8 +64,8 @@ type Batch = ReadonlyMap<Waiter, Offer>;
 const sizeIn = (entry: Entry | undefined): number => (entry === undefined ? 0 : sizeOf(entry.value));
 
 /**
- * The FIFO queue of this node's clients that block on one key. They are served in batches: a changed key is read once for all of them, and one write
- * takes their items. The queues of other nodes may be faster. If they have left nothing of what was seen, the key is read again.
+ * The FIFO queue of this node's clients that block on one key. A changed key is read once for a batch of them, and one
+ * write takes their items. If other nodes have taken all that were seen, the key is read again.
  */
 export class WaitQueue implements Queue {
   private readonly waiting = new Map<Waiter, PopCommand>();
@@ -194,8 +193,8 @@ export class WaitQueue implements Queue {
   }
 
   /**
-   * Selects clients that take from the same end, with the number of items that each would get if no other node took any. `mayBeStale`: `found` may be
-   * stale, so errors that result from it are ignored.
+   * Selects clients that take from the same end, with the number of items that each would get if no other node took
+   * any. With `mayBeStale`, errors that result from `found` are ignored.
    */
   private offer(found: Entry | undefined, mayBeStale: boolean): Batch {
     const batch = new Map<Waiter, Offer>();
@@ -222,8 +221,8 @@ export class WaitQueue implements Queue {
   }
 
   /**
-   * Returns the reply in RESP2. Retries the step until its outcome is known. If a retry finds nothing to take, that is final: only a later version
-   * can have changed what was seen, and an earlier attempt cannot replace that one.
+   * Returns the reply in RESP2. Retries the step until its outcome is known. If a retry finds nothing to take, that is
+   * final: only a later version can have changed what was seen, and an earlier attempt cannot replace that one.
    */
   private async write(step: Step): Promise<string> {
     const { service, newIdempotencyKey } = this.deps;

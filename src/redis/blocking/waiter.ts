@@ -3,9 +3,7 @@ import type { Clock, Timer } from '../../ports.ts';
 import { failureOf } from '../errors.ts';
 import { Failure, NULL_ARRAY, type Reply } from '../reply.ts';
 
-/** A queue in which a client waits. */
 export interface Queue {
-  /** Makes the queue check its key again. */
   changed(): void;
   leave(waiter: Waiter): void;
 }
@@ -13,7 +11,7 @@ export interface Queue {
 export interface WaiterOptions {
   readonly timeoutMs: number;
   readonly clock: Pick<Clock, 'after'>;
-  /** Errors: StoreError if the client's rights have been revoked. */
+  /** Errors: StoreError if the client's permissions have been revoked. */
   readonly check: () => void;
   readonly onDone: () => void;
 }
@@ -24,7 +22,7 @@ const hasItem = (reply: Reply): boolean => reply !== null && reply !== NULL_ARRA
 export class Waiter {
   readonly reply: Promise<Reply>;
   private queues: readonly Queue[] = [];
-  /** The reply that each key offered when the client arrived: the first key with an item wins. Undefined once all are known. */
+  /** What each key offered when the client arrived: the first with an item wins. Undefined once all are known. */
   private first: Map<Queue, Reply> | undefined = new Map();
   /** The first key that had an item. No other key may serve the client before it. */
   private chosen: Queue | undefined;
@@ -46,7 +44,6 @@ export class Waiter {
     });
   }
 
-  /** Whether queues must report to the client even if their keys are empty. */
   get wantsReports(): boolean {
     return this.first !== undefined || this.chosen !== undefined || this.isTimedOut;
   }
@@ -58,7 +55,7 @@ export class Waiter {
     for (const queue of queues) queue.changed();
   }
 
-  /** Returns whether the client accepts what the queue offers. If so, call {@link serve}, {@link release} or {@link end} next. */
+  /** Whether the client accepts the offer. If so, call {@link serve}, {@link release} or {@link end} next. */
   offer(queue: Queue, reply: Reply): boolean {
     if (this.isDone || this.isServed) return false;
     if (this.chosen !== undefined) return queue === this.chosen && this.offerChosen(reply);
@@ -114,9 +111,7 @@ export class Waiter {
     this.resolve(reply);
   }
 
-  /**
-   * Stops waiting. `left` is called unless the client still gets a reply that is in flight. `isGone`: it has disconnected, and would not receive one.
-   */
+  /** Stops waiting. Calls `onLeft` unless a reply is still in flight. `isGone`: the client has disconnected. */
   leave(isGone: boolean, onLeft: () => void): void {
     if (this.isDone) return;
     this.isGone ||= isGone;

@@ -9,7 +9,6 @@ const KEYS_MAX = 1000;
 /** Maximum number of keys on which this node's clients block, counted per client. */
 const WAITS_MAX = 20_000;
 
-/** The clients of this node that are blocked until one of their keys has an item. */
 export class WaitingClients {
   private readonly queues = new Map<string, WaitQueue>();
   private readonly deps: WaitQueueDeps;
@@ -22,10 +21,7 @@ export class WaitingClients {
     this.deps = { ...deps, held: { bytes: 0 }, newIdempotencyKey: () => `${start}${(count++).toString(36)}` };
   }
 
-  /**
-   * Blocks a client. `check` throws a `StoreError` if its rights have been revoked. Errors: `ERR` if it names too many keys; `TRYAGAIN` if other
-   * clients already block on too many.
-   */
+  /** `check` throws if permissions were revoked. Errors: `ERR` for too many keys; `TRYAGAIN` for too many waits. */
   begin(keys: readonly (PopCommand & { readonly target: Target })[], timeoutMs: number, check: () => void): Waiter {
     if (keys.length > KEYS_MAX) throw new CommandError(`ERR a client can block on at most ${KEYS_MAX} keys`);
     if (this.waits + keys.length > WAITS_MAX)

@@ -32,7 +32,6 @@ export const BIT_COMMANDS: KeyCommands = {
   }),
 };
 
-/** Number of bits in the longest string of Redis. */
 const BITS_MAX = 2 ** 32;
 const BAD_OFFSET = 'ERR bit offset is not an integer or out of range';
 
@@ -60,14 +59,12 @@ function setBit(before: Entry | undefined, { args: [where, bit], bytesMax }: Cal
   return [bitAt(text, offset), next === text ? before : withText(before, next)];
 }
 
-/** Returns whether positions count bits instead of bytes. */
 function isInBits(unit: string | undefined): boolean {
   const word = unit?.toUpperCase() ?? 'BYTE';
   if (word !== 'BIT' && word !== 'BYTE') throw new CommandError(SYNTAX);
   return word === 'BIT';
 }
 
-/** Converts a range of bytes or bits to a range of bits. */
 function bitRange(length: number, start: string, stop: string, unit: string | undefined): readonly [number, number] {
   const isBits = isInBits(unit);
   const [from, to] = stringRangeOf(isBits ? 8 * length : length, numberIn(start), numberIn(stop));
@@ -88,7 +85,7 @@ function bitCount(before: Entry | undefined, { args }: Call): number | Failure {
   return count;
 }
 
-/** Returns the position of the first bit that is 1, or 0. Zeros follow the string, unless the command names an end. */
+/** The position of the first bit that is 1, or 0. Zeros follow the string, unless the command names an end. */
 function firstBit(before: Entry | undefined, { args: [bit, start = '0', stop, unit] }: Call): number {
   const wanted = numberIn(bit);
   if (wanted !== 0 && wanted !== 1) throw new CommandError('ERR The bit argument must be 1 or 0.');

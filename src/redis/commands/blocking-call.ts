@@ -1,12 +1,9 @@
-/** Parses blocking commands. */
 import { CommandError, countFrom1, floatIn, SYNTAX, wrongArity } from './command.ts';
 
 /** A blocking command, as the single-key command to try on each key, in order. */
 export interface BlockingCall {
-  /** The name in the command table. */
   readonly name: string;
   readonly keys: readonly string[];
-  /** Returns the arguments after the key. */
   readonly argsFor: (key: string) => readonly string[];
   /** Infinite if the client blocks until there is an item. */
   readonly timeoutMs: number;

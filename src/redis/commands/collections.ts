@@ -1,16 +1,13 @@
-/** Shared by the commands on hashes, sets and sorted sets. */
 import { glob } from '../glob.ts';
 import type { Reply } from '../reply.ts';
 import { type Call, CommandError, numberIn, Options, SYNTAX } from './command.ts';
 
-/** Redis refuses larger counts, since it could not reply to them. */
+/** Redis rejects larger counts, since it could not reply to them. */
 const COUNT_MAX = 2 ** 62;
 /** Maximum reply size if members may repeat: otherwise a short value could yield a reply of any length. */
 export const REPEATED_BYTES_MAX = 1024 * 1024;
 
-/**
- * Draws random members for `SPOP` and similar commands. Without a count, it draws one, if there is one. With a negative count, members may repeat.
- */
+/** Draws random members: one without a count, and possibly repeated ones with a negative count. */
 export function sample<T>(all: readonly T[], count: string | undefined, seed: number): readonly T[] {
   const random = randomFrom(seed);
   const many = count === undefined ? 1 : numberIn(count);
@@ -32,7 +29,7 @@ export function sample<T>(all: readonly T[], count: string | undefined, seed: nu
   return rest.slice(0, length);
 }
 
-/** A pseudorandom generator (mulberry32) with `chance` as its seed, so that commands remain pure functions. */
+/** A seeded pseudorandom generator (mulberry32), so that commands remain pure functions. */
 export function randomFrom(seed: number): () => number {
   let state = Math.floor(seed * 2 ** 32) | 0;
   return () => {
@@ -43,10 +40,7 @@ export function randomFrom(seed: number): () => number {
   };
 }
 
-/**
- * Replies to `HSCAN` and similar commands with all matching members, as the value was read as a whole. So the cursor is always at the end, and
- * `COUNT` is only a hint.
- */
+/** Replies to `HSCAN` and the like with all matching members at once: `COUNT` is only a hint. */
 export function scanReply<T>(
   members: Iterable<readonly [name: string, rest: T]>,
   { args: [, ...options] }: Call,

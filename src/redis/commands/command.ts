@@ -1,11 +1,10 @@
 /**
- * A single-key command is a pure function of the key's entry: it returns a reply and the next entry. The key's coordinator applies it, and the owners
- * agree on the result.
+ * A single-key command is a pure function of the key's entry: it returns a reply and the next entry. The key's
+ * coordinator applies it, and proposes the result in a Paxos round.
  */
 import { Failure, type Reply } from '../reply.ts';
 import type { Entry, Value, ValueType } from '../value.ts';
 
-/** The input of a command, besides the entry. */
 export interface Call {
   /** Byte strings, without the command's name and key. */
   readonly args: readonly string[];
@@ -13,11 +12,10 @@ export interface Call {
   readonly nowMs: number;
   /** A random number in [0, 1), drawn for this call. */
   readonly seed: number;
-  /** Maximum size of a value. Only commands that write at an offset need to check it: all others grow by what they are given. */
+  /** Maximum size of a value. Only writes at an offset must check it: all others grow by what they are given. */
   readonly bytesMax: number;
   /** The expiry of new values whose command names none. Undefined for reads. */
   readonly defaultExpiresMs?: number | undefined;
-  /** See {@link draftOf}. */
   readonly drafts: { latest?: object | undefined };
 }
 
@@ -40,16 +38,12 @@ export interface KeyCommand {
   readonly minArgs: number;
   readonly maxArgs: number;
   readonly isWrite: boolean;
-  /**
-   * Idempotent: applying the command twice has the same effect as applying it once. So it can be one of several steps that may be retried in part.
-   */
+  /** If so, it can be one of several steps that may be retried in part. */
   readonly isIdempotent: boolean;
   readonly apply: Apply;
 }
 
-/** A command on a given key. */
 export interface Step {
-  /** The name in the command table. */
   readonly name: string;
   readonly command: KeyCommand;
   readonly args: readonly string[];
@@ -90,12 +84,10 @@ export function read(
   };
 }
 
-/** Defines a command that changes the key. */
 export function write(minArgs: number, maxArgs: number, apply: Apply): KeyCommand {
   return { minArgs, maxArgs, isWrite: true, isIdempotent: false, apply };
 }
 
-/** Defines an idempotent write. */
 export function put(minArgs: number, maxArgs: number, apply: Apply): KeyCommand {
   return { ...write(minArgs, maxArgs, apply), isIdempotent: true };
 }
@@ -111,8 +103,8 @@ export function asType<T extends ValueType>(
 }
 
 /**
- * Returns a mutable copy of the members. Commands of one batch share it: otherwise each of thousands would copy everything that earlier ones have
- * added. So a command must not modify it before it can no longer fail.
+ * Returns a mutable copy of the members. Commands of one batch share it: otherwise each of thousands would copy
+ * everything that earlier ones have added. So a command must not modify it before it can no longer fail.
  */
 export function draftOf<K, V>(members: ReadonlyMap<K, V>, call: Pick<Call, 'drafts'>): Map<K, V>;
 export function draftOf<T>(members: ReadonlySet<T>, call: Pick<Call, 'drafts'>): Set<T>;
@@ -151,7 +143,6 @@ export function inRange(value: bigint, problem: string): bigint {
 /** Parses a position or a count, where it does not matter that integers beyond 2^53 are rounded. */
 export const numberIn = (text: string | undefined, problem?: string): number => Number(integerIn(text, problem));
 
-/** Parses a count of at least 1. Errors: `problem`. */
 export function countFrom1(text: string | undefined, problem: string): number {
   const count = numberIn(text, problem);
   if (count < 1) throw new CommandError(problem);
@@ -216,7 +207,6 @@ export function stringRangeOf(length: number, start: number, stop: number): read
   return start < 0 && stop < start ? [0, 0] : rangeOf(length, start, Math.max(stop, -length));
 }
 
-/** Parses options: case-insensitive words, some of them followed by a value. */
 export class Options {
   private at = 0;
 
@@ -235,7 +225,6 @@ export class Options {
   }
 }
 
-/** Parses the `COUNT` of `LMPOP` and `ZMPOP`. */
 export function countIn([word, count, ...more]: readonly string[]): number {
   if (word === undefined) return 1;
   if (word.toUpperCase() !== 'COUNT' || count === undefined || more.length > 0) throw new CommandError(SYNTAX);

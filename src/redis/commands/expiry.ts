@@ -1,14 +1,12 @@
-/** Expiry of keys: the times in commands, and the commands themselves. */
 import type { Reply } from '../reply.ts';
 import { type Entry, NEVER } from '../value.ts';
 import { type Apply, type Call, CommandError, inRange, integerIn, type KeyCommands, put, read } from './command.ts';
 
-/** Seconds or milliseconds, from now or since 1970. */
 export type TimeUnit = 'EX' | 'PX' | 'EXAT' | 'PXAT';
 
 export const isTimeUnit = (option: string): option is TimeUnit => ['EX', 'PX', 'EXAT', 'PXAT'].includes(option);
 
-/** Parses the expiry of a new value, in ms since 1970. The argument must be positive. Errors: `ERR invalid expire time`. */
+/** Parses a positive expiry into ms since 1970. Errors: `ERR invalid expire time`. */
 export function timeIn(unit: TimeUnit, text: string, nowMs: number, command: string): number {
   if (integerIn(text) <= 0n) throw new CommandError(invalidTime(command));
   return expiryOf(unit, text, nowMs, command);
@@ -51,7 +49,7 @@ function expire(unit: TimeUnit, command: string): Apply {
   };
 }
 
-/** Parses a condition: `NX` requires that there is no expiry yet, `XX` that there is one, `GT` and `LT` that the new one is later or earlier. */
+/** `NX` requires that there is no expiry yet, `XX` that there is one, `GT` and `LT` a later or earlier one. */
 export function conditionOf(options: readonly string[]): (current: number, next: number) => boolean {
   const all = new Set(options.map((option) => option.toUpperCase()));
   for (const option of all)
@@ -69,7 +67,7 @@ export function conditionOf(options: readonly string[]): (current: number, next:
     );
 }
 
-/** Returns -2 if there is no key, and -1 if it does not expire. A visible key has some time left, whatever the clock skew. */
+/** -2 if there is no key, and -1 if it does not expire. A visible key has time left, whatever the clock skew. */
 function ttlReply(unitMs: number, isFromNow: boolean): (before: Entry | undefined, call: Call) => Reply {
   return (before, { nowMs }) => {
     if (before === undefined) return -2;

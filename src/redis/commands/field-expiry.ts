@@ -1,4 +1,3 @@
-/** Expiry of hash fields. */
 import type { Reply } from '../reply.ts';
 import { type Entry, NEVER } from '../value.ts';
 import {
@@ -72,7 +71,7 @@ function ttlCommand(unitMs: number, isFromNow: boolean): KeyCommand {
   return read(3, ANY_NUMBER, replyOf);
 }
 
-/** Returns for each field -2 if it is missing, 0 if the condition is not met, 1 if the expiry was set, and 2 if the field has thereby expired. */
+/** Returns for each field -2 if it is missing, 0 if the condition fails, 1 if the expiry was set, 2 if it expired. */
 function expire(unit: TimeUnit, command: string): Apply {
   return (before, call) => {
     const [time, ...rest] = call.args;
@@ -110,7 +109,6 @@ function withoutExpired(
   return withFields(before, fields, expiries);
 }
 
-/** `HGETEX KEY [EX SECONDS | ... | PERSIST] FIELDS ...`. */
 function getAndExpire(before: Entry | undefined, call: Call): ReturnType<Apply> {
   const [first = '', time = ''] = call.args;
   const unit = first.toUpperCase();
@@ -129,7 +127,6 @@ function withExpiry(before: Entry | undefined, call: Call, names: readonly strin
   return withoutExpired(before, call, expiries, expiresMs <= call.nowMs ? names : []);
 }
 
-/** `HSETEX KEY [FNX | FXX] [EX SECONDS | ... | KEEPTTL] FIELDS COUNT FIELD VALUE...`. */
 function setAndExpire(before: Entry | undefined, call: Call): ReturnType<Apply> {
   const rest = [...call.args];
   let [condition, unit, expiresMs]: [string, string, number] = ['', '', NEVER];

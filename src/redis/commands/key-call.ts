@@ -3,7 +3,6 @@ import { blockingCallOf, CROSS_SLOT, NO_KEYS } from './blocking-call.ts';
 import { CommandError, countFrom1 } from './command.ts';
 
 export interface KeyCall {
-  /** The name in the command table. */
   readonly name: string;
   /** Undefined if an argument is missing. */
   readonly key: string | undefined;

@@ -1,4 +1,3 @@
-/** Commands on keys of any type. */
 import { Status } from '../reply.ts';
 import { type Entry, storedValue } from '../value.ts';
 import { type Apply, asType, type Call, CommandError, type KeyCommands, put, read, SYNTAX, write } from './command.ts';
@@ -13,7 +12,6 @@ export const KEY_COMMANDS: KeyCommands = {
   EXISTS: read(0, 0, isThere),
   TOUCH: read(0, 0, isThere),
   TYPE: read(0, 0, (before) => new Status(before?.value.type ?? 'none')),
-  /** Returns the encoding that Redis would use for the type. */
   'OBJECT ENCODING': read(0, 0, (before) => {
     if (before === undefined) return null;
     const { type } = before.value;

@@ -88,7 +88,6 @@ function push(add: typeof addLast, isOnlyIfThere = false): Apply {
   };
 }
 
-/** Removes and returns `count` items. */
 function takeFirst(items: string[], count: number): readonly string[] {
   return items.splice(0, count);
 }

@@ -31,7 +31,6 @@ const scoresOf = (entry: Entry | undefined): Scores => asType(entry, 'zset')?.sc
 
 const isBefore = ([a, x]: Ranked, [b, y]: Ranked): boolean => (x === y ? a < b : x < y);
 
-/** Cache of {@link ranked}, for batches of commands on one set. */
 const RANKED = new WeakMap<Scores, readonly Ranked[]>();
 
 function withScores(before: Entry | undefined, scores: Scores): Entry | undefined {
@@ -39,7 +38,6 @@ function withScores(before: Entry | undefined, scores: Scores): Entry | undefine
   return scores.size === 0 ? undefined : changed(before, { type: 'zset', scores });
 }
 
-/** Returns all members in order. */
 export function ranked(entry: Entry | undefined): readonly Ranked[] {
   const scores = scoresOf(entry);
   let all = RANKED.get(scores);
@@ -231,7 +229,7 @@ function rank(isReversed: boolean) {
   };
 }
 
-/** Legacy commands, whose names imply options of `ZRANGE`. */
+/** Older commands of Redis, whose names imply options of `ZRANGE`. */
 function rangeAs(...words: readonly string[]) {
   return (before: Entry | undefined, { args }: Call): Reply => range(before, args, words);
 }
@@ -241,7 +239,6 @@ function range(before: Entry | undefined, args: readonly string[], given: readon
   return rankedReply(found, hasScores);
 }
 
-/** Applies `ZRANGE` with its options. In reverse, the greater bound comes first. */
 export function inRange(
   before: Entry | undefined,
   [from, to, ...rest]: readonly string[],
@@ -288,7 +285,7 @@ function boundIn(text = ''): readonly [score: number, isExclusive: boolean] {
   return [floatIn(isExclusive ? text.slice(1) : text, 'ERR min or max is not a float'), isExclusive];
 }
 
-/** Selects a lexicographical range. `[a` includes the bound, `(a` excludes it, and `-` and `+` are the ends of the set. */
+/** `[a` includes the bound, `(a` excludes it, and `-` and `+` are the ends of the set. */
 function byLex(all: readonly Ranked[], min = '', max = ''): readonly Ranked[] {
   for (const bound of [min, max])
     if (!/^(?:[-+]$|[[(])/.test(bound)) throw new CommandError('ERR min or max not valid string range item');

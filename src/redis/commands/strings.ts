@@ -1,4 +1,3 @@
-/** Commands on strings, and on numbers in them. */
 import { OK } from '../reply.ts';
 import { type Entry, NEVER } from '../value.ts';
 import {
@@ -82,7 +81,6 @@ function set(before: Entry | undefined, { args, nowMs }: Call): ReturnType<Apply
   return [current, entryOf(text, isKept ? before?.expiresMs : expiresMs)];
 }
 
-/** Conditions under which `SET` writes. */
 const CONDITIONS: Readonly<Record<string, (options: Options) => (entry: Entry | undefined) => boolean>> = {
   NX: () => (entry) => entry === undefined,
   XX: () => (entry) => entry !== undefined,

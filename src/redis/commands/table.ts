@@ -12,7 +12,7 @@ import { STRING_COMMANDS } from './strings.ts';
 
 /**
  * All single-key commands, by upper-case name. The key's coordinator applies them, and may run the previous release.
- * So a new command must be refused until every member supports it.
+ * So a new command must be rejected until every member supports it.
  */
 export const COMMANDS_ON_KEYS: ReadonlyMap<string, KeyCommand> = new Map(
   Object.entries({

@@ -1,4 +1,4 @@
-/** Commands that compute a value from several keys, and return or store it. Each key is read separately, without a common snapshot. */
+/** Commands that compute a value from several keys. Each key is read separately, without a common snapshot. */
 import type { SiblingView } from '../../coordinator/api.ts';
 import { asType, CommandError, floatIn, numberIn, Options, SYNTAX, wrongArity } from '../commands/command.ts';
 import { sort } from '../commands/sort.ts';
@@ -42,14 +42,13 @@ export const COMBINATIONS: Readonly<Record<string, ProcedureOf>> = {
   },
 };
 
-/** Defines a command that returns what it computes from the keys. */
 function returning(sources: readonly string[], replyOf: (entries: readonly (Entry | undefined)[]) => Reply): Procedure {
   return { reads: sources, writes: [], run: async (keys) => replyOf((await keys.readAll(sources)).map(entryIn)) };
 }
 
 /**
- * Defines a command that replaces the destination with what it computes from the keys, and returns its size. A destination that is also a source is
- * written with compare-and-set: otherwise concurrent writes to it would be lost.
+ * Defines a command that replaces the destination with what it computes from the keys, and returns its size. A
+ * destination that is also a source is written with compare-and-set: otherwise concurrent writes to it would be lost.
  */
 function storing(target: string, sources: readonly string[], combine: Combine): Procedure {
   return {
@@ -191,7 +190,6 @@ function weightingIn(words: readonly string[], keys: number, operation: Operatio
   return { weighting: { weights, aggregate }, hasScores };
 }
 
-/** `SORT` with `STORE`. */
 function storeSorted([source, ...args]: readonly string[]): Procedure | undefined {
   const at = args.findIndex(
     (word, index) => word.toUpperCase() === 'STORE' && !/^(?:BY|GET)$/i.test(args[index - 1] ?? ''),

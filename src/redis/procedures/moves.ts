@@ -1,4 +1,4 @@
-/** Commands that move or copy a value, or a member of it, from one key to another. While it moves, it is briefly in both, and never in neither. */
+/** Commands that move or copy a value or member between keys. A moving one is briefly in both, never in neither. */
 import type { SiblingView } from '../../coordinator/api.ts';
 import { type Dot, sameDot } from '../../core/causality/dot.ts';
 import { UNLIMITED } from '../../core/cluster/bucket-properties.ts';
@@ -54,8 +54,8 @@ const contentOf = (found: SiblingView): Content => ({ ...found, ttlMs: found.exp
 const ifUnchanged = (found: Found): Condition => sameValue(found?.dot);
 
 /**
- * Writes the destination, then the source, each with compare-and-set. If another client has moved the source first, the destination gets its old
- * content back. So if two clients move a value to different keys, only one of them succeeds.
+ * Writes the destination, then the source, each with compare-and-set. If another client has moved the source first, the
+ * destination gets its old content back. So if two clients move a value to different keys, only one of them succeeds.
  */
 async function move(
   keys: KeyAccess,
@@ -99,7 +99,6 @@ function withMember([from, to]: KeyPair, member: string) {
 
 const membersOf = (found: Found): Set<string> => new Set(found && asType(entryOf(found, 0), 'set')?.members);
 
-/** Returns the new set with the expiry of the previous one. */
 function contentWith(before: Found, members: ReadonlySet<string>): Content {
   const expiry = before === undefined ? {} : { ttlMs: before.expiresMs ?? UNLIMITED };
   return { ...storedValue({ type: 'set', members }), meta: [], ...expiry };

@@ -1,6 +1,6 @@
 /**
- * Commands that write one key after they have read others. Each key changes atomically, but not all of them together: other clients may see
- * intermediate states. The connection executes nothing else meanwhile.
+ * Commands that write one key after they have read others. Each key changes atomically, but not all of them together:
+ * other clients may see intermediate states. The connection executes nothing else meanwhile.
  */
 import type { SiblingView, WriteResult } from '../../coordinator/api.ts';
 import { DELETE } from '../../core/key-change.ts';
@@ -17,14 +17,14 @@ import { tooLong } from '../update.ts';
 import type { StoredValue } from '../value.ts';
 
 export interface Procedure {
-  /** The keys by the right that they require. A key that is read and written is in both lists. */
+  /** The keys by the permission that they require. A key that is read and written is in both lists. */
   readonly reads: readonly string[];
   readonly writes: readonly string[];
   /** Errors: {@link CommandError}, `StoreError`. */
   run(keys: KeyAccess): Promise<Reply>;
 }
 
-/** `args` as the client sent them. Undefined if this form of the command has one key. Errors: {@link CommandError}. */
+/** Undefined if this form of the command has one key. Errors: {@link CommandError}. */
 export type ProcedureOf = (args: readonly string[], name: string) => Procedure | undefined;
 
 export interface Content extends StoredValue {
@@ -52,11 +52,9 @@ export async function runProcedure(
   }
 }
 
-/** Maximum number of concurrent reads. */
 const READS_AT_ONCE = 64;
 const READ_BYTES_MAX = 64 * 1024 * 1024;
 
-/** Access to the keys of one procedure, within the timeout of one request. */
 export class KeyAccess {
   /** Since the first write, an error no longer means that nothing was changed. */
   private hasWritten = false;

@@ -1,4 +1,3 @@
-/** A Lua script as a single-key command, like all others (`commands/command.ts`). */
 import { createHash } from 'node:crypto';
 import { randomFrom } from '../commands/collections.ts';
 import {
@@ -71,7 +70,7 @@ export const sha1 = (text: string): string => createHash('sha1').update(text, 'l
 let lua: LuaMachine | undefined;
 const budget = new StepBudget();
 
-/** As in Redis, a script that fails keeps its earlier changes. Errors: {@link CommandError} if it exceeds a limit; then nothing changes. */
+/** As in Redis, a failing script keeps its changes. Errors: {@link CommandError} at a limit, which discards them. */
 export function runScript({ text, key, args, ...script }: Script, before: Entry | undefined, call: CallEnv): Outcome {
   lua ??= loadLua();
   const { code, flags } = bodyOf(text);

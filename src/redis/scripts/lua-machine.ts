@@ -1,6 +1,6 @@
 /**
- * The Lua interpreter of Redis, as WebAssembly. It has access only to its host, and starts each script with identical memory. So the same script with
- * the same arguments has the same result on every node, whatever ran before.
+ * The Lua interpreter of Redis, as WebAssembly. It has access only to its host, and starts each script with identical
+ * memory. So the same script with the same arguments has the same result on every node, whatever ran before.
  */
 import { LOAD, luaFile, PROTECTED, preludeChunks } from './lua-prelude.ts';
 import { encodeArgs } from './lua-values.ts';
@@ -10,14 +10,13 @@ import { Instance, Module, type WasmModule } from './web-assembly.ts';
 
 /** The functions that scripts call. An exception ends the script immediately: no script can catch it. */
 export interface LuaHost {
-  /** Handles `redis.call`. The arguments are only valid during the call. They and the reply are encoded as in lua-values.ts. */
+  /** Handles `redis.call`. The arguments are valid only during the call. See lua-values.ts for the encoding. */
   call(args: Buffer): Buffer;
   /** Called when the script selects replies in RESP3, or in RESP2 again. */
   setVersion(version: number): void;
   sha1(text: Buffer): string;
 }
 
-/** The script has exceeded its step limit. */
 export class OutOfSteps extends Error {}
 
 /** Lua has tried to end the process, as it does after an error outside of the script. */
@@ -53,7 +52,6 @@ const JUMP = new Error('a jump within Lua');
 const WITH_OS = 2;
 /** Offset of a Lua table's `readonly` flag, an extension by Redis. */
 const FLAG_OFFSET = 8;
-/** Size of the stack of C, which grows downwards. */
 const STACK_BYTES = 64 * 1024;
 /** The lowest part of that stack, which must stay unused. It is larger than the frames of recursive functions. */
 const GUARD = new Uint8Array(4096);
@@ -111,8 +109,8 @@ export class LuaMachine {
   }
 
   /**
-   * Runs the script. `steps` is its limit. Returns its reply and the steps that are left. Errors: {@link OutOfSteps}, those of the host, and others
-   * if it exceeds the limits of the machine.
+   * Runs the script. `steps` is its limit. Returns its reply and the steps that are left. Errors: {@link OutOfSteps},
+   * those of the host, and others if it exceeds the limits of the machine.
    */
   run(text: Uint8Array, args: Uint8Array, keys: number, steps: number, host: LuaHost | undefined) {
     const counter = this.exports[STEPS];
@@ -130,7 +128,6 @@ export class LuaMachine {
     }
   }
 
-  /** Charges the script for work that the host does. */
   charge(steps: number): void {
     const counter = this.exports[STEPS];
     counter.value = Math.max(0, Math.floor(counter.value - steps));
@@ -170,10 +167,7 @@ export class LuaMachine {
     for (const flag of flags) flag[0] = 1;
   }
 
-  /**
-   * Restores the initial memory, so that nothing of the last script is left, even where no script should be able to read it. The blocks that it used
-   * are contiguous.
-   */
+  /** Restores the initial memory, so that nothing of the last script is left. The blocks it used are contiguous. */
   private clean(): void {
     const memory = new Uint8Array(this.exports.memory.buffer);
     memory.set(this.fresh);

@@ -3,7 +3,6 @@ import { readFileSync } from 'node:fs';
 import { REDIS_VERSION } from '../redis-version.ts';
 import { DEPTH_MAX } from './lua-values.ts';
 
-/** Reads a file of the folder `lua`, which the build copies. */
 export const luaFile = (name: string): Buffer => readFileSync(new URL(`lua/${name}`, import.meta.url));
 
 /** Returns the `ARGV` of {@link LOAD} for each file, in order. */

@@ -1,6 +1,6 @@
 /**
- * The format in which the interpreter exchanges replies and arguments: a type byte, a length or count of four bytes, then the content. It is written
- * as byte strings, as everywhere in this folder.
+ * The format in which the interpreter exchanges replies and arguments: a type byte, a length or count of four bytes,
+ * then the content. It is written as byte strings, as everywhere in this folder.
  */
 import {
   BigNumber,
@@ -58,7 +58,6 @@ const part = (kind: number, length: number, content = ''): string =>
   String.fromCharCode(kind) + wordOf(length) + content;
 const text = (kind: number, content: string): string => part(kind, content.length, content);
 
-/** Encodes a reply of `redis.call` for a script that has selected this protocol version. */
 export function encodeForLua(reply: Reply, version: number): string {
   if (typeof reply === 'string') return text(KIND.string, reply);
   if (typeof reply === 'number' || typeof reply === 'bigint') {
@@ -85,7 +84,6 @@ export function encodeForLua(reply: Reply, version: number): string {
   return part(KIND.list, reply.length, all(reply));
 }
 
-/** The error that has ended a script. */
 export class ScriptError {
   constructor(
     readonly text: string,

@@ -1,13 +1,14 @@
 /**
- * Instruments a WebAssembly module with a step counter ("fuel"), so that any of its loops can be stopped. A hook of the Lua interpreter would not do:
- * a pattern may match for hours without reaching it, and a script can catch the error that it raises.
+ * Instruments a WebAssembly module with a step counter ("fuel"), so that any of its loops can be stopped. A hook of the
+ * Lua interpreter would not do: a pattern may match for hours without reaching it, and a script can catch the error
+ * that it raises.
  *
- * Every function and every iteration of a loop begins by decrementing the exported global {@link STEPS}, and traps if none are left. Copying or
- * filling memory costs a step per {@link BYTES_PER_STEP}. So a program stops at the same point on every machine.
+ * Every function and every iteration of a loop begins by decrementing the exported global {@link STEPS}, and traps if
+ * none are left. Copying or filling memory costs a step per {@link BYTES_PER_STEP}. So a program stops at the same
+ * point on every machine.
  */
 import { invariant } from '../../core/invariant.ts';
 
-/** The name of the exported 32-bit counter. */
 export const STEPS = 'steps';
 const BYTES_PER_STEP = 64;
 
@@ -57,7 +58,6 @@ class Source {
     return this.bytes[this.at++] ?? 0;
   }
 
-  /** Reads a number of variable length (LEB128). */
   number(): number {
     let value = 0;
     for (let shift = 0; ; shift += 7) {
@@ -96,7 +96,6 @@ class Output {
     this.length += to - from;
   }
 
-  /** Adds what `write` writes, preceded by its length. */
   sized(write: () => void): void {
     const start = this.length;
     this.length += LENGTH_BYTES;
@@ -196,7 +195,7 @@ class MeteredCode {
     out.sized(() => this.charged(MEMORY_FILL, 0));
   }
 
-  /** Emits a function that replaces an instruction on memory, and charges for as many bytes as its third parameter says. */
+  /** Emits a function that replaces a memory instruction, and charges for the bytes in its third parameter. */
   private charged(...instruction: readonly number[]): void {
     const { out, steps } = this;
     out.add(0, OP.getGlobal, ...steps, OP.getLocal, 2, OP.i32, Math.log2(BYTES_PER_STEP), OP.shiftRight);

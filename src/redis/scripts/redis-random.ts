@@ -32,7 +32,6 @@ const REPLACEMENTS = [
   },
 ];
 
-/** Returns the code of one of the interpreter's functions, changed if it belongs to the generator. */
 export function withRedisRandom(code: Buffer): Buffer {
   for (const { musl, redis } of REPLACEMENTS) {
     const at = code.indexOf(musl);
@@ -41,7 +40,6 @@ export function withRedisRandom(code: Buffer): Buffer {
   return code;
 }
 
-/** Encodes a number that is not negative as signed LEB128. */
 function signedLeb(value: bigint): readonly number[] {
   return value < 0x40n ? [Number(value)] : [Number(value & 0x7fn) | 0x80, ...signedLeb(value >> 7n)];
 }

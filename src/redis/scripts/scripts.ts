@@ -9,8 +9,8 @@ const BYTES_MAX = 16 * 1024 * 1024;
 const ENTRY_BYTES = 200;
 
 /**
- * The script cache of a node. Clients send a text once, and then only its hash. Other nodes do not know the hash, and clients send them the text
- * again, as after a restart of Redis.
+ * The script cache of a node. Clients send a text once, and then only its hash. Other nodes do not know the hash, and
+ * clients send them the text again, as after a restart of Redis.
  */
 export class Scripts {
   /** By hash, oldest first: the order of eviction. */

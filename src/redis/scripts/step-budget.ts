@@ -1,6 +1,6 @@
 /**
- * Limits how long scripts block the event loop, which all requests share. A token bucket: scripts of usual length take nothing from it, and long ones
- * share about a tenth of the node's time. A step is a call or a loop iteration in the interpreter, so a Lua instruction takes several.
+ * Limits how long scripts block the event loop, by a token bucket: usual scripts take nothing from it, and long ones
+ * share about a tenth of the node's time. A step is a call or a loop iteration in the interpreter.
  */
 export class StepBudget {
   private left = STEPS_MAX;
@@ -26,8 +26,5 @@ export class StepBudget {
 export const STEPS_MAX = 12_500_000;
 /** Steps that every script may take, about 8 ms. Locks and rate limits take a twentieth of them. */
 const STEPS_FREE = 750_000;
-/**
- * Refill rate. A processor executes 100,000 steps per ms. The rate must be far lower, or the bucket refills while a long script runs on a busy
- * machine.
- */
+/** Refill rate. Far below a processor's 100,000, or the bucket would refill during a script on a busy machine. */
 const STEPS_PER_MS = 10_000;

@@ -1,4 +1,4 @@
-/** Types for the part of WebAssembly that scripts need. Those of Node.js 20 lack it, and those of browsers would bring the whole DOM. */
+/** The types of WebAssembly that scripts need. Node.js 20 lacks them, and the browser's bring the whole DOM. */
 export interface WasmModule {
   readonly isModule: true;
 }
