@@ -82,7 +82,7 @@ const command = z.discriminatedUnion('kind', [
     start: text,
     attempts: z.array(text),
     addresses,
-    /** Missing in those of release 0.1.0. */
+    /** Legacy: release 0.1.0 omits it. The default can go when its Raft logs need not be read. */
     protocol: natural.default(0),
   }),
   z.strictObject({ kind: z.literal('readmit'), member: text, replaces: text, store: text }),
@@ -99,7 +99,7 @@ const command = z.discriminatedUnion('kind', [
       ttl: text.exactOptional(),
       valueBytes: natural.exactOptional(),
     }),
-    /** Missing in those of release 0.1.0. */
+    /** HLC timestamp. Legacy: release 0.1.0 omits it. The default can go when its Raft logs need not be read. */
     stamp: natural.default(0),
     stage: z.enum(['closed', 'opened']).exactOptional(),
   }),
@@ -153,22 +153,20 @@ export function decodeCommand(bytes: Uint8Array): Command {
   return parsed.data as unknown as Command;
 }
 
-/** Fields that states of earlier releases lack. */
-type Added = 'lastNumber' | 'target' | 'waiting' | 'staged' | 'access';
+/** Legacy: fields that older snapshots lack. The defaults in decodeState can go when those need not be read. */
+type LaterFields = 'lastNumber' | 'target' | 'waiting' | 'staged' | 'access';
 
 /** Incremented when releases that know only the format before cannot read a state any more. */
 const STATE_FORMAT = 1;
 
-/** Maps are encoded as lists. */
+/** Maps are encoded as lists. Legacy: release 0.1.0 also omits `format`, `retirements` and each member's `protocol`. */
 interface PackedState
-  extends Omit<ClusterState, 'buckets' | 'proposals' | 'retirements' | 'members' | Added>,
-    Partial<Pick<ClusterState, Added>> {
-  /** Missing in the states of release 0.1.0. */
+  extends Omit<ClusterState, 'buckets' | 'proposals' | 'retirements' | 'members' | LaterFields>,
+    Partial<Pick<ClusterState, LaterFields>> {
   readonly format?: number;
   readonly members: readonly (Omit<Member, 'protocol'> & Partial<Pick<Member, 'protocol'>>)[];
   readonly buckets: readonly (readonly [string, BucketRecord])[];
   readonly proposals: readonly (readonly [NodeId, AppliedProposal])[];
-  /** Missing in the states of release 0.1.0. */
   readonly retirements?: readonly (Omit<Retirement, 'entries'> & { readonly entries: Uint8Array })[];
 }
 

@@ -6,7 +6,7 @@ import type { LogIndex, MemberNumber, NodeId } from '../core/ids.ts';
 import { FatalError } from '../errors.ts';
 import type { MetaChange, Random, Store } from '../ports.ts';
 import { PROTOCOL_VERSION } from '../protocol.ts';
-import { clusterStateIn, RaftStorage } from './raft-storage.ts';
+import { upgradeLegacyIdentity } from './legacy-folder.ts';
 import { incompatibleMember } from './skipped-release.ts';
 
 /** The format of a data folder. */
@@ -22,10 +22,8 @@ interface FolderFormat {
 const FORMAT: FolderFormat = { format: 4, readFrom: '0.5.0', protocol: 16 };
 /** The latest format that this release reads. A folder gets it once all members read it. */
 const LATEST_FORMAT: FolderFormat = FORMAT;
-/** From this format on, tombstones may be stored apart from values, where earlier releases do not find them. */
+/** Legacy: earlier formats store tombstones with values. Can go when folders before format 4 need not open. */
 const FIRST_WITH_TOMBSTONES_APART = 4;
-/** The format of release 0.1.0. No node can return to that while the others run. */
-const FORMAT_1 = 1;
 
 type StoredFormat = Pick<StoreIdentity, 'format' | 'readFrom'>;
 
@@ -123,7 +121,7 @@ export class DataFolder {
     const identity =
       found === undefined
         ? { ...formatOf(FORMAT), ...expected, store: nonce(random) }
-        : withClusterId(store, found.format === FORMAT_1 ? { ...found, ...formatOf(FORMAT) } : found);
+        : upgradeLegacyIdentity(store, found, formatOf(FORMAT));
     if (identity !== found) await store.durable(store.applyMeta([identityRecord(identity)]), 'flush');
     this.setIdentity(identity);
   }
@@ -282,14 +280,6 @@ export function identityRecord(identity: StoreIdentity): MetaChange {
 function recordIn<T>(store: Pick<Store, 'meta'>, key: string): T | undefined {
   const bytes = store.meta(key);
   return bytes === undefined ? undefined : unpack(bytes);
-}
-
-/** Release 0.1.0 kept the cluster's id in the cluster state alone. */
-function withClusterId(store: Store, identity: StoreIdentity): StoreIdentity {
-  if (identity.clusterId !== undefined) return identity;
-  const stored = new RaftStorage(store).load();
-  const state = stored === undefined ? undefined : clusterStateIn(stored, stored.hardState.commit);
-  return state === undefined ? identity : { ...identity, clusterId: state.clusterId, recoveries: [] };
 }
 
 function nonce(random: Random): string {

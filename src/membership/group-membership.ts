@@ -271,7 +271,7 @@ export class GroupMembership {
     const { folder } = this;
     const { self, store, onState, onFatal } = this.options;
     const { clusterId } = folder.clusterIdentity;
-    // Release 0.1.0 has bootstrapped the metadata group, and was stopped before it had created the cluster.
+    // Legacy: release 0.1.0 bootstrapped the group and stopped before creating the cluster. Goes with legacy-folder.ts.
     if (clusterId === undefined) {
       const cluster = { clusterId: state.clusterId, recoveries: [], partitions: state.ownership.length };
       store.applyMeta(folder.join({ ...cluster, members: folder.members }));

@@ -40,7 +40,7 @@ const FLAGS = [
  * ```
  * [u8 flags][u32 0][0][wall clock in ms][monotonic clock in ms][slowWritesMs][loopDelayMs]
  * ```
- * The zeros are unused. Nodes of release 0.5.0 skip two numbers there.
+ * Legacy: the two zeros are unused, but release 0.5.0 skips them. They can go with a new protocol version.
  *
  * All nodes send heartbeats when the metadata group's leader does. So a node wakes up once for those of all others, not once for each, and its reply
  * to the leader's Raft message goes into the same packet.

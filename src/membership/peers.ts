@@ -10,7 +10,7 @@ export interface PeersDeps {
   readonly clock: Clock;
 }
 
-/** Records of release 0.1.0 have no addresses. */
+/** Legacy: records of release 0.1.0 have no addresses. Goes with legacy-folder.ts. */
 export type KnownNode = { readonly id: NodeId } & Partial<Addresses>;
 
 type RpcAddress = Pick<Addresses, 'host' | 'rpc'>;

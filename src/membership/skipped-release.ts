@@ -1,6 +1,7 @@
 /**
- * Protects a cluster that skips a release. This release refuses nodes from before the previous one. But a node of the
- * previous release works with both, and would replicate the writes of this node to one that misreads them.
+ * Protects a cluster that skips a release. This release rejects nodes older than the previous one. But a node of the
+ * previous release works with both, and would replicate this node's writes to one that misreads them. Every rolling
+ * upgrade has this risk, so this file stays.
  */
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import { olderMember } from '../core/cluster/member-status.ts';

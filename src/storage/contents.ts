@@ -44,7 +44,7 @@ export class Contents {
   private readonly clocks = new Map<Partition, DotSet>();
   private active = new Memtable();
   private frozen: Memtable | undefined;
-  /** Whether new tombstones are stored apart from values in the state table. Reads find the others too. */
+  /** Legacy: false before folder format 4, which stored tombstones with values. Can go when those need not open. */
   private areTombstonesApart: boolean;
   /** The place of the key that was read or changed last. A key is read just before it is changed, so this saves a lookup. */
   private last: { readonly partition: Partition; readonly key: ObjectKey; readonly region: Region } | undefined;
