@@ -4,12 +4,13 @@ import type { MetaChange, Sequence, Store } from '../ports.ts';
 
 /** Exists while the data folder lacks data. */
 interface CatchUpRecord {
-  /** All partitions must resync, except those in `closed`. */
+  /** Every partition must resync, except those in `closed`. */
   readonly all: boolean;
+  /** Partitions that have caught up. */
   readonly closed: readonly Partition[];
   /** Partitions that must resync in any case. */
   readonly lost: readonly Partition[];
-  /** For each partition, the owners with which it has completed an exchange since. */
+  /** Per partition, the owners with which it has synced since. */
   readonly done: readonly (readonly [Partition, readonly MemberNumber[]])[];
   /** Owners that an operator has declared lost. */
   readonly excepted: readonly MemberNumber[];
@@ -21,12 +22,12 @@ const NOTHING: CatchUpRecord = { all: false, closed: [], lost: [], done: [], exc
 const CATCH_UP = 'catch-up';
 
 /**
- * Which partitions of this data folder must catch up (resync) before they are served (rule C8): all of them after the folder was emptied or restored
- * from a copy, one after its data was damaged.
+ * Which partitions of this data folder must catch up (resync) before they are served (C8): all of them after the folder
+ * was emptied or restored from a copy, one after its data was damaged.
  *
- * A partition has caught up when it has completed an exchange with *every* other owner, begun after the loss. With w = 2 of 3, a write may
- * have been acknowledged by this node and one other owner. Until an exchange with that owner, a read with r = 2 of this node and the third
- * one would miss the write.
+ * A partition has caught up when it has completed a sync with *every* other owner, begun after the loss. With w = 2 of
+ * 3, a write may have been acknowledged by this node and one other owner. Until a sync with that owner, a read with r =
+ * 2 of this node and the third one would miss the write.
  *
  * In the log each record follows the data that it describes, so it is never durable before them.
  */
@@ -37,23 +38,21 @@ export class CatchUp {
     this.reload();
   }
 
-  /** Makes all partitions catch up. `unexamined`: see {@link CatchUp.isUnexamined}. */
+  /** Marks all partitions for catch-up. `unexamined`: see {@link CatchUp.isUnexamined}. */
   static ofWholeFolder(unexamined: boolean): MetaChange {
     return { key: CATCH_UP, value: pack({ ...NOTHING, all: true, unexamined }) };
   }
 
-  /** Nothing to catch up with, since no other folder of the cluster has more data. It must still be examined. */
+  /** No catch-up, since no other folder of the cluster has more data. The folder must still be examined. */
   static ofRestoredCluster(): MetaChange {
     return { key: CATCH_UP, value: pack({ ...NOTHING, unexamined: true }) };
   }
 
-  /** Reloads the record. Call it when others have written it. */
   reload(): void {
     const bytes = this.store.meta(CATCH_UP);
     this.stored = bytes === undefined ? NOTHING : unpack(bytes);
   }
 
-  /** Whether the partition has to catch up. */
   isPending(partition: Partition): boolean {
     const { all, closed, lost } = this.stored;
     return (all && !closed.includes(partition)) || lost.includes(partition);
@@ -63,12 +62,12 @@ export class CatchUp {
     return this.stored === NOTHING;
   }
 
-  /** Whether the folder must be examined, under its first grant, before its data is compared with other owners' or written to. */
+  /** Whether the folder must be examined, in its first incarnation, before it is synced or written to. */
   get isUnexamined(): boolean {
     return this.stored.unexamined === true;
   }
 
-  /** Call it when the cluster knows a later folder of this node than the one that {@link CatchUp.ofRestoredCluster} was written for. */
+  /** Call it when the cluster knows a later folder of this node than that of {@link CatchUp.ofRestoredCluster}. */
   markOutdated(): Sequence {
     return this.isDone || this.stored.all ? 0 : this.save({ ...NOTHING, all: true, unexamined: true });
   }
@@ -77,7 +76,6 @@ export class CatchUp {
     return this.save({ ...this.stored, unexamined: false });
   }
 
-  /** Owners that an operator has declared lost. */
   get excepted(): readonly MemberNumber[] {
     return this.stored.excepted;
   }
@@ -86,7 +84,6 @@ export class CatchUp {
     return this.syncedWith(partition).includes(owner);
   }
 
-  /** Notes that the partitions have received everything from the owner. */
   synced(partitions: readonly Partition[], owner: MemberNumber): Sequence {
     const lacking = partitions.filter((partition) => !this.hasSynced(partition, owner));
     if (lacking.length === 0) return 0;
@@ -94,7 +91,6 @@ export class CatchUp {
     return this.save({ ...this.stored, done: [...this.doneExcept(lacking), ...more] });
   }
 
-  /** Notes that the partitions have caught up. */
   complete(partitions: readonly Partition[]): Sequence {
     const { all, closed, lost } = this.stored;
     return this.save({
@@ -105,18 +101,16 @@ export class CatchUp {
     });
   }
 
-  /** Ends the catch-up if all partitions that this node owns have caught up. */
   endIfComplete(owned: readonly Partition[]): void {
     if (!this.isDone && !owned.some((partition) => this.isPending(partition))) this.save(NOTHING);
   }
 
-  /** An operator declares the owner lost: reads may miss writes that only it has beside this node. */
+  /** Stops waiting for an owner that was declared lost. Reads may miss writes that only it and this node had. */
   except(owner: MemberNumber): Sequence {
     const { excepted } = this.stored;
     return excepted.includes(owner) ? 0 : this.save({ ...this.stored, excepted: [...excepted, owner] });
   }
 
-  /** Notes that the partition has lost data, and must catch up. */
   markLost(partition: Partition): Sequence {
     const { closed, lost } = this.stored;
     return this.save({

@@ -1,4 +1,4 @@
-/** Encodes commands and the cluster state: Raft's log entries and snapshots, which other nodes and later releases read. */
+/** Encodes Raft's log entries (commands) and snapshots (cluster state), which later releases read too. */
 import { pack, unpack } from 'msgpackr';
 import { z } from 'zod';
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
@@ -17,7 +17,7 @@ import { invariant } from '../core/invariant.ts';
 import { LEVEL_WORDS } from '../core/quorum/quorum-spec.ts';
 import { FatalError, messageOf } from '../errors.ts';
 
-/** The maximum size of a command. The largest cluster that a configuration can describe fits. Retirements are kept below half of it. */
+/** Fits the largest cluster that a configuration can describe. Retirements stay below half of it. */
 export const COMMAND_BYTES_MAX = 4 * 1024 * 1024;
 
 const text = z.string().max(256);
@@ -27,7 +27,7 @@ const member = positive.max(2 ** 20 - 1);
 const port = positive.max(65_535);
 const level = z.union([positive.max(64), z.enum(LEVEL_WORDS)]);
 const settings = z.strictObject({ r: level, w: level, durability: z.enum(['flush', 'os']) });
-/** A setting that stays as it is must be missing. One that is present but undefined would be removed. */
+/** An unchanged setting must be absent: one that is undefined would be removed. */
 const changed = z.strictObject({
   r: level.exactOptional(),
   w: level.exactOptional(),
@@ -73,9 +73,11 @@ const command = z.discriminatedUnion('kind', [
     settings,
     members: z.array(z.strictObject({ ...newNode, number: member })),
     ownership: z.array(z.array(member)),
+    /** Secured. */
     isClosed: z.literal(true).exactOptional(),
   }),
   z.strictObject({
+    /** Requests an incarnation. */
     kind: z.literal('grant'),
     member: text,
     store: text,
@@ -109,6 +111,7 @@ const command = z.discriminatedUnion('kind', [
     member,
     floor: positive.max(2 ** 32 - 1),
     entries: z.instanceof(Uint8Array).transform(decodeEntries),
+    /** Each member's incarnation. */
     lives: z.array(z.strictObject({ member, grant: natural })),
   }),
   z.strictObject({ kind: z.literal('introduce'), node: z.strictObject({ ...newNode, machine, store: text }) }),
@@ -170,7 +173,6 @@ interface PackedState
   readonly retirements?: readonly (Omit<Retirement, 'entries'> & { readonly entries: Uint8Array })[];
 }
 
-/** `state` is undefined while there is no cluster. */
 export function encodeState(state: ClusterState | undefined): Uint8Array {
   if (state === undefined) return pack(null);
   const { buckets, proposals, retirements } = state;
@@ -184,10 +186,7 @@ export function encodeState(state: ClusterState | undefined): Uint8Array {
   return pack(packed);
 }
 
-/**
- * Does not validate the data: a snapshot comes, with a checksum, from this node's disk or from the leader.
- * Errors: FatalError (2) if only later releases can read it.
- */
+/** Trusts the data, since snapshots have a checksum. Errors: FatalError (2) if only later releases can read it. */
 export function decodeState(bytes: Uint8Array): ClusterState | undefined {
   const packed = unpackOrFail(bytes) as PackedState | null;
   if (packed === null) return undefined;
@@ -207,7 +206,6 @@ export function decodeState(bytes: Uint8Array): ClusterState | undefined {
   };
 }
 
-/** The error for data of a later release. */
 export function cannotRead(what: string, options?: ErrorOptions): FatalError {
   return new FatalError(`this release cannot read ${what}: install the release that the other nodes run`, 2, options);
 }

@@ -9,12 +9,10 @@ import { PROTOCOL_VERSION } from '../protocol.ts';
 import { upgradeLegacyIdentity } from './legacy-folder.ts';
 import { incompatibleMember } from './skipped-release.ts';
 
-/** The format of a data folder. */
 interface FolderFormat {
   readonly format: number;
-  /** The first release that can read it. Earlier ones refuse the folder. */
+  /** The first release that can read it. Earlier ones reject the folder. */
   readonly readFrom: string;
-  /** The latest protocol version of that release. */
   readonly protocol: number;
 }
 
@@ -34,23 +32,22 @@ export interface StoreIdentity {
   readonly readFrom?: string;
   readonly cluster: string;
   readonly node: NodeId;
-  /** The cluster's number of partitions. Missing until the node has found its cluster, unless its configuration has it. */
+  /** Missing until the node has found its cluster, unless it is configured. */
   readonly partitions?: number;
   /** The folder's id, drawn at its first use. The metadata group knows each member's folder by it. */
   readonly store: string;
-  /** See `ClusterIdentity`. Folders of release 0.1.0 lack it until their next start. */
+  /** See `ClusterIdentity`. Missing until the folder has joined a cluster. */
   readonly clusterId?: string;
   readonly recoveries?: readonly number[];
 }
 
 /**
- * What a node has to know of a member before it has the cluster state. `store` is empty if its data folder is not known. Records of release 0.1.0
- * have no addresses. Zone, weight and machine are there while the cluster is created.
+ * A member as known before the cluster state is. `store` is empty if its data folder is unknown. Addresses may be
+ * missing. Zone, weight and machine are set while the cluster is created.
  */
 export type RaftMember = Pick<Member, 'id' | 'number' | 'raft' | 'store'> &
   Partial<Addresses & Pick<Member, 'zone' | 'weight' | 'machine'>>;
 
-/** The cluster that a node has joined, as its data folder keeps it. */
 export interface FolderCluster {
   readonly clusterId: string;
   readonly recoveries: readonly number[];
@@ -59,11 +56,11 @@ export interface FolderCluster {
 }
 
 interface Starts {
-  /** The grant of the last start that is known to have got one; 0: none. */
+  /** The incarnation of the last start that is known to have got one; 0 if none. */
   readonly grant: number;
   /** The nonces of that start and of all later ones. */
   readonly attempts: readonly string[];
-  /** The nonces of earlier starts, which an uncommitted log entry may still name. Missing in folders of release 0.1.0. */
+  /** The nonces of earlier starts, which an uncommitted log entry may still name. */
   readonly former?: readonly string[];
 }
 
@@ -80,11 +77,11 @@ const ATTEMPTS_MAX = 256;
 export interface DataFolderDeps {
   readonly store: Store;
   readonly random: Random;
-  /** Called when the cluster of the folder becomes known, and when it changes. `isConfirmed`: by a grant. */
+  /** Called when the folder's cluster becomes known or changes. `isConfirmed`: the node has an incarnation. */
   readonly onClusterIdentity: (clusterIdentity: ClusterIdentity, isConfirmed: boolean) => void;
 }
 
-/** The records of a data folder about its node: its identity, its latest starts, and the members of the metadata group. */
+/** What a data folder records about its node: its identity, latest starts, and the metadata group's members. */
 export class DataFolder {
   private identity: StoreIdentity | undefined;
   private starts: Starts;
@@ -98,10 +95,7 @@ export class DataFolder {
     this.setMembers(recordIn(deps.store, FOUNDERS) ?? []);
   }
 
-  /**
-   * Gives a new folder its identity, durably. `partitions` is undefined if the configuration does not say it. Errors: FatalError (2) if the
-   * folder belongs to another node or cluster.
-   */
+  /** Durably gives a new folder its identity. Errors: FatalError (2) if it belongs to another node or cluster. */
   async claim(
     node: NodeId,
     { cluster, partitions }: { readonly cluster: string; readonly partitions: number | undefined },
@@ -126,7 +120,7 @@ export class DataFolder {
     this.setIdentity(identity);
   }
 
-  /** Makes the metadata group treat the folder as another one, even if it knows no later start, and each time that the backup is used. */
+  /** Gives the folder a new id each time a backup is used, even if the metadata group knows no later start. */
   private async claimBackup(found: StoreIdentity): Promise<void> {
     const { store, random } = this.deps;
     const { identity, changes } = newIdentity(found, random);
@@ -171,7 +165,6 @@ export class DataFolder {
     return { clusterId, recoveries };
   }
 
-  /** The node's member number in the folder's cluster. Undefined if the folder has not joined one. */
   get number(): MemberNumber | undefined {
     return this.members.find(({ id }) => id === this.claimed.node)?.number;
   }
@@ -188,7 +181,7 @@ export class DataFolder {
     return [identityRecord(this.claimed), foundersRecord(members)];
   }
 
-  /** Makes the metadata group treat this as a new folder. The records must be written in one change with the removal of the Raft state. */
+  /** Gives the folder a new id. Write the records atomically with the removal of the Raft state. */
   renew(): readonly MetaChange[] {
     const { identity, changes } = newIdentity(this.claimed, this.deps.random);
     this.starts = NO_STARTS;
@@ -196,24 +189,24 @@ export class DataFolder {
     return changes;
   }
 
-  /** Records a new start, durably, before any other node is told. `attempts`: see IncarnationCommand. */
+  /** Durably records a new start, before any other node learns of it. `attempts`: see IncarnationCommand. */
   async beginStart(): Promise<{ readonly start: string; readonly attempts: readonly string[] }> {
     const start = nonce(this.deps.random);
     const { attempts: earlier } = this.starts;
-    // The first attempt is the last start that is known to have got a grant: it must be kept.
+    // The first attempt is the last start that is known to have got an incarnation: it must be kept.
     const attempts = [...earlier.slice(0, 1), ...earlier.slice(1).slice(2 - ATTEMPTS_MAX), start];
     await this.saveStarts({ ...this.starts, attempts });
     return { start, attempts: earlier };
   }
 
-  /** Records that the start got its grant, so no earlier one can get any. */
+  /** Records that the start got its incarnation, so no earlier one can get any. */
   async recordIncarnation(start: string, incarnation: LogIndex): Promise<void> {
     const { attempts, former = [] } = this.starts;
-    const ended = [...former, ...attempts.filter((attempt) => attempt !== start)];
-    await this.saveStarts({ grant: incarnation, attempts: [start], former: ended.slice(-ATTEMPTS_MAX) });
+    const previous = [...former, ...attempts.filter((attempt) => attempt !== start)];
+    await this.saveStarts({ grant: incarnation, attempts: [start], former: previous.slice(-ATTEMPTS_MAX) });
   }
 
-  /** Whether this folder is an older copy, given the latest grant of its node and the start that got it. */
+  /** Whether this folder is an older copy, given the latest incarnation of its node and the start that got it. */
   isBehind(incarnation: LogIndex, start: string): boolean {
     const { grant: known, attempts, former = [] } = this.starts;
     return incarnation > known && !attempts.includes(start) && !former.includes(start);
@@ -256,7 +249,7 @@ export function storedIdentity(store: Pick<Store, 'meta'>): StoreIdentity | unde
 export const formatOf = ({ format, readFrom }: StoredFormat): StoredFormat =>
   readFrom === undefined ? { format } : { format, readFrom };
 
-/** Gives a folder another id, so that the metadata group treats it as a new one. It still belongs to its cluster, as do its objects. */
+/** Gives a folder a new id, so that the metadata group treats it as new. It keeps its cluster and objects. */
 export function newIdentity(
   { recoveries: _, ...identity }: StoreIdentity,
   random: Random,

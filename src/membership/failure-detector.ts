@@ -5,7 +5,7 @@ export const SUSPECT_AFTER_MS = 1000;
 export const HEARTBEAT_MS = 300;
 /** After a pause of this process, messages that had waited in sockets are read within this time. */
 const BACKLOG_MS = 1000;
-/** A peer that was lost this often within the window is flapping, until its heartbeats have been steady for {@link STEADY_MS}. */
+/** A peer lost this often within the window is flapping, until it has been steady for {@link STEADY_MS}. */
 export const FLAPS = 3;
 export const FLAP_WINDOW_MS = 10_000;
 export const STEADY_MS = 1000;
@@ -13,30 +13,25 @@ export const STEADY_MS = 1000;
 export const STALLED_MS = 10_000;
 
 /**
- * `up`: its heartbeats arrive. `stalled`: they do, but its disk hangs, or calls to it time out. `suspect`: connected, but no heartbeat for a second,
- * or none yet. `down`: no connection.
+ * `up`: its heartbeats arrive. `stalled`: they do, but its disk hangs, or calls to it time out. `suspect`: connected,
+ * but no heartbeat for a second, or none yet. `down`: no connection.
  */
 export type PeerState = 'up' | 'stalled' | 'suspect' | 'down';
 
 /** A node's condition, in its heartbeats. */
 export interface Condition {
-  /** It has a grant and all of its data, and is not draining. */
+  /** It has an incarnation and all of its data, and is not draining. */
   readonly mayCoordinate: boolean;
-  /** Its disk hangs. */
   readonly isStalled?: boolean;
   /** Its disk has no space for values: it accepts only deletes. */
   readonly isFull?: boolean;
-  /** It has hints for other nodes. */
   readonly hasHints?: boolean;
-  /** Its data folder lacks data that it has yet to fetch. */
   readonly isCatchingUp?: boolean;
-  /** It serves no reads yet, because it has no grant. */
+  /** It serves no reads yet, because it has no incarnation. */
   readonly awaitsIncarnation?: boolean;
-  /** Its process has not yet seen the default quorums of all partitions: writes that it would coordinate may fail. */
+  /** Its process has not yet seen default quorums for all partitions, so writes it coordinates may fail. */
   readonly lacksQuorums?: boolean;
-  /** As `Store.slowWritesMs`. */
   readonly slowWritesMs?: number;
-  /** As `ProcessPort.loopDelayMs`. */
   readonly loopDelayMs?: number;
 }
 
@@ -59,13 +54,15 @@ const UNKNOWN: Condition = { mayCoordinate: false };
 const UNHEARD = { heardMs: undefined, condition: UNKNOWN, stalledUntilMs: 0, steadySinceMs: 0, hintlessSinceMs: 0 };
 
 /**
- * Failure detector: the state of each peer as one node sees it, from connections, heartbeats and calls that have timed out. This never changes
- * membership. It only decides which nodes are asked first, and which requests cannot succeed.
+ * Failure detector: the state of each peer as one node sees it, from connections, heartbeats and calls that have timed
+ * out. This never changes membership. It only decides which nodes are tried first, and which requests cannot succeed.
  *
- * Steady peers are asked before flapping ones, which would make each request choose other nodes than the last. But a flapping peer that is up counts
- * where a quorum needs it. So does a stalled one, which may still respond; its fallbacks are asked as well.
+ * Steady peers are tried before flapping ones, which would make each request choose other nodes than the last. But a
+ * flapping peer that is up counts where a quorum needs it. So does a stalled one, which may still respond; its
+ * fallbacks are tried as well.
  *
- * Callers pass the time, so that after a pause of its process a node can call {@link FailureDetector.resumed} before it judges others.
+ * Callers pass the time, so that after a pause of its process a node can call {@link FailureDetector.resumed} before it
+ * judges others.
  */
 export class FailureDetector {
   private readonly peers = new Map<NodeId, Peer>();
@@ -80,7 +77,6 @@ export class FailureDetector {
     this.peers.set(id, { connected: true, lostMs, ...UNHEARD });
   }
 
-  /** The connection was closed, or could not be opened. */
   disconnected(id: NodeId, nowMs: number): void {
     const peer = this.peers.get(id);
     if (peer === undefined) return;
@@ -89,7 +85,6 @@ export class FailureDetector {
     peer.condition = UNKNOWN;
   }
 
-  /** A heartbeat has arrived. */
   heard(id: NodeId, nowMs: number, condition: Condition): void {
     const peer = this.peers.get(id);
     if (peer === undefined) return;
@@ -103,8 +98,8 @@ export class FailureDetector {
   }
 
   /**
-   * A call has timed out after `waitedMs`. That says nothing about the peer if the time was short, if this node was paused meanwhile, or if the
-   * peer's heartbeats explain it: without a grant, for example, reads wait.
+   * A call has timed out after `waitedMs`. That says nothing about the peer if the time was short, if this node was
+   * paused meanwhile, or if the peer's heartbeats explain it: without an incarnation, for example, reads wait.
    *
    * The peer counts as stalled for {@link STALLED_MS}, whatever it responds: it may serve reads while its writes hang.
    */
@@ -117,8 +112,9 @@ export class FailureDetector {
   }
 
   /**
-   * This process was paused, so the silence meanwhile says nothing about the others (R11). Their heartbeats from that time arrive now. So a peer that
-   * has gone silent, with hints that it has not reported, would seem present and without hints for a while: only what arrives after that counts.
+   * This process was paused, so the silence meanwhile says nothing about the others (R11). Their heartbeats from that
+   * time arrive now. So a peer that has gone silent, with hints that it has not reported, would seem up and without
+   * hints for a while: only what arrives after that counts.
    */
   resumed(beganMs: number, nowMs: number): void {
     if (nowMs - beganMs <= SUSPECT_AFTER_MS) return;
@@ -137,8 +133,8 @@ export class FailureDetector {
   }
 
   /**
-   * Whether calls to it time out, but not those to all others. If all do, the cause is load, or this node itself. Then every node would consider
-   * itself the best coordinator, and writes without a context would leave siblings.
+   * Whether calls to it time out, but not those to all others. If all do, the cause is load, or this node itself. Then
+   * every node would consider itself the best coordinator, and writes without a context would leave siblings.
    */
   private isSilent(peer: Peer, nowMs: number): boolean {
     if (nowMs >= peer.stalledUntilMs) return false;
@@ -152,7 +148,6 @@ export class FailureDetector {
     return seen === 'up' || seen === 'stalled';
   }
 
-  /** When its last heartbeat came. Undefined if it is not connected, or has sent none. */
   heardMs(id: NodeId): number | undefined {
     const peer = this.peers.get(id);
     return peer?.connected === true ? peer.heardMs : undefined;
@@ -171,12 +166,11 @@ export class FailureDetector {
     return nowMs - first < FLAP_WINDOW_MS && !isSteady;
   }
 
-  /** Up, and holds a grant. */
+  /** Up, and able to coordinate writes. */
   mayCoordinate(id: NodeId, nowMs: number): boolean {
     return this.isUp(id, nowMs) && this.peers.get(id)?.condition.mayCoordinate === true;
   }
 
-  /** The condition in the peer's last heartbeat. */
   conditionOf(id: NodeId): Condition {
     return this.peers.get(id)?.condition ?? UNKNOWN;
   }

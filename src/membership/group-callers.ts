@@ -1,4 +1,3 @@
-/** Callers on this node that wait for the metadata group: for a command to be applied, or for the latest state. */
 import type { CommandResult } from '../core/cluster/cluster-state.ts';
 import type { Command } from '../core/cluster/command.ts';
 import type { LogIndex, NodeId } from '../core/ids.ts';
@@ -19,11 +18,11 @@ interface Waiter {
 }
 
 /**
- * This node's own proposals, until they are applied or time out. They are retried, since one can be lost with the leader or on the way to it; the
- * cluster state applies each only once (R10).
+ * This node's own proposals, until they are applied or time out. They are retried, since one can be lost with the
+ * leader or on the way to it; the cluster state applies each only once (R10).
  *
- * Only the oldest is in flight. The state accepts a node's proposals in ascending order: if two were in flight and the first got lost, the second
- * would be applied, and the retry of the first refused, although it never took effect.
+ * Only the oldest is in flight. The state accepts a node's proposals in ascending order: if two were in flight and the
+ * first got lost, the second would be applied, and the retry of the first rejected, although it never took effect.
  */
 export class ProposalQueue {
   private readonly waiters = new Set<Waiter>();
@@ -34,7 +33,7 @@ export class ProposalQueue {
     return this.waiters.size === 0;
   }
 
-  /** Resolves with the result once the command is applied. Errors: no-leader, if that takes too long; it may still be applied later. */
+  /** Resolves once the command is applied. Errors: no-leader on a timeout; it may still be applied later. */
   add(command: Command, timeoutMs: number): Promise<CommandResult> {
     return new Promise((resolve, reject) => {
       const deadlineMs = this.clock.monotonicMs() + timeoutMs;
@@ -43,13 +42,12 @@ export class ProposalQueue {
     });
   }
 
-  /** How long the caller of the oldest proposal still waits. */
   get leftMs(): number {
     const [first] = this.waiters;
     return first === undefined ? 0 : Math.max(0, first.deadlineMs - this.clock.monotonicMs());
   }
 
-  /** Passes the oldest proposal to `propose`, at most once a second, until it times out. `propose` returns whether it was accepted. */
+  /** Retries the oldest proposal once a second until it times out. `propose` returns whether it was accepted. */
   proposeDue(propose: (bytes: Uint8Array) => boolean): void {
     const [first] = this.waiters;
     const nowMs = this.clock.monotonicMs();
@@ -66,7 +64,6 @@ export class ProposalQueue {
     }
   }
 
-  /** Fails proposals that have timed out. */
   expire(reason: string): void {
     const nowMs = this.clock.monotonicMs();
     this.fail(({ deadlineMs }) => nowMs >= deadlineMs, reason);
@@ -85,7 +82,6 @@ export class ProposalQueue {
   }
 }
 
-/** Whether the applied command is this proposal. */
 function isSame(mine: Command, applied: Command): boolean {
   if (mine.kind === 'grant')
     return applied.kind === 'grant' && mine.member === applied.member && mine.start === applied.start;
@@ -114,7 +110,7 @@ export class ReadIndexWaiters {
 
   constructor(private readonly deps: ReadIndexDeps) {}
 
-  /** `ask` requests a read index from Raft with that token, and returns whether it could. Resolves with false on a timeout. */
+  /** `readIndex` sends Raft's request and returns whether it could. Resolves with false on a timeout. */
   begin(readIndex: (token: string) => boolean, timeoutMs: number): Promise<boolean> {
     const { self, clock, random } = this.deps;
     // Random, so that a late reply to an earlier run of this process does not confirm a read of this one.
@@ -129,7 +125,7 @@ export class ReadIndexWaiters {
     });
   }
 
-  /** Resolves confirmed reads. One may be confirmed before the entries up to its index are applied. Then it waits for them. */
+  /** Resolves confirmed reads, as soon as the entries up to their index are applied. */
   confirmed(reads: readonly ConfirmedRead[], applied: LogIndex): void {
     const all = [...this.early, ...reads];
     this.early = all.filter(({ index }) => index > applied);

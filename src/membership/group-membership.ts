@@ -30,7 +30,6 @@ import type { Peers } from './peers.ts';
 import { clusterStateIn, type MetadataLogLimits, RaftStorage } from './raft-storage.ts';
 import { latestStartHandler, StaleFolderCheck } from './stale-folder-check.ts';
 
-/** A new member waits at most this long for heartbeats of the others. */
 const PEERS_WAIT_MS = 5000;
 const POLL_MS = 50;
 
@@ -45,18 +44,15 @@ export interface MembershipOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly onFatal: (error: Error) => void;
-  /** Called when the cluster of the data folder becomes known, and when it changes. `isConfirmed`: by a grant. */
+  /** Called when the folder's cluster becomes known or changes. `isConfirmed`: the node has an incarnation. */
   readonly onClusterIdentity: (clusterIdentity: ClusterIdentity, isConfirmed: boolean) => void;
-  /** Prepares a restored or damaged data folder once it has a grant, before the grant takes effect. Errors: storage-failed. */
+  /** Prepares a restored or damaged data folder before its incarnation takes effect. Errors: storage-failed. */
   readonly examine: (state: ClusterState) => Promise<void>;
   readonly metadataLog?: MetadataLogLimits | undefined;
   /** The latest protocol version that this node speaks. */
   readonly protocol: number;
-  /** Called when the view has changed. */
   readonly onView?: () => void;
-  /** Whether this node has hints for others. */
   readonly hasHints: () => boolean;
-  /** As `ProcessPort.loopDelayMs`. */
   readonly loopDelayMs: () => number;
   /** Whether every partition has its default quorums, as far as this node sees. */
   readonly seesQuorums: () => boolean;
@@ -68,13 +64,13 @@ export interface GroupMembershipOptions extends MembershipOptions {
   readonly onState: (state: ClusterState) => void;
   /** Whether the node is up, and not about to stop. */
   readonly mayLead: (node: NodeId) => boolean;
-  /** Undefined: the data folder is abandoned, and the grant with it. All partitions must catch up. */
+  /** Undefined: the data folder and its incarnation are abandoned. All partitions must catch up. */
   readonly onIncarnation: (incarnation: Incarnation | undefined) => void;
 }
 
 /**
- * This node's membership in the metadata group. It joins at the start. It rejoins, under another Raft id and with all data to resync, if its data
- * folder turns out to be an older copy or to have lost what it promised (H24, R3).
+ * This node's membership in the metadata group. It joins at the start. It rejoins, under another Raft id and with all
+ * data to resync, if its data folder turns out to be an older copy or to have lost what it promised (H24, R3).
  */
 export class GroupMembership {
   readonly requests: ReadonlyMap<number, RequestHandler>;
@@ -82,18 +78,17 @@ export class GroupMembership {
   /** Undefined until this node joins for the first time. */
   private deps: JoinDeps | undefined;
   private group: MetadataGroup | undefined;
-  /** Whether the group must not take part: the data folder may not be the latest. */
+  /** Whether this node stays out of the group, because its data folder may be stale. */
   private isWaiting = false;
   private isJoining = false;
   private isRenewing = false;
   private isStopped = false;
   /** Whether this process has waited for admission. */
   private isNewcomer = false;
-  /** Whether this process has had a grant. Its folder was the latest then, and nothing was retired without it since. */
+  /** Whether this process has had an incarnation. If so, its folder was the latest and has missed no retirement. */
   private hadIncarnation = false;
   /** Whether this node was leaving in the latest cluster state, and handed over its partitions. */
   private isLeaving = false;
-  /** Set while the node waits for admission: the command that admits it, or why that is not possible yet. */
   admission: string | undefined;
   /** Set while a node without a data folder cannot find its cluster. */
   joinProblem: JoinProblem | undefined;
@@ -119,15 +114,11 @@ export class GroupMembership {
     ]);
   }
 
-  /** Undefined until this node takes part. */
   get current(): MetadataGroup | undefined {
     return this.isWaiting ? undefined : this.group;
   }
 
-  /**
-   * Call it before anything is sent. Errors: FatalError (2) if the data folder belongs to another node or cluster, or if this node lacks the secret
-   * that the cluster requires.
-   */
+  /** Call it before anything is sent. Errors: FatalError (2) for a foreign data folder, or a missing secret. */
   async claimFolder(): Promise<void> {
     const { self, store, peers, config, security } = this.options;
     const { cluster, partitions, given } = config;
@@ -142,7 +133,7 @@ export class GroupMembership {
     peers.setMembers(state?.members ?? this.folder.members, false);
   }
 
-  /** Resolves when this node has a grant, or was stopped. Errors: FatalError if it must not take part. */
+  /** Resolves when this node has an incarnation, or was stopped. Errors: FatalError if it must not take part. */
   async join(calls: Calls): Promise<void> {
     const deps = {
       ...this.options,
@@ -172,7 +163,7 @@ export class GroupMembership {
     this.group?.stop();
   }
 
-  /** Requests another grant for the running process, which has lost writes that it made under the present one. */
+  /** Requests a new incarnation, because this process has lost writes that it made in the current one. */
   async renewIncarnation(): Promise<void> {
     const { current: group, deps } = this;
     if (group === undefined || deps === undefined || this.isJoining || this.isRenewing) return;
@@ -251,7 +242,7 @@ export class GroupMembership {
       metadataLog,
       mayLead,
       nodes: new Map(members.map(({ id, raft }) => [raft, id])),
-      // The founders have agreed on the number of partitions. An upgrade before the cluster is created must not change the default.
+      // Uses the partition count that the founders agreed on, even if an upgrade has changed the default since.
       creation: () =>
         creationCommand(
           { ...config, partitions: this.folder.partitions ?? config.partitions },
@@ -290,12 +281,11 @@ export class GroupMembership {
     onState(state);
   }
 
-  /** The first release that works with this node. */
   get oldestRelease(): string {
     return this.folder.oldestReader.readFrom;
   }
 
-  /** Refuses releases that could not read what this node stores and sends. */
+  /** Rejects releases that could not read what this node stores and sends. */
   private rejectOlderReleases(): void {
     const { protocol, readFrom } = this.folder.oldestReader;
     this.options.transport.setMinVersion(protocol, readFrom);
@@ -317,7 +307,7 @@ export class GroupMembership {
     );
   }
 
-  /** Waits until the others can reach this new member. With its first grant it begins to get partitions, whose writes need it immediately. */
+  /** Waits until the others reach this new member: its first incarnation brings partitions whose writes need it. */
   private async waitForPeers(group: MetadataGroup): Promise<void> {
     const { clock, mayLead } = this.options;
     const endMs = clock.monotonicMs() + PEERS_WAIT_MS;
@@ -326,8 +316,8 @@ export class GroupMembership {
   }
 
   /**
-   * Gets a grant, and examines a restored or damaged folder before the grant takes effect. Earlier, writes could still be retired without this
-   * folder. Later, its data is compared with that of other owners.
+   * Gets an incarnation, and examines a restored or damaged folder before it takes effect. Before that, writes could
+   * still be retired without this folder; after that, its data is synced with other owners.
    */
   private async firstIncarnation(
     deps: JoinDeps,
@@ -357,7 +347,7 @@ export class GroupMembership {
       .catch(this.options.onFatal);
   }
 
-  /** Abandons the Raft state and the id of the folder. Its objects stay, except those that the examination finds to be lost. */
+  /** Drops the Raft state and the folder's id. Its objects stay, unless the examination finds them lost. */
   private async renewFolder(): Promise<void> {
     const { store, logger, catchUp, onIncarnation } = this.options;
     logger.warn(
@@ -369,7 +359,7 @@ export class GroupMembership {
     storage.load();
     const behind = CatchUp.ofWholeFolder(!this.hadIncarnation);
     const sequence = store.applyMeta([...this.folder.renew(), ...storage.removal(), behind]);
-    // Before the flush: an exchange that completes meanwhile must be recorded in the new record.
+    // Before the flush: a sync that completes meanwhile must be recorded in the new record.
     catchUp.reload();
     onIncarnation(undefined);
     await store.durable(sequence, 'flush');

@@ -13,11 +13,9 @@ export interface HeartbeatDeps {
   readonly pauseDetector: PauseDetector;
   readonly peerClocks: PeerClocks;
   readonly peers: () => readonly NodeId[];
-  /** Undefined while this node does not know the cluster state: until then it is of no use to others, and sends no heartbeats. */
+  /** Undefined until this node knows the cluster state. It sends no heartbeats until then. */
   readonly condition: () => Condition | undefined;
-  /** The leader of the metadata group, as far as this node knows it. */
   readonly leader: () => NodeId | undefined;
-  /** Called whenever a heartbeat is due, sent or not. */
   readonly onBeat?: () => void;
 }
 
@@ -42,8 +40,8 @@ const FLAGS = [
  * ```
  * Legacy: the two zeros are unused, but release 0.5.0 skips them. They can go with a new protocol version.
  *
- * All nodes send heartbeats when the metadata group's leader does. So a node wakes up once for those of all others, not once for each, and its reply
- * to the leader's Raft message goes into the same packet.
+ * All nodes send heartbeats when the metadata group's leader does. So a node wakes up once for those of all others, not
+ * once for each, and its reply to the leader's Raft message goes into the same packet.
  */
 export class Heartbeats {
   private readonly out = new ByteWriter();
@@ -111,7 +109,7 @@ export class Heartbeats {
     if (from === leader() && this.timer !== undefined) this.follow(nowMs);
   }
 
-  /** Follows the rhythm of the leader, which also sends some heartbeats in between, to report a change. */
+  /** Aligns with the leader's regular heartbeats, not with the extra ones that report a change. */
   private follow(nowMs: number): void {
     if (nowMs - this.lastBeatMs > HEARTBEAT_MS / 2) this.start();
     this.wait(HEARTBEAT_MS + LEADER_LATE_MS);
@@ -129,8 +127,8 @@ const PAUSE_MS = 500;
 export type PauseListener = (beganMs: number, endedMs: number) => void;
 
 /**
- * Detects that this process was paused: by a signal, with its whole machine, or by a disk. Messages that it reads afterwards may have waited in its
- * sockets meanwhile (H33), and the silence of others proves nothing (R11).
+ * Detects that this process was paused: by a signal, with its whole machine, or by a disk. Messages that it reads
+ * afterwards may have waited in its sockets meanwhile (H33), and the silence of others proves nothing (R11).
  */
 export class PauseDetector {
   private readonly listeners: PauseListener[] = [];
@@ -140,7 +138,7 @@ export class PauseDetector {
     this.checkedMs = clock.monotonicMs();
   }
 
-  /** Calls `ended` with the beginning and the end of each pause, before any message that has arrived since is judged. */
+  /** Reports each pause, before any message that has arrived since is judged. */
   onEnd(listener: PauseListener): void {
     this.listeners.push(listener);
   }

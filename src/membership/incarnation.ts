@@ -11,7 +11,7 @@ export interface Incarnation {
   readonly actor: Actor;
   /** The nonce of this start: the session of its proposals. */
   readonly start: string;
-  /** Includes all that was committed before the grant. */
+  /** Includes all that was committed before the incarnation. */
   readonly state: ClusterState;
 }
 
@@ -19,9 +19,9 @@ const PROPOSE_MS = 5000;
 const RETRY_MS = 100;
 
 /**
- * Requests the right to write for this start from the metadata group, until it is granted or refused for good (H1).
- * Undefined if the group has stopped, or if the latest grant went to a later data folder than this one.
- * Errors: FatalError if the grant is refused for another reason.
+ * Requests an incarnation (the right to write) for this start from the metadata group, until it is granted or finally
+ * rejected (H1). Undefined if the group has stopped, or a later data folder has the latest incarnation.
+ * Errors: FatalError if it is rejected for another reason.
  */
 export async function requestIncarnation(
   { self, protocol, config, folder, clock, logger, removedError }: JoinDeps,
@@ -41,7 +41,7 @@ export async function requestIncarnation(
       if (result.kind === 'granted') {
         await folder.recordIncarnation(start, result.grant);
         await waitForUpgrades({ clock, logger }, group);
-        // If the folder has lost its place in the group meanwhile, the grant is void.
+        // If the folder was dropped from the group meanwhile, the incarnation is void.
         if (group.isStopped) return undefined;
         const state = group.currentState;
         const member = state?.members.find(({ id }) => id === self);
@@ -63,8 +63,8 @@ export async function requestIncarnation(
 }
 
 /**
- * Waits until no member could misread this node's writes. The grant comes first, because it records the release of
- * this node: otherwise nodes that are upgraded together would wait for each other.
+ * Waits until no member could misread this node's writes. The incarnation comes first, because it records the release
+ * of this node: otherwise nodes that are upgraded together would wait for each other.
  */
 async function waitForUpgrades(
   { clock, logger }: Pick<JoinDeps, 'clock' | 'logger'>,

@@ -1,7 +1,7 @@
 /**
  * Discovery: a node with an empty data folder asks the others whether there is a cluster, and whether it is a member.
  *
- * | the node is                     | answer                                                                    |
+ * | the node is                     | reply                                                                     |
  * |---------------------------------|---------------------------------------------------------------------------|
  * | new, as is the one it asks      | `new`: they may create a cluster together                                 |
  * | a member                        | `member`, after a new folder of it was registered                         |
@@ -29,14 +29,13 @@ const number = z.int().min(1).transform(memberNumber);
 const port = z.int().min(1).max(65_535);
 const addresses = z.object({ host: z.string().min(1).max(256), http: port, rpc: port });
 
-const place = z.object({
+const placement = z.object({
   zone: z.string().max(256),
   weight: z.int().min(0),
   machine: z.string().min(1).max(256).exactOptional(),
 });
 
 const introduction = z.object({
-  /** The id of the node's data folder. */
   store: z.string().max(256),
   /** See {@link fileDigest}. Empty if the node's file does not create a cluster. */
   file: z.string(),
@@ -45,7 +44,7 @@ const introduction = z.object({
   /** Its member number, if the data folder has been a member's. */
   number: number.optional(),
   /** What the cluster has to know of the node to admit it. */
-  node: addresses.extend(place.shape),
+  node: addresses.extend(placement.shape),
 });
 
 const member = z.object({ id, number, raft: z.int().min(1).transform(raftId), store: z.string() });
@@ -54,33 +53,33 @@ export const introductionReply = z.discriminatedUnion('kind', [
   z.object({
     /** No cluster is known here. */
     kind: z.literal('new'),
-    /** The answering node's folder. */
+    /** The replying node's folder. */
     store: z.string(),
     file: z.string(),
-    /** The folder that it knows of the asking node. */
+    /** The requester's folder, as the replying node knows it. */
     known: z.string().optional(),
-    /** As in its own configuration. */
-    place: place.optional(),
+    /** The replying node's placement: zone, weight and machine. */
+    place: placement.optional(),
   }),
   z.object({
     kind: z.literal('member'),
-    /** The folder by which the cluster knows the asking node, if it is another one; otherwise empty. */
+    /** The requester's registered folder, if that is another one; otherwise empty. */
     store: z.string(),
     clusterId: z.string().min(1),
     recoveries: z.array(z.int().min(1)).readonly(),
     partitions: z.int().min(1),
-    /** The present members, in spite of the name. Those of a restored cluster have no addresses before their first start. */
+    /** The current members. Those of a restored cluster have no addresses before their first start. */
     founders: z.array(z.union([member.extend(addresses.shape), member])).readonly(),
   }),
   z.object({
     kind: z.literal('waiting'),
-    /** Why the node cannot be admitted yet, in human-readable form. */
+    /** What blocks the node's admission, for an operator. */
     obstacle: z.string().optional(),
-    /** Any of them may be asked from now on. The responding node is included, one without an address is not. */
+    /** The members that have an address, including the replying node. Any of them may be queried from now on. */
     members: z.array(addresses.extend({ id })).readonly(),
   }),
   z.object({ kind: z.literal('gone') }),
-  /** There is a cluster, but no leader to ask: retry. `why` and `action` are human-readable, if the node knows them. */
+  /** There is a cluster, but no leader: retry. `why` and `action` are for an operator. */
   z.object({ kind: z.literal('unsure'), why: z.string().optional(), action: z.string().optional() }),
 ]);
 export type Introduction = z.infer<typeof introduction>;
@@ -95,7 +94,6 @@ export interface IntroductionHandlerDeps {
   readonly folder: DataFolder;
   readonly logger: Logger;
   readonly lostFolders: LostFolders;
-  /** Undefined until this node takes part in the metadata group. */
   readonly group: () => MetadataGroup | undefined;
   /** Whether this node belongs to a cluster, but must not take part in it yet. */
   readonly isWaiting: () => boolean;
@@ -117,7 +115,7 @@ export function introductionHandler(deps: IntroductionHandlerDeps): RequestHandl
 async function replyTo(from: NodeId, theirs: Introduction, deps: IntroductionHandlerDeps): Promise<IntroductionReply> {
   const { config, folder } = deps;
   const group = deps.group();
-  // A folder that has lost its place in the metadata group still has data of the cluster: no other cluster must be created.
+  // A folder that has lost its Raft state still has the cluster's data, so it must not create another cluster.
   const hasLostRaftState =
     folder.clusterIdentity.clusterId !== undefined && folder.clusterIdentity.recoveries === undefined;
   if (deps.isWaiting() || hasLostRaftState) return { kind: 'unsure' };
@@ -162,7 +160,7 @@ async function replyToMember(
   }
   const { clusterId, recoveries } = folder.clusterIdentity;
   const state = group.currentState;
-  // This node may have lost its own place meanwhile.
+  // This node may have lost its own Raft state meanwhile.
   if (clusterId === undefined || recoveries === undefined || state === undefined) return { kind: 'unsure' };
   return {
     kind: 'member',
@@ -174,7 +172,7 @@ async function replyToMember(
   };
 }
 
-/** Records the node in the cluster state, unless it is there already, so that an operator can admit it. Errors: no-leader. */
+/** Puts the node on the waiting list, so that an operator can admit it. Errors: no-leader. */
 async function addToWaiting(
   from: NodeId,
   { node, store }: Introduction,
@@ -202,14 +200,13 @@ function isSame(one: WaitingNode, other: WaitingNode): boolean {
   return textOf(one) === textOf(other);
 }
 
-/** What a node says about itself, and the cluster needs for planning. */
-export const placementOf = ({ zone, weight, machine }: NodeConfig): z.infer<typeof place> => ({
+export const placementOf = ({ zone, weight, machine }: NodeConfig): z.infer<typeof placement> => ({
   zone,
   weight,
   ...(machine !== undefined && { machine }),
 });
 
-/** The cluster state names a founder's folder only after its first grant, but the founder may have voted before. */
+/** The state names a founder's folder only from its first incarnation, but the founder may have voted before. */
 function membersIn(state: ClusterState | undefined, folder: DataFolder): readonly (RaftMember & Addresses)[] {
   const folders = new Map(folder.members.map(({ number, store }) => [number, store]));
   return (state?.members ?? []).map(({ id, number, raft, store, host, http, rpc }) => {

@@ -1,18 +1,20 @@
 /**
  * How a node with an empty data folder joins its cluster, or creates it with the others.
  *
- * An empty folder is either new, or it has replaced one that was lost, and only other nodes can tell. A member that has forgotten its votes
- * must not vote again (R3), and one that has forgotten its objects must not answer as if there were none (H1). So the node first asks every
- * node that its cluster.yaml leads to:
+ * An empty folder is either new, or it has replaced one that was lost, and only other nodes can tell. A member that has
+ * forgotten its votes must not vote again (R3), and one that has forgotten its objects must not reply as if there were
+ * none (H1). So the node first queries every node that its cluster.yaml leads to:
  *
- * 1. If one of them knows a cluster, it looks the node up in the metadata group, with a fresh read. If the member had no folder yet, this one is
- *    registered. If it had another, it is readmitted with this one: under a new Raft id, and with all data to resync (C8).
+ * 1. If one of them knows a cluster, it looks the node up in the metadata group, with a fresh read. If the member had
+ *    no folder yet, this one is registered. If it had another, it is readmitted with this one: under a new Raft id, and
+ *    with all data to resync (C8).
  * 2. If the node is not a member of that cluster, it waits until an operator admits it, and takes part from then on.
- * 3. If all voters are new too, and their files agree, they create the cluster. Each records the folders of the others, so that the loss
- *    of one is noticed even before the cluster state names it. A file with `join` never creates one.
+ * 3. If all voters are new too, and their files agree, they create the cluster. Each records the folders of the others,
+ *    so that the loss of one is noticed even before the cluster state names it. A file with `join` never creates one.
  *
- * Creation needs all voters once; after that a majority serves. Nodes that do not vote may be absent. But if one of them knows a cluster,
- * all its voters have lost their folders, and a second cluster in its place would give new writes the names of old ones.
+ * Creation needs all voters once; after that a majority serves. Nodes that do not vote may be absent. But if one of
+ * them knows a cluster, all its voters have lost their folders, and a second cluster in its place would give new writes
+ * the dots of old ones.
  */
 import { pack } from 'msgpackr';
 import { type ClusterConfig, clientUrl } from '../config/cluster-config.ts';
@@ -50,7 +52,6 @@ const CALL_MS = 2000;
 const LOG_EVERY_ROUNDS = 25;
 const SECRET_BYTES = 32;
 
-/** The parts of a node with which it joins its cluster and gets a grant. */
 export interface JoinDeps {
   readonly self: NodeId;
   readonly protocol: number;
@@ -63,23 +64,19 @@ export interface JoinDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly isStopped: () => boolean;
-  /** Called while the node waits for admission: with the command that admits it, or why that is not possible yet. Undefined once it is a member. */
+  /** Reports the command that admits this node, or why none can yet. Undefined once it is a member. */
   readonly onWaiting: (admission: string | undefined) => void;
-  /** Called with what else keeps the node from its cluster. Undefined once nothing does. */
   readonly onJoinProblem: (joinProblem: JoinProblem | undefined) => void;
-  /** The error with which the node stops if its data folder is that of a member that has left, or was removed as lost. */
+  /** The error with which the node stops if its folder belongs to a member that has left or was declared lost. */
   readonly removedError: () => FatalError;
 }
 
-/** Why a node cannot find its cluster, and what to do, in human-readable form. */
 export interface JoinProblem {
   readonly problem: string;
   readonly action: string;
 }
 
-/** The cluster that a node has found. */
 export interface JoinedCluster extends FolderCluster {
-  /** Whether the cluster has yet to be created. */
   readonly isNew: boolean;
 }
 
@@ -101,7 +98,6 @@ export async function joinCluster(deps: JoinDeps): Promise<JoinedCluster | undef
   /** Each node may have its zone and weight from its own environment. */
   const placements = new Map<NodeId, NewReply['place']>();
   let knowACluster = listed.slice(VOTERS_MAX).filter((id) => id !== self);
-  /** The member that has put this node on the waiting list. */
   let host: NodeId | undefined;
   for (let round = 1; !isStopped(); round++) {
     const waitingFor = voters.filter((id) => !newFolders.has(id));
@@ -143,8 +139,8 @@ function introductionOf({ self, config, folder }: JoinDeps): Introduction {
 }
 
 /**
- * Creates a cluster, with the id of its first node's folder. All founders know that before they speak Raft, so two clusters that are created at the
- * same time exchange nothing. Errors: FatalError (2) if the file has too few nodes.
+ * Creates a cluster, with the id of its first node's folder. All founders know that before they speak Raft, so two
+ * clusters that are created at the same time exchange nothing. Errors: FatalError (2) if the file has too few nodes.
  */
 function newCluster(
   { nodes, partitions, replication }: ClusterConfig,
@@ -205,7 +201,7 @@ function requireAgreement(
   }
 }
 
-/** Finds the cluster that peers know, and requests readmission if it knows another folder of this node. Undefined: retry. */
+/** Finds the peers' cluster, and requests readmission if it knows another folder of this node. Undefined: retry. */
 async function findCluster(
   deps: JoinDeps,
   replies: readonly PeerReply[],
@@ -221,7 +217,7 @@ async function findCluster(
     { lost: replaces, store: own.store },
     'the cluster knows another data folder of this node: it takes part with this one from now on, and catches up with the other owners',
   );
-  // Durable before the cluster accepts this folder in place of the one that it knows: after a crash it must not be served as it is.
+  // Durable before the cluster accepts this folder as a replacement: after a crash it must still catch up.
   await deps.store.durable(deps.catchUp.markOutdated(), 'flush');
   const reply = await introduce(deps, best.node, { ...own, replaces });
   return reply?.kind === 'member' && reply.store === '' ? joinedCluster(reply) : undefined;
@@ -231,24 +227,24 @@ function joinedCluster({ clusterId, recoveries, partitions, founders }: MemberRe
   return { clusterId, recoveries, partitions, members: founders, isNew: false };
 }
 
-/** Chooses the latest recovery of the metadata group. Among equals, a peer that remembers another folder of this node knows more. */
+/** Prefers the latest recovery of the metadata group, then a peer that remembers another folder of this node. */
 function isNewerThan(reply: MemberReply, other: MemberReply | undefined): boolean {
   if (other === undefined) return true;
   const later = (reply.recoveries.at(-1) ?? 0) - (other.recoveries.at(-1) ?? 0);
   return later > 0 || (later === 0 && other.store === '');
 }
 
-/** The first member that puts this node on the waiting list. From then on this node knows all members, in case that one fails. */
+/** Finds the first member that has put this node on the waiting list, and learns all members from it. */
 function waitAtMember({ self, config, peers, onWaiting }: JoinDeps, replies: readonly PeerReply[]): NodeId | undefined {
   const first = replies.find((one): one is { node: NodeId; reply: WaitingReply } => one.reply?.kind === 'waiting');
   if (first === undefined) return undefined;
-  const { obstacle: joinProblem, members } = first.reply;
+  const { obstacle, members } = first.reply;
   peers.setMembers(members, false);
   const member = members.find(({ id }) => id === first.node);
   const url = member === undefined ? '' : ` --url ${clientUrl(config, member)}`;
   // The name of the entry admits all of its waiting processes.
   const name = config.nodes.find(({ id }) => id === self)?.group?.id ?? self;
-  onWaiting(joinProblem ?? `quorate join ${name} --yes${url}`);
+  onWaiting(obstacle ?? `quorate join ${name} --yes${url}`);
   return first.node;
 }
 
@@ -306,7 +302,7 @@ export function creationCommand(
     return [{ member: { id, number, zone, weight, host, http, rpc }, machine }];
   });
   const members = located.map(({ member }) => member);
-  // The command has no machines: each founder reports its own when it has a grant.
+  // The command has no machines: each founder reports its own when it has an incarnation.
   const owning = located
     .map(({ member, machine }) => ({ ...member, ...locationOf({ ...member, machine }) }))
     .filter(({ weight }) => weight > 0);

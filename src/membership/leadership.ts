@@ -1,4 +1,3 @@
-/** The clock of the metadata group, and the duties of its leader beside Raft. */
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import type { Command } from '../core/cluster/command.ts';
 import { nextConfiguration } from '../core/cluster/metadata-configuration.ts';
@@ -10,20 +9,19 @@ import { encodeCommand } from './command-codec.ts';
 import { HEARTBEAT_MS } from './failure-detector.ts';
 import type { RaftIds } from './raft-ids.ts';
 
-/** The shortest election timeout: 1.2 s. In an idle group 0.9 s, since three ticks may pass at once right after a message of the leader. */
+/** The shortest election timeout: 1.2 s, or 0.9 s in an idle group, where three ticks may pass at once. */
 export const ELECTION_TICKS = 12;
 
 export interface LeadershipDeps {
   readonly logger: Logger;
-  /** The command that creates the cluster. */
   readonly creation: () => Command;
-  /** Whether the node is up, and not about to stop. */
   readonly mayLead: (node: NodeId) => boolean;
 }
 
 /**
- * The duties of the metadata group's leader beside Raft: it proposes the creation of the cluster, and later each change of the voters that the
- * members call for. Before it stops or loses its vote, it transfers the leadership, so that nobody has to wait for an election timeout.
+ * The duties of the metadata group's leader beside Raft: it proposes the creation of the cluster, and later each change
+ * of the voters that the members call for. Before it stops or loses its vote, it transfers the leadership, so that
+ * nobody has to wait for an election timeout.
  */
 export class Leadership {
   private creationTicks = 0;
@@ -82,11 +80,11 @@ const TICK_MS = 100;
 export const TICKS_PER_HEARTBEAT = HEARTBEAT_MS / TICK_MS;
 
 /**
- * The Raft machine's clock. An active group ticks regularly. In an idle one, the ticks since the last heartbeat pass together with the next one. Then
- * the machine's messages go into the same packets, and the process wakes up once for both: wake-ups are most of what an idle node costs.
+ * The Raft machine's clock. An active group ticks regularly. In an idle one, the ticks since the last heartbeat pass
+ * together with the next one. Then the machine's messages go into the same packets, and the process wakes up once for
+ * both: wake-ups are most of what an idle node costs.
  */
 export class RaftTicks {
-  /** Set while the clock ticks regularly. */
   private timer: Timer | undefined;
   private lastMs: number;
   private isRunning = false;
@@ -109,7 +107,6 @@ export class RaftTicks {
     this.timer?.cancel();
   }
 
-  /** Call it when this node sends its heartbeats. */
   beat(): void {
     if (this.isRunning && this.timer === undefined) this.run();
   }
@@ -121,7 +118,7 @@ export class RaftTicks {
     });
   }
 
-  /** Lets pass at most the ticks between two heartbeats: a process that was paused has not received messages meanwhile (R11). */
+  /** Catches up by at most one heartbeat interval: a paused process has received no messages (R11). */
   private run(): void {
     const nowMs = this.clock.monotonicMs();
     const passed = Math.round((nowMs - this.lastMs) / TICK_MS);

@@ -16,7 +16,6 @@ export class MembershipView {
   private readonly machines: ReadonlyMap<Member, string>;
   /** The ring for fallbacks: only active members accept hints, and none of weight 0. */
   readonly ring: Ring;
-  /** Computed on first use. */
   private readonly preferences: PreferenceList[] = [];
   /** By node, computed on first use: every round of anti-entropy needs them. */
   private readonly ownedPartitions = new Map<NodeId, readonly Partition[]>();
@@ -28,7 +27,7 @@ export class MembershipView {
     this.byNumber = new Map(state.members.map((member) => [member.number, member]));
     this.byId = new Map(state.members.map((member) => [member.id, member]));
     this.machines = new Map(state.members.map((member) => [member, locationOf(member).machine]));
-    // Every request reads its partition's owners. Partitions with the same owners share a list, which then stays in the processor's cache.
+    // Partitions with the same owners share one list, which saves cache misses on every request.
     const lists = new Map<string, readonly Member[]>();
     this.readers = state.ownership.map(({ owners }) =>
       memoized(lists, owners.join(), () => owners.map((number) => this.withNumber(number))),
@@ -46,17 +45,14 @@ export class MembershipView {
     };
   }
 
-  /** The owners that answer reads, in order of preference. */
+  /** The owners that serve reads, in order of preference. */
   readersOf(partition: Partition): readonly Member[] {
     const readers = this.readers[partition];
     invariant(readers !== undefined, 'a partition of the cluster');
     return readers;
   }
 
-  /**
-   * The owners on the other side of an ownership change: the next ones, or the previous ones. Writes need a quorum of them too. Empty without a
-   * change.
-   */
+  /** During an ownership change, the next or previous owners, of which writes need a quorum too. Else empty. */
   otherSideOf(partition: Partition): readonly Member[] {
     return this.otherSides.get(partition) ?? NOBODY;
   }
@@ -67,7 +63,7 @@ export class MembershipView {
     return otherSide.length === 0 ? readers : [...new Set([...readers, ...otherSide])];
   }
 
-  /** All owners, and former ones that still have a copy. */
+  /** All owners, and former ones that still have a replica. */
   holdersOf(partition: Partition): readonly Member[] {
     const former = this.state.ownership[partition]?.former ?? [];
     const owners = this.allOwnersOf(partition);
@@ -81,13 +77,13 @@ export class MembershipView {
     return list;
   }
 
-  /** Goes by machines alone: nodes that an operator has put into different zones may still share their disk. */
+  /** Considers only machines: nodes in different zones may still share a disk. */
   fallbackPlacementOf(partition: Partition): FallbackPlacement<Member> {
     const sides = [this.readersOf(partition), this.otherSideOf(partition)];
     return new FallbackPlacement(sides, (member) => this.machines.get(member) ?? member.id);
   }
 
-  /** When the partition's owners last changed. A request from an older view is refused (H22). */
+  /** When the partition's owners last changed. A request from an older view is rejected (H22). */
   since(partition: Partition): Epoch {
     const since = this.stages[partition];
     invariant(since !== undefined, 'a partition of the cluster');

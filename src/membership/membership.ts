@@ -27,8 +27,8 @@ import { NO_INCARNATION, Permissions } from './permissions.ts';
 const PROVISIONAL_AFTER_MS = 5000;
 const PROVISIONAL_RETRY_MS = 500;
 /**
- * How long a node that has reached another cluster searches for its own. Shorter than a start waits for silent peers: it must not get a grant before
- * that.
+ * How long a node that has reached a foreign cluster searches for its own. Shorter than a start waits for silent peers,
+ * so that it gets no incarnation meanwhile.
  */
 const FIND_OWN_MS = 500;
 /** A step that takes longer is proposed again. */
@@ -39,10 +39,7 @@ const LOCATE_RETRY_MS = 1000;
 export const OBJECTS_VANISHED =
   'the disk has lost objects of a partition: it is not served until every other owner has told what is missing';
 
-/**
- * This node's part in the cluster: the cluster state as it knows it (`view`), what it may do (`permissions`), which peers are up
- * (`detector`), and its membership in the metadata group.
- */
+/** This node's view of the cluster, its permissions, its failure detector, and its part in the metadata group. */
 export class Membership {
   readonly detector = new FailureDetector();
   readonly catchUp: CatchUp;
@@ -52,23 +49,21 @@ export class Membership {
   private readonly groupMembership: GroupMembership;
   private readonly peers: Peers;
   private heartbeats: Heartbeats | undefined;
-  /** The session of this node's proposals: its latest start that got a grant. */
+  /** The session of this node's proposals: its latest start that got an incarnation. */
   private start: string | undefined;
   private proposals = 0;
   private isStopped = false;
   private hasSeenQuorums = false;
   private isLocating = false;
   private isClockRight = true;
-  /** Whether the node is draining. */
   isDraining = false;
   private current: MembershipView | undefined;
   /** Peers whose data folders belong to another cluster than this node's. */
   private readonly foreignPeers = new Set<NodeId>();
   /** Peers that run, but with a release that is incompatible with this one. */
   private readonly tooOld = new Set<NodeId>();
-  /** Whether one of them has refused this node, which now searches for members of its own cluster. */
+  /** Whether one of them has rejected this node, which now searches for members of its own cluster. */
   private isSearchingCluster = false;
-  /** Callbacks for when this node has the view of their epoch. */
   private readonly onViews = new Map<() => void, Epoch>();
 
   constructor(private readonly options: MembershipOptions) {
@@ -100,7 +95,6 @@ export class Membership {
     return this.groupMembership.admission;
   }
 
-  /** Why there is no {@link Membership.view} yet, in human-readable form. */
   get whyNoView(): string {
     const { admission, options } = this;
     return admission === undefined
@@ -108,24 +102,20 @@ export class Membership {
       : `${options.self} waits to be admitted: ${admission}`;
   }
 
-  /** Why this node, which has an empty data folder, cannot find its cluster. */
   get joinProblem(): JoinProblem | undefined {
     return this.groupMembership.joinProblem;
   }
 
-  /** What to do while there is no leader, in human-readable form. */
   get leaderAdvice(): string {
     const { self, config } = this.options;
     const data = config.nodes.find(({ id }) => id === self)?.data ?? '';
     return leaderAdvice(this.metadata?.lostVoters ?? [], self, data);
   }
 
-  /** Whether the member runs without its latest data folder, and waits for readmission. */
   hasLostFolder(node: NodeId): boolean {
     return this.groupMembership.lostFolders.has(node);
   }
 
-  /** Undefined until this node takes part in the metadata group. */
   get metadata(): MetadataGroup | undefined {
     return this.groupMembership.current;
   }
@@ -187,10 +177,10 @@ export class Membership {
     if (cause === 'outdated') return this.groupMembership.replaced();
     if (cause === 'too-old') return void this.tooOld.add(peer);
     this.foreignPeers.add(peer);
-    // A node whose folder the metadata group has confirmed continues. If neither is confirmed, either folder may be the wrong one.
+    // A node with a confirmed folder continues. If neither is confirmed, either folder may be the wrong one.
     if (this.permissions.actor !== undefined || !isConfirmed || this.isSearchingCluster) return;
     this.isSearchingCluster = true;
-    // Another cluster may run at a member's former address. Only a node that finds no member at all has the wrong folder or the wrong file.
+    // Another cluster may run at a member's former address. This node is at fault only if it finds no member.
     clock.after(FIND_OWN_MS, () => {
       this.isSearchingCluster = false;
       const advice = `point \`data\` at the right folder, or correct the address of ${peer} in the configuration`;
@@ -203,19 +193,18 @@ export class Membership {
     return this.tooOld.has(peer) ? this.groupMembership.oldestRelease : undefined;
   }
 
-  /** A call to the peer has timed out after `waitedMs`. */
   timedOut(peer: NodeId, waitedMs: number): void {
     this.detector.timedOut(peer, this.options.clock.monotonicMs(), waitedMs);
   }
 
   private checkClock(): void {
-    const { agrees, skewMs: leadMs } = this.peerClocks;
+    const { agrees, skewMs } = this.peerClocks;
     if (agrees === this.isClockRight) return;
     this.isClockRight = agrees;
     const { logger } = this.options;
     if (agrees) return logger.info({}, 'the clock of this node agrees with those of most nodes again');
     const advice = 'synchronise it (NTP)';
-    logger.warn({ leadMs: Math.round(leadMs) }, `the clock of this node disagrees with those of most nodes: ${advice}`);
+    logger.warn({ leadMs: Math.round(skewMs) }, `the clock of this node disagrees with those of most nodes: ${advice}`);
   }
 
   /** Sends a heartbeat as soon as this node sees the default quorums: the others may wait for that to become ready. */
@@ -225,7 +214,6 @@ export class Membership {
     this.heartbeats?.beat();
   }
 
-  /** The condition that this node reports to its peers. */
   get condition(): Condition {
     const { store, hasHints, loopDelayMs } = this.options;
     return {
@@ -266,8 +254,8 @@ export class Membership {
   }
 
   /**
-   * The time, in ms since 1970, up to which this node knows the buckets' settings. If it has lost contact with the leader, others may already keep
-   * siblings in a bucket where the last write used to win, and this node must not drop them.
+   * The time, in ms since 1970, up to which this node knows the buckets' settings. If it has lost contact with the
+   * leader, others may already keep siblings in a bucket that used to be LWW, and this node must not drop them.
    */
   get settingsKnownMs(): number {
     const { leader, options, peerClocks } = this;
@@ -304,7 +292,6 @@ export class Membership {
     return this.propose((origin) => ({ kind: 'stage', origin, change }), timeoutMs, 'conflict');
   }
 
-  /** `change`: the only one to drop. Default: all. */
   discard(timeoutMs: number, change?: StagedChange): Promise<void> {
     const only = change === undefined ? {} : { change };
     return this.propose((origin) => ({ kind: 'discard', origin, ...only }), timeoutMs, 'conflict');
@@ -316,8 +303,8 @@ export class Membership {
   }
 
   /**
-   * This process no longer has a write that it made. The partition has to catch up before it is served again (rule C8), and later writes
-   * need a new grant, since they could otherwise get the name of the lost one (H1).
+   * Handles the loss of a write that this process made. The partition must catch up before it is served (C8), and later
+   * writes need a new incarnation, or they could reuse the lost write's dot (H1).
    */
   onLostWrite(partition: Partition): void {
     if (this.catchUp.isPending(partition)) return;
@@ -354,7 +341,7 @@ export class Membership {
     return this.propose((origin) => ({ kind: 'retire', origin, ...retirement }), timeoutMs);
   }
 
-  /** The owners with which the partition has yet to exchange (rule C8). One that an operator has declared lost counts only while it is up. */
+  /** The owners with which the partition has yet to sync (C8). One declared lost counts only while it is up. */
   waitsFor(view: MembershipView, partition: Partition): readonly Member[] {
     const { self, clock } = this.options;
     const nowMs = clock.monotonicMs();
@@ -364,7 +351,6 @@ export class Membership {
     });
   }
 
-  /** Updates the machine of this node in the cluster state from its configuration. */
   private async locate(): Promise<void> {
     const { self, config, clock } = this.options;
     const machine = config.nodes.find(({ id }) => id === self)?.machine;
@@ -386,14 +372,13 @@ export class Membership {
     this.isLocating = false;
   }
 
-  /** Tells the other nodes not to choose this one as a coordinator, and transfers the leadership. `false` cancels that. */
+  /** Asks peers not to choose this node as a coordinator, and transfers the leadership. `false` cancels that. */
   drain(isDraining: boolean): void {
     this.isDraining = isDraining;
     this.heartbeats?.beat();
     if (isDraining) this.transferLeadership();
   }
 
-  /** Whether this node leads the metadata group, and the leadership is being transferred. */
   transferLeadership(): boolean {
     return this.metadata?.transferLeadership() ?? false;
   }
@@ -404,7 +389,7 @@ export class Membership {
     this.groupMembership.stop();
   }
 
-  /** `invalid`: the error code if the command makes no sense in the present state. */
+  /** `invalid`: the error code if the command makes no sense in the current state. */
   private async propose(
     command: (origin: Origin) => Command,
     timeoutMs: number,
@@ -436,7 +421,7 @@ export class Membership {
 
   private onState(recorded: ClusterState): void {
     const state = withConfigAddresses(this.options.config.nodes, recorded);
-    // A node that rejoins receives all states from the beginning: the present one stays until a later one arrives.
+    // A node that rejoins receives all states from the beginning: the current one stays until a later one arrives.
     if (this.current !== undefined && state.epoch < this.current.epoch) return;
     if (this.current?.epoch !== state.epoch) {
       this.options.logger.info({ epoch: state.epoch, members: state.members.length }, 'cluster state');
@@ -458,7 +443,7 @@ export class Membership {
   private readProvisionally(): void {
     const { clock, logger } = this.options;
     if (this.permissions.mayRead || this.isStopped || this.current === undefined) return;
-    // A leader will soon decide whether this folder is the latest. If a peer belongs to another cluster, this folder may be the wrong one.
+    // A leader will soon decide whether this folder is the latest. A foreign peer suggests that it is the wrong one.
     if (this.leader !== undefined || this.foreignPeers.size > 0)
       return void clock.after(PROVISIONAL_RETRY_MS, () => this.readProvisionally());
     logger.warn({}, 'no metadata leader: reads are answered from this data folder, be it the latest or not');

@@ -40,18 +40,19 @@ export interface MetadataGroupOptions extends LeadershipDeps {
   /** Called with new states, in order. Of those that are applied together, only with the last. */
   readonly onState: (state: ClusterState) => void;
   readonly onFatal: (error: Error) => void;
-  /** Called when the log lacks entries that this node has acknowledged, so that it must not continue under its Raft id (R3). The group has stopped. */
+  /** Called after the group has stopped because its log lacks acknowledged entries: it needs a new Raft id (R3). */
   readonly onLostLog: () => void;
   readonly metadataLog: MetadataLogLimits | undefined;
   readonly lostFolders: LostFolders;
 }
 
-/** Within this many ticks after the start, the first voter campaigns immediately. Pre-vote keeps it from disturbing a leader. */
+/** For this many ticks after its start the first voter campaigns at once. Pre-vote protects a live leader. */
 const EAGER_TICKS = 20;
 
 /**
- * Drives the Raft machine, and the replicated cluster state on top of it: processes each `Ready` (writes and flushes before it sends the messages
- * that depend on that, R1), applies committed entries, and retries this node's own proposals until they are applied.
+ * Drives the Raft machine, and the replicated cluster state on top of it: processes each `Ready` (writes and flushes
+ * before it sends the messages that depend on that, R1), applies committed entries, and retries this node's own
+ * proposals until they are applied.
  */
 export class MetadataGroup {
   private readonly raft: RaftNode;
@@ -61,7 +62,6 @@ export class MetadataGroup {
   private appliedIndex: LogIndex;
   private compactedIndex: LogIndex;
   private readonly proposals: ProposalQueue;
-  /** Which node has which Raft id. A member that is readmitted gets another one. */
   private readonly raftIds: RaftIds;
   private readonly reads: ReadIndexWaiters;
   private readonly leadership: Leadership;
@@ -108,13 +108,12 @@ export class MetadataGroup {
     return this.state;
   }
 
-  /** The leader as this node knows it. */
   get leader(): NodeId | undefined {
     const { leader } = this.raft;
     return leader === undefined ? undefined : this.raftIds.nodeOf(leader);
   }
 
-  /** Why there is no leader, in human-readable form. Undefined while there is one. */
+  /** Why there is no leader. Undefined while there is one. */
   get whyNoLeader(): string | undefined {
     if (this.raft.leader !== undefined) return undefined;
     const lost = this.lostVoters;
@@ -154,7 +153,7 @@ export class MetadataGroup {
     this.reads.stop();
   }
 
-  /** Reports to Raft that messages to the node may be lost, above all a snapshot: the node would never ask for it again. */
+  /** Reports to Raft that messages to the node may be lost, above all a snapshot, which is never requested again. */
   disconnected(node: NodeId): void {
     const id = this.raftIds.idOf(node);
     if (id === undefined) return;
@@ -172,10 +171,7 @@ export class MetadataGroup {
     this.pump();
   }
 
-  /**
-   * Resolves with the result once the command is applied. Errors: conflict, if a member cannot read the command; no-leader, if it takes too
-   * long: it may still be applied later.
-   */
+  /** Errors: conflict if a member cannot read the command; no-leader on a timeout (it may still be applied). */
   propose(command: Command, timeoutMs: number): Promise<CommandResult> {
     if (this.isStopped) return Promise.reject(new StoreError('no-leader', 'this node stops'));
     const without = this.membersTooOld(command);
@@ -189,10 +185,7 @@ export class MetadataGroup {
     return result;
   }
 
-  /**
-   * Linearizable read: resolves once this node has applied everything that is committed now, which a majority must confirm (R11). False: no leader in
-   * time.
-   */
+  /** Linearizable read (R11): waits until all that is committed now is applied. False: no leader in time. */
   refresh(timeoutMs: number): Promise<boolean> {
     if (this.isStopped) return Promise.resolve(false);
     const isFresh = this.reads.begin((token) => this.raft.readIndex(token).kind !== 'refused', timeoutMs);
@@ -200,10 +193,7 @@ export class MetadataGroup {
     return isFresh;
   }
 
-  /**
-   * Transfers the leadership to another voter, or one of `among`, if this node leads. Returns whether that is in progress; proposals wait until it is
-   * complete.
-   */
+  /** Returns whether a transfer to another voter, or one of `among`, is in progress. Proposals wait for its end. */
   transferLeadership(among?: readonly RaftId[]): boolean {
     if (this.isStopped) return false;
     const isUnderWay = this.leadership.transferLeadership(among);
@@ -211,7 +201,6 @@ export class MetadataGroup {
     return isUnderWay;
   }
 
-  /** The members that cannot read the command. */
   private membersTooOld(command: Command): readonly NodeId[] {
     return this.state === undefined ? [] : membersBefore(this.state, readableFrom(command));
   }
@@ -235,7 +224,7 @@ export class MetadataGroup {
     return leader !== undefined && isHeard && this.state !== undefined && this.proposals.isEmpty ? 'calm' : 'busy';
   }
 
-  /** The node's latest start in this log, committed or not: when all nodes have just started, none knows the commit index yet. */
+  /** The node's latest start in this log, committed or not: after a full restart no node knows the commit index. */
   latestStart(node: NodeId): KnownStart | undefined {
     const commands = this.raft.unapplied().map((entry) => ({ ...entry, command: commandIn(entry) }));
     return latestStartOf(this.state, commands, node);
@@ -246,8 +235,8 @@ export class MetadataGroup {
   }
 
   /**
-   * Applies the entries that were known to be committed when the process ended, before the state is used. Published one by one, those states would
-   * make the node act on outdated members and owners.
+   * Applies the entries that were known to be committed when the process ended, before the state is used. Published one
+   * by one, those states would make the node act on outdated members and owners.
    */
   private applyStored(): void {
     const ready = this.raft.ready();
@@ -257,7 +246,6 @@ export class MetadataGroup {
     for (const entry of ready.committed) this.apply(entry);
   }
 
-  /** Processes every `Ready` of the machine, unless that is in progress. */
   private pump(): void {
     if (this.isPumping || this.isStopped) return;
     this.isPumping = true;
@@ -286,7 +274,7 @@ export class MetadataGroup {
 
   private send(message: RaftMessage): void {
     const to = this.raftIds.nodeOf(message.to);
-    // A proposal is retried while its caller waits. A leader whose process was paused must not append it after that, behind later ones.
+    // A leader that was paused must not append a proposal after its caller has given up, behind later ones.
     const withinMs = message.kind === 'propose' ? this.proposals.leftMs : undefined;
     if (to === undefined || this.options.calls.notify(to, METHOD.raft, pack(message), withinMs)) return;
     if (message.kind === 'snapshot') this.raft.reportLostSnapshot(message.to);

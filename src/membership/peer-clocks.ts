@@ -13,12 +13,12 @@ const JUMP_MS = 100;
 /**
  * Clock-skew detection: compares this node's wall clock with those of its peers, from their heartbeats.
  *
- * Time decides which values have expired, and which write is the last. So a node whose clock disagrees uses the time of most nodes. Until its clock
- * is corrected it drops nothing, and leaves writes to others where the last one wins. If its clock jumps, it continues as before until its peers have
- * shown which time is right.
+ * Time decides which values have expired, and which write is the last. So a node whose clock disagrees uses the time of
+ * most nodes. Until its clock is corrected it drops nothing, and leaves LWW writes to others. If its clock jumps, it
+ * continues as before until its peers have shown which time is right.
  *
- * A member's clock counts even while the member is unreachable. Otherwise a node that is an hour ahead would trust its own clock as soon as a network
- * partition isolates it, and drop an hour's worth of values that have not expired.
+ * A member's clock counts even while the member is unreachable. Otherwise a node that is an hour ahead would trust its
+ * own clock as soon as a network partition isolates it, and drop an hour's worth of values that have not expired.
  */
 export class PeerClocks {
   /** By peer: its wall clock minus this node's, and minus the latency of the heartbeat. */
@@ -53,7 +53,6 @@ export class PeerClocks {
     this.connected.delete(peer);
   }
 
-  /** Forgets nodes that have left the cluster. */
   keepOnly(members: readonly { readonly id: NodeId }[]): void {
     const before = this.skews.size;
     for (const peer of this.skews.keys()) if (!members.some(({ id }) => id === peer)) this.skews.delete(peer);
@@ -64,13 +63,13 @@ export class PeerClocks {
     return this.ownSkewMs;
   }
 
-  /** The clock of a present peer minus that of most nodes; 0 until its heartbeats have come for a second. */
+  /** A live peer's clock minus that of most nodes; 0 until its heartbeats have come for a second. */
   skewOf(peer: NodeId): number {
     const skews = this.connected.has(peer) ? (this.skews.get(peer) ?? []) : [];
     return skews.length < SAMPLES_MIN ? 0 : Math.max(...skews) + this.ownSkewMs;
   }
 
-  /** Whether other nodes should coordinate writes where the last one wins. False while no peer is reachable. */
+  /** Whether other nodes should coordinate LWW writes. False while no peer is reachable. */
   get isAhead(): boolean {
     return this.ownSkewMs > SKEW_MS_MAX && this.connected.size > 0;
   }
@@ -79,7 +78,7 @@ export class PeerClocks {
     return Math.abs(this.ownSkewMs) <= SKEW_MS_MAX;
   }
 
-  /** The present time, by most clocks if this node's disagrees. */
+  /** The current time, by most clocks if this node's disagrees. */
   nowMs(): number {
     if (this.skews.size === 0) return this.clock.wallMs();
     return this.clock.monotonicMs() + this.wallAheadMs - (this.agrees ? 0 : this.ownSkewMs);
@@ -91,7 +90,7 @@ export class PeerClocks {
     for (const [peer, skews] of this.skews) this.skews.set(peer, skews.map(moved));
   }
 
-  /** Whether the median clock stays the same if a peer's lead changes like this. With 50 nodes, comparing all took a quarter of an idle node's time. */
+  /** Whether a peer's skew stays on one side of the median. Saves a quarter of an idle node's time with 50 nodes. */
   private areOnOneSide(beforeMs: number, afterMs: number): boolean {
     const mostMs = -this.ownSkewMs;
     return beforeMs === afterMs || (beforeMs < mostMs && afterMs < mostMs) || (beforeMs > mostMs && afterMs > mostMs);

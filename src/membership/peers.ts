@@ -20,16 +20,15 @@ const SEARCH_MS = 1000;
 /**
  * The nodes to which this one keeps connections, and their addresses.
  *
- * The addresses come from the cluster state. cluster.yaml has only the seeds: its nodes are tried, and the nodes that respond at the addresses under
- * `join`. The addresses of the file are tried after the recorded ones, so all nodes may move together.
+ * The addresses come from the cluster state. cluster.yaml has only the seeds: its nodes are tried, and the nodes that
+ * respond at the addresses under `join`. The addresses of the file are tried after the recorded ones, so all nodes may
+ * move together.
  */
 export class Peers {
   private members: readonly KnownNode[] = [];
-  /** Whether the members are the present ones: then other nodes in the file are not needed. */
+  /** Whether the members are the current ones: then other nodes in the file are not needed. */
   private isCurrent = false;
-  /** The nodes that have responded at the addresses under `join`. */
   private readonly found = new Map<PeerAddress, NodeId>();
-  /** Addresses that nodes have reported for themselves. */
   private readonly ownReports = new Map<NodeId, RpcAddress>();
   private readonly connections = new Set<NodeId>();
   private addresses: ReadonlyMap<NodeId, readonly PeerAddress[]> = new Map();
@@ -48,7 +47,6 @@ export class Peers {
     this.update();
   }
 
-  /** Notes the address of a node that may have moved, before the cluster state has it. */
   noteAddress(node: NodeId, { host, rpc }: RpcAddress): void {
     if (!this.addresses.has(node)) return;
     this.ownReports.set(node, { host, rpc });
@@ -59,7 +57,7 @@ export class Peers {
     return Array.from(this.ownReports, ([id, where]) => ({ id, ...where }));
   }
 
-  /** Whether this node is connected to one that it looks for. Newcomers without a cluster, which may connect to any node, do not count. */
+  /** Whether a node that this one searches for is connected. Newcomers without a cluster do not count. */
   get isConnected(): boolean {
     return this.ids.some((id) => this.connections.has(id));
   }
@@ -111,7 +109,7 @@ export class Peers {
   }
 }
 
-/** Adds addresses from cluster.yaml: the state lacks those of members that have not started since the cluster was restored. */
+/** Adds addresses from cluster.yaml for members that have not started since the cluster was restored. */
 export function withConfigAddresses(nodes: ClusterConfig['nodes'], state: ClusterState): ClusterState {
   if (state.members.every(({ host }) => host !== '')) return state;
   const members = state.members.map((member) => {

@@ -4,28 +4,28 @@ import { invariant } from '../core/invariant.ts';
 import { StoreError } from '../errors.ts';
 import type { CatchUp } from './catch-up.ts';
 
-/** Why a node does not serve, in human-readable form: in its status, at `/readyz` and in errors. */
+/** Why a node does not serve: in its status, at `/readyz` and in errors. */
 export const NO_INCARNATION = 'this node has no grant of the metadata group yet';
 export const CATCHING_UP = 'compares its data with other owners, and serves each partition after that';
 
 /**
- * The present rights of this node on its partitions.
+ * The current rights of this node on its partitions.
  *
- * Without a grant it applies the writes of other nodes, but coordinates none, and reads wait: this data folder may be an older copy. If there is no
- * metadata leader, a folder that is not empty serves reads provisionally. A partition that is catching up (rule C8) neither serves reads nor
- * coordinates writes, since it may lack writes that a quorum has acknowledged.
+ * Without an incarnation it applies the writes of other nodes, but coordinates none, and reads wait: this data folder
+ * may be an older copy. If there is no metadata leader, a folder that is not empty serves reads provisionally. A
+ * partition that is catching up (C8) neither serves reads nor coordinates writes, since it may lack writes that a
+ * quorum has acknowledged.
  */
 export class Permissions {
   private ownActor: Actor | undefined;
   private provisional = false;
-  /** Whether this process has lost a write that it made under the present grant. */
+  /** Whether this process has lost a write that it made under the current incarnation. */
   private hasLostWrite = false;
-  /** Reads that wait for the grant. */
   private waiting = new Map<() => void, Partition>();
 
   constructor(private readonly catchUp: Pick<CatchUp, 'isPending' | 'isDone'>) {}
 
-  /** The actor of this node's writes; undefined while it has no grant. */
+  /** The actor of this node's writes; undefined while it has no incarnation. */
   get actor(): Actor | undefined {
     return this.ownActor;
   }
@@ -35,7 +35,7 @@ export class Permissions {
     return this.catchUp.isPending(partition) ? undefined : this.ownActor;
   }
 
-  /** Whether it has a grant and all of its data, so that other nodes may choose it as a coordinator. */
+  /** Whether it has an incarnation and all of its data, so that other nodes may choose it as a coordinator. */
   get mayCoordinate(): boolean {
     return this.ownActor !== undefined && this.catchUp.isDone;
   }
@@ -48,12 +48,11 @@ export class Permissions {
     return this.catchUp.isPending(partition);
   }
 
-  /** Whether writes of other nodes are applied. A folder that lacks data must be examined first, under its first grant. */
+  /** Whether other nodes' writes are applied. A folder that lacks data must be examined first. */
   acceptsWrites(partition: Partition): boolean {
     return this.ownActor !== undefined || !this.catchUp.isPending(partition);
   }
 
-  /** Whether reads are served without a grant. */
   get isProvisional(): boolean {
     return this.provisional && this.ownActor === undefined;
   }
@@ -62,7 +61,7 @@ export class Permissions {
     return this.waiting.size;
   }
 
-  /** False after the loss of a write, until the next grant: under the present one a new write could get the same dot (H1). */
+  /** False after a lost write, until the next incarnation: a new write could reuse its dot (H1). */
   get mayEndCatchUp(): boolean {
     return this.ownActor !== undefined && !this.hasLostWrite;
   }
@@ -74,12 +73,11 @@ export class Permissions {
     this.release();
   }
 
-  /** Call it when this process has lost a write of its own: no partition ends its catch-up before the next grant. */
+  /** Call it when this process has lost its own write: no catch-up ends before the next incarnation. */
   noteLostWrite(): void {
     this.hasLostWrite = true;
   }
 
-  /** Revokes the grant, because the data folder was abandoned. */
   revoke(): void {
     this.ownActor = undefined;
   }
@@ -90,8 +88,8 @@ export class Permissions {
   }
 
   /**
-   * Runs the task as soon as reads may be served. The returned function cancels it, and returns whether it was still waiting: reads that have timed
-   * out must not pile up. Errors: not-ready if the partition is catching up.
+   * Runs the task as soon as reads may be served. The returned function cancels it, and returns whether it was still
+   * waiting: reads that have timed out must not pile up. Errors: not-ready if the partition is catching up.
    */
   whenReadable(partition: Partition, task: () => void): () => boolean {
     if (this.catchUp.isPending(partition)) {
@@ -102,7 +100,7 @@ export class Permissions {
     return () => this.waiting.delete(task);
   }
 
-  /** Why this node does not serve the partition, in human-readable form. */
+  /** Why this node does not serve the partition. */
   notReadyReason(partition: Partition): string {
     return this.catchUp.isPending(partition) ? `this node ${CATCHING_UP}` : NO_INCARNATION;
   }

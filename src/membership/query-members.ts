@@ -3,16 +3,12 @@ import type { Member } from '../core/cluster/cluster-state.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { CallOutcome, Calls } from '../rpc/calls.ts';
 
-/** A request that goes to every member. */
 export interface MemberQuery<T> {
   readonly method: number;
-  /** Default: no body. */
   readonly body?: Uint8Array;
-  /** The timeout for each member. */
   readonly withinMs: number;
-  /** This node's own answer. */
+  /** This node's own reply. */
   readonly own: () => T | Promise<T>;
-  /** Undefined if another node's answer is malformed. */
   readonly read: (body: ByteReader) => T | undefined;
 }
 
@@ -22,7 +18,7 @@ export type MemberReply<T> =
 
 export type CallFailure = Exclude<CallOutcome, { readonly kind: 'reply' }> | { readonly kind: 'unreadable' };
 
-/** Scatter-gather: asks all members in parallel, and returns their answers in the same order. */
+/** Scatter-gather: queries all members in parallel, and returns their replies in the same order. */
 export function queryMembers<T>(
   { self, calls }: { readonly self: NodeId; readonly calls: Calls },
   members: readonly Member[],

@@ -5,12 +5,12 @@ import type { LogIndex, NodeId } from '../core/ids.ts';
 import type { RaftId } from '../core/raft/types.ts';
 
 /**
- * The Raft id of each node. A readmitted node gets a greater one, and a new member may have the name of one that has left, and a lower id. Messages
- * of former ids are ignored (R7).
+ * The Raft id of each node. A readmitted node gets a greater one, and a new member may have the name of one that has
+ * left, and a lower id. Messages of former ids are ignored (R7).
  */
 export class RaftIds {
   private readonly ids = new Map<NodeId, RaftId>();
-  /** Whether the id was given before the latest cluster state. Then that state names its node, unless the id has ended. */
+  /** Whether the id predates the latest cluster state, which then names its node unless the id is obsolete. */
   private isAssigned: (id: RaftId) => boolean = () => false;
 
   constructor(known: ReadonlyMap<RaftId, NodeId>) {
@@ -36,8 +36,9 @@ export class RaftIds {
   }
 
   /**
-   * Whether a message that the node sent under this id is accepted. An unknown id is: it may be newer than what this node has applied, and its node
-   * may know a later configuration (R6). Errors: DecodeError if the id belongs to another node.
+   * Whether a message that the node sent under this id is accepted. An unknown id is: it may be newer than what this
+   * node has applied, and its node may know a later configuration (R6). Errors: DecodeError if the id belongs to
+   * another node.
    */
   accepts(node: NodeId, id: RaftId): boolean {
     const owner = this.nodeOf(id);

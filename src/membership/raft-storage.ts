@@ -1,4 +1,3 @@
-/** The stored state of the metadata group: Raft's term, vote, log and snapshot, and the cluster state in them. */
 import { pack, unpack } from 'msgpackr';
 import { DecodeError } from '../core/bytes.ts';
 import { applyCommand } from '../core/cluster/apply-command.ts';
@@ -17,7 +16,7 @@ const ENTRIES = 'raft/entry/';
 /** Padded, so that keys sort by index. */
 const INDEX_DIGITS = 12;
 
-/** Raft's term, vote, log and snapshot, as meta records of the node's store. Each method makes one atomic change (R8). */
+/** Raft's term, vote, log and snapshot, as meta records of the store. Each method is atomic (R8). */
 export class RaftStorage {
   /** The indexes of the stored entries, both ends included; none when `last < first`. */
   private first: LogIndex = logIndex(1);
@@ -42,7 +41,7 @@ export class RaftStorage {
     return { hardState, snapshot, entries };
   }
 
-  /** Replaces everything that is stored by the state from which a node starts, and makes the `others` changes with it. */
+  /** Replaces everything stored by an initial state, atomically with the `others` changes. */
   create(state: StoredState, others: readonly MetaChange[] = []): Sequence {
     const removed = this.removeEntries(this.first, this.last);
     this.first = logIndex(state.snapshot.index + 1);
@@ -50,7 +49,6 @@ export class RaftStorage {
     return this.store.applyMeta([...removed, ...startingRecords(state), ...others]);
   }
 
-  /** The changes that remove everything. */
   removal(): readonly MetaChange[] {
     const removed = [SNAPSHOT, HARD_STATE].map((key): MetaChange => ({ key, value: undefined }));
     return [...removed, ...this.removeEntries(this.first, this.last)];
@@ -110,12 +108,11 @@ function entryKey(index: LogIndex): string {
   return `${ENTRIES}${String(index).padStart(INDEX_DIGITS, '0')}`;
 }
 
-/** Omits the vote if there is none. */
 function storable({ term, vote, commit }: HardState): { term: Term; vote?: HardState['vote']; commit: LogIndex } {
   return vote === undefined ? { term, commit } : { term, vote, commit };
 }
 
-/** The cluster state after the entry `upTo` of a stored Raft log. Undefined if there was no cluster yet. Errors: as {@link commandIn}. */
+/** The cluster state after the entry `upTo`; undefined if there was no cluster yet. Errors: as {@link commandIn}. */
 export function clusterStateIn({ snapshot, entries }: StoredState, upTo: LogIndex): ClusterState | undefined {
   let state = snapshotState(snapshot);
   for (const entry of entries) {
@@ -126,15 +123,11 @@ export function clusterStateIn({ snapshot, entries }: StoredState, upTo: LogInde
   return state;
 }
 
-/** Undefined if there was no cluster yet. */
 export function snapshotState({ data }: StoredState['snapshot']): ClusterState | undefined {
   return data.length === 0 ? undefined : decodeState(data);
 }
 
-/**
- * Undefined if the entry only begins a term. Errors: FatalError (2) if it is not a command of this release. A node that skipped it would diverge from
- * the others.
- */
+/** Undefined for a term's empty entry. Errors: FatalError (2) for an unknown command: skipping it would diverge. */
 export function commandIn({ index, data }: Entry): Command | undefined {
   if (data.length === 0) return undefined;
   try {
@@ -148,8 +141,9 @@ export function commandIn({ index, data }: Entry): Command | undefined {
 /** A member's latest start, as a node knows it. */
 export interface KnownStart {
   readonly number: MemberNumber;
-  /** Empty if the member has had no grant under its present Raft id. */
+  /** Empty if the member has had no incarnation under its current Raft id. */
   readonly start: string;
+  /** The incarnation of that start. */
   readonly grant: LogIndex;
   /** If it is greater than a folder's own, another folder has replaced that one. */
   readonly raft: RaftId;
@@ -168,7 +162,6 @@ export function latestStartOf(
   return member && { number: member.number, start: member.starts.at(-1) ?? '', grant: member.grant, raft: member.raft };
 }
 
-/** When the metadata log is compacted into a snapshot. */
 export interface MetadataLogLimits {
   /** Applied entries since the last snapshot. */
   readonly compactAfter: number;

@@ -12,9 +12,9 @@ import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../protocol
  * A member that is too old for this release, and that may get its writes through another one. This node must not
  * write meanwhile.
  *
- * Each start records its release with its grant. So there is no such path if no member has recorded the previous
+ * Each start records its release with its incarnation. So there is no such path if no member has recorded the previous
  * release, and a majority of the voters have recorded this one: a voter that has made a leader possible may have yet to
- * get its own grant. This is why a cluster of any release can be stopped, and started with this one.
+ * get its own incarnation. This is why a cluster of any release can be stopped, and started with this one.
  */
 export function incompatibleMember({ members, metadata }: ClusterState): NodeId | undefined {
   const tooOld = olderMember({ members }, PROTOCOL_VERSION_MIN);

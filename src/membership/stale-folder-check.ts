@@ -21,14 +21,12 @@ const WAIT_MS = 1000;
 const RETRY_MS = 50;
 /** Poll interval once the node takes part in the metadata group. */
 const POLL_MS = 500;
-/** A node that has a grant only asks after this time without a leader. */
+/** A node with an incarnation polls only after this time without a leader. */
 const SILENCE_MS = 3000;
 
 const address = z.object({ host: z.string().min(1).max(256), rpc: z.int().min(1).max(65_535) });
 const requestSchema = z.object({
-  /** The asking node's member number. */
   number: z.int().min(1).transform(memberNumber),
-  /** Its present address. */
   ...address.shape,
 });
 type LatestStartRequest = z.infer<typeof requestSchema>;
@@ -36,11 +34,12 @@ type LatestStartRequest = z.infer<typeof requestSchema>;
 const replySchema = z.object({
   /** Empty if no start of the node is known. */
   start: z.string(),
+  /** The incarnation of that start. */
   grant: z.number().transform(logIndex),
   raft: z.number().transform(raftId),
   /** Whether the node is not a member any more, and never will be with this folder. */
   isGone: z.boolean(),
-  /** Addresses that other nodes have reported for themselves, and that the cluster state may not have yet. */
+  /** Gossip: addresses that other nodes have reported for themselves, which the cluster state may lack. */
   whereabouts: z.array(address.extend({ id: z.string().transform(nodeId) })).readonly(),
 });
 type LatestStartReply = z.infer<typeof replySchema>;
@@ -54,11 +53,12 @@ const NOTHING_KNOWN: LatestStartReply = {
 };
 
 /**
- * Asks the other nodes whether they know a later data folder of this node than the one it runs on. A folder that was restored from a copy has
- * forgotten its votes (R3) and its last writes (H1), so it must not continue as if nothing had happened. The folder of a member that has left must
- * not be used at all.
+ * Asks the other nodes whether they know a later data folder of this node than the one it runs on. A folder that was
+ * restored from a copy has forgotten its votes (R3) and its last writes (H1), so it must not continue as if nothing had
+ * happened. The folder of a member that has left must not be used at all.
  *
- * The nodes also exchange their addresses (gossip). So they find each other even if all have moved, and each knows the new address of only one.
+ * The nodes also exchange their addresses (gossip). So they find each other even if all have moved, and each knows the
+ * new address of only one.
  */
 export class StaleFolderCheck {
   constructor(
@@ -67,8 +67,8 @@ export class StaleFolderCheck {
   ) {}
 
   /**
-   * False if a peer reports a later folder within a second. Call it before the node takes part in the metadata group: it could vote twice before its
-   * grant is refused. Errors: FatalError (2) if the node has left the cluster.
+   * False if a peer reports a later folder within a second. Call it before the node takes part in the metadata group:
+   * it could vote twice before its incarnation is rejected. Errors: FatalError (2) if the node has left the cluster.
    */
   async isLatest(): Promise<boolean> {
     const { clock, peers } = this.deps;
@@ -86,8 +86,9 @@ export class StaleFolderCheck {
   }
 
   /**
-   * Stops the metadata group if a peer reports a later folder before `isDone`. The node cannot rely on its grant being refused: if another
-   * folder was readmitted in place of this one, the group no longer speaks to this node. Errors: FatalError (2) if it has left the cluster.
+   * Stops the metadata group if a peer reports a later folder before `isDone`. The node cannot rely on its incarnation
+   * being rejected: if another folder was readmitted in place of this one, the group no longer speaks to this node.
+   * Errors: FatalError (2) if it has left the cluster.
    */
   async stopIfOlder(isDone: () => boolean): Promise<void> {
     while (await this.nextPoll(isDone)) {
@@ -97,9 +98,9 @@ export class StaleFolderCheck {
   }
 
   /**
-   * Detects that another process of this node, with another folder, was readmitted while this one was partitioned off or paused. Otherwise the
-   * answers of both would count as this owner's. Polls only while there is no leader. Errors: FatalError (2) in that case, or if the node has left
-   * the cluster meanwhile.
+   * Detects that another process of this node, with another folder, was readmitted while this one was partitioned off
+   * or paused. Otherwise the replies of both would count as this owner's. Polls only while there is no leader. Errors:
+   * FatalError (2) in that case, or if the node has left the cluster meanwhile.
    */
   async failIfReplaced(): Promise<void> {
     const { group } = this;
@@ -154,7 +155,6 @@ export interface LatestStartDeps {
   readonly peers: Peers;
 }
 
-/** Returns another node's latest start, as far as it is known here. */
 export function latestStartHandler({ latestStart, currentState, peers }: LatestStartDeps): RequestHandler {
   return (body, request) => {
     const { from } = request;

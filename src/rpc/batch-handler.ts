@@ -1,6 +1,6 @@
 /**
- * Batched requests, several of one kind in a message: see `BATCH_METHODS`. Requests and answers are length-prefixed; for an answer, 0 means that
- * the request was refused, otherwise it is the length plus 1.
+ * Batched requests, several of one kind in a message: see `BATCH_METHODS`. Requests and replies are length-prefixed;
+ * for a reply, 0 means that the request was rejected, otherwise it is the length plus 1.
  */
 import { ByteReader, ByteWriter } from '../core/bytes.ts';
 import { type ErrorCode, StoreError } from '../errors.ts';
@@ -13,8 +13,8 @@ const REJECTED = 0;
 const REPLIED = 1;
 
 /**
- * Serves each request of a message separately. One reply has all answers, once the last one is ready and everything that they have stored is durable:
- * what is stored in one event-loop tick shares a flush.
+ * Serves each request of a batch separately. One message has all replies, once the last is ready and all that they
+ * stored is durable: the writes of one event-loop tick share a flush.
  */
 export function batchHandler(handler: RequestHandler, logger: Logger): RequestHandler {
   return (message, batch) =>
@@ -31,7 +31,7 @@ export function batchHandler(handler: RequestHandler, logger: Logger): RequestHa
         else Promise.all(flushes).then(send).catch(reject);
       };
       const sender: ReplySender = {
-        // Most answers are empty, and an empty copy takes 180 bytes.
+        // Most replies are empty, and an empty copy takes 180 bytes.
         sendReply: ({ id }, body) => onReply(id, body.length === 0 ? body : new Uint8Array(body)),
         sendFailure: ({ id }, code, text) => onReply(id, new StoreError(code, text)),
       };
@@ -54,10 +54,7 @@ export function requestsOf(message: ByteReader): readonly ByteReader[] {
   return requests;
 }
 
-/**
- * Writes the answers to all requests of one message, in order. An error means that the request has failed. Answers that do not fit into the message
- * are replaced by errors that leave the outcome open.
- */
+/** Writes a batch's replies in order. Those that do not fit become errors that leave the outcome unknown. */
 export function writeReplies(out: ByteWriter, replies: readonly (Uint8Array | StoreError)[]): ByteWriter {
   for (const one of replies) {
     const isTooMuch = !(one instanceof StoreError) && out.length > 0 && out.length + one.length > REPLY_BYTES_MAX;
@@ -72,7 +69,7 @@ export function writeReplies(out: ByteWriter, replies: readonly (Uint8Array | St
 const reason = new ByteWriter();
 const NOTHING = new ByteReader(new Uint8Array(0));
 
-/** Reads the next answer of a message: its body, or why the request was refused. Errors: DecodeError. */
+/** Reads the next reply of a batch: its body, or why the request was rejected. Errors: DecodeError. */
 export function readReply(replies: ByteReader): ByteReader | { readonly code: ErrorCode; readonly message: string } {
   const length = replies.varint();
   if (length === REJECTED) return readFailure(new ByteReader(replies.bytes()));

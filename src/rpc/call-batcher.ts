@@ -9,8 +9,8 @@ const REQUESTS_MAX = 256;
 const BYTES_MAX = 256 * 1024;
 
 /**
- * Batches requests of one kind that are made to one peer in one event-loop tick into one message, which gets one reply. Each request has an outcome
- * of its own. A single request is an ordinary call.
+ * Batches requests of one kind that are made to one peer in one event-loop tick into one message, which gets one reply.
+ * Each request has an outcome of its own. A single request is an ordinary call.
  *
  * The reply waits for the last request, so only those that take about the same time may share one object.
  */
@@ -23,12 +23,10 @@ export class CallBatcher {
     private readonly method: keyof typeof BATCH_METHODS,
   ) {}
 
-  /** Whether the next request to this peer shares its message with others. */
   isBatchingFor(to: NodeId): boolean {
     return (this.batches.get(to)?.callbacks.length ?? 0) > 0;
   }
 
-  /** See {@link Calls.call}. */
   call(to: NodeId, body: Uint8Array, timeoutMs: number, done: CallDone): void {
     let batch = this.batches.get(to);
     if (batch === undefined) {
@@ -43,12 +41,10 @@ export class CallBatcher {
     queueMicrotask(this.flush);
   }
 
-  /** Sends a request immediately, as a message of its own. */
   callAlone(to: NodeId, body: Uint8Array, timeoutMs: number, done: CallDone): void {
     this.calls.call(to, this.method, body, timeoutMs, done);
   }
 
-  /** Sends all batches before the tick ends. */
   sendAll(): void {
     for (const [to, batch] of this.batches) this.send(to, batch);
   }
@@ -71,7 +67,6 @@ export class CallBatcher {
   }
 }
 
-/** One for each kind of request. */
 export function callBatchers(calls: Pick<Calls, 'call'>) {
   return {
     /** To a coordinator. Only the writes of one batch may share a message, since they get one reply. */
@@ -79,17 +74,15 @@ export function callBatchers(calls: Pick<Calls, 'call'>) {
     linearizableWrite: new CallBatcher(calls, METHOD.agree),
     replicate: new CallBatcher(calls, METHOD.replicate),
     hint: new CallBatcher(calls, METHOD.hint),
-    /** Requests no promise, so no flush delays the reply. */
+    /** A Paxos read without a prepare, so no flush delays the reply. */
     query: new CallBatcher(calls, METHOD.promise),
     prepare: new CallBatcher(calls, METHOD.promise),
     accept: new CallBatcher(calls, METHOD.accept),
   };
 }
 
-/** The requests to one peer since the last message. */
 class Batch {
   callbacks: CallDone[] = [];
-  /** The longest timeout of the requests. */
   timeoutMs = 0;
   private firstBytes = 0;
   private readonly out = new ByteWriter();
@@ -130,7 +123,7 @@ function completeEach(callbacks: readonly CallDone[], outcome: CallOutcome): voi
   else for (const done of callbacks) done(nextOutcome(outcome.body));
 }
 
-/** If its answer is unreadable, the peer may have done the work. */
+/** If its reply is unreadable, the peer may have done the work. */
 function nextOutcome(replies: ByteReader): CallOutcome {
   try {
     const reply = readReply(replies);

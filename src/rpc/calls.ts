@@ -21,8 +21,9 @@ import { PeerTimes } from './peer-times.ts';
 import { PendingCalls } from './pending-calls.ts';
 
 /**
- * `refused`: the peer's handler failed, with its code. `failed`: no reply. With `full` (too many calls in flight) and `unreachable` (no connection)
- * nothing was sent; with `disconnected`, `timeout` and `stopped` (this node stops) the peer may have done the work.
+ * `refused`: the peer's handler failed, with its code. `failed`: no reply. With `full` (too many calls in flight) and
+ * `unreachable` (no connection) nothing was sent; with `disconnected`, `timeout` and `stopped` (this node stops) the
+ * peer may have done the work.
  */
 export type CallOutcome =
   | { readonly kind: 'reply'; readonly body: ByteReader }
@@ -43,12 +44,12 @@ export interface CallsOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** This node's hybrid logical clock, which every message carries (rule C11). Default: none. */
+  /** This node's hybrid logical clock, which every message carries (C11). Default: none. */
   readonly hlc?: MessageClock;
   /** By method, 0..255. They also serve batched requests: see `BATCH_METHODS`. */
   readonly requests: ReadonlyMap<number, RequestHandler>;
   readonly notices: ReadonlyMap<number, NoticeHandler>;
-  /** Methods whose requests begin something that must not begin late. Default: none. */
+  /** Methods whose requests must not begin after their deadline. Default: none. */
   readonly deadlineMethods?: readonly number[];
   readonly onConnected?: (peer: NodeId) => void;
   /** Called after the calls to the peer have failed. */
@@ -56,7 +57,6 @@ export interface CallsOptions {
   readonly onRejected?: (peer: NodeId, rejection: PeerRejection) => void;
   /** A call has timed out after `waitedMs`. Called before the call fails. */
   readonly onTimeout?: (peer: NodeId, waitedMs: number) => void;
-  /** The maximum number of calls in flight to one peer. */
   readonly pendingMax?: number;
 }
 
@@ -66,7 +66,6 @@ export interface MessageClock {
 }
 
 export interface CallsStats {
-  /** Calls in flight. */
   readonly pending: number;
   /** Counters since the start. */
   readonly timeouts: number;
@@ -87,20 +86,20 @@ const SHARED_WRITER_BYTES = 1024 * 1024;
 /**
  * RPC over a {@link Transport}: requests with replies, and one-way notices.
  *
- * 1. A call's `done` is called exactly once, never from within {@link Calls.call}, and at the latest 5 ms after its timeout.
- * 2. A reply counts only for its call, of this run of the process, and only if it comes from the peer that was asked.
+ * 1. A call's `done` is called exactly once, never from within {@link Calls.call}, and at the latest 5 ms after its
+ *    timeout.
+ * 2. A reply counts only for its call, of this run of the process, and only if it comes from the peer that was called.
  * 3. When a peer is disconnected all calls to it fail immediately.
- * 4. A request of {@link CallsOptions.deadlineMethods} that arrives after its deadline is dropped, however long this process was paused.
+ * 4. A request of {@link CallsOptions.deadlineMethods} that arrives after its deadline is dropped, however long this
+ *    process was paused.
  * 5. Nothing that a peer sends makes this throw. A handler's broken invariant does.
  */
 export class Calls implements ReplySender {
-  /** Whether this node stops: no call gets a reply any more. */
   isStopped = false;
-  /** The number of other nodes' requests that are being served. */
   serving = 0;
-  /** The number of those that begin something: see {@link CallsOptions.deadlineMethods}. */
+  /** How many of those use one of {@link CallsOptions.deadlineMethods}. */
   servingWithDeadline = 0;
-  /** Bytes passed to the transport since the start, by method: requests, notices and replies, as if each had a frame of its own. */
+  /** Bytes sent since the start, by method, as if each message had its own frame. */
   readonly sentBytes = new Float64Array(METHODS);
   readonly times = new PeerTimes();
   private readonly requests: readonly (RequestHandler | undefined)[];
@@ -149,7 +148,6 @@ export class Calls implements ReplySender {
     });
   }
 
-  /** Fails all calls in flight, then stops the transport. */
   async stop(): Promise<void> {
     this.isStopped = true;
     this.pending.failEverything(failed('stopped'));
@@ -157,8 +155,8 @@ export class Calls implements ReplySender {
   }
 
   /**
-   * Calls `to`, and `done` with the outcome. `body` may be reused immediately. A reply's body must be read within `done`, or copied. If reading it
-   * throws a {@link DecodeError}, that counts as a malformed message.
+   * Calls `to`, and `done` with the outcome. `body` may be reused immediately. A reply's body must be read within
+   * `done`, or copied. If reading it throws a {@link DecodeError}, that counts as a malformed message.
    *
    * A callback, not a promise, since this is the hot path of every client's request. See {@link Calls.request}.
    */
@@ -172,7 +170,7 @@ export class Calls implements ReplySender {
     return new Promise((resolve) => this.call(to, method, body, timeoutMs, resolve));
   }
 
-  /** Sends a one-way message, which may get lost. It is dropped if it takes longer than `withinMs`. Returns false if it was not even sent. */
+  /** Sends a one-way message, which may get lost, or dropped after `withinMs`. False if it was not even sent. */
   notify(to: NodeId, method: number, body: Uint8Array, withinMs?: number): boolean {
     const writer = this.writerFor(body);
     if (withinMs !== undefined) this.writeDeadline(writer, to, withinMs);

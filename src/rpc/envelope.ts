@@ -2,15 +2,16 @@
  * The envelope that `Calls` puts around the body of a message.
  *
  * ```
- * notice   [stamp][0][method][body]
- * request  [stamp][1][u32 nonce][id][method][remainingMs][body]
- * reply    [stamp][2][u32 nonce][id][body]
- * failure  [stamp][3][u32 nonce][id][code][message]
- * due      [stamp][4][deadlineMs], then a notice or request without its stamp
+ * notice   [hlc][0][method][body]
+ * request  [hlc][1][u32 nonce][id][method][remainingMs][body]
+ * reply    [hlc][2][u32 nonce][id][body]
+ * failure  [hlc][3][u32 nonce][id][code][message]
+ * due      [hlc][4][deadlineMs], then a notice or request without its hlc
  * ```
- * `stamp` is the sender's hybrid logical clock.
- * `nonce` belongs to one run of the caller's process, `id` to one call of that run. A request carries the time that remains, rounded down, since
- * clocks differ. `deadlineMs` is on the receiver's monotonic clock, for messages that must not take effect late.
+ * `hlc` is the sender's hybrid logical clock timestamp.
+ * `nonce` belongs to one run of the caller's process, `id` to one call of that run. A request carries the time that
+ * remains, rounded down, since clocks differ. `deadlineMs` is on the receiver's monotonic clock, for messages that must
+ * not take effect late.
  */
 import type { ByteReader, ByteWriter } from '../core/bytes.ts';
 import { ERROR_CODES, type ErrorCode } from '../errors.ts';
@@ -20,7 +21,6 @@ export const ENVELOPE = { notice: 0, request: 1, reply: 2, failure: 3, due: 4 } 
 const MESSAGE_CHARS_MAX = 256;
 const KNOWN_CODES: ReadonlySet<string> = new Set(ERROR_CODES);
 
-/** Precedes a notice or request. */
 export function writeDeadline(writer: ByteWriter, deadlineMs: number): ByteWriter {
   return writer.u8(ENVELOPE.due).varint(deadlineMs);
 }

@@ -1,30 +1,29 @@
 import * as zlib from 'node:zlib';
 
 /**
- * Framing of messages on a byte stream: `[u32 LE length][u32 LE crc32 of the payload][payload]`, any number of them per chunk, split anywhere.
+ * Framing of messages on a byte stream: `[u32 LE length][u32 LE crc32 of the payload][payload]`, any number of them per
+ * chunk, split anywhere.
  *
- * A payload is one message, or several, each as `[u32 LE length][message]`: then the frame has the complement of the checksum. So everything that a
- * node sends to another in one event-loop tick has one checksum. For short messages, the two calls of the checksum cost more than everything else
- * about their frames.
+ * A payload is one message, or several, each as `[u32 LE length][message]`: then the frame has the complement of the
+ * checksum. So everything that a node sends to another in one event-loop tick has one checksum. For short messages, the
+ * two calls of the checksum cost more than everything else about their frames.
  *
  * Laws, for every list of messages and every way of cutting the stream into chunks:
  * 1. {@link FrameReader} returns the messages of {@link FrameQueue}, in the same order.
- * 2. A payload byte is copied at most once when writing and at most once when reading (only frames split by the end of a chunk).
- * 3. A damaged payload is not returned, and stops the reader. TCP's own checksum misses one damaged segment in many thousands, and a value damaged in
- *    transit would be stored, checksummed and replicated as if it were the client's.
+ * 2. A payload byte is copied at most once when writing and at most once when reading (only frames split by the end of
+ *    a chunk).
+ * 3. A damaged payload is not returned, and stops the reader. TCP's own checksum misses one damaged segment in many
+ *    thousands, and a value damaged in transit would be stored, checksummed and replicated as if it were the client's.
  * 4. A length above the limit stops the reader before it allocates any memory.
  */
 
-/** The overhead of a frame, in bytes. */
 export const FRAME_HEADER_BYTES = 8;
 const LENGTH_BYTES = 4;
 const CHECKSUM_AT = LENGTH_BYTES;
 
-/** Extracts messages from the chunks of a stream. */
 export class FrameReader {
   private isClosed = false;
   private isBad = false;
-  /** The beginning of a header that was split by the end of a chunk. */
   private readonly header: Buffer = Buffer.allocUnsafeSlow(FRAME_HEADER_BYTES);
   private headerBytes = 0;
   /** A payload that was split by the end of a chunk, how much of it has arrived, and its checksum. */
@@ -32,7 +31,7 @@ export class FrameReader {
   private partialBytes = 0;
   private partialChecksum = 0;
 
-  /** `onMessage` gets a view into the chunk, or into a buffer of the frame's own. Nothing here writes to either afterwards. */
+  /** `onMessage` gets a view into the chunk or into the frame's own buffer. Neither is written to afterwards. */
   constructor(
     private bytesMax: number,
     private readonly onMessage: (message: Buffer) => void,
@@ -129,8 +128,8 @@ const BLOCK_BYTES = 64 * 1024;
 const SPARE_BLOCKS_MAX = 4;
 
 /**
- * Buffers messages until they are written together. Small ones share blocks, which are reused after {@link FrameQueue.recycle}. A larger one gets
- * memory of its own, so that no growing buffer is copied.
+ * Buffers messages until they are written together. Small ones share blocks, which are reused after
+ * {@link FrameQueue.recycle}. A larger one gets memory of its own, so that no growing buffer is copied.
  */
 export class FrameQueue {
   /** Bytes in the queue, as if each message had a frame of its own. */
@@ -139,7 +138,6 @@ export class FrameQueue {
   /** Begins with space for the header, which is written when the block is full or taken. */
   private block: Buffer = Buffer.allocUnsafeSlow(BLOCK_BYTES);
   private position = FRAME_HEADER_BYTES;
-  /** The number of messages in the block. */
   private messages = 0;
   private readonly spare: Buffer[] = [];
 
@@ -190,7 +188,6 @@ export class FrameQueue {
   }
 }
 
-/** A frame with one message, in memory of its own. */
 export function encodeFrame(message: Uint8Array): Buffer {
   const frame = Buffer.allocUnsafeSlow(FRAME_HEADER_BYTES + message.length);
   writeHeader(frame, message.length, crc32(message));

@@ -33,8 +33,11 @@ const knowsA = (node: string) => node === A;
 describe('a hello', () => {
   it('is welcome from a peer of the same cluster that means this node', () => {
     const verdict = checkHello(encodeHello(identity(), B), self, knowsA);
-    expect(verdict).toEqual({ kind: 'welcome', purpose: 'stay', address, ...counterpart });
-    expect(checkHello(encodeHello(identity(), B, 'ask'), self, knowsA)).toEqual({ ...verdict, purpose: 'ask' });
+    expect(verdict).toEqual({ kind: 'welcome', purpose: 'peer', address, ...counterpart });
+    expect(checkHello(encodeHello(identity(), B, 'identify'), self, knowsA)).toEqual({
+      ...verdict,
+      purpose: 'identify',
+    });
   });
 
   it.each([
@@ -43,7 +46,7 @@ describe('a hello', () => {
     ['its own name', encodeHello(identity({ node: B }), B), 'both sides are b'],
     [
       'the return of a visit that this node did not make',
-      encodeHello(identity({ node: nodeId('x') }), B, 'return'),
+      encodeHello(identity({ node: nodeId('x') }), B, 'guest'),
       'b does not know a peer x',
     ],
   ])('is refused when it comes with %s, and the reason names both sides', (_what, hello, reason) => {
@@ -96,9 +99,9 @@ describe('a hello', () => {
   it('that asks who is there is answered wherever the data folders belong, if it names no node', () => {
     const asking: Identity = { ...identity(of('one')), node: nodeId('x') };
     const host = { ...self, ...of('two') };
-    expect(checkHello(encodeHello(asking, undefined, 'ask'), host, knowsA).kind).toBe('welcome');
+    expect(checkHello(encodeHello(asking, undefined, 'identify'), host, knowsA).kind).toBe('welcome');
     expect(checkReply(encodeAcceptance(host), asking, undefined)).toMatchObject({ kind: 'accepted', from: B });
-    expect(checkHello(encodeHello(asking, B, 'ask'), host, knowsA).kind).toBe('refused');
+    expect(checkHello(encodeHello(asking, B, 'identify'), host, knowsA).kind).toBe('refused');
   });
 
   it('is garbage when it is cut or has a byte too many', () => {

@@ -2,17 +2,17 @@
  * The first frame of each side of a new connection. Messages follow only once both are accepted.
  *
  * ```
- * dialer    hello   [u32 magic][version][least][cluster][affiliation][from][to][incarnation][u8 purpose][host][port]
- * acceptor  answer  [u32 magic][version][1][least][cluster][affiliation][from][incarnation]
- *                or [u32 magic][version][0][reason][u8 grounds][u8 whether the acceptor is confirmed]
+ * dialer    hello   [u32 magic][version][least][cluster][cluster identity][from][to][run id][u8 purpose][host][port]
+ * acceptor  reply   [u32 magic][version][1][least][cluster][cluster identity][from][run id]
+ *                or [u32 magic][version][0][reason][u8 cause][u8 whether the acceptor is confirmed]
  * ```
- * 1. `version` is the latest protocol version that the sender speaks, and `least` the lowest. The connection uses the highest common one
- *    ({@link commonVersion}). Hello and answer are only extended at their end, and a node skips what later versions have added. So nodes without a
- *    common version can still report which of them is too old.
+ * 1. `version` is the latest protocol version that the sender speaks, and `least` the lowest. The connection uses the
+ *    highest common one ({@link commonVersion}). Hello and reply are only extended at their end, and a node skips what
+ *    later versions have added. So nodes without a common version can still report which of them is too old.
  * 2. The acceptor learns who dials, and that it is the node that was meant. The dialer learns the same of the acceptor.
  * 3. Nodes of two clusters never get beyond this, whatever the names of the clusters ({@link relationOf}).
- * 4. This detects mistakes: a wrong cluster, folder or address, an old list of members. The secret protects against attackers (peer-encryption.ts).
- *    Without one, only the nodes may be able to reach this port.
+ * 4. This detects mistakes: a wrong cluster, folder or address, an old list of members. The secret protects against
+ *    attackers (peer-encryption.ts). Without one, only the nodes may be able to reach this port.
  */
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { type ClusterIdentity, describeIdentity, relationOf } from '../core/cluster/cluster-identity.ts';
@@ -20,7 +20,6 @@ import { type NodeId, nodeId } from '../core/ids.ts';
 import type { PeerAddress, PeerRejection } from '../ports.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../protocol.ts';
 
-/** The range of protocol versions that a node speaks, inclusive. */
 export interface ProtocolVersions {
   readonly least: number;
   readonly latest: number;
@@ -37,13 +36,13 @@ export const OWN_VERSIONS: OwnVersions = {
   release: RELEASE_MIN,
 };
 
-/** Version negotiation: the highest version that both nodes speak. Undefined if there is none. Both sides get the same result. */
+/** The highest version that both nodes speak, or undefined. Both sides get the same result. */
 export function commonVersion(one: ProtocolVersions, other: ProtocolVersions): number | undefined {
   const latest = Math.min(one.latest, other.latest);
   return latest >= Math.max(one.least, other.least) ? latest : undefined;
 }
 
-/** Explains which of two nodes to upgrade. A later release knows best to which one: it says that when it refuses this node. */
+/** Explains which of two nodes to upgrade. A later release names the target when it rejects this node. */
 function noCommonVersion({ node, versions: own }: Identity, other: string, theirs: ProtocolVersions): string {
   const advice = isTooOld(theirs, own) ? `${other} to release ${own.release} first` : node;
   return `${node} speaks protocol version ${rangeOf(own)}, and ${other} ${rangeOf(theirs)}: upgrade ${advice}`;
@@ -52,7 +51,7 @@ function noCommonVersion({ node, versions: own }: Identity, other: string, their
 const isTooOld = (theirs: Pick<ProtocolVersions, 'latest'>, own: ProtocolVersions): boolean =>
   theirs.latest < own.least;
 
-/** Reads the lowest version that the other side speaks. If even its `latest` is too old for this node, the rest of its message is not read. */
+/** Reads the lowest version that the other side speaks, unless even its `latest` is too old for this node. */
 function readLeast(reader: ByteReader, latest: number, own: ProtocolVersions): ProtocolVersions {
   return { latest, least: isTooOld({ latest }, own) ? latest : reader.varint() };
 }
@@ -73,11 +72,10 @@ const isReachable = ({ host, port }: PeerAddress): boolean => host !== '' && por
 /** Stands for any node in place of the one that is dialed. */
 const ANYBODY = '';
 
-/** One process of a node. */
 export interface Identity {
   readonly cluster: string;
   readonly node: NodeId;
-  /** The address for other nodes. Missing for a process that only asks who is there. */
+  /** Missing for a process that only identifies others. */
   readonly address?: PeerAddress;
   /** Random bytes, drawn at each start. */
   readonly runId: Uint8Array;
@@ -95,7 +93,6 @@ export const NO_CLUSTER: Pick<Identity, 'versions' | 'clusterIdentity' | 'isConf
   isConfirmed: false,
 };
 
-/** The other side, as it describes itself. */
 export interface RemoteIdentity {
   readonly from: NodeId;
   readonly clusterIdentity: ClusterIdentity;
@@ -113,21 +110,20 @@ export interface Rejected {
 
 /**
  * The reason why a node dials another.
- * - `ask`: to identify it, without affecting other connections between the two.
- * - `stay`: the other one is its peer.
- * - `return`: the other one is its guest, and must know the dialer as a peer. So two nodes cannot keep each other as guests for ever.
+ * - `identify`: to identify it, without affecting other connections between the two.
+ * - `peer`: the other one is its peer.
+ * - `guest`: the other one is its guest, and must know the dialer as a peer. So two nodes cannot keep each other as
+ *   guests for ever.
  */
 export type Purpose = (typeof PURPOSES)[number];
-const PURPOSES = ['ask', 'stay', 'return'] as const;
+const PURPOSES = ['identify', 'peer', 'guest'] as const;
 
 export interface AcceptedHello extends RemoteIdentity {
   readonly kind: 'welcome';
   readonly purpose: Purpose;
-  /** The address at which the dialer can be dialed. */
   readonly address: PeerAddress;
 }
 
-/** The frame does not belong to this protocol. */
 interface Malformed {
   readonly kind: 'garbage';
   readonly reason: string;
@@ -136,11 +132,11 @@ interface Malformed {
 export type HelloVerdict = AcceptedHello | Rejected | Malformed;
 export type ReplyVerdict = ({ readonly kind: 'accepted' } & RemoteIdentity) | Rejected | Malformed;
 
-/** A refusal contains the index of its grounds in this list. */
+/** A rejection carries the index of its cause in this list. */
 const CAUSES: readonly (PeerRejection['cause'] | undefined)[] = [undefined, 'foreign', 'outdated', 'doubled'];
 
 /** `to` undefined asks for any node: every node responds whose cluster has the same name. */
-export function encodeHello(self: Identity, to: NodeId | undefined, purpose: Purpose = 'stay'): Uint8Array {
+export function encodeHello(self: Identity, to: NodeId | undefined, purpose: Purpose = 'peer'): Uint8Array {
   const { host, port } = self.address ?? NOWHERE;
   const out = begin(self).varint(self.versions.least).string(self.cluster);
   writeClusterIdentity(out, self.clusterIdentity);
@@ -171,13 +167,13 @@ export function checkHello(frame: Uint8Array, self: Identity, isPeer: (node: Nod
     const address = { host: reader.string(), port: reader.varint() };
     endOf(reader, theirs, self);
     if (purpose === undefined) throw new DecodeError('an unknown purpose');
-    if (purpose !== 'ask' && !isReachable(address)) throw new DecodeError('a dialer that cannot be dialed');
+    if (purpose !== 'identify' && !isReachable(address)) throw new DecodeError('a dialer that cannot be dialed');
     const welcome = { kind: 'welcome', from, clusterIdentity, runId, version, purpose, address } as const;
     if (cluster !== self.cluster) return rejected(`${self.node} belongs to cluster ${self.cluster}, not ${cluster}`);
-    if (to === ANYBODY && purpose === 'ask') return welcome;
+    if (to === ANYBODY && purpose === 'identify') return welcome;
     if (to !== self.node) return rejected(`this is ${self.node}, not ${to}`);
     if (from === self.node) return rejected(`both sides are ${from}`);
-    if (purpose === 'return' && !isPeer(from)) return rejected(`${self.node} does not know a peer ${from}`);
+    if (purpose === 'guest' && !isPeer(from)) return rejected(`${self.node} does not know a peer ${from}`);
     return checkCluster(from, clusterIdentity, self) ?? welcome;
   });
 }
@@ -199,7 +195,7 @@ export function encodeRejection(
     .copy();
 }
 
-/** Checks the answer of the node that `self` has dialed as `to`, or to its request for any node. */
+/** Checks the reply of the node that `self` has dialed as `to`, or as any node. */
 export function checkReply(reply: Uint8Array, self: Identity, to: NodeId | undefined): ReplyVerdict {
   return orMalformed(() => {
     const reader = new ByteReader(reply);
@@ -232,7 +228,6 @@ export function checkReply(reply: Uint8Array, self: Identity, to: NodeId | undef
   });
 }
 
-/** Why this node must not communicate with a node of that cluster. Undefined if it may. */
 function checkCluster(from: NodeId, theirs: ClusterIdentity, self: Identity): Rejected | undefined {
   const { clusterIdentity: own, isConfirmed, cluster, node } = self;
   const relation = relationOf(own, theirs);
@@ -257,16 +252,13 @@ function checkCluster(from: NodeId, theirs: ClusterIdentity, self: Identity): Re
   }
 }
 
-/**
- * The process that responds at a node's address. `silent`: it accepts connections, but sends nothing. Undefined: no process responds, or that of
- * another node.
- */
+/** The node's process at its address. `silent`: it accepts connections but sends nothing. Undefined: not there. */
 export type ProbeResult = Pick<RemoteIdentity, 'runId'> | 'silent' | undefined;
 
 /**
- * Checks a hello while another process of the same node is connected. That process may run on another machine, or have ended unnoticed. The process
- * that responds at the node's known address (`there`) is the right one, and any other is refused. A silent one may respond later, so the dialer must
- * retry.
+ * Checks a hello while another process of the same node is connected. That process may run on another machine, or have
+ * ended unnoticed. The process that responds at the node's known address (`there`) is the right one, and any other is
+ * rejected. A silent one may respond later, so the dialer must retry.
  */
 export function checkDuplicate(
   { from, runId }: Pick<AcceptedHello, 'from' | 'runId'>,

@@ -4,7 +4,6 @@ import { encodeFrame, FrameReader } from './frame.ts';
 import { checkReply, encodeHello, HANDSHAKE_BYTES_MAX, type Identity, type RemoteIdentity } from './handshake.ts';
 import { connectToPeer, type DialKey, dialKeysOf, type Encryption } from './peer-encryption.ts';
 
-/** The asking process. */
 export interface Dialer extends Encryption {
   readonly self: Identity;
   readonly clock: Clock;
@@ -12,10 +11,7 @@ export interface Dialer extends Encryption {
 
 type Reply = RemoteIdentity | 'silent' | undefined;
 
-/**
- * Asks which process of the node responds at the address, over a separate connection, and resolves as `ProbeResult` describes. `node` undefined asks
- * for any node.
- */
+/** Identifies the process at the address, over a separate connection. `node` undefined accepts any node. */
 export async function identifyPeer(
   address: PeerAddress,
   node: NodeId | undefined,
@@ -61,7 +57,7 @@ function probe(
       else end(verdict.kind === 'accepted' ? verdict : undefined);
     });
     const socket = connectToPeer(address, dialKey, {
-      ready: () => socket.write(encodeFrame(encodeHello(self, node, 'ask'))),
+      ready: () => socket.write(encodeFrame(encodeHello(self, node, 'identify'))),
       rejected: (rejection) => end({ rejection, mayTryOtherKey: true }),
     });
     socket.on('data', (chunk) => reader.push(chunk));

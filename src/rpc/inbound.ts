@@ -32,19 +32,17 @@ interface PeerConnection {
   readonly address: string | undefined;
   readonly reader: FrameReader;
   readonly timer: Timer;
-  /** The peer's description of itself. Undefined until it is accepted. */
   hello: AcceptedHello | undefined;
 }
 
-/** Decides about nodes that dial this one, and is notified of their connections. */
 export interface InboundListener {
   isPeer(node: NodeId): boolean;
   /** Why a node that is not a peer cannot be a guest. Undefined if it can. */
   guestProblem(guest: NodeId): string | undefined;
   /** The node's addresses. Undefined if it is neither a peer nor a guest. */
   addressesOf(node: NodeId): readonly PeerAddress[] | undefined;
-  began(hello: AcceptedHello, isEncrypted: boolean): void;
-  ended(node: NodeId): void;
+  onOpened(hello: AcceptedHello, isEncrypted: boolean): void;
+  onClosed(node: NodeId): void;
   /** The node's machine does not respond to the operating system's keep-alive probes. */
   lost(node: NodeId): void;
 }
@@ -57,13 +55,14 @@ const ONLY_ENCRYPTED = 'the cluster is secured: nodes need its secret, and the c
 /**
  * Incoming connections, dialed by peers: this node receives everything on them.
  *
- * 1. No message is passed on before the handshake. A stranger that does not speak this protocol loses its own connection, and affects no other.
- * 2. One connection per peer: a newer one replaces the older, which the peer may have abandoned. If another process opened the older one, the process
- *    stays that responds at the first of the peer's known addresses, and the other one is told where the node runs.
+ * 1. No message is passed on before the handshake. A stranger that does not speak this protocol loses its own
+ *    connection, and affects no other.
+ * 2. One connection per peer: a newer one replaces the older, which the peer may have abandoned. If another process
+ *    opened the older one, the process stays that responds at the first of the peer's known addresses, and the other
+ *    one is told where the node runs.
  */
 export class Inbound {
   private readonly connections = new Map<NodeId, PeerConnection>();
-  /** Connections without a complete handshake, in order of arrival. */
   private readonly handshaking = new Set<PeerConnection>();
 
   constructor(
@@ -90,7 +89,6 @@ export class Inbound {
     socket.on('close', () => this.forget(connection));
   }
 
-  /** Detects from its first bytes whether a connection is encrypted. */
   private receiveEither(connection: PeerConnection): void {
     const { socket } = connection;
     let first = Buffer.alloc(0);
@@ -126,20 +124,17 @@ export class Inbound {
       this.listener.lost(peer);
   }
 
-  /** Closes the connections of all other peers. */
   keepOnly(mayStay: (peer: NodeId, theirs: ClusterIdentity) => boolean): void {
     for (const [peer, connection] of this.connections) {
       if (connection.hello !== undefined && !mayStay(peer, connection.hello.clusterIdentity)) destroy(connection);
     }
   }
 
-  /** Closes all connections without encryption. */
   closeUnencrypted(): void {
     for (const connection of [...this.handshaking, ...this.connections.values()])
       if (!connection.isEncrypted) destroy(connection);
   }
 
-  /** Closes the connections of nodes that speak only earlier versions of the protocol. */
   closeOlderThan(least: number): void {
     for (const connection of this.connections.values())
       if (connection.hello !== undefined && connection.hello.version < least) destroy(connection);
@@ -159,8 +154,8 @@ export class Inbound {
       return this.reject(connection, { kind: 'refused', reason: ONLY_ENCRYPTED });
     if (verdict.kind === 'refused') return this.reject(connection, verdict);
     const { runId } = this.connections.get(verdict.from)?.hello ?? verdict;
-    const problem = verdict.purpose === 'stay' ? this.listener.guestProblem(verdict.from) : undefined;
-    if (verdict.purpose === 'ask') connection.socket.end(encodeFrame(encodeAcceptance(self)));
+    const problem = verdict.purpose === 'peer' ? this.listener.guestProblem(verdict.from) : undefined;
+    if (verdict.purpose === 'identify') connection.socket.end(encodeFrame(encodeAcceptance(self)));
     else if (problem !== undefined) this.reject(connection, { kind: 'refused', reason: problem });
     else if (Buffer.compare(runId, verdict.runId) === 0) this.establish(connection, verdict);
     else void this.onDuplicateHello(connection, verdict);
@@ -198,10 +193,9 @@ export class Inbound {
     connection.reader.setLimit(limits.frameBytesMax);
     connection.socket.write(encodeFrame(encodeAcceptance(self)));
     logger.debug({ peer, incarnation: Buffer.from(runId).toString('hex') }, 'peer has dialed');
-    this.listener.began(hello, connection.isEncrypted);
+    this.listener.onOpened(hello, connection.isEncrypted);
   }
 
-  /** Sends the peer the reason, and closes the connection. */
   private reject(connection: PeerConnection, rejection: Rejected): void {
     this.logRejection(connection, rejection.reason);
     connection.reader.close();
@@ -210,7 +204,6 @@ export class Inbound {
     );
   }
 
-  /** Closes the connection without a response. */
   private drop(connection: PeerConnection, reason: string): void {
     this.logRejection(connection, reason);
     destroy(connection);
@@ -235,7 +228,7 @@ export class Inbound {
     const peer = connection.hello?.from;
     if (peer === undefined || this.connections.get(peer) !== connection) return;
     this.connections.delete(peer);
-    this.listener.ended(peer);
+    this.listener.onClosed(peer);
   }
 }
 

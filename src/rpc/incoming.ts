@@ -1,4 +1,3 @@
-/** Serves the requests of other nodes. */
 import { ByteReader, DecodeError } from '../core/bytes.ts';
 import { type Epoch, epoch as epochOf, type NodeId } from '../core/ids.ts';
 import { InvariantViolation, invariant } from '../core/invariant.ts';
@@ -20,7 +19,7 @@ const REPLY_MS_MAX = 50;
 /** The same for a reply to batched requests: if it were late, the outcome of all would be unknown. */
 const BATCH_REPLY_MS_MAX = 500;
 
-/** A request that waits for its answer: one reply or one failure, at any time. Without one the caller times out. */
+/** A request that awaits one reply or one failure, at any time. Without one the caller times out. */
 export class IncomingRequest {
   hasReplied = false;
 
@@ -68,8 +67,8 @@ export class IncomingRequest {
 }
 
 /**
- * Returns whether the handler is still running; then `ended` is called once it is done. A broken invariant propagates as an exception or an unhandled
- * rejection: either stops the process.
+ * Returns whether the handler is still running; then `onDone` is called once it is done. A broken invariant propagates
+ * as an exception or an unhandled rejection: either stops the process.
  */
 export function runHandler(
   handler: RequestHandler,
@@ -114,8 +113,8 @@ export interface ViewDeps {
 const VIEW_WAIT_MS = 1000;
 
 /**
- * Serves requests about a partition, which begin with the sender's epoch. If the sender has a later view, this node may not know yet that it owns the
- * partition: instead of refusing the request, it waits for the view.
+ * Serves requests about a partition, which begin with the sender's epoch. If the sender has a later view, this node may
+ * not know yet that it owns the partition: instead of rejecting the request, it waits for the view.
  */
 export function awaitingEpoch({ currentEpoch, waitForEpoch }: ViewDeps, handler: RequestHandler): RequestHandler {
   return (body, request) => {

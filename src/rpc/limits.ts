@@ -1,6 +1,4 @@
-/** How much of a node's memory and time other nodes may take. */
 export interface RpcLimits {
-  /** The largest message. */
   readonly frameBytesMax: number;
   /** The maximum per peer: sent, but not yet passed to the operating system. */
   readonly queueBytesMax: number;
@@ -24,7 +22,8 @@ export const DEFAULT_RPC_LIMITS: RpcLimits = {
 };
 
 /**
- * TCP keep-alive: after this idle time the operating system probes a connection, each second. After ten probes without a response it closes the
- * connection. Heartbeats detect a silent peer sooner, but not whether its machine is reachable.
+ * TCP keep-alive: after this idle time the operating system probes a connection, each second. After ten probes without
+ * a response it closes the connection. Heartbeats detect a silent peer sooner, but not whether its machine is
+ * reachable.
  */
 export const KEEP_ALIVE_MS = 2_000;

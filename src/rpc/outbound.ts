@@ -17,7 +17,6 @@ import { PeerAddresses } from './peer-addresses.ts';
 import { connectToPeer, type DialKey, dialKeysOf, type Encryption } from './peer-encryption.ts';
 import { SocketWriter } from './socket-writer.ts';
 
-/** State that all connections of a transport share. */
 export interface TransportContext extends Encryption {
   readonly clock: Clock;
   readonly random: Random;
@@ -27,40 +26,36 @@ export interface TransportContext extends Encryption {
   readonly self: Identity;
   /** Undefined before the start, and once the transport stops. */
   readonly receiver: TransportReceiver | undefined;
-  /** Whether the node is connected without being a peer. */
   isGuest(node: NodeId): boolean;
 }
 
 /**
- * The outgoing connection to one peer, on which this node sends everything. Reconnects until it is closed, and pauses only after it has tried all
- * addresses.
+ * The outgoing connection to one peer, on which this node sends everything. Reconnects until it is closed, and pauses
+ * only after it has tried all addresses.
  *
- * Every lost connection is logged and reported. If it repeatedly fails to connect for the same reasons, only the first time is.
+ * Every lost connection is logged and reported. If it repeatedly fails to connect for the same reasons, only the first
+ * time is.
  */
 export class Outbound {
-  /** The address of the present socket, or of the last one. */
   private dialed: PeerAddress | undefined;
   readonly addresses: PeerAddresses;
   private socket: Socket | undefined;
-  /** The present kind of connection, or the last one, and its index in {@link dialKeys}. */
+  /** The current kind of connection, or the last one, and its index in {@link dialKeys}. */
   private dialKey: DialKey;
   private keyIndex = 0;
-  /** Address of the peer's socket on this machine. Undefined once nobody answered there. */
+  /** The peer's socket on this machine. Undefined once connecting to it has failed. */
   private localPath: string | undefined;
-  /** Whether the present socket has connected. */
   private isReached = false;
-  /** Whether the node at the present address refuses this kind of connection. */
+  /** Whether the node at the current address rejects this kind of connection. */
   private isKeyRejected = false;
-  /** Whether the peer has proved a key when it last dialed. Then it is never dialed without one: this prevents a downgrade attack. */
+  /** Whether the peer proved a key when it last dialed. Then it is never dialed without one (downgrade attack). */
   private isEncrypting = false;
   /** Defined while messages can be sent. */
   private writer: SocketWriter | undefined;
-  /** The peer's description of itself. Defined while messages can be sent. */
   private remote: RemoteIdentity | undefined;
   /** The handshake timeout, or the pause before the next attempt. */
   private timer: Timer | undefined;
   private failures = 0;
-  /** The pause before the present attempt. */
   private waitedMs = 0;
   private upSinceMs = 0;
   private isClosed = false;
@@ -112,7 +107,7 @@ export class Outbound {
       this.reason = 'no address is known';
       return this.lost();
     }
-    const purpose = this.context.isGuest(this.peer) ? 'return' : 'stay';
+    const purpose = this.context.isGuest(this.peer) ? 'guest' : 'peer';
     this.isReached = false;
     const socket = connectToPeer(this.localPath === undefined ? address : { path: this.localPath }, this.dialKey, {
       ready: () => socket.write(encodeFrame(encodeHello(this.context.self, this.peer, purpose))),
@@ -135,7 +130,7 @@ export class Outbound {
     socket.on('close', () => this.lost());
   }
 
-  /** Updates the addresses. An open connection stays, whatever its address: the handshake has shown that it leads to the peer. */
+  /** An open connection stays, whatever its address: the handshake has shown that it leads to the peer. */
   moveTo(addresses: readonly PeerAddress[]): void {
     if (this.addresses.setGiven(addresses)) this.dialAgain();
   }
@@ -152,25 +147,22 @@ export class Outbound {
   }
 
   /**
-   * Call it when the peer's connection to this node is dead, so that this one must be too. The operating system would retry on it only every two
-   * minutes: the nodes would stay apart that long after the network is back.
+   * Call it when the peer's connection to this node is dead, so that this one must be too. The operating system would
+   * retry on it only every two minutes: the nodes would stay apart that long after the network is back.
    */
   onInboundLost(): void {
     if (this.writer !== undefined) this.abandon('the peer cannot be reached');
   }
 
-  /** Closes a connection without encryption, so that the peer is dialed again with it. */
   closeUnencrypted(): void {
     if (this.socket !== undefined && this.dialKey === undefined)
       this.abandon('an encrypted connection takes its place');
   }
 
-  /** Closes the connection if the peer speaks only earlier versions of the protocol. */
   closeOlderThan(least: number): void {
     if (this.remote !== undefined && this.remote.version < least) this.abandon('the peer has an earlier release');
   }
 
-  /** Skips the pause before the next attempt. */
   private dialAgain(): void {
     const isWaiting = this.socket === undefined && this.timer !== undefined;
     if (this.isClosed || !isWaiting) return;
@@ -178,7 +170,7 @@ export class Outbound {
     this.dial();
   }
 
-  /** Call it when this node's affiliation has changed, and the peer may belong to another cluster. */
+  /** Call it when this node's cluster identity has changed, and the peer may belong to another cluster. */
   onClusterIdentity(own: ClusterIdentity): void {
     if (this.remote !== undefined && !mayStayConnected(own, this.remote.clusterIdentity)) this.abandon(CLUSTER_FOUND);
   }
@@ -235,7 +227,7 @@ export class Outbound {
   private lost(): void {
     const { clock, receiver } = this.context;
     const wasUp = this.writer !== undefined;
-    // A connection that ends sooner than the pause before it is not a success: two processes that close each other's connections must slow down.
+    // A connection shorter than the pause before it counts as a failure, so that reconnect loops back off.
     if (wasUp && clock.monotonicMs() - this.upSinceMs >= this.waitedMs) this.failures = 0;
     this.writer = undefined;
     this.remote = undefined;

@@ -1,22 +1,20 @@
 import { isSameAddress, type PeerAddress } from '../ports.ts';
 
-/** The possible addresses of a peer: those that this node was given, and the one that the peer itself reported when it dialed. */
+/** A peer's possible addresses: the given ones, and the one that it reported when it dialed. */
 export class PeerAddresses {
   private reported: PeerAddress | undefined;
   private position = 0;
-  /** The reported one is the last: a second process of the node, started by mistake, must not be found before the right one. */
+  /** The reported one is last, so that a process started by mistake is not found before the right one. */
   all: readonly PeerAddress[];
 
   constructor(private given: readonly PeerAddress[]) {
     this.all = given;
   }
 
-  /** The address to try next. Undefined if none is known. */
   get next(): PeerAddress | undefined {
     return this.all[this.position];
   }
 
-  /** Call it when the peer was not found there. */
   failed(address: PeerAddress | undefined): void {
     const isNext = address !== undefined && this.next !== undefined && isSameAddress(address, this.next);
     if (isNext) this.position = (this.position + 1) % this.all.length;

@@ -161,7 +161,7 @@ describe('connections between nodes', () => {
   const hello = () => {
     const address = { host: HOST, port: 1 };
     const self = { cluster: 'test', node: B, address, runId: new Uint8Array(16), ...NO_CLUSTER };
-    return encodeFrame(encodeHello(self, A, 'ask'));
+    return encodeFrame(encodeHello(self, A, 'identify'));
   };
   const replies = async (socket: TLSSocket): Promise<boolean> => {
     let isReplied: boolean | undefined;

@@ -1,14 +1,10 @@
-/**
- * Encryption between nodes: TLS 1.3 with a pre-shared key (PSK), which both sides prove. There are no certificates: nothing expires, and neither
- * hostnames nor clocks matter.
- */
+/** Encryption between nodes: TLS 1.3 with a pre-shared key (PSK). No certificates, so nothing expires. */
 import { constants } from 'node:crypto';
 import { connect, type Socket } from 'node:net';
 import { connect as connectEncrypted, createSecureContext, type SecureContext, TLSSocket } from 'node:tls';
 import type { PeerAddress, PeerKey } from '../ports.ts';
 import { KEEP_ALIVE_MS } from './limits.ts';
 
-/** What a node requires of connections to and from others. */
 export interface Encryption {
   /** The keys that others may prove. Empty: no encryption. */
   readonly keys: readonly PeerKey[];
@@ -19,7 +15,7 @@ export interface Encryption {
 /** A key to prove, or undefined to connect without encryption. */
 export type DialKey = PeerKey | undefined;
 
-/** The kinds of connections to try with an unknown node, in order. While a cluster gets a secret, some nodes have none yet. */
+/** The kinds of connection to try, in order. While a cluster gets a secret, some nodes have none yet. */
 export function dialKeysOf({ keys, isSecured }: Encryption): readonly DialKey[] {
   return isSecured ? keys : [...keys, undefined];
 }
@@ -29,11 +25,10 @@ export const OTHER_SECRET_THERE = 'the node there has another secret';
 export const NO_SECRET_HERE = 'the node that dials has a secret, and this one has none';
 export const OTHER_SECRET_HERE = 'the node that dials does not have the secret of this one';
 
-/** The events of dialing a node. Network errors are those of the socket. */
 export interface DialEvents {
   /** Both sides have proved the key, if there is one. */
   ready(): void;
-  /** The node is reachable, but refuses this kind of connection. */
+  /** The node is reachable, but rejects this kind of connection. */
   rejected(reason: string): void;
 }
 
@@ -55,7 +50,7 @@ export function connectToPeer(
     checkServerIdentity: () => new Error(OTHER_SECRET_THERE),
   });
   let isHandshaking = false;
-  const ended = (error?: NodeJS.ErrnoException): void => {
+  const onEnd = (error?: NodeJS.ErrnoException): void => {
     if (isHandshaking) rejected(error?.code?.includes('ALERT') === true ? OTHER_SECRET_THERE : NO_SECRET_THERE);
   };
   socket.once('connect', () => {
@@ -67,12 +62,13 @@ export function connectToPeer(
     isHandshaking = false;
     ready();
   });
-  return socket.once('end', ended).once('error', ended);
+  return socket.once('end', onEnd).once('error', onEnd);
 }
 
 /**
- * Takes over an accepted connection that has begun with `first`. Nothing can be read from the returned socket before the dialer has proved one of the
- * keys. If it does not, the socket fails with an error for which {@link isAuthError} holds.
+ * Takes over an accepted connection that has begun with `first`. Nothing can be read from the returned socket before
+ * the dialer has proved one of the keys. If it does not, the socket fails with an error for which {@link isAuthError}
+ * holds.
  */
 export function acceptEncrypted(socket: Socket, first: Buffer, keys: readonly PeerKey[]): Socket {
   socket.pause();
@@ -90,10 +86,9 @@ export function isAuthError({ code }: NodeJS.ErrnoException): boolean {
   return code?.startsWith('ERR_SSL') === true;
 }
 
-/** The number of bytes that reveal whether a connection is encrypted. */
 export const SNIFF_BYTES = 3;
 
-/** A hello of this protocol is shorter than 64 KiB, so the third byte of its frame is 0. In a TLS record it is part of the version. */
+/** A hello is shorter than 64 KiB, so the third byte of its frame is 0. In TLS it is part of the version. */
 export function beginsEncrypted(bytes: Buffer): boolean {
   return bytes[0] === 0x16 && bytes[1] === 0x03 && bytes[2] !== 0;
 }

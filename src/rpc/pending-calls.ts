@@ -12,12 +12,13 @@ interface PendingCall<Outcome> {
 /**
  * Calls in flight, by their ascending ids.
  *
- * 1. The latest ones are in a ring buffer; older ones move to a map. A map alone would cost more than it seems. V8 gives a map whose entries come and
- *    go a new table every few insertions, and the old table points to the new one. Once an old table has reached the old generation, each later one
- *    survives until the next major collection, with all its entries. (With three nodes that served reads, 16 % of the young generation survived
- *    instead of less than 1 %, and a minor collection took 8 ms instead of 0.8.)
- * 2. One timer serves all calls. It is set for the earliest deadline that the last sweep found: most calls complete long before their deadline, so
- *    this takes one sweep per timeout period, not a timer for each call.
+ * 1. The latest ones are in a ring buffer; older ones move to a map. A map alone would cost more than it seems. V8
+ *    gives a map whose entries come and go a new table every few insertions, and the old table points to the new one.
+ *    Once an old table has reached the old generation, each later one survives until the next major collection, with
+ *    all its entries. (With three nodes that served reads, 16 % of the young generation survived instead of less than 1
+ *    %, and a minor collection took 8 ms instead of 0.8.)
+ * 2. One timer serves all calls. It is set for the earliest deadline that the last sweep found: most calls complete
+ *    long before their deadline, so this takes one sweep per timeout period, not a timer for each call.
  */
 export class PendingCalls<Outcome> {
   timeouts = 0;
@@ -27,7 +28,7 @@ export class PendingCalls<Outcome> {
   private sweepAtMs = Number.POSITIVE_INFINITY;
   private timer: Timer | undefined;
 
-  /** `timeout`: the outcome of a call that has timed out. `unanswered` is called before the call's `done`. */
+  /** `timeout`: the outcome of a call that has timed out. `timedOut` is called before the call's `done`. */
   constructor(
     private readonly clock: Clock,
     private readonly perPeerMax: number,
@@ -78,7 +79,6 @@ export class PendingCalls<Outcome> {
     this.fail(this.all(), outcome);
   }
 
-  /** In the order of their ids. */
   private all(): readonly PendingCall<Outcome>[] {
     const latest = this.latest.filter((call) => call !== undefined);
     return [...this.older.values(), ...latest].sort((a, b) => a.id - b.id);

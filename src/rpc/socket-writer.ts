@@ -4,8 +4,8 @@ import { FRAME_HEADER_BYTES, FrameQueue } from './frame.ts';
 /**
  * Sends frames over one connection: all frames of one event-loop tick in one write.
  *
- * 1. It writes in `setImmediate`, after the tick has read every socket, so the replies to everything that came in share a system call. One write per
- *    frame costs several times as much, and a microtask comes too early for most frames.
+ * 1. It writes in `setImmediate`, after the tick has read every socket, so the replies to everything that came in share
+ *    a system call. One write per frame costs several times as much, and a microtask comes too early for most frames.
  * 2. At most one write is in progress. While the peer does not read, frames are queued here, up to the limit in bytes.
  */
 export class SocketWriter {
@@ -19,7 +19,7 @@ export class SocketWriter {
     private readonly queueBytesMax: number,
   ) {}
 
-  /** Copies `message`. An empty queue accepts a message of any size, so that none is refused for ever. */
+  /** Copies `message`. An empty queue accepts a message of any size, so that none is rejected for ever. */
   send(message: Uint8Array): 'sent' | 'full' {
     const queued = this.queue.bytes + this.inFlightBytes;
     if (queued > 0 && queued + FRAME_HEADER_BYTES + message.length > this.queueBytesMax) return 'full';

@@ -30,7 +30,7 @@ import { DEFAULT_RPC_LIMITS, type RpcLimits } from './limits.ts';
 import { listenLocally } from './local-socket.ts';
 import { Outbound, type TransportContext } from './outbound.ts';
 
-/** Whoever listens at one of these listens at each address of the machine. */
+/** Wildcard addresses. */
 const ALL_ADDRESSES: ReadonlySet<string> = new Set(['0.0.0.0', '::']);
 
 export interface TcpTransportOptions {
@@ -52,10 +52,11 @@ export interface TcpTransportOptions {
 }
 
 /**
- * The transport of a real cluster: one TCP connection for each pair of nodes and direction. Each node dials every peer, and sends only on the
- * connection that it dialed. So two nodes never have to agree on which connection to use.
+ * The transport of a real cluster: one TCP connection for each pair of nodes and direction. Each node dials every peer,
+ * and sends only on the connection that it dialed. So two nodes never have to agree on which connection to use.
  *
- * A node that dials without being a peer is a guest: it is dialed too, at the address that it reports, while its connection lasts.
+ * A node that dials without being a peer is a guest: it is dialed too, at the address that it reports, while its
+ * connection lasts.
  */
 export class TcpTransport implements Transport, TransportContext, PeerSecurity {
   readonly clock: Clock;
@@ -69,17 +70,15 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
   private readonly listenAt: PeerAddress;
   private readonly reachedAt: string;
   private readonly server: Server;
-  /** For peers on this machine. */
   private localServer: Server | undefined;
-  /** Peers and guests. */
   private readonly outbound = new Map<NodeId, Outbound>();
   private readonly guests = new Set<NodeId>();
   private readonly inbound = new Inbound(this, {
     isPeer: (node) => this.outbound.has(node) && !this.guests.has(node),
     guestProblem: (node) => this.guestProblem(node),
     addressesOf: (node) => this.outbound.get(node)?.addresses.all,
-    began: (hello, isEncrypted) => this.onInbound(hello, isEncrypted),
-    ended: (node) => this.onInboundClosed(node),
+    onOpened: (hello, isEncrypted) => this.onInbound(hello, isEncrypted),
+    onClosed: (node) => this.onInboundClosed(node),
     lost: (node) => this.outbound.get(node)?.onInboundLost(),
   });
   /** Reasons of nodes that refused to identify themselves, by address. Each is logged once. */
@@ -118,7 +117,6 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
     this.server = createServer((socket) => this.inbound.accept(socket));
   }
 
-  /** The port that it listens at, once started. */
   get port(): number {
     const address = this.server.address();
     return address !== null && typeof address === 'object' ? address.port : this.listenAt.port;
@@ -132,7 +130,7 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
     await listen(this.server, host, port);
     const address = { host: this.reachedAt, port: this.port };
     this.self = { ...this.self, address };
-    // A node that is reached at another address than it listens at is behind something that must get its messages.
+    // Not behind a proxy or NAT, which local peers must not bypass.
     if (this.reachedAt === host || ALL_ADDRESSES.has(host)) await this.listenLocally(address);
     this.server.on('error', (error) => this.logger.error({ reason: error.message }, 'accepting connections failed'));
     this.logger.info({ host, port: this.port }, 'listening for peers');

@@ -11,7 +11,6 @@ type Append = (content: string | Uint8Array) => Promise<void>;
  */
 const stagedName = (file: string): string => `${file}.${process.pid}.incomplete`;
 
-/** The files that other attempts to write `file` have left. */
 export async function leftoversOf(file: string): Promise<readonly string[]> {
   const names = await readdir(dirname(file)).catch(() => []);
   const own = names.filter((name) => /^(.*)\.\d+\.incomplete$/.exec(name)?.[1] === basename(file));
@@ -19,8 +18,8 @@ export async function leftoversOf(file: string): Promise<readonly string[]> {
 }
 
 /**
- * Creates or replaces a file atomically: `fill` writes it beside its place, and then it is flushed and renamed. `mode`
- * is that of a new file; a replacement is no more accessible than the file before it.
+ * Creates or replaces a file atomically: `fill` writes it under a temporary name, and then it is flushed and renamed.
+ * `mode` is that of a new file; a replacement is no more accessible than the file before it.
  *
  * Errors: FatalError, if it cannot be written; those of `fill`. The earlier file then stays as it was.
  */

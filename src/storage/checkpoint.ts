@@ -20,18 +20,19 @@ import {
 import type { StoreLimits, StoreSettings } from './store-options.ts';
 
 /**
- * Checkpoints the memtable into the state table, so that the log's segments can be reused. A key that changed often is written once.
+ * Checkpoints the memtable into the state table, so that the log's segments can be reused. A key that changed often is
+ * written once.
  *
- * A checkpoint takes several transactions, each of bounded size; the clocks and the completed sequence are in the last one. A crash
- * between two of them leaves objects that are newer than the clocks beside them. That is harmless: the table still names the earlier
- * completed sequence, so the next start reads every change after it from the log again, in order, and the first of each object carries it whole.
- * Therefore the log must be on disk before the first transaction begins, and stay there until the last one has ended. Each transaction
- * has the numbers of objects, so that they are true whenever the process ends.
+ * A checkpoint takes several transactions, each of bounded size; the clocks and the completed sequence are in the last
+ * one. A crash between two of them leaves objects that are newer than the clocks beside them. That is harmless: the
+ * table still names the earlier completed sequence, so the next start reads every change after it from the log again,
+ * in order, and the first of each object carries it whole. Therefore the log must be on disk before the first
+ * transaction begins, and stay there until the last one has ended. Each transaction has the numbers of objects, so that
+ * they are true whenever the process ends.
  */
 export class Checkpointer {
   count = 0;
   bytes = 0;
-  /** The part of the memtables that is already in the state table, in bytes on disk. */
   private moved = 0;
 
   /** `freeSpace` is called when the disk is full. It frees the disk space that the log can do without. */
@@ -44,17 +45,16 @@ export class Checkpointer {
     private readonly freeSpace: () => Promise<void>,
   ) {}
 
-  /** The part of the memtables that is not in the state table yet. An estimate in bytes on disk. */
   get unwrittenBytes(): number {
     return Math.max(0, this.contents.storedBytes - this.moved);
   }
 
   /**
-   * Writes the content of the memtable, whose last change is `through`. Only one checkpoint runs at a time. While it may rest, it yields to requests,
-   * and waits if the disk is full. Resolves to false if there was nothing to write.
+   * Writes the content of the memtable, whose last change is `through`. Only one checkpoint runs at a time. While it
+   * may rest, it yields to requests, and waits if the disk is full. Resolves to false if there was nothing to write.
    *
-   * Without `through` it only frees memory, while the log is replayed. If the replay is interrupted, the next start must read the log from the same
-   * place, because a splice in it needs the changes before.
+   * Without `through` it only frees memory, while the log is replayed. If the replay is interrupted, the next start
+   * must read the log from the same position, because a splice in it needs the changes before.
    *
    * Errors: {@link isNoSpace}, if it may not wait. All changes are still in the log then.
    */
@@ -104,11 +104,12 @@ export class Checkpointer {
   }
 
   /**
-   * Yields changes in the order of the state table, so that a transaction changes neighbours. In the order of their arrival, nearly every
-   * transaction would touch nearly every page of a partition: with 100,000 keys that wrote 1.4x as many bytes for each change.
+   * Yields changes in the order of the state table, so that a transaction changes neighbours. In the order of their
+   * arrival, nearly every transaction would touch nearly every page of a partition: with 100,000 keys that wrote 1.4x
+   * as many bytes for each change.
    *
-   * The writes of one change must be in one transaction: each has the numbers of objects. An object that was created and removed since the last
-   * checkpoint needs none.
+   * The writes of one change must be in one transaction: each has the numbers of objects. An object that was created
+   * and removed since the last checkpoint needs none.
    */
   private *writes(frozen: Memtable): Generator<readonly StateWrite[]> {
     for (const partition of frozen.objects.keys()) {
@@ -132,7 +133,7 @@ export class Checkpointer {
     ];
   }
 
-  /** Writes the parts in one transaction. If the disk has no space for all of them, one after the other, in order. */
+  /** Writes the chunks in one transaction or, if the disk has no space for that, one at a time, in order. */
   private async commit(chunks: readonly (readonly StateWrite[])[], mayWait: () => boolean): Promise<void> {
     const { clock, limits, state } = this.settings;
     const batch = chunks.flat();
@@ -169,18 +170,17 @@ function bytesOf({ key, value }: StateWrite): number {
 }
 
 /**
- * Divides the event loop between a checkpoint and requests, by time. Under load one tick takes 20 ms and more: a checkpoint with a fixed number of
- * entries per tick would fall behind the writers, until all of them are refused.
+ * Divides the event loop between a checkpoint and requests, by time. Under load one tick takes 20 ms and more: a
+ * checkpoint with a fixed number of entries per tick would fall behind the writers, until all of them are rejected.
  *
- * A checkpoint is on schedule if the frozen memtable empties faster than the active one fills. Then it rests most of the time. If it is late, it does
- * not rest, and the later it is, the larger its transactions are: LMDB writes fewer pages for each entry.
+ * A checkpoint is on schedule if the frozen memtable empties faster than the active one fills. Then it rests most of
+ * the time. If it is late, it does not rest, and the later it is, the larger its transactions are: LMDB writes fewer
+ * pages for each entry.
  */
 export class CheckpointPace {
   private encoded = 0;
-  /** When the present slice of the event loop began. */
   private sliceFromMs: number;
   private sliceMs = SLICE_MS_MIN;
-  /** When the latest rest ended. */
   private restedMs: number;
 
   constructor(
@@ -193,12 +193,10 @@ export class CheckpointPace {
     this.restedMs = this.sliceFromMs;
   }
 
-  /** Counts an entry. Returns true if it is time to yield to requests. */
   shouldYield(): boolean {
     return ++this.encoded % ENTRIES_PER_CHECK === 0 && this.clock.monotonicMs() - this.sliceFromMs >= this.sliceMs;
   }
 
-  /** How many parts the next transaction should have. */
   get chunks(): number {
     return Math.max(1, Math.ceil(this.lateness * CHUNKS_MAX));
   }
@@ -211,7 +209,6 @@ export class CheckpointPace {
     this.sliceMs = Math.min(SLICE_MS_MAX, Math.max(SLICE_MS_MIN, (this.sliceFromMs - leftMs) * SHARE));
   }
 
-  /** Call it between two transactions. */
   async rest(): Promise<void> {
     const workedMs = this.clock.monotonicMs() - this.restedMs;
     if (this.lateness === 0)
@@ -230,7 +227,7 @@ export class CheckpointPace {
 const ENTRIES_PER_CHECK = 32;
 const SLICE_MS_MIN = 1;
 const SLICE_MS_MAX = 5;
-/** The length of a slice, relative to the time that requests had before. Writing an entry takes a tenth of the time of the request that brought it. */
+/** A slice's length relative to the requests' time before it. An entry costs a tenth of its request. */
 const SHARE = 0.25;
 const CHUNKS_MAX = 16;
 /** A rest is this many times as long as the work before it ... */

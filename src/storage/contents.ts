@@ -33,12 +33,11 @@ import type { StoreLimits } from './store-options.ts';
 /**
  * All data of the store, as in an LSM tree: the memtables over the state table. The clocks are all in memory.
  *
- * Changes go to the active memtable. A checkpoint freezes it, moves it to the state table, and releases it. Reads look at the active one
- * first, then at the frozen one, then at the state table.
+ * Changes go to the active memtable. A checkpoint freezes it, moves it to the state table, and releases it. Reads look
+ * at the active one first, then at the frozen one, then at the state table.
  */
 export class Contents {
   readonly counts: ObjectCounts;
-  /** The number of objects. */
   objects: number;
   private readonly splicedBytes: number;
   private readonly clocks = new Map<Partition, DotSet>();
@@ -46,7 +45,7 @@ export class Contents {
   private frozen: Memtable | undefined;
   /** Legacy: false before folder format 4, which stored tombstones with values. Can go when those need not open. */
   private areTombstonesApart: boolean;
-  /** The place of the key that was read or changed last. A key is read just before it is changed, so this saves a lookup. */
+  /** The region of the key that was used last. A key is read just before it is changed, so this saves a lookup. */
   private last: { readonly partition: Partition; readonly key: ObjectKey; readonly region: Region } | undefined;
 
   constructor(
@@ -68,7 +67,7 @@ export class Contents {
     this.areTombstonesApart = true;
   }
 
-  /** Applies a change that the log has, or is about to get, as `logged`. If the state table is unreadable, it throws and changes nothing. */
+  /** Applies a change that is logged as `logged`. Throws and changes nothing if the state table is unreadable. */
   apply(record: LogRecord, sequence: Sequence, logged = record): void {
     switch (record.kind) {
       case 'object': {
@@ -104,8 +103,8 @@ export class Contents {
   }
 
   /**
-   * Shortens the record for the log (delta encoding): only the part of a large object that has changed, if the log has the rest since the last
-   * checkpoint. Call it before the change is made.
+   * Shortens the record for the log (delta encoding): only the part of a large object that has changed, if the log has
+   * the rest since the last checkpoint. Call it before the change is made.
    */
   deltaOf(record: ObjectRecord): LogRecord {
     const { partition, key, dots, object } = record;
@@ -137,7 +136,7 @@ export class Contents {
     return value;
   }
 
-  /** The latest change in memory that concerns the key: its own, or one of the clock that came without an object. 0: none. */
+  /** The latest change in memory of the key, or of its clock without an object. 0 if none. */
   sequenceOf(partition: Partition, key: ObjectKey): Sequence {
     const clock = this.active.clocks.get(partition) ?? this.frozen?.clocks.get(partition) ?? 0;
     return Math.max(this.recent(partition, key)?.sequence ?? 0, clock);
@@ -211,12 +210,10 @@ export class Contents {
     return recent;
   }
 
-  /** Memory held by the memtables. */
   get bytes(): number {
     return this.active.bytes + (this.frozen?.bytes ?? 0);
   }
 
-  /** The estimated size of the memtables in the state table, in bytes on disk. */
   get storedBytes(): number {
     return this.active.storedBytes + (this.frozen?.storedBytes ?? 0);
   }
@@ -225,17 +222,14 @@ export class Contents {
     return this.active.entries + (this.frozen?.entries ?? 0);
   }
 
-  /** The size of the changes that the next checkpoint writes. */
   get activeBytes(): number {
     return this.active.bytes;
   }
 
-  /** See {@link Memtable.goneValues}. */
   get goneValues(): number {
     return this.active.goneValues;
   }
 
-  /** Whether a checkpoint is in progress. */
   get isFrozen(): boolean {
     return this.frozen !== undefined;
   }
@@ -247,7 +241,6 @@ export class Contents {
     return this.frozen;
   }
 
-  /** Drops the frozen memtable, once it is in the state table. */
   release(): void {
     this.frozen = undefined;
   }
@@ -280,9 +273,9 @@ export class Contents {
 }
 
 /**
- * The number of objects that the state table has of each partition. The table holds these numbers too, and every commit keeps them true. So a start
- * detects objects that have vanished from the disk. They leave no bad checksum: without the number they would look deleted, and the other owners
- * would delete them too (H1).
+ * The number of objects that the state table has of each partition. The table holds these numbers too, and every commit
+ * keeps them true. So a start detects objects that have vanished from the disk. They leave no bad checksum: without the
+ * number they would look deleted, and the other owners would delete them too (H1).
  */
 class ObjectCounts {
   /** Partitions with more or fewer objects on disk than were written there. */
@@ -290,10 +283,9 @@ class ObjectCounts {
   private readonly counts = new Map<Partition, number>();
   /** How many of them are tombstones that are stored apart. */
   private readonly tombstones = new Map<Partition, number>();
-  /** Partitions whose number must be written to the table. */
   private changed = new Set<Partition>();
 
-  /** `partitions` are those with a clock. In the folder of an early release they have no numbers yet. */
+  /** `partitions` are those with a clock. Legacy: early folders have no counts; goes when those need not open. */
   constructor(
     private readonly table: CheckedTable,
     partitions: Iterable<Partition>,
@@ -302,7 +294,6 @@ class ObjectCounts {
     for (const { key, value } of table.range(ALL_COUNTS, 'object counts'))
       written.set(keyPartition(key), value === undefined ? undefined : readCount(value));
     for (const partition of new Set([...partitions, ...written.keys()])) {
-      // This takes 0.07 us for each object.
       const count = table.count(objectBounds(partition), `partition ${partition}`);
       this.counts.set(partition, count);
       this.tombstones.set(partition, table.count(tombstoneBounds(partition), `partition ${partition}`));

@@ -1,6 +1,6 @@
 /**
- * The ports through which the storage engine uses a disk: a log of preallocated segments, and an ordered table. The same engine runs over files and
- * LMDB, and in tests over memory that can lose what was not flushed.
+ * The ports through which the storage engine uses a disk: a log of preallocated segments, and an ordered table. The
+ * same engine runs over files and LMDB, and in tests over memory that can lose what was not flushed.
  */
 
 /** Numbered files of a fixed length. All their blocks are written once in advance, so that a flush writes data only. */
@@ -18,7 +18,6 @@ export interface LogDevice {
 export interface LogSegment {
   readonly number: number;
   readonly bytes: number;
-  /** The file's path, for messages. */
   readonly name: string;
   /** Returns a copy of exactly `length` bytes. */
   read(offset: number, length: number): Promise<Uint8Array>;
@@ -27,8 +26,9 @@ export interface LogSegment {
   /** Resolves when everything that was written before the call survives a power cut. */
   sync(): Promise<void>;
   /**
-   * Rewrites the segment's `content`, as it was read, in another place. When this resolves, it survives a power cut. Another flush in place would
-   * prove nothing: after a failed fsync, Linux marks the pages as clean and continues to show them.
+   * Rewrites the segment's `content`, as it was read, to other blocks. When this resolves, it survives a power cut.
+   * Another flush in place would prove nothing: after a failed fsync, Linux marks the pages as clean and continues to
+   * show them.
    */
   renew(content: Uint8Array): Promise<void>;
   /** Renames the segment, and keeps its content. When this resolves, the name survives a power cut. */
@@ -41,12 +41,13 @@ export interface LogSegment {
  *
  * 1. A write is atomic, and durable when it resolves. It is visible at the latest then, and never before it is durable.
  * 2. Reads are synchronous and see one snapshot within an event-loop tick.
- * 3. A failed write is final, unless the disk was full ({@link isNoSpace}): then nothing was written, and it may be retried.
+ * 3. A failed write is final, unless the disk was full ({@link isNoSpace}): then nothing was written, and it may be
+ *    retried.
  */
 export interface StateTable {
   /** Returns a copy of the value. Throws if the table is unreadable. */
   get(key: Uint8Array): Uint8Array | undefined;
-  /** The entries with `start <= key < end`, in byte order. They are read lazily, so take all that you need within one event-loop tick. */
+  /** The entries with `start <= key < end`, in byte order. Lazy: consume them within one event-loop tick. */
   range(start: Uint8Array, end: Uint8Array): Iterable<StateEntry>;
   /** Counts the entries with `start <= key < end`, by scanning all of them. */
   count(start: Uint8Array, end: Uint8Array): number;
@@ -75,10 +76,7 @@ export interface StateWrite {
   readonly key: Uint8Array;
   /** Undefined removes the entry. */
   readonly value: Uint8Array | undefined;
-  /**
-   * Whether the key is greater than all present ones (append). Then pages are filled completely: with values of 1 KB the file has two thirds of the
-   * size.
-   */
+  /** Whether the key sorts after all others. Appends fill pages: with 1 KB values the file is a third smaller. */
   readonly isLast?: boolean;
 }
 

@@ -5,7 +5,6 @@ import { type FileHandle, mkdir, open, readdir, rm, stat, statfs, symlink, write
 import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 
-/** The size of a disk in bytes. */
 export interface DiskSpace {
   /** The space available to an ordinary user, minus {@link START_BYTES}. */
   readonly free: number;
@@ -15,7 +14,6 @@ export interface DiskSpace {
 /** Reserved for the next start of a node, which needs this much before it can report that the disk is full. */
 const START_BYTES = 256 << 10;
 
-/** The space of the disk that holds `path`. */
 export async function diskSpaceOf(path: string): Promise<DiskSpace> {
   const { bavail, blocks, bsize, frsize }: Awaited<ReturnType<typeof statfs>> & { frsize?: number } =
     await statfs(path);
@@ -24,8 +22,9 @@ export async function diskSpaceOf(path: string): Promise<DiskSpace> {
 }
 
 /**
- * The unit in which a file system counts its blocks: `frsize` (POSIX, statvfs). Node before release 26 has only `bsize`, the preferred transfer size,
- * which for a folder shared with a virtual machine may be 1 MiB, with blocks of 4 KiB. The result is cached for each file system.
+ * The unit in which a file system counts its blocks: `frsize` (POSIX, statvfs). Node before release 26 has only
+ * `bsize`, the preferred transfer size, which for a folder shared with a virtual machine may be 1 MiB, with blocks of 4
+ * KiB. The result is cached for each file system.
  */
 async function blockBytesOf(path: string, bsize: number): Promise<number> {
   const { dev } = await stat(path);
@@ -36,7 +35,7 @@ async function blockBytesOf(path: string, bsize: number): Promise<number> {
 
 const blockBytesByDevice = new Map<number, Promise<number>>();
 
-/** Runs `stat`, since the two differ on Linux. Without that program the smaller estimate is used: a larger one would let the disk run full. */
+/** Runs `stat`, since the two differ on Linux. Without it, uses the smaller estimate, which is the safe one. */
 async function statBlockBytes(path: string, bsize: number): Promise<number> {
   if (process.platform !== 'linux') return bsize;
   try {
@@ -58,10 +57,8 @@ export async function checkSpace(path: string, bytes: number): Promise<void> {
   if (free < bytes) throw Object.assign(new Error(`no space left on ${path}`), { code: 'ENOSPC' });
 }
 
-/** The pause between two attempts on a full disk. */
 export const NO_SPACE_MS = 500;
 
-/** Whether a system call failed because the disk, or the user's quota, is full. */
 export function isNoSpace(error: unknown): boolean {
   return error instanceof Error && 'code' in error && (error.code === 'ENOSPC' || error.code === 'EDQUOT');
 }
@@ -95,7 +92,7 @@ export async function makeFolder(folder: string): Promise<boolean> {
   return true;
 }
 
-/** Writes zeros from `start` to `end`, so that these blocks are allocated to the file. If it fails, some are written. */
+/** Allocates the blocks from `start` to `end` by writing zeros. If it fails, some are written. */
 export async function writeZeros(file: FileHandle, start: number, end: number): Promise<void> {
   for (let offset = start; offset < end; ) {
     const { bytesWritten } = await file.write(ZEROS, 0, Math.min(PIECE_BYTES, end - offset), offset);
@@ -103,7 +100,6 @@ export async function writeZeros(file: FileHandle, start: number, end: number): 
   }
 }
 
-/** Writes all of `content` to the start of the file. */
 export async function writeContent(file: FileHandle, content: Uint8Array): Promise<void> {
   for (let offset = 0; offset < content.length; ) {
     const { bytesWritten } = await file.write(content, offset, Math.min(PIECE_BYTES, content.length - offset), offset);
@@ -112,26 +108,26 @@ export async function writeContent(file: FileHandle, content: Uint8Array): Promi
 }
 
 /**
- * Small on purpose: the page cache stores the output of one call as one folio, and counts all of it as dirty when one byte changes. The kernel
- * throttles writers by that count.
+ * Small on purpose: the page cache stores the output of one call as one folio, and counts all of it as dirty when one
+ * byte changes. The kernel throttles writers by that count.
  */
 const PIECE_BYTES = 1 << 14;
 const ZEROS = Buffer.alloc(PIECE_BYTES);
 
 /**
- * Copy-on-write file systems never write to a block in place: changing a byte needs space for another block. There a full disk also refuses changes
- * within a file, which all others allow once its blocks are allocated.
+ * Copy-on-write file systems never write to a block in place: changing a byte needs space for another block. There a
+ * full disk also rejects changes within a file, which all others allow once its blocks are allocated.
  */
 
 /** File system types, as statfs returns them. */
 const BTRFS = 0x9123683e;
 const ALWAYS: ReadonlySet<number> = new Set([/* ZFS */ 0x2fc12fc1, /* bcachefs */ 0xca451a4e]);
-/** A folder in memory (tmpfs), which nearly every Linux has. */
 const SHARED_MEMORY = '/dev/shm';
 
 /**
- * `no`: blocks are written in place. `unset`: copy-on-write, since this file or folder on btrfs lacks the attribute `nodatacow` (`chattr +C`), which
- * files inherit from their folder when they are created. `alwaysAffected`: copy-on-write that no attribute disables.
+ * `no`: blocks are written in place. `unset`: copy-on-write, since this file or folder on btrfs lacks the attribute
+ * `nodatacow` (`chattr +C`), which files inherit from their folder when they are created. `always`: copy-on-write that
+ * no attribute disables.
  */
 export type CopyOnWrite = 'no' | 'unset' | 'always';
 
@@ -149,9 +145,9 @@ export async function copyOnWriteOf(path: string): Promise<CopyOnWrite> {
 }
 
 /**
- * Runs `open`, which creates a file at `path`, so that the file is in memory. LMDB memory-maps its lock file, and on btrfs a full disk makes writes
- * to it fail with SIGBUS, which kills the process, even with `nodatacow`. The file is not needed after the process, and no other process uses it,
- * since the data folder is locked.
+ * Runs `open`, which creates a file at `path`, so that the file is in memory. LMDB memory-maps its lock file, and on
+ * btrfs a full disk makes writes to it fail with SIGBUS, which kills the process, even with `nodatacow`. The file is
+ * not needed after the process, and no other process uses it, since the data folder is locked.
  */
 export async function withFileInMemory<T>(path: string, open: () => T): Promise<T> {
   const { type } = await statfs(dirname(path));

@@ -25,14 +25,10 @@ import { damaged } from './state-format.ts';
 import type { StoreSettings } from './store-options.ts';
 import type { WriteAheadLog } from './write-ahead-log.ts';
 
-/**
- * The storage engine: each change goes to the write-ahead log and to the memtable in one event-loop tick, and to the state table with the next
- * checkpoint.
- */
+/** Writes each change to the write-ahead log and the memtable at once, and to the state table at a checkpoint. */
 export class StorageEngine implements Store, WatchedStore {
   private failure: StoreError | undefined;
   private closing: Promise<void> | undefined;
-  /** Fires when the next checkpoint is due. */
   private timer: Timer | undefined;
   private checkpointing: Promise<void> | undefined;
   private watched: { readonly partition: Partition; readonly changed: (key: ObjectKey) => void } | undefined;
@@ -43,7 +39,6 @@ export class StorageEngine implements Store, WatchedStore {
     private readonly log: WriteAheadLog,
     private readonly checkpointer: Checkpointer,
     private readonly spaceMonitor: SpaceMonitor,
-    /** What {@link takeLogged} returns. */
     private logged: readonly LoggedWrite[],
   ) {}
 
@@ -136,7 +131,6 @@ export class StorageEngine implements Store, WatchedStore {
     return this.change({ kind: 'meta', changes });
   }
 
-  /** `logged`: the shorter record for the log, if there is one. */
   private change(record: LogRecord, logged: LogRecord = record): Sequence {
     invariant(this.closing === undefined, 'a closed store takes no changes');
     if (this.failure !== undefined) throw this.failure;
@@ -166,7 +160,7 @@ export class StorageEngine implements Store, WatchedStore {
     return this.contents.bytes > this.spaceMonitor.bytesMax;
   }
 
-  /** Backpressure: falls with the space that is left, so that this space is never used up at that rate, even if the disk writes nothing. */
+  /** Backpressure: falls with the free space, so that writers never use it up, even if the disk writes nothing. */
   get writeRate(): number {
     const { bytesMax } = this.spaceMonitor;
     const left = bytesMax - this.contents.bytes;
@@ -289,7 +283,7 @@ const CLOSE_AFTER_FAILURE_MS = 2000;
 /** Several nodes send their clients' writes here, each at the rate of its own store. */
 const SPACE_LASTS_S = 2;
 
-/** LMDB's limit is 1978 bytes, including the few that we add. Callers check keys: a longer one would fail a checkpoint, long after its write. */
+/** LMDB's limit is 1978 bytes, with our prefix. Callers must check: a longer key would fail a later checkpoint. */
 const KEY_BYTES_MAX = 1900;
 
 function checkKey(key: string): void {
@@ -299,7 +293,6 @@ function checkKey(key: string): void {
   );
 }
 
-/** The error for everyone who waits for a change to be durable. */
 function storageFailure(cause: unknown): StoreError {
   if (cause instanceof StoreError) return cause;
   const reason = messageOf(cause);

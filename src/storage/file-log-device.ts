@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import type { LogDevice, LogSegment } from './devices.ts';
 import { checkSpace, isNoSpace, namesIn, syncFolder, writeContent, writeZeros } from './disk.ts';
 
-/** The log as numbered files in one folder: `0000000000000001.log` and so on. A file that is being created ends in `.new`. */
+/** The log as numbered files in one folder, such as `0000000000000001.log`. Unfinished ones end in `.new`. */
 export class FileLogDevice implements LogDevice {
   private readonly opened = new Set<FileLogSegment>();
 
@@ -67,7 +67,6 @@ async function createFile(
   }
 }
 
-/** Removes files whose creation was interrupted. No process must be using the log. */
 export async function removeHalfCreated(folder: string): Promise<void> {
   for (const name of await readdir(folder)) if (name.endsWith(NEW)) await rm(join(folder, name));
 }
@@ -109,10 +108,7 @@ class FileLogSegment implements LogSegment {
     return bytes;
   }
 
-  /**
-   * Writes a small group synchronously: copying it to the page cache takes 3 us. Another thread would take 50 us of processor time, as much as the
-   * flush.
-   */
+  /** Writes a small group synchronously: 3 us to the page cache, against 50 us of CPU for another thread. */
   async write(offset: number, bytes: Uint8Array): Promise<void> {
     let done = bytes.length <= SYNCHRONOUS_BYTES ? writeSync(this.file.fd, bytes, 0, bytes.length, offset) : 0;
     while (done < bytes.length) {

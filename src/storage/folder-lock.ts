@@ -3,12 +3,13 @@ import { join } from 'node:path';
 import { FatalError } from '../errors.ts';
 
 /**
- * Locks a data folder against a second process, which LMDB would allow. Returns a function that releases the lock. Throws `FatalError` if another
- * process holds the folder, and writes nothing then.
+ * Locks a data folder against a second process, which LMDB would allow. Returns a function that releases the lock.
+ * Throws `FatalError` if another process holds the folder, and writes nothing then.
  *
- * The file `lock` names the holder: its process id, and when the process and the machine were started. So a killed process does not count as alive,
- * nor does another one that has reused its id. The file appears with its content in one step, as a hard link, and a dead holder's is moved away
- * before it is replaced: so only one of two processes that start concurrently gets the lock.
+ * The file `lock` names the holder: its process id, and when the process and the machine were started. So a killed
+ * process does not count as alive, nor does another one that has reused its id. The file appears with its content in
+ * one step, as a hard link, and a dead holder's is moved away before it is replaced: so only one of two processes that
+ * start concurrently gets the lock.
  *
  * Processes in separate containers do not see each other, so this cannot keep them apart.
  */

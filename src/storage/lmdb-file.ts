@@ -1,13 +1,14 @@
 /**
- * What the store has to know of LMDB's file: how much disk space a transaction takes, and whether LMDB can open the file.
+ * What the store has to know of LMDB's file: how much disk space a transaction takes, and whether LMDB can open the
+ * file.
  *
- * The file is a B+tree of pages. LMDB is copy-on-write: it copies the leaf of each changed entry, with the branches above it, to free pages or to new
- * ones at the end. The old pages are free once no reader uses them any more. A large value is outside the tree, in contiguous overflow pages.
+ * The file is a B+tree of pages. LMDB is copy-on-write: it copies the leaf of each changed entry, with the branches
+ * above it, to free pages or to new ones at the end. The old pages are free once no reader uses them any more. A large
+ * value is outside the tree, in contiguous overflow pages.
  */
 import { type FileHandle, open, rm, stat } from 'node:fs/promises';
 import type { StateWrite } from './devices.ts';
 
-/** Page counts of the file. */
 export interface PageCounts {
   readonly pageBytes: number;
   /** Up to the last page that was ever used. */
@@ -57,7 +58,6 @@ export function addedPagesMax(pages: PageCounts, batch: readonly StateWrite[]): 
   return Math.ceil(large + Math.max(0, tree - pages.free / 2) + freeList) + MARGIN;
 }
 
-/** The same for a transaction that only removes `entries`. */
 export function addedByRemovalsMax(pages: PageCounts, entries: number): number {
   return Math.ceil(Math.max(0, copiedPagesMax(pages, entries) - pages.free / 2)) + MARGIN;
 }
@@ -82,7 +82,6 @@ const PAGE_HEADER_BYTES = 24;
 const META_PAGES = 2;
 const EMPTY_TREE = { treeBranchPageCount: 0, treeLeafPageCount: 0, overflowPages: 0 };
 const EMPTY_FILE = { ...EMPTY_TREE, free: EMPTY_TREE, pageSize: PAGE_BYTES, lastPageNumber: 1 };
-/** The overhead of each entry in a page, beside its key and value. */
 const NODE_BYTES = 8;
 /** Two entries must fit into a page, or the value gets overflow pages. */
 const SMALL_BYTES_MAX = (PAGE_BYTES - PAGE_HEADER_BYTES) / 2;
@@ -101,12 +100,14 @@ const META_BYTES = 160;
 const NO_ROOT = 0xffff_ffff_ffff_ffffn;
 
 /**
- * Validates the file before LMDB opens it. LMDB trusts its file: an overwritten or truncated one would crash the process without a message. So this
- * checks both meta pages, and that the tree's root is within the file. It does not detect damage to inner pages; checksums detect damaged values.
- * Returns the size up to which blocks are allocated to the file.
+ * Validates the file before LMDB opens it. LMDB trusts its file: an overwritten or truncated one would crash the
+ * process without a message. So this checks both meta pages, and that the tree's root is within the file. It does not
+ * detect damage to inner pages; checksums detect damaged values. Returns the size up to which blocks are allocated to
+ * the file.
  *
- * Reading a page beyond the end of the file kills the process (SIGBUS). A file that lacks its last pages may be intact, because LMDB does not write
- * those that a transaction has freed. So they are added as zeros: if one was in use, LMDB reports that it is invalid.
+ * Reading a page beyond the end of the file kills the process (SIGBUS). A file that lacks its last pages may be intact,
+ * because LMDB does not write those that a transaction has freed. So they are added as zeros: if one was in use, LMDB
+ * reports that it is invalid.
  */
 export async function checkHeader(path: string): Promise<number> {
   const file = await open(path, 'a+');
@@ -137,7 +138,6 @@ export async function removeHalfCreated(path: string): Promise<void> {
   if (size < META_PAGES * PAGE_BYTES) await rm(path, { force: true });
 }
 
-/** Reads from the file. There are zeros after its end. */
 async function readAt(file: FileHandle, offset: number, length: number): Promise<Buffer> {
   const bytes = Buffer.alloc(length);
   await file.read(bytes, 0, length, offset);

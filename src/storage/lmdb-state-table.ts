@@ -25,9 +25,11 @@ import { STORE_KEY } from './state-format.ts';
 /**
  * The state as one LMDB environment. Why these options:
  *
- * - `overlappingSync: false`: otherwise a value can be read before it is durable, and stays visible after a failed flush.
+ * - `overlappingSync: false`: otherwise a value can be read before it is durable, and stays visible after a failed
+ *   flush.
  * - `mapSize`: address space only, the file grows with its content; remapping a growing file would stall readers.
- * - no `useWritemap`: a stray pointer could damage the file. No `noReadAhead`: with read-ahead a restarted node warms up faster.
+ * - no `useWritemap`: a stray pointer could damage the file. No `noReadAhead`: with read-ahead a restarted node warms
+ *   up faster.
  * - no compression, cache or encoding: values are checksummed bytes, and the memtable is the cache.
  */
 export class LmdbStateTable implements StateTable {
@@ -66,7 +68,7 @@ export class LmdbStateTable implements StateTable {
     return new LmdbStateTable(path, database, fileBytes, removals, await copyOnWriteOf(path));
   }
 
-  /** Copies the value to Node's shared slab. `getBinary` creates an array for each value: 1 us more, of 2.6 for the whole read. */
+  /** Copies the value to Node's shared slab. `getBinary` would allocate an array: 1 us more, of 2.6 per read. */
   get(key: Uint8Array): Uint8Array | undefined {
     const reused = this.database.getBinaryFast(key);
     if (reused === undefined) return undefined;
@@ -110,7 +112,6 @@ export class LmdbStateTable implements StateTable {
     return this.database.close();
   }
 
-  /** The maximum number of bytes by which the batch can extend the file. */
   addedBytesMax(batch: readonly StateWrite[]): number {
     const pages = this.pages();
     return addedPagesMax(pages, batch) * pages.pageBytes;
@@ -146,8 +147,9 @@ export class LmdbStateTable implements StateTable {
   }
 
   /**
-   * Makes an empty transaction, so that the next one can reuse the pages that the last one has freed. They can be reused by the next but one, once no
-   * reader uses the snapshot before it. Otherwise large values would take disk space right after removals have freed some within the file.
+   * Makes an empty transaction, so that the next one can reuse the pages that the last one has freed. They can be
+   * reused by the next but one, once no reader uses the snapshot before it. Otherwise large values would take disk
+   * space right after removals have freed some within the file.
    */
   private async releasePages({ free }: PageCounts): Promise<void> {
     const record = free > this.freePages ? this.get(STORE_KEY) : undefined;
@@ -179,7 +181,7 @@ const MAP_BYTES = 2 ** 38;
 /** Space that counts as free, but that a copy-on-write file system may need for its own trees. */
 const COPIED_BYTES = 2 << 20;
 
-/** lmdb-js rejects with a general error. Its `commitError` is a promise that rejects with the reason, and counts as unhandled unless it is awaited. */
+/** Unwraps lmdb-js's error. Its `commitError` is a promise that counts as unhandled unless it is awaited. */
 async function reasonOf(error: unknown): Promise<unknown> {
   if (!(error instanceof Error) || !('commitError' in error)) return error;
   try {

@@ -1,5 +1,6 @@
 /**
- * The format of the write-ahead log. A segment holds groups one after the other; a group is written, and becomes durable, as a whole.
+ * The format of the write-ahead log. A segment holds groups one after the other; a group is written, and becomes
+ * durable, as a whole.
  *
  *     group  = magic u32 | checksum u32 | body length u32 | count u32 | segment u48 | first u48 | flushed u48 | body
  *     body   = record * count                     (the sequences first, first + 1, ...)
@@ -10,9 +11,10 @@
  *            | 6 | partition | dot set                      it became another one
  *            | 7 | partition | key | dots | from | removed | inserted       an object was spliced
  *
- * The checksum covers everything after it, including the segment's number. A recycled segment gets a new number, so the groups that it held before
- * are never mistaken for new ones. `flushed` is the highest sequence known to be flushed when the group was written: it distinguishes a torn write at
- * the end, after a power cut, from damage to what had been durable.
+ * The checksum covers everything after it, including the segment's number. A recycled segment gets a new number, so the
+ * groups that it held before are never mistaken for new ones. `flushed` is the highest sequence known to be flushed
+ * when the group was written: it distinguishes a torn write at the end, after a power cut, from damage to what had been
+ * durable.
  */
 import { ByteReader, ByteWriter, bufferOf, DecodeError } from '../core/bytes.ts';
 import { type Dot, readDot, writeDot } from '../core/causality/dot.ts';
@@ -39,7 +41,6 @@ interface SpliceRecord extends ObjectChange, Splice {
   readonly kind: 'splice';
 }
 
-/** One change of the store. */
 export type LogRecord =
   | ObjectRecord
   | SpliceRecord
@@ -96,7 +97,6 @@ export class GroupBuffer {
     return this.out.length;
   }
 
-  /** The sequence of the last record in the group. */
   get last(): Sequence {
     return this.first + this.count - 1;
   }
@@ -121,7 +121,7 @@ export class GroupBuffer {
   }
 }
 
-/** The group at `offset` of a segment. Undefined unless a complete group starts there that was written since the segment was recycled. */
+/** The group at `offset`. Undefined unless it is complete, and was written since the segment was recycled. */
 export function groupAt(bytes: Buffer, offset: number, segment: number, checksum32: Checksum32): LogGroup | undefined {
   if (offset + GROUP_HEADER_BYTES > bytes.length || bytes.readUInt32LE(offset) !== MAGIC) return undefined;
   if (bytes.readUIntLE(offset + SEGMENT_AT, NUMBER_BYTES) !== segment) return undefined;
@@ -147,7 +147,7 @@ export function groupStartsAt(bytes: Buffer, offset: number, segment: number): b
   );
 }
 
-/** The group's records, in order. Their byte strings are views into the body. Throws `DecodeError` on an unknown form. */
+/** The group's records, whose byte strings are views into the body. Errors: DecodeError. */
 export function recordsOf(group: LogGroup): LogRecord[] {
   const source = new ByteReader(group.body);
   const records: LogRecord[] = [];

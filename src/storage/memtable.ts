@@ -3,8 +3,8 @@ import type { Sequence } from '../ports.ts';
 import { storedBytes } from './lmdb-file.ts';
 
 /**
- * Where the state table has an object. Tombstones are stored after all values of their partition, so that listings need not skip them. Until this
- * folder may use that ({@link ../ports.ts Store.keepTombstonesApart}), they are among the values.
+ * Where the state table has an object. Tombstones follow all values of their partition, so that listings need not skip
+ * them. Legacy: until `Store.keepTombstonesApart` is called, they are among the values.
  */
 export type Region = 'nowhere' | 'values' | 'tombstones';
 
@@ -14,11 +14,8 @@ export class Memtable {
   readonly meta = new Map<string, MemtableEntry>();
   /** The latest change of each clock that came without an object. */
   readonly clocks = new Map<Partition, Sequence>();
-  /**
-   * The memory held, including values that were overwritten since. A large value counts with its size in the log, which must not grow without limit.
-   */
+  /** Memory held, including overwritten values. A large value counts with its size in the log, to bound that too. */
   bytes = 0;
-  /** The estimated size of this in the state table, in bytes on disk. */
   storedBytes = 0;
   entries = 0;
   /** Values of the state table that were removed. Until the next checkpoint, listings still scan them there. */
@@ -28,7 +25,7 @@ export class Memtable {
   private slab: Buffer = NO_SLAB;
   private slabUsed = 0;
 
-  /** `was`: where the table has the object without this change. `place`: where it belongs now. `added`: how many of its bytes are new. */
+  /** `oldRegion`: where the table has the object without this change. `added`: how many of its bytes are new. */
   putObject(
     partition: Partition,
     key: ObjectKey,
@@ -62,7 +59,6 @@ export class Memtable {
     return foundAfter(entries, keys, after);
   }
 
-  /** The meta records after the key `after`, in byte order, including removals. */
   metaAfter(after: string): Iterable<KeyedEntry<string, MemtableEntry>> {
     return foundAfter(this.meta, this.metaOrder, after);
   }
@@ -88,9 +84,7 @@ export class Memtable {
     return entry;
   }
 
-  /**
-   * Copies small values to shared slabs, which are freed with the memtable. A large one gets memory of its own, and frees that of the previous value.
-   */
+  /** Copies small values to slabs that are freed with the memtable. A large one gets its own memory. */
   private copy(value: Uint8Array, entry: MemtableEntry, sequence: Sequence, added: number): void {
     const { length } = value;
     if (length > SLAB_BYTES / 4) {
@@ -111,7 +105,7 @@ export class Memtable {
   }
 }
 
-/** Stores the offset of its value, not a view of it: a long-lived view would cost more than most values, and slow each garbage collection. */
+/** Stores its value's offset: a long-lived view would cost more than most values, and slow garbage collection. */
 export class MemtableEntry {
   sequence: Sequence;
   private memory: Buffer | undefined;
@@ -151,10 +145,8 @@ export class MemtableEntry {
 
 const NO_SLAB = Buffer.alloc(0);
 const SLAB_BYTES = 1 << 16;
-/** The estimated memory overhead of an entry, beside its key and value. */
 const ENTRY_BYTES = 120;
 
-/** A key with its latest change in one of the layers: a memtable, or the state table. */
 export interface KeyedEntry<Key, Entry = Pick<MemtableEntry, 'isRemoved' | 'value' | 'region'>> {
   readonly key: Key;
   readonly entry: Entry;
@@ -171,10 +163,7 @@ function* foundAfter<Key extends string>(
   }
 }
 
-/**
- * Merge iterator: merges two sequences in byte order of their keys, and prefers the newer item if both have a key. Reads at most one item more from
- * each than it yields.
- */
+/** Merges two sorted sequences, and prefers the newer item for equal keys. Reads at most one item ahead in each. */
 export function* mergeSorted<Key extends string>(
   newer: Iterable<KeyedEntry<Key>>,
   older: Iterable<KeyedEntry<Key>>,
@@ -191,11 +180,11 @@ export function* mergeSorted<Key extends string>(
 }
 
 /**
- * The keys of a map in byte order, sorted on demand. The map must never lose a key: so the keys that are new since the last scan are its last ones,
- * and only these are sorted. A map that is never scanned costs nothing.
+ * The keys of a map in byte order, sorted on demand. The map must never lose a key: so the keys that are new since the
+ * last scan are its last ones, and only these are sorted. A map that is never scanned costs nothing.
  *
- * The keys are in sorted runs, each more than twice as long as the next one (logarithmic method). So a key moves about log2(n) times in all, however
- * many scans come between n insertions. In a single run every scan would move all keys.
+ * The keys are in sorted runs, each more than twice as long as the next one (logarithmic method). So a key moves about
+ * log2(n) times in all, however many scans come between n insertions. In a single run every scan would move all keys.
  */
 export class SortedKeys<Key extends string> {
   /** Is before the first unsorted key. It must not run to the end: it would miss keys that are added later. */
@@ -256,7 +245,6 @@ function joined<Key extends string>(runs: readonly Run<Key>[], added: Run<Key>):
   return [...kept, last];
 }
 
-/** Binary search for the first key after `after`. */
 function firstAfter<Key extends string>(keys: Run<Key>, after: Key): number {
   let low = 0;
   let high = keys.length;

@@ -15,8 +15,8 @@ import { WriteAheadLog } from './write-ahead-log.ts';
 /**
  * Crash recovery: opens the store over its devices, replays the log into the state table, and begins an empty log.
  *
- * The state has the whole content of the log before the first new change is accepted. So a torn end is never read again, and its sequences are reused
- * only when no segment can still hold them.
+ * The state has the whole content of the log before the first new change is accepted. So a torn end is never read
+ * again, and its sequences are reused only when no segment can still hold them.
  *
  * Throws `FatalError` when what was durable cannot be recovered.
  */
@@ -39,7 +39,7 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
   };
   const last = await replayLog(settings, segments, completed ?? 0, take, logged);
   const hasWritten = await checkpointer.run(last, onDisk);
-  // The log is about to be reused. A process that was killed during its last commit may have left that only in the page cache.
+  // The log is about to be reused, and a killed process may have left its last commit only in the page cache.
   if (!hasWritten && completed !== undefined) await state.write([table.entry(STORE_KEY, storeRecord(last))]);
 
   const spaceMonitor = new SpaceMonitor(settings, contents, checkpointer);
@@ -68,14 +68,16 @@ function completedSequence(table: CheckedTable): Sequence | undefined {
 }
 
 /**
- * Replays the log: passes every change after `completed` to `take`, in order and without a gap: those of one group together, from sequence `first`
- * on. Byte strings in them are views: copy what is kept. All of them are on disk, since the state must not run ahead of the log there. Returns the
- * sequence of the last change. `logged` gets all writes that the log has, up to there.
+ * Replays the log: passes every change after `completed` to `take`, in order and without a gap: those of one group
+ * together, from sequence `first` on. Byte strings in them are views: copy what is kept. All of them are on disk, since
+ * the state must not run ahead of the log there. Returns the sequence of the last change. `logged` gets all writes that
+ * the log has, up to there.
  *
- * If the next change is missing, either a power cut tore the end of the log, or something damaged the log (R12). It is damage if any later group says
- * that the change had been flushed. Otherwise it was never acknowledged as durable, and it is dropped with all that follows. Damage to the last group
- * that was flushed looks like a torn end, since no later group vouches for it. Changes up to `completed` are in the state already, so it does not
- * matter if they are missing here.
+ * If the next change is missing, either a power cut tore the end of the log, or something damaged the log (R12). It is
+ * damage if any later group says that the change had been flushed. Otherwise it was never acknowledged as durable, and
+ * it is dropped with all that follows. Damage to the last group that was flushed looks like a torn end, since no later
+ * group vouches for it. Changes up to `completed` are in the state already, so it does not matter if they are missing
+ * here.
  */
 async function replayLog(
   { checksum32, logger }: StoreSettings,
@@ -123,20 +125,15 @@ async function replayLog(
   return last;
 }
 
-/** The location of a group. */
 interface LogPosition {
   readonly segment: LogSegment;
-  /** The content of the whole segment. */
   readonly content: Uint8Array;
   readonly offset: number;
   /** Undefined if the group is incomplete. */
   readonly group: LogGroup | undefined;
 }
 
-/**
- * Yields every group written since its segment was recycled, in the order in which they were written. After a damaged one it searches for the next
- * one byte by byte.
- */
+/** Yields each group written since its segment was recycled, in order. After damage it searches byte by byte. */
 async function* scanLog(segments: readonly LogSegment[], checksum32: Checksum32): AsyncGenerator<LogPosition> {
   for (const segment of segments) {
     const content = await readSegment(segment);
@@ -176,10 +173,9 @@ function damage(position: LogPosition, what: string): FatalError {
   );
 }
 
-/** The maximum number of writes that are kept. */
 const WRITES_MAX = 262_144;
 
-/** The latest writes in the log when the store starts, including those that the state has already, until their segment is reused. */
+/** The latest writes in the log at the start, including checkpointed ones whose segment was not yet reused. */
 class LoggedWrites {
   private writes: LoggedWrite[] = [];
 

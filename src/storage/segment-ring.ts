@@ -5,14 +5,14 @@ import type { LogSpace, SpaceMonitor } from './space-monitor.ts';
 import type { StoreSettings } from './store-options.ts';
 
 /**
- * The log's segments, which are recycled: one is being written, full ones wait for a checkpoint, spare ones wait to be reused.
+ * The log's segments, which are recycled: one is being written, full ones wait for a checkpoint, spare ones wait to be
+ * reused.
  *
  * 1. Numbers ascend in the order in which segments are written: a segment gets a new, higher one when its use begins.
  * 2. A segment is flushed before the next one begins, so only the current one can hold anything that is not.
  * 3. A spare keeps its old number until then, and holds nothing but changes that are in the state: replay skips them.
  */
 export class SegmentRing {
-  /** Bytes written since the log was opened. */
   written = 0;
   private readonly device: LogDevice;
   private current: LogSegment;
@@ -36,8 +36,9 @@ export class SegmentRing {
   }
 
   /**
-   * Adopts the segments of the last process; all their changes are in the state by now. They get new numbers immediately: after a torn end there may
-   * be complete groups that were never flushed, which the next start must not find among new changes.
+   * Adopts the segments of the last process; all their changes are in the state by now. They get new numbers
+   * immediately: after a torn end there may be complete groups that were never flushed, which the next start must not
+   * find among new changes.
    */
   static async adopt(
     settings: StoreSettings,
@@ -66,7 +67,7 @@ export class SegmentRing {
     return this.current;
   }
 
-  /** Writes a group to the segment that {@link segmentFor} has returned. If that allocates new blocks, it waits for space on a full disk. */
+  /** Writes a group to the segment from {@link segmentFor}. Waits on a full disk if that allocates blocks. */
   async append(group: Uint8Array, last: Sequence): Promise<void> {
     while (!(await this.tryWrite(() => this.current.write(this.offset, group)))) await this.dropSpares();
     this.offset += group.length;
@@ -100,7 +101,7 @@ export class SegmentRing {
     }
   }
 
-  /** Deletes all spares but one to free disk space. If writing to that one would allocate new blocks, it is deleted too. */
+  /** Frees disk space: deletes all spares but one, and that too if writing to it would allocate blocks. */
   async dropSpares(): Promise<void> {
     const kept = this.settings.disk?.copiesOnWrite ? 0 : 1;
     for (const spare of this.spares.splice(kept)) await spare.remove();
@@ -125,7 +126,7 @@ export class SegmentRing {
     this.prepareSpare();
   }
 
-  /** Takes a spare segment, or creates one. On a full disk it waits until there is space, or a checkpoint has freed a segment. */
+  /** Takes a spare segment or creates one. On a full disk it waits for space, or for a recycled segment. */
   private async fresh(bytes: number): Promise<LogSegment> {
     for (;;) {
       await this.making;
@@ -154,9 +155,7 @@ export class SegmentRing {
     return false;
   }
 
-  /**
-   * Creates a spare segment in advance, since writing its zeros takes tens of milliseconds. If that fails, it is retried when the segment is needed.
-   */
+  /** Creates a spare in advance, since that takes tens of milliseconds. A failure is retried when it is needed. */
   private prepareSpare(): void {
     const { segmentBytes } = this.device;
     const isWanted = this.spares.length === 0 && this.settings.limits.spareSegments > 0;
@@ -172,5 +171,5 @@ export class SegmentRing {
   }
 }
 
-/** The fraction of a segment that is reserved for the metadata group, which is never refused. */
+/** The fraction of a segment that is reserved for the metadata group, which is never rejected. */
 const METADATA_SHARE = 0.25;

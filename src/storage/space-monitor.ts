@@ -6,21 +6,20 @@ import type { DiskSpace } from './disk.ts';
 import type { DiskOptions, StoreSettings } from './store-options.ts';
 
 /**
- * Admission control by disk space: decides how many more bytes the store may accept. It checks the disk once a second, and whenever the log or the
- * state has grown, and sets a limit for the memtables until the next check. So a write costs one comparison.
+ * Admission control by disk space: decides how many more bytes the store may accept. It checks the disk once a second,
+ * and whenever the log or the state has grown, and sets a limit for the memtables until the next check. So a write
+ * costs one comparison.
  */
 export class SpaceMonitor {
   /** The limit of the memtables, in memory. */
   bytesMax: number;
   /** The limit of the memtables' size in the state table, for each kind of change. */
   storedBytesMax: Readonly<Record<SpaceClaim, number>> = NO_LIMITS;
-  /** Free bytes on the disk. Undefined if they are not known. */
   free: number | undefined;
-  /** The size of the disk. Undefined if it is not known. */
   total: number | undefined;
   private watched: WatchedStore | undefined;
   private timer: Timer | undefined;
-  /** The size of the latest change that was refused. 0 once there is space for it. */
+  /** The size of the latest change that was rejected. 0 once there is space for it. */
   private missing = 0;
   private isPolling = false;
   private isFull = false;
@@ -34,7 +33,6 @@ export class SpaceMonitor {
     this.bytesMax = settings.limits.memtableBytesMax;
   }
 
-  /** Resolves after the first check. */
   async start(watched: WatchedStore): Promise<void> {
     this.watched = watched;
     await this.poll();
@@ -56,7 +54,6 @@ export class SpaceMonitor {
     if (this.watched !== undefined) this.timer = clock.after(POLL_MS, () => void this.poll());
   }
 
-  /** Notes that a change of this size was refused. */
   noteRejected(bytes: number): void {
     this.missing = bytes;
     this.watched?.checkpointNow();
@@ -67,7 +64,7 @@ export class SpaceMonitor {
     this.timer?.cancel();
   }
 
-  /** Whether the log may take this many bytes of the disk: the content of the memtables must still fit into the state. */
+  /** Whether the log may take this many bytes, so that the memtables still fit into the state. */
   canSpare(bytes: number): boolean {
     if (this.free === undefined) return true;
     return this.free + this.settings.state.space().ahead - this.checkpointer.unwrittenBytes > bytes;
@@ -79,7 +76,7 @@ export class SpaceMonitor {
     this.total = disk.total;
     const { contents, settings, watched } = this;
     const reserve = keptBytes === 0 ? defaultReserve(disk.total) : keptBytes;
-    // Hysteresis: a full disk must have some more free space before writes continue, or the result would change with every checkpoint.
+    // Hysteresis: a full disk needs extra space before writes resume, or each checkpoint would flip the result.
     const wanted = this.isFull ? reserve * END_ABOVE : reserve;
     const space = {
       disk,
@@ -112,7 +109,7 @@ export class SpaceMonitor {
 
 export interface WatchedStore {
   readonly logSpace: LogSpace;
-  /** Called when there is too little space: all changes must get into the state before others fill the disk, and removals free space there. */
+  /** Called when space is short: changes must reach the state before the disk fills, and removals free space. */
   checkpointNow(): void;
 }
 
@@ -120,12 +117,10 @@ const POLL_MS = 1000;
 const END_ABOVE = 1.25;
 const NO_LIMITS = { growing: Infinity, awaited: Infinity, replacing: Infinity, shrinking: Infinity };
 
-/** The figures that decide how many more bytes the store can accept. */
 export interface SpaceFigures {
   readonly disk: DiskSpace;
   readonly state: StateSpace;
   readonly log: LogSpace;
-  /** The part of the memtables that is not in the state yet. */
   readonly unwrittenBytes: number;
 }
 
@@ -148,10 +143,11 @@ export interface SpaceBudget {
 }
 
 /**
- * 1. Every change in the memtables has a place in the log, and one in the state even if none of the state's free pages can be used.
+ * 1. Every change in the memtables has space in the log, and in the state even if none of the state's free pages can be
+ *    used.
  * 2. Once the state has them all, `kept` bytes are free, on the disk or within the state.
- * 3. Part of that is free on the disk itself, since a large value may not fit between the used pages. The fuller the state, the larger that part: so
- *    removals free space again, however much of the state large values have taken.
+ * 3. Part of that is free on the disk itself, since a large value may not fit between the used pages. The fuller the
+ *    state, the larger that part: so removals free space again, however much of the state large values have taken.
  * 4. Removals only need space in the log: the state reserves some for them.
  */
 export function spaceBudget({ disk, state, log, unwrittenBytes }: SpaceFigures, reserve: number): SpaceBudget {
@@ -159,7 +155,7 @@ export function spaceBudget({ disk, state, log, unwrittenBytes }: SpaceFigures, 
   const free = disk.free + state.ahead;
   const left = free - unwrittenBytes - outside;
   const spare = free - unwrittenBytes + log.reclaimable + state.reusable - reserve;
-  // Changes beyond the present segments take twice the disk space: in a new segment, then in the state.
+  // Changes beyond the current segments take twice the disk space: in a new segment, then in the state.
   const fits = Math.min(left, Math.max(log.ready, (left + log.ready - log.segmentBytes) / 2));
   return {
     added: Math.min(fits, spare),
@@ -169,7 +165,6 @@ export function spaceBudget({ disk, state, log, unwrittenBytes }: SpaceFigures, 
   };
 }
 
-/** The default reserve of free disk space. */
 export function defaultReserve(total: number): number {
   return Math.min(RESERVE_MAX, total * RESERVE_SHARE);
 }

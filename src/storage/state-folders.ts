@@ -52,10 +52,9 @@ export async function makeStateFolders<T>(folders: readonly string[], fill: Fill
   }
 }
 
-/** Whether {@link makeStateFolders} was interrupted in this folder. */
 export async function isUnfinished(folder: string): Promise<boolean> {
   const names = await namesIn(folder);
-  // Releases up to 0.5.0 started nodes on such folders. The data that they have stored since is valid.
+  // Legacy: releases up to 0.5.0 started nodes on such folders, whose data is valid. Goes when those need not open.
   return (names.includes(INCOMPLETE) || names.includes(UNCOMMITTED)) && !names.includes('log');
 }
 
@@ -165,7 +164,6 @@ async function remove(folder: string, names: readonly string[]): Promise<void> {
   for (const name of names) await rm(join(folder, name), { recursive: true, force: true });
 }
 
-/** Runs a step in one folder after the other. Its errors name the folder. */
 async function inEach(folders: readonly string[], step: (folder: string) => Promise<void>): Promise<void> {
   for (const folder of folders) {
     await step(folder).catch((error: unknown) => {

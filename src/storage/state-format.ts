@@ -1,12 +1,12 @@
 /**
  * Keys and values of the state table.
  *
- *     1                                   -> version u8 | completed varint: the table holds every change up to `completed`
+ *     1                                   -> version u8 | completed varint: the last change that it holds
  *     2 | partition u16 (big-endian)      -> the partition's clock, a dot set
  *     3 | meta key (UTF-8)                -> a meta record
  *     4 | partition u16 | object key (UTF-8) -> a stored object
- *     4 | partition u16 | 0xff | object key  -> a tombstone, after all other objects of the partition: UTF-8 has no byte 0xff
- *     5 | partition u16                   -> the number of the partition's objects in the table, plus 1; 0: some have vanished
+ *     4 | partition u16 | 0xff | object key -> a tombstone, after all other objects of the partition: UTF-8 has no byte
+ *     0xff 5 | partition u16 -> the number of the partition's objects in the table, plus 1; 0: some have vanished
  *
  * A checksum follows each value, see `CheckedTable`.
  */
@@ -24,7 +24,6 @@ const OBJECTS = 4;
 const COUNTS = 5;
 const STATE_VERSION = 1;
 
-/** All keys with `start <= key < end`. */
 export type Bounds = readonly [start: Buffer, end: Buffer];
 
 export const EVERYTHING: Bounds = [Buffer.alloc(0), Buffer.of(0xff)];
@@ -54,7 +53,6 @@ export function parseStateKey(key: Uint8Array): StateKey {
   return { kind: 'own' };
 }
 
-/** The partition that the key of a clock, a count or an object names. */
 export function keyPartition(key: Uint8Array): Partition {
   return partitionOf(bufferOf(key).readUInt16BE(1));
 }
@@ -67,7 +65,6 @@ export function metaKeyText(key: Uint8Array): string {
   return bufferOf(key).toString('utf8', 1);
 }
 
-/** The bounds of the meta records whose key starts with `prefix`. */
 export function metaBounds(prefix: string): Bounds {
   const start = metaStateKey(prefix);
   return [start, prefixEnd(start)];
@@ -101,19 +98,17 @@ const valuePrefix = (partition: Partition): Buffer => Buffer.of(OBJECTS, partiti
 const tombstonePrefix = (partition: Partition): Buffer =>
   Buffer.of(OBJECTS, partition >>> 8, partition & 0xff, TOMBSTONE);
 
-/** The bounds of all objects of the partition, tombstones included. */
 export function objectBounds(partition: Partition): Bounds {
   const all = valuePrefix(partition);
   return [all, prefixEnd(all)];
 }
 
-/** The bounds of the partition's objects after the key `after`, or from the first one on, without the tombstones that are stored apart. */
+/** The bounds of the partition's objects after the key `after`, without tombstones that are stored apart. */
 export function valueBounds(partition: Partition, after: ObjectKey | undefined): Bounds {
   const start = after === undefined ? valuePrefix(partition) : keyAfter(objectStateKey(partition, after));
   return [start, tombstonePrefix(partition)];
 }
 
-/** The bounds of the tombstones that are stored apart. */
 export function tombstoneBounds(partition: Partition, after?: ObjectKey): Bounds {
   const all = tombstonePrefix(partition);
   return [after === undefined ? all : keyAfter(tombstoneStateKey(partition, after)), prefixEnd(all)];
@@ -169,8 +164,8 @@ export function completedOf(record: Uint8Array): Sequence | undefined {
 }
 
 /**
- * The state table with a checksum of key and value after each value. So damage is an error, never an absence or another key's value. An unreadable
- * entry is a `StoreError`, which names the place `where`.
+ * The state table with a checksum of key and value after each value. So damage is an error, never an absence or another
+ * key's value. An unreadable entry is a `StoreError`, which names `where`.
  */
 export class CheckedTable {
   constructor(

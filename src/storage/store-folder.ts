@@ -60,7 +60,7 @@ export async function openStoreFolder(options: StoreFolderOptions): Promise<Stor
 
 export interface StoreFolderOptions extends Omit<StoreOptions, 'log' | 'state' | 'release' | 'disk' | 'failed'> {
   readonly folder: string;
-  /** Size of a log segment. Default: as much as a checkpoint takes. If it has changed, the next start replaces the segments. */
+  /** Default: the size of a checkpoint. If it has changed, the next start replaces the segments. */
   readonly segmentBytes?: number;
   /** How many bytes stay free on the disk. Default, and for 0: a share of it. */
   readonly keptFreeBytes?: number;
@@ -69,8 +69,8 @@ export interface StoreFolderOptions extends Omit<StoreOptions, 'log' | 'state' |
 }
 
 /**
- * Scales the limits to the disk. On a small one the log must not take most of the space, nor a transaction more than is kept free. The share is a
- * power of two, so that a disk that grows a little keeps its segments.
+ * Scales the limits to the disk. On a small one the log must not take most of the space, nor a transaction more than is
+ * kept free. The share is a power of two, so that a disk that grows a little keeps its segments.
  */
 function limitsFor(diskBytes: number) {
   const share = Math.min(1, Math.max(SHARE_MIN, 2 ** Math.floor(Math.log2(diskBytes / WHOLE_DISK_BYTES))));
@@ -82,11 +82,9 @@ function limitsFor(diskBytes: number) {
   };
 }
 
-/** A disk of this size gets the full limits. */
 const WHOLE_DISK_BYTES = 512 << 20;
 const SHARE_MIN = 1 / 8;
 
-/** Creates the folder if necessary, and locks it. */
 async function takeFolder(folder: string, logFolder: string): Promise<() => Promise<void>> {
   try {
     await makeFolder(folder);

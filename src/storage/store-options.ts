@@ -19,12 +19,11 @@ export interface StoreOptions {
 }
 
 export interface DiskOptions {
-  /** The data folder, for messages. */
   readonly name: string;
   readonly space: () => Promise<DiskSpace>;
   /** Bytes to keep free. 0: a share of the disk. */
   readonly keptBytes: number;
-  /** Whether a full disk also refuses changes within a file. */
+  /** Whether a full disk also rejects changes within a file. */
   readonly copiesOnWrite?: boolean;
 }
 
@@ -32,8 +31,9 @@ export interface StoreLimits {
   /** A checkpoint begins when the memtable holds this much, or half of `memtableBytesMax` ... */
   readonly checkpointBytes: number;
   /**
-   * ... or when its first change is this old. The rarer checkpoints are, the more changes of one page reach the state together: with
-   * 3,600 random writes a second to 100,000 keys on three nodes, one in 10 s instead of one in 0.5 s allowed 1.12x as many writes.
+   * ... or when its first change is this old. The rarer checkpoints are, the more changes of one page reach the state
+   * together: with 3,600 random writes a second to 100,000 keys on three nodes, one in 10 s instead of one in 0.5 s
+   * allowed 1.12x as many writes.
    */
   readonly checkpointDelayMs: number;
   /** ... or when this many values of the state are removed: each costs a listing 4 us until then. */
@@ -43,9 +43,8 @@ export interface StoreLimits {
   /** ... or with the entry that brings it to this size. It is in memory a second time until it is committed. */
   readonly batchBytes: number;
   readonly commitTimeoutMs: number;
-  /** Above this the disk is overloaded, and writers are refused. */
+  /** Above this the disk is overloaded, and writers are rejected. */
   readonly memtableBytesMax: number;
-  /** Spare log segments kept for reuse. */
   readonly spareSegments: number;
   /** From this size on, the log gets only the changed part of an object, if it has the rest. */
   readonly splicedBytes: number;
@@ -63,7 +62,6 @@ export const STORE_LIMITS: StoreLimits = {
   splicedBytes: 4096,
 };
 
-/** The options that all parts of an open store share. */
 export type StoreSettings = StoreOptions & { readonly limits: StoreLimits };
 
 export function settingsOf(options: StoreOptions): StoreSettings {

@@ -8,8 +8,9 @@ import type { StoreSettings } from './store-options.ts';
 /**
  * Group commit: changes that arrive during one step share the next.
  *
- * A step writes everything pending, and flushes it if anyone waits for a flush. At most one step is in progress. If nobody waits, as in a cluster
- * that acknowledges writes once the operating system has them, the flush comes {@link LAZY_SYNC_MS} later.
+ * A step writes everything pending, and flushes it if anyone waits for a flush. At most one step is in progress. If
+ * nobody waits, as in a cluster that acknowledges writes once the operating system has them, the flush comes
+ * {@link LAZY_SYNC_MS} later.
  */
 export class WriteAheadLog {
   flushes = 0;
@@ -18,20 +19,17 @@ export class WriteAheadLog {
   private pending: GroupBuffer[] = [];
   private readonly idleBuffers: GroupBuffer[] = [];
   private stepping = false;
-  /** When the current step began. */
   private stepMs: number | undefined;
-  /** When the first change that waits for the next step was made. */
   private pendingMs = 0;
   private readonly waits = new RecentSymptom(LONG_WAIT_MS);
   private lazySync: Timer | undefined;
   private isClosing = false;
-  /** Ends the wait for a larger group. */
   private endGroupWait = (): void => {};
   /** With the change of this sequence, the group is large enough. */
   private groupFullAt = Number.POSITIVE_INFINITY;
   private broken = false;
 
-  /** `last` is the sequence of the latest change before the log was opened. `failed` is called if a write or a flush fails. */
+  /** `last`: the latest sequence before the log was opened. `failed` is called if a write or a flush fails. */
   constructor(
     private readonly settings: StoreSettings,
     private readonly segments: SegmentRing,
@@ -42,7 +40,6 @@ export class WriteAheadLog {
     this.flush = new Watermark(last);
   }
 
-  /** The sequence of the last change. */
   get lastSequence(): Sequence {
     return this.last;
   }
@@ -57,12 +54,10 @@ export class WriteAheadLog {
     return this.stepMs !== undefined && this.settings.clock.monotonicMs() - this.stepMs > STALLED_AFTER_MS;
   }
 
-  /** As `Store.slowWritesMs`. */
   get slowWritesMs(): number {
     return this.waits.worst(this.settings.clock.monotonicMs());
   }
 
-  /** Bytes written since the log was opened. */
   get bytes(): number {
     return this.segments.written;
   }
@@ -93,14 +88,12 @@ export class WriteAheadLog {
     return this.segments.recycle(through);
   }
 
-  /** Ends all waits, because the store closes. */
   beginClose(): void {
     this.isClosing = true;
     this.segments.beginClose();
     this.endGroupWait();
   }
 
-  /** Fails all waits: nothing further becomes durable. */
   fail(error: Error): void {
     this.broken = true;
     this.beginClose();
@@ -154,8 +147,9 @@ export class WriteAheadLog {
   }
 
   /**
-   * With many writers, a short delay makes the next group larger: a flush takes about 80 us of processor time, whatever its size. The delay ends early
-   * once most of the writers are back: those of the last step, which had `changes`, and those that came during it.
+   * With many writers, a short delay makes the next group larger: a flush takes about 80 us of processor time, whatever
+   * its size. The delay ends early once most of the writers are back: those of the last step, which had `changes`, and
+   * those that came during it.
    */
   private awaitGroup(changes: number): Promise<void> {
     const written = this.os.through;
@@ -206,7 +200,7 @@ export class WriteAheadLog {
   }
 }
 
-/** The size from which on a group accepts no more records, so that a burst does not become one huge write. */
+/** The size at which a group accepts no more records, so that a burst does not become one huge write. */
 const GROUP_BYTES = 1 << 20;
 const IDLE_BUFFERS = 3;
 const LAZY_SYNC_MS = 1000;
@@ -219,9 +213,11 @@ const GROUP_WAIT_MS = 1;
 const MOST = 0.75;
 
 /**
- * How far the log is durable at one level, and the promises of those who wait for more. Everyone who waits for one step shares one promise.
+ * How far the log is durable at one level, and the promises of those who wait for more. Everyone who waits for one step
+ * shares one promise.
  *
- * A step covers every change that exists when it begins. So it serves everyone who waited before, and only later changes wait for the next one.
+ * A step covers every change that exists when it begins. So it serves everyone who waited before, and only later
+ * changes wait for the next one.
  */
 class Watermark {
   /** The last change that the current step covers, or otherwise the latest step. */
@@ -237,7 +233,6 @@ class Watermark {
     this.target = through;
   }
 
-  /** Whether anyone waits for a step that has not begun. */
   get waited(): boolean {
     return this.next !== undefined;
   }
@@ -265,7 +260,6 @@ class Watermark {
     this.current = undefined;
   }
 
-  /** Fails all waits: nothing further becomes durable. */
   fail(error: Error): void {
     this.failure = error;
     this.current?.reject(error);

@@ -2,7 +2,7 @@
  * Authorization as a pure decision. Everything that no rule allows is forbidden (default deny).
  *
  * 1. A rule for keys covers a bucket, or the keys of one that begin with a prefix. `*` covers all buckets.
- * 2. The right to write includes the right to read: responses to writes reveal the present value.
+ * 2. The right to write includes the right to read: responses to writes reveal the current value.
  * 3. A request for several keys is allowed only if one rule covers all of them, listed ranges included.
  */
 export interface AccessRules {
@@ -23,14 +23,12 @@ export interface KeyScope {
 
 export const ALL_BUCKETS = '*';
 
-/** The right that a request needs. `prefix` is a whole key, or what all keys of the request begin with. */
+/** The permission that a request needs. `prefix` is a whole key, or the common prefix of the request's keys. */
 export type Permission =
   | { readonly kind: 'read' | 'write'; readonly bucket: string; readonly prefix: string }
   | { readonly kind: 'metrics' }
   | { readonly kind: 'admin' }
-  /**
-   * The right to change who has access. An administrator must prove it even while the cluster is open: what is changed then stays when it is closed.
-   */
+  /** To change access. Required even before the cluster is secured, since the changes stay afterwards. */
   | { readonly kind: 'access' };
 
 export function isAllowed(rules: AccessRules, permission: Permission): boolean {
@@ -44,7 +42,6 @@ function covers(scopes: readonly KeyScope[], { bucket, prefix }: KeyScope): bool
   return scopes.some((scope) => isWithin(scope) && prefix.startsWith(scope.prefix));
 }
 
-/** The need in human-readable form: `write carts/eu/`, `metrics`. */
 export function describePermission(permission: Permission): string {
   if (permission.kind === 'read' || permission.kind === 'write') return `${permission.kind} ${formatScope(permission)}`;
   return permission.kind === 'metrics' ? 'metrics' : 'admin';

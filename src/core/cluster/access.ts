@@ -1,20 +1,15 @@
-/**
- * Access control list: who may use the cluster. It is part of the cluster state, so all nodes know the same tokens, and a change needs the metadata
- * group.
- */
+/** Who may use the cluster. Part of the cluster state, so all nodes know the same tokens. */
 import type { AccessRules } from '../access/access-rules.ts';
 
 export interface ClusterAccess {
-  /** Clients need HTTPS and a token, and nodes the secret. It is never opened again. */
+  /** Whether the cluster is secured: clients need HTTPS and a token, and nodes the secret. Irreversible. */
   readonly isClosed: boolean;
-  /** At most {@link TOKENS_MAX}, each with a name of its own. */
   readonly tokens: readonly AccessToken[];
 }
 
 export interface AccessToken {
   /** The public part of the token, which identifies it. */
   readonly id: string;
-  /** The operator's name for it. */
   readonly name: string;
   /** SHA-256 of the token, as hexadecimal text. The token itself is random, so nobody can guess it from this. */
   readonly digest: string;
@@ -28,7 +23,7 @@ export type AccessChange =
 
 export const UNSECURED: ClusterAccess = { isClosed: false, tokens: [] };
 export const TOKENS_MAX = 10_000;
-/** The maximum length of the buckets and prefixes in all tokens' rules, in characters: every snapshot of the state has them. */
+/** The maximum total length of the buckets and prefixes in all rules, since every snapshot has them. */
 const RULE_CHARS_MAX = 1024 * 1024;
 
 /** Returns the access after the change, or a human-readable reason why it is impossible. */

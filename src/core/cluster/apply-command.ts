@@ -1,14 +1,14 @@
 /**
- * The transition function of the replicated state machine: the only one that changes the cluster state. It is pure, and defined for every command and
- * state.
+ * The transition function of the replicated state machine: the only one that changes the cluster state. It is pure, and
+ * defined for every command and state.
  *
  * 1. Every node applies the same commands in the same order, so all hold the same state.
- * 2. A refused command changes nothing but the record of its proposal. A command that is applied twice has no second
+ * 2. A rejected command changes nothing but the record of its proposal. A command that is applied twice has no second
  *    effect, and the same result (R10).
  * 3. `create` takes effect once.
  * 4. The epoch grows by one with every change that requests can notice: not with a retirement or a change of the
- *    metadata group, and with a grant only if an address changes.
- * 5. The floor below which a member's actors are retired only rises, and stays below its latest grant.
+ *    metadata group, and with an incarnation only if an address changes.
+ * 5. The floor below which a member's actors are retired only rises, and stays below its latest incarnation.
  */
 import { isValidRetirement, mergeRetirements } from '../causality/retirement.ts';
 import { type Epoch, epoch, type LogIndex, type MemberNumber, memberNumber } from '../ids.ts';
@@ -284,7 +284,7 @@ function ownershipProblem(
   return [state.settings, ...state.buckets.values()].map((levels) => levelProblem(levels, n)).find(Boolean);
 }
 
-/** Deduplicates proposals: applies one unless it, or one from a later start or with a later number, was applied before. */
+/** Deduplication: applies a proposal unless it, or a later one of its member, was applied before. */
 function once(state: ClusterState, origin: Origin, change: () => Applied): Applied {
   const member = state.members.find(({ id }) => id === origin.member);
   if (member === undefined) return rejected(state, 'unknown-member', `${origin.member} is not a member`);

@@ -3,14 +3,10 @@ import { bucketOf, type ObjectKey } from '../ids.ts';
 import { LWW_FOREVER } from '../kinds/kind.ts';
 import type { QuorumLevel } from '../quorum/quorum-spec.ts';
 
-/** A bucket's own settings. Those of the cluster apply to the rest. */
 export interface BucketProperties {
   readonly r?: QuorumLevel;
   readonly w?: QuorumLevel;
-  /**
-   * Conflict resolution: concurrent writes all stay, as siblings; the last write wins (LWW); or the bucket is linearizable, and owners agree on one
-   * write and refuse the others.
-   */
+  /** Concurrent writes stay as siblings, the last write wins (LWW), or the bucket is linearizable (`refuse`). */
   readonly conflict?: 'siblings' | 'lww' | 'refuse';
   /** The default TTL of values, such as `30d`. */
   readonly ttl?: string;
@@ -20,11 +16,11 @@ export interface BucketProperties {
 
 export interface BucketRecord extends BucketProperties {
   /**
-   * When the bucket began to keep siblings again. Among versions up to then the last write still wins. Otherwise replicas that have dropped the
-   * others would differ from those that have not.
+   * When the bucket stopped being LWW. Versions up to then still resolve by LWW, or replicas that have dropped the
+   * losers would differ from those that have not.
    */
   readonly lastWonUntil?: Timestamp;
-  /** The bucket is becoming linearizable, and accepts no requests until every member is known to hold nothing of it. */
+  /** The bucket is converting to linearizable, and rejects requests until every member is known to be empty of it. */
   readonly isClosed?: true;
 }
 
@@ -33,7 +29,7 @@ export function propertiesIn({ lastWonUntil: _, isClosed: __, ...properties }: B
   return properties;
 }
 
-/** Whether the bucket refuses conflicts, because it is linearizable, or all requests, because it is becoming so (`closed`). */
+/** Whether the bucket is eventual (`none`), converting (`closed`) or linearizable (`conflicts`). */
 export function consistencyOf(
   { buckets }: { readonly buckets: ReadonlyMap<string, BucketRecord> },
   bucket: string,
@@ -43,7 +39,7 @@ export function consistencyOf(
   return record.isClosed === undefined ? 'conflicts' : 'closed';
 }
 
-/** The stamp up to which the last write wins in the key's bucket. */
+/** The timestamp up to which the key's bucket is LWW. */
 export function lwwUntil(
   { buckets }: { readonly buckets: ReadonlyMap<string, BucketRecord> },
   key: ObjectKey,
@@ -60,13 +56,10 @@ export function valueBytesIn(
   return buckets.get(bucketOf(key))?.valueBytes ?? Number.POSITIVE_INFINITY;
 }
 
-/** The progress of a bucket that is becoming linearizable. */
+/** The progress of a conversion to linearizable: `closed` while it is converting, `opened` once it is done. */
 export type ConversionStage = 'closed' | 'opened';
 
-/**
- * The record after a change at the time `stamp`. Undefined if there is nothing to record. `stage` comes with changes to `conflict: refuse`, which is
- * final once the bucket is open.
- */
+/** The record after a change, or undefined if it is empty. A completed conversion to linearizable is final. */
 export function nextRecord(
   before: BucketRecord | undefined,
   properties: BucketProperties,
@@ -75,8 +68,8 @@ export function nextRecord(
 ): BucketRecord | undefined {
   if (before?.conflict === 'refuse' && before.isClosed === undefined) return { ...properties, conflict: 'refuse' };
   if (stage === 'opened') return { ...properties, conflict: 'refuse' };
-  const hasEnded = before?.conflict === 'lww' && (stage === 'closed' || properties.conflict !== 'lww');
-  const lastWonUntil = hasEnded ? timestamp : before?.lastWonUntil;
+  const endsLww = before?.conflict === 'lww' && (stage === 'closed' || properties.conflict !== 'lww');
+  const lastWonUntil = endsLww ? timestamp : before?.lastWonUntil;
   const next: BucketRecord = stage === 'closed' ? { ...properties, conflict: 'refuse', isClosed: true } : properties;
   const record = lastWonUntil === undefined ? next : { ...next, lastWonUntil };
   return Object.keys(record).length === 0 ? undefined : record;
@@ -85,7 +78,6 @@ export function nextRecord(
 const TTL = /^([1-9][0-9]{0,8})([smhd])$/;
 const UNIT_MS = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 const TTL_MS_MAX = 3650 * UNIT_MS.d;
-/** The allowed forms, human-readable. */
 export const TTL_FORMS = 'from 1s to 3650d, in s, m, h or d';
 
 /** Parses a TTL into ms. Undefined unless it is one of {@link TTL_FORMS}. */

@@ -5,10 +5,7 @@
 export interface ClusterIdentity {
   /** Drawn when the cluster is created. Undefined if the folder has not joined a cluster yet. */
   readonly clusterId: string | undefined;
-  /**
-   * The numbers of the metadata group's recoveries up to the folder's own group, the latest last. Undefined if the
-   * folder has no place in the group yet; it learns them when it gets one.
-   */
+  /** The recoveries that led to the folder's metadata group, the latest last. Undefined until it has joined. */
   readonly recoveries: readonly number[] | undefined;
 }
 
@@ -39,8 +36,8 @@ export function relationOf(own: ClusterIdentity, other: ClusterIdentity): Cluste
 }
 
 /**
- * Whether an open connection may stay once this node's affiliation has changed. `said` is what the other node said when
- * they connected. If its affiliation has changed since, it is the other node that ends the connection.
+ * Whether a connection may stay open after this node's cluster identity has changed. `theirs` is from the handshake: if
+ * it has changed since, the other node ends the connection.
  */
 export function mayStayConnected(own: ClusterIdentity, theirs: ClusterIdentity): boolean {
   if (own.clusterId === undefined || own.recoveries === undefined) return relationOf(own, theirs) === 'same';
@@ -51,7 +48,6 @@ export function mayStayConnected(own: ClusterIdentity, theirs: ClusterIdentity):
 const NEVER = 0;
 const latest = (recoveries: readonly number[]): number => recoveries.at(-1) ?? NEVER;
 
-/** The affiliation in human-readable form. */
 export function describeIdentity({ clusterId, recoveries = [] }: ClusterIdentity): string {
   if (clusterId === undefined) return 'no cluster yet';
   return recoveries.length === 0 ? clusterId : `${clusterId} after recovery ${latest(recoveries)}`;

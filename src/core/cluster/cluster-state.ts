@@ -1,6 +1,6 @@
 /**
- * The replicated cluster state: members, owners and settings. Every node holds the same sequence of states, because Raft orders
- * the commands and a pure function applies them ({@link ./apply-command.ts}).
+ * The replicated cluster state: members, owners and settings. Every node holds the same sequence of states, because
+ * Raft orders the commands and a pure function applies them ({@link ./apply-command.ts}).
  */
 import type { Retirement } from '../causality/retirement.ts';
 import type { Epoch, LogIndex, MemberNumber, NodeId } from '../ids.ts';
@@ -18,17 +18,15 @@ export interface ClusterState {
   readonly secret: Uint8Array;
   /** Grows by one with every change of addresses, owners, settings or buckets. */
   readonly epoch: Epoch;
-  /** How many owners a partition has. While that changes, the larger number: quorums that overlap by it overlap in every partition. */
+  /** Owners per partition. During a change the larger number, so that quorums overlap in every partition. */
   readonly n: number;
   readonly settings: ClusterSettings;
   readonly members: readonly Member[];
   /** The highest member number given so far. None is ever given twice. */
   readonly lastNumber: MemberNumber;
-  /** The owners of each partition. */
   readonly ownership: readonly PartitionOwners[];
   /** The owners that partitions are to have. Undefined once they have them. */
   readonly target: OwnershipTarget | undefined;
-  /** Nodes that ask for admission, at most {@link WAITING_MAX}. */
   readonly waiting: readonly WaitingNode[];
   /** Changes that take effect together, when an operator applies them. */
   readonly staged: readonly StagedChange[];
@@ -64,15 +62,15 @@ export interface Member extends NewMember, Located {
   readonly state: MemberState;
   /** The identity of the member's data folder. Empty until it registers one. */
   readonly store: string;
-  /** The log index of the command that let the node's latest start write. 0 if there was none. */
+  /** The member's incarnation: the log index of the command that let its latest start write. 0 if none. */
   readonly grant: LogIndex;
-  /** The nonces of the starts that got a grant, the latest last, at most {@link STARTS_KEPT}. */
+  /** The nonces of the starts that got an incarnation, the latest last, at most {@link STARTS_KEPT}. */
   readonly starts: readonly string[];
-  /** The latest protocol version that the release of the latest start speaks. 0 before the first start, and for release 0.1.0. */
+  /** The latest protocol version that the member spoke at its latest start. 0 if none is recorded. */
   readonly protocol: number;
   /**
-   * The member's id in the metadata group: at first its number. A member whose folder was lost or restored from a copy gets
-   * a new one, because it cannot keep what it promised under the old one (R3).
+   * The member's id in the metadata group: at first its number. A member whose folder was lost or restored from a copy
+   * gets a new one, because it cannot keep what it promised under the old one (R3).
    */
   readonly raft: RaftId;
 }
@@ -80,7 +78,7 @@ export interface Member extends NewMember, Located {
 /**
  * - `joining`: the member has yet to receive its partitions.
  * - `leaving`: it hands them over.
- * - `down`: an operator has given it up. The failure detector never does.
+ * - `down`: an operator has declared it lost. The failure detector never does.
  */
 export type MemberState = 'active' | 'joining' | 'leaving' | 'down';
 
@@ -101,10 +99,9 @@ export type StagedChange =
   | { readonly kind: 'zone'; readonly id: NodeId; readonly zone: string }
   | { readonly kind: 'replication'; readonly n: number };
 
-/** The Raft id of a member that never lost its folder. */
 export const firstRaftId = (number: MemberNumber): RaftId => raftId(number);
 
-/** How many starts are remembered, to recognise late grant commands of earlier ones. */
+/** How many starts are remembered, to recognise late incarnation commands of earlier ones. */
 export const STARTS_KEPT = 16;
 
 export interface ClusterSettings {
@@ -114,17 +111,16 @@ export interface ClusterSettings {
 }
 
 export interface PartitionOwners {
-  /** The owners that answer reads, in order of preference. */
+  /** The owners that serve reads, in order of preference. */
   readonly owners: readonly MemberNumber[];
   /** The epoch in which the owners, or the stage of their change, became what they are. */
   readonly since: Epoch;
   /** Undefined while the owners stay as they are. */
   readonly change?: OwnershipChange;
-  /** Former owners that have yet to drop their copies. */
+  /** Former owners that have yet to drop their replicas. */
   readonly former?: readonly MemberNumber[];
 }
 
-/** The rules are in {@link ./ownership-change.ts}. */
 export interface OwnershipChange {
   readonly stage: 'joint' | 'switched';
   /** The next owners while `joint`, the previous ones once `switched`. Writes need a quorum of them too. */
@@ -135,7 +131,6 @@ export interface OwnershipChange {
 
 export interface OwnershipTarget {
   readonly n: number;
-  /** The owners of each partition. */
   readonly ownership: OwnershipTable;
 }
 
@@ -155,6 +150,7 @@ export interface AppliedProposal extends Omit<Origin, 'member'> {
 
 export type CommandResult =
   | { readonly kind: 'done'; readonly epoch: Epoch }
+  /** `grant` is the new incarnation. */
   | { readonly kind: 'granted'; readonly grant: LogIndex; readonly previousStart: string | undefined }
   | { readonly kind: 'refused'; readonly reason: CommandRejection; readonly detail: string };
 
@@ -164,9 +160,9 @@ export type CommandRejection =
   | 'unknown-member'
   /** The member is registered with another data folder. */
   | 'other-store'
-  /** The data folder was restored from an old copy: it does not know the start that got the member's latest grant. */
+  /** The data folder is an old copy: it does not know the start that got the member's latest incarnation. */
   | 'restored'
-  /** An operator has given the member up. */
+  /** An operator has declared the member lost. */
   | 'removed'
   /** The metadata group has changed since the command was made. */
   | 'moved'

@@ -15,7 +15,6 @@ import type {
   WaitingNode,
 } from './cluster-state.ts';
 
-/** An entry of the metadata group's log, with all that {@link applyCommand} needs besides the state. */
 export type Command =
   | CreateCommand
   | IncarnationCommand
@@ -41,26 +40,23 @@ export interface CreateCommand {
   readonly n: number;
   readonly settings: ClusterSettings;
   readonly members: readonly NewMember[];
-  /** The owners of each partition. */
   readonly ownership: readonly (readonly MemberNumber[])[];
-  /** The cluster begins closed: its founders have a secret. */
+  /** The cluster is secured from the start: its founders have a secret. */
   readonly isClosed?: true;
 }
 
-/** Changes who may use the cluster. */
 export interface AccessCommand {
   readonly kind: 'access';
   readonly origin: Origin;
   readonly change: AccessChange;
 }
 
-/** The proposing member says on which machine it runs. */
 export interface LocateCommand extends Located {
   readonly kind: 'locate';
   readonly origin: Origin;
 }
 
-/** Grants one start of a node the right to write. */
+/** Gives one start of a node its incarnation, and so the right to write. */
 export interface IncarnationCommand {
   readonly kind: 'grant';
   readonly member: NodeId;
@@ -68,18 +64,17 @@ export interface IncarnationCommand {
   /** A nonce that was on disk before this command was proposed. */
   readonly start: string;
   /**
-   * The nonces of all starts since the last one that is known to have got a grant, that one included. The member's
-   * latest grant went to one of them; otherwise the folder is an old copy.
+   * The nonces of all starts since the last one that is known to have got an incarnation, that one included. The
+   * member's latest incarnation went to one of them; otherwise the folder is an old copy.
    */
   readonly attempts: readonly string[];
   readonly addresses: Addresses;
-  /** The latest protocol version that the node speaks. */
   readonly protocol: number;
 }
 
 /**
- * Readmits a member whose data folder was lost or restored from a copy, with its present folder. It gets a
- * new Raft id, because what it promised under the old one is forgotten (R3), and must catch up with its data (C8).
+ * Readmits a member whose data folder was lost or restored from a copy, with its current folder. It gets a new Raft id,
+ * because what it promised under the old one is forgotten (R3), and must catch up with its data (C8).
  */
 export interface ReadmitCommand {
   readonly kind: 'readmit';
@@ -87,7 +82,7 @@ export interface ReadmitCommand {
   /**
    * The folder that the member is registered with, so that the command takes effect once. Empty if there is none: then
    * this registers the first folder before it promises anything, so that its loss is noticed even before the first
-   * grant.
+   * incarnation.
    */
   readonly replaces: string;
   readonly store: string;
@@ -103,7 +98,6 @@ export interface ReconfigureCommand {
 export interface SettingsCommand {
   readonly kind: 'settings';
   readonly origin: Origin;
-  /** The settings to change. */
   readonly settings: Partial<ClusterSettings>;
 }
 
@@ -113,25 +107,23 @@ export interface BucketCommand {
   readonly origin: Origin;
   readonly bucket: string;
   readonly properties: BucketProperties;
-  /** The time of the change. No write under the earlier properties has a later stamp. */
+  /** The HLC timestamp of the change. No write under the earlier properties has a later one. */
   readonly stamp: Timestamp;
-  /** Set if the bucket is to refuse conflicts. */
+  /** Set if the bucket is to become linearizable. */
   readonly stage?: ConversionStage;
 }
 
-/** Retires ended actors of one member, with the entries that the owners of every partition agree on (C9). */
+/** Retires previous incarnations of one member, with the entries that the owners of every partition agree on (C9). */
 export interface RetireCommand extends Retirement {
   readonly kind: 'retire';
   readonly origin: Origin;
-  /**
-   * The latest grant of every member when it agreed. If a member has started since, the agreement is void, because its
-   * folder may be another one than that which holds the promise.
-   */
+  /** Each member's incarnation when it agreed. A restart since voids the agreement: its folder may lack the promise. */
   readonly lives: readonly MemberIncarnation[];
 }
 
 export interface MemberIncarnation {
   readonly member: MemberNumber;
+  /** The incarnation. */
   readonly grant: LogIndex;
 }
 
@@ -148,11 +140,9 @@ export interface StageCommand {
   readonly change: StagedChange;
 }
 
-/** Drops staged changes. */
 export interface DiscardCommand {
   readonly kind: 'discard';
   readonly origin: Origin;
-  /** The change to drop. Default: all. */
   readonly change?: StagedChange;
 }
 
@@ -161,15 +151,15 @@ export interface ApplyCommand {
   readonly kind: 'apply';
   readonly origin: Origin;
   readonly epoch: Epoch;
-  /** The owners that each partition is to have. The command includes them, because another release may plan differently. */
+  /** The target owners. They are part of the command because another release may plan differently. */
   readonly ownership: OwnershipTable;
 }
 
-/** The proposing member has done its part in the present stage of these partitions ({@link ./ownership-change.ts}). */
+/** The proposing member has done its part in the current stage of these partitions ({@link ./ownership-change.ts}). */
 export interface StepCommand {
   readonly kind: 'step';
   readonly origin: Origin;
-  /** The partitions, each with the epoch in which its stage began. The command is void for partitions that have gone on since. */
+  /** Each partition with the epoch in which its stage began. Ignored if the partition has advanced since. */
   readonly partitions: readonly (readonly [Partition, Epoch])[];
   /** Whether a leaving member holds nothing any more, and is not needed. */
   readonly hasLeft: boolean;

@@ -4,8 +4,8 @@ import type { Member } from './cluster-state.ts';
 type LocatedNode = Pick<Member, 'id' | 'zone' | 'host'> & { readonly machine?: string | undefined };
 
 /**
- * Where the member runs. Members with the same host share a machine, unless they name theirs: in containers, the host is the container's. The
- * host of a restored member that has not started yet is unknown: it counts as alone.
+ * Where the member runs. Members with the same host share a machine, unless they name theirs: in containers, the host
+ * is the container's. The host of a restored member that has not started yet is unknown: it counts as alone.
  */
 export function locationOf({ id, zone, machine, host }: LocatedNode): Location {
   return { zone, machine: machine ?? (host === '' ? id : canonicalHost(host)) };

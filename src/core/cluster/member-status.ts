@@ -8,26 +8,22 @@ export function isMember({ members }: Pick<ClusterState, 'members'>, id: NodeId,
 }
 
 /**
- * The members whose release may not know this protocol version. There must be none before a command, a field or a format that is new in the version is
- * proposed: a member that cannot read it stops. There are some again when a member starts with an earlier release, or joins.
+ * The members whose release may not know this protocol version. There must be none before a command, a field or a
+ * format that is new in the version is proposed: a member that cannot read it stops. There are some again when a member
+ * starts with an earlier release, or joins.
  */
 export function membersBefore({ members }: Pick<ClusterState, 'members'>, version: number): readonly NodeId[] {
   return members.filter((member) => member.state !== 'down' && member.protocol < version).map(({ id }) => id);
 }
 
-/**
- * A member that has started with a release before this protocol version. One that has never started holds nothing yet, and must not delay what needs
- * no command.
- */
+/** A member that last ran a release before this protocol version. One that never started holds nothing yet. */
 export function olderMember({ members }: Pick<ClusterState, 'members'>, version: number): Member | undefined {
-  return members.find(
-    ({ grant: incarnation, protocol, state }) => incarnation > 0 && state !== 'down' && protocol < version,
-  );
+  return members.find(({ grant, protocol, state }) => grant > 0 && state !== 'down' && protocol < version);
 }
 
 /**
- * Whether the member with this number has left for good, or was declared lost. Numbers are never reused, so a later member of the same name is another
- * one. A record that is behind may not know the number yet: then it has not.
+ * Whether the member with this number has left or was declared lost. Numbers are never reused, so a later member of the
+ * same name is another one. False if the state is too old to know the number.
  */
 export function isGone(state: ClusterState, id: NodeId, number: MemberNumber): boolean {
   return number <= state.lastNumber && !isMember(state, id, number);

@@ -1,19 +1,20 @@
 /**
  * Which members vote in the metadata group, and how the group gets there. All other members learn the log.
  *
- * Up to {@link VOTERS_MAX} members vote, and an odd number of them: an even number has larger majorities, but tolerates no further failure. So of two
- * members one votes, and the second only together with a third. etcd and CockroachDB advise and do the same; Consul lets every server vote.
+ * Up to {@link VOTERS_MAX} members vote, and an odd number of them: an even number has larger majorities, but tolerates
+ * no further failure. So of two members one votes, and the second only together with a third. etcd and CockroachDB
+ * advise and do the same; Consul lets every server vote.
  *
  * Laws, for any number of steps from {@link nextConfiguration}:
  * 1. A step adds or removes at most one voter, so that majorities before and after it share a voter (Raft dissertation
  *    4.1).
  * 2. A new voter had the whole log before, as a learner (R6).
  * 3. A voter is removed only if a majority of the others can be reached. A voter that is to be replaced goes after its
- *    replacement has come, unless it has ended: then its vote is lost anyway.
- * 4. The steps come to an end. Then the voters are spread over zones as evenly as possible, and so over the machines of each zone. None of them is
- *    leaving, unless all members are: whoever is gone cannot vote.
- * 5. A voter stays unless it ends or leaves, there are too many, or another one improves the spread. So members that join or come back do not
- *    reshuffle the group.
+ *    replacement has come, unless its Raft id is obsolete: then its vote is lost anyway.
+ * 4. The steps come to an end. Then the voters are spread over zones as evenly as possible, and so over the machines of
+ *    each zone. None of them is leaving, unless all members are: whoever is gone cannot vote.
+ * 5. A voter stays unless it is lost or leaves, there are too many, or another one improves the spread. So members that
+ *    join or come back do not reshuffle the group.
  * 6. An id that a member has relinquished is never reused.
  */
 import type { LogIndex } from '../ids.ts';
@@ -30,7 +31,7 @@ const LATER_IDS = 2 ** 20;
 /** The Raft id that the command at this log index gives. It is unique, because indexes are. */
 export const laterRaftId = (index: LogIndex): RaftId => raftId(LATER_IDS + index);
 
-/** Whether the id was given, to whomever, before the member number and the log index that are named. */
+/** Whether the id was assigned before this member number and log index. */
 export function isAssignedBefore(
   id: RaftId,
   { lastNumber }: Pick<ClusterState, 'lastNumber'>,
@@ -40,8 +41,8 @@ export function isAssignedBefore(
 }
 
 /**
- * The first members vote, whatever their number and zones: {@link nextConfiguration} improves on that. It must not change,
- * because the logs of earlier releases are applied with it.
+ * The first members vote, whatever their number and zones: {@link nextConfiguration} improves on that. It must not
+ * change, because the logs of earlier releases are applied with it.
  */
 export function foundingConfiguration(ids: readonly RaftId[]): MetadataConfiguration {
   return { voters: ids.slice(0, VOTERS_MAX), learners: ids.slice(VOTERS_MAX) };
@@ -98,9 +99,9 @@ export function sameConfiguration(a: MetadataConfiguration, b: MetadataConfigura
 }
 
 /**
- * The best `count` of the members, as voters. One that leaves is the last choice, then one that joins. Of the others, the
- * next is always from the zone with the fewest so far, and there from the machine with the fewest, which spreads them evenly. `isPreferred`
- * decides between equals.
+ * The best `count` of the members, as voters. One that leaves is the last choice, then one that joins. Of the others,
+ * the next is always from the zone with the fewest so far, and there from the machine with the fewest, which spreads
+ * them evenly. `isPreferred` decides between equals.
  */
 function best(members: readonly Member[], count: number, isPreferred: (member: Member) => boolean): readonly Member[] {
   const chosen: Member[] = [];

@@ -1,19 +1,23 @@
 /**
- * Live migration of partitions: their owners change while they are read and written, by joint quorums as in Raft's joint consensus.
+ * Live migration of partitions: their owners change while they are read and written, by joint quorums as in Raft's
+ * joint consensus.
  *
- * | stage    | reads ask      | writes need a quorum of | it ends when                                                                |
- * |----------|----------------|-------------------------|-----------------------------------------------------------------------------|
- * | stable   | the owners     | the owners              | the target names others                                                     |
- * | joint    | the old owners | the old and the new     | each new owner has all that any old one had when that refused earlier views |
- * | switched | the new owners | the new and the old     | all of them refuse earlier views, so nobody reads from the old ones         |
+ * | stage    | reads go to | write quorums of | it ends when                                            |
+ * |----------|-------------|------------------|---------------------------------------------------------|
+ * | stable   | the owners  | the owners       | the target names others                                 |
+ * | joint    | old owners  | old and new      | each new owner has all that any old one had once fenced |
+ * | switched | new owners  | new and old      | all are fenced, so nobody reads from the old ones       |
  *
- * Afterwards it is stable again. A former owner keeps its copy until the present ones have all of it, and then drops it.
+ * An owner is fenced once it rejects requests from earlier views.
+ *
+ * After these stages the partition is stable again. A former owner keeps its replica until the current ones have all of
+ * it, and then drops it.
  *
  * Laws:
  * 1. Quorums of neighbouring stages intersect, so requests of both views may be in flight concurrently.
  * 2. At most {@link changingMax} partitions change at a time.
  * 3. If the target changes, a joint partition goes back to its old owners. A switched one completes its change first.
- * 4. A former owner gets the partition again only after it has dropped its copy.
+ * 4. A former owner gets the partition again only after it has dropped its replica.
  * 5. No stage waits for a member that an operator has declared lost.
  * 6. No change begins before all next owners have started. Writes would need them immediately.
  */
@@ -23,12 +27,12 @@ import type { StepCommand } from './command.ts';
 import { olderMember } from './member-status.ts';
 
 /**
- * While a member had a release before this protocol version, fewer partitions changed at a time. That stays: logs from that time are applied again, and
- * every node must come to the same state.
+ * Legacy: while a member spoke an earlier protocol version, fewer partitions changed at a time. Can go when Raft logs
+ * from that time need not be replayed.
  */
 const FIRST_WITH_MANY_CHANGES = 15;
 
-/** The maximum number of partitions that change at a time. With more, each takes longer, and more are half moved if something interrupts them. */
+/** How many partitions change at a time. With more, each takes longer, and an interruption leaves more half moved. */
 function changingMax(state: ClusterState): number {
   const least = olderMember(state, FIRST_WITH_MANY_CHANGES) === undefined ? 256 : 64;
   return Math.max(least, Math.ceil(state.ownership.length / 16));
@@ -42,7 +46,7 @@ export function advanceOwnership(state: ClusterState): ClusterState {
   const stepped = state.ownership.map((partition, index) =>
     completed(partition, target?.ownership[index] ?? partition.change?.others ?? [], lost, next),
   );
-  const absent = state.members.filter(({ state, grant: incarnation }) => state === 'joining' && incarnation === 0);
+  const absent = state.members.filter(({ state, grant }) => state === 'joining' && grant === 0);
   const unable = new Set(absent.map(({ number }) => number));
   let slots = changingMax(state) - stepped.filter(({ change }) => change !== undefined).length;
   const ownership = stepped.map((partition, index): PartitionOwners => {
@@ -64,7 +68,6 @@ export function advanceOwnership(state: ClusterState): ClusterState {
   return withMemberStates({ ...state, ownership, epoch: next }, isReached ? target : undefined);
 }
 
-/** Records that the member has done its part. */
 export function withStep(state: ClusterState, member: MemberNumber, command: StepCommand): ClusterState {
   const since = new Map(command.partitions);
   const ownership = state.ownership.map((partition, index) =>
@@ -84,14 +87,13 @@ export function withoutSteps(state: ClusterState, member: MemberNumber): Cluster
   return { ...state, ownership };
 }
 
-/** Every member that has a copy of the partition, or is getting one. */
+/** Every member that has a replica of the partition, or is getting one. */
 export function holdersOf({ owners, change, former = [] }: PartitionOwners): readonly MemberNumber[] {
   return change === undefined && former.length === 0
     ? owners
     : [...new Set([...owners, ...(change?.others ?? []), ...former])];
 }
 
-/** Whether no partition changes its owners, and no former owner has a copy left. */
 export function isOwnershipStable({ ownership, target }: Pick<ClusterState, 'ownership' | 'target'>): boolean {
   return target === undefined && ownership.every(({ change, former }) => change === undefined && former === undefined);
 }
@@ -103,7 +105,7 @@ function withDone(partition: PartitionOwners, member: MemberNumber): PartitionOw
   return { ...partition, change: { ...change, done: [...change.done, member] } };
 }
 
-/** The partition after its present stage, if that is complete, or was cancelled because other owners are wanted. */
+/** The partition after its current stage, if that is complete, or was cancelled because other owners are wanted. */
 function completed(
   partition: PartitionOwners,
   wanted: readonly MemberNumber[],
@@ -126,12 +128,11 @@ function completed(
   return withFormer({ owners: others, since, change: { stage: 'switched', others: owners, done: [] } }, left);
 }
 
-/** Omits an empty list. */
 function withFormer({ former: _, ...partition }: PartitionOwners, former: readonly MemberNumber[]): PartitionOwners {
   return former.length === 0 ? partition : { ...partition, former };
 }
 
-/** Removes members that were declared lost and own nothing. Once the target is reached, joining members become active. */
+/** Removes lost members that own nothing. Once the target is reached, joining members become active. */
 function withMemberStates(state: ClusterState, reached: OwnershipTarget | undefined): ClusterState {
   const holders = new Set(state.ownership.flatMap(holdersOf));
   const members = state.members.filter((member) => member.state !== 'down' || holders.has(member.number));
@@ -142,7 +143,7 @@ function withMemberStates(state: ClusterState, reached: OwnershipTarget | undefi
   return { ...state, members: joined, n: reached.n, target: undefined };
 }
 
-/** Whether the cluster would lose a copy with the member, or a vote, without which the others may have no majority. */
+/** Whether the member holds a replica, or a vote without which the others may have no majority. */
 export function isNeeded(
   { ownership, metadata }: Pick<ClusterState, 'ownership' | 'metadata'>,
   { number, raft }: Pick<Member, 'number' | 'raft'>,

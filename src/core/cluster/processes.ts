@@ -1,27 +1,25 @@
-/** Names of nodes that are processes of one entry of cluster.yaml, as operators know them: `n1` is all of them, and `n1.2` the second one. */
+/** Names of the processes of one entry of cluster.yaml: `n1` is all of them, and `n1.2` the second. */
 import type { NodeId } from '../ids.ts';
 import type { Member } from './cluster-state.ts';
 import { canonicalHost, locationOf } from './member-location.ts';
 
 type Named = Pick<Member, 'id' | 'zone' | 'host' | 'rpc'> & { readonly machine?: string | undefined };
 
-/** The name of the process `number`, from 1. The first one has that of the entry. */
 export const processName = (entry: string, number: number): string => (number === 1 ? entry : `${entry}.${number}`);
 
-/** The name of the entry and the number of the process, as the node's name has them. */
 function parseName(id: NodeId): readonly [entry: string, number: number] {
   const [, entry = id, number = '1'] = /^(.+)\.([1-9]\d?)$/.exec(id) ?? [];
   return [entry, Number(number)];
 }
 
 /**
- * The nodes that an operator means by a name: the processes of an entry, a single node, or all nodes of a machine. Processes are told from other nodes
- * with such names by their machine, and by their ports for other nodes, which follow each other.
+ * The nodes that an operator means by a name: an entry's processes, one node, or all nodes of a machine. An entry's
+ * processes are recognised by their common machine and consecutive RPC ports.
  */
 export function nodesNamed<Node extends Named>(nodes: readonly Node[], name: string): readonly Node[] {
   const first = nodes.find(({ id }) => id === name);
   if (first !== undefined) return nodes.filter((one) => one === first || isProcessOf(one, first));
-  // A machine may have any name, and the colons of an address only there.
+  // A machine may have any name, but only an IPv6 address is normalized if it has colons.
   const host = name.includes(':') && !URL.canParse(`http://[${name}]`) ? name : canonicalHost(name);
   return nodes.filter((node) => [name, host].includes(locationOf(node).machine));
 }
@@ -32,7 +30,7 @@ function isProcessOf(node: Named, first: Named): boolean {
   return entry === first.id && number > 1 && isBeside && node.rpc === first.rpc + number - 1;
 }
 
-/** The nodes by entry, each with its first process at the beginning. A process whose first one is not there stands alone. */
+/** Groups nodes by entry, the first process first. A process whose first one is missing stands alone. */
 export function byEntry<Node extends Named>(nodes: readonly Node[]): readonly (readonly Node[])[] {
   const known = new Map<string, Node>(nodes.map((node) => [node.id, node]));
   const firstOf = (node: Node): Node => {
@@ -48,7 +46,6 @@ export function byEntry<Node extends Named>(nodes: readonly Node[]): readonly (r
   return [...entries.values()];
 }
 
-/** The nodes in human-readable form: `a with 8 processes, b.2`. */
 export function describeNodes(nodes: readonly Named[]): string {
   return byEntry(nodes)
     .map(([first, ...others]) => `${first?.id}${others.length === 0 ? '' : ` with ${others.length + 1} processes`}`)

@@ -1,16 +1,17 @@
 /**
- * Disaster recovery: after a majority of the metadata group is lost for good, one member bootstraps a new group from its data folder.
+ * Disaster recovery: after a majority of the metadata group is lost for good, one member bootstraps a new group from
+ * its data folder.
  *
- * The folder may lack the end of the lost log, which may have given grants, epochs and Raft ids that nobody left knows.
- * None of them may be given again, or two writes could get the same name (invariant 2). All of them are log indexes or
- * lower numbers. So the new log starts far above any index that the lost one can have reached, and no other code has to
- * know about recoveries.
+ * The folder may lack the end of the lost log, which may have given incarnations, epochs and Raft ids that nobody left
+ * knows. None of them may be given again, or two writes could get the same dot (invariant 2). All of them are log
+ * indexes or lower numbers. So the new log starts far above any index that the lost one can have reached, and no other
+ * code has to know about recoveries.
  *
  * Laws, for a state that was recovered with a number from {@link newRecoveryId}:
- * 1. Every later epoch, grant, Raft id and term is above all those of the lost group, if its log had less than a
+ * 1. Every later epoch, incarnation, Raft id and term is above all those of the lost group, if its log had less than a
  *    million entries that the folder lacks.
  * 2. Cluster id, secret, members, owners, settings, buckets and retirements stay, and partitions that were to get other
- *    owners still are. Requests with an epoch from before are refused.
+ *    owners still are. Requests with an epoch from before are rejected.
  * 3. Earlier starts are forgotten, so that every other folder counts as an old copy: it keeps its objects and catches
  *    up (C8).
  * 4. Two recoveries from folders of one group get different numbers, except in one of 2^43 cases.
@@ -32,8 +33,8 @@ const SHARE = 1 / 32;
 const RANDOM_RANGE = 2 ** 32;
 
 /**
- * Draws a recovery number, larger than all before. It consists of the block in which the new log starts and a random part, which distinguishes
- * concurrent recoveries. Undefined if no block is left. `random` is uniform in [0, 1).
+ * Draws a recovery number, larger than all before. It consists of the block in which the new log starts and a random
+ * part, which distinguishes concurrent recoveries. Undefined if no block is left. `random` is uniform in [0, 1).
  */
 export function newRecoveryId(last: LogIndex, random: () => number): number | undefined {
   const first = Math.floor(last / BLOCK) + 1 + BLOCKS_BETWEEN;
@@ -45,7 +46,7 @@ export function newRecoveryId(last: LogIndex, random: () => number): number | un
 const firstIndexOf = (recovery: number): number => Math.floor(recovery / RANDOM_RANGE) * BLOCK;
 
 /**
- * Returns the state that the new group starts from, and `at`, its place in the log. At first the founder, `self`, is
+ * Returns the state that the new group starts from, and `at`, its position in the log. At first the founder, `self`, is
  * the only voter; the others join later. `store` is the new identity of its folder, which tells it from older copies.
  */
 export function recoveredState(
@@ -64,7 +65,7 @@ export function recoveredState(
   invariant(own !== undefined, `${self} is a member`);
   const metadata = foundingConfiguration([own.raft]);
   const since = epoch(first);
-  // The lost group may have moved partitions. So every other member counts as a former owner, until it has shown what it has.
+  // The lost group may have moved partitions, so every other member counts as a former owner at first.
   const ownership = before.ownership.map(({ owners }) => {
     const former = members.map(({ number }) => number).filter((number) => !owners.includes(number));
     return former.length === 0 ? { owners, since } : { owners, since, former };

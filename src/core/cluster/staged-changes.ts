@@ -1,4 +1,4 @@
-/** The effects of the changes that an operator has staged: the members after them, and the owners that partitions get. */
+/** The effects of staged changes: the resulting members, and the planned owners. */
 import { type LogIndex, type MemberNumber, memberNumber, type NodeId } from '../ids.ts';
 import { isByZone, isWithin, type QuorumLevel, resolveLevel } from '../quorum/quorum-spec.ts';
 import { type OwnershipTable, planOwnership } from '../ring/planner.ts';
@@ -55,7 +55,6 @@ export function unknownNodeIn(
   }
 }
 
-/** Quorums that another N makes impossible, or that no longer overlap. */
 export interface UnfitQuorums {
   /** Undefined for the cluster's own, which apply where a bucket has none. */
   readonly bucket: string | undefined;
@@ -64,7 +63,7 @@ export interface UnfitQuorums {
   readonly problem: 'above-n' | 'apart';
 }
 
-/** Which quorums do not fit `n`, of the cluster and of buckets that have their own. Those that did not overlap before are omitted. */
+/** The quorums of the cluster and its buckets that do not fit `n`, except those that did not overlap before. */
 export function unfitQuorums(
   { settings, buckets, n: before }: Pick<ClusterState, 'settings' | 'buckets' | 'n'>,
   n: number,
@@ -78,13 +77,13 @@ export function unfitQuorums(
   });
 }
 
-/** Whether a read sees each write that was acknowledged before it (I6). Levels by zones count as overlapping, since they do not depend on n alone. */
+/** Whether reads see all acknowledged writes (I6). Levels by zone count as overlapping: n does not decide them. */
 function overlap(r: QuorumLevel, w: QuorumLevel, n: number): boolean {
   if (isByZone(r) || isByZone(w)) return true;
   return (resolveLevel(r, n) ?? n) + (resolveLevel(w, n) ?? n) > n;
 }
 
-/** Plans the owners that each partition is to have. As many as possible of the present ones stay. `away` is explained at {@link planOwnership}. */
+/** Plans the target owners, and keeps as many current ones as possible. See {@link planOwnership}. */
 export function plannedOwnership(
   { ownership }: ClusterState,
   { members, n }: ChangedMembers,
@@ -142,7 +141,7 @@ function withJoined(changed: ChangedMembers, id: NodeId, more: Partial<Member> =
   };
 }
 
-/** Cancels a member's `leave`. It may have handed over partitions already, so it counts as joining until it has those that it is to have. */
+/** Cancels a member's `leave`. It counts as joining until it has regained the partitions it handed over. */
 function withLeaveCancelled({ members, ...changed }: ChangedMembers, id: NodeId): ChangedMembers | string {
   const known = members.find((member) => member.id === id);
   if (known?.state !== 'leaving') return `${id} is not leaving`;
@@ -168,7 +167,6 @@ function withMember(changed: ChangedMembers, id: NodeId, more: Partial<Member>):
   return { ...changed, members: members.map((member) => (member === known ? { ...member, ...more } : member)) };
 }
 
-/** Why the member is to own nothing. */
 const describeState = ({ state }: Member): string => (state === 'down' ? 'was given up' : 'is leaving');
 
 function subjectOf(change: StagedChange): string {

@@ -1,6 +1,6 @@
 /**
- * Copy-on-write: returns `map` with one entry set or, if `value` is undefined, removed. `map` itself stays unchanged. The result
- * equals a changed copy, also in its order.
+ * Copy-on-write: returns `map` with one entry set or, if `value` is undefined, removed. `map` itself stays unchanged.
+ * The result equals a changed copy, also in its order.
  *
  * Every command makes a new state, and a copy of 10,000 entries takes a millisecond. So a large map shares its entries
  * with the one before, and copies only the latest changes, until there are {@link COPIED_MAX} of them.

@@ -48,7 +48,7 @@ export function campaign(raft: RaftState): void {
   countVote(raft, raft.id, true);
 }
 
-/** Campaigns because the leader asks for it. No pre-vote: others would refuse it, since they hear that leader. */
+/** Campaigns because the leader asks for it. No pre-vote: others would reject it, since they hear that leader. */
 export function handleTimeoutNow(raft: RaftState): void {
   if (raft.role === 'leader' || !raft.isPromotable) return;
   raft.becomePreCandidate();
@@ -75,7 +75,7 @@ export function handleVoteRequest(raft: RaftState, message: MessageOf<'vote' | '
   const mayVote = raft.vote === message.from || isFree || (isPreVote && message.term > raft.term);
   const granted = mayVote && raft.log.isUpToDate({ index: message.lastIndex, term: message.lastTerm });
   if (granted && !isPreVote) raft.castVote(message.from);
-  // A pre-vote is granted for the candidate's next term. A refusal carries this node's own, so that the candidate
+  // A pre-vote is granted for the candidate's next term. A rejection carries this node's own, so that the candidate
   // learns it.
   raft.send(message.from, { kind, granted }, granted ? message.term : raft.term);
 }
@@ -90,7 +90,7 @@ export function countOwnVote(raft: RaftState): void {
   if (raft.role === 'candidate') countVote(raft, raft.id, true);
 }
 
-/** The first answer of each voter counts. */
+/** Only the first reply of each voter counts. */
 function countVote(raft: RaftState, from: RaftId, granted: boolean): void {
   if (!raft.votes.has(from)) raft.votes.set(from, granted);
   const result = voteOfQuorum(raft.configuration, (id) => raft.votes.get(id));

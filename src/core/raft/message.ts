@@ -5,8 +5,8 @@ import { isContiguous } from './raft-log.ts';
 import { type Configuration, type Entry, type RaftId, raftId, type Snapshot } from './types.ts';
 
 /**
- * A message between servers, as plain data. `term` is the sender's, except that a pre-vote, and the reply that grants it, carry the term of the
- * election that would follow.
+ * A message between servers, as plain data. `term` is the sender's, except that a pre-vote, and the reply that grants
+ * it, carry the term of the election that would follow.
  */
 export type RaftMessage = { readonly from: RaftId; readonly to: RaftId; readonly term: Term } & MessageBody;
 
@@ -28,7 +28,7 @@ export type MessageBody =
       readonly entries: readonly Entry[];
       readonly commit: LogIndex;
     }
-  /** The sender's log matches the leader's up to `index`, on disk. Also answers a snapshot. */
+  /** The sender's log matches the leader's up to `index`, on disk. Also the reply to a snapshot. */
   | { readonly kind: 'append-accepted'; readonly index: LogIndex }
   /**
    * The sender's log does not match at `rejectedIndex`. It can match at `hintIndex` at the latest, and only if the
@@ -59,11 +59,9 @@ type MessageKind = MessageBody['kind'];
 type OfKind<K, M> = M extends { readonly kind: infer J } ? (K extends J ? M : never) : never;
 export type MessageOf<K extends MessageKind> = OfKind<K, RaftMessage>;
 
-/** The longest token of a read, in characters. */
 export const READ_TOKEN_LENGTH_MAX = 128;
 const MEMBERS_MAX = 10_000;
 
-/** Returns undefined if the value is malformed. */
 type Parse<T> = (value: unknown) => T | undefined;
 
 const natural: Parse<number> = (value) =>
@@ -126,10 +124,7 @@ const bodies: { readonly [K in MessageKind]: Parse<Omit<OfKind<K, MessageBody>, 
   'read-index-reply': object({ token, index }),
 };
 
-/**
- * Checks a decoded value from the network, which may be anything, so that no malformed message breaks an invariant of
- * the receiver. Throws {@link DecodeError}.
- */
+/** Validates a value from the network, so that no malformed message breaks an invariant. Errors: DecodeError. */
 export function parseRaftMessage(value: unknown): RaftMessage {
   const { kind } = object({ kind: (name) => (isKind(name) ? name : undefined) })(value) ?? {};
   if (kind === undefined) throw malformed('message');

@@ -2,29 +2,26 @@ import { type LogIndex, logIndex } from '../ids.ts';
 import { invariant } from '../invariant.ts';
 
 /**
- * A leader's knowledge of one member's log, and its way of sending to that member. Other files read the fields; except for
- * `recentlyActive` and `sentCommit` they change them only through the methods.
+ * A leader's knowledge of one member's log, and its way of sending to that member. Other files read the fields; except
+ * for `recentlyActive` and `sentCommit` they change them only through the methods.
  *
- * - `probe`: it is not known where the logs match. One append at a time, until the member answers it or a heartbeat.
- * - `replicate`: appends are sent before earlier ones are answered, at most `inflightMax` of them (R13).
+ * - `probe`: it is not known where the logs match. One append at a time, until the member replies to it or a heartbeat.
+ * - `replicate`: appends are sent before earlier ones are acknowledged, at most `inflightMax` of them (R13).
  * - `snapshot`: the member needs entries that are compacted. It gets only heartbeats until the snapshot has arrived.
  */
 export class Progress {
   state: 'probe' | 'replicate' | 'snapshot' = 'probe';
   /** The last index up to which the logs match and the member has the entries on disk. Always below `next`. */
   match: LogIndex = logIndex(0);
-  /** The last index of each unanswered append, in ascending order. */
+  /** The last index of each unacknowledged append, in ascending order. */
   inflight: readonly LogIndex[] = [];
   /** Whether the member was heard from since the leader last checked its quorum. */
   recentlyActive = false;
-  /** The highest commit index that the member was sent. */
   sentCommit: LogIndex = logIndex(0);
   private isWaiting = false;
-  /** Election timeouts since the snapshot was sent. */
   private snapshotTimeouts = 0;
 
   constructor(
-    /** The next entry to send. */
     public next: LogIndex,
     private readonly inflightMax: number,
   ) {}
@@ -33,7 +30,6 @@ export class Progress {
     return this.inflight.length >= this.inflightMax;
   }
 
-  /** No append may be sent until the member is heard from. */
   get isPaused(): boolean {
     return this.state === 'snapshot' || this.isWaiting;
   }
@@ -53,21 +49,20 @@ export class Progress {
     this.sentCommit = index;
   }
 
-  /** The snapshot was lost. Probing starts again once the member answers a heartbeat. */
+  /** The snapshot was lost. Probing starts again once the member replies to a heartbeat. */
   snapshotLost(): void {
     this.becomeProbe();
     this.isWaiting = true;
   }
 
   /**
-   * An election timeout has passed. The loss of a snapshot is not always reported, and the member's answers do not reveal it: so one that was in
-   * flight for a whole timeout counts as lost and may be sent again.
+   * An election timeout has passed. The loss of a snapshot is not always reported, and the member's replies do not
+   * reveal it: so one that was in flight for a whole timeout counts as lost and may be sent again.
    */
   timeoutPassed(): void {
     if (this.state === 'snapshot' && ++this.snapshotTimeouts > 1) this.snapshotLost();
   }
 
-  /** An append was sent, with `count` entries from `next` on. */
   sentAppend(count: number, commit: LogIndex): void {
     invariant(!this.isPaused, 'nothing is sent to a paused member');
     this.sentCommit = commit;
@@ -87,7 +82,7 @@ export class Progress {
     return commit > this.sentCommit && this.sentCommit < this.next - 1;
   }
 
-  /** The member has answered a heartbeat, so it may be sent to again, if only to find out what was lost. */
+  /** The member has replied to a heartbeat, so appends may resume, if only to find out what was lost. */
   resume(): void {
     this.isWaiting = false;
   }
@@ -102,10 +97,7 @@ export class Progress {
     return true;
   }
 
-  /**
-   * The member has no entry that matches `rejectedIndex`; the logs match at `hint` at the latest.
-   * Returns false if the answer is to an old message and says nothing new.
-   */
+  /** The logs differ at `rejectedIndex`, and match at `hint` at the latest. Returns false for a stale reply. */
   rejected(rejectedIndex: LogIndex, hint: LogIndex): boolean {
     if (this.state === 'replicate') {
       if (rejectedIndex <= this.match) return false;

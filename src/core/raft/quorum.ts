@@ -16,7 +16,7 @@ export function reachedByQuorum({ voters, outgoing }: VoterSets, reached: (id: R
   return Math.min(reachedByMajority(voters, reached), reachedByMajority(outgoing, reached));
 }
 
-/** `vote` returns a voter's answer, undefined if there is none yet. */
+/** `vote` returns a voter's vote, undefined if there is none yet. */
 export function voteOfQuorum({ voters, outgoing }: VoterSets, vote: (id: RaftId) => boolean | undefined): VoteResult {
   const results = [voteOfMajority(voters, vote), voteOfMajority(outgoing, vote)];
   if (results.includes('lost')) return 'lost';

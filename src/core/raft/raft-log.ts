@@ -16,7 +16,6 @@ const ENTRY_OVERHEAD_BYTES = 16;
  * 3. The snapshot covers everything up to `start`, and only committed entries.
  */
 export class RaftLog {
-  /** The latest snapshot, made here or received. */
   snapshot: Snapshot;
   committed: LogIndex;
   persisted: LogIndex;
@@ -59,7 +58,6 @@ export class RaftLog {
     return this.between(this.committed, this.lastIndex).reduce((bytes, entry) => bytes + entry.data.length, 0);
   }
 
-  /** The entries that are not applied yet. Some of them may never be committed. */
   get unapplied(): readonly Entry[] {
     return this.between(this.applied, this.lastIndex);
   }
@@ -87,7 +85,6 @@ export class RaftLog {
     return last.term > this.lastTerm || (last.term === this.lastTerm && last.index >= this.lastIndex);
   }
 
-  /** Appends an entry of this node's own term as leader. */
   appendOwn(entryTerm: Term, data: Uint8Array): LogIndex {
     invariant(entryTerm >= this.lastTerm, 'terms in a log never decrease');
     this.entries.push({ index: logIndex(this.lastIndex + 1), term: entryTerm, data });
@@ -145,7 +142,7 @@ export class RaftLog {
   /**
    * Makes the state machine's `data` at `index` the snapshot, and drops the entries up to there. The last `keepEntries`
    * stay, so that a follower that is only a little behind does not need the snapshot. Returns undefined, and changes
-   * nothing, if the present snapshot is as new.
+   * nothing, if the current snapshot is as new.
    */
   compact(index: LogIndex, configuration: Configuration, data: Uint8Array, keepEntries: number): Snapshot | undefined {
     invariant(index <= this.applied, 'only what was applied is compacted');
@@ -158,7 +155,6 @@ export class RaftLog {
     return this.snapshot;
   }
 
-  /** Whether {@link takeReady} has anything to give. */
   get hasWork(): boolean {
     return this.unsavedSnapshot !== undefined || this.persisted < this.lastIndex || this.applying < this.committed;
   }

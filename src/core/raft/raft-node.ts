@@ -19,7 +19,7 @@ import type { Configuration, Entry, HardState, RaftId, Snapshot, StoredState } f
  * 4. Send `messages`, in any order. They promise what step 1 wrote.
  * 5. Apply `snapshot`, then `committed`, to the state machine, in order, before any other call of the machine. The
  *    state after a snapshot and its index must become durable together (R8).
- * 6. Answer each of `reads` once everything up to its `index` is applied.
+ * 6. Serve each of `reads` once everything up to its `index` is applied.
  *
  * The process may crash between any two steps. After a restart, entries may be handed out to be applied again.
  */
@@ -50,10 +50,8 @@ type RaftRejection = { readonly kind: 'refused'; readonly reason: 'no-leader' | 
  */
 export class RaftNode {
   private readonly raft: RaftState;
-  /** The hard state in the latest Ready. */
   private hardState: HardState;
   private isReadyOutstanding = false;
-  /** Forwarded proposals that no Ready has contained yet. */
   private forwardedBytes = 0;
 
   /** `stored` must be on disk already, a {@link foundingState} or {@link joiningState} too. */
@@ -66,7 +64,6 @@ export class RaftNode {
     return this.raft.id;
   }
 
-  /** The leader, as far as this node knows it. */
   get leader(): RaftId | undefined {
     return this.raft.leader;
   }
@@ -80,15 +77,11 @@ export class RaftNode {
     if (!this.raft.isHalted) tick(this.raft);
   }
 
-  /** Campaigns without waiting for the election timeout. */
   campaign(): void {
     if (!this.raft.isHalted) campaign(this.raft);
   }
 
-  /**
-   * Transfers leadership to the voter `to`. Returns whether a transfer is in progress. It is aborted after an election timeout; until then proposals
-   * are refused.
-   */
+  /** Returns whether a transfer to `to` is in progress. Proposals are rejected until it ends or times out. */
   transferLeadership(to: RaftId): boolean {
     return transferLeadership(this.raft, to);
   }
@@ -109,7 +102,7 @@ export class RaftNode {
 
   /**
    * Proposes an entry that changes the configuration, at the leader only. Call {@link reconfigure} when it is applied.
-   * It may add or remove one voter (dissertation 4.1). RaftRejection until the previous change is applied and an entry of
+   * It may add or remove one voter (dissertation 4.1). Rejected until the previous change is applied and an entry of
    * this leader's term is committed (R5): an earlier leader may have left a change in the log.
    */
   proposeReconfiguration(data: Uint8Array): ProposeResult {
@@ -132,9 +125,9 @@ export class RaftNode {
   }
 
   /**
-   * Starts a linearizable read (dissertation 6.4). {@link Ready.reads} gives the index to read at. There is no answer
-   * if the leader changes or a message is lost: after a while, ask again with a new token. Tokens must be unique, also
-   * across restarts, so that an old reply does not answer a new read.
+   * Starts a linearizable read (dissertation 6.4). {@link Ready.reads} gives the index to read at. There is no result
+   * if the leader changes or a message is lost: after a while, retry with a new token. Tokens must be unique, also
+   * across restarts, so that an old reply does not confirm a new read.
    */
   readIndex(token: string): { readonly kind: 'pending' } | RaftRejection {
     invariant(token.length <= READ_TOKEN_LENGTH_MAX, 'a read\u2019s token is short');
@@ -156,7 +149,7 @@ export class RaftNode {
     if (progress?.state === 'replicate') progress.becomeProbe();
   }
 
-  /** A snapshot to `id` was not delivered. Without this report, the leader sends it again after one to two election timeouts. */
+  /** A snapshot to `id` was not delivered. Otherwise it is resent only after one to two election timeouts. */
   reportLostSnapshot(id: RaftId): void {
     const progress = this.raft.progress.get(id);
     if (progress?.state === 'snapshot') progress.snapshotLost();
@@ -164,14 +157,13 @@ export class RaftNode {
 
   /**
    * Makes `data`, the state machine as of the applied `index`, the snapshot, and drops the log up to there except for
-   * the last `keepEntries`. Store the result before you delete entries from disk. Undefined if the present snapshot is
+   * the last `keepEntries`. Store the result before you delete entries from disk. Undefined if the current snapshot is
    * as new.
    */
   compact(index: LogIndex, data: Uint8Array, keepEntries = 0): Snapshot | undefined {
     return this.raft.log.compact(index, this.raft.configuration, data, keepEntries);
   }
 
-  /** The entries that are not applied yet, uncommitted ones included. */
   unapplied(): readonly Entry[] {
     return this.raft.log.unapplied;
   }

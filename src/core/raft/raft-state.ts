@@ -12,7 +12,7 @@ export interface RaftConfig {
   readonly id: RaftId;
   /**
    * The shortest election timeout. A follower that hears from no leader for one to two of these, at random, campaigns.
-   * A node that heard from a leader within one votes for nobody else, and a leader that no quorum answered within one
+   * A node that heard from a leader within one votes for nobody else, and a leader that hears from no quorum within one
    * steps down.
    */
   readonly electionTicks: number;
@@ -21,9 +21,9 @@ export interface RaftConfig {
   readonly random: () => number;
   /** The size limit of one append. A single entry may be larger. */
   readonly appendBytesMax: number;
-  /** The limit of unanswered appends to one follower. */
+  /** The limit of unacknowledged appends to one follower. */
   readonly inflightAppendsMax: number;
-  /** The limit of uncommitted data, above which proposals are refused. A single proposal may be larger. */
+  /** The limit of uncommitted data, above which proposals are rejected. A single proposal may be larger. */
   readonly uncommittedBytesMax: number;
   /** The limit of unconfirmed reads, at a leader and at a follower. */
   readonly pendingReadsMax: number;
@@ -34,8 +34,8 @@ export interface RaftConfig {
  *
  * 1. The term never decreases, and a vote is never changed within a term. `role`, `term` and `vote` change only here.
  * 2. Nothing here sends: messages wait in `outbox` until what they promise is on disk.
- * 3. Pre-vote and check-quorum are always on, and need each other (R4): with only one of them, a node that is partitioned off,
- *    or was, can stall the group.
+ * 3. Pre-vote and check-quorum are always on, and need each other (R4): with only one of them, a node that is
+ *    partitioned off, or was, can stall the group.
  */
 export class RaftState {
   readonly log: RaftLog;
@@ -43,9 +43,7 @@ export class RaftState {
   role: 'follower' | 'pre-candidate' | 'candidate' | 'leader' = 'follower';
   term: Term;
   vote: RaftId | undefined;
-  /** The leader of the term, as far as this node knows it. */
   leader: RaftId | undefined;
-  /** The answers to this node's campaign. */
   readonly votes = new Map<RaftId, boolean>();
   /** The progress of every member, the leader included, in ascending order. Empty unless this node leads. */
   readonly progress = new Map<RaftId, Progress>();
@@ -56,10 +54,8 @@ export class RaftState {
   isHalted = false;
   /** No entry after this one changes the configuration. Kept at a leader. */
   lastReconfiguration: LogIndex = logIndex(0);
-  /** The voter that is to take over from this leader. */
   transferee: RaftId | undefined;
   reads: ReadRounds;
-  /** The tokens of reads that this node has forwarded to the leader. */
   readonly forwardedReads = new Set<string>();
   confirmedReads: ConfirmedRead[] = [];
   outbox: RaftMessage[] = [];
@@ -173,7 +169,6 @@ export class RaftState {
     this.isHalted = true;
   }
 
-  /** Keeps the progress of members that stay. */
   private trackMembers(): void {
     const known = new Map(this.progress);
     const next = logIndex(this.log.lastIndex + 1);

@@ -14,18 +14,15 @@ export interface ConfirmedRead extends PendingRead {
 }
 
 /**
- * ReadIndex (dissertation 6.4): a leader's linearizable reads without a log entry. Each read starts a numbered round, which the leader's heartbeats
- * carry. Once a quorum has answered that round or a later one, no other leader existed
- * when the read was requested, and the commit index of that moment is safe to read at.
+ * ReadIndex (dissertation 6.4): a leader's linearizable reads without a log entry. Each read starts a numbered round,
+ * which the leader's heartbeats carry. Once a quorum has acknowledged that round or a later one, no other leader
+ * existed when the read was requested, and the commit index of that moment is safe to read at.
  *
  * There are no leases (R11): after a pause of the process, its clock says nothing about who leads now.
  */
 export class ReadRounds {
-  /** The latest round, 0 before the first. */
   round = 0;
-  /**
-   * Reads that came before an entry of the leader's term was committed. Until then it does not know the commit index.
-   */
+  /** Reads that arrived before the leader had committed in its term, and so knew the commit index. */
   private early: PendingRead[] = [];
   private waiting: { readonly round: number; readonly read: ConfirmedRead }[] = [];
   private readonly acks = new Map<RaftId, number>();
@@ -44,20 +41,17 @@ export class ReadRounds {
     return this.early.splice(0);
   }
 
-  /** Starts a round for a read. */
   begin(read: PendingRead, committed: LogIndex): void {
     this.round++;
     this.waiting.push({ round: this.round, read: { ...read, index: committed } });
   }
 
-  /** `id` has answered a heartbeat of `round`, which also confirms the rounds before it. */
+  /** `id` has acknowledged a heartbeat of `round`, which also confirms the rounds before it. */
   ack(id: RaftId, round: number): void {
     if (round <= this.round) this.acks.set(id, Math.max(round, this.acks.get(id) ?? 0));
   }
 
-  /**
-   * Removes and returns the reads whose round a quorum has answered, oldest first. The leader, `self`, always counts.
-   */
+  /** Removes and returns the reads whose round a quorum has acknowledged, oldest first. `self` always counts. */
   takeConfirmed(configuration: Pick<Configuration, 'voters' | 'outgoing'>, self: RaftId): readonly ConfirmedRead[] {
     const confirmed = reachedByQuorum(configuration, (id) => (id === self ? this.round : (this.acks.get(id) ?? 0)));
     const count = this.waiting.filter(({ round }) => round <= confirmed).length;

@@ -26,14 +26,11 @@ export function appendProposal(raft: RaftState, data: Uint8Array): LogIndex | un
   return index;
 }
 
-/** Sends every follower the entries that it lacks, or an empty append with the commit index. */
 export function broadcastAppend(raft: RaftState): void {
   for (const [id, progress] of followers(raft)) sendAppend(raft, id, progress);
 }
 
-/**
- * Sends the next append, or the snapshot if the follower needs compacted entries. Returns whether anything was sent.
- */
+/** Sends the next append, or the snapshot if the entries are compacted. Returns whether anything was sent. */
 function sendAppend(raft: RaftState, to: RaftId, progress: Progress): boolean {
   if (progress.isPaused) return false;
   const previousIndex = logIndex(progress.next - 1);
@@ -57,9 +54,7 @@ function sendSnapshot(raft: RaftState, to: RaftId, progress: Progress): boolean 
   return true;
 }
 
-/**
- * Tells each follower to commit only what it has acknowledged: later entries in its log may conflict with the leader's.
- */
+/** Lets each follower commit only what it has acknowledged: its later entries may conflict with the leader's. */
 export function broadcastHeartbeat(raft: RaftState): void {
   for (const [id, progress] of followers(raft)) {
     const commit = logIndex(Math.min(progress.match, raft.log.committed));
@@ -72,10 +67,7 @@ function followers(raft: RaftState): readonly (readonly [RaftId, Progress])[] {
   return [...raft.progress].filter(([id]) => id !== raft.id);
 }
 
-/**
- * Any message from the leader of this term ends a campaign. Two leaders in one term would break election safety (Raft
- * 5.2).
- */
+/** Any message from this term's leader ends a campaign: a term has at most one leader (Raft 5.2). */
 export function followLeader(raft: RaftState, leader: RaftId): void {
   invariant(raft.leader === undefined || raft.leader === leader, 'a term has one leader');
   if (raft.role !== 'follower') raft.becomeFollower();
@@ -141,8 +133,8 @@ export function handleAccepted(raft: RaftState, { from, index }: MessageOf<'appe
 }
 
 /**
- * Finds the next index where the logs may match. The follower has skipped its terms above the leader's, and the leader skips its own above the
- * follower's, so the search takes one round trip for each term that differs (R9).
+ * Finds the next index where the logs may match. The follower has skipped its terms above the leader's, and the leader
+ * skips its own above the follower's, so the search takes one round trip for each term that differs (R9).
  */
 export function handleRejected(raft: RaftState, message: MessageOf<'append-rejected'>): void {
   const { from, rejectedIndex, hintIndex, hintTerm } = message;
@@ -205,7 +197,6 @@ function beginRead(raft: RaftState, read: PendingRead): void {
   releaseReads(raft);
 }
 
-/** Answers the reads that a quorum has confirmed. */
 function releaseReads(raft: RaftState): void {
   for (const read of raft.reads.takeConfirmed(raft.configuration, raft.id)) {
     if (read.from === raft.id) raft.confirmedReads.push(read);

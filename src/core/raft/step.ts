@@ -16,8 +16,9 @@ import {
 } from './replication.ts';
 
 /**
- * Handles one message: first its term (Raft 5.1), then its contents. Messages to another Raft id are dropped (R3). Requests are answered even if the
- * sender is not a member here, since it may know a later configuration. Replies count only from members.
+ * Handles one message: first its term (Raft 5.1), then its contents. Messages to another Raft id are dropped (R3).
+ * Requests get a reply even if the sender is not a member here, since it may know a later configuration. Replies count
+ * only from members.
  */
 export function step(raft: RaftState, message: RaftMessage): void {
   if (raft.isHalted || message.to !== raft.id || message.from === raft.id) return;
@@ -28,8 +29,8 @@ export function step(raft: RaftState, message: RaftMessage): void {
 /** Handles a later term. Returns false if the message is to be ignored. */
 function enterTerm(raft: RaftState, message: RaftMessage): boolean {
   const { kind } = message;
-  // A node that hears from a leader does not help to replace it, unless the leader wants that. So a node that was partitioned off does not disturb
-  // the group (R4).
+  // A node that hears from a leader ignores candidates, except in a transfer. So a partitioned node cannot disrupt the
+  // group (R4).
   if ((kind === 'vote' || kind === 'pre-vote') && raft.hasLiveLeader && !message.isTransfer) return false;
   // The term of a pre-vote has not begun yet.
   const isProspective = kind === 'pre-vote' || (kind === 'pre-vote-reply' && message.granted);

@@ -1,9 +1,9 @@
 /**
- * Leadership transfer (dissertation 3.10): the leader brings one voter up to date, and then asks it to campaign immediately. Nobody has to wait for
- * an election timeout.
+ * Leadership transfer (dissertation 3.10): the leader brings one voter up to date, and then asks it to campaign
+ * immediately. Nobody has to wait for an election timeout.
  *
- * Meanwhile the leader refuses proposals, or the voter might never catch up. If it does not lead after an election timeout, the leader aborts the
- * transfer and continues as before.
+ * Meanwhile the leader rejects proposals, or the voter might never catch up. If it does not lead after an election
+ * timeout, the leader aborts the transfer and continues as before.
  */
 import type { RaftState } from './raft-state.ts';
 import type { RaftId } from './types.ts';
@@ -20,10 +20,7 @@ export function transferLeadership(raft: RaftState, to: RaftId): boolean {
   return true;
 }
 
-/**
- * Call it whenever the member was heard from. The member may be asked more than once, because it cannot campaign before it
- * has applied what is committed, and because messages are lost.
- */
+/** Call it whenever the member is heard from: TimeoutNow may be lost, or arrive before the member can campaign. */
 export function proceedWithTransfer(raft: RaftState, member: RaftId): void {
   if (raft.transferee !== member || raft.progress.get(member)?.match !== raft.log.lastIndex) return;
   raft.send(member, { kind: 'timeout-now' });

@@ -54,8 +54,8 @@ export interface StoredState {
 const FIRST: EntryId = { index: logIndex(1), term: term(1) };
 
 /**
- * The state from which every founder of a group starts. All need the same configuration and data. The snapshot is at index
- * 1 or later, so that a node that joins with an empty log is sent it, and the configuration with it.
+ * The state from which every founder of a group starts. All need the same configuration and data. The snapshot is at
+ * index 1 or later, so that a node that joins with an empty log is sent it, and the configuration with it.
  */
 export function foundingState(configuration: Configuration, data: Uint8Array, at: EntryId = FIRST): StoredState {
   const hardState = { term: at.term, vote: undefined, commit: at.index };

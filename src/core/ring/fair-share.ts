@@ -2,7 +2,6 @@ import { invariant } from '../invariant.ts';
 import type { Location } from './location.ts';
 import { groupsBy, type SpreadGroup, spreadGroups } from './spread.ts';
 
-/** A member that is to hold partitions. */
 export interface Holder extends Location {
   /** The member's share relative to others: an integer from 1. */
   readonly weight: number;
@@ -21,10 +20,9 @@ export interface FairShares {
   readonly zones: ReadonlyMap<string, Share>;
 }
 
-/** Members that share this many copies of every partition by weight. */
+/** Members that share replicas of every partition by weight. */
 interface Pool {
   readonly replicas: number;
-  /** The sum of the members' weights. */
   readonly weight: number;
 }
 
@@ -32,17 +30,18 @@ type Pools = ReadonlyMap<Holder, Pool>;
 type Subgroup = readonly Holder[];
 
 /**
- * How many of the Q partitions each member and each zone should hold. Every partition has `copies` distinct owners, which are spread as
- * {@link spreadGroups} says.
+ * How many of the Q partitions each member and each zone should hold. Every partition has `replicas` distinct owners,
+ * which are spread as {@link spreadGroups} says.
  *
  * Laws, with `perWeight(m) = share(m) / weight(m)`:
- * 1. The shares add up to Q x copies; a member's is at most Q.
- * 2. The shares of a group add up to Q x least at the least and Q x most at the most, and those of a part to at most Q.
+ * 1. The shares add up to Q x replicas; a member's is at most Q.
+ * 2. The shares of a group add up to Q x least at the least and Q x most at the most, and those of a subgroup to at
+ *    most Q.
  * 3. Within laws 1 and 2, the shares are max-min fair by weight: if perWeight(a) < perWeight(b), nothing can move from
  *    b to a because of a limit of law 2. Only these shares are.
  *
- * So a share is Q x copies x weight / sum of weights, unless a limit prevents it. Members that reach a limit stay there, and the others share the
- * rest by weight (water-filling, exact in integers).
+ * So a share is Q x replicas x weight / sum of weights, unless a limit prevents it. Members that reach a limit stay
+ * there, and the others share the rest by weight (water-filling, exact in integers).
  */
 export function fairShares(members: readonly Holder[], partitions: number, replicas: number): FairShares {
   for (const { weight } of members) invariant(Number.isSafeInteger(weight) && weight > 0, `weight ${weight}`);
@@ -55,8 +54,9 @@ export function fairShares(members: readonly Holder[], partitions: number, repli
 }
 
 /**
- * Lets all groups share by weight. Those beyond their limits are set to them, either those below or those above, and the others share again. If the
- * groups below lack more than the others have too much, all levels can only fall, so they will not rise above their limits again; and the reverse.
+ * Lets all groups share by weight. Those beyond their limits are set to them, either those below or those above, and
+ * the others share again. If the groups below lack more than the others have too much, all levels can only fall, so
+ * they will not rise above their limits again; and the reverse.
  */
 function poolsOf(groups: readonly SpreadGroup<Holder>[], replicas: number): Pools {
   const limited = new Map<SpreadGroup<Holder>, number>();
@@ -81,10 +81,10 @@ function poolsOf(groups: readonly SpreadGroup<Holder>[], replicas: number): Pool
   }
 }
 
-/** Shares `copies` by weight among the parts, none of which gets more than one. */
+/** Shares `replicas` by weight among the subgroups, none of which gets more than one. */
 function filled(subgroups: readonly Subgroup[], replicas: number): Pools {
   const weights = subgroups.map(weightOf);
-  // At level 1/x a part of weight w holds min(1, w/x) of every partition: full from w = x on.
+  // At level 1/x a subgroup of weight w holds min(1, w/x) of every partition: full from w = x on.
   const x = Math.min(...weights.filter((at) => sum(weights.map((weight) => Math.min(at, weight))) <= replicas * at));
   const full = subgroups.filter((_, index) => (weights[index] ?? 0) >= x);
   const rest = subgroups.filter((subgroup) => !full.includes(subgroup)).flat();
@@ -97,7 +97,7 @@ function filled(subgroups: readonly Subgroup[], replicas: number): Pools {
   );
 }
 
-/** What the members hold together. They are whole pools, except for a part of one at most, because levels divide each other. */
+/** The members' total share. They are whole pools and at most part of one more, because the levels nest. */
 function shareOf(members: readonly Holder[], pools: Pools, partitions: number): Share {
   let whole = 0;
   let subgroup: Pool = { replicas: 0, weight: 1 };
@@ -111,7 +111,7 @@ function shareOf(members: readonly Holder[], pools: Pools, partitions: number): 
   return share(partitions, whole * subgroup.weight + subgroup.replicas, subgroup.weight);
 }
 
-/** partitions x numerator / denominator. Both sides of the division are exact, so rounding never reaches another integer. */
+/** partitions x numerator / denominator. Both operands are exact, so rounding never reaches another integer. */
 function share(partitions: number, numerator: number, denominator: number): Share {
   const product = partitions * numerator;
   invariant(Number.isSafeInteger(product) && denominator > 0, `share ${product}/${denominator}`);

@@ -1,6 +1,5 @@
 import type { MemberNumber } from '../ids.ts';
 
-/** Where a member runs. */
 export interface Location {
   readonly zone: string;
   readonly machine: string;
@@ -8,13 +7,10 @@ export interface Location {
 
 export type Locations = ReadonlyMap<MemberNumber, Location>;
 
-/**
- * Names the machine within its zone. So zones take precedence: nodes that share a machine count as two if an operator has put them into different
- * zones.
- */
+/** Names the machine within its zone, so nodes on one machine count as two if they are in different zones. */
 export const machineIn = ({ zone, machine }: Location): string => `${zone}/${machine}`;
 
-/** Compares how far members are spread: positive if `a` are in more zones than `b`, or in as many and on more machines. */
+/** Positive if `a` span more zones than `b`, or as many zones and more machines. */
 export function compareSpread(a: readonly MemberNumber[], b: readonly MemberNumber[], locations: Locations): number {
   return zonesOf(a, locations) - zonesOf(b, locations) || machinesOf(a, locations) - machinesOf(b, locations);
 }

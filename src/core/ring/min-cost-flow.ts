@@ -11,12 +11,12 @@ const FAR = 0x7fff_ffff;
 const NONE = -1;
 
 /**
- * Finds a min-cost flow that meets every supply and demand exactly and keeps every edge between its limits. All quantities are integers. The same
- * calls in the same order find the same flow; among equal ones, it prefers
- * earlier edges.
+ * Finds a min-cost flow that meets every supply and demand exactly and keeps every edge between its limits. All
+ * quantities are integers. The same calls in the same order find the same flow; among equal ones, it prefers earlier
+ * edges.
  *
- * Successive shortest paths with node potentials. All paths of one length are filled together by a blocking flow (primal-dual; Ahuja, Magnanti,
- * Orlin, "Network Flows", 9.8). Costs are small, so there are few lengths.
+ * Successive shortest paths with node potentials. All paths of one length are filled together by a blocking flow
+ * (primal-dual; Ahuja, Magnanti, Orlin, "Network Flows", 9.8). Costs are small, so there are few lengths.
  *
  * A network with too many edges to build need not have them all: {@link solve} asks for those that would shorten a path
  * (delayed column generation).
@@ -25,15 +25,13 @@ export class FlowNetwork {
   private readonly source: number;
   private readonly target: number;
   private readonly excess: number[];
-  // Edge e leads to head[e], and e ^ 1 is its reverse; `room` is what may still flow. Flat arrays, because 16,384
-  // partitions need some 10^6 edges.
+  // Edge e leads to head[e], and e ^ 1 is its reverse. Flat arrays, because 16,384 partitions need some 10^6 edges.
   private readonly head: number[] = [];
   private readonly residual: number[] = [];
   private readonly cost: number[] = [];
   private readonly lower: number[] = [];
   /** The edge that leaves the same node after this one, or NONE. */
   private readonly after: number[] = [];
-  /** The first and the last edge that leave each node, or NONE. */
   private readonly first: number[];
   private readonly last: number[];
   private readonly potential: number[];
@@ -86,8 +84,8 @@ export class FlowNetwork {
    * Computes the flow. Returns false if none keeps all limits.
    *
    * `addMissing` is called when distances have changed. It may add branches, and edges from a to b with
-   * `distanceTo(a) + cost < distanceTo(b)`, all with a lower limit of 0, and returns whether it has. If it returns false
-   * only when no such edge is missing, the flow is the cheapest of the whole network.
+   * `distanceTo(a) + cost < distanceTo(b)`, all with a lower limit of 0, and returns whether it has. If it returns
+   * false only when no such edge is missing, the flow is the cheapest of the whole network.
    */
   solve(addMissing: () => boolean = () => false): boolean {
     let missing = this.connectSources();
@@ -101,21 +99,17 @@ export class FlowNetwork {
     return missing === 0;
   }
 
-  /** Units on the edge in the flow that {@link solve} has found. */
   flow(edge: number): number {
     return at(this.lower, edge >> 1) + at(this.residual, edge ^ 1);
   }
 
-  /** The least cost of a path to the node over edges with room, but no more than to the end of the flow. Infinite if there is none. */
+  /** The least cost of a residual path to the node, capped at that to the target. Infinite if there is none. */
   distanceTo(node: number): number {
     const distance = Math.min(at(this.distance, node), at(this.distance, this.target));
     return distance === FAR ? Number.POSITIVE_INFINITY : at(this.potential, node) + distance;
   }
 
-  /**
-   * Lets nodes with a supply take turns at one unit each, so that those that cannot all be sent the cheapest way are
-   * spread over many nodes. Returns the sum of the units.
-   */
+  /** Serves supplies round-robin, a unit each, to spread the costlier paths over many nodes. Returns the total. */
   private connectSources(): number {
     let units = 0;
     let waiting = [...this.excess.keys()].filter((node) => at(this.excess, node) > 0);
@@ -200,7 +194,7 @@ export class FlowNetwork {
     return false;
   }
 
-  /** Sends up to `limit` units from the node to the target, one level at a time, which bounds the depth. Returns how many. */
+  /** Pushes up to `limit` units to the target, one level at a time, which bounds the depth. Returns how many. */
   private push(node: number, limit: number): number {
     if (node === this.target) return limit;
     let sent = 0;
@@ -219,7 +213,7 @@ export class FlowNetwork {
     return sent;
   }
 
-  /** Whether the edge has room and lies on a shortest path. */
+  /** Whether the edge has residual capacity and lies on a shortest path. */
   private isShortest(from: number, edge: number): boolean {
     return at(this.residual, edge) > 0 && this.reducedCost(from, edge) === 0;
   }

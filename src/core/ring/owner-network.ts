@@ -11,7 +11,7 @@ export interface Placement {
   readonly replicas: number;
 }
 
-/** Divides the members. Each set gets a node for each partition that has copies there. */
+/** Divides the members. Each set gets a node for each partition that has replicas there. */
 interface Level {
   /** Members, by set. */
   readonly sets: readonly (readonly number[])[];
@@ -21,7 +21,7 @@ interface Level {
   readonly nodes: Map<number, number>;
 }
 
-/** A node from which new copies of a partition can flow to these members. */
+/** A node from which new replicas of a partition can flow to these members. */
 interface Origin {
   readonly partition: number;
   readonly members: readonly number[];
@@ -32,15 +32,18 @@ interface Origin {
 const EDGES_AT_ONCE = 8;
 
 /**
- * Chooses the owners of each partition by min-cost flow, with as few new copies as the shares and the spread over zones and machines allow.
+ * Chooses the owners of each partition by min-cost flow, with as few new replicas as the shares and the spread over
+ * zones and machines allow.
  *
- * A unit of flow is one copy. It flows partition -> (partition, group) -> (partition, part) -> member -> zone -> sink, where {@link spreadGroups}
- * tells the groups and their parts. The limits are the copies of each partition, those of each group, one for each part and each member, and the
- * rounded shares. A copy that exists already costs 0, another 1.
+ * A unit of flow is one replica. It flows partition -> (partition, group) -> (partition, subgroup) -> member -> zone ->
+ * sink, where {@link spreadGroups} defines the groups and subgroups. The limits are the replicas of each partition,
+ * those of each group, one for each subgroup and each member, and the rounded shares. A replica that exists already
+ * costs 0, another 1.
  *
- * Any member may get a copy of any partition, so 256 members and 65,536 partitions would need 17 million edges. So the
- * network starts with the copies that exist, and gets an edge for a new one only where that shortens a path. The flow is
- * as cheap as with all edges. For 256 members and 4,096 partitions this takes a quarter of the time and of the memory.
+ * Any member may get a replica of any partition, so 256 members and 65,536 partitions would need 17 million edges. So
+ * the network starts with the replicas that exist, and gets an edge for a new one only where that shortens a path. The
+ * flow is as cheap as with all edges. For 256 members and 4,096 partitions this takes a quarter of the time and of the
+ * memory.
  */
 export class OwnerNetwork {
   private readonly network: FlowNetwork;
@@ -49,7 +52,7 @@ export class OwnerNetwork {
   private readonly groups: Level;
   private readonly subgroups: Level;
   private readonly firstPartition: number;
-  /** The edge for a member's copy of a partition, by partition x members + member. */
+  /** The edge for a member's replica of a partition, by partition x members + member. */
   private readonly edges = new Map<number, number>();
 
   constructor(
@@ -90,7 +93,6 @@ export class OwnerNetwork {
     }
   }
 
-  /** The owners of each partition, in no particular order. */
   solve(): MemberNumber[][] {
     invariant(
       this.network.solve(() => this.addMissing()),
@@ -107,7 +109,7 @@ export class OwnerNetwork {
     return owners.map(scattered);
   }
 
-  /** Every group needs a copy, so it needs its node from the start. */
+  /** Every group needs a replica, so it needs its node from the start. */
   private addPartition(partition: number): void {
     const root = this.firstPartition + partition;
     this.network.supply(root, this.placement.replicas);
@@ -117,11 +119,10 @@ export class OwnerNetwork {
     }
   }
 
-  /** Lets the member have a copy of the partition. */
   private addReplica(partition: number, member: number, cost: number): void {
     const subgroup = this.subgroups.setOf[member] ?? 0;
-    // A member that is alone in its part needs no node. It has one where zones are the parts, because other paths make other tables, and recorded schedules
-    // of the simulator go by these.
+    // A member that is alone in its subgroup needs no node. It still gets one where the subgroups are zones: other
+    // paths would yield other tables, on which the simulator's recorded schedules depend.
     const isAlone = this.subgroups.sets[subgroup]?.length === 1 && this.limits.length > 1;
     if (!isAlone && nodeFor(this.subgroups, partition, member) === undefined)
       this.addNode(this.subgroups, partition, subgroup, this.network.branch(this.nodeTowards(partition, member), 0, 1));
@@ -134,19 +135,19 @@ export class OwnerNetwork {
     this.origins.push({ partition, members: sets[set] ?? [], node });
   }
 
-  /** The last node that the partition's copies share on their way to the member. */
+  /** The last node that the partition's replicas share on their way to the member. */
   private nodeTowards(partition: number, member: number): number {
     const node = nodeFor(this.subgroups, partition, member) ?? nodeFor(this.groups, partition, member);
     invariant(node !== undefined, 'every group has its node');
     return node;
   }
 
-  /** Adds edges for new copies that shorten a path. Returns false if there are none. */
+  /** Adds edges for new replicas that shorten a path. Returns false if there are none. */
   private addMissing(): boolean {
     const distances = this.placement.members.map((_, member) => this.network.distanceTo(member));
     const groups = new Map<readonly number[], Distances>();
     const edgeCount = this.edges.size;
-    // New edges may add origins, whose turn comes after the next search.
+    // New edges may add origins, which are handled after the next search.
     for (const { partition, members, node } of [...this.origins]) {
       const candidates = groups.get(members) ?? new Distances(distances, members);
       groups.set(members, candidates);
@@ -156,8 +157,9 @@ export class OwnerNetwork {
   }
 
   /**
-   * Adds up to {@link EDGES_AT_ONCE} edges to pseudo-random members, and shuffles the list for it. With one order for all partitions, the same
-   * members would share all their partitions, and the load of a dead member would fall on a few instead of on all.
+   * Adds up to {@link EDGES_AT_ONCE} edges to pseudo-random members, and shuffles the list for it. With one order for
+   * all partitions, the same members would share all their partitions, and the load of a dead member would fall on a
+   * few instead of on all.
    */
   private addShortcuts(partition: number, members: number[]): void {
     const enough = this.edges.size + EDGES_AT_ONCE;

@@ -9,8 +9,8 @@ export function isPartitionCount(count: number): boolean {
 }
 
 /**
- * Consistent hashing: maps a key to its partition, the top log2(`partitions`) bits of the hash of its UTF-8 bytes. So the partitions are equal,
- * contiguous slices of the ring (Dynamo 6.2, strategy 3).
+ * Consistent hashing: maps a key to its partition, the top log2(`partitions`) bits of the hash of its UTF-8 bytes. So
+ * the partitions are equal, contiguous slices of the ring (Dynamo 6.2, strategy 3).
  *
  * `hash64` returns 0..2^64-1. It must never change, or stored data is looked for in the wrong place.
  */

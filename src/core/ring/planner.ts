@@ -21,7 +21,7 @@ export interface PlanRequest {
   readonly partitions: number;
   /** N, from 1. */
   readonly n: number;
-  /** The present table, of which as much as possible is kept. It may have other members and another N, but not another Q. */
+  /** The current table, kept as far as possible. It may have other members and another N, but not another Q. */
   readonly before?: OwnershipTable;
   /** Members that are unreachable, or lack data that others have. */
   readonly unreachable?: ReadonlySet<MemberNumber>;
@@ -31,11 +31,12 @@ export interface PlanRequest {
  * Decides who owns each partition (Dynamo 6.2, strategy 3). The same request gives the same table.
  *
  * With k = min(N, members), in this order of importance:
- * 1. Every partition has k distinct owners, in min(k, zones) distinct zones, and on min(k, machines) distinct machines, spread as
- *    {@link spreadGroups} says.
+ * 1. Every partition has k distinct owners, in min(k, zones) distinct zones, and on min(k, machines) distinct machines,
+ *    spread as {@link spreadGroups} says.
  * 2. Every member holds its fair share ({@link fairShares}) rounded up or down, and so does every zone.
- * 3. No table that meets 1 and 2 needs fewer copies, that is, owners that a partition did not have before.
- *    {@link withReachable} may depart from 2 and 3 where owners are unreachable, and from 1 where a whole zone or machine is.
+ * 3. No table that meets 1 and 2 needs fewer replicas, that is, owners that a partition did not have before.
+ *    {@link withReachable} may depart from 2 and 3 where owners are unreachable, and from 1 where a whole zone or
+ *    machine is.
  * 4. Every member comes first in an even part of its partitions (1/k, rounded up or down), second in an even part of
  *    the rest, and so on, with as few changes from before as that allows.
  *
@@ -58,7 +59,7 @@ export function planOwnership(request: PlanRequest): OwnershipTable {
 }
 
 /**
- * Meets 4, one place in the order after the other. The first matters most: a write without a context goes to the first
+ * Meets 4, one position of the order at a time. The first matters most: a write without a context goes to the first
  * live owner.
  *
  * An even choice always exists: to take the same fraction of every remaining owner is even, and integers can do the
@@ -76,7 +77,7 @@ function orderOwners(owners: OwnershipTable, before: OwnershipTable): OwnershipT
   return ordered;
 }
 
-/** Chooses one of each partition's members, evenly, and keeps the present one where possible. */
+/** Chooses one of each partition's members, evenly, and keeps the current one where possible. */
 function chooseOne(table: OwnershipTable, current: readonly (MemberNumber | undefined)[]): readonly MemberNumber[] {
   const held = [...holdings(table)];
   const nodes = new Map(held.map(([member], index) => [member, index]));
@@ -103,7 +104,6 @@ function chooseOne(table: OwnershipTable, current: readonly (MemberNumber | unde
   });
 }
 
-/** How many partitions each member holds. Members without any are absent. */
 export function holdings(table: OwnershipTable): Map<MemberNumber, number> {
   const held = new Map<MemberNumber, number>();
   for (const owner of table.flat()) held.set(owner, (held.get(owner) ?? 0) + 1);
@@ -113,11 +113,12 @@ export function holdings(table: OwnershipTable): Map<MemberNumber, number> {
 type Owners = readonly MemberNumber[];
 
 /**
- * Lets no partition have fewer reachable owners than before, as far as N allows (H30): a reachable present owner replaces a planned one that is
- * unreachable. Otherwise an even plan for fewer copies could leave a partition to an owner that is lost.
+ * Lets no partition have fewer reachable owners than before, as far as N allows (H30): a reachable current owner
+ * replaces a planned one that is unreachable. Otherwise an even plan for fewer replicas could leave a partition to an
+ * owner that is lost.
  *
- * Where a partition with an unreachable owner is to have fewer owners, a newcomer counts as unreachable too: it has yet to fetch its copy, and enough
- * present owners serve the partition.
+ * Where a partition with an unreachable owner is to have fewer owners, a newcomer counts as unreachable too: it has yet
+ * to fetch its replica, and enough current owners serve the partition.
  *
  * `locations`: of the members that may own partitions.
  */
@@ -143,7 +144,7 @@ function withReachable(
   });
 }
 
-/** Every way to replace an unreachable owner by one of `kept`. Those that have yet to fetch their copy go first. */
+/** Every way to replace an unreachable owner by one of `kept`. Those that have yet to fetch their replica go first. */
 function swaps(
   owners: Owners,
   current: Owners,

@@ -8,11 +8,11 @@ export interface Ring {
   readonly locations: Locations;
 }
 
-/** The members to ask about a partition's keys. None is in it twice. */
+/** The members that serve a partition's keys, each listed once. */
 export interface PreferenceList {
-  /** The owners that answer reads, in order of preference. */
+  /** The owners that serve reads, in order of preference. */
   readonly owners: readonly MemberNumber[];
-  /** The owners on the other side of an ownership change that are not among `owners`. Writes go to them too, so they are never fallbacks. */
+  /** The owners on the other side of an ownership change that are not among `owners`. Never fallbacks. */
   readonly otherSide: readonly MemberNumber[];
   /** All other members, the best first. */
   readonly fallbacks: readonly MemberNumber[];
@@ -43,10 +43,7 @@ function walk(
   return [...new Set([...found, ...wanted])];
 }
 
-/**
- * Moves one member from each zone that `covering` lacks to the front, followed by one from each machine that it still lacks. The others keep their
- * order.
- */
+/** Moves to the front one member from each zone that `covering` lacks, then one from each machine that it lacks. */
 export function uncoveredFirst(
   members: readonly MemberNumber[],
   covering: readonly MemberNumber[],

@@ -1,7 +1,7 @@
 import { invariant } from '../invariant.ts';
 import { type Location, machineIn } from './location.ts';
 
-/** A group of members that holds between `least` and `most` copies of each partition, no two in the same part. */
+/** A group of members that holds between `least` and `most` replicas of each partition, no two in the same subgroup. */
 export interface SpreadGroup<Member> {
   readonly subgroups: readonly (readonly Member[])[];
   readonly least: number;
@@ -9,11 +9,12 @@ export interface SpreadGroup<Member> {
 }
 
 /**
- * Groups the members so that the copies of each partition are on as many zones and machines as possible (rack awareness). If there are fewer machines
- * than copies, none has more than it must, so that the loss of one costs as few copies as possible.
+ * Groups the members so that the replicas of each partition are on as many zones and machines as possible (rack
+ * awareness). If there are fewer machines than replicas, none has more than it must, so that the loss of one costs as
+ * few replicas as possible.
  *
- * Zones, machines and members divide the cluster ever more finely. The number of copies lies between two of these levels: every group of the upper
- * one has a copy, and no part of the lower one has two.
+ * Zones, machines and members divide the cluster ever more finely. The number of replicas lies between two of these
+ * levels: every group of the upper one has a replica, and no subgroup of the lower one has two.
  */
 export function spreadGroups<Member extends Location>(
   members: readonly Member[],
