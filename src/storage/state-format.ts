@@ -1,13 +1,14 @@
 /**
  * Keys and values of the state table.
  *
- *     1                                   -> version u8 | completed varint: the last change that it holds
- *     2 | partition u16 (big-endian)      -> the partition's clock, a dot set
- *     3 | meta key (UTF-8)                -> a meta record
- *     4 | partition u16 | object key (UTF-8) -> a stored object
- *     4 | partition u16 | 0xff | object key -> a tombstone, after all other objects of the partition: UTF-8 has no byte
- *     0xff 5 | partition u16 -> the number of the partition's objects in the table, plus 1; 0: some have vanished
+ *     1                                  -> version u8 | completed varint (every change up to it is in the table)
+ *     2 | partition                      -> the partition's clock, a dot set
+ *     3 | meta key                       -> a meta record
+ *     4 | partition | object key         -> a stored object
+ *     4 | partition | 0xff | object key  -> a tombstone
+ *     5 | partition                      -> the number of its objects in the table, plus 1; 0: some have vanished
  *
+ * A partition is a big-endian u16. Keys are UTF-8, which has no byte 0xff, so tombstones follow all other objects.
  * A checksum follows each value, see `CheckedTable`.
  */
 import { ByteReader, ByteWriter, bufferOf } from '../core/bytes.ts';
