@@ -21,7 +21,7 @@ export function tryDecode<T>(read: () => T): T | undefined {
 }
 
 const INITIAL_BYTES = 512;
-/** The longest text that is tried as ASCII here: 15 characters take 30 ns instead of 120. Longer ones are left to Node's UTF-8 encoder. */
+/** The longest text for the ASCII fast path: 15 characters take 30 ns, against 120 in Node's UTF-8 encoder. */
 const SHORT_CHARS = 48;
 
 /** A growable buffer. `reset` keeps the memory, so that a hot path can reuse one writer. */
@@ -184,7 +184,6 @@ export class ByteReader {
     return isNegative && size !== 0 ? -size : size;
   }
 
-  /** Returns the next varint, and leaves it to be read. */
   peekVarint(): number {
     const { position } = this;
     const value = this.varint();
@@ -203,7 +202,6 @@ export class ByteReader {
     return this.raw(this.varint());
   }
 
-  /** Skips what {@link ByteWriter.bytes} or {@link ByteWriter.string} wrote. */
   skipBytes(): void {
     const length = this.varint();
     if (length > this.remaining) throw new DecodeError('truncated');
@@ -227,13 +225,12 @@ export class ByteReader {
     return this.raw(this.remaining);
   }
 
-  /** Throws if bytes remain. */
   end(): void {
     if (this.remaining !== 0) throw new DecodeError(`${this.remaining} bytes too many`);
   }
 }
 
-/** Returns a buffer over the same memory. */
+/** Shares the memory. */
 export function bufferOf(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

@@ -1,4 +1,4 @@
-/** Builds a URL from a host and a port. An IPv6 address gets its brackets. */
+/** An IPv6 address gets its brackets. */
 export function httpUrl(host: string, port: number, scheme: 'http' | 'https' = 'http'): string {
   return `${scheme}://${host.includes(':') ? `[${host}]` : host}:${port}`;
 }

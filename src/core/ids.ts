@@ -31,8 +31,8 @@ export const objectKey = (bucket: string, key: string): ObjectKey => `${bucket}\
 export const decodedObjectKey = (text: string): ObjectKey => text as ObjectKey;
 
 /**
- * Compares keys by their UTF-8 bytes, the order of stored keys. JavaScript's own order, by UTF-16 units, differs only in where surrogates sort: here
- * they come last. Keys must be well-formed.
+ * Compares keys by their UTF-8 bytes, the order of stored keys. JavaScript's own order, by UTF-16 units, differs only
+ * in where surrogates sort: here they come last. Keys must be well-formed.
  */
 export function compareKeys(a: string, b: string): number {
   const length = Math.min(a.length, b.length);

@@ -2,7 +2,6 @@ import type { ObjectKey } from './ids.ts';
 import type { Operation } from './kinds/crdt/operation.ts';
 import type { Version } from './kinds/version.ts';
 
-/** A client's change of a key. */
 export type KeyChange = Put | Delete | Operate;
 
 export interface Put extends Pick<Version, 'value' | 'contentType' | 'meta'> {
@@ -23,14 +22,10 @@ export interface Update {
   readonly kind: 'update';
   /** The update as it is sent to the coordinator, see {@link DecodeUpdate}. */
   readonly input: Uint8Array;
-  /**
-   * A pure function. `before`: undefined if the key has no value. `ttlMs`: the bucket's default, for a new value whose expiry the update does not
-   * set.
-   */
+  /** Pure. `before`: undefined if the key has no value. `ttlMs`: the bucket's default for a new value. */
   apply(before: CurrentValue | undefined, nowMs: number, ttlMs?: number): Updated;
 }
 
-/** Decodes an update of the key. */
 export type DecodeUpdate = (input: Uint8Array, key: ObjectKey) => Update;
 
 export interface CurrentValue extends Pick<Version, 'value' | 'contentType' | 'meta'> {
@@ -44,7 +39,7 @@ export interface Updated {
   /** The TTL or expiry time, as in a write request; undefined: the bucket's default. */
   readonly lifeMs: number | undefined;
   readonly reply: Uint8Array;
-  /** 32 bits of the answer, stored with the write. They are all that a retry can be answered from. */
+  /** 32 bits of the reply, stored in the receipt's `digest`. A retry gets only these. */
   readonly summary: number;
 }
 

@@ -13,8 +13,9 @@ export interface Keyed {
 }
 
 /**
- * Merges pages of one range that have different keys into a page of at most `limit` entries. It ends before the lowest `next`: beyond that, a source
- * may have entries that it has not returned yet. Of entries with the same key, the first is kept.
+ * Merges pages of one range that have different keys into a page of at most `limit` entries. It ends before the lowest
+ * `next`: beyond that, a source may have entries that it has not returned yet. Of entries with the same key, the first
+ * is kept.
  */
 export function mergePages<Entry extends Keyed>(pages: readonly KeyPage<Entry>[], limit: number): KeyPage<Entry> {
   const entries = inKeyOrder(pages.map(({ entries }) => entries));
@@ -31,7 +32,7 @@ export function inKeyOrder<Entry extends Keyed>(lists: readonly (readonly Entry[
 
 type Source = Pick<KeyPage<Keyed>, 'next'>;
 
-/** The sources that must be read further before the first `limit` entries are certain. `found` has all entries so far, in order. */
+/** The sources to read further before the first `limit` entries are certain. `found`: all entries so far, in order. */
 export function laggingSources<One extends Source>(
   sources: readonly One[],
   found: readonly Keyed[],

@@ -16,7 +16,6 @@ export interface KeyBounds {
 /** All keys of all buckets, whose names are of ASCII letters, digits and `.`, `_`, `-`. */
 export const ALL_KEYS: KeyRange = { from: decodedObjectKey(''), to: decodedObjectKey('\x7f') };
 
-/** The keys of a bucket that begin with the prefix and are within the bounds. */
 export function keyRange(bucket: string, { prefix = '', start = '', end }: KeyBounds): KeyRange {
   const first = objectKey(bucket, prefix);
   const last = keyAfterPrefix(first);
@@ -36,10 +35,7 @@ const LAST_POINT = 0x10_ffff;
 const LAST_BEFORE_SURROGATES = 0xd7ff;
 const FIRST_AFTER_SURROGATES = 0xe000;
 
-/**
- * The first key after all that begin with `prefix`, which must contain a bucket's NUL. Increments the last code point, since UTF-8 sorts by code
- * points.
- */
+/** The first key after all with this prefix, which must contain a bucket's NUL. UTF-8 sorts by code points. */
 export function keyAfterPrefix(prefix: ObjectKey): ObjectKey {
   const points = Array.from(prefix, (character) => character.codePointAt(0) ?? 0);
   while (points.at(-1) === LAST_POINT) points.pop();

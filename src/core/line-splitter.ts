@@ -3,7 +3,6 @@ const CARRIAGE_RETURN = 0x0d;
 
 /** Splits a byte stream into lines, and skips blank ones. Buffers at most one line of up to `lineBytesMax`. */
 export class LineSplitter {
-  /** Buffered bytes of the incomplete line. */
   bufferedBytes = 0;
   /** The number of lines so far, including blank ones and the one that `take` is called with. */
   count = 0;

@@ -14,7 +14,7 @@ interface Step {
   worst: number;
 }
 
-/** A sliding window that detects a symptom: at least one in ten cases of the last minute was bad, three or more, and not all within ten seconds. */
+/** Detects a symptom: in the last minute, one in ten cases was bad, at least three, and not all within ten seconds. */
 export class RecentSymptom {
   /** The newest first. Steps without a case may be missing. */
   private steps: readonly Step[] = [];

@@ -41,7 +41,7 @@ export interface AcceptorsDeps {
   readonly currentView: () => MembershipView | undefined;
 }
 
-/** An owner's answer. It counts, and may be sent, once `sequence` is flushed. */
+/** An acceptor's reply. It counts, and may be sent, once `sequence` is flushed. */
 export interface ReplyAfterFlush<T> {
   readonly reply: T;
   readonly sequence: Sequence;
@@ -51,17 +51,14 @@ export interface ReplyAfterFlush<T> {
 export class Acceptors {
   constructor(private readonly deps: AcceptorsDeps) {}
 
-  /** What this node has of the key. Errors, also of the other methods: conflict, not-ready, storage-failed; nothing was changed. */
+  /** Returns the state without a promise. Errors, in all methods: conflict, not-ready, storage-failed (no change). */
   read(address: KeyAddress): ReplyAfterFlush<PromiseReply> {
     this.check(address);
     const { partition, key } = address;
     return { reply: this.acceptorState(address), sequence: this.deps.store.unflushed(partition, key) };
   }
 
-  /**
-   * Phase 1: promises to accept no earlier ballot than this one. Returns what this node had, or the ballot that forbids the promise. Errors:
-   * clock-skew, overloaded.
-   */
+  /** Phase 1: promises to accept no lower ballot. Returns the prior state or a nack. Errors: clock-skew, overloaded. */
   prepare(address: KeyAddress, ballot: Ballot): ReplyAfterFlush<PromiseReply | Ballot> {
     this.check(address);
     this.checkClockSkew(ballot);
@@ -75,9 +72,7 @@ export class Acceptors {
     return { reply: acceptorState, sequence: Math.max(unflushed, promises.add(partition, key, ballot)) };
   }
 
-  /**
-   * Phase 2: accepts a version that another node has proposed. Returns the ballot that forbids it, if any. Errors: clock-skew, overloaded, disk-full.
-   */
+  /** Phase 2: accepts another node's proposal, or returns a nack. Errors: clock-skew, overloaded, disk-full. */
   accept(address: KeyAddress, version: Sibling): ReplyAfterFlush<Ballot | undefined> {
     this.check(address);
     const { replicas, admit, store } = this.deps;
@@ -95,7 +90,7 @@ export class Acceptors {
       const sequence = this.replace(replica, key, before, version, dots);
       return { reply: undefined, sequence: this.afterAccept(address, ballot, version, sequence) };
     }
-    // The merge keeps the later one of the version before and this one (`linearizableKind`). It may know that this one was replaced too.
+    // The merge keeps the version with the higher ballot (`linearizableKind`), and may know this one as replaced.
     const sequence = replica.merge(key, before, container, dots, this.spaceClaimOf(before, version));
     const [accepted] = replica.container(key).siblings;
     return {
@@ -104,7 +99,7 @@ export class Acceptors {
     };
   }
 
-  /** Accepts this node's own proposal, before any other owner is asked. Errors: as `accept`, and value-too-large. */
+  /** Accepts this node's own proposal before it is sent to others. Errors: as `accept`, and value-too-large. */
   acceptOwn(
     address: KeyAddress,
     ballot: Ballot,
@@ -122,7 +117,6 @@ export class Acceptors {
     return { reply: version, sequence: this.afterAccept(address, ballot, version, sequence) };
   }
 
-  /** Stores the version in place of the one before. */
   private replace(
     replica: PartitionReplica,
     key: ObjectKey,
@@ -137,7 +131,7 @@ export class Acceptors {
 
   /**
    * An owner that has missed a version may have to store more than it had, even for a read or a write that shrinks the
-   * value. If it refused, a key whose last write only a minority had space for could be neither read nor shrunk.
+   * value. If it rejected, a key whose last write only a minority had space for could be neither read nor shrunk.
    */
   private spaceClaimOf({ siblings: [accepted] }: Container, version: Sibling): 'growing' | 'awaited' {
     return this.deps.store.hasSpaceFor(version.version.length) || isSuccessorOf(version, accepted)
@@ -145,7 +139,7 @@ export class Acceptors {
       : 'awaited';
   }
 
-  /** Refuses all ballots up to the floor from now on, and returns the causal clock. Errors: conflict, not-ready. */
+  /** Rejects all ballots up to the floor from now on, and returns the causal clock. Errors: conflict, not-ready. */
   raiseFloor({ epoch, partition, floor }: FloorRequest): DotSet {
     const { replicas, permissions, promises } = this.deps;
     replicas.ownership.check({ epoch, partition });
@@ -176,7 +170,7 @@ export class Acceptors {
     return { promised: promises.of(partition, key), accepted, floor: promises.floorOf(partition) };
   }
 
-  /** Only an owner that has all of its data votes, and only on the view of its stage: a quorum of one stage need not meet that of a later one. */
+  /** Only an owner with all its data votes, and only in its ownership stage: later stages' quorums may be disjoint. */
   private check(address: KeyAddress): void {
     const { replicas, permissions, currentView, promises, hlc } = this.deps;
     const { partition } = address;
@@ -192,7 +186,7 @@ export class Acceptors {
       throw new StoreError('not-ready', 'this node has just started, or fetched its data again', { retryable: true });
   }
 
-  /** This node adopts the clocks of all others, unless they are far ahead. A ballot from such a clock would make all later ones wait until then. */
+  /** The HLC has observed the ballot unless it is far ahead. Such a ballot would block all others until its time. */
   private checkClockSkew({ timestamp }: Ballot): void {
     if (timestamp > this.deps.hlc.last)
       throw new StoreError('clock-skew', 'the ballot is ahead of the clocks of most nodes');
@@ -212,7 +206,6 @@ export function prepareHandler(acceptors: Acceptors, store: Pick<Store, 'durable
   };
 }
 
-/** Serves `METHOD.accept`. */
 export function acceptHandler(acceptors: Acceptors, store: Pick<Store, 'durable'>): RequestHandler {
   return (body, request) => {
     const message = readAcceptRequest(body);
@@ -222,11 +215,10 @@ export function acceptHandler(acceptors: Acceptors, store: Pick<Store, 'durable'
   };
 }
 
-/** Serves `METHOD.floor`. */
 export function floorHandler(acceptors: Acceptors, store: Pick<Store, 'durable' | 'lastSequence'>): RequestHandler {
   return (body, request) => {
     writeDotSet(out.reset(), acceptors.raiseFloor(readFloorRequest(body)));
-    // The writes that the answer names must be on disk too.
+    // The writes in the returned clock must be on disk too.
     return request.replyAfter(durable(store, store.lastSequence), out.copy());
   };
 }

@@ -18,17 +18,17 @@ interface Precondition {
    * - `mayRead`: the node has an incarnation, or no leader can be found.
    */
   readonly readiness?: 'acceptsWrites' | 'hasIncarnation' | 'mayRead';
-  /** The message brings a write: it must not come from an ended start (rule C9), nor faster than the disk accepts writes. */
+  /** The message carries a write: it must not come from a previous incarnation (rule C9), nor outpace the disk. */
   readonly isWrite?: boolean;
 }
 
-/** Preconditions for handling a partition message. A refusal changes nothing. */
+/** Preconditions for handling a partition message. A rejection changes nothing. */
 const PRECONDITIONS = {
   read: { role: 'owner' },
   readPartial: { role: 'holder' },
   list: { role: 'owner' },
   replicate: { role: 'owner', readiness: 'acceptsWrites', isWrite: true },
-  // It names no write, but its acknowledgement counts.
+  // A fallback gives no dot here, but needs an incarnation because its acknowledgement counts towards the quorum.
   hint: { role: 'fallback', readiness: 'hasIncarnation', isWrite: true },
   readHint: { role: 'fallback', readiness: 'mayRead' },
   missing: { role: 'holder', readiness: 'hasIncarnation' },
@@ -39,7 +39,7 @@ export interface AdmissionDeps {
   readonly ownership: Ownership;
   readonly permissions: Pick<Permissions, 'actor' | 'mayRead' | 'acceptsWrites'>;
   readonly store: Pick<Store, 'isBehind'>;
-  /** Errors: conflict, for late writes of ended starts. */
+  /** Errors: conflict, for late writes of previous incarnations. */
   readonly checkIncarnation: (write: ReplicateRequest) => void;
   readonly currentView: () => MembershipView | undefined;
 }
@@ -68,7 +68,7 @@ export function admission({ ownership, permissions, store, checkIncarnation, cur
   };
 }
 
-/** Refuses ordinary writes to a bucket that is linearizable, or becoming so (rule L9): their sender does not know that yet. Errors: conflict. */
+/** Rejects an eventual write to a linearizable or converting bucket (rule L9). Errors: conflict. */
 export function rejectEventualWrite(
   view: MembershipView | undefined,
   { key, container }: Pick<ReplicateRequest, 'key' | 'container'>,
@@ -78,7 +78,7 @@ export function rejectEventualWrite(
     throw new StoreError('conflict', 'the bucket refuses conflicts, and takes no ordinary writes');
 }
 
-/** Backpressure. Errors: overloaded, if writes outpace the disk. */
+/** Errors: overloaded, if writes outpace the disk. */
 export function checkBackpressure(store: Pick<Store, 'isBehind'>): void {
   if (!store.isBehind) return;
   const details = { outcome: 'not_applied', retryable: true, retryAfterS: 1 } as const;

@@ -14,16 +14,16 @@ export interface ObjectLimits {
   readonly siblings: number;
   /** For all siblings together. */
   readonly objectBytes: number;
-  /** For one value, whether it is sent as a whole or made of parts. */
+  /** For one value, plain or CRDT. */
   readonly valueBytes: number;
 }
 
 /**
- * Refuses changes that exceed the limits of a key, or the space on the disk. A change is judged by its effect: a key
+ * Rejects changes that exceed the limits of a key, or the space on the disk. A change is judged by its effect: a key
  * that is above a limit may stay as large as it is, or shrink.
  */
 export class CapacityGuard {
-  /** The number of changes refused because the disk was full, since the start. */
+  /** Changes rejected because the disk was full, since the start. */
   rejected = 0;
 
   constructor(
@@ -47,10 +47,7 @@ export class CapacityGuard {
     this.checkDisk(before, after);
   }
 
-  /**
-   * Checks the disk space for replacing a key's siblings. `growth` is the claim of a change that adds data. Deletes need no space. Errors:
-   * disk-full.
-   */
+  /** `growth` is the claim of a change that adds data. Deletes need no space. Errors: disk-full. */
   checkDisk(before: Container, after: Container, growth: SpaceClaim = 'growing'): void {
     let bytes = 0;
     for (const { dot, version } of difference(before.siblings, after.siblings).added)
@@ -76,12 +73,12 @@ export class CapacityGuard {
     );
   }
 
-  /** Checks a change of a counter, set or map. One that makes it smaller always passes. */
+  /** A change that makes the CRDT smaller always passes. */
   private checkCrdt(key: ObjectKey, before: Container, after: Container): void {
     const { objectBytes } = this.limits;
     const valueBytes = this.valueBytesOf(key);
     let bytes = crdtBytes(after.siblings);
-    // Expired parts may still be stored.
+    // Expired CRDT entries may still be stored.
     if (bytes > valueBytes) bytes = crdtBytes(visibleEntries(after.siblings, this.nowMs()));
     if (bytes > valueBytes && bytes > crdtBytes(before.siblings))
       throw new StoreError('value-too-large', `the value would take ${bytes} bytes, the limit is ${valueBytes}`, {
@@ -96,10 +93,9 @@ export class CapacityGuard {
   }
 }
 
-/** Whether replacing the siblings adds data. */
 export const isGrowth = (before: Siblings, after: Siblings): boolean => reducingClaim(before, after) === undefined;
 
-/** The claim of a change that adds no data. Undefined if it does, or if the key had none: new keys are unlimited in number. */
+/** The claim of a change that adds no data. Undefined if it adds some, or creates a key: their number is unlimited. */
 function reducingClaim(before: Siblings, after: Siblings): SpaceClaim | undefined {
   const [had, has] = [contentBytes(before), contentBytes(after)];
   if (had === 0 || has > had) return undefined;

@@ -30,7 +30,7 @@ export class ChangeSignal {
     };
   }
 
-  /** Calls `wake` at every change. Returns a function that ends that. */
+  /** Calls `wake` at every change. Returns a function that unsubscribes. */
   follow(name: string, wake: () => void): () => void {
     let cancel = (): void => {};
     const wait = (): void => {
@@ -44,16 +44,15 @@ export class ChangeSignal {
   }
 }
 
-/** How long a node that has asked for notifications gets them. */
+/** How long a subscription lasts. */
 export const WATCH_MS = 10_000;
 /** Changes within this time share one notification. */
 const NOTIFY_MS = 10;
 
-/** Notifies other nodes that a bucket or a key has changed, for the change feeds and the blocked Redis clients that they serve. They then fetch the changes. */
+/** Notifies subscribed nodes that a bucket or key has changed, for their change feeds and blocked Redis clients. */
 export class ChangeWatch {
-  /** By name and node: when the notifications end. */
+  /** By name and node: when the subscription ends. */
   private readonly watched = new Map<string, Map<NodeId, number>>();
-  /** Cancels the wait for the next change. */
   private readonly cancels = new Map<string, () => void>();
 
   constructor(

@@ -42,7 +42,6 @@ export interface ChangesRequest {
   readonly positions: readonly PartitionPosition[];
 }
 
-/** The changes in a partition since the reader's clock. */
 export interface PartitionChanges {
   readonly partition: Partition;
   /** The reader's clock once it has received the entries. */
@@ -55,13 +54,13 @@ export interface ChangesDeps extends Omit<ListDeps, 'clock'> {
   readonly currentView: () => MembershipView | undefined;
 }
 
-/** The maximum of changed keys in one answer, and of their values in bytes. There is always at least one key. */
+/** Limits of one reply, which always has at least one key. */
 const KEYS_MAX = 1000;
 const BYTES_MAX = 1024 * 1024;
 
 /**
- * Change feed: returns what has changed since the readers' clocks, once it is durable (rule C7). Omits partitions that this node cannot read at
- * present, or where the reader has seen writes that this node lacks: it would see an earlier state here. Errors: conflict (as `Ownership.check`).
+ * Change feed: returns the changes since the readers' clocks, once they are durable (rule C7). Omits partitions that
+ * are unreadable here, or behind the reader's clock. Errors: conflict (as `Ownership.check`).
  */
 export async function changedKeys(deps: ChangesDeps, request: ChangesRequest): Promise<readonly PartitionChanges[]> {
   const { store } = deps;
@@ -110,7 +109,7 @@ function partitionChanges(
       budget.keys--;
       budget.bytes -= versionBytes(container.siblings);
     }
-    // A key that is written constantly has too many dots for arguments.
+    // No spread: a hot key has more dots than a call can have arguments.
     for (const dot of dots) taken.push(dot);
   }
   const after = union(known, dotSetOf(taken));
@@ -198,7 +197,6 @@ function readEntry(source: ByteReader): ListedKey {
 
 const readClock = (source: ByteReader): DotSet | undefined => (source.u8() === 0 ? undefined : readDotSet(source));
 
-/** Serves `METHOD.changes`. */
 export function changesHandler(deps: ChangesDeps): RequestHandler {
   return async (body, request) => {
     const changes = await changedKeys(deps, readChangesRequest(body));

@@ -8,27 +8,27 @@ import type { ForwardedWrite } from '../protocol.ts';
 
 /** A write as its coordinator stores it. */
 export interface LocalRequest extends ForwardedWrite {
-  /** Default: the next one. The second write of a blind one (rule C13) has the stamp that `followUpTimestamp` gives it. */
+  /** Default: the HLC's next. The follow-up of a blind write (rule C13) gets its own from `followUpTimestamp`. */
   readonly timestamp?: Timestamp | undefined;
 }
 
-/** The parts of a client's write that versions are made of. */
+/** The fields of a client's write that versions are made of. */
 export type ClientWrite = Pick<
   LocalRequest,
   'key' | 'context' | 'change' | 'ttlMs' | 'idempotencyKey' | 'receipts' | 'sums' | 'timestamp'
 >;
 
-/** Whether the writer of `next` may continue the sum that an earlier write has left. */
+/** CRDT counters: whether the writer of `next` may add to the sum that an earlier write has left. */
 export type MayContinue = (causalClock: DotSet, next: Dot, earlier: Dot) => boolean;
 
 export interface NewWrite extends CoordinatedWrite {
   /** The write's own dot, and those that follow it if it has several siblings. */
   readonly dots: readonly Dot[];
-  /** The dots that the client is told, and may cover with a later write. */
+  /** The dots that are returned to the client, which may cover them with a later write. */
   readonly visibleDots: readonly Dot[];
-  /** The states of sums that the client knows now. */
+  /** The states of CRDT counter sums that the client knows now. */
   readonly sums: readonly SumState[];
-  /** What an operation has changed: its new siblings, and as context their dots and those that it has replaced. */
+  /** The delta of a CRDT operation: its new siblings and, as context, their dots and those that it has replaced. */
   readonly delta?: Container | undefined;
   readonly blind?: BlindWrite | undefined;
 }

@@ -9,23 +9,25 @@ import { permanent, permanentDifference } from '../core/kinds/reduction.ts';
 /** Hashes the key, the sibling's dot and its version to an unsigned 32-bit number. */
 export type SiblingHash = (key: ObjectKey, sibling: Sibling) => number;
 
-/** A scan of the keys, which may change meanwhile. `hash` is that of the keys up to `passed`. */
+/** A scan of the keys, which may change meanwhile. `hash` is that of the keys up to `lastKey`. */
 interface HashScan {
   hash: number;
   lastKey: ObjectKey | undefined;
 }
 
 /**
- * An incremental hash of a partition's contents, in place of a Merkle tree: the XOR of the hashes of all {@link permanent} siblings, updated with every
- * change (rule C10). Contexts are omitted, like siblings that a replica may drop by itself: they may differ between healthy replicas.
+ * An incremental hash of a partition's contents, in place of a Merkle tree: the XOR of the hashes of all
+ * {@link permanent} siblings, updated with every change (rule C10). Contexts are omitted, like siblings that a replica
+ * may drop by itself: they may differ between healthy replicas.
  *
- * Owners with equal clocks have equal siblings and so equal hashes, unless a key shows a write that neither clock has. An example is a delete that
- * arrived only as part of another write's context. So there is a hash only while the clock has all dots that are ahead of it.
+ * Owners with equal clocks have equal siblings and so equal hashes, unless a key shows a write that neither clock has.
+ * An example is a delete that arrived only as part of another write's context. So there is a hash only while the clock
+ * has all dots that are ahead of it.
  *
  * A write costs 0.5 us for each sibling that it adds or removes, and the checksum of its bytes: 0.2 ms for 1 MiB.
  */
 export class ContentHash {
-  /** Undefined until all keys have been counted once. */
+  /** Undefined until all keys have been scanned once. */
   private hash: number | undefined;
   private scan: HashScan | undefined;
   /** Dots that the clock may lack although some key already shows their effect. */
@@ -33,7 +35,7 @@ export class ContentHash {
 
   constructor(private readonly hashOf: SiblingHash) {}
 
-  /** Undefined while the partition has not been counted, or shows writes that its present clock lacks. */
+  /** Undefined until the partition has been scanned, and while it shows writes that its clock lacks. */
   at(causalClock: DotSet): number | undefined {
     if (!isSubset(this.ahead, causalClock)) return undefined;
     this.ahead = EMPTY_DOTS;
@@ -63,7 +65,7 @@ export class ContentHash {
     this.ahead = union(this.ahead, causalClock);
   }
 
-  /** Begins a count: from now on, {@link ContentHash.addScanned} must be called for all keys, in order. The present hash is updated until the end. */
+  /** {@link ContentHash.addScanned} must follow for all keys, in order. The old hash is maintained meanwhile. */
   beginScan(): void {
     this.scan = { hash: 0, lastKey: undefined };
   }
@@ -76,7 +78,7 @@ export class ContentHash {
     this.scan.lastKey = key;
   }
 
-  /** Ends the count after the last key. False if the hash was different: then the store has changed by itself. */
+  /** Returns false if the scan found another hash than the maintained one: then the stored data is corrupt. */
   endScan(): boolean {
     const { hash, scan } = this;
     if (scan === undefined) return true;
@@ -89,14 +91,12 @@ export class ContentHash {
     this.scan = undefined;
   }
 
-  /** The partition has changed in an unknown way and must be counted again. */
   invalidate(): void {
     this.hash = undefined;
     this.scan = undefined;
   }
 }
 
-/** Whether a scan of a partition's keys has passed this key. */
 export function hasScanned({ lastKey }: { readonly lastKey: ObjectKey | undefined }, key: ObjectKey): boolean {
   return lastKey !== undefined && compareKeys(key, lastKey) <= 0;
 }

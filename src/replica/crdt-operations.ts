@@ -33,22 +33,20 @@ export interface CrdtOperationsDeps {
   readonly nowMs: () => number;
   /** 0..2^64-1. */
   readonly hash64: (text: string) => bigint;
-  /** The stamp up to which the last write wins in the key's bucket. */
   readonly lwwUntil: (key: ObjectKey) => Timestamp;
   /** How long an operation is recognised by its `Idempotency-Key`. */
   readonly receiptMs: number;
 }
 
-/** The coordinator's copy of the key before the write. */
 interface KeyBefore {
   readonly container: Container;
   readonly causalClock: DotSet;
   readonly mayContinue: MayContinue;
 }
 
-/** Receipts expire at multiples of this. Otherwise each operation would cause another scan of its whole key when it expires. */
+/** Receipts expire at multiples of this, or each operation would cause another scan of its key when it expires. */
 const RECEIPT_EXPIRY_STEP_MS = 10_000;
-/** A number has room for 53 of a hash's 64 bits. */
+/** A number holds 53 of a hash's 64 bits. */
 const FINGERPRINT_SHIFT = 11n;
 
 /** Applies operations on CRDTs (counters, sets and maps), each as one write of several siblings. */
@@ -104,7 +102,7 @@ export class CrdtOperations {
     };
   }
 
-  /** Adds to a delete what it has to remember of sums: they may have grown at owners that do not know of the delete yet. */
+  /** Adds to a delete the counter sums that it removes: they may have grown at owners that have not seen it yet. */
   withRemovedSums(deleted: NewWrite, { context, sums = NO_STATES }: ClientWrite, before: KeyBefore): NewWrite {
     if (sums.length === 0 && !hasCrdtEntries(before.container.siblings)) return deleted;
     const { hlc } = this.deps;
@@ -127,8 +125,8 @@ export class CrdtOperations {
   }
 
   /**
-   * What a plain write covers of a key, which may have parts. Receipts stay: the operations that they name may be retried. So do removals, which wait
-   * for parts that this replica has not seen either. Errors: wrong-type, unless it deletes or the parts have gone.
+   * What a plain write covers of a key with CRDT entries. Receipts stay for retries, and removals for entries that have
+   * yet to arrive. Errors: wrong-type, unless it deletes or the entries have expired.
    */
   coveredByValue({ key, context, change }: ClientWrite, container: Container): DotSet | undefined {
     const types = this.typesIn(key, container);
@@ -137,7 +135,6 @@ export class CrdtOperations {
     return contextWithout(context ?? dotsOf(container), container.siblings, staying);
   }
 
-  /** The receipt of an earlier operation with this `Idempotency-Key`. */
   receiptWith(
     siblings: readonly Sibling[],
     idempotencyKey: string,

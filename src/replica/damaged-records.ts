@@ -3,7 +3,7 @@ import { type Container, decodeContainer } from '../core/causality/container.ts'
 import type { MemberNumber, ObjectKey, Partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 
-/** Damage is an error, never an absence (H1). `bytes` is undefined if the store could not read the record. Errors: storage-failed. */
+/** Damage is an error, never an absence (H1). `bytes`: undefined if unreadable. Errors: storage-failed. */
 export function decodeStored(partition: Partition, bytes: Uint8Array | undefined): Container {
   try {
     if (bytes === undefined) throw new DecodeError('an unreadable record');
@@ -27,16 +27,15 @@ export interface DamagedKey {
 /** The maximum number of findings. More are found once these are repaired. */
 const KEYS_MAX = 10_000;
 
-/** The damaged records of all partitions together. */
 export class DamageTotals {
   count = 0;
-  /** Owners that the repair does not wait for, because an operator has declared them lost. Reset once nothing is damaged. */
+  /** Owners that an operator has declared lost, so repair does not wait for them. Reset once nothing is damaged. */
   readonly excepted = new Set<MemberNumber>();
 }
 
-/** Keys of a partition whose record could not be read. Every use of them here fails until they are restored from the other owners. */
+/** Keys of a partition with unreadable records. Every use fails until they are restored from the other owners. */
 export class DamagedKeys {
-  /** Undefined until there is one: every write asks for their number. */
+  /** Allocated lazily, since every write checks the size. */
   private findings: Map<ObjectKey, DamagedKey> | undefined;
 
   constructor(
@@ -74,7 +73,7 @@ export class DamagedKeys {
     return this.findings?.values() ?? [];
   }
 
-  /** Forgets the findings when the copy is dropped: nothing needs to be restored. */
+  /** Call it when the replica is dropped: nothing needs to be restored. */
   clear(): void {
     for (const key of this.findings?.keys() ?? []) this.markRepaired(key);
   }

@@ -5,20 +5,20 @@ import { decodedObjectKey, type ObjectKey, type Partition } from '../core/ids.ts
 import { StoreError } from '../errors.ts';
 import type { MetaChange, Store } from '../ports.ts';
 
-/** The keys of one actor's writes, from the counter `first` on. Dots that were never seen have empty places. */
+/** The keys of one actor's writes, from the counter `first` on. Dots that were never seen have empty slots. */
 interface ActorKeys {
   first: number;
   readonly keys: ObjectKey[];
 }
 
 const SLOTS_MAX = 262_144;
-/** A dot that is further ahead drops the others: that costs less than the empty places in between. */
+/** A dot that is further ahead drops the others: that costs less than the empty slots in between. */
 const GAP_MAX = 1024;
 
 /** The logs of all partitions of a node, which share one limit. */
 export class DotLogs {
   private readonly logs = new Set<DotLog>();
-  /** Places in memory, including empty ones. */
+  /** Slots in memory, including empty ones. */
   size = 0;
 
   constructor(private readonly slotsMax = SLOTS_MAX) {}
@@ -34,7 +34,7 @@ export class DotLogs {
     this.logs.delete(log);
   }
 
-  /** Writes that all owners have are kept for change feeds while there is room. */
+  /** Writes that all owners have are kept for change feeds until then. */
   get isHalfFull(): boolean {
     return this.size > this.slotsMax / 2;
   }
@@ -45,11 +45,12 @@ export class DotLogs {
 }
 
 /**
- * The keys of a partition's recent writes: the dot-key map of DottedDB. With it this owner can send another one the writes that it lacks without
- * scanning the partition, report deletions, which leave no sibling, to readers, and serve change feeds.
+ * The keys of a partition's recent writes: the dot-key map of DottedDB. With it this owner can send another one the
+ * writes that it lacks without scanning the partition, report deletions, which leave no sibling, to readers, and serve
+ * change feeds.
  *
- * It is in memory and may forget any write at any time. Then the partition is compared in full. It never names a wrong key. A node that is stopped
- * stores it for the next start ({@link storeDotLogs}).
+ * It is in memory and may forget any write at any time. Then the partition is compared in full. It never names a wrong
+ * key. A node that is stopped stores it for the next start ({@link storeDotLogs}).
  */
 export class DotLog {
   readonly actors = new Map<Actor, ActorKeys>();
@@ -58,7 +59,6 @@ export class DotLog {
 
   constructor(private readonly all: DotLogs) {}
 
-  /** `isDeletion`: the write left no sibling. */
   add(dot: Dot, key: ObjectKey, isDeletion = false): void {
     const { actor, counter } = dot;
     let known = this.actors.get(actor);
@@ -90,10 +90,7 @@ export class DotLog {
     return known?.keys[counter - known.first];
   }
 
-  /**
-   * Returns the dots that name writes to this key, and those whose key is not known. Hot path of concurrent writes: it allocates nothing for the
-   * others.
-   */
+  /** The dots of writes to this key or to an unknown one. Hot path of concurrent writes: others allocate nothing. */
   dotsOf(key: ObjectKey, among: DotSet): readonly Dot[] {
     const found: Dot[] = [];
     for (const { actor, runs } of among) {
@@ -140,10 +137,11 @@ export class DotLog {
 }
 
 /**
- * The keys of the first `limit` dots, each with all of its dots, even those after the limit. Undefined if the key of a dot is not known.
+ * The keys of the first `limit` dots, each with all of its dots, even those after the limit. Undefined if the key of a
+ * dot is not known.
  *
- * Why all: an owner that merges a key with only some of its dots lacks the rest, and nothing would tell it that those writes have been replaced. A
- * late copy of one would come back and stay.
+ * Why all: an owner that merges a key with only some of its dots lacks the rest, and nothing would show that those
+ * writes have been replaced. A late message with one would come back and stay.
  */
 export function keysOfDots(
   log: DotLog,
@@ -172,11 +170,10 @@ const DELETION = 2;
 const recordOf = (partition: Partition): string => `dot-log/${partition}`;
 
 /**
- * Stores the dot logs for the next start of this node. So change feeds continue after all nodes were restarted. Stores nothing if the disk is full,
- * or the store has failed.
+ * Stores the dot logs, so that change feeds survive a restart of all nodes. Does nothing if the disk is full or failed.
  *
- * A record may be older than the copy: a dot names one write for ever, so what the record says stays true. After a crash, the last writes come from the
- * write-ahead log.
+ * A record may be older than the replica: a dot names one write for ever, so what the record says stays true. After a
+ * crash, the last writes come from the write-ahead log.
  */
 export function storeDotLogs(
   store: Pick<Store, 'applyMeta' | 'hasSpaceFor'>,
@@ -205,7 +202,7 @@ export function restoreDotLog(store: Pick<Store, 'meta'>, partition: Partition, 
   }
 }
 
-/** For each actor `[actor][first counter][count]`, then the places: `[u8 kind]`, and the key of a write. The latest writes that fit. */
+/** The latest writes that fit. For each actor `[actor][first counter][count]`, then per slot `[u8 kind][key]?`. */
 function encodeLog(log: DotLog, bytesMax: number): Uint8Array {
   const out = new ByteWriter().varint(log.actors.size);
   for (const [actor, { first, keys }] of log.actors) {

@@ -1,4 +1,4 @@
-/** Whether a node holds anything of a bucket: asked before a bucket becomes linearizable, see `METHOD.vacancy`. */
+/** Checks that a node holds nothing of a bucket, before the bucket becomes linearizable. */
 import { type ByteReader, ByteWriter } from '../core/bytes.ts';
 import { type Epoch, epoch, type ObjectKey, objectKey, partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
@@ -13,7 +13,7 @@ export interface EmptyBucketDeps {
   readonly currentView: () => MembershipView | undefined;
 }
 
-/** Returns {@link firstKey} once it is certain after a power cut too, which could bring back what was removed just now. */
+/** Flushes before it reports an empty bucket: a power cut could bring back what was just removed. */
 export async function firstKeyOnDisk(
   deps: EmptyBucketDeps,
   bucket: string,
@@ -25,8 +25,8 @@ export async function firstKeyOnDisk(
 }
 
 /**
- * The first key of the bucket of which this node has a value, a remembered delete, or a hint. Undefined if there is none, and none can come: from the
- * view of that epoch on, this node refuses ordinary writes to the bucket. Errors: conflict, if it does not know that view yet.
+ * The first key of the bucket with a value, tombstone or hint here. If there is none, none can arrive: from that epoch
+ * on, this node rejects eventual writes to the bucket. Errors: conflict, if it does not know the epoch yet.
  */
 function firstKey({ store, hints, currentView }: EmptyBucketDeps, bucket: string, from: Epoch): ObjectKey | undefined {
   const view = currentView();

@@ -22,22 +22,23 @@ export interface DueKey {
 const DUE = 'due/';
 const MS_DIGITS = 10;
 
-/** A cursor in the index. Everything up to the record `passed` has been returned. */
+/** Everything up to `lastRecord` has been returned. */
 interface IndexCursor {
   lastRecord: string;
-  /** There is nothing after `passed` before this time. */
+  /** There is nothing after `lastRecord` before this time. */
   nextMs: number;
 }
 
 /**
- * The expiry index: keys that have something to be dropped at a known time, ordered by that time. Stale entries are harmless.
+ * The expiry index: keys that have something to be dropped at a known time, ordered by that time. Stale entries are
+ * harmless.
  *
- * A cursor continues after the last returned entry: thousands may have been removed since the last checkpoint, and must not be scanned again.
+ * A cursor continues after the last returned entry: thousands may have been removed since the last checkpoint, and must
+ * not be scanned again.
  */
 export class ExpiryIndex {
-  /** Keys that are due. */
   readonly dueCursor: IndexCursor = { lastRecord: DUE, nextMs: 0 };
-  /** Keys that were due, and had to stay then. */
+  /** For keys that could not be dropped when they were due. */
   readonly retryCursor: IndexCursor = { lastRecord: DUE, nextMs: 0 };
 
   /** Entries of the latest returned keys that still exist. */
@@ -46,8 +47,8 @@ export class ExpiryIndex {
   constructor(private readonly store: Pick<Store, 'meta' | 'applyMeta' | 'metaAfter'>) {}
 
   /**
-   * Updates the index with each change of a key. {@link ExpiryIndex.found} adds entries that were lost in a crash. Entries of replaced values are
-   * removed: a session that lives for a month may be prolonged with every request.
+   * Updates the index with each change of a key. {@link ExpiryIndex.onScanned} adds entries that were lost in a crash.
+   * Entries of replaced values are removed: a session that lives for a month may be prolonged with every request.
    */
   changed(
     partition: Partition,
@@ -101,7 +102,7 @@ export class ExpiryIndex {
     if (left.length > 0) this.store.applyMeta(left.map(({ record }) => ({ key: record, value: undefined })));
   }
 
-  /** Moves the cursors back. A write may arrive whose value has expired already: clocks differ, and a TTL may be as short as 1 ms. */
+  /** A value may have expired before it arrives: clocks differ, and a TTL may be as short as 1 ms. */
   private rewindTo(dueMs: number): void {
     const before = DUE + timeOf(dueMs);
     for (const cursor of [this.dueCursor, this.retryCursor]) {
@@ -111,7 +112,6 @@ export class ExpiryIndex {
   }
 }
 
-/** The times at which siblings have to be dropped. */
 function dueTimesOf(siblings: readonly Sibling[]): readonly number[] {
   if (arePermanent(siblings)) return NO_TIMES;
   const times = statsOf(siblings).collectable.flatMap((one) => dueMsOf(one) ?? []);

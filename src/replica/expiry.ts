@@ -15,46 +15,42 @@ export interface ExpiryDeps {
     of(partition: Partition): Pick<PartitionReplica, 'dropExpired'>;
   };
   readonly hints: Pick<HintStore, 'hintsOf' | 'reduce'>;
-  /** The stamp up to which the last write wins in the key's bucket. */
   readonly lwwUntil: (key: ObjectKey) => Timestamp;
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
-  /** The wall clock that most nodes agree on. Undefined while this node's own disagrees with them: then nothing expires here. */
+  /** The wall clock that most nodes agree on. Undefined while this node's disagrees: then nothing expires here. */
   readonly nowMs: () => number | undefined;
-  /** Called for keys in which something has ended, but had to stay. */
+  /** Called for keys with an expired value or a tombstone that cannot be dropped yet. */
   readonly onBlocked?: (partition: Partition, key: ObjectKey) => void;
   readonly isStable: (partition: Partition, ...write: Parameters<IsStable>) => boolean;
 }
 
 const POLL_MS = 500;
 const NEXT_BATCH_MS = 5;
-/**
- * Keys per ms since the last batch: this takes a fifth of the time, even under load, when timers fire late. With a fixed number, keys would fall due
- * faster than they are dropped.
- */
+/** Keys per ms since the last batch, a fifth of the time. Fixed batches would fall behind when timers fire late. */
 const KEYS_PER_MS = 13;
 /** A batch of this size takes 4 ms. */
 const BATCH_KEYS_MAX = 256;
 /**
- * The pause for each ms spent on keys that had to stay, so that these take a tenth of the time. Expired values of a linearizable bucket
- * stay until their owners have agreed on the delete: with a large backlog, looking at them again would leave no time for that, nor for clients.
+ * Limits blocked keys to a tenth of the time. An expired linearizable value stays until Paxos has chosen its delete:
+ * polling a large backlog would leave no time for that, nor for clients.
  */
 const PAUSE_PER_WASTED_MS = 9;
 /** A batch also takes long if the process is paused during it. */
 const PAUSE_MS_MAX = 2000;
 /**
- * Exponential backoff: what cannot be dropped yet is retried after the shorter time, and then after half the time that it has waited, up to the
- * longer one. An owner may be unreachable for days, while there are millions of deletes.
+ * Exponential backoff: what cannot be dropped yet is retried after the shorter time, and then after half the time that
+ * it has waited, up to the longer one. An owner may be unreachable for days, while there are millions of deletes.
  */
 const RETRY_MS_MIN = 5000;
 const RETRY_MS_MAX = 3_600_000;
 
-/** Drops expired values, and deletes that need not be remembered any more. Every replica does so by itself. */
+/** Drops expired values, and tombstones that are no longer needed. Every replica does so by itself. */
 export class Expiry {
   private readonly expiryIndex: ExpiryIndex;
   private readonly task: PeriodicTask;
   /** The number of keys from which something was dropped, since the start. */
   dropped = 0;
-  /** Time of this batch that was spent on keys that had to stay. */
+  /** The time that this batch has spent on keys that could not be dropped. */
   private wastedMs = 0;
   private scheduledAtMs = 0;
 
@@ -105,7 +101,7 @@ export class Expiry {
     return Math.max(first.length, retries.length) === keysMax;
   }
 
-  /** `isFirstTry`: what has ended just now, and had to stay, is retried soon, without a new entry in the index. */
+  /** `isFirstTry`: a blocked key that has only just become due keeps its entry, for `retryCursor`. */
   private dropAll(keys: readonly DueKey[], nowMs: number, isFirstTry: boolean): void {
     const { clock } = this.deps;
     const left = new Set<ObjectKey>();

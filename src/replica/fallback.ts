@@ -33,18 +33,18 @@ export interface FallbackDeps {
 }
 
 /**
- * A series of operations on one key that this process has coordinated as a fallback: at each of them, the hints had all earlier ones. Only sums that
- * began in such a series may be continued here. An owner may have a later state of any other sum, and so may this node, if it was an owner since.
+ * A series of CRDT operations on one key that this process has coordinated as a fallback: at each of them, the hints
+ * had all earlier ones. Only sums that began in such a series may be continued here. An owner may have a later state of
+ * any other sum, and so may this node, if it was an owner since.
  */
 interface OperationSeries {
   readonly last: Dot;
   readonly firstCounter: number;
 }
 
-/** Maximum number of keys with a remembered series. */
 const SERIES_MAX = 1000;
 
-/** Hinted handoff: accepts writes for unreachable owners of partitions that this node does not own itself. Each change is one synchronous step. */
+/** Hinted handoff: accepts writes for unreachable owners of other partitions. Each change is one synchronous step. */
 export class Fallback {
   /** The key with the latest operation comes last. */
   private readonly series = new Map<ObjectKey, OperationSeries>();
@@ -57,8 +57,8 @@ export class Fallback {
   }
 
   /**
-   * Stores a write as a hint for its unreachable owner. The returned sequence must be durable before this is acknowledged.
-   * Errors: as for {@link Fallback.check}, overloaded (no space), disk-full.
+   * Stores a write as a hint for its unreachable owner. The returned sequence must be durable before this is
+   * acknowledged. Errors: as for {@link Fallback.check}, overloaded (no space), disk-full.
    */
   storeHint(request: HintRequest): Sequence {
     this.check(request);
@@ -69,10 +69,7 @@ export class Fallback {
     return this.addHint(target, request, container, dots);
   }
 
-  /**
-   * Returns the older writes in the hints that a blind write has yet to replace (rule C13). Call it before that write is kept. Errors:
-   * storage-failed.
-   */
+  /** The hinted writes that a blind write has yet to replace (rule C13). Call it first. Errors: storage-failed. */
   missedWrites({ key, dots: [dot], blind, container }: HintRequest): MissedWrites | undefined {
     const { hints, versions } = this.deps;
     const hint = blind === undefined ? undefined : hints.mergedHint(key);
@@ -82,9 +79,10 @@ export class Fallback {
   }
 
   /**
-   * Coordinates a client's write on what the hints hold of the key, and keeps it for `target`. The counter of its dot is stored together with the
-   * hint and outlives it: otherwise a later write could get the dot of one that an owner already has (rule C6).
-   * Errors: sibling-limit, idempotency-mismatch, overloaded (no space), disk-full, storage-failed; nothing was stored.
+   * Coordinates a client's write on what the hints hold of the key, and keeps it for `target`. The counter of its dot
+   * is stored together with the hint and outlives it: otherwise a later write could get the dot of one that an owner
+   * already has (rule C6). Errors: sibling-limit, idempotency-mismatch, overloaded (no space), disk-full,
+   * storage-failed; nothing was stored.
    */
   coordinate(write: LocalRequest, target: MemberNumber, actor: Actor): LocalWrite {
     const { hints, replicas, versions } = this.deps;
@@ -122,10 +120,7 @@ export class Fallback {
     return { dot, dots: newWrite.visibleDots, sums: newWrite.sums, filled, delta: undefined, blind, covered, sequence };
   }
 
-  /**
-   * Updates the expiry index. Call it with every change of a hint. The index has the expiry times of hinted values only as long as this node has the
-   * values: some live for years.
-   */
+  /** Call it with every change of a hint, so that the expiry index keeps no entries of delivered values for years. */
   hintChanged: HintChanged = ({ target, partition, key }, before, after) => {
     const { hints, replicas } = this.deps;
     if (![before, after].some(({ siblings }) => statsOf(siblings).collectable.length > 0)) return;
@@ -159,7 +154,7 @@ export class Fallback {
     return { actor, counter: replica.lastOwnCounter(actor) + 1 };
   }
 
-  /** The last dot that an earlier start gave as a fallback. Undefined if the record is damaged: that was another actor, so nothing depends on it. */
+  /** The last dot that a previous incarnation gave as a fallback. Damage is harmless: that was another actor. */
   private storedCounter(partition: Partition): Dot | undefined {
     try {
       const record = this.deps.store.meta(counterKey(partition));
@@ -213,14 +208,13 @@ export interface HintHandlerDeps extends FallbackDeps {
   readonly admit: Admit;
 }
 
-/** Stores a hint for an unreachable owner. Serves `METHOD.hint`. */
 export function hintHandler({ fallback, store, admit, replicas }: HintHandlerDeps): RequestHandler {
   return (body, request) => {
     const hint = readHintRequest(body);
     admit('hint', hint);
     const missed = fallback.missedWrites(hint);
     const hintSequence = fallback.storeHint(hint);
-    // The answer also shows what else the hints hold, which must be durable too.
+    // The reply also shows what else the hints hold, which must be durable too.
     const [reply, sequence] = missed === undefined ? [ACK, hintSequence] : [ackWithMissed(missed), store.lastSequence];
     const flush = sequence === 0 ? undefined : store.durable(sequence, replicas.ownership.durability(hint.epoch));
     return request.replyAfter(flush, reply);
@@ -228,8 +222,8 @@ export function hintHandler({ fallback, store, admit, replicas }: HintHandlerDep
 }
 
 /**
- * Returns what the hints hold of a key, once that is durable. An empty answer proves nothing. It waits like other reads, because the hints of an
- * older data folder must be examined first (rule C9).
+ * Returns what the hints hold of a key, once that is durable. An empty reply proves nothing. It waits like other reads,
+ * because the hints of an outdated data folder must be checked first (rule C9).
  */
 export function readHintHandler({ hints, store, admit, replicas }: HintHandlerDeps): RequestHandler {
   const out = new ByteWriter();

@@ -12,12 +12,12 @@ import {
 import { StoreError } from '../errors.ts';
 import type { Clock, Logger, Sequence } from '../ports.ts';
 
-/** A `counted` hint stands for an acknowledgement of a write. A `surplus` one is optional, and is not stored if there is little room. */
+/** A `required` hint counts towards a write quorum. An `optional` one does not, and is skipped if space is short. */
 export type HintKind = 'required' | 'optional';
 
 export interface HintHeader {
   readonly partition: Partition;
-  /** When it was first kept, in ms since 1970. */
+  /** In ms since 1970. */
   readonly createdMs: number;
   readonly kind: HintKind;
 }
@@ -26,10 +26,9 @@ export interface HintRecord extends HintHeader {
   readonly writes: HintedWrites;
 }
 
-/** `hint/TARGET/OBJECT-KEY -> version u8 | flags u8 | born varint | partition varint | the writes` */
+/** `hint/TARGET/OBJECT-KEY -> version u8 | flags u8 | createdMs varint | partition varint | the writes` */
 export const HINTS = 'hint/';
 const VERSION = 1;
-/** A flag. */
 const REQUIRED_FLAG = 1;
 
 export const hintKey = (target: MemberNumber, key: ObjectKey): string => `${HINTS}${target}/${key}`;
@@ -74,7 +73,6 @@ const RECHECKED_MAX = 100;
 /** Further ones are only counted: a failing disk must not fill the log. */
 const LOGGED_MAX = 100;
 
-/** The message in the log. */
 export const HINT_SET_ASIDE = 'a hint cannot be read: what it holds for its owner is kept back';
 
 /** Names a hint in one of its states. */
@@ -85,7 +83,7 @@ export interface HintState {
   readonly sequence: Sequence;
 }
 
-/** Unreadable hints. Each may be the only copy of an acknowledged write, so it is logged, counted and retried periodically. */
+/** Unreadable hints. Each may be the only copy of an acknowledged write, so it is logged, counted and retried. */
 export class DamagedHints {
   /** For each key the targets, with the sequence of the hint's last change. */
   private readonly keys = new Map<ObjectKey, Map<MemberNumber, Sequence>>();
@@ -108,7 +106,6 @@ export class DamagedHints {
     return this.keys.get(key)?.has(target) === true;
   }
 
-  /** For any target. */
   hasAny(key: ObjectKey): boolean {
     return this.keys.has(key);
   }
@@ -131,7 +128,6 @@ export class DamagedHints {
     if (this.logged <= LOGGED_MAX) this.logger.warn({ record: hintKey(target, key) }, 'a hint can be read after all');
   }
 
-  /** The hints that are due for another attempt. */
   due(): readonly HintState[] {
     const nowMs = this.clock.monotonicMs();
     if (this.count === 0 || nowMs < this.recheckAtMs) return [];
@@ -149,7 +145,6 @@ export class DamagedHints {
   }
 }
 
-/** Returns the result of `read`, or the reason why the hint cannot be read. */
 export function tryRead<T>(read: () => T): T | StoreError {
   try {
     return read();

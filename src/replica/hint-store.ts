@@ -25,17 +25,15 @@ import {
 interface HintEntry extends HintHeader {
   /** The space that the hint takes in the store and in memory. */
   readonly bytes: number;
-  /** Changes whenever the hint does. It must be durable before the hint leaves this node (C3, C7); 0 means that it already is. */
+  /** Changes with the hint. It must be durable before the hint leaves this node (C3, C7); 0 if it already is. */
   readonly sequence: Sequence;
 }
 
-/** The hint for one owner and one key. */
 export interface StoredHint extends HintEntry, HintedWrites {
   readonly target: MemberNumber;
   readonly key: ObjectKey;
 }
 
-/** What the hint held, and what it holds now. */
 export type HintChanged = (
   hint: Pick<StoredHint, 'target' | 'partition' | 'key'>,
   before: Container,
@@ -46,7 +44,7 @@ export interface HintTotals {
   readonly target: MemberNumber;
   readonly count: number;
   readonly bytes: number;
-  /** When the oldest was first kept, in ms since 1970. */
+  /** In ms since 1970. */
   readonly oldestMs: number;
 }
 
@@ -58,18 +56,19 @@ interface TargetHints {
 
 /** The approximate memory of an entry, beside its key and record. */
 const ENTRY_BYTES = 200;
-/** Surplus hints are accepted only while less than this share of the space is used. */
+/** Optional hints are accepted only while less than this share of the space is used. */
 const OPTIONAL_SHARE = 0.5;
 
 /**
- * Hinted handoff (Dynamo 4.6): this node's hints, one merged record for each unreachable owner and key, in the node's own store. Only an index is in
- * memory.
+ * Hinted handoff (Dynamo 4.6): this node's hints, one merged record for each unreachable owner and key, in the node's
+ * own store. Only an index is in memory.
  *
  * 1. A hint stays until {@link HintStore.delivered} names the very state that was delivered. Nothing expires.
- * 2. At the limit of `bytesMax` new hints are refused, and none is dropped (H18).
- * 3. The hints for one owner are listed in the order in which they were first kept. One that was unreadable for a while comes last.
- * 4. An unreadable hint is set aside and does not block others (H21). Its record stays in the store. Until it can be read, this node neither answers
- *    for its key nor keeps more for it: either would treat the hint as absent.
+ * 2. At the limit of `bytesMax` new hints are rejected, and none is dropped (H18).
+ * 3. The hints for one owner are listed in the order in which they were created. One that was unreadable for a while
+ *    comes last.
+ * 4. An unreadable hint is set aside and does not block others (H21). Its record stays in the store. Until it can be
+ *    read, this node serves no reads or writes of its key: either would treat the hint as absent.
  */
 export class HintStore {
   private readonly targets = new Map<MemberNumber, TargetHints>();
@@ -77,7 +76,7 @@ export class HintStore {
   private emptiedMs: number;
   readonly damaged: DamagedHints;
   bytes = 0;
-  /** The number of hints that were refused for lack of space, since the start. */
+  /** The number of hints that were rejected for lack of space, since the start. */
   rejected = 0;
   /** The number of hints that were delivered and removed, since the start. */
   removed = 0;
@@ -104,7 +103,6 @@ export class HintStore {
     return this.targets.size === 0 && !this.damaged.mayBeReadLater;
   }
 
-  /** Undefined while it is not. */
   get emptySinceMs(): number | undefined {
     return this.isEmpty ? this.emptiedMs : undefined;
   }
@@ -117,9 +115,9 @@ export class HintStore {
   }
 
   /**
-   * Merges the writes into the target's hint, and stores `extraChanges` in the same step. The returned sequence must be durable before the hint counts.
-   * Undefined if there is no space or the node is stopping; nothing was stored.
-   * Errors: storage-failed, also if the present hint cannot be read and so must not be overwritten.
+   * Merges the writes into the target's hint, and stores `extraChanges` in the same step. The returned sequence must be
+   * durable before the hint counts. Undefined if there is no space or the node is stopping; nothing was stored. Errors:
+   * storage-failed, also if the current hint cannot be read and so must not be overwritten.
    */
   add(
     target: MemberNumber,
@@ -148,10 +146,7 @@ export class HintStore {
     return sequence;
   }
 
-  /**
-   * Reduces a hint that was read in this event-loop tick to these siblings. It keeps all dots and its context, so its owner learns that the others
-   * are gone.
-   */
+  /** The hint must have been read in this tick. Its dots and context stay, so the owner learns what is gone. */
   reduce({ target, key, dots, container, partition, createdMs, kind }: StoredHint, siblings: readonly Sibling[]): void {
     if (this.isClosed) return;
     const header = { partition, createdMs, kind };
@@ -170,7 +165,7 @@ export class HintStore {
     }
   }
 
-  /** Merges all hints for the key, whoever they are for. `sequence` must be durable before the result is shown. Errors: storage-failed (H1). */
+  /** Merges the key's hints for all targets. `sequence` must be durable before a reply. Errors: storage-failed (H1). */
   mergedHint(key: ObjectKey): (HintedWrites & { readonly sequence: Sequence }) | undefined {
     const hints = this.hintsOf(key);
     if (this.damaged.hasAny(key)) throw damagedHint();
@@ -179,7 +174,6 @@ export class HintStore {
     return { ...hints.reduce(mergeHinted, nothing), sequence: Math.max(...hints.map(({ sequence }) => sequence)) };
   }
 
-  /** The hints for a key, for all targets but `except`. */
   hintsOf(key: ObjectKey, except?: MemberNumber): readonly StoredHint[] {
     const targets = [...this.targets.keys()].filter((target) => target !== except);
     return targets.flatMap((target) => this.hint(target, key) ?? []);
@@ -207,12 +201,12 @@ export class HintStore {
     }
   }
 
-  /** The keys with hints for the target, the oldest first. */
+  /** Oldest first. */
   keysFor(target: MemberNumber): Iterable<ObjectKey> {
     return this.targets.get(target)?.entries.keys() ?? [];
   }
 
-  /** Removes a hint that its owner has on disk. Returns false, and keeps it, if it has changed since it was read (H17). */
+  /** Removes a hint that its owner has on disk. Keeps it and returns false if it has changed since the read (H17). */
   delivered({ target, partition, key, sequence, container }: StoredHint): boolean {
     const entry = this.targets.get(target)?.entries.get(key);
     if (this.isClosed || entry === undefined || entry.sequence !== sequence) return false;
@@ -281,7 +275,6 @@ export class HintStore {
   }
 }
 
-/** Adds `bytes`, the space that the hint takes, see {@link HintEntry}. */
 function decodeWithSize<T extends HintHeader>(
   key: ObjectKey,
   value: Uint8Array | undefined,

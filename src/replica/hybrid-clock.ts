@@ -2,21 +2,21 @@ import { ByteReader, ByteWriter } from '../core/bytes.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAfter, timestampAt, timestampMs } from '../core/causality/timestamp.ts';
 import type { Sequence, Store } from '../ports.ts';
 
-/** Stamps are reserved on disk this far ahead: a record for each would double the log. */
+/** Timestamps are reserved on disk this far ahead: a record for each would double the log. */
 const RESERVED_MS = 250;
-/** A stamp that is further ahead comes from a broken clock, and must not advance this one. */
+/** A timestamp that is further ahead comes from a broken clock, and must not advance this one. */
 const AHEAD_MS_MAX = 1000;
 const RECORD = 'last-stamp';
 
 /**
- * This node's hybrid logical clock (HLC). It receives the stamps of all messages and context tokens, and so exceeds that of every write that this
- * node can cover, including deleted ones (rule C11).
+ * This node's hybrid logical clock (HLC). It receives the timestamps of all messages and context tokens, and so exceeds
+ * that of every write that this node can cover, including deleted ones (rule C11).
  */
 export class HybridClock {
-  /** The latest stamp that was given or received. */
+  /** The latest timestamp that was given or received. */
   last: Timestamp;
   private reserved: Timestamp;
-  /** The sequence of the record that reserves them, until that is on disk. */
+  /** The sequence of the record that reserves timestamps, until that is on disk. */
   private reservation: Sequence = 0;
 
   constructor(
@@ -28,7 +28,7 @@ export class HybridClock {
     this.reserved = this.last;
   }
 
-  /** Returns the stamp of a new write to a key. `latest` is the latest stamp of its versions. */
+  /** Returns the timestamp of a new write to a key. `latest` is the latest timestamp of its versions. */
   next(latest: Timestamp): Timestamp {
     this.observe(latest);
     this.last = timestampAfter(this.last, this.nowMs());
@@ -36,8 +36,8 @@ export class HybridClock {
   }
 
   /**
-   * Call it when a write is stored, whose last change is `sequence`, or a promise is given. The returned sequence must be durable before the
-   * acknowledgement: then later starts only give later stamps (H6, L2).
+   * Call it when a write is stored, whose last change is `sequence`, or a promise is given. The returned sequence must
+   * be durable before the acknowledgement: then later starts only give later timestamps (H6, L2).
    */
   reserve(sequence: Sequence): Sequence {
     if (this.last > this.reserved) this.reserveMore();
@@ -56,7 +56,7 @@ export class HybridClock {
     this.store.durable(sequence, 'flush').then(flushed, () => {});
   }
 
-  /** If all clocks were ahead and have been corrected, nodes continue from their last stamps, and must still accept each other's. */
+  /** The limit also counts from `last`: after all clocks were set back, nodes must still accept each other's values. */
   observe(timestamp: Timestamp): void {
     if (timestamp <= this.last) return;
     const currentMs = Math.max(this.nowMs(), timestampMs(this.last));

@@ -5,9 +5,8 @@ import { KeyHistory } from '../core/paxos/key-history.ts';
 
 /** The maximum number of remembered writes, of all keys. Each takes about 200 bytes. */
 const WRITES_MAX = 50_000;
-/** The fraction that is forgotten beyond the maximum. */
 const EVICTED_FRACTION = 1 / 16;
-/** Up to this number, the versions of a key remember all writes themselves, even if this node misses some of them. */
+/** Up to this many writes, a key's versions carry all receipts themselves, even if this node misses some versions. */
 const WRITES_MIN = 4;
 
 interface CachedHistory {
@@ -19,8 +18,8 @@ interface CachedHistory {
 }
 
 /**
- * What this node knows of the latest writes to keys in linearizable buckets. It is in memory only: after a start, versions have some receipts, and
- * the other owners know more.
+ * Caches the receipts of the latest writes to linearizable keys, to recognise retries. It is in memory only: after a
+ * restart, versions have some receipts, and the other owners know more.
  */
 export class KeyHistories {
   private readonly histories = new Map<ObjectKey, CachedHistory>();
@@ -28,7 +27,6 @@ export class KeyHistories {
 
   constructor(private readonly writesMax = WRITES_MAX) {}
 
-  /** Call it for each version that this node accepts. */
   onAccepted(key: ObjectKey, version: Sibling | undefined): void {
     if (version === undefined) return;
     if (this.histories.has(key) || receiptCountIn(version.version) > WRITES_MIN) this.historyOf(key, version, 1);
@@ -50,7 +48,7 @@ export class KeyHistories {
     return history;
   }
 
-  /** Second-chance eviction of histories that were not used since the last time. LRU order would cost more than adding a write to a history. */
+  /** Second-chance eviction: cheaper per write than LRU. */
   private evict(): void {
     const evictCount = this.writesMax * EVICTED_FRACTION;
     for (const [key, cached] of this.histories) {

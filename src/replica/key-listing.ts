@@ -35,13 +35,13 @@ export interface ListRequest {
 
 export interface ListedKey {
   readonly key: ObjectKey;
-  /** Filled. Set only if values are listed. */
+  /** With its full context (see `fill`). Set only if values are listed. */
   readonly container?: Container | undefined;
 }
 
 /** The keys of one owner in a range. The page ends where a limit is reached, or after half of the time. */
 export interface OwnedPage extends KeyPage<ListedKey> {
-  /** The partitions that these keys are from: those of the request that this node can read at present. */
+  /** The requested partitions that this node can currently read. */
   readonly partitions: readonly Partition[];
 }
 
@@ -63,14 +63,16 @@ const ENTRY_BYTES = 4096;
 const SCAN_BYTES = 64 * 1024;
 /** The maximum size of the values in one page; one at least. */
 const PAGE_BYTES = 1024 * 1024;
-/** Larger objects are read again for the page: some of those that were found will not be listed. */
+/** Larger objects are read again for the page, since not all scanned keys will be listed. */
 const KEPT_BYTES = 4096;
 
 /**
- * Lists this node's keys in some of its partitions, once they are durable (rule C7). Errors: conflict (as `Ownership.check`), storage-failed.
+ * Lists this node's keys in some of its partitions, once they are durable (rule C7). Errors: conflict (as
+ * `Ownership.check`), storage-failed.
  *
- * A k-way merge: the keys of each partition are in order. From each partition it reads as many keys as it will probably need, and more where these
- * were too few: 1.3 are read for each listed key, as long as the page has several keys of each partition.
+ * A k-way merge: the keys of each partition are in order. From each partition it reads as many keys as it will probably
+ * need, and more where these were too few: 1.3 are read for each listed key, as long as the page has several keys of
+ * each partition.
  */
 export async function listOwned(deps: ListDeps, request: ListRequest, withinMs: number): Promise<OwnedPage> {
   const { replicas, store, clock, admit, permissions } = deps;
@@ -116,7 +118,6 @@ interface ScannedKey {
   readonly container?: Container | undefined;
 }
 
-/** A scan of one partition in a range. */
 class PartitionScan {
   private readonly end: ObjectKey;
   /** Everything up to this key has been scanned. */
@@ -141,7 +142,6 @@ class PartitionScan {
     return this.isDone ? undefined : keyAfter(this.lastKey);
   }
 
-  /** The keys found since the last call. */
   drain(): readonly ScannedKey[] {
     const { found } = this;
     this.found = [];
@@ -169,7 +169,7 @@ class PartitionScan {
     return 1 + found.length + bytes / ENTRY_BYTES;
   }
 
-  /** `causalClock`: as of the moment in which the container was read. With a later one, writes in between would pass for deleted. */
+  /** `causalClock` must be as old as the container: with a later one, writes in between would look deleted. */
   private visit(key: ObjectKey, causalClock: DotSet, read: () => Container): void {
     if (compareKeys(key, this.end) >= 0) {
       this.isDone = true;
@@ -189,7 +189,7 @@ class PartitionScan {
     this.found.push({ partition, key, container: isKept ? fill(stored, causalClock) : undefined });
   }
 
-  /** Undefined if there is nothing to show, and for a damaged record, which is noted. */
+  /** Undefined if nothing is visible, and for a damaged record, which is noted. */
   private visible(key: ObjectKey, read: () => Container): Container | undefined {
     const { replicas } = this.deps;
     try {
@@ -203,7 +203,7 @@ class PartitionScan {
   }
 }
 
-/** Adds the stored values to the keys. The page ends where they exceed the limit. */
+/** The page ends where the values exceed the limit. */
 function withContainers({ replicas }: ListDeps, page: KeyPage<ScannedKey>): KeyPage<ListedKey> {
   const entries: ListedKey[] = [];
   let bytes = 0;
@@ -262,7 +262,6 @@ export function readOwnedPage(source: ByteReader): OwnedPage {
   return { partitions, entries, next };
 }
 
-/** Serves `METHOD.list`. */
 export function listHandler(deps: ListDeps): RequestHandler {
   const out = new ByteWriter();
   return async (body, request) => {
@@ -273,7 +272,7 @@ export function listHandler(deps: ListDeps): RequestHandler {
   };
 }
 
-/** Bounds and positions need not be keys of anything. */
+/** Bounds and cursors need not be existing keys. */
 const readKey = (source: ByteReader): ObjectKey => decodedObjectKey(source.string());
 
 function writeList<Item>(out: ByteWriter, items: readonly Item[], write: (item: Item) => void): void {

@@ -33,7 +33,9 @@ export class NewVersions {
     this.operations = new CrdtOperations(deps, (write) => this.digest(write));
   }
 
-  /** Computes the container after the write, and stores nothing. The causal clock of a fallback is empty. Errors: wrong-type, value-too-large. */
+  /**
+   * The container after the write; stores nothing. A fallback's clock is empty. Errors: wrong-type, value-too-large.
+   */
   make(write: ClientWrite, dot: Dot, container: Container, causalClock: DotSet, mayContinue: MayContinue): NewWrite {
     const { change } = write;
     if (change.kind === 'operate')
@@ -41,7 +43,7 @@ export class NewVersions {
     const context = hasCrdtEntries(container.siblings)
       ? this.operations.coveredByValue(write, container)
       : write.context;
-    // The stamp is also later than those of siblings that the write does not replace: where the last write wins, it must not lose to an earlier one.
+    // Later than all siblings, replaced or not: under LWW, the write must not lose to an earlier one.
     const timestamp = write.timestamp ?? this.deps.hlc.next(lastTimestamp(container.siblings));
     const version = this.encode(write, dot, container, context ?? dotsOf(container), timestamp);
     const { stored, covered } = coordinateWrite(container, causalClock, dot, version, context);
@@ -58,26 +60,26 @@ export class NewVersions {
   }
 
   /**
-   * The age of a blind write, for the other nodes. Undefined if the write replaces what its client had seen, or goes by its stamp alone. With an
-   * `Idempotency-Key`, it may also be a duplicate, which only the others know.
+   * Lets other nodes report what a blind write (one without a context) has yet to replace, or whether a write with an
+   * `Idempotency-Key` is a duplicate. Undefined if its context or LWW alone decides.
    */
   private blindWriteOf(write: ClientWrite, timestamp: Timestamp, isRetry: boolean): BlindWrite | undefined {
     const { key, context, change, idempotencyKey } = write;
     const isLww = this.deps.lwwUntil(key) === LWW_FOREVER;
     if (context !== undefined && idempotencyKey !== undefined && !isLww)
       return { timestamp: NO_TIMESTAMP, keepsLater: true };
-    // A delete also removes counters, sets and maps. They do not go by stamps, even where the last write wins.
+    // A delete also removes CRDTs, to which LWW does not apply.
     if (context !== undefined || (isLww && change.kind !== 'delete')) return undefined;
     return { timestamp, keepsLater: isRetry || isLww };
   }
 
-  /** The age of a write that was applied before, as `dot`. Undefined if it has been replaced since. */
+  /** The same for a retry of the write that was applied as `dot`. Undefined if that has been replaced since. */
   blindOfRetry(write: ClientWrite, dot: Dot, container: Container): BlindWrite | undefined {
     const version = write.change.kind === 'operate' ? undefined : versionOf(container, dot);
     return version === undefined ? undefined : this.blindWriteOf(write, headOf(version).timestamp, true);
   }
 
-  /** The version for a write that replaces those siblings of `before` whose dots `covered` has. Undefined for a delete that leaves nothing. */
+  /** `covered` has the dots of the siblings that it replaces. Undefined for a delete that needs no tombstone. */
   private encode(
     write: ClientWrite,
     dot: Dot,
@@ -105,17 +107,15 @@ export class NewVersions {
     });
   }
 
-  /** The latest stamp that this node has given or received. */
   get latestTimestamp(): Timestamp {
     return this.deps.hlc.last;
   }
 
-  /** See {@link HybridClock.reserve}. */
   reserveTimestamps(sequence: Sequence): Sequence {
     return this.deps.hlc.reserve(sequence);
   }
 
-  /** The dots under which the write was applied before, by its `Idempotency-Key`. Errors: idempotency-mismatch if that was another write. */
+  /** The dots of an earlier attempt with the same `Idempotency-Key`. Errors: idempotency-mismatch. */
   dotsOfFirstAttempt(write: ClientWrite, { siblings }: Container): readonly Dot[] | undefined {
     const { idempotencyKey, change } = write;
     if (idempotencyKey === undefined) return undefined;
@@ -137,7 +137,7 @@ export class NewVersions {
     timestamp: Timestamp,
   ): readonly Receipt[] {
     const { idempotencyKey } = write;
-    // Contexts of earlier releases have the latest receipts without their stamps.
+    // Legacy: older contexts have receipts without timestamps. This can go with those in `readFacts`.
     const seen = write.receipts
       ?.filter((one) => hasDot(covered, one.dot))
       .map((one) => ({ ...one, timestamp: one.timestamp || timestamp }));
@@ -147,9 +147,7 @@ export class NewVersions {
       : [{ idempotencyKey, digest: this.digest(write), dot, timestamp }, ...earlier];
   }
 
-  /**
-   * The digest of what is written. It is stored, and must stay the same. It omits the TTL, which may be the bucket's, and can change before a retry.
-   */
+  /** The hash for receipts, which must stay stable. It omits the TTL: a bucket's may change before a retry. */
   digest({ change }: Pick<ClientWrite, 'change'>): number {
     const { checksum32 } = this.deps;
     const out = this.scratch.reset();

@@ -5,13 +5,12 @@ import type { MembershipView } from '../membership/membership-view.ts';
 import type { Clock, Durability } from '../ports.ts';
 import type { KeyAddress } from '../protocol.ts';
 
-/** How long requests from the view before are served. All reachable nodes have the new one by then, and no older request is in flight. */
+/** How long requests from the previous view are served. By then all reachable nodes have the new one. */
 export const GRACE_MS = 1000;
 
-/** A node's role for a partition. A `holder` has a copy: as an owner, a next or a former one. A `fallback` accepts writes for unreachable owners. */
+/** A `holder` has a replica, as a current, next or former owner. A `fallback` takes writes for unreachable owners. */
 export type PartitionRole = 'owner' | 'holder' | 'fallback';
 
-/** The stage of a partition before the present one. */
 interface PreviousStage {
   readonly since: Epoch;
   readonly endedMs: number;
@@ -20,9 +19,10 @@ interface PreviousStage {
 /**
  * Compares the view of the cluster on which a message was sent with this node's own (H22).
  *
- * While a partition changes its owners, requests of one stage may meet replicas in the next. Neighbouring stages have intersecting quorums, so a
- * replica continues to serve the earlier one for {@link GRACE_MS}. After that it is *fenced*: it refuses whatever is older than the present stage.
- * The change only continues once its owners are (H23).
+ * A partition changes its owners in *stages*, each with its own quorums. Requests of one stage may meet replicas in the
+ * next. Neighbouring stages have intersecting quorums, so a replica continues to serve the earlier one for
+ * {@link GRACE_MS}. After that it is *fenced*: it rejects whatever is older than the current stage. The next stage
+ * begins only once the owners are fenced (H23).
  */
 export class Ownership {
   private view: MembershipView | undefined;
@@ -40,8 +40,8 @@ export class Ownership {
   }
 
   /**
-   * Errors: conflict (this node has no view yet, the sender's is outdated, or this node has another role). A former owner serves the requests of the
-   * stage in which it still was one.
+   * Errors: conflict (this node has no view yet, the sender's is outdated, or this node has another role). A former
+   * owner serves the requests of the stage in which it still was one.
    */
   check(address: Omit<KeyAddress, 'key'>, role: PartitionRole = 'owner'): void {
     const view = this.checkedView(address);
@@ -60,15 +60,15 @@ export class Ownership {
     throw new StoreError('conflict', `member ${member} is not an owner of partition ${address.partition}`);
   }
 
-  /** Whether this node refuses all views of the partition from before its stage in this epoch. */
+  /** Whether this node rejects all views of the partition from before its stage in this epoch. */
   isFenced(partition: Partition, epoch: Epoch): boolean {
     const view = this.latestView();
     return view !== undefined && view.epoch >= epoch && this.previousStage(partition) === undefined;
   }
 
   /**
-   * How durable a change must be before it is acknowledged or shown to a sender with this epoch. If the epochs differ, the sender may have
-   * promised its client another setting than this node has: then only the disk is safe.
+   * How durable a change must be before it is acknowledged or shown to a sender with this epoch. If the epochs differ,
+   * the sender may have promised its client another setting than this node has: then only the disk is safe.
    */
   durability(epoch: Epoch): Durability {
     const view = this.currentView();
@@ -86,7 +86,7 @@ export class Ownership {
     return view;
   }
 
-  /** Undefined once it has ended for good. */
+  /** Undefined after the grace period. */
   private previousStage(partition: Partition): PreviousStage | undefined {
     const previous = this.previous.get(partition);
     if (previous === undefined || this.clock.monotonicMs() - previous.endedMs < GRACE_MS) return previous;
@@ -94,7 +94,7 @@ export class Ownership {
     return undefined;
   }
 
-  /** A stage ends here when this node first sees the next one. After a start there is none before. */
+  /** A stage ends when this node first sees the next one. After a restart there is no previous stage. */
   private latestView(): MembershipView | undefined {
     const view = this.currentView();
     if (view === this.view || view === undefined) return view;

@@ -39,38 +39,35 @@ export interface PartitionReplicaDeps {
   readonly dotLogs: DotLogs;
   readonly damaged: DamageTotals;
   readonly hashOf: SiblingHash;
-  /** The stamp up to which the last write wins in the key's bucket. */
+  /** The timestamp up to which the key's bucket uses LWW. */
   readonly lwwUntil: (key: ObjectKey) => Timestamp;
-  /** Keep versions after this stamp even if they lose: the bucket may keep siblings again, and this node may not know it yet. */
+  /** Later versions stay even if they lose under LWW: the bucket may keep siblings again, unknown to this node. */
   readonly settingsKnownUntil: () => Timestamp;
-  /** The actor as which this process writes now. */
   readonly ownActor: () => Actor | undefined;
-  /** Must be called before a delete that was agreed on is forgotten for good. Default: there is none. */
+  /** Called before the tombstone of a linearizable key is dropped. */
   readonly beforeTombstoneDrop?: ((partition: Partition, timestamp: Timestamp) => void) | undefined;
-  /** Called after each change of a key. */
   readonly onKeyChanged?: ((key: ObjectKey) => void) | undefined;
   /** Must be called when this process turns out to have lost a write of its own. */
   readonly onOwnWriteLost: (partition: Partition) => void;
 }
 
-/** An owner that compares all keys with a copy requests the next piece long before this, unless its disk is slow. */
+/** In a full comparison, the peer requests the next chunk long before this, unless its disk is slow. */
 const CONTEXT_PIN_MS = 10_000;
 
-/** Dots that this process has given in a partition, but that the causal clock does not show. This outlives the copy. */
+/** Dots that this process has issued in a partition, beyond what the causal clock shows. They outlive the replica. */
 export interface OwnDots {
   lastAsFallback: Dot | undefined;
-  /** The counter of the last operation on a counter, set or map that it coordinated as an owner. */
+  /** The counter of the last CRDT operation that it coordinated as an owner. */
   lastOperationAsOwner: number;
 }
 
-/** A full comparison with another owner, which has reached the key `passed`. */
+/** Anti-entropy that compares all keys with another owner. It has reached `lastKey`. */
 export interface FullComparison {
   /** The other owner's clock when the comparison began. */
   readonly startClock: DotSet;
   lastKey: ObjectKey | undefined;
 }
 
-/** A fetch from another owner that is in progress. */
 export interface Pull {
   readonly peer: NodeId;
   readonly begunMs: number;
@@ -78,11 +75,12 @@ export interface Pull {
 }
 
 /**
- * This node's copy of one partition: what is stored, and all that the node knows about it. Each change is one synchronous step: read, decide, store.
- * Everything else is in memory, and is rebuilt after a start, or after a copy was dropped.
+ * This node's replica of one partition: what is stored, and all that the node knows about it. Each change is one
+ * synchronous step: read, decide, store. Everything else is in memory, and is rebuilt after a start, or after a replica
+ * was dropped.
  *
- * Each write touches another copy. So sets that are mostly empty do not exist until they are needed: with many partitions, each would cost another
- * cache miss.
+ * Each write touches another replica. So sets that are mostly empty do not exist until they are needed: with many
+ * partitions, each would cost another cache miss.
  */
 export class PartitionReplica {
   readonly content: ContentHash;
@@ -91,11 +89,10 @@ export class PartitionReplica {
   /** Whether every stored record has been read since the start. */
   scan: 'due' | 'begun' | 'done' = 'due';
   pull: Pull | undefined;
-  /** Whether a repair of the contents is in progress. */
   isInRepair = false;
   /** Keys that have changed since the repair began to compare them. It must not touch them. */
   changedKeys: Set<ObjectKey> | undefined;
-  /** The last key that was removed, if the copy is being dropped. */
+  /** The last key that was removed, if the replica is being dropped. */
   droppedThrough: ObjectKey | undefined;
   private readonly peers = new Map<NodeId, PeerReplica>();
   private comparison: FullComparison | undefined;
@@ -103,9 +100,8 @@ export class PartitionReplica {
   private unstripped: Set<ObjectKey> | undefined;
   /** Until then contexts do not shrink: see {@link PartitionReplica.pinContexts}. */
   private pinnedUntilMs = Number.NEGATIVE_INFINITY;
-  /** How many contexts have shrunk so far. */
   private shrunkContexts = 0;
-  /** Keys with siblings that lose if the settings are still as this node knows them ({@link PartitionReplicaDeps.settingsKnownUntil}). */
+  /** Keys with siblings that lose under LWW, but are newer than {@link PartitionReplicaDeps.settingsKnownUntil}. */
   private undecided: Set<ObjectKey> | undefined;
 
   constructor(
@@ -127,7 +123,6 @@ export class PartitionReplica {
     return this.scan === 'done' && this.damaged.size === 0;
   }
 
-  /** How many keys are stored with a context. */
   get unstrippedCount(): number {
     return this.unstripped?.size ?? 0;
   }
@@ -145,7 +140,7 @@ export class PartitionReplica {
     return this.peers;
   }
 
-  /** Forgets nodes that no longer have a copy, and content mismatches with those that no longer own it. */
+  /** Forgets nodes that no longer have a replica, and content mismatches with those that no longer own it. */
   forgetFormerPeers(view: MembershipView, self: NodeId): void {
     const { partition } = this;
     for (const [id, peer] of this.peers) {
@@ -154,24 +149,24 @@ export class PartitionReplica {
     }
   }
 
-  /** The counter of the last dot that this process has given here as `actor`. As a fallback it may have given dots that the clock lacks. */
+  /** The last counter that this process has issued as `actor`. The clock may lack those issued as a fallback. */
   lastOwnCounter(actor: Actor): number {
     const inClock = lastCounter(this.causalClock, actor);
     const { lastAsFallback } = this.ownDots;
     return lastAsFallback?.actor === actor ? Math.max(inClock, lastAsFallback.counter) : inClock;
   }
 
-  /** The container as it is stored. Errors: storage-failed. */
+  /** Errors: storage-failed. */
   container(key: ObjectKey): Container {
     return this.trackingDamage(key, () => this.deps.containers.read(this.partition, key));
   }
 
-  /** The stored record. Errors: storage-failed. */
+  /** Errors: storage-failed. */
   bytesOf(key: ObjectKey): Uint8Array | undefined {
     return this.trackingDamage(key, () => this.deps.store.read(this.partition, key));
   }
 
-  /** Drops siblings that lose to a later one. Their dots must be in the clock, or be added to it in the same change. */
+  /** Drops siblings that lose under LWW or to a higher ballot. Their dots must be in the clock after this change. */
   reduced(key: ObjectKey, container: Container): Container {
     if (container.siblings.length < 2) return container;
     const { lwwUntil, settingsKnownUntil } = this.deps;
@@ -180,11 +175,11 @@ export class PartitionReplica {
   }
 
   /**
-   * Must be called before a piece is sent to another owner that compares all keys with this copy. In the end it adopts the clock of the first piece
-   * (rule C2). That may have a delete, but not yet a write which the delete covers: only the key's context names that. So contexts do not shrink
-   * until all pieces are sent, even if the clock catches up with them.
+   * Call it before each chunk of a full comparison is sent. In the end the peer adopts the clock of the first chunk
+   * (rule C2). That may have a delete, but not yet a write which the delete covers: only the key's context names that.
+   * So contexts do not shrink until all chunks are sent, even if the clock catches up with them.
    *
-   * Returns how many have shrunk so far. If that changes between two pieces, the comparison must start over.
+   * Returns how many have shrunk so far. If that changes between two chunks, the comparison must start over.
    */
   pinContexts(): number {
     this.pinnedUntilMs = this.deps.clock.monotonicMs() + CONTEXT_PIN_MS;
@@ -216,8 +211,9 @@ export class PartitionReplica {
   }
 
   /**
-   * Merges another replica's container and dots into `mine`, which is the stored one. Returns what must be durable before the acknowledgement, even
-   * if nothing has changed. Errors: disk-full, unless `room` is `unlimited`; nothing was stored.
+   * Merges another replica's container and dots into `mine`, which is the stored one. Returns what must be durable
+   * before the acknowledgement, even if nothing has changed. Errors: disk-full, unless `claim` is `unlimited`; nothing
+   * was stored.
    */
   merge(
     key: ObjectKey,
@@ -239,12 +235,13 @@ export class PartitionReplica {
   }
 
   /**
-   * Merges a key from an exchange of clocks: the other owner's stored container, its clock at that time, and those dots of the clock that
-   * are the key's. Errors: disk-full, storage-failed; nothing was stored.
+   * Merges a key from a sync: the other owner's stored container, its clock at that time, and those dots of the clock
+   * that are the key's. Errors: disk-full, storage-failed; nothing was stored.
    *
-   * A full comparison names no dots. Then a new sibling comes with the whole clock of its owner. The writes that it has replaced may be unknown here
-   * or still in flight, and if the comparison is interrupted, nothing else would reveal that they are gone: with its dot in this clock, the sibling
-   * is not sent again. The same holds for the older writes that a remembered delete still guards against, when it goes.
+   * A full comparison names no dots. Then a new sibling comes with the whole clock of its owner. The writes that it has
+   * replaced may be unknown here or still in flight, and if the comparison is interrupted, nothing else would reveal
+   * that they are gone: with its dot in this clock, the sibling is not sent again. The same holds for the older writes
+   * that a tombstone still guards against, when it goes.
    */
   mergeSynced(key: ObjectKey, theirs: Container, theirClock: DotSet, dots: readonly Dot[]): Sequence {
     const mine = this.container(key);
@@ -266,7 +263,6 @@ export class PartitionReplica {
     return missing.length === 0 ? 0 : this.deps.store.applyClock(this.partition, missing);
   }
 
-  /** Begins a full comparison, and ends the one before (rule C2). */
   beginComparison(startClock: DotSet): FullComparison {
     this.content.noteClock(startClock);
     this.comparison = { startClock, lastKey: undefined };
@@ -282,7 +278,7 @@ export class PartitionReplica {
     if (this.comparison === comparison) this.comparison = undefined;
   }
 
-  /** Strips up to `limit` keys again, because the clock has grown, and others the next time. Returns how many it has checked. */
+  /** Strips the contexts of up to `limit` keys, round-robin, after the clock has grown. Returns how many it checked. */
   strip(limit: number): number {
     if (this.areContextsPinned) return 0;
     const { causalClock } = this;
@@ -290,7 +286,7 @@ export class PartitionReplica {
     let left = checked;
     for (const key of this.unstripped ?? []) {
       if (left-- === 0) break;
-      // The key leaves the set or moves to its end: one that cannot be stripped yet, or not be read, must not block the others.
+      // The key leaves the set or moves to its end, so that it cannot block the others.
       this.unstripped?.delete(key);
       const stored = this.container(key);
       const stripped = strip(stored, causalClock);
@@ -300,7 +296,7 @@ export class PartitionReplica {
     return checked;
   }
 
-  /** Must be called for every stored key, in order, while the partition is counted. `object` is undefined if it is damaged. Errors: storage-failed. */
+  /** Call it for each key of a scan, in order. `object` is undefined if it is damaged. Errors: storage-failed. */
   onScanned(key: ObjectKey, object: Uint8Array | undefined): void {
     const stored = this.trackingDamage(key, () => decodeStored(this.partition, object));
     this.noteContext(key, stored);
@@ -315,7 +311,7 @@ export class PartitionReplica {
     return this.content.at(this.causalClock);
   }
 
-  /** Restores the siblings that this copy has lost ({@link repairSiblings}). False if there are none. */
+  /** Restores the siblings that this replica has lost ({@link repairSiblings}). False if there are none. */
   repairSiblings(key: ObjectKey, theirs: Container, shared: DotSet): boolean {
     const mine = this.container(key);
     const both = repairSiblings(mine, theirs, shared);
@@ -326,7 +322,6 @@ export class PartitionReplica {
     return !isSame;
   }
 
-  /** Drops siblings that have ended: see {@link withoutExpired}. */
   dropExpired(
     key: ObjectKey,
     nowMs: number,
@@ -342,7 +337,7 @@ export class PartitionReplica {
     return { isChanged, blockedSinceMs };
   }
 
-  /** Removes a key of a copy that is dropped. */
+  /** Removes a key while the replica is being dropped. */
   discard(key: ObjectKey): void {
     let before = EMPTY_CONTAINER;
     try {
@@ -355,8 +350,8 @@ export class PartitionReplica {
   }
 
   /**
-   * Replaces an unreadable record by all that the other nodes have of the key. It is interpreted by this replica's clock: a write that the clock has
-   * and that no node has counts as overwritten or deleted.
+   * Replaces an unreadable record by all that the other nodes have of the key. It is interpreted by this replica's
+   * clock: a write that the clock has and that no node has counts as overwritten or deleted.
    */
   restore(key: ObjectKey, theirs: Container): void {
     const { causalClock } = this;
@@ -370,7 +365,7 @@ export class PartitionReplica {
     return salvageContainer(this.deps.store, this.partition, key);
   }
 
-  /** Whether the record has become readable: the disk may have failed only temporarily. The clock may have lost dots meanwhile, and gets them back. */
+  /** Retries a damaged record, since a disk error may be transient. Restores dots that the clock has lost meanwhile. */
   canReadAgain(key: ObjectKey): boolean {
     try {
       const stored = this.container(key);
@@ -396,18 +391,17 @@ export class PartitionReplica {
     return after;
   }
 
-  /** The key is no longer damaged. After the last one, all are counted again: the hash lacks what could not be read. */
+  /** After the last repair, the partition is scanned again: the hash lacks what could not be read. */
   markRepaired(key: ObjectKey): void {
     if (this.damaged.markRepaired(key) && this.damaged.size === 0) this.scan = 'due';
   }
 
-  /** Detects a write of this very process above its own counter: it was lost here while the process ran, and its dot would be given again (H1). */
+  /** A dot of this process above its own counter means that it has lost a write, and would reuse the dot (H1). */
   private checkOwnDot({ actor, counter }: Dot): void {
     if (actor !== this.deps.ownActor() || counter <= this.lastOwnCounter(actor)) return;
     this.deps.onOwnWriteLost(this.partition);
   }
 
-  /** Runs `read`. If the key turns out to be damaged, notes that. */
   private trackingDamage<T>(key: ObjectKey, read: () => T): T {
     try {
       return read();
@@ -417,7 +411,7 @@ export class PartitionReplica {
     }
   }
 
-  /** Drops siblings that lose, once the settings are known for certain. False if they are not, or the record cannot be read. */
+  /** Drops losing siblings once the settings are certain. False if they are not, or the record is unreadable. */
   private resolveUndecided(key: ObjectKey): boolean {
     try {
       const stored = this.container(key);

@@ -1,10 +1,10 @@
 /**
- * The Paxos messages of a coordinator to the owners of a key, in a linearizable bucket.
+ * The Paxos messages from a proposer to the owners of a linearizable key. Prepare is sent as `METHOD.promise`.
  *
- *     promise  a ballot, or none to be told only; and the ballot of the version that the coordinator names
- *              -> the promise before, and the owner's version, unless that is the same or an earlier one; or the ballot that is in the way
- *     accept   a version -> nothing, or the ballot that is in the way
- *     floor    a stamp, for a partition -> the owner's causal clock, since it refuses all ballots up to the stamp
+ *     prepare  a ballot, or none to only read; and the baseline: the ballot of the version that the proposer has
+ *              -> the prior promise, and the accepted version if it is later than the baseline; or a nack
+ *     accept   a version -> nothing, or a nack (the higher ballot)
+ *     floor    a timestamp, for a partition -> the owner's causal clock, once it rejects all ballots up to it
  */
 import { type ByteReader, type ByteWriter, DecodeError } from '../core/bytes.ts';
 import { readDot, writeDot } from '../core/causality/dot.ts';
@@ -19,7 +19,7 @@ import { type KeyAddress, readAddress, writeAddress } from '../protocol.ts';
 export interface PrepareRequest extends KeyAddress {
   /** {@link NO_BALLOT}: only return the state. */
   readonly ballot: Ballot;
-  /** The ballot of the version that the coordinator names, see `acceptor.ts`. */
+  /** The ballot of the version that the proposer has. The reply omits a version that is no later. */
   readonly baseline: Ballot;
 }
 
@@ -27,14 +27,13 @@ export interface AcceptRequest extends KeyAddress {
   readonly version: Sibling;
 }
 
-/** The arguments are the parts of a {@link PrepareRequest}. */
 export function writePrepareRequest(out: ByteWriter, address: KeyAddress, ballot: Ballot, baseline: Ballot): void {
   writeAddress(out, address);
   writeBallot(out, ballot);
   writeBallot(out, baseline);
 }
 
-/** One literal: a spread takes longer than all the rest. */
+/** Avoids a spread, which would take longer than the decoding. */
 export function readPrepareRequest(source: ByteReader): PrepareRequest {
   const { epoch, partition, key } = readAddress(source);
   const request = { epoch, partition, key, ballot: readBallot(source), baseline: readBallot(source) };
@@ -60,7 +59,7 @@ export function writePromiseReply(out: ByteWriter, { promised, accepted }: Promi
   } else writeBallot(out.u8(comparison === 'same' ? SAME : EARLIER), promised);
 }
 
-/** `named`: the version of which the request told the ballot. Errors: DecodeError. */
+/** `baseline`: the version whose ballot was in the request. Errors: DecodeError. */
 export function readPromiseReply(source: ByteReader, baseline: Sibling | undefined): PromiseReply | Ballot {
   const kind = source.u8();
   const ballot = readBallot(source);
@@ -70,7 +69,6 @@ export function readPromiseReply(source: ByteReader, baseline: Sibling | undefin
   return { promised: ballot, accepted: { dot: readDot(source), version: Uint8Array.from(source.rest()) } };
 }
 
-/** The arguments are the parts of an {@link AcceptRequest}. */
 export function writeAcceptRequest(out: ByteWriter, address: KeyAddress, { dot, version }: Sibling): void {
   writeAddress(out, address);
   writeDot(out, dot);
@@ -83,7 +81,7 @@ export function readAcceptRequest(source: ByteReader): AcceptRequest {
   return { epoch, partition, key, version: { dot: readDot(source), version: source.rest() } };
 }
 
-/** The answer to an accepted version is empty. */
+/** Returns the nack. An empty reply means accepted. */
 export function readAcceptReply(source: ByteReader): Ballot | undefined {
   if (source.remaining === 0) return undefined;
   source.u8();

@@ -14,18 +14,18 @@ import {
 import type { MetaChange, Sequence, Store } from '../ports.ts';
 import type { HybridClock } from './hybrid-clock.ts';
 
-/** `promise/PARTITION/OBJECT-KEY`: the ballot that this node has promised, until it accepts a version of it or of a later one. */
+/** `promise/PARTITION/OBJECT-KEY`: the promised ballot, until a version of this or a higher one is accepted. */
 const PROMISE = 'promise/';
-/** `ballots/PARTITION`: two stamps, see {@link BallotFloor}. */
+/** `ballots/PARTITION`: two timestamps, see {@link BallotFloor}. */
 const FLOORS = 'ballots/';
 /** Exists while promises may have been given that have no record. */
 const DIRTY_MARKER = 'promised';
 
 /** Stands for promises and versions that this node has forgotten. */
 interface BallotFloor {
-  /** No ballot up to this stamp gets a promise or a vote. */
+  /** No ballot up to this timestamp is promised or accepted. */
   readonly floor: Timestamp;
-  /** Promises up to this stamp may have been lost with the data. */
+  /** Promises up to this timestamp may have been lost with the data. */
   readonly inDoubtUntil: Timestamp;
 }
 
@@ -37,21 +37,21 @@ interface OpenPromise {
 }
 
 /**
- * The Paxos promises that this node has given for keys in linearizable buckets. They do not expire: a write whose ballot was promised may be in
- * flight for as long as a message can take.
+ * The Paxos promises that this node has given for keys in linearizable buckets. They do not expire: a write whose
+ * ballot was promised may be in flight for as long as a message can take.
  *
- * They are kept in memory, so that a promise needs no flush of its own. None has a later stamp than this node's reserved ones, which are on disk. After a
- * crash, all partitions are in doubt up to there, as one is that has lost its data (L7).
+ * They are kept in memory, so that a promise needs no flush. None exceeds the HLC's reservation, which is on disk.
+ * After a crash or a loss of data, a partition is *in doubt*: it acts as if it had promised that bound (L7).
  */
 export class PromiseStore {
   private readonly open = new Map<string, OpenPromise>();
   private readonly floors = new Map<Partition, BallotFloor>();
-  /** Up to here promises may have been forgotten, in a crash or with a damaged record, until {@link PromiseStore.onRestart} knows of which partitions. */
+  /** Promises up to here may be lost, by a crash or damage. {@link PromiseStore.onRestart} moves it to the floors. */
   private lostUntil = NO_TIMESTAMP;
-  /** Of the record {@link DIRTY_MARKER}, until that is on disk. Undefined if this process has not needed it. */
+  /** The sequence of {@link DIRTY_MARKER}; 0 once it is on disk. Undefined if this process has not written it. */
   private dirtyMarker: Sequence | undefined;
 
-  /** `hlc` must be as it was opened. */
+  /** `hlc` must not have advanced since it was loaded. */
   constructor(
     private readonly store: Pick<Store, 'visitMeta' | 'applyMeta' | 'meta' | 'durable'>,
     private readonly hlc: HybridClock,
@@ -72,14 +72,13 @@ export class PromiseStore {
     });
   }
 
-  /** The number of remembered promises. */
   get size(): number {
     return this.open.size;
   }
 
   of(partition: Partition, key: ObjectKey): Ballot {
     const inDoubtUntil = Math.max(this.floorRecordOf(partition).inDoubtUntil, this.lostUntil) as Timestamp;
-    // Nearly always there is none: a promise ends with the version that follows.
+    // Usually there is none: the accept that follows a promise removes it.
     const promised = (this.open.size === 0 ? undefined : this.open.get(recordOf(partition, key)))?.ballot ?? NO_BALLOT;
     return inDoubtUntil === NO_TIMESTAMP ? promised : maxBallot(promised, ballotAt(inDoubtUntil));
   }
@@ -88,7 +87,7 @@ export class PromiseStore {
     return Math.max(this.floorRecordOf(partition).floor, this.lostUntil) as Timestamp;
   }
 
-  /** The returned sequence must be durable before the promise is answered. */
+  /** The returned sequence must be durable before the promise is sent. */
   add(partition: Partition, key: ObjectKey, ballot: Ballot): Sequence {
     invariant(ballot.timestamp <= this.hlc.last, 'a promise is no later than the clock of its node');
     const record = recordOf(partition, key);
@@ -110,7 +109,7 @@ export class PromiseStore {
     return this.dirtyMarker;
   }
 
-  /** Call it with the partitions that this node owns, as soon as it knows them. For others, it has promised nothing that still counts. */
+  /** Call it as soon as the owned partitions are known. Promises for other partitions no longer count. */
   onRestart(owned: readonly Partition[]): void {
     if (this.lostUntil === NO_TIMESTAMP) return;
     for (const partition of owned) {
@@ -150,7 +149,7 @@ export class PromiseStore {
     return found.map(([record]) => parse(record));
   }
 
-  /** Drops a promise that is of no use any more, since this node has no vote on the key. */
+  /** Drops a promise once this node is no longer an acceptor of the key. */
   discard(partition: Partition, key: ObjectKey): void {
     this.remove(recordOf(partition, key));
   }
@@ -172,14 +171,14 @@ export class PromiseStore {
     this.persist(partition, { floor, inDoubtUntil: floor });
   }
 
-  /** The partitions that were lost and fetched again, with the stamp up to which promises may have been forgotten. */
+  /** Each with the timestamp up to which promises may have been forgotten. */
   partitionsInDoubt(): readonly (readonly [partition: Partition, doubt: Timestamp])[] {
     return [...this.floors].flatMap(([partition, { inDoubtUntil }]) =>
       inDoubtUntil === NO_TIMESTAMP ? [] : [[partition, inDoubtUntil]],
     );
   }
 
-  /** Call it once no ballot up to this doubt can have an effect. */
+  /** Call it once no ballot up to `inDoubtUntil` can have an effect. */
   resolveDoubt(partition: Partition, inDoubtUntil: Timestamp): void {
     const floors = this.floorRecordOf(partition);
     if (floors.inDoubtUntil === inDoubtUntil) this.persist(partition, { ...floors, inDoubtUntil: NO_TIMESTAMP });

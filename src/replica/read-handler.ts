@@ -16,10 +16,10 @@ export interface ReadHandlerDeps {
   readonly digestBytes?: number | undefined;
 }
 
-/** Containers up to this size are always sent in full, without a digest read: asking again for missing versions would cost more. */
+/** Containers up to this size are sent in full even to a digest read: a second request would cost more. */
 const DIGEST_BYTES = 1024;
 
-/** Answers another node's read with this replica's clock and stored container, once both are durable (rule C7). */
+/** Serves another node's read with this replica's clock and stored container, once both are durable (rule C7). */
 export function readHandler(deps: ReadHandlerDeps): RequestHandler {
   const { replicas, store, clock, admit, permissions, digestBytes = DIGEST_BYTES } = deps;
   const out = new ByteWriter();

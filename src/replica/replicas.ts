@@ -31,7 +31,7 @@ import { Ownership } from './ownership.ts';
 import { PartitionReplica, type PartitionReplicaDeps } from './partition-replica.ts';
 import { StoredContainers } from './stored-containers.ts';
 
-/** One key of this replica. It may be shown once `sequence` is durable (rule C7); 0 means that it already is. */
+/** One key of this replica. It may be returned once `sequence` is durable (rule C7); 0 means that it already is. */
 export interface ReadSnapshot {
   readonly causalClock: DotSet;
   /** The stripped container, encoded; undefined if there is none. */
@@ -44,15 +44,15 @@ export interface ReadSnapshot {
 /** A client's write, stored at its coordinator. It may be acknowledged once `sequence` is durable. */
 export interface LocalWrite extends Pick<CoordinatedWrite, 'covered'> {
   readonly dot: Dot;
-  /** The dots that the client's context gains: of a write with several siblings, those of all that belong to the value. */
+  /** The dots that the client's context gains: for a CRDT operation, those of all entries that belong to the value. */
   readonly dots: readonly Dot[];
-  /** The states of sums that the client knows now. */
+  /** The states of CRDT counter sums that the client knows now. */
   readonly sums: readonly SumState[];
   /** The container that this node holds now. */
   readonly filled: Container;
-  /** All that the other owners need if they have applied every earlier write to the key. Undefined: they need the container. */
+  /** Enough for owners that have applied every earlier write to the key. Undefined: they need the container. */
   readonly delta: Container | undefined;
-  /** Set if the other nodes are to name what the write has yet to replace. */
+  /** Set if the other nodes must report what the write has yet to replace (rule C13). */
   readonly blind: BlindWrite | undefined;
   readonly sequence: Sequence;
 }
@@ -81,10 +81,10 @@ export interface ReplicasDeps
   readonly dotLogMax?: number | undefined;
 }
 
-/** A node that lacks more writes than this was unreachable. Their keys are not looked up: during a full comparison there may be thousands. */
+/** Above this many missing writes, their keys are not looked up: a full comparison may leave thousands. */
 const DOTS_LOOKED_UP_MAX = 1000;
 
-/** Serves requests about keys from this node's copies of partitions. Each change is one synchronous step. */
+/** Serves requests about keys from this node's replicas of partitions. Each change is one synchronous step. */
 export class Replicas {
   readonly ownership: Ownership;
   readonly capacity: CapacityGuard;
@@ -103,7 +103,7 @@ export class Replicas {
     this.partitionDeps = { ...deps, containers, expiryIndex, capacity, damaged, dotLogs: new DotLogs(deps.dotLogMax) };
   }
 
-  /** This node's copy of the partition, whether it owns it or not. Get it again after each `await`: the copy may have been dropped. */
+  /** Exists whether or not this node owns the partition. Get it again after each `await`: it may have been dropped. */
   of(partition: Partition): PartitionReplica {
     return this.byPartition.get(partition) ?? this.recreate(partition);
   }
@@ -123,8 +123,8 @@ export class Replicas {
   }
 
   /**
-   * Coordinates a client's write. A retry of an applied one only gets its result.
-   * Errors: sibling-limit, wrong-type, value-too-large, idempotency-mismatch, disk-full, storage-failed (the record is damaged); nothing was stored.
+   * Coordinates a client's write. A retry of an applied one only gets its result. Errors: sibling-limit, wrong-type,
+   * value-too-large, idempotency-mismatch, disk-full, storage-failed (the record is damaged); nothing was stored.
    */
   coordinate(write: LocalRequest, actor: Actor): LocalWrite {
     const { partition, key, context } = write;
@@ -132,7 +132,7 @@ export class Replicas {
     const replica = this.of(partition);
     const { causalClock } = replica;
     const before = replica.container(key);
-    // No client was shown the others, so the client's context need not have them.
+    // No client has seen the losing siblings, so its context need not cover them.
     const current = replica.reduced(key, before);
     const firstDots = versions.dotsOfFirstAttempt(write, current);
     if (firstDots?.[0] !== undefined) {
@@ -154,7 +154,7 @@ export class Replicas {
     return { dot, dots: newWrite.visibleDots, sums: newWrite.sums, filled, delta, blind, covered, sequence };
   }
 
-  /** Whether the write would add data to this node's copy of the key. Stores nothing. Errors: as `coordinate`. */
+  /** Whether the write would add data to this node's replica of the key. Stores nothing. Errors: as `coordinate`. */
   wouldGrow(write: LocalRequest, actor: Actor): boolean {
     const { versions } = this.deps;
     const { partition, key } = write;
@@ -168,9 +168,10 @@ export class Replicas {
   }
 
   /**
-   * Merges what another replica sent. The returned sequence must be durable before this is acknowledged, even if nothing changed. `tell` is called
-   * with the key's older writes that a blind write has yet to replace, if this owner knows any (rule C13). Errors: disk-full, storage-failed (the
-   * record is damaged), MissingVersions; nothing was stored.
+   * Merges what another replica sent. The returned sequence must be durable before this is acknowledged, even if
+   * nothing changed. `reportMissed` gets the key's older writes that a blind write has yet to replace, if this owner
+   * knows any (rule C13). Errors: disk-full, storage-failed (the record is damaged), MissingVersions; nothing was
+   * stored.
    */
   merge(request: ReplicateRequest, reportMissed?: (missed: MissedWrites) => void): Sequence {
     const { partition, key, dots, blind, writeBack } = request;
@@ -184,10 +185,7 @@ export class Replicas {
     return sequence;
   }
 
-  /**
-   * Merges what other nodes have of a key. What follows in the same step deletes all or some of it, so it needs no space. Errors: conflict,
-   * storage-failed; nothing was stored.
-   */
+  /** Needs no space, since a delete follows in the same step. Errors: conflict, storage-failed; nothing was stored. */
   mergeBeforeDelete(address: KeyAddress, theirs: Container): void {
     this.ownership.check(address);
     const replica = this.of(address.partition);
@@ -203,15 +201,11 @@ export class Replicas {
     return false;
   }
 
-  /** The siblings that readers are shown. */
   visible(key: ObjectKey, siblings: Container['siblings']): Container['siblings'] {
     return visible(siblings, this.deps.lwwUntil(key), this.deps.nowMs());
   }
 
-  /**
-   * The first step of dropping a copy: removes its clock, and what was known of the copy. Without the clock, the remaining objects say nothing about
-   * other copies.
-   */
+  /** The first step of dropping a replica: removes its clock, so that the remaining objects imply no deletes. */
   beginDrop(partition: Partition): void {
     const replica = this.of(partition);
     const actor = this.deps.ownActor();
@@ -221,7 +215,6 @@ export class Replicas {
     this.recreate(partition);
   }
 
-  /** The number of keys that are stored with a context, in all partitions. */
   get unstrippedCount(): number {
     let count = 0;
     for (const replica of this.all()) count += replica.unstrippedCount;
@@ -236,10 +229,7 @@ export class Replicas {
     }
   }
 
-  /**
-   * Call it before all other methods. Restores the dot logs of the last process: from the records that it stored when it was stopped, and from the
-   * write-ahead log.
-   */
+  /** Call it first. Restores the last process's dot logs, from their records and the write-ahead log. */
   start(): void {
     const { dotLogs } = this.partitionDeps;
     const logged = this.deps.store.takeLogged();
@@ -250,7 +240,7 @@ export class Replicas {
     if (dotLogs.size !== size) this.persistDotLogs();
   }
 
-  /** Stores the dot logs for the next process. Call it last. */
+  /** Call it last, when the node stops. */
   persistDotLogs(): void {
     storeDotLogs(this.deps.store, [...this.all()]);
   }
@@ -273,8 +263,9 @@ const nextDot = (replica: PartitionReplica, actor: Actor): Dot => ({
 });
 
 /**
- * Returns the older writes to the key that this owner knows and a blind write has yet to replace. Must be called before the write is merged.
- * `stored` is the key's container here, `latestTimestamp` the latest stamp that this node knows.
+ * Returns the older writes to the key that this owner knows and a blind write has yet to replace. Must be called before
+ * the write is merged. `stored` is the key's container here, `latestTimestamp` the latest timestamp that this node
+ * knows.
  */
 function missedWrites(
   { key, dots: [dot], blind, container }: ReplicateRequest,
@@ -294,9 +285,10 @@ function missedWrites(
 }
 
 /**
- * Returns the writes that may be to this key, have no value here any more, and are not in the coordinator's `context`: another node may still have
- * the value. If the coordinator lacks too many writes to look up their keys, these are all writes without a value here. Covering more is harmless,
- * and they take a few runs. Floors are omitted: they stand for writes that all owners have.
+ * Returns the writes that may be to this key, have no value here any more, and are not in the coordinator's `context`:
+ * another node may still have the value. If the coordinator lacks too many writes to look up their keys, these are all
+ * writes without a value here. Covering more is harmless, and they take a few runs. Floors are omitted: they stand for
+ * writes that all owners have.
  */
 function replacedWrites(
   key: ObjectKey,

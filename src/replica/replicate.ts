@@ -29,9 +29,9 @@ export interface IngestDeps {
 }
 
 /**
- * Accepts a write from its coordinator, a read repair or a hint. Resolves when it is durable; undefined if it already is. Calls `tell` before that if
- * a blind write has yet to replace something, or may have to.
- * Errors: conflict, not-ready, overloaded, disk-full, storage-failed, MissingVersions; nothing was stored.
+ * Accepts a write from its coordinator, a read repair or a hint. Resolves when it is durable; undefined if it already
+ * is. Calls `reportMissed` first if a blind write may have more to replace. Errors: conflict, not-ready, overloaded,
+ * disk-full, storage-failed, MissingVersions; nothing was stored.
  */
 export type IngestWrite = (
   write: ReplicateRequest,
@@ -50,7 +50,7 @@ export function writeIngester({ replicas, store, admit, permissions }: IngestDep
       hasAllData ? reportMissed : (missed) => reportMissed?.({ ...missed, isComplete: false }),
     );
     if (sequence === 0) return undefined;
-    // The sender deletes a delivered hint after this, so the write must be on disk, whatever the durability setting (H17).
+    // The sender then deletes its hint, so the write must be on disk, whatever the durability setting (H17).
     return store.durable(
       sequence,
       write.isHintDelivery === true ? 'flush' : replicas.ownership.durability(write.epoch),
@@ -58,13 +58,12 @@ export function writeIngester({ replicas, store, admit, permissions }: IngestDep
   };
 }
 
-/** Serves `METHOD.replicate`. */
 export function replicateHandler(ingest: IngestWrite, store: Pick<Store, 'causalClock'>): RequestHandler {
   return (body, request) => {
     try {
       const write = readReplicateRequest(body);
       let reply = ACK;
-      // Encodes the answer now: what this node holds may have changed once all of it is durable.
+      // Encodes the reply now: what this node holds may have changed once all of it is durable.
       const reportMissed = (missed: MissedWrites): void => {
         reply = ackWithMissed(missed);
       };
@@ -78,7 +77,7 @@ export function replicateHandler(ingest: IngestWrite, store: Pick<Store, 'causal
   };
 }
 
-/** Names the writes that this owner lacks. The coordinator knows whether one of them is to the same key. */
+/** Names the writes that this owner lacks. The coordinator knows whether one is to the same key. */
 function lackingReply(theirClock: DotSet, causalClock: DotSet): Uint8Array {
   const dots = subtract(theirClock, causalClock);
   return dots.length === 0 ? ACK : lackingWritesReply(dots);
@@ -90,14 +89,14 @@ export interface ReplicateDeps {
   readonly ingest: IngestWrite;
 }
 
-/** `failure` says in human-readable form why the owner has not stored the write durably; undefined if it has. */
+/** `failure`: why the owner has not stored the write durably, as text; undefined if it has. */
 export type ReplicateCallback = (failure: string | undefined) => void;
 
 const message = new ByteWriter();
 
 /**
- * Sends a hint, or the result of a read (read repair), to one of the key's owners. A client's write is sent by `WriteOperation` instead. Calls `done`
- * once, which may be before this returns if the owner is this node.
+ * Sends a hint, or the result of a read (read repair), to one of the key's owners. A client's write is sent by
+ * `WriteOperation` instead. Calls `done` once, which may be before this returns if the owner is this node.
  */
 export function replicate(
   { self, calls, ingest }: ReplicateDeps,

@@ -18,10 +18,11 @@ const CACHE_BYTES_MAX = 64 * 1024 ** 2;
 const SIBLING_BYTES = 500;
 
 /**
- * Reads and writes the containers of a store. An LRU cache keeps those of large sets and maps in decoded form: otherwise each operation would decode
- * and encode all members.
+ * Reads and writes the containers of a store. An LRU cache keeps those of large sets and maps in decoded form:
+ * otherwise each operation would decode and encode all members.
  *
- * A container is cached with its bytes, and used only if these are what is stored. So it cannot be stale, whoever has changed the store.
+ * A container is cached with its bytes, and used only if these are what is stored. So it cannot be stale, whoever has
+ * changed the store.
  */
 export class StoredContainers {
   /** The most recently used one is the last. */
@@ -46,7 +47,7 @@ export class StoredContainers {
     return container;
   }
 
-  /** Replaces `before` by `after`, and adds `dots` to the clock. Siblings that stay must be the same objects in both. */
+  /** Also adds `dots` to the clock. Siblings that stay must be the same objects in `before` and `after`. */
   replace(partition: Partition, key: ObjectKey, before: Container, after: Container, dots: readonly Dot[]): Sequence {
     const known = before.siblings.length < LONG_LIST ? undefined : this.cache.get(key);
     if (known?.container !== before || after.siblings.length < LONG_LIST)
@@ -106,7 +107,7 @@ class EncodedContainer {
     return (bytes.buffer === buffer && bytes.byteOffset === byteOffset) || bufferOf(bytes).equals(this.bytes);
   }
 
-  /** Writes the next container. Siblings that stay must be the same objects in both. Returns where each sibling ends. */
+  /** Returns where each sibling ends. Siblings that stay must be the same objects in both containers. */
   write(out: ByteWriter, next: Container): Uint32Array {
     const [before, after] = [this.container.siblings, next.siblings];
     const ends = new Uint32Array(after.length);

@@ -1,9 +1,9 @@
 /**
  * Anti-entropy between two owners, as pure functions: what one of them merges of a key that the other holds.
  *
- * Owners exchange clocks. Then one asks for the writes that it lacks ({@link fillForKey}) or, if the other has forgotten their keys, compares
- * all keys of the partition ({@link withoutReplaced}). If the clocks are equal and the siblings are not, a copy is damaged, and {@link repairSiblings}
- * repairs it.
+ * Owners swap clocks. Then one requests the writes that it lacks ({@link fillForKey}) or, if the other has forgotten
+ * their keys, compares all keys of the partition ({@link withoutReplaced}). If the clocks are equal and the siblings
+ * are not, a replica is damaged, and {@link repairSiblings} repairs it.
  *
  * Source: Goncalves et al., "DottedDB: Anti-Entropy without Merkle Trees, Deletes without Tombstones" (SRDS 2017), 4.3.
  */
@@ -15,11 +15,12 @@ import { inOrder, type Sibling } from './sibling-list.ts';
 const dotOf = ({ dot }: Sibling): Dot => dot;
 
 /**
- * The other owner's container of a key, filled with only those dots of its clock that concern the key: `dots`, which it says are the key's,
- * and the siblings of both sides. The whole clock would have to be stored with each key until our own clock has caught up with it.
+ * The other owner's container of a key, filled with only those dots of its clock that concern the key: `dots`, which it
+ * says are the key's, and the siblings of both sides. The whole clock would have to be stored with each key until our
+ * own clock has caught up with it.
  *
- * Law: merge every key that has a dot which their clock has and ours lacks. What is stored here then is what a merge of the whole filled
- * containers, and then of the clocks, would leave.
+ * Law: merge every key that has a dot which their clock has and ours lacks. What is stored here then is what a merge of
+ * the whole filled containers, and then of the clocks, would leave.
  */
 export function fillForKey(theirs: Container, theirClock: DotSet, mine: Container, dots: readonly Dot[]): Container {
   const shared = mine.siblings.map(dotOf).filter((dot) => hasDot(theirClock, dot));
@@ -27,8 +28,9 @@ export function fillForKey(theirs: Container, theirClock: DotSet, mine: Containe
 }
 
 /**
- * Drops late copies from a container that arrives during a full comparison, for a key that the comparison has passed (rule C2). Our clock adopts
- * `startClock` when the comparison ends. So a write that `startClock` has, and that is not here, was overwritten or deleted.
+ * Drops late writes from a container that arrives during a full comparison, for a key that the comparison has passed
+ * (rule C2). Our clock adopts `startClock` when the comparison ends. So a write that `startClock` has, and that is not
+ * here, was overwritten or deleted.
  */
 export function withoutReplaced(arriving: Container, mine: Container, startClock: DotSet): Container {
   const isLate = ({ dot }: Sibling): boolean => hasDot(startClock, dot) && !hasSibling(mine, dot);
@@ -38,18 +40,18 @@ export function withoutReplaced(arriving: Container, mine: Container, startClock
 }
 
 /**
- * Repairs damage: adds the siblings that our copy of a key has lost (rule C10). `shared` is the clock that both owners had when the comparison began;
- * later writes are left to ordinary exchanges.
+ * Repairs damage: adds the siblings that our replica of a key has lost (rule C10). `shared` is the clock that both
+ * owners had when the comparison began; later writes are left to normal syncs.
  *
- * If two owners have equal clocks and different siblings, one of the copies is damaged, and nobody can say which. A merge would take the missing
- * sibling for overwritten and delete the healthy copy as well. So each owner adds what it lacks. At worst an overwritten or deleted value comes back,
- * and the next write with its context removes it.
+ * If two owners have equal clocks and different siblings, one of the replicas is damaged, and nobody can say which. A
+ * merge would take the missing sibling for overwritten and delete the healthy copy as well. So each owner adds what it
+ * lacks. At worst an overwritten or deleted value comes back, and the next write with its context removes it.
  *
- * Laws, with `a ⊕ b` the siblings of `mend(a, b, shared)`:
+ * Laws, with `a ⊕ b` the siblings of `repairSiblings(a, b, shared)`:
  * 1. If `shared` has all dots, `⊕` is associative, commutative and idempotent.
  * 2. `a ⊕ b` has every dot of `a`, those of `b` that `shared` has, and no others.
  * 3. If a dot has two versions, both sides keep the one whose bytes are greater.
- * 4. `mend(a, b, shared)` is `a` itself if it changes nothing. It never changes the context.
+ * 4. `repairSiblings(a, b, shared)` is `a` itself if it changes nothing. It never changes the context.
  */
 export function repairSiblings(mine: Container, theirs: Container, shared: DotSet): Container {
   const kept = mine.siblings.map((sibling) => greaterVersion(sibling, versionOf(theirs, sibling.dot)));

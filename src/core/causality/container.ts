@@ -1,20 +1,22 @@
 /**
  * The dotted causal container of one key, and how a replica changes it.
  *
- * A container has siblings, the values that no later write has replaced, and a context, the dots of all writes whose effect it shows. A *filled*
- * container's context includes the clock of its replica. A *stripped* one omits the dots of that clock, which is stored once for the whole partition;
- * so at rest the stored context is empty.
+ * A container has siblings, the values that no later write has replaced, and a context, the dots of all writes whose
+ * effect it shows. A *filled* container's context includes the clock of its replica. A *stripped* one omits the dots of
+ * that clock, which is stored once for the whole partition; so at rest the stored context is empty.
  *
- * Absence is information. A filled container that has a dot in its context but no such sibling says that the value was overwritten or deleted. So a
- * read error must never become an empty container, and a context must never be merged into a clock: the context also has dots of other keys, whose
- * values this replica may not have seen (invariant 3).
+ * Absence is information. A filled container that has a dot in its context but no such sibling says that the value was
+ * overwritten or deleted. So a read error must never become an empty container, and a context must never be merged into
+ * a clock: the context also has dots of other keys, whose values this replica may not have seen (invariant 3).
  *
  * Laws, with `⊔` = {@link merge}, on filled containers of one key:
- * 1. `⊔` is associative, commutative and idempotent. Every message that brings another replica's container is merged by it (H5).
+ * 1. `⊔` is associative, commutative and idempotent. Every message that brings another replica's container is merged by
+ *    it (H5).
  * 2. A sibling of `a ⊔ b` is a sibling of both, or of one whose dot the other's context lacks.
  * 3. The context has the dots of all siblings; `strip(fill(stored, clock), clock) = stored` for a stripped `stored`.
- * 4. A client's write adds one sibling, or none if it deletes. It removes exactly the siblings that its context has (H2); a blind write, one
- *    without a context, removes all. The new context has the dots of the old one, those of the client's, the new dot, and no others.
+ * 4. A client's write adds one sibling, or none if it deletes. It removes exactly the siblings that its context has
+ *    (H2); a blind write, one without a context, removes all. The new context has the dots of the old one, those of the
+ *    client's, the new dot, and no others.
  *
  * Sources: Goncalves et al., "DottedDB: Anti-Entropy without Merkle Trees, Deletes without Tombstones" (SRDS 2017), 4;
  * "Concise Server-Wide Causality Management for Eventually Consistent Data Stores" (DAIS 2015), 4.
@@ -49,10 +51,7 @@ export function fill({ siblings, context }: Container, causalClock: DotSet): Con
   return { siblings, context: union(context, causalClock) };
 }
 
-/**
- * Removes the clock's dots from the context, unless the clock has so many gaps that the remainder would take more space. During a full comparison it
- * has thousands.
- */
+/** Removes the clock's dots from the context, unless the clock has so many gaps that this would enlarge it. */
 export function strip({ siblings, context }: Container, causalClock: DotSet): Container {
   const rest = subtract(context, causalClock);
   const isScattered = runCount(rest) > runCount(context) + EXTRA_RUNS_MAX;
@@ -67,7 +66,6 @@ export function merge(a: Container, b: Container): Container {
   return { siblings: replaced(a.siblings, removed, added), context: union(a.context, b.context) };
 }
 
-/** The actor's next dot: one above its highest counter in the clock. */
 export function nextDot(causalClock: DotSet, actor: Actor): Dot {
   return { actor, counter: lastCounter(causalClock, actor) + 1 };
 }
@@ -75,8 +73,8 @@ export function nextDot(causalClock: DotSet, actor: Actor): Dot {
 export interface CoordinatedWrite {
   readonly stored: Container;
   /**
-   * The dots that the write replaces: the client's context or, for a blind write, those of the siblings here. Together with the write's own dot they
-   * are the client's new context.
+   * The dots that the write replaces: the client's context or, for a blind write, those of the siblings here. Together
+   * with the write's own dot they are the client's new context.
    */
   readonly covered: DotSet;
 }
@@ -130,7 +128,6 @@ export function mergeRemote(
   return isSame && added.length === 0 ? undefined : { stored: merged, added };
 }
 
-/** The total size of the versions. */
 export function versionBytes(siblings: readonly Sibling[]): number {
   let bytes = 0;
   for (const { version } of siblings) bytes += version.length;
@@ -159,7 +156,6 @@ export function hasSibling(container: Pick<Container, 'siblings'>, dot: Dot): bo
   return versionOf(container, dot) !== undefined;
 }
 
-/** The version of the sibling with this dot. */
 export function versionOf({ siblings }: Pick<Container, 'siblings'>, dot: Dot): Uint8Array | undefined {
   const sibling = siblings[lowerBound(siblings, dot)];
   return sibling !== undefined && sameDot(sibling.dot, dot) ? sibling.version : undefined;
@@ -186,7 +182,7 @@ export function readContainer(source: ByteReader): Container {
   const context = readDotSet(source);
   const count = source.varint();
   if (count > source.remaining) throw new DecodeError('more siblings than bytes');
-  // Nearly all containers have one sibling. An array literal takes room for exactly that one; `push` would reserve 17.
+  // Nearly all containers have one sibling. An array literal allocates one slot; `push` would reserve 17.
   const siblings = count === 0 ? [] : [readSibling(source)];
   for (let i = 1; i < count; i++) siblings.push(readSibling(source, siblings[i - 1]));
   return { siblings, context };

@@ -1,22 +1,24 @@
 /**
  * A set of dots: a version vector that can have gaps. Clocks, contexts and the clients' tokens are such sets.
  *
- * Representation: one entry for each actor, ascending, with the {@link Runs} of its counters; no entry is empty. A replica that missed a
- * stretch of writes pays for one run, not for each write that follows.
+ * Representation: one entry for each actor, ascending, with the {@link Runs} of its counters; no entry is empty. A
+ * replica that missed a stretch of writes pays for one run, not for each write that follows.
  *
- * A *floor* stands for every dot of every actor of one member up to a grant. It replaces the entries of ended actors once all replicas agree on them
- * (rule C9). It is the entry of the actor (member, that grant) with all counters, and the first entry of its member.
+ * A *floor* stands for every dot of every actor of one member up to an incarnation. It replaces the entries of previous
+ * incarnations once all replicas agree on them (rule C9). It is the entry of the actor (member, that incarnation) with
+ * all counters, and the first entry of its member.
  *
  * Why not a plain version vector (`actor -> highest counter`): it would claim the writes in the gaps (rule C5).
  *
  * Laws, with `∪` = {@link union}, `\` = {@link subtract}, `⊆` = {@link isSubset}:
  * 1. `∪` is associative, commutative, idempotent, with {@link EMPTY_DOTS} as its neutral element.
- * 2. `d ∈ a ∪ b  ⇔  d ∈ a or d ∈ b`;  `a ⊆ b  ⇔  a \ b = ∅`;  `d ∈ a \ b  ⇔  d ∈ a and d ∉ b`. One exception: a floor of `a` that is not
- *    in `b` stays whole, because what would be left of it cannot be enumerated.
+ * 2. `d ∈ a ∪ b  ⇔  d ∈ a or d ∈ b`; `a ⊆ b  ⇔  a \ b = ∅`; `d ∈ a \ b  ⇔  d ∈ a and d ∉ b`. One exception: a floor of
+ *    `a` that is not in `b` stays whole, because what would be left of it cannot be enumerated.
  * 3. Equal sets are structurally equal, and encode to equal bytes.
  * 4. `(a \ b) ∪ b = a ∪ b`, and `(a \ b) \ b = a \ b`.
  *
- * Source: Goncalves et al., "Concise Server-Wide Causality Management for Eventually Consistent Data Stores" (DAIS 2015), 3.
+ * Source: Goncalves et al., "Concise Server-Wide Causality Management for Eventually Consistent Data Stores" (DAIS
+ * 2015), 3.
  */
 import type { ByteReader, ByteWriter } from '../bytes.ts';
 import { DecodeError } from '../bytes.ts';
@@ -66,18 +68,18 @@ export function lastCounter(set: DotSet, actor: Actor): number {
   return runsOf(set, actor)?.at(-1) ?? 0;
 }
 
-/** The last counter of the unbroken run of the actor's dots that begins at this dot. 0 if the set lacks the dot itself. */
+/** The last counter of the unbroken run that begins at this dot. 0 if the set lacks the dot. */
 export function contiguousUpTo(set: DotSet, { actor, counter }: Dot): number {
   const runs = runsOf(set, actor);
   return runs === undefined ? 0 : runEnd(runs, counter);
 }
 
-/** Every dot of every actor of the member with this grant or a lower one. */
+/** All dots of the member up to this incarnation. */
 export function floorOf(member: MemberNumber, incarnation: LogIndex): DotSet {
   return [{ actor: actorOf(member, incarnation), runs: ALL_COUNTERS }];
 }
 
-/** The grant of the member's floor; 0 if it has none. */
+/** 0 if the member has no floor. */
 export function floorIncarnation(set: DotSet, member: MemberNumber): number {
   const entry = set.find(({ actor, runs }) => isAll(runs) && actorMember(actor) === member);
   return entry === undefined ? 0 : actorIncarnation(entry.actor);
@@ -91,7 +93,7 @@ export function hasFloor(set: DotSet): boolean {
   return set.some(({ runs }) => isAll(runs));
 }
 
-/** The set's dots of the member's actors with this grant or a lower one. A floor stays whole, even if it is higher. */
+/** The set's dots of the member up to this incarnation. A floor stays whole, even if it is higher. */
 export function restrictedTo(set: DotSet, member: MemberNumber, incarnation: LogIndex): DotSet {
   return set.filter(
     ({ actor, runs }) => actorMember(actor) === member && (isAll(runs) || actorIncarnation(actor) <= incarnation),
@@ -179,7 +181,7 @@ export function subtract(a: DotSet, b: DotSet): DotSet {
   return isUnchanged ? a : rest;
 }
 
-/** Removes dots. A floor that covers one of them is removed as a whole: a context that covers too little is always safe. */
+/** Removes dots, and any floor that covers one of them: a context that covers too little is always safe. */
 export function without(set: DotSet, dots: DotSet): DotSet {
   const isCoveringFloor = ({ actor: of, runs }: ActorDots): boolean =>
     isAll(runs) && dots.some(({ actor }) => actor <= of && sameMember(actor, of));
@@ -214,7 +216,7 @@ export function dotCount(set: DotSet): number {
   return count;
 }
 
-/** Enumerates the dots in order. The set must have no floors, and should be small: a clock may have millions of dots. */
+/** In order. The set must have no floors, and should be small: a clock may have millions of dots. */
 export function* dotsIn(set: DotSet): Generator<Dot> {
   for (const { actor, runs } of set) {
     invariant(!isAll(runs), 'the dots below a floor cannot be enumerated');

@@ -4,10 +4,10 @@ import type { LogIndex, MemberNumber } from '../ids.ts';
 import { invariant } from '../invariant.ts';
 
 /**
- * One start of one member, as the author of writes: `member * 2^32 + grant`.
+ * One incarnation of one member, as the author of writes: `member * 2^32 + incarnation`.
  *
- * The grant is the Raft log index of the command that let this start write. So no two starts share an actor, and of two actors of a member
- * the larger is the newer. Limits: member 1..2^20-1, grant 1..2^32-1.
+ * The incarnation is the Raft log index of the command that let this start write. So no two incarnations share an
+ * actor, and of two actors of a member the larger is the newer. Limits: member 1..2^20-1, incarnation 1..2^32-1.
  */
 export type Actor = number & { readonly __actor: unique symbol };
 
@@ -40,11 +40,10 @@ export const actorIncarnation = (actor: Actor): LogIndex => (actor % INCARNATION
 /** The lower bound of the member's actors, above those of all members before it. */
 export const firstActor = (actor: Actor): Actor => (Math.floor(actor / INCARNATIONS) * INCARNATIONS) as Actor;
 
-/** Whether both are starts of one member. */
 export const sameMember = (a: Actor, b: Actor): boolean =>
   Math.floor(a / INCARNATIONS) === Math.floor(b / INCARNATIONS);
 
-/** Orders dots by actor, then by counter. Siblings and dot sets have this order, so that equal ones have equal bytes. */
+/** By actor, then counter: the order of siblings and dot sets, so that equal ones have equal bytes. */
 export function compareDots(a: Dot, b: Dot): number {
   return a.actor - b.actor || a.counter - b.counter;
 }
@@ -53,14 +52,14 @@ export function sameDot(a: Dot, b: Dot): boolean {
   return a.actor === b.actor && a.counter === b.counter;
 }
 
-/** The text that clients see: `member.grant.counter`. */
+/** The text that clients see: `member.incarnation.counter`. */
 export function formatDot(dot: Dot): string {
   return `${actorMember(dot.actor)}.${actorIncarnation(dot.actor)}.${dot.counter}`;
 }
 
 const DOT_TEXT = /^([1-9]\d{0,6})\.([1-9]\d{0,9})\.([1-9]\d{0,15})$/;
 
-/** Parses what {@link formatDot} returns. Undefined if the text is malformed. */
+/** Undefined if the text is malformed. */
 export function parseDot(text: string): Dot | undefined {
   const parts = DOT_TEXT.exec(text);
   if (parts === null) return undefined;

@@ -5,7 +5,7 @@ import type { Dot } from './dot.ts';
 import { type DotSet, dotSetOf, dotsIn, EMPTY_DOTS, hasDot, isSubset, union } from './dot-set.ts';
 import { addVersions, omittedDot } from './partial-container.ts';
 
-/** Writes that an answer's context covers but its siblings do not show, and that other replicas may lack. */
+/** Writes that a reply's context covers but its siblings do not show, and that other replicas may lack. */
 export interface HiddenWrites {
   /** Recent deletions that the replica remembers. Usually empty. */
   readonly deletions: DotSet;
@@ -22,24 +22,27 @@ interface ReplicaReply<N> {
 }
 
 /**
- * Merges the filled containers of several replicas into the result of one read, and finds the replicas that need read repair. `N` names a replica.
+ * Merges the filled containers of several replicas into the result of one read, and finds the replicas that need read
+ * repair. `N` names a replica.
  *
- * Laws, with `m` = {@link MergedReplies.container}, `D` = {@link MergedReplies.keyDots}, for answers of one key:
- * 1. `m` is the merge of all answers.
- * 2. An answer is *behind* iff its siblings differ from those of `m`, or its context lacks a dot of `D` or `K`. `D` are dots known to be writes
- *    to this key: those of siblings on which the answers differ, and reported deletions. `K` are the dots of hints.
+ * Laws, with `m` = {@link MergedReplies.container}, `D` = {@link MergedReplies.keyDots}, for replies of one key:
+ * 1. `m` is the merge of all replies.
+ * 2. A reply is *behind* iff its siblings differ from those of `m`, or its context lacks a dot of `D` or `K`. `D` are
+ *    dots known to be writes to this key: those of siblings on which the replies differ, and reported deletions. `K`
+ *    are the dots of hints.
  * 3. Once `m` is merged into the replicas that are behind, none is.
- * 4. A sibling of `m` has a version that some answer contained. If none did, {@link MergedReplies.holderOfOmitted} is a replica with that sibling.
- *    After that replica's full answer, the version is known or the sibling is gone.
+ * 4. A sibling of `m` has a version that some reply contained. If none did, {@link MergedReplies.holderOfOmitted} is a
+ *    replica with that sibling. After that replica's full reply, the version is known or the sibling is gone.
  *
- * Why not compare whole contexts: a filled context has the dots of every key of the partition. Two replicas differ in it while a write to any key is
- * in flight, so every read would start a needless repair.
+ * Why not compare whole contexts: a filled context has the dots of every key of the partition. Two replicas differ in
+ * it while a write to any key is in flight, so every read would start a needless repair.
  *
- * Why report deletions: if one replica has seen a delete and the next has never seen the value, both show nothing. A third one that still has the
- * value would show it again (H11). `K` is reported for the same reason.
+ * Why report deletions: if one replica has seen a delete and the next has never seen the value, both show nothing. A
+ * third one that still has the value would show it again (H11). `K` is reported for the same reason.
  *
- * The dots of `D` may be named to a replica that merges `m`, because `m` shows their siblings or covers them (invariant 3). Those of `K` are not
- * named, since there may be thousands. `m` covers them, so they reach the key's context now and the clock with the hint.
+ * The dots of `D` may be named to a replica that merges `m`, because `m` shows their siblings or covers them (invariant
+ * 3). Those of `K` are not named, since there may be thousands. `m` covers them, so they reach the key's context now
+ * and the clock with the hint.
  */
 export class MergedReplies<N> {
   private replies: readonly ReplicaReply<N>[] = [];
@@ -56,12 +59,12 @@ export class MergedReplies<N> {
     return this.dots;
   }
 
-  /** The replicas' containers, as far as they are known, in the order of the answers. */
+  /** In the order of the replies. */
   get all(): readonly Readonly<ReplicaReply<N>>[] {
     return this.replies;
   }
 
-  /** Each replica answers once, possibly with a digest. Equal answers, the usual case, allocate nothing new. */
+  /** Each replica replies once, possibly with a digest. Equal replies, the usual case, allocate nothing new. */
   add(by: N, container: Container, { deletions, hinted } = NO_HIDDEN_WRITES): void {
     this.merged = this.replies.length === 0 ? container : this.mergedWith(container);
     this.replies = appended(this.replies, { by, container });
@@ -69,31 +72,30 @@ export class MergedReplies<N> {
     if (hinted.length > 0) this.hinted = union(this.hinted, hinted);
   }
 
-  /** The replicas that are behind, in the order of their answers. */
+  /** The replicas that are behind, in the order of their replies. */
   stale(): readonly N[] {
     if (this.dots.length + this.hinted.length === 0) return NOBODY;
     return this.replies.filter(({ container }) => this.isStale(container)).map(({ by }) => by);
   }
 
-  /** A replica, not among `except`, that has a version which is missing here. */
   holderOfOmitted(except: readonly N[] = NOBODY): N | undefined {
     const unknown = omittedDot(this.merged);
     if (unknown === undefined) return undefined;
     return this.replies.find(({ by, container }) => !except.includes(by) && hasSibling(container, unknown))?.by;
   }
 
-  /** Whether {@link container} may be shown and sent on: every version in it is known. */
+  /** Whether {@link container} may be returned and sent on: every version in it is known. */
   get isComplete(): boolean {
     return omittedDot(this.merged) === undefined;
   }
 
-  /** Replaces the replica's digest by its full answer. */
+  /** Replaces the replica's digest by its full reply. */
   replace(by: N, container: Container): void {
     this.merged = this.mergedWith(container);
     this.replyOf(by).container = container;
   }
 
-  /** Notes that the replica was sent everything merged so far. */
+  /** The replica was sent everything merged so far. */
   markRepaired(to: N): void {
     const reply = this.replyOf(to);
     reply.container = merge(reply.container, this.merged);

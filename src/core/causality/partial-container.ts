@@ -1,22 +1,24 @@
 /**
  * Partial containers: messages between nodes omit versions that the receiver probably has.
  *
- * A partial container has the context and all dots of the whole one, and {@link NO_VERSION} in place of each omitted version.
+ * A partial container has the context and all dots of the whole one, and {@link NO_VERSION} in place of each omitted
+ * version.
  *
  * | message                              | omits                                  |
  * |--------------------------------------|----------------------------------------|
- * | a piece of a full comparison         | versions that the asking owner has seen |
- * | a digest, as the answer to a read    | all versions                           |
+ * | a chunk of a full comparison         | versions that the receiver has seen    |
+ * | a digest, as the reply to a read     | all versions                           |
  *
  * Law, with `t` a container, `p` made of it by {@link omitVersions}, and `m` the receiver's, filled with its clock:
- * `m ⊔ restoreVersions(p) = m ⊔ t`, or {@link MissingVersions} names the versions that must be sent. It holds whichever versions are omitted, so a
- * sender may go by an outdated clock of the receiver.
+ * `m ⊔ restoreVersions(p) = m ⊔ t`, or {@link MissingVersions} names the versions that must be sent. It holds whichever
+ * versions are omitted, so a sender may go by an outdated clock of the receiver.
  *
- * The law relies on a dot naming one value, for ever. A repair of damage cannot rely on that, and must ask for all versions (rule C10).
+ * The law relies on a dot naming one value, for ever. A repair of damage cannot rely on that, and must request all
+ * versions (rule C10).
  *
- * An operation on a counter, set or map sends less: a container with its new siblings and, as context, their dots and those that it has replaced.
- * That is enough for an owner that has applied all of the replaced writes ({@link checkReplaced}). Otherwise it might lack the second of three
- * increments, and keep the first, which is in the third as well.
+ * A CRDT operation sends a delta: a container with its new siblings and, as context, their dots and those that it has
+ * replaced. That is enough for an owner that has applied all of the replaced writes ({@link checkReplaced}). Otherwise
+ * it might lack the second of three increments, and keep the first, which is in the third as well.
  */
 import { type Container, fill, versionOf } from './container.ts';
 import type { Dot } from './dot.ts';
@@ -33,7 +35,6 @@ export function omittedDot({ siblings }: Container): Dot | undefined {
   return siblings.find((sibling) => !hasVersion(sibling))?.dot;
 }
 
-/** Omits the versions of the siblings with these dots. */
 export function omitVersions({ siblings, context }: Container, isOmitted: (dot: Dot) => boolean): Container {
   return {
     siblings: siblings.map((sibling) => (isOmitted(sibling.dot) ? { dot: sibling.dot, version: NO_VERSION } : sibling)),
@@ -41,7 +42,6 @@ export function omitVersions({ siblings, context }: Container, isOmitted: (dot: 
   };
 }
 
-/** Fills in the versions that `source` has. */
 export function addVersions(partial: Container, source: Pick<Container, 'siblings'>): Container {
   if (partial.siblings.every(hasVersion)) return partial;
   const siblings = partial.siblings.map((sibling) =>
@@ -60,8 +60,9 @@ export class MissingVersions extends Error {
 }
 
 /**
- * Completes a partial container with the receiver's own versions, and drops siblings that are gone there. Errors: MissingVersions. Merged without
- * those, the container would remove what they have replaced, and fewer owners than before might have an acknowledged write.
+ * Completes a partial container with the receiver's own versions, and drops siblings that are gone there. Errors:
+ * MissingVersions. Merged without those, the container would remove what they have replaced, and fewer owners than
+ * before might have an acknowledged write.
  */
 export function restoreVersions(partial: Container, mine: Container, causalClock: DotSet): Container {
   if (partial.siblings.every(hasVersion)) return partial;
@@ -72,9 +73,9 @@ export function restoreVersions(partial: Container, mine: Container, causalClock
   return { siblings: siblings.filter(hasVersion), context };
 }
 
-/** Checks that the change of an operation can be merged alone. `dots` are its own. Errors: MissingVersions, if it cannot. */
+/** Checks that a CRDT operation's delta can be merged alone. `dots` are its own. Errors: MissingVersions. */
 export function checkReplaced({ siblings, context }: Container, dots: readonly Dot[], causalClock: DotSet): void {
-  // It also brings receipts and removals, whose dots the client is not told.
+  // It also brings receipts and removals, whose dots the client does not get.
   const brought = [...dots, ...siblings.map(({ dot }) => dot)];
   const unseen = subtract(context, addDots(causalClock, brought));
   if (unseen.length > 0) throw new MissingVersions(unseen);

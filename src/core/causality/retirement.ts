@@ -1,19 +1,22 @@
 /**
- * Garbage collection of clocks: the retirement of ended actors (rule C9), as pure functions.
+ * Garbage collection of clocks: the retirement of previous incarnations (rule C9), as pure functions.
  *
- * Each start of a node writes as a new actor, so clocks would grow with every restart. Once the owners of each partition agree on the dots
- * of a member's ended actors, the *entries*, these are folded into a floor: "every dot of these actors is in the clock". The floor claims more dots
- * than the entries: writes that were lost before anybody held them durably. For that to be true:
+ * Each incarnation of a node writes as a new actor, so clocks would grow with every restart. Once the owners of each
+ * partition agree on the dots of a member's previous incarnations, the *entries*, these are replaced by a floor: "every
+ * dot of these actors is in the clock". The floor claims more dots than the entries: writes that were lost before
+ * anybody held them durably. For that to be true:
  *
- * 1. All owners of a partition have told the same entries, from flushed clocks, after every member had begun to refuse other dots of these
- *    actors. That includes members that own nothing: a fallback could bring such a write to an owner that has told already.
+ * 1. All owners of a partition have reported the same entries, from flushed clocks, after every member had begun to
+ *    reject other dots of these actors. That includes members that own nothing: a fallback could bring such a write to
+ *    an owner that has reported already.
  * 2. No hint anywhere holds another dot of these actors, and no fallback accepts one any more.
- * 3. A replica folds only once its own clock has the entries.
- * 4. A folder that did not take part, such as an older copy, may have writes that are claimed as lost. It is not enough to drop them, because
- *    the clock has the dots of what they replaced. So the whole partition is dropped before it is compared or folded
- *    ({@link mayHaveStrays}).
+ * 3. A replica adopts the floor only once its own clock has the entries.
+ * 4. A folder that did not take part, such as an older copy, may have writes that are claimed as lost. It is not enough
+ *    to drop them, because the clock has the dots of what they replaced. So the whole partition is dropped before it is
+ *    compared or adopts a floor ({@link mayHaveStrays}).
  *
- * A context with floors may be sent to a replica that has not folded yet: no other writes of these actors exist, so it means the same there.
+ * A context with floors may be sent to a replica that has not adopted them yet: no other writes of these actors exist,
+ * so it means the same there.
  */
 import { type ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import { type LogIndex, logIndex, type MemberNumber, type Partition, partition as partitionOf } from '../ids.ts';
@@ -33,12 +36,11 @@ import {
   writeDotSet,
 } from './dot-set.ts';
 
-/** The dots of each partition that has any. */
 export type PartitionDots = ReadonlyMap<Partition, DotSet>;
 
 export interface Retirement {
   readonly member: MemberNumber;
-  /** Actors with this grant or a lower one have ended. */
+  /** The highest retired incarnation. */
   readonly floor: LogIndex;
   /** All dots of these actors that any owner has. */
   readonly entries: PartitionDots;
@@ -54,13 +56,14 @@ export function adoptableFloors(causalClock: DotSet, partition: Partition, retir
   return floors;
 }
 
-/** The number of ended actors that keep entries of their own, per member and partition. Late writes of older actors are not recognised as strays. */
+/** Retired actors that keep their own entries, per member and partition. Strays of older ones are not recognised. */
 export const ACTORS_KEPT = 4;
 
 /**
- * Joins a member's next retirement with the earlier one. The entries of the latest `actorsMax` actors are kept, because a message may be
- * later than both retirements. Older ones are replaced by a floor, but by no higher one than the owners have told: a replica must have all
- * that is kept before it folds, and no clock has a higher floor until then.
+ * Joins a member's next retirement with the earlier one. The entries of the latest `actorsMax` actors are kept, because
+ * a message may be later than both retirements. Older ones are replaced by a floor, but by no higher one than the
+ * owners have reported: a replica must have all that is kept before it adopts the floor, and no clock has a higher
+ * floor until then.
  */
 export function mergeRetirements(
   earlier: Retirement | undefined,
@@ -81,15 +84,15 @@ export function mergeRetirements(
   return { member, floor, entries };
 }
 
-/** Whether the dot belongs to an ended actor and is not among the entries: no owner had this write when they agreed. */
+/** Whether the dot is a retired actor's but not among the entries: no owner had this write when they agreed. */
 export function isStray({ member, floor, entries }: Retirement, partition: Partition, dot: Dot): boolean {
   if (actorMember(dot.actor) !== member || actorIncarnation(dot.actor) > floor) return false;
   return !hasDot(entries.get(partition) ?? EMPTY_DOTS, dot);
 }
 
 /**
- * Whether a folder with these dots, which did not take part in the retirements, may have a write that they claim as lost. A floor among the
- * entries does not count: it says nothing about a single dot.
+ * Whether a folder with these dots, which did not take part in the retirements, may have a write that they claim as
+ * lost. A floor among the entries does not count: it says nothing about a single dot.
  */
 export function mayHaveStrays(dots: DotSet, partition: Partition, retirements: Iterable<Retirement>): boolean {
   for (const { member, floor, entries } of retirements) {
@@ -108,7 +111,6 @@ export function isValidRetirement({ member, floor, entries }: Retirement, partit
   return true;
 }
 
-/** The dots of ended actors that one member has. */
 export interface RetiringDots {
   /** In its flushed clocks. */
   readonly inClocks: PartitionDots;
@@ -119,7 +121,7 @@ export type Agreement =
   | { readonly kind: 'agreed'; readonly entries: PartitionDots }
   | { readonly kind: 'differs' | 'hinted'; readonly partition: Partition };
 
-/** Compares the dots of all members, each of which must have answered. `ownership` has the owners of each partition. */
+/** Compares the dots of all members, each of which must have replied. `ownership` has the owners of each partition. */
 export function agreementOf(
   replies: ReadonlyMap<MemberNumber, RetiringDots>,
   ownership: readonly (readonly MemberNumber[])[],
@@ -144,16 +146,12 @@ export function equalPartitionDots(a: PartitionDots, b: PartitionDots): boolean 
   return a.size === b.size && [...a].every(([partition, dots]) => equalDotSets(dots, b.get(partition) ?? EMPTY_DOTS));
 }
 
-/** {@link restrictedTo} for each partition. */
 export function restrictedEntries(entries: PartitionDots, member: MemberNumber, floor: LogIndex): PartitionDots {
   const restricted = [...entries].map(([partition, dots]) => [partition, restrictedTo(dots, member, floor)] as const);
   return new Map(restricted.filter(([, dots]) => dots.length > 0));
 }
 
-/**
- * Limits a retirement to `bytesMax`: if its entries are larger, fewer actors are retired, the oldest. Undefined if the entries of a single one are
- * too large.
- */
+/** Retires only the oldest actors whose entries fit in `bytesMax`. Undefined if not even one does. */
 export function withinBytes(retirement: Retirement, bytesMax: number): Retirement | undefined {
   const { member, entries } = retirement;
   const out = new ByteWriter();

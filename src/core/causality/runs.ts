@@ -1,8 +1,10 @@
 /**
- * An interval set of counters from 1 up, as pairs `[first, last, first, last, ...]`: both ends included, ascending, with a gap between two runs.
- * Equal sets have one representation, and its size grows with the gaps, not with the counters.
+ * An interval set of counters from 1 up, as pairs `[first, last, first, last, ...]`: both ends included, ascending,
+ * with a gap between two runs. Equal sets have one representation, and its size grows with the gaps, not with the
+ * counters.
  *
- * {@link ALL_COUNTERS} is the only set whose first run starts at 0. Subtracting from it leaves it whole: the rest could not be written down.
+ * {@link ALL_COUNTERS} is the only set whose first run starts at 0. Subtracting from it leaves it whole: the rest could
+ * not be written down.
  */
 import { type ByteReader, type ByteWriter, DecodeError } from '../bytes.ts';
 
@@ -30,10 +32,7 @@ export function addCounter(runs: Runs, counter: number): Runs {
   return longer;
 }
 
-/**
- * A clock that catches up has thousands of runs, and gets counters anywhere among them. Copying 8,000 runs in one piece takes 21 us;
- * {@link unionRuns} would take 285.
- */
+/** A clock that catches up has thousands of runs. Copying 8,000 takes 21 us; {@link unionRuns} would take 285. */
 function insertCounter(runs: Runs, counter: number): Runs {
   const at = boundAt(runs, counter);
   if (at % 2 === 1 || runs[at] === counter) return runs;
@@ -95,8 +94,9 @@ export function includesRuns(outer: Runs, inner: Runs): boolean {
 }
 
 /**
- * Wire and disk form, delta-encoded: `runs * 2 + based, distances...`. Each bound is written as its distance from the one before. `based` says that
- * the first run starts at 1, which is then omitted: a replica that has seen every write pays for one number. {@link ALL_COUNTERS} is a single 0.
+ * Wire and disk form, delta-encoded: `runs * 2 + based, distances...`. Each bound is written as its distance from the
+ * one before. `based` says that the first run starts at 1, which is then omitted: a replica that has seen every write
+ * pays for one number. {@link ALL_COUNTERS} is a single 0.
  */
 export function writeRuns(out: ByteWriter, runs: Runs): void {
   if (isAll(runs)) {
@@ -120,7 +120,7 @@ export function readRuns(source: ByteReader): Runs {
   const based = header % 2 === 1;
   const bounds = based ? header - 1 : header;
   if (bounds === 0 || bounds - 1 > source.remaining) throw new DecodeError('runs longer than their message');
-  // Each run starts at least two above the one before, or they would be one; a first run that starts at 1 must be written as based.
+  // Runs are at least two apart, and a first run that starts at 1 must be written as based.
   let first = based ? 1 : readBound(source, 0, 2);
   let last = readBound(source, first, 0);
   const runs = [first, last];
@@ -140,7 +140,7 @@ function readBound(source: ByteReader, previous: number, distanceMin: number): n
   return bound;
 }
 
-/** Binary search for the first bound that is not below `counter`. The counter is in a run if that index is odd or the bound is the counter itself. */
+/** The first bound not below `counter`. The counter is in a run if the index is odd or the bound equals it. */
 function boundAt(runs: Runs, counter: number): number {
   let low = 0;
   let high = runs.length;

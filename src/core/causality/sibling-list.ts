@@ -1,8 +1,9 @@
 /**
  * Immutable lists of siblings, ascending by dot.
  *
- * A set or map has a sibling for each member, maybe tens of thousands, and most of its writes change one. So a long list is copied from the one
- * before it ({@link replaced}), without a look at the siblings that stay. Indexes of the old list are handed on ({@link onListReplaced}).
+ * A set or map has a sibling for each member, maybe tens of thousands, and most of its writes change one. So a long
+ * list is copied from the one before it ({@link replaced}), without visiting the siblings that stay. Indexes of the old
+ * list are handed on ({@link onListReplaced}).
  */
 import { compareDots, type Dot, firstActor } from './dot.ts';
 import { type DotSet, hasDot } from './dot-set.ts';
@@ -25,12 +26,12 @@ type ReplaceListener = (before: Siblings, after: Siblings, removed: Siblings, ad
 
 const listeners: ReplaceListener[] = [];
 
-/** Registers a callback for each long list that is made of another one. It can update the old list's index instead of building a new one. */
+/** Registers a callback for each long list that is derived from another, so that it can update the old list's index. */
 export function onListReplaced(listener: ReplaceListener): void {
   listeners.push(listener);
 }
 
-/** The list without `gone`, which are siblings of it, and with `added`. */
+/** The list without `removed`, which are siblings of it, and with `added`. */
 export function replaced(siblings: Siblings, removed: Siblings, added: Siblings): Siblings {
   if (removed.length + added.length === 0) return siblings;
   if (removed.length === siblings.length) return added.length >= LONG_LIST ? added.map(detached) : added;
@@ -44,7 +45,7 @@ export function replaced(siblings: Siblings, removed: Siblings, added: Siblings)
 /** Copies the version. It may be a view into a whole message, which a long-lived list would keep in memory. */
 const detached = ({ dot, version }: Sibling): Sibling => ({ dot, version: new Uint8Array(version) });
 
-/** The list without `gone`, and with `added`: both in its order. */
+/** `removed` and `added` must be in the list's order. */
 export function spliced(siblings: Siblings, removed: Siblings, added: Siblings): Siblings {
   if (removed.length + added.length === 0) return siblings;
   if (removed.length + added.length > FEW) {
@@ -57,7 +58,6 @@ export function spliced(siblings: Siblings, removed: Siblings, added: Siblings):
   return list;
 }
 
-/** The siblings whose dots are in the set. */
 export function siblingsIn(siblings: Siblings, dots: DotSet): Siblings {
   if (siblings.length < LONG_LIST) return siblings.filter(({ dot }) => hasDot(dots, dot));
   const found: Sibling[] = [];
@@ -106,7 +106,6 @@ export function difference(before: Siblings, after: Siblings): Difference {
 
 const NO_DIFFERENCE: Difference = { removed: NO_SIBLINGS, added: NO_SIBLINGS };
 
-/** The siblings that are not among `others`. */
 function siblingsExcept(siblings: Siblings, others: Siblings): Siblings {
   if (siblings.length === 0 || others.length === 0) return siblings;
   if (siblings.length === 1 && others.length === 1) return siblings[0] === others[0] ? NO_SIBLINGS : siblings;

@@ -2,16 +2,15 @@ import { type ByteReader, type ByteWriter, DecodeError } from '../bytes.ts';
 import { NO_STATES, readSumStates, type SumState, writeSumStates } from './crdt/sum-states.ts';
 import { type Receipt, readReceipts, writeReceipts } from './receipt.ts';
 
-/** What a client's context says beside dots. The owner that coordinates the client's next write may not know these facts yet. */
+/** What a client's context carries beside dots, since the coordinator of its next write may not know it yet. */
 export interface ContextFacts {
-  /** The receipts of earlier writes with an `Idempotency-Key`. */
   readonly receipts: readonly Receipt[];
   readonly sums: readonly SumState[];
 }
 
 export const NO_FACTS: ContextFacts = { receipts: [], sums: NO_STATES };
 
-/** The encoding of the receipts, which follow the sums. 1: without stamps. */
+/** The encoding of the receipts, which follow the sums. Legacy: 1 is without timestamps, see {@link readFacts}. */
 const NO_RECEIPTS = 0;
 const TIMESTAMPED_RECEIPTS = 2;
 
@@ -23,7 +22,7 @@ export function writeFacts(out: ByteWriter, { receipts, sums }: ContextFacts): v
 
 /** Errors: DecodeError. */
 export function readFacts(source: ByteReader): ContextFacts {
-  // Contexts of earlier releases may have receipts alone.
+  // Legacy: older contexts may have receipts alone, without timestamps. This can go once they need not be accepted.
   if (source.peekVarint() > 0) return { receipts: readReceipts(source, false), sums: NO_STATES };
   source.varint();
   const sums = readSumStates(source);

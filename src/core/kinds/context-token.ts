@@ -1,12 +1,13 @@
 /**
  * The `Causal-Context` token: a context, authenticated for one key of one cluster.
  *
- * `base64url( format, stamp, dot set, facts, 16 bytes of MAC )`, at most 4,096 characters. The stamp is not below that of any write that the
- * context covers (rule C11). The facts are receipts (H31) and states of sums (H32), if there are any: the next write may be coordinated by an
- * owner that has yet to get them, or has later ones. Tokens of release 0.1.0 have neither. The MAC is over all that comes before it, under the
- * cluster's secret, bound to bucket and key: a token of another key, or a damaged one, must not erase anything (H4). A context over the limit is
- * narrowed: receipts go first, then the oldest sums, exceptions that are not siblings', and whole actors and floors from the oldest grant up.
- * Covering less is always safe; it can only leave siblings, and sums that have grown.
+ * `base64url( format, timestamp, dot set, facts, 16 bytes of MAC )`, at most 4,096 characters. The timestamp is not
+ * below that of any write that the context covers (rule C11). The facts are receipts (H31) and states of sums (H32), if
+ * there are any: the next write may be coordinated by an owner that has yet to get them, or has later ones. Tokens of
+ * release 0.1.0 have neither. The MAC is over all that comes before it, under the cluster's secret, bound to bucket and
+ * key: a token of another key, or a damaged one, must not erase anything (H4). A context over the limit is narrowed:
+ * receipts go first, then the oldest sums, exceptions that are not siblings', and whole actors and floors from the
+ * oldest incarnation up. Covering less is always safe; it can only leave siblings, and sums that have grown.
  */
 import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
 import { type Actor, actorIncarnation } from '../causality/dot.ts';
@@ -29,23 +30,21 @@ export const TOKEN_CHARACTERS_MAX = 4096;
 export const TOKEN_MAC_BYTES = 16;
 
 const FORMAT = 2;
-/** The format of release 0.1.0, without a stamp. */
+/** Legacy: release 0.1.0, without a timestamp. It can go once tokens of that release need not be accepted. */
 const FORMAT_1 = 1;
 /** Four characters carry three bytes. */
 const BODY_BYTES_MAX = (TOKEN_CHARACTERS_MAX / 4) * 3 - TOKEN_MAC_BYTES;
 
-/** Each receipt takes some 70 characters of every answer, and an owner rarely lacks more of the key's latest writes. If it does, it reads them first. */
+/** Each takes some 70 characters of every response. An owner rarely lacks more writes, and then reads them first. */
 const RECEIPTS_MAX = 2;
-/** The stamp with the longest encoding. */
+/** The timestamp with the longest encoding. */
 const TIMESTAMP_MAX = Number.MAX_SAFE_INTEGER as Timestamp;
 
 type MaybeVersion = Pick<Sibling, 'dot'> & Partial<Sibling>;
 
 const scratch = new ByteWriter();
 
-/**
- * Creates the client's token. `siblings` are those that the context was read with: their dots are the last to be dropped if the token grows too long.
- */
+/** Creates the token. If it grows too long, the dots of `siblings`, which were read with it, are dropped last. */
 export function sealContext(
   key: ObjectKey,
   context: DotSet,
@@ -108,7 +107,6 @@ function decodeBody(body: Uint8Array): OpenedContext {
   return { context, timestamp, ...facts };
 }
 
-/** The latest sums that fit. */
 function fewerSums(context: DotSet, sums: readonly SumState[]): readonly SumState[] {
   const latest = sums.toSorted((a, b) => b.upTo - a.upTo);
   const some = (count: number) => latest.slice(0, count).sort((a, b) => a.actor - b.actor);
@@ -135,7 +133,6 @@ function narrow(context: DotSet, siblings: readonly Pick<Sibling, 'dot'>[]): Dot
   );
 }
 
-/** The set with the largest count that fits. */
 function longestThatFits(max: number, setOf: (count: number) => DotSet): DotSet {
   return setOf(mostThatFit(max, (count) => encodeBody(setOf(count), TIMESTAMP_MAX)));
 }

@@ -1,10 +1,10 @@
-/** Reads single fields of encoded versions. A busy node needs them of every version, and decoding a whole head takes 0.4 us. */
+/** Reads single fields of encoded versions: a busy node needs them of every version, and a whole head takes 0.4 us. */
 import { type Dot, dotOf } from '../causality/dot.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 
 /** The first byte of an encoded version. */
 export const FORMAT = 2;
-/** The format of release 0.1.0: its stamps are in ms, and it has no flags. */
+/** Legacy: release 0.1.0, with timestamps in ms and no flags. It can go once its data need not be opened. */
 export const FORMAT_1 = 1;
 
 export const EXPIRES = 1;
@@ -12,34 +12,33 @@ export const IS_TOMBSTONE = 2;
 export const HAS_RECEIPTS = 4;
 export const IS_CRDT_ENTRY = 8;
 export const IS_LINEARIZABLE = 16;
-/** The receipts have stamps. Those of earlier releases have none: before 0.4.0, and in versions that were agreed on before 0.5.0. */
+/** Legacy: unset before 0.4.0, and in linearizable versions before 0.5.0. See ./legacy-receipts.ts. */
 export const HAS_TIMESTAMPS = 32;
-/** The offset of the stamp. In a version that was agreed on, the stamp of its write comes next; if it expires, the time of that follows. */
+/** In a linearizable version, the write's timestamp comes next. Then follows the expiry time, if any. */
 const TIMESTAMP_AT = 2;
 /** Varint continuation bit. */
 const CONTINUED = 0x80;
 export const FLAGS_ALL = EXPIRES | IS_TOMBSTONE | HAS_RECEIPTS | IS_CRDT_ENTRY | IS_LINEARIZABLE | HAS_TIMESTAMPS;
 
-/** The type number of `receipts` among the parts. */
+/** The CRDT tag of a page of receipts. */
 export const RECEIPTS = 0;
 
-/** Whether the version is a value without expiry or receipts, as most are. If it is the key's only sibling, there is nothing to decide about it. */
+/** Whether the version is a value without expiry or receipts, as most are. Alone in its key, it needs no decision. */
 export function isPlain(version: Uint8Array): boolean {
   return version[0] === FORMAT_1 || version[1] === 0;
 }
 
-/** Whether the version is a value of its own that does not end. If it is alone in its key, it is shown, and every owner has it. */
+/** Whether the version is a plain value that never expires. As the only sibling, it is visible at every owner. */
 export function isPermanent(version: Uint8Array): boolean {
   return version[0] === FORMAT_1 || ((version[1] ?? 0) & (EXPIRES | IS_TOMBSTONE | IS_CRDT_ENTRY)) === 0;
 }
 
-/** Whether any of the siblings belongs to a data type. Hot path of every request. */
+/** Hot path of every request. */
 export function hasCrdtEntries(siblings: readonly { readonly version: Uint8Array }[]): boolean {
   for (const { version } of siblings) if (isCrdtEntry(version)) return true;
   return false;
 }
 
-/** Whether the version belongs to a data type. */
 export function isCrdtEntry(version: Uint8Array): boolean {
   return version[0] === FORMAT && ((version[1] ?? 0) & IS_CRDT_ENTRY) !== 0;
 }
@@ -48,27 +47,24 @@ export function mayExpire(version: Uint8Array): boolean {
   return version[0] === FORMAT && ((version[1] ?? 0) & EXPIRES) !== 0;
 }
 
-/** Whether the version was agreed on, in a linearizable bucket. */
 export function isLinearizable(version: Uint8Array): boolean {
   return version[0] === FORMAT && ((version[1] ?? 0) & IS_LINEARIZABLE) !== 0;
 }
 
-/** Whether the version is a delete that must be remembered. */
 export function isTombstone(version: Uint8Array): boolean {
   return version[0] === FORMAT && ((version[1] ?? 0) & IS_TOMBSTONE) !== 0;
 }
 
-/** Whether the version may end without a write that covers it: it expires, or remembers a delete or a removal. */
+/** Whether the version may go without a write that covers it: it expires, or is a tombstone or a removal. */
 export function isCollectable(version: Uint8Array): boolean {
   return version[0] === FORMAT && ((version[1] ?? 0) & (EXPIRES | IS_TOMBSTONE)) !== 0;
 }
 
-/** Whether the version removes parts that its coordinator had not seen. */
+/** Whether the version removes CRDT entries that its coordinator had not seen. */
 export function isRemoval(version: Uint8Array): boolean {
   return isCrdtEntry(version) && ((version[1] ?? 0) & IS_TOMBSTONE) !== 0;
 }
 
-/** Whether the version is a page of receipts. */
 export function isReceiptPage(version: Uint8Array): boolean {
   if (!isCrdtEntry(version) || !mayExpire(version)) return false;
   return version[afterVarint(version, afterVarint(version, TIMESTAMP_AT))] === RECEIPTS;
@@ -80,10 +76,10 @@ export function expiryIn(version: Uint8Array): number {
   return varintAt(version, isLinearizable(version) ? afterVarint(version, next) : next);
 }
 
-/** The stamp of a version that was agreed on: that of its ballot. */
+/** Only for linearizable versions. */
 export const ballotTimestampOf = (version: Uint8Array): Timestamp => varintAt(version, TIMESTAMP_AT) as Timestamp;
 
-/** When the coordinator accepted the client's write, in a version that was agreed on. In all others it is {@link NO_TIMESTAMP}. */
+/** When the coordinator accepted the client's write. {@link NO_TIMESTAMP} unless the version is linearizable. */
 export const writtenTimestampOf = (version: Uint8Array): Timestamp =>
   isLinearizable(version) ? (varintAt(version, afterVarint(version, TIMESTAMP_AT)) as Timestamp) : NO_TIMESTAMP;
 
@@ -94,21 +90,17 @@ function varintAt(version: Uint8Array, first: number): number {
   return number;
 }
 
-/** The offset just after the varint at `start`. */
 function afterVarint(version: Uint8Array, start: number): number {
   let at = start;
   while ((version[at] ?? 0) >= CONTINUED) at++;
   return at + 1;
 }
 
-/**
- * The offset of the receipts of a version that was agreed on: first how many of the writes went in its round, then the number of receipts. 0 if it
- * has none, or if a release before 0.5.0 has written them (./legacy-receipts.ts).
- */
+/** The offset of the round size, which the receipt count follows. 0 without receipts, or with legacy ones. */
 export const roundOffset = (version: Uint8Array): number =>
   ((version[1] ?? 0) & HAS_TIMESTAMPS) === 0 ? 0 : afterTimes(version);
 
-/** 0 if the version was not agreed on, or has no receipts. */
+/** 0 if the version is not linearizable, or has no receipts. */
 function afterTimes(version: Uint8Array): number {
   if (version[0] !== FORMAT || ((version[1] ?? 0) & LINEARIZABLE_RECEIPTS) !== LINEARIZABLE_RECEIPTS) return 0;
   const next = afterVarint(version, afterVarint(version, TIMESTAMP_AT));
@@ -118,7 +110,7 @@ const LINEARIZABLE_RECEIPTS = IS_LINEARIZABLE | HAS_RECEIPTS;
 
 export const roundSizeIn = (version: Uint8Array): number => varintAt(version, roundOffset(version));
 
-/** The number of receipts in a version that was agreed on, even if an earlier release has written it. For a malformed one, at most its length. */
+/** Of a linearizable version, also a legacy one. For a malformed one, at most its length. */
 export function receiptCountIn(version: Uint8Array): number {
   const offset = afterTimes(version);
   if (offset === 0) return 0;
@@ -128,7 +120,6 @@ export function receiptCountIn(version: Uint8Array): number {
   );
 }
 
-/** The offset of the first receipt. */
 export const firstReceiptIn = (version: Uint8Array): number =>
   afterVarint(version, afterVarint(version, roundOffset(version)));
 
@@ -142,14 +133,13 @@ export function dotInReceipt(version: Uint8Array, receipt: number): Dot {
   );
 }
 
-/** The stamp of the receipt that ends at this offset. */
+/** The timestamp of the receipt that ends at this offset. */
 export function timestampBefore(version: Uint8Array, end: number): Timestamp {
   let start = end - 1;
   while ((version[start - 1] ?? 0) >= CONTINUED) start--;
   return varintAt(version, start) as Timestamp;
 }
 
-/** The offset after `count` receipts that begin at `first`. */
 export function afterReceipts(version: Uint8Array, first: number, count: number): number {
   let offset = first;
   for (let left = count; left > 0; left--) {

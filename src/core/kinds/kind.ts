@@ -2,36 +2,35 @@ import type { Dot } from '../causality/dot.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
 import type { Timestamp } from '../causality/timestamp.ts';
 
-/** The `until` of a bucket in which the last write wins at present. */
+/** The `lwwUntil` of a bucket that currently uses last-write-wins (LWW). */
 export const LWW_FOREVER = Number.POSITIVE_INFINITY as Timestamp;
 
 /**
- * The rules for one kind of siblings: values, the parts of counters, sets and maps, or versions that were agreed on.
+ * The rules for one kind of siblings: plain values, CRDT entries, or linearizable versions.
  *
- * All siblings are of one key and of this kind, and there is at least one. `until`: the bucket has said up to this stamp that the last write wins.
- * {@link ./reduction.ts} has the laws, and asks the right kind.
+ * All siblings are of one key and of this kind, and there is at least one. `lwwUntil`: the bucket used LWW up to this
+ * timestamp. {@link ./reduction.ts} has the laws, and dispatches to the kinds.
  */
 export interface SiblingKind {
   /** Drops siblings that lose to another one. */
   reduce(siblings: Siblings, lwwUntil: Timestamp): Siblings;
-  /** The siblings that a read shows at `nowMs`. */
   visible(siblings: Siblings, lwwUntil: Timestamp, nowMs: number): Siblings;
   /** The siblings that owners with equal clocks must both have. One owner may have dropped the others already. */
   permanent(siblings: Siblings): Siblings;
-  /** Drops siblings that have ended, unless they are still needed. */
+  /** Drops expired values and tombstones, unless they are still needed. */
   withoutExpired(siblings: Siblings, lwwUntil: Timestamp, nowMs: number, isStable: IsStable): ExpiryResult;
-  /** Whether the sibling, which may end without a write that covers it, keeps older ones from being shown until then. */
+  /** Whether the sibling hides older ones until it is dropped, which needs no write that covers it. */
   masksOlder(sibling: Sibling, lwwUntil: Timestamp): boolean;
 }
 
 export interface ExpiryResult {
   readonly siblings: Siblings;
-  /** The end of the longest-ended sibling that had to stay. */
+  /** The earliest expiry among the siblings that had to stay. */
   readonly blockedSinceMs: number | undefined;
 }
 
 /**
- * Causal stability: whether every write up to the stamp has reached all owners and, if `known` is given, every write by an owner that did not know of
- * that dot.
+ * Causal stability: whether every write up to the timestamp has reached all owners and, if `known` is given, every
+ * write by an owner that did not know of that dot.
  */
 export type IsStable = (timestamp: Timestamp, known?: Dot) => boolean;

@@ -1,9 +1,11 @@
 /**
- * Reads the receipts of agreed versions that releases before 0.5.0 have stored without stamps. The stamps are in the
- * `Idempotency-Key` of an extra receipt, right after those that they belong to, and the size of the round is its
- * digest. No client can send that key.
+ * Reads the receipts of linearizable versions that releases before 0.5.0 have stored without timestamps. The timestamps
+ * are in the `Idempotency-Key` of an extra receipt, right after those that they belong to, and the size of the round is
+ * its digest. No client can send that key.
  *
- * Release 0.3.0 knew no stamps, and passed on all receipts that it found: it has left versions with some in front of the stamps, or without any.
+ * Release 0.3.0 knew no timestamps, and passed on all receipts that it found: it has left versions with some in front
+ * of the timestamps, or without any. This file can go once data that releases before 0.5.0 have written need not be
+ * opened.
  */
 import { DecodeError } from '../bytes.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
@@ -12,7 +14,7 @@ import type { Receipt } from './receipt.ts';
 export const TIMESTAMPS = '\0fences ';
 export const RADIX = 36;
 
-/** The first `most`, with their stamps. `written`: the version's own. */
+/** The first `max`, with their timestamps. `written`: the version's own. */
 export function withTimestamps(
   stored: readonly Receipt[],
   written: Timestamp,
@@ -31,7 +33,7 @@ export function withTimestamps(
   };
 }
 
-/** Decodes the stamps, each of which is stored as its distance from the one before. Errors: DecodeError. */
+/** Decodes the timestamps, each of which is stored as its distance from the one before. Errors: DecodeError. */
 function timestampsIn(text: string): readonly Timestamp[] {
   let timestamp = 0;
   return text

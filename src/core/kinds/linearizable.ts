@@ -5,12 +5,12 @@ import type { SiblingKind } from './kind.ts';
 import { valueKind } from './value.ts';
 import { headOf, isExpired } from './version.ts';
 
-/** Versions that owners have agreed on by Paxos, in linearizable buckets. The one with the latest ballot wins. */
+/** Versions that Paxos has accepted, in linearizable buckets. The highest ballot wins. */
 export const linearizableKind: SiblingKind = {
   reduce: (siblings) => [latestOf(siblings)],
   visible: (siblings, lwwUntil, nowMs) => valueKind.visible([latestOf(siblings)], lwwUntil, nowMs),
   permanent: valueKind.permanent,
-  /** An expired value stays: its end has to be agreed on as well. A delete goes once every owner has it. */
+  /** An expired value stays until Paxos has chosen its delete. A tombstone goes once every owner has it. */
   withoutExpired: (siblings, _lwwUntil, nowMs, isStable) => {
     const sibling = latestOf(siblings);
     const head = headOf(sibling.version);
@@ -27,12 +27,11 @@ const latestOf = (siblings: Siblings): Sibling =>
 const isLater = (one: Sibling, other: Sibling): boolean =>
   (ballotTimestampOf(one.version) - ballotTimestampOf(other.version) || compareDots(one.dot, other.dot)) > 0;
 
-/** Whether the key has no value: it has no version, or a delete. */
+/** Whether the key has no value: it has no version, or a tombstone. */
 export function isAbsent(sibling: Sibling | undefined): boolean {
   return sibling === undefined || isTombstone(sibling.version);
 }
 
-/** Whether owners have agreed on the siblings. Ordinary writes leave others, or none. */
 export function areLinearizable(siblings: Siblings): boolean {
   return siblings.length > 0 && siblings.every(({ version }) => isLinearizable(version));
 }

@@ -1,29 +1,36 @@
 /**
  * The older writes that a write without a context, a *blind* one, has yet to replace (rule C13).
  *
- * A blind write replaces all that was acknowledged before it began. Its coordinator can only replace what it holds, and it may have missed writes
- * while it was down. So each node that stores the write names the key's other writes that it knows. The coordinator then covers those dots with a
- * second write, which has no value, and answers the client once enough nodes have that too. An acknowledged write is on one of the nodes that
- * acknowledge the blind one, so it is named.
+ * A blind write replaces all that was acknowledged before it began. Its coordinator can only replace what it holds, and
+ * it may have missed writes while it was down. So each node that stores the write names the key's other writes that it
+ * knows. The coordinator then covers those dots with a second write, which has no value, and responds to the client
+ * once enough nodes have that too. An acknowledged write is on one of the nodes that acknowledge the blind one, so it
+ * is named.
  *
  * A node names
- * 1. writes to the key whose values are gone there: another node may still have them. A dot whose key the node has forgotten counts as one of this
- *    key;
- * 2. siblings with a smaller stamp. Unless clocks differ, a later one was not acknowledged before the blind write began;
- * 3. all siblings, if the write is a delete that is new to the node. If it is known there, their writers may have seen it.
+ * 1. writes to the key whose values are gone there: another node may still have them. A dot whose key the node has
+ *    forgotten counts as one of this key;
+ * 2. siblings with a smaller timestamp. Unless clocks differ, a later one was not acknowledged before the blind write
+ *    began;
+ * 3. all siblings, if the write is a delete that is new to the node. If it is known there, their writers may have seen
+ *    it.
  *
- * The write may be a retry, and its coordinator may have missed the first copy, and not have found it by a read. A node that remembers the first copy
- * goes by the stamp of that one. If it was replaced since, the node names the second copy alone: it must not undo what came later (H31).
+ * The write may be a retry, and its coordinator may have missed the first attempt, and not have found it by a read. A
+ * node that remembers the first attempt goes by the timestamp of that one. If it was replaced since, the node names the
+ * second attempt alone: it must not undo what came later (H31).
  *
  * What a write has replaced stays replaced when that write is covered. So that a value is left:
- * - A sibling that remembers the arriving write is never named. It is another copy, to which the arriving one may lose, or it came later.
- * - A second copy of a put is not named if it replaces a value that the node holds. It counts as a new write then. A node that lacks that value
- *   still names it.
+ * - A sibling that remembers the arriving write is never named. It is another attempt, to which the arriving one may
+ *   lose, or it came later.
+ * - A second attempt of a put is not named if it replaces a value that the node holds. It counts as a new write then. A
+ *   node that lacks that value still names it.
  *
  * Why not something simpler?
- * - Replace all that has a smaller timestamp: a delete by a node whose clock is ahead would take away the put that follows it.
- * - Write the value again, over all that was named: two puts that are told of each other would both be gone.
- * - Name siblings only: an owner deletes a value alone, then acknowledges the put. A third owner, which never heard of the delete, keeps the value.
+ * - Replace all that has a smaller timestamp: a delete by a node whose clock is ahead would take away the put that
+ *   follows it.
+ * - Write the value again, over all that was named: two puts that learn of each other would both be gone.
+ * - Name siblings only: an owner deletes a value alone, then acknowledges the put. A third owner, which never heard of
+ *   the delete, keeps the value.
  */
 
 import { type Container, EMPTY_CONTAINER, hasSibling, merge, versionOf } from '../causality/container.ts';
@@ -38,11 +45,11 @@ import { hasReceipt, receiptWith } from './receipts.ts';
 import { valuesIn } from './sibling-stats.ts';
 import { headOf, headWithReceipts, ownReceipt } from './version.ts';
 
-/** The age of a blind write. */
+/** What other nodes need to find the writes that a blind write has missed. */
 export interface BlindWrite {
-  /** {@link NO_TIMESTAMP}: the write has a context, and replaces nothing else. Its coordinator only asks whether it is a duplicate. */
+  /** {@link NO_TIMESTAMP}: the write has a context, and its coordinator only checks whether it is a duplicate. */
   readonly timestamp: Timestamp;
-  /** Siblings with a later stamp must stay: the write is a retry of one that was applied, or the last write wins in its bucket. */
+  /** Later siblings must stay: the write is a retry of an applied one, or its bucket uses LWW. */
   readonly keepsLater: boolean;
 }
 
@@ -55,7 +62,7 @@ export interface MissedWrites {
   readonly isComplete: boolean;
 }
 
-/** The answer of a node that knows of no older writes, but has lost data. */
+/** The reply of a node that knows of no older writes, but has lost data. */
 export const MAYBE_MISSED: MissedWrites = { dots: EMPTY_DOTS, container: EMPTY_CONTAINER, isComplete: false };
 
 /** A blind write as it arrives at another node. */
@@ -67,8 +74,8 @@ export interface ArrivingWrite {
 }
 
 /**
- * Returns the writes that the node names, undefined if there are none. `present` is its own filled container before it merges the write, `replaced`
- * are writes as in 1, and `latestTimestamp` is the latest stamp that it knows.
+ * Returns the writes that the node names, undefined if there are none. `current` is its own filled container before it
+ * merges the write, `replaced` are writes as in 1, and `latestTimestamp` is the latest timestamp that it knows.
  */
 export function findMissedWrites(
   arriving: ArrivingWrite,
@@ -104,7 +111,7 @@ function firstAttempt(own: Receipt, { siblings }: Container): Dot | undefined {
   return known === undefined || known.digest !== own.digest || sameDot(known.dot, own.dot) ? undefined : known.dot;
 }
 
-/** Whether the write takes the place of another value that the node holds: its context covers that, or it remembers another copy of it. */
+/** Whether the write replaces another value here: its context covers that, or it remembers another attempt of it. */
 function replacesValue({ dot, container }: ArrivingWrite, { siblings }: Container): boolean {
   const version = versionOf(container, dot);
   if (version === undefined || headOf(version).isTombstone) return false;
@@ -115,7 +122,7 @@ function replacesValue({ dot, container }: ArrivingWrite, { siblings }: Containe
   });
 }
 
-/** Whether the version is a copy of the write with this receipt, or has replaced one. */
+/** Whether the version is an attempt of the write with this receipt, or has replaced one. */
 function remembers(version: Uint8Array, own: Receipt | undefined): boolean {
   return own !== undefined && !isCrdtEntry(version) && hasReceipt(headWithReceipts(version), own);
 }
@@ -134,7 +141,7 @@ function mustBeReplaced(
   const { timestamp, isOrdered } = headOf(sibling.version);
   if (version === undefined || headOf(version).isTombstone)
     return (!isKnown && !blind.keepsLater) || (timestamp < blind.timestamp && blind.timestamp <= latestTimestamp);
-  // A put over a counter, set or map is refused where that is known.
+  // A put over a CRDT is rejected where that is known.
   if (isCrdtEntry(sibling.version)) return false;
   return (
     !isOrdered || timestamp < blind.timestamp || (timestamp === blind.timestamp && compareDots(sibling.dot, dot) < 0)
@@ -142,8 +149,8 @@ function mustBeReplaced(
 }
 
 /**
- * Merges what several nodes have named. Omits later writes of the coordinator itself, which have reached them meanwhile: `by` is the blind write,
- * which is named itself if it is a duplicate.
+ * Merges what several nodes have named. Omits later writes of the coordinator itself, which have reached them
+ * meanwhile: `by` is the blind write, which is named itself if it is a duplicate.
  */
 export function addMissed(all: MissedWrites | undefined, reported: MissedWrites, by: Dot): MissedWrites {
   const { dots, container, isComplete } = reported;
@@ -154,8 +161,9 @@ export function addMissed(all: MissedWrites | undefined, reported: MissedWrites,
 }
 
 /**
- * The stamp of the second write. The receipts that it leaves of covered values must not pass for a later delete once the last write wins. So it is
- * earlier than the blind write, even if it covers later ones. If it takes a duplicate back, it is earlier than what replaced the first copy, too.
+ * The timestamp of the second write. The receipts that it leaves of covered values must not pass for a later delete
+ * once the last write wins. So it is earlier than the blind write, even if it covers later ones. If it takes a
+ * duplicate back, it is earlier than what replaced the first attempt, too.
  */
 export function followUpTimestamp(blind: BlindWrite, undoesDuplicate: boolean): Timestamp {
   return undoesDuplicate ? NO_TIMESTAMP : (Math.max(NO_TIMESTAMP, blind.timestamp - 1) as Timestamp);

@@ -7,7 +7,7 @@ export interface Receipt {
   readonly idempotencyKey: string;
   /**
    * The hash of the request, which detects the reuse of an `Idempotency-Key` for another one. An `Update` has a
-   * generated key and needs no hash: its receipt holds the 32-bit `summary` of its reply here, to answer a retry.
+   * generated key and needs no hash: its receipt holds the 32-bit `summary` of its reply here, for a retry.
    */
   readonly digest: number;
   readonly dot: Dot;
@@ -32,7 +32,7 @@ export function writeReceipts(out: ByteWriter, receipts: readonly Receipt[] | Re
   else for (const receipt of receipts) writeReceipt(out, receipt);
 }
 
-/** Releases before 0.4.0 have written receipts without stamps. */
+/** Legacy: releases before 0.4.0 wrote no timestamps. The flag can go with ./legacy-receipts.ts. */
 export function readReceipt(source: ByteReader, isTimestamped = true): Receipt {
   return {
     idempotencyKey: source.string(),
@@ -42,7 +42,7 @@ export function readReceipt(source: ByteReader, isTimestamped = true): Receipt {
   };
 }
 
-/** Reads the first `most` receipts, and skips the others. Errors: DecodeError, also if there are none. */
+/** Reads the first `max` receipts, and skips the others. Errors: DecodeError, also if there are none. */
 export function readReceipts(
   source: ByteReader,
   areTimestamped = true,

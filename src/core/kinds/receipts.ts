@@ -1,16 +1,18 @@
 /**
- * Idempotency records: what a key remembers of writes with an `Idempotency-Key`, so that no retry is applied twice (H31).
+ * Idempotency records: what a key remembers of writes with an `Idempotency-Key`, so that no retry is applied twice
+ * (H31).
  *
- * Each sibling has its own receipt, and of the writes that it has replaced, directly or through others, the latest {@link RECEIPTS_KEPT}. So a key
- * remembers the writes whose value is still there, and the latest 8 others.
+ * Each sibling has its own receipt, and of the writes that it has replaced, directly or through others, the latest
+ * {@link RECEIPTS_KEPT}. So a key remembers the writes whose value is still there, and the latest 8 others.
  *
  * Laws, with `r(H)` the latest 8 receipts of the writes `H`, one for each `Idempotency-Key`:
  * 1. `r(A ∪ B) = r(r(A) ∪ r(B))`. So it does not matter in which order siblings are joined, or at which owner.
  * 2. If the sibling `b` replaces `a`, `b` has every receipt of `a`, or 8 that are later.
  *
- * Which receipt is later? Neither dots nor positions in a list can tell: two siblings may both have begun with the same 7 writes, and the one that is
- * joined last would push the other out. So receipts have the stamps of their writes. Those of versions that a release before 0.4.0 has written have
- * none ({@link NO_TIMESTAMP}). They count as earlier than all others, in the order in which their siblings list them.
+ * Which receipt is later? Neither dots nor positions in a list can tell: two siblings may both have begun with the same
+ * 7 writes, and the one that is joined last would push the other out. So receipts have the timestamps of their writes.
+ * Those of versions that a release before 0.4.0 has written have none ({@link NO_TIMESTAMP}). They count as earlier
+ * than all others, in the order in which their siblings list them.
  */
 import { compareDots, sameDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
@@ -25,7 +27,6 @@ const RECEIPTS_KEPT = 8;
 /** How long receipts outlive a deleted or expired value: clients may still retry the writes. */
 export const RECEIPTS_MS = 600_000;
 
-/** A sibling, as far as it remembers writes. */
 export interface ReceiptHolder extends Pick<HeadWithReceipts, 'timestamp' | 'receipts'> {
   readonly sibling: Pick<Sibling, 'dot'>;
 }
@@ -51,7 +52,7 @@ function latest(lists: readonly (readonly Receipt[])[]): readonly Receipt[] {
   return [...byKey.values()];
 }
 
-/** Whether later siblings have the receipts of one that goes, as in law 2. Otherwise its receipts must stay without it. */
+/** Whether later siblings have the receipts of one that goes (law 2). Otherwise they must stay without it. */
 export function areReceiptsInherited(gone: ReceiptHolder, later: readonly ReceiptHolder[]): boolean {
   return timestamped(gone).every((receipt) => later.some((one) => hasReceipt(one, receipt) || isEvicted(receipt, one)));
 }
@@ -61,7 +62,6 @@ export const hasReceipt = (
   { idempotencyKey }: Pick<Receipt, 'idempotencyKey'>,
 ): boolean => receipts.some((one) => one.idempotencyKey === idempotencyKey);
 
-/** The receipt of an earlier write with this `Idempotency-Key`. Undefined if the siblings do not remember one. */
 export function receiptWith(siblings: readonly Sibling[], idempotencyKey: string): Receipt | undefined {
   return siblings
     .flatMap(({ version }) => headWithReceipts(version).receipts)
@@ -75,7 +75,7 @@ function isEvicted(receipt: Receipt, one: ReceiptHolder): boolean {
   return last !== undefined && compareReceipts(last, receipt) >= 0;
 }
 
-/** Fills in the stamp of the version's own receipt. */
+/** Legacy: fills in the timestamp of the version's own receipt. It can go with ./legacy-receipts.ts. */
 function timestamped({ sibling, timestamp, receipts }: ReceiptHolder): readonly Receipt[] {
   const isOwn = (one: Receipt): boolean => one.timestamp === NO_TIMESTAMP && sameDot(one.dot, sibling.dot);
   return receipts.some(isOwn) ? receipts.map((one) => (isOwn(one) ? { ...one, timestamp } : one)) : receipts;

@@ -1,15 +1,16 @@
 /**
  * Conflict resolution and garbage collection: which siblings a replica may drop or hide on its own.
  *
- * A dot in the clock without its sibling already means "gone", so these decisions need no agreement: whoever takes one tells the others by the
- * next exchange. They must only be the same everywhere in the end, hence every version has a stamp (H5).
+ * A dot in the clock without its sibling already means "gone", so these decisions need no agreement: the next sync
+ * spreads them. They must only be the same everywhere in the end, hence every version has a timestamp (H5).
  *
- * Laws, with `r` = {@link reduce} for one `until`:
+ * Laws, with `r` = {@link reduce} for one `lwwUntil`:
  * 1. `r` keeps at least one sibling of any that it is given, and `r(r(s)) = r(s)`.
- * 2. If the last write wins, the order in which siblings arrive does not matter: the one with the greatest stamp stays.
- * 3. Of the versions that were agreed on, in linearizable buckets, the latest stays, and nothing of the others.
- * 4. Versions without an order (release 0.1.0) go only by a write that covers them. Their stamps may contradict causality, and three writes in a
- *    circle would erase each other.
+ * 2. If the last write wins, the order in which siblings arrive does not matter: the one with the greatest timestamp
+ *    stays.
+ * 3. Of linearizable versions, the latest stays, and nothing of the others.
+ * 4. Versions without an order (release 0.1.0) go only by a write that covers them. Their timestamps may contradict
+ *    causality, and three writes in a circle would erase each other.
  */
 
 import {
@@ -29,26 +30,22 @@ import { crdtEntriesIn, valuesIn } from './sibling-stats.ts';
 import { valueKind } from './value.ts';
 import { headOf } from './version.ts';
 
-/** Drops siblings that lose to another one. */
 export function reduce(siblings: Siblings, lwwUntil: Timestamp): Siblings {
   if (siblings.length < 2) return siblings;
   const kept = joined(byKind(siblings).map(([kind, own]) => kind.reduce(own, lwwUntil)));
   return areSame(siblings, kept) ? siblings : kept;
 }
 
-/** The siblings that a read shows at `nowMs`. */
 export function visible(siblings: Siblings, lwwUntil: Timestamp, nowMs: number): Siblings {
   if (arePermanent(siblings)) return siblings;
   return joined(byKind(siblings).map(([kind, own]) => kind.visible(own, lwwUntil, nowMs)));
 }
 
-/** The siblings that owners with equal clocks must both have. */
 export function permanent(siblings: Siblings): Siblings {
   if (arePermanent(siblings)) return siblings;
   return joined(byKind(siblings).map(([kind, own]) => kind.permanent(own)));
 }
 
-/** Drops siblings that have ended, unless they are still needed. */
 export function withoutExpired(
   siblings: Siblings,
   lwwUntil: Timestamp,
@@ -61,12 +58,11 @@ export function withoutExpired(
   return { siblings: joined(all.map((one) => one.siblings)), blockedSinceMs };
 }
 
-/** Whether the sibling keeps older ones from being shown, and will end without a write that covers it. */
 export function masksOlder(sibling: Sibling, lwwUntil: Timestamp): boolean {
   return isCollectable(sibling.version) && byKind([sibling]).some(([kind]) => kind.masksOlder(sibling, lwwUntil));
 }
 
-/** The earliest time at which a sibling may be dropped that can end without a write that covers it. A set may have thousands that expire. */
+/** The earliest time at which a collectable sibling may be dropped. A set may have thousands that expire. */
 export function dueMsOf({ version }: Sibling): number | undefined {
   if (mayExpire(version)) return expiryIn(version);
   return isTombstone(version) ? timestampMs(headOf(version).timestamp) + IN_FLIGHT_MS_MAX : undefined;
@@ -75,15 +71,15 @@ export function dueMsOf({ version }: Sibling): number | undefined {
 /** Older writes are rarely in flight for longer than this. */
 const IN_FLIGHT_MS_MAX = 5000;
 
-/** Fast path for most keys: whether there is no sibling, or one value that does not end, so that no kind needs to be asked. */
+/** Fast path for most keys: there is no sibling, or one value that never expires. */
 export function arePermanent(siblings: Siblings): boolean {
   const [first] = siblings;
   return first === undefined || (siblings.length === 1 && isPermanent(first.version));
 }
 
 /**
- * The siblings of each kind. Nearly always there is one. Writers that have not seen each other may leave values beside parts. What was agreed on replaces
- * all other values (law 3).
+ * The siblings of each kind. Nearly always there is one. Writers that have not seen each other may leave values beside
+ * CRDT entries. A linearizable version replaces all other values (law 3).
  */
 function byKind(siblings: Siblings): readonly (readonly [SiblingKind, Siblings])[] {
   const values = valuesIn(siblings);
@@ -99,17 +95,16 @@ function joined(all: readonly Siblings[]): Siblings {
   return second === undefined ? first : inOrder([...first, ...second]);
 }
 
-/** The {@link permanent} siblings that a change removes and adds. `changed` has all siblings that it removes and adds. */
+/** The {@link permanent} siblings that a change removes and adds. `changed` has all that it removes and adds. */
 export function permanentDifference(before: Siblings, after: Siblings, changed: Difference): Difference {
   if (areIndependent(before) && areIndependent(after))
     return { removed: permanent(changed.removed), added: permanent(changed.added) };
   return difference(permanent(before), permanent(after));
 }
 
-/** Whether each sibling lasts or not, whatever the others are. */
+/** Whether each sibling is permanent or not regardless of the others. */
 const areIndependent = (siblings: Siblings): boolean => arePermanent(siblings) || onlyReceiptsExpire(siblings);
 
-/** The greatest stamp among the siblings. */
 export function lastTimestamp(siblings: readonly Sibling[]): Timestamp {
   return siblings.reduce((last, { version }) => Math.max(last, headOf(version).timestamp) as Timestamp, NO_TIMESTAMP);
 }

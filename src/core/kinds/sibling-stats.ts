@@ -4,11 +4,11 @@ import { hasCrdtEntries, isCollectable, isCrdtEntry, isReceiptPage, isRemoval } 
 import { contentBytesOf } from './version.ts';
 
 export interface SiblingStats {
-  /** The number of siblings that are values of their own, not parts of a data type. */
+  /** The number of siblings that are not CRDT entries. */
   readonly values: number;
-  /** Those that may end without a write that covers them. */
+  /** Those that may go without a write that covers them. */
   readonly collectable: Siblings;
-  /** Removals and pages of receipts, which stay when a counter, set or map is deleted. All of them are among `ending`. */
+  /** Removals and pages of receipts, which stay when a CRDT is deleted. All of them are `collectable`. */
   readonly bookkeeping: Siblings;
   /** The total size of the versions. */
   readonly bytes: number;
@@ -16,7 +16,7 @@ export interface SiblingStats {
 
 const cache = new WeakMap<Siblings, SiblingStats>();
 
-/** Statistics of the siblings. Those of a long list are cached and updated with each change, since a set may have tens of thousands of members. */
+/** Cached and updated incrementally for long lists, since a set may have tens of thousands of members. */
 export function statsOf(siblings: Siblings): SiblingStats {
   if (siblings.length < LONG_LIST) return computeStats(siblings);
   let stats = cache.get(siblings);
@@ -39,25 +39,21 @@ onListReplaced((before, after, removed, added) => {
   });
 });
 
-/** The siblings that are values of their own: all, if no counter, set or map is among them. Hot path of every request. */
+/** The siblings that are not CRDT entries. Hot path of every request. */
 export function valuesIn(siblings: Siblings): Siblings {
   if (!hasCrdtEntries(siblings)) return siblings;
   return statsOf(siblings).values === 0 ? NO_SIBLINGS : siblings.filter(({ version }) => !isCrdtEntry(version));
 }
 
-/** The parts of counters, sets and maps. */
 export const crdtEntriesIn = (siblings: Siblings): Siblings => siblings.filter(({ version }) => isCrdtEntry(version));
 
-/** The size of the parts of a counter, set or map, without those that outlive it. */
+/** The size of a CRDT's entries, without those that outlive it. */
 export function crdtBytes(siblings: Siblings): number {
   const { bytes, bookkeeping } = statsOf(siblings);
   return bytes - versionBytes(bookkeeping) - versionBytes(valuesIn(siblings));
 }
 
-/**
- * The size of the data that clients have stored in the siblings, without bookkeeping such as stamps, receipts and
- * remembered deletes. It is 0 only if there is no value, not even an empty one.
- */
+/** The size of the clients' data, without timestamps, receipts and tombstones. Even an empty value is above 0. */
 export function contentBytes(siblings: Siblings): number {
   let bytes = hasCrdtEntries(siblings) ? crdtBytes(siblings) : 0;
   for (const { version } of valuesIn(siblings)) bytes += contentBytesOf(version);

@@ -3,10 +3,7 @@ import { readDot } from '../causality/dot.ts';
 import { readDotSet } from '../causality/dot-set.ts';
 import { isReceiptPage, isTombstone } from './encoded-version.ts';
 
-/**
- * Whether an encoded container shows nothing to any reader, whatever the time: it remembers deletes and receipts, or only a context. What cannot be read
- * counts as a value.
- */
+/** Whether an encoded container has only tombstones, receipts or a context. False if it cannot be read. */
 export function isTombstoneRecord(stored: Uint8Array): boolean {
   const source = new ByteReader(stored);
   try {

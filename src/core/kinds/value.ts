@@ -14,7 +14,7 @@ import {
   type VersionHead,
 } from './version.ts';
 
-/** Values as clients have written them, and deletes that must be remembered. Each is a sibling until a write covers it, or the last write wins. */
+/** Plain values and tombstones. Each is a sibling until a write covers it, or it loses under LWW. */
 export const valueKind: SiblingKind = { reduce, visible, permanent, withoutExpired, masksOlder };
 
 interface Candidate extends VersionHead {
@@ -23,10 +23,7 @@ interface Candidate extends VersionHead {
 
 type CandidateWithReceipts = Candidate & HeadWithReceipts;
 
-/**
- * Drops siblings that lose to a later one: because the last write wins, or because the later one has seen another copy of the same write, which a
- * client had retried (H31).
- */
+/** Drops siblings that lose to a later one: under LWW, or because that has seen another attempt of the write (H31). */
 function reduce(siblings: Siblings, lwwUntil: Timestamp): Siblings {
   if (siblings.length < 2) return siblings;
   const all = siblings.map((sibling) => ({ sibling, ...headWithReceipts(sibling.version) }));
@@ -36,7 +33,7 @@ function reduce(siblings: Siblings, lwwUntil: Timestamp): Siblings {
   });
 }
 
-/** Keeps the receipts of a write that has lost, unless later versions have them. Otherwise a retry would win as a new write. */
+/** Keeps a losing write's receipts, unless later versions have them. Otherwise a retry would win as a new write. */
 function tombstoneOfLoser(lost: CandidateWithReceipts, later: readonly CandidateWithReceipts[]): Siblings {
   const { sibling, timestamp, isTombstone } = lost;
   if (areReceiptsInherited(lost, later)) return [];
@@ -52,7 +49,7 @@ function visible(siblings: Siblings, lwwUntil: Timestamp, nowMs: number): Siblin
   return last.filter((one) => !one.isTombstone && !isExpired(one, nowMs)).map(({ sibling }) => sibling);
 }
 
-/** Only the last sibling with an order counts, whatever the bucket's setting: the hash of a partition must not change with that. */
+/** Only the last ordered sibling counts, so that a partition's hash does not depend on the bucket's setting. */
 function permanent(siblings: Siblings): Siblings {
   const all = siblings.map(candidate).filter((one) => one.expiresMs === undefined && !one.isTombstone);
   const last = all
@@ -81,10 +78,13 @@ function compareTimestamps(a: Candidate, b: Candidate): number {
 }
 
 /**
- * Drops expired values, and deletes that need not be remembered.
- * - The receipts of a value stay for {@link RECEIPTS_MS}, and until no owner can bring another copy of a write that they name. It would be a value again.
- * - If the last write wins, a trace of the value or delete stays until no older write can arrive (`isStable`), which would pass for the last one.
- * - A trace that hides an older version stays as long as that. If the older version has no order, only a write that covers both ends this.
+ * Drops expired values, and tombstones that are no longer needed.
+ * - The receipts of a value stay for {@link RECEIPTS_MS}, and until no owner can bring another attempt of a write that
+ *   they name. It would be a value again.
+ * - If the last write wins, a tombstone stays until no older write can arrive (`isStable`), which would pass for the
+ *   last one.
+ * - A tombstone that hides an older version stays as long as that. If the older version has no order, only a write that
+ *   covers both ends this.
  */
 function withoutExpired(siblings: Siblings, lwwUntil: Timestamp, nowMs: number, isStable: IsStable): ExpiryResult {
   let blockedSinceMs: number | undefined;
@@ -107,7 +107,7 @@ function withoutExpired(siblings: Siblings, lwwUntil: Timestamp, nowMs: number, 
   return { siblings: kept, blockedSinceMs };
 }
 
-/** Whether no write can arrive any more that an ended version would suppress. */
+/** Whether no write can arrive any more that an expired or deleted version would suppress. */
 function canDrop(
   { timestamp, expiresMs, receipts }: HeadWithReceipts,
   lwwUntil: Timestamp,

@@ -15,7 +15,7 @@ import {
 import { withTimestamps } from './legacy-receipts.ts';
 import { type Receipt, type ReceiptBytes, readReceipts, writeReceipts } from './receipt.ts';
 
-/** CRDTs, whose parts are siblings of their own ({@link ./crdt/entries.ts}). */
+/** CRDTs, whose CRDT entries are siblings of their own ({@link ./crdt/entries.ts}). */
 export const CRDT_TYPES = ['counter', 'set', 'map'] as const;
 
 export type CrdtType = (typeof CRDT_TYPES)[number];
@@ -28,13 +28,13 @@ const CRDT_TAGS: readonly CrdtTag[] = ['receipts', ...CRDT_TYPES];
 
 /** The fields by which replicas drop versions on their own. Everything else in a version matters to clients only. */
 export interface VersionHead {
-  /** When the coordinator accepted the write. In linearizable buckets: the ballot under which the version was agreed on. */
+  /** When the coordinator accepted the write. In linearizable buckets: the timestamp of the version's ballot. */
   readonly timestamp: Timestamp;
   /** When the coordinator accepted the client's write, in linearizable buckets. Undefined in all others. */
   readonly written?: Timestamp | undefined;
-  /** False in versions of release 0.1.0: their stamps are wall time, which may contradict causality. */
+  /** Legacy: false in versions of `FORMAT_1`, whose timestamps are wall time and may contradict causality. */
   readonly isOrdered: boolean;
-  /** From this time on, in ms since 1970, the version is not shown and may be dropped. Undefined: never. */
+  /** From this time on, in ms since 1970, the version is not visible and may be dropped. Undefined: never. */
   readonly expiresMs: number | undefined;
   /** A delete that must be remembered, because an older write could still arrive. */
   readonly isTombstone: boolean;
@@ -50,7 +50,7 @@ export function isExpired({ expiresMs }: Pick<VersionHead, 'expiresMs'>, nowMs: 
 export interface HeadWithReceipts extends VersionHead {
   /** The receipts of this write and of earlier ones that it has replaced, the latest first. */
   readonly receipts: readonly Receipt[];
-  /** How many of the writes went in the round that made the version. 1 if it was not agreed on. */
+  /** The number of writes in the Paxos round that made the version. 1 if it is not linearizable. */
   readonly roundSize: number;
 }
 
@@ -63,7 +63,6 @@ export interface Version extends HeadWithReceipts {
   readonly meta: readonly (readonly [name: string, value: string])[];
 }
 
-/** The content of a delete, and of everything else without a value. */
 export const NO_CONTENT: Pick<Version, 'value' | 'contentType' | 'meta'> = {
   value: new Uint8Array(0),
   contentType: '',
@@ -72,7 +71,7 @@ export const NO_CONTENT: Pick<Version, 'value' | 'contentType' | 'meta'> = {
 
 const scratch = new ByteWriter();
 
-/** A version to be encoded: always ordered, and a part only where it says so. */
+/** A version to be encoded: always ordered, and a CRDT entry only where it says so. */
 export type NewVersion = Omit<Version, 'isOrdered' | 'crdtTag' | 'receipts' | 'roundSize'> & {
   readonly crdtTag?: CrdtTag | undefined;
   readonly roundSize?: number;
@@ -146,7 +145,7 @@ export function contentBytesOf(version: Uint8Array): number {
   }
 }
 
-/** Reads the head of a part, and leaves its value unread. Errors: DecodeError. */
+/** Reads the head of a CRDT entry, and leaves its value unread. Errors: DecodeError. */
 export function openCrdtEntry(version: Uint8Array): { readonly head: VersionHead; readonly value: ByteReader } {
   const value = new ByteReader(version);
   const head = readHead(value);
@@ -154,10 +153,10 @@ export function openCrdtEntry(version: Uint8Array): { readonly head: VersionHead
   return { head, value };
 }
 
-/** Never fails: a version that cannot be read has no stamp and no end, so that nothing drops it. */
+/** Never fails: a version that cannot be read has no timestamp and no expiry, so that nothing drops it. */
 export const headOf = (version: Uint8Array): VersionHead => readableHead(version, 0);
 
-/** The head with at most `most` receipts. Never fails, like {@link headOf}. */
+/** The head with at most `max` receipts. Never fails, like {@link headOf}. */
 export const headWithReceipts = (version: Uint8Array, max = Number.POSITIVE_INFINITY): HeadWithReceipts =>
   readableHead(version, max);
 
@@ -170,15 +169,13 @@ function readableHead(version: Uint8Array, receiptsMax: number): HeadWithReceipt
   }
 }
 
-/** The dot by which clients know the write of a version that was agreed on. It stays when the version is proposed again, with another dot. */
+/** The dot by which clients know a linearizable write. It stays when the version is proposed again with another dot. */
 export const dotOfWrite = (dot: Dot, { receipts: [own] }: Pick<HeadWithReceipts, 'receipts'>): Dot => own?.dot ?? dot;
 
-/** The write's own receipt, if it came with an `Idempotency-Key`. */
 export function ownReceipt({ receipts }: Pick<HeadWithReceipts, 'receipts'>, dot: Dot): Receipt | undefined {
   return receipts.find((receipt) => sameDot(receipt.dot, dot));
 }
 
-/** Reads the head with the first `receiptsMax` receipts, and skips the others. */
 function readHead(source: ByteReader, receiptsMax = Number.POSITIVE_INFINITY): HeadWithReceipts {
   const format = source.u8();
   if (format === FORMAT_1) {

@@ -23,11 +23,10 @@ import { LatestStates, type SumState } from './sum-states.ts';
 import { incrementedSum, type RemovalContext, removedSums, statesRemoved, sumOf } from './sums.ts';
 
 export interface OperationContext extends RemovalContext {
-  /** The dot of the first new part; those of the others follow it. */
+  /** The dot of the first new entry; those of the others follow it. */
   readonly dot: Dot;
   readonly timestamp: Timestamp;
   readonly nowMs: number;
-  /** The expiry time of the value. */
   readonly expiresMs: number | undefined;
   /** Undefined if the client does not retry the operation. */
   readonly receipt: NewReceipt | undefined;
@@ -88,12 +87,11 @@ class DeltaBuilder {
   /** Sums that the client has added to without having seen all of them. */
   readonly unseen: Dot[] = [];
   private readonly removedStates: SumState[] = [];
-  /** The parts that the key has and that have not expired, by field. */
+  /** The entries that the key has and that have not expired, by field. */
   private readonly fields = new Map<string, FieldEntries>();
   private readonly expiries: DecodedEntry[] = [];
-  /** When the present value expires. */
   private readonly expiresMs: number | undefined;
-  /** When the present value began. Undefined if none of its parts expires: then it does not matter. */
+  /** When the current value began. Undefined if none of its entries expires: then it does not matter. */
   private readonly sinceMs: number | undefined;
   private readonly increments: { readonly by: number; readonly field: number }[] = [];
   private readonly hashes = new Set<number>();
@@ -110,8 +108,7 @@ class DeltaBuilder {
       if (one.entry.kind === 'expiry') this.expiries.push(one);
       else this.field(one.entry.field).entries.push(one);
     }
-    // A value that has just expired may have been prolonged elsewhere. The last part stays: it says that parts which only another owner has are over,
-    // too.
+    // The value may have been prolonged elsewhere. Its last entry stays, to expire entries that only others have.
     const expired = all.filter((value) => isValueExpired(value, nowMs - EXPIRY_GRACE_MS)).flat();
     const last = latestOf(expired)?.sibling;
     for (const { sibling } of expired) if (sibling !== last) this.covered.push(sibling.dot);
@@ -139,8 +136,8 @@ class DeltaBuilder {
   }
 
   /**
-   * Call it after all steps. A value expires when its latest part says so. If a removal has covered that part, or sets another time, a part of its
-   * own must say when. That holds also if only other owners have the parts yet.
+   * Call it after all steps. A value expires when its latest entry says so. If a removal has covered that entry, or
+   * sets another time, an entry of its own must say when. That holds also if only other owners have the entries yet.
    */
   noteExpiry(isRemoval: boolean): void {
     const isChanged = this.covered.length + this.added.length > 0;
@@ -156,7 +153,7 @@ class DeltaBuilder {
       );
   }
 
-  /** Call it after all parts of the value are added. Receipts are stored in pages: an operation rewrites one page, and each page expires as a whole. */
+  /** Call it after all entries are added. An operation rewrites one page of receipts; each page expires as a whole. */
   noteReceipts(): void {
     const { dot, timestamp, receipt } = this.ctx;
     if (receipt === undefined) return;
@@ -187,7 +184,7 @@ class DeltaBuilder {
     this.removedStates.push(...statesRemoved(entries, this.ctx, (state) => state.field === hash));
   }
 
-  /** Call it last: the part that it adds must not be among those that the client's context covers. */
+  /** Call it last: the entry that it adds must not be among those that the client's context covers. */
   noteRemovedSums(entries: readonly DecodedEntry[]): void {
     if (this.removedStates.length === 0) return;
     const { entry, replaced } = removedSums(entries, this.removedStates);
@@ -195,7 +192,7 @@ class DeltaBuilder {
     this.add(entry);
   }
 
-  /** Continues the last sum of this actor, and takes over its other sums and those of earlier starts of its node. */
+  /** Continues this actor's last sum, and takes over its other sums and those of its previous incarnations. */
   private increment({ field, by }: Step & { readonly kind: 'increment' }): void {
     const { context, dot } = this.ctx;
     const sums = this.ofKind(field, 'sum').left;
@@ -205,7 +202,7 @@ class DeltaBuilder {
     const mine = sums.filter(({ sibling }) => this.ctx.continues(sibling.dot));
     for (const one of mine) this.cover(one);
     const hash = fieldHash(field);
-    // Hash and first dot name a sum. If two fields have the same hash, the sum of the second begins with the dot of its own part.
+    // Hash and first dot name a sum. If two fields' hashes collide, the second sum begins with its own entry's dot.
     const first = this.hashes.has(hash) ? { ...dot, counter: dot.counter + this.added.length } : dot;
     this.hashes.add(hash);
     this.increments.push({ by, field: hash });
@@ -260,7 +257,6 @@ class DeltaBuilder {
 const EXPIRY_GRACE_MS = 60_000;
 const NO_RECEIPTS = new ReceiptList(new Uint8Array(0));
 
-/** The names of field types in messages, by the kind of their parts. */
 const NAMES: Readonly<Record<CrdtEntry['kind'], string>> = {
   sum: 'counter',
   member: 'set',
@@ -280,12 +276,12 @@ class FieldEntries {
   private byMember: Map<string, DecodedEntry[]> | undefined;
   private kind: { readonly left: CrdtEntry['kind'] | undefined } | undefined;
 
-  /** The parts that the operation has not covered. */
+  /** The entries that the operation has not covered. */
   get left(): readonly DecodedEntry[] {
     return this.entries.filter((one) => !this.gone.has(one));
   }
 
-  /** The kind of the latest part that is left. Call it after all removals. */
+  /** The kind of the latest entry that is left. Call it after all removals. */
   kindLeft(): CrdtEntry['kind'] | undefined {
     this.kind ??= { left: latestOf(this.left)?.entry.kind };
     return this.kind.left;

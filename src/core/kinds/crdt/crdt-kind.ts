@@ -1,4 +1,4 @@
-/** Decides which parts a replica may hide or drop on its own, as {@link ../value.ts} does for values. A value expires as a whole. */
+/** Decides which CRDT entries a replica may hide or drop on its own. A value expires as a whole. */
 
 import { type DotSet, EMPTY_DOTS, hasDot, union } from '../../causality/dot-set.ts';
 import type { Sibling, Siblings } from '../../causality/sibling-list.ts';
@@ -21,7 +21,7 @@ import {
 } from './entries.ts';
 import { duplicateIncrements } from './sums.ts';
 
-/** The parts of counters, sets and maps. None of them is the whole value, so the last write does not win here. */
+/** No CRDT entry is the whole value, so LWW does not apply. */
 export const crdtKind: SiblingKind = {
   reduce: withoutRemoved,
   visible: (siblings, _lwwUntil, nowMs) => visibleEntries(siblings, nowMs),
@@ -30,7 +30,7 @@ export const crdtKind: SiblingKind = {
   masksOlder: () => true,
 };
 
-/** Applies removals to the parts that they have waited for. */
+/** Applies removals to the entries that they have waited for. */
 function withoutRemoved(siblings: Siblings): Siblings {
   if (!statsOf(siblings).bookkeeping.some(({ version }) => isRemoval(version))) return siblings;
   const { entries } = decodeEntries(siblings);
@@ -42,7 +42,7 @@ function withoutRemoved(siblings: Siblings): Siblings {
   }
   const isRemoved = (name: string, { dot }: Sibling): boolean => hasDot(removed.get(name) ?? EMPTY_DOTS, dot);
   const gone = new Set<Sibling>();
-  // A part with several sums goes with the last of them.
+  // An entry with several sums goes with the last of them.
   const left = new Set<Sibling>();
   for (const one of entries.filter(isValueEntry)) {
     const { entry, sibling } = one;
@@ -54,7 +54,7 @@ function withoutRemoved(siblings: Siblings): Siblings {
   return gone.size === 0 ? siblings : siblings.filter((sibling) => !gone.has(sibling));
 }
 
-/** The parts that a read shows, with the receipts and removed states that are needed to add up sums. Empty if no value is left. */
+/** The visible entries, with the receipts and removed states that sums need. Empty if no value is left. */
 export function visibleEntries(siblings: Siblings, nowMs: number): Siblings {
   if (statsOf(siblings).collectable.length === 0) return siblings;
   const { entries, receipts } = decodeEntries(withoutRemoved(siblings));
@@ -67,7 +67,7 @@ export function visibleEntries(siblings: Siblings, nowMs: number): Siblings {
 
 function permanent(siblings: Siblings): Siblings {
   const { collectable, bookkeeping } = statsOf(siblings);
-  // A counter, set or map of which some part expires does not last.
+  // A CRDT with any expiring entry is not permanent.
   if (collectable.length === siblings.length) return [];
   if (onlyReceiptsExpire(siblings))
     return bookkeeping.length === 0 ? siblings : siblings.filter((one) => !outlivesValue(one));
@@ -78,7 +78,7 @@ function permanent(siblings: Siblings): Siblings {
   return siblings.filter((one) => kept.has(one));
 }
 
-/** Whether all siblings are parts, of which only receipts may end. */
+/** Whether all siblings are entries, of which only receipts may expire. */
 export function onlyReceiptsExpire(siblings: Siblings): boolean {
   const { values, collectable } = statsOf(siblings);
   return values === 0 && collectable.every(({ version }) => isReceiptPage(version));
@@ -88,8 +88,8 @@ export function onlyReceiptsExpire(siblings: Siblings): boolean {
  * Drops
  * - a value that has expired, once no write can arrive that would have prolonged it;
  * - a removal, once nothing can arrive that it removes;
- * - receipts that have expired, once no duplicate of their operations can arrive from another owner. If one has arrived, they name an increment that
- *   is in the sums twice, and stay.
+ * - receipts that have expired, once no duplicate of their operations can arrive from another owner. If one has
+ *   arrived, they name an increment that is in the sums twice, and stay.
  */
 export function withoutExpiredEntries(siblings: Siblings, nowMs: number, isStable: IsStable): ExpiryResult {
   const decoded = decodeEntries(siblings);
@@ -134,10 +134,10 @@ function expiredPages(decoded: DecodedEntries, nowMs: number): readonly ExpiredP
 }
 
 /**
- * An owner may be unreachable for days, while a busy counter gets millions of receipts. Only operations from about the time when it was last
- * reachable can have begun there and been retried here. That time is not after the first of these pages ended, or that page would be stable. So pages
- * are kept that were written until then, and for as long after it as a receipt lives. Together with those that have not expired, that is three times
- * as much as usual.
+ * An owner may be unreachable for days, while a busy counter gets millions of receipts. Only operations from about the
+ * time when it was last reachable can have begun there and been retried here. That time is not after the first of these
+ * pages expired, or that page would be stable. So pages are kept that were written until then, and for as long after it
+ * as a receipt lives. Together with those that have not expired, that is three times as much as usual.
  */
 function awaitedUntilMs(unstable: readonly ExpiredPage[]): number {
   const [first] = unstable.toSorted((a, b) => a.expiredMs - b.expiredMs);

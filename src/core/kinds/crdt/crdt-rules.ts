@@ -9,14 +9,13 @@ export interface CrdtRules {
   readonly since: number;
   /** The JSON of an empty value, from which all has been removed. */
   readonly empty: string;
-  /** Parses an operation as clients send it. */
   readonly read: ParseSteps;
   readonly render: (
     entries: readonly DecodedEntry[],
     latest: DecodedEntry,
     duplicates: readonly DuplicateIncrement[],
   ) => Rendered;
-  /** Returns an operation that replaces the `present` value, in one step, by what `operation` would create from nothing. */
+  /** An operation that atomically replaces the `current` value by what `operation` would create from nothing. */
   readonly replace: (operation: Fields, current: unknown) => object;
 }
 
@@ -81,7 +80,7 @@ function replaceFields(operation: Fields, current: unknown): object {
   return { ...operation, remove: Object.keys(current ?? {}).filter((name) => !isAssigned(fields.get(name))) };
 }
 
-/** Whether the field's new value replaces the present one. To counters and sets it would be added. */
+/** Whether the field's new value replaces the current one. To counters and sets it would be added. */
 function isAssigned(field: unknown): boolean {
   if (typeof field !== 'object' || field === null || Array.isArray(field)) return field !== undefined;
   return 'assign' in field;

@@ -1,14 +1,15 @@
 /**
- * CRDTs: a PN-counter, an observed-remove set, and a map of these and of last-write-wins registers. Each consists of parts. A part is a sibling of
- * its key, with a dot of its own, so that replicas merge it like all others: a part is there unless a later write has covered it.
+ * CRDTs: a PN-counter, an observed-remove set, and a map of these and of last-write-wins registers. Each consists of
+ * entries. An entry is a sibling of its key, with a dot of its own, so that replicas merge it like all others: an entry
+ * is there unless a later write has covered it.
  *
  *     counter   one sum for each actor that has incremented it; their total is the value
  *     set       its members
  *     map       the same two for each field, or registers, of which the one written last counts
  *
- * A removal covers the parts that its client had seen. What was added meanwhile has other dots, and stays (add wins). A sum that has grown since, or
- * may have at an owner that has yet to hear of the removal, loses what its client had seen of it: the removal keeps that for a while, as a part of
- * its own ({@link ./sum-states.ts}).
+ * A removal covers the entries that its client had seen. What was added meanwhile has other dots, and stays (add wins).
+ * A sum that has grown since, or may have at an owner that has yet to hear of the removal, loses what its client had
+ * seen of it: the removal keeps that for a while, as an entry of its own ({@link ./sum-states.ts}).
  *
  * Only its own actor continues a sum. Two that did would both hand on what it held, and it would count twice.
  */
@@ -40,11 +41,11 @@ export interface SumEntry {
   readonly since: number;
   /** The total of all that was ever added, without regard to removals. */
   readonly sum: number;
-  /** Earlier sums that the actor has taken over: its own, and those of earlier starts of its node. */
+  /** Earlier sums that the actor has taken over: its own, and those of previous incarnations of its node. */
   readonly others: readonly SumState[];
 }
 
-/** The removal of parts that its client had seen, but its coordinator had not. It stays until they arrive. */
+/** The removal of entries that its client had seen, but its coordinator had not. It stays until they arrive. */
 export interface Removal {
   readonly kind: 'removal';
   readonly field: string;
@@ -53,16 +54,16 @@ export interface Removal {
   readonly seen: DotSet;
 }
 
-/** A part, with what its sibling's version says beside it. */
+/** An entry, with what its sibling's version says beside it. */
 export interface DecodedEntry {
   readonly sibling: Sibling;
   readonly type: CrdtType;
   readonly timestamp: Timestamp;
   readonly expiresMs: number | undefined;
-  /** When the value began, as far as the writer of the part knew: with this part, or earlier. */
+  /** When the value began, as far as the writer of the entry knew: with this entry, or earlier. */
   readonly sinceMs: number;
   readonly entry: CrdtEntry;
-  /** The state of a sum. A part with several sums is listed once for each of them. */
+  /** The state of a sum. An entry with several sums is listed once for each of them. */
   readonly state?: SumState;
   /** The latest state of that sum that removals have taken away. */
   readonly removed?: SumState | undefined;
@@ -82,7 +83,7 @@ export interface DecodedEntries {
   readonly receipts: readonly ReceiptPage[];
 }
 
-/** Decodes the parts among the siblings, and skips plain values. Errors: DecodeError. */
+/** Decodes the entries among the siblings, and skips plain values. Errors: DecodeError. */
 export function decodeEntries(siblings: readonly Sibling[]): DecodedEntries {
   const entries: DecodedEntry[] = [];
   const receipts: ReceiptPage[] = [];
@@ -109,7 +110,7 @@ export function decodeEntries(siblings: readonly Sibling[]): DecodedEntries {
   return { entries: removed.length === 0 ? entries : withRemovedStates(entries, new LatestStates(removed)), receipts };
 }
 
-/** The state of the part's own sum, without those that it has taken over. */
+/** The state of the entry's own sum, without those that it has taken over. */
 export function ownState({ actor, counter }: Dot, { field, since, sum }: SumEntry): SumState {
   return { field: fieldHash(field), actor, since, upTo: counter, total: sum };
 }
@@ -125,19 +126,19 @@ export function removalsFrom(sums: readonly DecodedEntry[], entries: readonly De
   return removals.filter(({ entry }) => entry.kind === 'removed sums' && entry.states.some((one) => states.of(one)));
 }
 
-/** Whether removals have taken away the whole sum. */
 export function isRemovedSum({ state, removed }: DecodedEntry): boolean {
   return state !== undefined && removed !== undefined && removed.upTo >= state.upTo;
 }
 
-/** Whether the part belongs to a value. Removals do not. */
+/** Whether the entry belongs to a value. Removals do not. */
 export function isValueEntry({ entry: { kind } }: DecodedEntry): boolean {
   return kind !== 'removal' && kind !== 'removed sums';
 }
 
 /**
- * The parts of each value, without removals. Usually there is one. A writer that does not know the value begins another one. The two are one value,
- * and expire together, unless the first was over by then: what has expired must not come back with a write that knows nothing of it.
+ * The entries of each value, without removals. Usually there is one. A writer that does not know the value begins
+ * another one. The two are one value, and expire together, unless the first had expired by then: what has expired must
+ * not come back with a write that knows nothing of it.
  */
 export function valuesOf(entries: readonly DecodedEntry[]): readonly (readonly DecodedEntry[])[] {
   return CRDT_TYPES.flatMap((type) => {
@@ -164,7 +165,7 @@ function splitByExpiry(entries: readonly DecodedEntry[]): readonly (readonly Dec
   return values;
 }
 
-/** When the value expires: as a whole, at the time that its latest part names. */
+/** When the value expires: as a whole, at the time that its latest entry names. */
 export function expiryOf(value: readonly DecodedEntry[]): number | undefined {
   return latestOf(value)?.expiresMs;
 }
@@ -174,7 +175,6 @@ export function isValueExpired(value: readonly DecodedEntry[], nowMs: number): b
   return expiresMs !== undefined && expiresMs <= nowMs;
 }
 
-/** The part that was written last. */
 export function latestOf(entries: readonly DecodedEntry[]): DecodedEntry | undefined {
   return entries.reduce<DecodedEntry | undefined>(later, undefined);
 }
@@ -189,14 +189,14 @@ export function receiptPagesIn(siblings: readonly Sibling[]): readonly ReceiptPa
 type MaybeEntry = Pick<Sibling, 'dot'> & Partial<Sibling>;
 
 /**
- * The part of a key's context that a client may cover. Receipts are spared, because their operations may be repeated, and removals, because they wait
- * for parts. A delete may be coordinated by an owner that has yet to get them, and would take them away unseen.
+ * The subset of a key's context that a client may cover. Receipts are spared, because their operations may be repeated,
+ * and removals, because they wait for entries. A delete may be coordinated by an owner that has yet to get them, and
+ * would take them away unseen.
  */
 export function coverable(context: DotSet, siblings: readonly MaybeEntry[]): DotSet {
   return siblings.some(outlivesValue) ? contextWithout(context, siblings, siblings.filter(outlivesValue)) : context;
 }
 
-/** The type that a client's request expects: a plain value, or a data type. */
 export type ValueType = CrdtType | 'value';
 
 /** The types of the siblings' values. There are several only after concurrent writes of different types. */
@@ -205,11 +205,9 @@ export function typesIn(siblings: readonly Sibling[]): readonly ValueType[] {
   return [...new Set(types)].filter((type) => type !== 'receipts');
 }
 
-/** Whether one of the siblings is a part of this type that does not end. */
 export const hasPermanentEntry = (siblings: readonly Sibling[], type: CrdtType): boolean =>
   siblings.some(({ version }) => !isCollectable(version) && headOf(version).crdtTag === type);
 
-/** The context without the dots of `excluded`. */
 export function contextWithout(
   context: DotSet,
   siblings: readonly MaybeEntry[],
@@ -234,7 +232,7 @@ export const entryName = (field: string, member: string | undefined): string =>
   member === undefined ? `:${field}` : `${field.length}:${field}${member}`;
 
 const scratch = new ByteWriter();
-/** The index of a kind is its number in an encoded part. */
+/** The index of a kind is its number in an encoded entry. */
 const KINDS = [
   'sum',
   'member',
@@ -251,7 +249,7 @@ function kindOf(entry: CrdtEntry): (typeof KINDS)[number] {
   return entry.kind === 'sum' && entry.others.length > 0 ? 'sum of several' : entry.kind;
 }
 
-/** Encodes a part. `sinceMs` is undefined if the value begins with it. */
+/** `sinceMs` is undefined if the value begins with this entry. */
 export function encodeEntry(
   type: CrdtType,
   entry: CrdtEntry,

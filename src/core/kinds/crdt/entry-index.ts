@@ -1,7 +1,7 @@
 /**
- * Finds the parts of a large set or map that an operation concerns, so that it need not look at thousands of others.
+ * Finds the entries of a large set or map that an operation concerns, so that it need not visit thousands of others.
  *
- * Law: `operate` makes the same change of what {@link affectedBy} finds as of the whole list.
+ * Law: `applyOperation` makes the same change of what {@link affectedBy} finds as of the whole list.
  */
 import { compareDots } from '../../causality/dot.ts';
 import { type Difference, inOrder, LONG_LIST, type Sibling, type Siblings } from '../../causality/sibling-list.ts';
@@ -20,7 +20,7 @@ import type { Operation } from './operation.ts';
 
 export interface AffectedEntries {
   readonly siblings: Siblings;
-  /** No part of the value has a later one. */
+  /** No entry of the value has a later one. */
   readonly lastTimestamp: Timestamp;
 }
 
@@ -28,8 +28,8 @@ export interface AffectedEntries {
 const indexes = new WeakMap<Siblings, EntryIndex>();
 
 /**
- * Undefined if all siblings may matter: there are few, or they are more than one value, or the operation is about a whole set in a map, or changes what
- * tells when the value expires. Errors: DecodeError.
+ * Undefined if all siblings may matter: there are few, or they are more than one value, or the operation is about a
+ * whole set in a map, or changes the entry that says when the value expires. Errors: DecodeError.
  */
 export function affectedBy(
   siblings: Siblings,
@@ -47,7 +47,6 @@ export function affectedBy(
   return index.affectedBy(siblings, operation, nowMs, setsExpiry);
 }
 
-/** Moves the index along when one list has replaced another. */
 export function moveIndex(before: Siblings, after: Siblings, changed: Difference): void {
   const index = before === after || before.length < LONG_LIST ? undefined : indexes.get(before);
   if (index === undefined) return;
@@ -59,22 +58,21 @@ export function moveIndex(before: Siblings, after: Siblings, changed: Difference
 
 class EntryIndex {
   private readonly byName = new Map<string, readonly Sibling[]>();
-  /** How many members each field has. */
+  /** By field. */
   private readonly members = new Map<string, number>();
-  /** Receipts, removals and parts that say when the value expires. They matter to every operation. */
+  /** Receipts, removals and entries that say when the value expires. They matter to every operation. */
   private readonly alwaysAffected = new Set<Sibling>();
-  /** That of the first part. */
+  /** That of the first entry. */
   private type: CrdtType | undefined;
-  /** The number of siblings that are not parts of this type. */
   private foreignCount = 0;
   private expiring = 0;
-  /** When the first part says that the value began, and how many say something else. If the value expires, these may be another one. */
+  /** When the value began, by its first entry. Entries that disagree may belong to another value, if it expires. */
   private sinceMs: number | undefined;
   private otherStartCount = 0;
-  /** No sibling, and no part of a field, has a later stamp. */
+  /** No sibling, and no entry of a field, has a later timestamp. */
   private lastTimestamp = NO_TIMESTAMP;
   private lastFieldTimestamp = NO_TIMESTAMP;
-  /** The part of a field that was written last. Undefined if it has gone. */
+  /** The entry of a field that was written last. Undefined if it has gone. */
   private latest: DecodedEntry | undefined;
 
   change({ removed, added }: Difference): void {
@@ -100,7 +98,7 @@ class EntryIndex {
     }
     const isRemoval = steps.every(({ kind }) => kind === 'remove');
     if (this.expiring > 0) {
-      // The value expires when its latest part says so, whatever is removed.
+      // The value expires when its latest entry says so, whatever is removed.
       const latest = this.latestOf(siblings);
       const isOneValue = this.otherStartCount === 0 && latest?.expiresMs !== undefined;
       if (!isOneValue || (isRemoval && found.has(latest.sibling))) return undefined;
@@ -158,7 +156,7 @@ const NO_SIBLINGS: Siblings = [];
 
 const isFieldEntry = (decoded: DecodedEntry): boolean => isValueEntry(decoded) && decoded.entry.kind !== 'expiry';
 
-/** Orders parts like {@link latestOf}, but for any order in which they come. */
+/** Orders entries like {@link latestOf}, but for any order in which they come. */
 const isLater = (one: DecodedEntry, other: DecodedEntry): boolean =>
   one.timestamp > other.timestamp ||
   (one.timestamp === other.timestamp && compareDots(one.sibling.dot, other.sibling.dot) > 0);

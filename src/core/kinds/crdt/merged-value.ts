@@ -13,21 +13,20 @@ import {
 import type { SumState } from './sum-states.ts';
 import { duplicateIncrements } from './sums.ts';
 
-/** The value that the parts of a key add up to. */
 export interface MergedValue {
   readonly type: CrdtType;
   /** The value as JSON: a number, a list of texts in order, or an object. */
   readonly json: string;
   /** The operation that creates this value from nothing, as clients send it, in JSON. */
   readonly operation: string;
-  /** The part that was written last. */
+  /** The entry that was written last. */
   readonly latest: DecodedEntry;
-  /** The dots of all parts, and of removals that affect the value. */
+  /** The dots of all entries, and of removals that affect the value. */
   readonly dots: readonly Dot[];
   readonly sums: readonly SumState[];
 }
 
-/** Returns one value for each data type among the siblings. There are several only after concurrent writes of different types. Errors: DecodeError. */
+/** One value per CRDT type: several only after concurrent writes of different types. Errors: DecodeError. */
 export function mergedValues(siblings: readonly Sibling[]): readonly MergedValue[] {
   const decoded = decodeEntries(siblings);
   return CRDT_TYPES.flatMap((type) => {

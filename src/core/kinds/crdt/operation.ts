@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter, DecodeError } from '../../bytes.ts';
 import { CRDT_TYPES, type CrdtType } from '../version.ts';
 
-/** A client's atomic change of a counter, set or map. Removals come first: a member that is both removed and added is there afterwards. */
+/** A client's atomic change of a CRDT. Removals come first, so a member that is removed and added stays. */
 export interface Operation {
   readonly type: CrdtType;
   readonly steps: readonly Step[];

@@ -5,10 +5,9 @@ import type { Step } from './operation.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
 
-/** Creates an error from the path to the invalid field and the reason. */
 export type Fail = (path: string, reason: string) => Error;
 
-/** Returns the steps, removals first. `field`: the one that they change, in a map. Errors: what `fail` returns for the first invalid field. */
+/** Returns the steps, removals first. `field`: the map field that they change. Throws what `fail` returns. */
 export type ParseSteps = (input: unknown, fail: Fail, field?: string) => readonly Step[];
 
 /** The maximum nesting of a value in a map: each level takes some of the reader's stack. */

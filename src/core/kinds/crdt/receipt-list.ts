@@ -1,11 +1,11 @@
 /**
  * Receipts that one actor has given for operations on a key, each with the `Idempotency-Key` of its operation.
  *
- * A client may retry an increment at an owner that does not know of the first attempt yet. Then both are in the sums, and the receipts reveal it
- * ({@link ./sums.ts}).
+ * A client may retry an increment at an owner that does not know of the first attempt yet. Then both are in the sums,
+ * and the receipts reveal it ({@link ./sums.ts}).
  *
- * A busy counter has tens of thousands of them, on many pages, and every operation looks for one. So they stay encoded, as records of fixed size,
- * ascending by fingerprint, for binary search.
+ * A busy counter has tens of thousands of them, on many pages, and every operation looks for one. So they stay encoded,
+ * as records of fixed size, ascending by fingerprint, for binary search.
  */
 import { bufferOf, DecodeError } from '../../bytes.ts';
 
@@ -106,7 +106,7 @@ function write(
   bytes.writeUInt32LE(dots, start + DOTS);
 }
 
-/** Fingerprints that occur in several lists, each once. Hot path of every read of a counter: sorting 50,000 takes 7 ms, a map 26 ms. */
+/** Fingerprints in several lists. Hot path of counter reads: sorting 50,000 takes 7 ms, a map 26 ms. */
 export function sharedFingerprints(lists: readonly ReceiptList[]): readonly number[] {
   const all = new Float64Array(lists.reduce((length, list) => length + list.length, 0));
   let count = 0;

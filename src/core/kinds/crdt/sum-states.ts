@@ -1,16 +1,20 @@
 /**
  * States of sums: what a removal needs to know of a sum that has grown since its client has read it.
  *
- * A sum is what one actor has counted in one field since one of its writes, which names the sum. Its `total` is never lowered by a removal: so a
- * state says exactly which increments it has, those up to its last write, and of two states the later one has all of the other.
+ * A sum is what one actor has counted in one field since one of its writes, which names the sum. Its `total` is never
+ * lowered by a removal: so a state says exactly which increments it has, those up to its last write, and of two states
+ * the later one has all of the other.
  *
- * The context of a read has the states of the sums that it has shown. A removal leaves those that it takes away, for owners that hold a later state,
- * or one that was written without knowledge of the removal. What a sum adds to the value is its total without that of the latest state removed.
+ * The context of a read has the states of the sums that it has shown. A removal leaves those that it takes away, for
+ * owners that hold a later state, or one that was written without knowledge of the removal. What a sum adds to the
+ * value is its total without that of the latest state removed.
  *
  * Laws, with `v(S, R)` the value of the sums `S` without the removed states `R`:
- * 1. `v(S, R ∪ R') = v(S, R' ∪ R)` and `v(S, R ∪ R) = v(S, R)`: in whatever order removals arrive, what several have seen goes once.
+ * 1. `v(S, R ∪ R') = v(S, R' ∪ R)` and `v(S, R ∪ R) = v(S, R)`: in whatever order removals arrive, what several have
+ *    seen goes once.
  * 2. `v({s}, {s}) = 0`, and `s` itself may go. What is added to it later, or was added elsewhere, is what is left.
- * 3. A removed state may go once no owner holds its sum, or can get it: each has known of the removal, and has told of all that it wrote before.
+ * 3. A removed state may go once no owner holds its sum, or can get it: each has known of the removal, and has reported
+ *    all that it wrote before.
  */
 import type { ByteReader, ByteWriter } from '../../bytes.ts';
 import { DecodeError } from '../../bytes.ts';
@@ -29,7 +33,6 @@ export interface SumState {
 
 export const NO_STATES: readonly SumState[] = [];
 
-/** The latest state of each of several sums. */
 export class LatestStates {
   private readonly byName = new Map<string, SumState>();
 

@@ -22,8 +22,8 @@ export interface DuplicateIncrement {
 const NONE: readonly never[] = [];
 
 /**
- * Whether the writer of the second dot may continue the sum of an `earlier` write. For a sum of its own, the clock must have all that it has written
- * since. A sum of an earlier start of its node must be retired (rule C9).
+ * Whether the writer of the second dot may continue the sum of an `earlier` write. For a sum of its own, the clock must
+ * have all that it has written since. A sum of a previous incarnation of its node must be retired (rule C9).
  */
 export function mayContinue(causalClock: DotSet, { actor, counter }: Dot, earlier: Dot): boolean {
   if (earlier.actor === actor) return contiguousUpTo(causalClock, earlier) >= counter - 1;
@@ -32,8 +32,8 @@ export function mayContinue(causalClock: DotSet, { actor, counter }: Dot, earlie
 }
 
 /**
- * How many earlier sums of an actor and its node are kept apart. Older ones are added to the new sum. Then a removal by a client that had seen them
- * before leaves them.
+ * How many earlier sums of an actor and its node are kept apart. Older ones are added to the new sum. Then a removal by
+ * a client that had seen them before leaves them.
  */
 const OTHERS_MAX = 8;
 
@@ -63,14 +63,14 @@ export function incrementedSum(
 const lastDot = ({ sibling: { dot }, state }: DecodedEntry): Dot =>
   state === undefined ? dot : { actor: state.actor, counter: state.upTo };
 
-/** Drops parts whose sums are all in later ones. Only a repair of damage brings such parts back (rule C10). */
+/** Drops entries whose sums are all in later ones. Only a repair of damage brings such entries back (rule C10). */
 export function withoutSupersededSums(siblings: readonly Sibling[]): readonly Sibling[] {
   const sums = decodeEntries(siblings).entries.flatMap(({ sibling, entry, state }) =>
     state === undefined ? [] : { sibling, field: entry.field, state },
   );
   const begun = new Map<string, number>();
   const left = new Set<Sibling>();
-  // The latest part comes first where two have the same state of a sum.
+  // The latest entry comes first where two have the same state of a sum.
   for (const { sibling, field, state } of sums.reverse().sort((a, b) => b.state.upTo - a.state.upTo)) {
     const name = `${state.actor} ${field}`;
     if (state.upTo >= (begun.get(name) ?? Number.POSITIVE_INFINITY)) continue;
@@ -81,7 +81,7 @@ export function withoutSupersededSums(siblings: readonly Sibling[]): readonly Si
   return gone.size === 0 ? siblings : siblings.filter((sibling) => !gone.has(sibling));
 }
 
-/** The total of the field's sums, without what removals have taken away. Exact, even if some of the numbers together are not. */
+/** The total of the field's sums, less removals. Exact, even if partial sums exceed the safe range. */
 export function sumOf(entries: readonly DecodedEntry[], field: string): number {
   const numbers: number[] = [];
   for (const one of entries) {
@@ -106,8 +106,8 @@ export function totalOf(
 }
 
 /**
- * Duplicate increments, because a client has retried them at a node that did not know of the first attempt: all copies but one. If one copy has been
- * removed meanwhile, all others are named.
+ * Increments that a client has retried at a node that did not know of the first attempt: all attempts but one, or all
+ * others if one has been removed meanwhile.
  */
 export function duplicateIncrements(decoded: DecodedEntries): readonly DuplicateIncrement[] {
   if (decoded.receipts.length < 2 || !decoded.entries.some(({ entry }) => entry.kind === 'sum')) return NONE;
@@ -145,7 +145,6 @@ function isInSum({ entries }: DecodedEntries, { page, receipt }: DuplicateIncrem
   );
 }
 
-/** What decides which parts a removal removes. */
 export interface RemovalContext {
   readonly causalClock: DotSet;
   /** The context that the client had seen. Undefined: it removes all that is there. */
@@ -157,8 +156,9 @@ export interface RemovalContext {
 }
 
 /**
- * The states of sums that a removal has to keep, because the sums have grown since its client saw them, or may have at other owners. `isTargeted`
- * chooses among the states that the client had seen: this owner may have yet to hear of their sums.
+ * The states of sums that a removal has to keep, because the sums have grown since its client saw them, or may have at
+ * other owners. `isTargeted` chooses among the states that the client had seen: this owner may have yet to hear of
+ * their sums.
  */
 export function statesRemoved(
   entries: readonly DecodedEntry[],
@@ -172,7 +172,7 @@ export function statesRemoved(
     const isCovered = context === undefined || hasDot(context, dot);
     const taken = isCovered && !seen.has(state) ? state : seen.of(state);
     const isAgain = taken !== undefined && removed !== undefined && removed.upTo >= taken.upTo;
-    // Only this actor can have continued its last sum, and the part is covered.
+    // Only this actor can have continued its last sum, and the entry is covered.
     const hasGone = isCovered && removed === undefined && taken?.upTo === state.upTo && continues(dot);
     return taken === undefined || isAgain || hasGone ? [] : taken;
   });
@@ -182,7 +182,7 @@ export function statesRemoved(
   return [...known, ...unknown];
 }
 
-/** The part that tells other owners which states a removal has removed. It supersedes the `replaced` parts, which say no more. */
+/** The entry that records which states a removal has removed. It supersedes the `replaced` entries. */
 export function removedSums(
   entries: readonly DecodedEntry[],
   states: readonly SumState[],
