@@ -1,8 +1,8 @@
 /**
  * The protocol between nodes: the methods, and the binary encoding of messages on the hot path.
  *
- * They are encoded by hand with `ByteWriter`: in a cluster of three nodes on two cores, this serves 1.1-1.3x as many requests as generic
- * serialization. The rest (Raft, introductions, forwarded errors) is msgpack, see `membership/`.
+ * They are encoded by hand with `ByteWriter`: in a cluster of three nodes on two cores, this serves 1.1-1.3x as many
+ * requests as generic serialization. The rest (Raft, introductions, forwarded errors) is msgpack, see `membership/`.
  * Every message about a partition carries the epoch of the sender's view (H22).
  */
 import { type ByteReader, ByteWriter, DecodeError } from './core/bytes.ts';
@@ -36,9 +36,10 @@ import { LEVEL_WORDS, type QuorumLevel } from './core/quorum/quorum-spec.ts';
 export const PROTOCOL_VERSION = 17;
 /** The lowest version that this release still supports, for rolling upgrades. */
 export const PROTOCOL_VERSION_MIN = 16;
-/** The first release that supports {@link PROTOCOL_VERSION_MIN}. Nodes of earlier releases must be upgraded to it first. */
+/** The first release with {@link PROTOCOL_VERSION_MIN}. Earlier ones must be upgraded to it first. */
 export const RELEASE_MIN = '0.5.0';
 
+/** The keys are metric labels, and must not be renamed. */
 export const METHOD = {
   heartbeat: 1,
   raft: 2,
@@ -51,14 +52,14 @@ export const METHOD = {
   replicateAll: 7,
   writeAll: 8,
   hintAll: 9,
-  /** The Paxos phase 1: asks an owner for its promise, and for its state of the key. */
+  /** Paxos phase 1 (prepare). */
   promise: 10,
   accept: 11,
   promiseAll: 14,
   acceptAll: 15,
-  /** Makes an owner refuse all earlier ballots of a partition. */
+  /** Makes an acceptor reject all lower ballots of a partition. */
   floor: 23,
-  /** Forwards a request to the node that proposes it. */
+  /** Forwards a linearizable request to its proposer. */
   agree: 12,
   agreeAll: 19,
   /** Asks whether a node has any data of a bucket. */
@@ -71,19 +72,15 @@ export const METHOD = {
   unchanged: 28,
   compare: 22,
   retirement: 24,
-  /** Requests the sizes of a node's partitions, and its transfers. */
+  /** The sizes of a node's partitions, and its transfers. */
   report: 25,
-  /** Requests a node's state, for operators. */
   state: 26,
-  /** Requests the recent latencies of a node's calls to the others. */
   latencies: 27,
-  /** Requests the clocks of some partitions, and the changes since the clocks that are sent, if any. */
+  /** The causal clocks of some partitions, and the changes since the clocks that are sent, if any. */
   changes: 33,
   /** Subscribes to a notification when a bucket changes, for a while. */
   watch: 34,
-  /** Notifies a node that a bucket has changed. */
   changed: 35,
-  /** Lists keys of some partitions in order. */
   list: 30,
 } as const;
 
@@ -97,7 +94,6 @@ export const BATCH_METHODS = {
   [METHOD.agree]: METHOD.agreeAll,
 } as const;
 
-/** The key of a message, and the epoch of the sender's view. */
 export interface KeyAddress {
   readonly epoch: Epoch;
   readonly partition: Partition;
@@ -123,9 +119,9 @@ function readKey(source: ByteReader): ObjectKey {
 }
 
 export interface ReadRequest extends KeyAddress {
-  /** Omits large values from the answer: the dots show whether the reader's copy is stale. */
+  /** Omits large values: the dots show whether the reader's replica is stale. */
   readonly digest: boolean;
-  /** Requests an answer even from an owner that is catching up, with the data that it has. */
+  /** Even an owner that is catching up replies, with the data that it has. */
   readonly partial: boolean;
 }
 
@@ -153,13 +149,13 @@ export interface ReadMetadata {
   readonly deletions: DotSet;
 }
 
-/** The answer to a read: the replica's clock and the stored container, which together form the filled container. */
+/** The replica's causal clock and the stored container, which together form the filled container. */
 export function writeReadReply(out: ByteWriter, metadata: ReadMetadata, stored: Uint8Array | undefined): void {
   writeReadMetadata(out, 0, metadata);
   if (stored !== undefined) out.raw(stored);
 }
 
-/** A digest: an answer without values, which has the stored context and the dots of the siblings. */
+/** A reply without values: the stored context and the dots of the siblings. */
 export function writeReadDigest(out: ByteWriter, metadata: ReadMetadata, stored: Container): void {
   writeReadMetadata(out, DIGEST, metadata);
   writeDotSet(out, stored.context);
@@ -206,25 +202,19 @@ function readDigest(source: ByteReader): Container {
   return { siblings, context };
 }
 
-/** Replicates a write to another owner: the filled container of the coordinating replica, and the dots of the writes concerned. */
+/** Replicates a write to another owner: the coordinator's filled container, and the dots of the writes. */
 export interface ReplicateRequest extends KeyAddress {
-  /** Hinted handoff: the message delivers a hint to its owner. So it may bring writes of ended actors, which other messages may not (rule C9). */
+  /** Hinted handoff. Only such a message may bring writes of previous incarnations (rule C9). */
   readonly isHintDelivery?: boolean;
-  /**
-   * Read repair: a read waits for the owner's acknowledgement, so even a full disk accepts the write. Otherwise the key could not be read until there
-   * is space.
-   */
+  /** A read waits for this repair, so even a full disk accepts it. Otherwise the key could not be read. */
   readonly writeBack?: boolean;
-  /**
-   * Set in the first message about a write without a context: the answer contains the siblings that the write still has to replace, see
-   * {@link MissedWrites}.
-   */
+  /** Set in the first message of a blind write, whose reply may have {@link MissedWrites}. */
   readonly blind?: BlindWrite | undefined;
   readonly dots: readonly Dot[];
   readonly container: Container;
   /**
-   * A delta: the container has only the changes of an operation, and this is the coordinator's clock. The answer contains the dots of that clock
-   * which the owner lacks. If one of them may belong to this key, the owner needs the whole container.
+   * The coordinator's clock, if the container is only the delta of a CRDT operation. The reply has the dots of that
+   * clock which the owner lacks. If one of them may belong to this key, the owner needs the whole container.
    */
   readonly deltaClock?: DotSet | undefined;
 }
@@ -266,15 +256,15 @@ export function readReplicateRequest(source: ByteReader): ReplicateRequest {
   for (let i = 1; i < count; i++) dots.push(readDot(source));
   const container = readContainer(source);
   source.end();
-  // Without a spread, which takes microseconds, because this is on the path of every write.
+  // No spread: it takes microseconds, and this runs for every write.
   const [isHintDelivery, writeBack] = [(flags & HINT_DELIVERY) !== 0, (flags & WRITE_BACK) !== 0];
   return { epoch, partition, key, dots, container, isHintDelivery, writeBack, blind, deltaClock };
 }
 
-/** The answer to a replicate request once the write is durable. */
+/** The reply to a replicate request once the write is durable. */
 export const ACK: Uint8Array = new Uint8Array(0);
 
-/** The answer to a delta if the owner lacks these writes. */
+/** The reply to a delta if the owner lacks these writes. */
 export function lackingWritesReply(dots: DotSet): Uint8Array {
   const out = new ByteWriter();
   writeDotSet(out, dots);
@@ -287,7 +277,7 @@ export function readLackingWrites(source: ByteReader): DotSet {
   return dots;
 }
 
-/** The answer to a blind write that is durable, but still has to replace these siblings. Rare, so it has its own writer. */
+/** The reply to a blind write that is durable, but still has to replace these siblings. */
 export function ackWithMissed({ dots, container, isComplete }: MissedWrites): Uint8Array {
   const out = new ByteWriter().u8(isComplete ? 1 : 0);
   writeDotSet(out, dots);
@@ -303,10 +293,7 @@ export function readMissedWrites(source: ByteReader): MissedWrites {
   return { dots, container, isComplete };
 }
 
-/**
- * Sends a write to a fallback, which keeps it as a hint for an unreachable owner. Once it is durable, the answer is an {@link ACK}, or the siblings
- * that a blind write still has to replace ({@link ackWithMissed}).
- */
+/** Hinted handoff: a write that a fallback keeps for an unreachable owner. The reply is that of a replicate request. */
 export interface HintRequest extends ReplicateRequest {
   /** The unreachable owner. */
   readonly target: MemberNumber;
@@ -397,7 +384,7 @@ export function writeForwardedWrite(out: ByteWriter, request: ForwardedWrite): v
   }
 }
 
-/** Numbers are encoded as 2n, and words as 2n + 1, where n is their index in the list. */
+/** A number n is encoded as 2n, and the word with index n as 2n + 1. */
 function writeLevel(out: ByteWriter, level: QuorumLevel): void {
   out.varint(typeof level === 'number' ? 2 * level : 2 * LEVEL_WORDS.indexOf(level) + 1);
 }

@@ -10,17 +10,16 @@ import type { CountLevel, QuorumLevel } from '../core/quorum/quorum-spec.ts';
 import type { Durability } from '../ports.ts';
 import type { ReadExplanation, WriteExplanation } from './explanation.ts';
 
-/** The operations on keys. `Keys` in `keys.ts` implements them. */
 export interface KeyApi {
-  /** Errors: bad-parameter (a level above N), not-ready, quorum-impossible, deadline-exceeded, overloaded, storage-failed. */
+  /** Errors: bad-parameter, not-ready, quorum-impossible, deadline-exceeded, overloaded, storage-failed. */
   get(request: GetRequest): Promise<GetResult>;
   /** Errors: those of `get`, and bad-context, sibling-limit, value-too-large, quorum-not-met (504, outcome unknown). */
   write(request: WriteRequest): Promise<WriteResult>;
   /** Writes several keys concurrently, in no order. Each has its own outcome. */
   writeAll(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[];
-  /** Lists the keys of a bucket. Errors: bad-parameter (the cursor), not-ready, quorum-impossible, deadline-exceeded. */
+  /** Errors: bad-parameter (the cursor), not-ready, quorum-impossible, deadline-exceeded. */
   list(request: ListKeysRequest): Promise<ListKeysResult>;
-  /** Lists buckets that have keys, but no properties of their own. Errors: not-ready, quorum-impossible, deadline-exceeded. */
+  /** Buckets with keys, but without properties. Errors: not-ready, quorum-impossible, deadline-exceeded. */
   otherBuckets(timeoutMs: number): Promise<OtherBuckets>;
 }
 
@@ -46,7 +45,7 @@ export interface GetResult {
   /** The `Causal-Context` token of what this read has seen. Empty in linearizable buckets. */
   readonly context: string;
   readonly quorum: QuorumReport;
-  /** Only in linearizable buckets, for a key without a value: its last write, as long as the owners remember it. */
+  /** For a linearizable key without a value: its last write, as long as the owners remember it. */
   readonly lastWrite?: Dot | undefined;
   /** Set with `explain`. Errors have it in their details. */
   readonly explanation?: ReadExplanation;
@@ -59,11 +58,9 @@ export interface ListKeysRequest extends KeyBounds {
   readonly cursor?: string | undefined;
   /** Maximum number of keys per page. A page may have fewer, although more follow. */
   readonly limit: number;
-  /** Returns the values as well. */
   readonly values: boolean;
-  /** Lists only the keys of this partition. */
   readonly partition?: number | undefined;
-  /** How many owners of each partition must answer. Default: one. */
+  /** How many owners of each partition must reply. Default: one. */
   readonly r?: CountLevel | undefined;
   readonly timeoutMs: number;
 }
@@ -72,13 +69,12 @@ export interface ListKeysResult {
   readonly entries: readonly ListedEntry[];
   /** The start of the next page. Undefined after the last page. */
   readonly cursor: string | undefined;
-  /** False if too few owners of some partitions have answered: their keys may be missing. */
+  /** False if too few owners of some partitions have replied: their keys may be missing. */
   readonly isComplete: boolean;
 }
 
 export interface ListedEntry {
   readonly key: string;
-  /** Set if values were requested. */
   readonly found?: Pick<GetResult, 'siblings' | 'context'>;
 }
 
@@ -102,7 +98,7 @@ export interface SiblingView {
   readonly expiresMs?: number | undefined;
   /** Only in linearizable buckets: a fencing token, which grows with each write to the key. */
   readonly fencingToken?: number | undefined;
-  /** Set for a counter, set or map. Its value is JSON, merged from parts; `dot` and the times are those of the part written last. */
+  /** Set for a CRDT. Its value is JSON, merged from its entries; `dot` and the times are those of the latest. */
   readonly merged?: CrdtInfo;
 }
 
@@ -110,7 +106,7 @@ export interface CrdtInfo {
   readonly type: CrdtType;
   /** The operation that creates this value in an empty key, as JSON. */
   readonly operation: string;
-  /** The dots of all parts. */
+  /** The dots of all CRDT entries. */
   readonly dots: readonly Dot[];
   /** The states of the sums in the value. The `Causal-Context` has them, too. */
   readonly sums: readonly SumState[];
@@ -121,9 +117,8 @@ export interface WriteRequest {
   readonly key: string;
   readonly timeoutMs: number;
   readonly change: KeyChange | Update;
-  /** The TTL of the value or its expiry time: see `endMs`. {@link UNLIMITED} if it must not expire. Default: the `ttl` of the bucket. */
+  /** TTL or expiry time, as `endMs` expects it; {@link UNLIMITED} for none. Default: the bucket's `ttl`. */
   readonly ttlMs?: number | undefined;
-  /** Identifies the write, so that it is applied only once. */
   readonly idempotencyKey?: string | undefined;
   /** The time since the client first sent the write, if this is a retry. */
   readonly ageMs?: number | undefined;
@@ -143,13 +138,13 @@ export interface WriteRequest {
 }
 
 export interface WriteResult {
-  /** Covers the new write, and what the sent context covered. Without a context, it covers what the write has replaced. */
+  /** Covers the new write and the context that was sent, or what a blind write has replaced. */
   readonly context: string;
   readonly durable: Durability;
   readonly quorum: QuorumReport;
   /** Only in linearizable buckets: the value that was written. Its bytes may be missing. */
   readonly written?: SiblingView;
-  /** The result of an update. The answer is undefined if the write was applied before, and no node has its answer any more. */
+  /** The result of an update. `reply` is undefined for a retry if no node has it any more. */
   readonly updated?: Pick<Updated, 'summary'> & { readonly reply: Uint8Array | undefined };
   /** With `returnValue`: what the coordinating replica holds after the write. */
   readonly siblings?: readonly SiblingView[];
@@ -171,6 +166,6 @@ export interface QuorumReport {
 /** Called exactly once, when a request has ended at its coordinator. */
 export interface OutcomeListener<Outcome> {
   done(outcome: Outcome): void;
-  /** A `Refusal` means that another node may coordinate the request. */
+  /** A `Rejection` means that another node may coordinate the request. */
   failed(error: unknown): void;
 }

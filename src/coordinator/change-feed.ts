@@ -1,11 +1,12 @@
 /**
  * The change feed of a bucket (change data capture), for clients of this node.
  *
- * Each partition's causal clock describes what a reader has seen of it. Whatever an owner has beyond that is new to the reader. So the cursor is a
- * clock per partition, no node keeps state for a reader, and a slow reader only falls behind.
+ * The cursor is a causal clock per partition: whatever an owner has beyond it is new to the reader. So no node keeps
+ * state for a reader, and a slow reader only falls behind.
  *
- * 1. A partition is read from one owner that has everything that the reader has seen. Another owner could show an earlier state.
- * 2. If no such owner remembers all missing writes, the partition is sent again as a snapshot: all its current keys, then the changes since.
+ * 1. A partition is read from one owner that has all that the reader has seen. Another could show an earlier state.
+ * 2. If no such owner remembers all missing writes, the reader gets a snapshot of the partition, then the changes
+ *    since.
  * 3. Readers at the same position share the work: each step is computed once.
  */
 import type { DotSet } from '../core/causality/dot-set.ts';
@@ -25,7 +26,7 @@ import { openFeedCursor, sealFeedCursor } from './cursors.ts';
 import { type LinearizableDeps, readLinearizable } from './linearizable/requests.ts';
 import { fetchKeys, listedEntry } from './listing.ts';
 
-/** `now`, `beginning` or a cursor. */
+/** `since` is `now`, `beginning` or a cursor. */
 export interface FeedRequest {
   readonly bucket: string;
   readonly prefix: string | undefined;
@@ -39,17 +40,16 @@ export type FeedEvent =
   /** Ends a snapshot. */
   | { readonly kind: 'complete'; readonly partition: Partition };
 
-/** A reader's position in a partition. */
 type FeedPosition = { readonly kind: 'now' } | AtClock | InSnapshot;
 
 interface AtClock {
   readonly kind: 'at';
   readonly clock: DotSet;
-  /** When the reader began to wait because no owner that responds could tell what has changed. Undefined while one can. */
+  /** Since when no reachable owner can tell what has changed. */
   readonly waitsSinceMs?: number;
 }
 
-/** A snapshot of the partition is being sent, by this owner if one is known, from `next` or the beginning. The changes since that clock follow. */
+/** A snapshot in progress. `from`: its owner, the clock from which changes will follow, and its next key. */
 interface InSnapshot {
   readonly kind: 'anew';
   readonly from?: (UpToDateOwner & { readonly next?: ObjectKey }) | undefined;
@@ -64,12 +64,11 @@ export interface FeedStep {
   readonly cursor: string;
 }
 
-/** Batching interval for changes. */
 const BATCH_MS = 10;
 /** Heartbeat interval: a step without events follows after this time. */
 const IDLE_MS = 5000;
 const RETRY_MS = 100;
-/** How long to wait for owners that lack what the reader has seen. They get it from each other within this time, or not soon. */
+/** How long to wait for owners that lack what the reader has seen. They sync within this time, or not soon. */
 const LAG_WAIT_MS = 2000;
 const CALL_MS = 5000;
 const PAGE_KEYS = 500;
@@ -105,7 +104,7 @@ export class ChangeFeeds {
     return this.stepOf(bucket, [], positions);
   }
 
-  /** Returns the next changes once there are any, or an empty step after a while. Errors: StoreError; the reader may retry from the same step. */
+  /** Waits for changes, or returns an empty step. Errors: StoreError; the reader may retry from the same step. */
   next(request: FeedRequest, after: FeedStep): Promise<FeedStep> {
     // Readers in a snapshot are at different keys, so they cannot share steps.
     if (after.positions.some((position) => position.kind === 'anew' || position.kind === 'now'))
@@ -171,7 +170,6 @@ export class ChangeFeeds {
     return { events, positions, cursor: sealFeedCursor(bucket, clocks, this.deps.tokenMac(view)) };
   }
 
-  /** Polls the owners once. */
   private async poll(request: FeedRequest, positions: readonly FeedPosition[]): Promise<PollResult> {
     const view = requireView(this.deps);
     const range = keyRange(request.bucket, { prefix: request.prefix });
@@ -189,10 +187,10 @@ export class ChangeFeeds {
     const snapshots = new Map<Partition, InSnapshot>();
     for (const [index, position] of positions.entries()) {
       const partition = partitionAt(index);
-      const reply = results.get(partition);
+      const result = results.get(partition);
       if (position.kind === 'anew') snapshots.set(partition, position);
-      if (reply === undefined) continue;
-      const { changes } = reply;
+      if (result === undefined) continue;
+      const { changes } = result;
       const changed = changes && (await this.changeEvents(request.bucket, view, partition, changes.entries));
       if (changes !== undefined && changed !== undefined) {
         next[index] = { kind: 'at', clock: changes.clock };
@@ -200,14 +198,14 @@ export class ChangeFeeds {
         hasMore ||= changed.length > 0;
         continue;
       }
-      const waiting = changes === undefined && position.kind === 'at' ? this.waiting(position, reply) : position;
-      if (waiting === undefined) snapshots.set(partition, { kind: 'anew', from: reply.forgotten });
+      const waiting = changes === undefined && position.kind === 'at' ? this.waiting(position, result) : position;
+      if (waiting === undefined) snapshots.set(partition, { kind: 'anew', from: result.forgotten });
       else {
         next[index] = waiting;
         isBehind = true;
       }
     }
-    // Sends one snapshot at a time. Until its turn comes, the reader keeps its position: an owner that remembers the changes may be back by then.
+    // One snapshot at a time. The other partitions keep their positions: an owner with their changes may return.
     for (const [partition, position] of snapshots) {
       const sent = await this.snapshotPage(request, view, range, partition, position);
       if (sent === undefined) {
@@ -223,8 +221,8 @@ export class ChangeFeeds {
   }
 
   /**
-   * Returns the position of a reader for whom no owner can tell what has changed. An unreachable or lagging owner may still know, so it gets some
-   * time: the result is undefined once that is over. If no owner responds at all, the reader keeps its clock until one is back.
+   * The position while no owner can tell what has changed. An unreachable or lagging owner may still know, so it gets
+   * some time; after that the result is undefined. If no owner replies at all, the reader keeps its clock.
    */
   private waiting(position: AtClock, result: PartitionChangesResult): AtClock | undefined {
     if (!result.hasReply) return position;
@@ -278,8 +276,8 @@ export class ChangeFeeds {
     const toEvent = (entry: ListedEntry): FeedEvent => ({ kind: 'change', partition, entry });
     if (consistencyOf(view.state, bucket) === 'none')
       return entries.map((entry) => toEvent(listedEntry(this.deps, view, entry)));
-    // A single owner may have a version that was not agreed on. It may still be, under the same dot. Until then, the reader must not count as having
-    // seen it.
+    // One owner's version may not be chosen yet, but be chosen later under the same dot. Until then, the reader must
+    // not count as having seen it.
     const events: FeedEvent[] = [];
     for (let at = 0; at < entries.length; at += READS_MAX) {
       const reads = entries.slice(at, at + READS_MAX).map(async ({ key: stored, container }) => {

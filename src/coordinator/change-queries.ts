@@ -1,4 +1,4 @@
-/** Asks the owners of partitions what has changed, and finds one for each that can tell. */
+/** Finds an owner for each partition that can tell what has changed. */
 import { ByteWriter } from '../core/bytes.ts';
 import type { DotSet } from '../core/causality/dot-set.ts';
 import type { NodeId, Partition } from '../core/ids.ts';
@@ -27,13 +27,11 @@ export interface UpToDateOwner {
   readonly clock: DotSet;
 }
 
-/** The combined answers of a partition's owners. */
 export interface PartitionChangesResult {
   /** From the first owner that remembers all writes that the reader lacks. */
   readonly changes?: UpToDateOwner & { readonly entries: readonly ListedKey[] };
   /** The first owner that has everything that the reader has seen, but has forgotten the changes since. */
   readonly forgotten?: UpToDateOwner;
-  /** Number of owners that have forgotten them. */
   readonly forgottenCount: number;
   /** True only if every owner has forgotten them: an unreachable one keeps it false. */
   readonly allForgot: boolean;
@@ -41,15 +39,13 @@ export interface PartitionChangesResult {
   readonly hasReply: boolean;
 }
 
-/** Owners respond in less than a second, even under load. One that hangs is soon considered down, and no longer asked. */
+/** Owners reply within a second, even under load. One that hangs is soon considered down, and skipped. */
 const CALL_MS = 3000;
-/** Hedging delay, after which the next owner is asked as well. */
 const HEDGE_MS = 500;
 
-/** A partition, and the answers of its owners. */
 interface ChangeQuery extends PartitionQuery {
   readonly position: PartitionPosition;
-  /** Includes owners that cannot be asked. */
+  /** Includes unreachable owners. */
   readonly ownerCount: number;
   result: Omit<PartitionChangesResult, 'allForgot'>;
 }
@@ -60,10 +56,7 @@ export class ChangeQueries {
 
   constructor(private readonly deps: CoordinatorDeps) {}
 
-  /**
-   * Asks one owner of each partition, preferably this node. If that one is behind the reader, does not remember the changes, or is slow, the next is
-   * asked.
-   */
+  /** Queries one owner of each partition, preferably this node, and the next if it cannot tell or is slow. */
   async query(
     bucket: string,
     view: MembershipView,
@@ -102,7 +95,7 @@ export class ChangeQueries {
     };
   }
 
-  /** Undefined if the owner does not respond, or refuses. */
+  /** Undefined if the owner does not respond, or rejects the request. */
   private async fetchFrom(
     bucket: string,
     owner: NodeId,
@@ -131,7 +124,7 @@ export class ChangeQueries {
   }
 }
 
-/** Asks another node. Undefined if it does not respond in time, or refuses. */
+/** Queries another node. Undefined if it does not respond in time, or rejects the request. */
 export function fetchChanges(
   calls: Calls,
   owner: NodeId,
@@ -143,7 +136,7 @@ export function fetchChanges(
   return callOwner(calls, owner, METHOD.changes, message.view(), withinMs, readChanges);
 }
 
-/** Applies an owner's answer. Partitions that it omits cannot be read there, or the reader has seen writes that the owner lacks. */
+/** An owner omits partitions that it cannot read, or of which the reader has seen more. */
 function applyReply(
   owner: NodeId,
   queries: readonly ChangeQuery[],

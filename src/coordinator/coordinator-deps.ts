@@ -19,25 +19,22 @@ import type { RequestLatencies } from './request-latencies.ts';
 import type { RequestPlans } from './request-plan.ts';
 import type { SlowLog } from './slow-log.ts';
 
-/** A node's knowledge of its cluster. */
 export interface ClusterDeps {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly random: Random;
   readonly currentView: () => MembershipView | undefined;
-  /** Explains why there is no view yet, human-readable. */
   readonly noViewReason: () => string;
   readonly partitionOf: (key: ObjectKey) => Partition;
   /** The MAC of context tokens under the cluster's secret. */
   readonly tokenMac: (view: MembershipView) => TokenMac;
-  /** The rights of this node, such as grants to coordinate. */
+  /** What this node may coordinate and read. */
   readonly permissions: Permissions;
   readonly detector: FailureDetector;
   readonly peerClocks: PeerClocks;
   readonly plans: RequestPlans;
 }
 
-/** Calls to other nodes, and their latencies. */
 export interface RpcDeps {
   readonly calls: Calls;
   readonly batched: ReturnType<typeof callBatchers>;
@@ -46,7 +43,6 @@ export interface RpcDeps {
   readonly slowLog: SlowLog;
 }
 
-/** The node's own storage, and access to it. */
 export interface StorageDeps {
   readonly store: Store;
   readonly replicas: Replicas;
@@ -55,7 +51,6 @@ export interface StorageDeps {
   readonly admit: Admit;
 }
 
-/** Dependencies of everything that coordinates requests for clients. */
 export interface CoordinatorDeps extends ClusterDeps, RpcDeps, StorageDeps {}
 
 /** Errors: not-ready before this node knows a cluster state. */
@@ -65,10 +60,8 @@ export function requireView(cluster: Pick<ClusterDeps, 'currentView' | 'noViewRe
   return view;
 }
 
-/**
- * Returns the TTL or expiry time of a write's value, as `endMs` expects it: from the request, or from its bucket. Undefined if it does not expire.
- */
-export function lifeMsOf({ state }: MembershipView, { change, ttlMs, bucket }: WriteRequest): number | undefined {
+/** The TTL or expiry time from the request or its bucket, as `endMs` expects it. Undefined for none. */
+export function ttlMsOf({ state }: MembershipView, { change, ttlMs, bucket }: WriteRequest): number | undefined {
   if (change.kind === 'delete' || ttlMs === UNLIMITED) return undefined;
   const ttl = state.buckets.get(bucket)?.ttl;
   return ttlMs ?? (ttl === undefined ? undefined : parseTtl(ttl));

@@ -1,7 +1,7 @@
 /**
- * Cursors: `base64url( a byte for the kind, its content, 16 bytes of MAC )`. Any node can continue from a cursor, and no node keeps state for it. The
- * MAC is that of a context token for the bucket's empty key, which never has a value. Without it, a client with a damaged cursor, or one from another
- * bucket or cluster, would silently miss keys or changes.
+ * Cursors: `base64url( kind byte, content, 16 bytes of MAC )`. They are stateless, so any node can continue from one.
+ * The MAC is that of a context token for the bucket's empty key, which never has a value. Without it, a damaged or
+ * foreign cursor would silently skip keys or changes.
  */
 import { ByteReader, ByteWriter, tryDecode } from '../core/bytes.ts';
 import { type Actor, readActor, writeActor } from '../core/causality/dot.ts';
@@ -26,7 +26,7 @@ function unseal(bucket: string, cursor: string, kind: number, macOf: TokenMac): 
 const macFor = (bucket: string, body: Uint8Array, macOf: TokenMac): Buffer =>
   Buffer.from(macOf(objectKey(bucket, ''), body), 'latin1');
 
-/** The kind of listing cursors, which contain the first key of the next page. It differs from that of context tokens. */
+/** The kind of listing cursors, which hold the first key of the next page. Context tokens have other kinds. */
 const LISTING = 0x43;
 
 export const sealListCursor = (bucket: string, next: ObjectKey, macOf: TokenMac): string =>
@@ -38,17 +38,19 @@ export function openListCursor(bucket: string, cursor: string, macOf: TokenMac):
   return body && decodedObjectKey(body.toString('utf8', 1));
 }
 
-/** The kind of feed cursors from release 0.3.0, partition by partition. Programs may have stored them. */
-const PLAIN = 0x46;
+/** Legacy: the kind of feed cursors of release 0.3.0. It can go once stored cursors of that release may be rejected. */
+const FEED_BY_PARTITION = 0x46;
 /**
- * The kind of current feed cursors. Most partitions have the same actors, so each actor is stored once, with its counters in all partitions. This
- * takes a third of the length. Browsers send the cursor in a header, and proxies limit all of it to 8 KiB.
+ * The kind of current feed cursors. Most partitions have the same actors, so each actor is stored once, with its
+ * counters in all partitions. This takes a third of the length. Browsers send the cursor in a header, and proxies limit
+ * all of it to 8 KiB.
  *
  * ```
- * [u8 kind][partitions][the known partitions][actors] and for each actor [actor][u8 form][its partitions] and for each of these its runs
+ * [u8 kind][partitions][the known partitions][actors]
+ * and for each actor [actor][u8 form][its partitions] and for each of these its runs
  * ```
  */
-const SHORT = 0x53;
+const FEED_BY_ACTOR = 0x53;
 
 /** Encodings of an actor's runs. */
 const FORM = { all: 0, upTo: 1, runs: 2 } as const;
@@ -58,16 +60,16 @@ type Clocks = readonly (DotSet | undefined)[];
 
 export function sealFeedCursor(bucket: string, clocks: Clocks, macOf: TokenMac): string {
   const out = new ByteWriter();
-  writeByActor(out.u8(SHORT), clocks);
+  writeByActor(out.u8(FEED_BY_ACTOR), clocks);
   return seal(bucket, out.view(), macOf);
 }
 
 /** Undefined if the cursor was not issued by this bucket. */
 export function openFeedCursor(bucket: string, cursor: string, macOf: TokenMac): Clocks | undefined {
-  const short = unseal(bucket, cursor, SHORT, macOf);
-  if (short !== undefined) return tryDecode(() => readByActor(new ByteReader(short.subarray(1))));
-  const plain = unseal(bucket, cursor, PLAIN, macOf);
-  return plain && tryDecode(() => readByPartition(new ByteReader(plain.subarray(1))));
+  const body = unseal(bucket, cursor, FEED_BY_ACTOR, macOf);
+  if (body !== undefined) return tryDecode(() => readByActor(new ByteReader(body.subarray(1))));
+  const legacy = unseal(bucket, cursor, FEED_BY_PARTITION, macOf);
+  return legacy && tryDecode(() => readByPartition(new ByteReader(legacy.subarray(1))));
 }
 
 function readByPartition(source: ByteReader): Clocks {
@@ -111,7 +113,7 @@ function readByActor(source: ByteReader): Clocks {
   return clocks;
 }
 
-/** Writes a bitmap of the places that are defined. */
+/** One bit for each item: whether it is defined. */
 function writeBitmap(out: ByteWriter, items: readonly unknown[]): void {
   for (let from = 0; from < items.length; from += 8)
     out.u8(items.slice(from, from + 8).reduce((bits: number, one, at) => bits | (one === undefined ? 0 : 1 << at), 0));

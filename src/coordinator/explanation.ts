@@ -1,4 +1,4 @@
-/** Explains one request for `explain=true`. Times are in ms since the request began, to the microsecond. Dots have the format of a 300 response. */
+/** The `explain=true` report. Times are in ms since the request began. Dots have the format of a 300 response. */
 import type { Container } from '../core/causality/container.ts';
 import { type Dot, formatDot } from '../core/causality/dot.ts';
 import { omittedDot } from '../core/causality/partial-container.ts';
@@ -7,8 +7,8 @@ import { StoreError } from '../errors.ts';
 import type { Clock } from '../ports.ts';
 
 /**
- * `owner`: asked from the beginning; `hedge`: asked because the others were slow; `replacement`: asked in place of one that failed; `fallback`: asked
- * for the hints that it keeps for an unreachable owner.
+ * `owner`: asked from the beginning; `hedge`: asked because the others were slow; `replacement`: asked in place of one
+ * that failed; `fallback`: asked for the hints that it keeps for an unreachable owner.
  */
 export type AskedAs = 'owner' | 'hedge' | 'replacement' | 'fallback';
 
@@ -88,7 +88,6 @@ export interface WrittenReplica {
 
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
-/** Measures how long ago the request began, in ms. */
 function stopwatch(clock: Clock, startedMs: number): () => number {
   return () => toMicroseconds(clock.monotonicMs() - startedMs);
 }
@@ -97,7 +96,6 @@ function toMicroseconds(ms: number): number {
   return Math.round(ms * 1000) / 1000;
 }
 
-/** Records the steps of a read. */
 export class ReadTimeline {
   private readonly ms: () => number;
   private readonly replicas: Writable<AskedReplica>[] = [];
@@ -165,7 +163,6 @@ export class ReadTimeline {
   }
 }
 
-/** The facts that are known when a write has ended. */
 export interface WriteFacts {
   readonly dot?: Dot;
   readonly timings?: readonly { readonly node: string; readonly ms: number }[];
@@ -173,7 +170,6 @@ export interface WriteFacts {
   readonly failed?: readonly { readonly node: string; readonly reason: string }[];
 }
 
-/** Records which nodes were asked to coordinate a write. */
 export class WriteTimeline {
   private readonly ms: () => number;
   private readonly coordinators: Writable<AskedCoordinator>[] = [];
@@ -191,7 +187,7 @@ export class WriteTimeline {
     this.coordinators.push({ node, askedMs });
   }
 
-  /** Records the result of the node that was asked last. Without a reason, it applied the write or failed to. */
+  /** Ends the last candidate's attempt. `reason` is set if it declined or was lost. */
   ended(reason?: string): void {
     const last = this.coordinators.at(-1);
     if (last === undefined || last.endedMs !== undefined) return;

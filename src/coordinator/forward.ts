@@ -1,4 +1,3 @@
-/** Forwards a request to its coordinator, for eventually consistent and linearizable buckets. */
 import { type ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
 import type { NodeId } from '../core/ids.ts';
@@ -11,13 +10,13 @@ import type { GetRequest, OutcomeListener, WriteRequest } from './api.ts';
 import { type ClusterDeps, type RpcDeps, requireView } from './coordinator-deps.ts';
 import type { WriteExplanation, WriteFacts } from './explanation.ts';
 import { writeForwardedError } from './forwarded-messages.ts';
-import { NO_SPACE, type PlannedWrite, type RequestPlan } from './request-plan.ts';
+import type { PlannedWrite, RequestPlan } from './request-plan.ts';
 
 /** A node that does not coordinate the request, and has not begun it. */
 export interface Decline {
   readonly node: NodeId;
   readonly reason: string;
-  /** Undefined if the node could not be asked. */
+  /** Undefined if the node was unreachable. */
   readonly code: ErrorCode | undefined;
 }
 
@@ -30,14 +29,14 @@ const message = new ByteWriter();
  *
  * 1. The plan names the candidates, best first. Owners with a full disk come last: only they can tell whether the
  *    write would add data there.
- * 2. This node coordinates the request itself if it is the next candidate. Otherwise it forwards it, and the candidate does not forward it again.
- * 3. If the candidate refuses, or is unreachable, it has not begun the request, and the next one is asked.
- * 4. If it was lost, it may have. The next step depends on the kind of request: see {@link Forwarding.onCoordinatorLost}.
+ * 2. This node coordinates the request if it is the next candidate. Otherwise it forwards it, for one hop only.
+ * 3. If the candidate rejects it or is unreachable, it has not begun the request, and the next one is tried.
+ * 4. If the candidate was lost, it may have: see {@link Forwarding.onCoordinatorLost}.
  */
 export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
   protected readonly startedMs: number;
   protected declines = NO_DECLINES;
-  /** The node that was asked last. */
+  /** The node that was tried last. */
   protected candidate: NodeId | undefined;
   protected abstract readonly planned: PlannedWrite;
 
@@ -52,7 +51,7 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
     this.startedMs = deps.clock.monotonicMs();
   }
 
-  /** Asks the next candidate. Plans again each time, because the last attempt may have shown which nodes are unreachable. */
+  /** Plans again each time, because the last attempt may have shown which nodes are unreachable. */
   tryNext(): void {
     const { deps, view, planned } = this;
     const nowMs = deps.clock.monotonicMs();
@@ -67,22 +66,18 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
 
   abstract done(outcome: Outcome): void;
 
-  /** Called when the node that was asked last has failed. */
   failed(error: unknown): void {
     if (error instanceof Rejection) this.declined(error.message, error.code);
     else this.onFinalError(error);
   }
 
-  /** Coordinates the request on this node. */
   protected abstract coordinateLocally(plan: RequestPlan, timeoutMs: number): void;
-  /** Encodes the request for another node. */
   protected abstract writeRequest(out: ByteWriter): void;
   /** Errors: the StoreError that the coordinator has sent; DecodeError. */
   protected abstract readOutcome(reply: ByteReader): Outcome;
-  /** Called when the node that was asked last may have begun the request, with an unknown outcome. It starts nothing after `untilMs`. */
+  /** The candidate may have begun the request. It starts nothing after `untilMs`. */
   protected abstract onCoordinatorLost(reply: NoReply, untilMs: number): void;
   protected abstract noCoordinatorError(plan: RequestPlan): StoreError;
-  /** Called when the request has failed, and no other candidate may be asked. */
   protected abstract onFinalError(error: unknown): void;
 
   protected get deadlineMs(): number {
@@ -99,12 +94,10 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
     this.tryNext();
   }
 
-  /** Returns the timeout for one candidate. */
   protected attemptTimeoutMs(leftMs: number, _isLast: boolean): number {
     return leftMs;
   }
 
-  /** Reports the end of the request to the log of slow requests. */
   protected log(code: ErrorCode | undefined, facts: WriteFacts): void {
     const { clock, slowLog } = this.deps;
     const nowMs = clock.monotonicMs();
@@ -143,7 +136,7 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
     for (const { node } of coordinators) if (node !== except && !this.hasDeclined(node)) return node;
     const readers = this.view.readersOf(this.planned.partition);
     for (const { node, status } of skipped)
-      if (status === NO_SPACE && readers.includes(node) && node !== except && !this.hasDeclined(node)) return node;
+      if (status === 'full' && readers.includes(node) && node !== except && !this.hasDeclined(node)) return node;
     return undefined;
   }
 
@@ -153,17 +146,13 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
   }
 }
 
-/** A request that another node has forwarded. */
 export interface Forwarded<Outcome> {
   /** Errors: as {@link OutcomeListener.failed}. */
   begin(timeoutMs: number, listener: OutcomeListener<Outcome>): void;
   writeOutcome(out: ByteWriter, outcome: Outcome): void;
 }
 
-/**
- * Serves forwarded requests: this node coordinates them, or refuses (H3). `read` checks whether it may. Errors: StoreError if it may not;
- * DecodeError.
- */
+/** Coordinates or rejects forwarded requests (H3). `read` throws a StoreError if this node may not coordinate. */
 export function coordinatorHandler<Outcome>(
   deps: ClusterDeps,
   read: (body: ByteReader, view: MembershipView, from: NodeId) => Forwarded<Outcome>,

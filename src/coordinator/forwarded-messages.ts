@@ -1,4 +1,4 @@
-/** The messages that forward a request to its coordinator, and return the outcome. A forwarded write itself is in `protocol.ts`. */
+/** Codecs for forwarded requests and their outcomes. `ForwardedWrite` is in `protocol.ts`. */
 import { pack } from 'msgpackr';
 import { type ByteReader, type ByteWriter, DecodeError } from '../core/bytes.ts';
 import { EMPTY_CONTAINER, readContainer, writeContainer } from '../core/causality/container.ts';
@@ -21,9 +21,7 @@ import type { LinearizableOutcome, LinearizableTask } from './linearizable/key-q
 
 const DONE = 0;
 const FAILED = 1;
-/** With states of sums. */
 const DONE_WITH_SUMS = 2;
-/** With the answer of an update. */
 const DONE_WITH_REPLY = 3;
 
 export function writeForwardedOutcome(
@@ -70,7 +68,6 @@ const CONDITIONS = ['none', 'absent', 'present', 'written-by', 'unchanged'] as c
 
 export interface ForwardedTask extends Omit<LinearizableTask, 'timeoutMs'> {
   readonly epoch: Epoch;
-  /** Whether the response must include the value. */
   readonly withValue: boolean;
 }
 
@@ -179,7 +176,7 @@ export function writeLinearizableOutcome(
     .u8(VERDICTS.indexOf(verdict))
     .u8(durable === 'flush' ? 1 : 0);
   writeTimings(out.varint(quorum.required).varint(quorum.owners), view, quorum);
-  // The answer says everything.
+  // An update's reply makes the version unnecessary.
   if (reply !== undefined) out.raw(reply);
   if (current === undefined || reply !== undefined) return;
   writeDot(out, current.dot);
@@ -203,7 +200,6 @@ export function readLinearizableOutcome(source: ByteReader, view: MembershipView
   return { verdict, current, durable, quorum };
 }
 
-/** Encodes an error, for outcomes of either kind. */
 export function writeForwardedError(out: ByteWriter, { code, message, details }: StoreError): void {
   out.u8(FAILED).raw(pack({ code, message, details }));
 }

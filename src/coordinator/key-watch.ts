@@ -1,4 +1,3 @@
-/** Notifies clients of this node when single keys may have changed. */
 import { ByteWriter } from '../core/bytes.ts';
 import { type ObjectKey, objectKey } from '../core/ids.ts';
 import type { Timer } from '../ports.ts';
@@ -10,8 +9,8 @@ import type { CoordinatorDeps } from './coordinator-deps.ts';
 const RENEW_MS = WATCH_MS / 3;
 
 /**
- * Watches single keys. An owner of the key learns of each change by itself, at the latest from anti-entropy. Any other node subscribes to all owners.
- * Notifications are lost with a connection, so such a node also counts the key as changed whenever it renews its subscription.
+ * Watches single keys. An owner learns of each change by itself, at the latest from anti-entropy. Any other node
+ * subscribes to all owners, and counts each renewal as a change, since notifications may be lost.
  */
 export class KeyWatch {
   constructor(
@@ -35,7 +34,7 @@ export class KeyWatch {
     };
   }
 
-  /** Subscribes to the owners. Returns false if this node is one, and needs no notifications. */
+  /** Returns false if this node is an owner, and needs no notifications. */
   private subscribe(object: ObjectKey): boolean {
     const { self, calls, currentView, partitionOf } = this.deps;
     const view = currentView();

@@ -14,7 +14,7 @@ import { readEventual } from './eventual/read-operation.ts';
 import { type LinearizableDeps, readLinearizable, writeLinearizable } from './linearizable/requests.ts';
 import { listKeys, otherBuckets } from './listing.ts';
 
-/** Serves the keys of all buckets to clients of this node, whichever nodes own them. A bucket's `conflict` selects the protocol of its keys. */
+/** Serves keys to this node's clients, whichever nodes own them. A bucket's `conflict` selects the protocol. */
 export class Keys implements KeyApi {
   constructor(
     private readonly eventual: EventualDeps,
@@ -49,7 +49,7 @@ export class Keys implements KeyApi {
     return otherBuckets(this.eventual, timeoutMs);
   }
 
-  /** Whether the owners of a key agree on each version of it: the bucket is linearizable, or about to be. */
+  /** Also true for a converting bucket. */
   private isLinearizable(bucket: string): boolean {
     const view = this.eventual.currentView();
     return view !== undefined && consistencyOf(view.state, bucket) !== 'none';

@@ -35,15 +35,14 @@ import { openListCursor, sealListCursor } from './cursors.ts';
 import { callOwner, type PartitionQuery, queryOwners } from './query-owners.ts';
 import { contextOfRead, visibleSiblings } from './visible-siblings.ts';
 
-/** Maximum number of buckets without properties that are listed. */
 const BUCKETS_MAX = 1000;
 
 /** Maximum number of concurrent reads of keys on which owners differ: their values may be large. */
 const READS_MAX = 16;
 
 /**
- * Lists keys in byte order, merged from `r` live owners of each partition. Keys on which these differ are read with that quorum: one owner may have
- * missed what the other has, or may have deleted it.
+ * Lists keys in byte order, merged from `r` live owners of each partition. Keys on which they differ get a quorum read:
+ * one owner may have missed the write, or the other the delete.
  */
 export async function listKeys(
   deps: CoordinatorDeps,
@@ -96,7 +95,6 @@ async function readFrom(
   }
 }
 
-/** Returns all partitions, or the requested one. */
 function partitionsOf({ state: { ownership } }: MembershipView, only: number | undefined): readonly Partition[] {
   if (only === undefined) return ownership.map((_, index) => partition(index));
   if (only < ownership.length) return [partition(only)];
@@ -112,7 +110,6 @@ export function listedEntry(deps: CoordinatorDeps, view: MembershipView, { key, 
   return { key: keyOf(key), found: { context: token, siblings } };
 }
 
-/** Lists the buckets that have keys, but no properties of their own. */
 export async function otherBuckets(deps: CoordinatorDeps, timeoutMs: number): Promise<OtherBuckets> {
   const view = requireView(deps);
   const { buckets } = view.state;
@@ -128,17 +125,15 @@ interface Found extends KeyPage<ListedKey> {
   readonly isComplete: boolean;
 }
 
-/** A partition that has yet to be listed. */
 interface PendingPartition extends PartitionQuery {
   readonly partition: Partition;
 }
 
 /**
- * Finds keys for one request. Each owner is asked for the keys of several partitions at once.
+ * Finds keys for one request, with one message to each owner for all its partitions.
  *
- * If several owners must respond, and this node is one of them, the others are first asked for their clocks. Where they know of no write that this
- * node lacks, it lists the partition alone: merging their lists would not change the result. This does not hold in linearizable buckets: there, a
- * delete that only this node has may never be agreed on.
+ * If `r > 1` and this node is an owner, it first fetches the others' causal clocks. Where they have no write that it
+ * lacks, it lists the partition alone. Not in linearizable buckets: there, a local tombstone may never be chosen.
  */
 class KeySearch {
   private readonly startMs: number;
@@ -160,15 +155,19 @@ class KeySearch {
   }
 
   /**
-   * Continues until it has `limit` entries, or half of the time is over. Values come in one page, which the owners keep small. Errors:
-   * quorum-impossible, deadline-exceeded; no partition has an owner that responds.
+   * Continues until it has `limit` entries, or half of the time is over. Values come in one small page. Errors:
+   * quorum-impossible or deadline-exceeded if no owner of any partition replies.
    */
   async find(range: KeyRange, limit: number): Promise<Found> {
     let found = await this.findPage(range, limit);
     // A client that lists all partitions must get the others.
     if (found === undefined && this.partitions.length === 1) return { entries: [], next: undefined, isComplete: false };
     if (found === undefined) throw this.noReplyError();
-    while (found.next !== undefined && found.entries.length < this.enough(limit) && this.leftMs > this.timeoutMs / 2) {
+    while (
+      found.next !== undefined &&
+      found.entries.length < this.entriesWanted(limit) &&
+      this.leftMs > this.timeoutMs / 2
+    ) {
       const rest = await this.findPage({ ...range, from: found.next }, limit - found.entries.length);
       if (rest === undefined) break;
       const isComplete: boolean = found.isComplete && rest.isComplete;
@@ -177,11 +176,10 @@ class KeySearch {
     return found;
   }
 
-  private enough(limit: number): number {
+  private entriesWanted(limit: number): number {
     return this.listed === 'values' ? 1 : limit;
   }
 
-  /** Whether the owners that were asked differ on the key. */
   isDivergent({ key, container }: ListedKey): boolean {
     const reported = this.reported.get(key);
     if (reported === undefined) return this.recent.has(key);
@@ -215,12 +213,12 @@ class KeySearch {
     if (left.length > 0) pages.push(...(await this.queryPages(view, left, range, limit)));
     if (pages.every(({ partitions }) => partitions.length === 0)) return undefined;
     const page = mergePages(pages, limit);
-    if (this.required > 1) for (const one of pages) if (one !== own) this.note(one.entries, page.next);
-    if (own !== undefined) this.noteRecent(own, clocks);
+    if (this.required > 1) for (const one of pages) if (one !== own) this.recordReported(one.entries, page.next);
+    if (own !== undefined) this.recordRecent(own, clocks);
     return { ...page, isComplete: pending.every(({ missing }) => missing === 0) };
   }
 
-  /** Asks as many owners of each partition as must respond, and others in place of those that fail. */
+  /** Queries as many owners of each partition as must respond, and others in place of those that fail. */
   private async queryPages(
     view: MembershipView,
     pending: readonly PendingPartition[],
@@ -284,8 +282,8 @@ class KeySearch {
     return known;
   }
 
-  /** Records keys with values that another owner does not have yet. They are read with the quorum, which sends them there. */
-  private noteRecent({ entries }: OwnedPage, clocks: ReadonlyMap<Partition, readonly DotSet[]>): void {
+  /** Records keys that another owner does not have yet. Their quorum read sends them there. */
+  private recordRecent({ entries }: OwnedPage, clocks: ReadonlyMap<Partition, readonly DotSet[]>): void {
     for (const { key, container } of entries) {
       if (container === undefined) continue;
       const others = clocks.get(this.deps.partitionOf(key)) ?? [];
@@ -294,7 +292,7 @@ class KeySearch {
   }
 
   /** Records the entries of the page. Owners will send later entries again. */
-  private note(entries: readonly ListedKey[], next: ObjectKey | undefined): void {
+  private recordReported(entries: readonly ListedKey[], next: ObjectKey | undefined): void {
     for (const entry of entries) {
       if (next !== undefined && compareKeys(entry.key, next) >= 0) return;
       const reported = this.reported.get(entry.key);
@@ -313,7 +311,7 @@ class KeySearch {
   }
 }
 
-/** Undefined if the node does not respond in time, or refuses. */
+/** Undefined if the node does not respond in time, or rejects the request. */
 export function fetchKeys(
   deps: CoordinatorDeps,
   node: NodeId,
@@ -336,7 +334,7 @@ export function fetchKeys(
 }
 
 const NO_CLOCKS: ReadonlyMap<Partition, readonly DotSet[]> = new Map();
-/** Divisor of the remaining time: owners may take that long to send their clocks. */
+/** Owners get this fraction of the remaining time to send their clocks. */
 const CLOCKS_TIME_DIVISOR = 4;
 
 function localClock(deps: ClusterDeps & StorageDeps, epoch: Epoch, partition: Partition): DotSet | undefined {
@@ -356,8 +354,8 @@ const without = (
 const DEVIATIONS = 4;
 
 /**
- * Estimates an upper bound for how many of the first `limit` keys are in this part of all partitions. Hashing spreads keys randomly, so it is the
- * mean plus some standard deviations. If there are more after all, the page is shorter.
+ * A likely upper bound for how many of the first `limit` keys are in this fraction of the partitions: the binomial mean
+ * plus some standard deviations. If there are more after all, the page is shorter.
  */
 function shareOf(limit: number, fraction: number): number {
   return Math.min(limit, Math.ceil(limit * fraction + DEVIATIONS * Math.sqrt(limit * fraction * (1 - fraction))));

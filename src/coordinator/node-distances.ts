@@ -9,15 +9,13 @@ import { METHOD, writeReadRequest } from '../protocol.ts';
 import type { Calls } from '../rpc/calls.ts';
 import type { RequestLatencies } from './request-latencies.ts';
 
-/**
- * Nodes whose fastest responses take less are in the same data centre, at distance 0. Each further distance starts at three times the previous bound.
- */
+/** Faster nodes are in the same data centre, at distance 0. Each further distance multiplies the bound by `STEP`. */
 const NEAR_MS = 5;
 const STEP = 3;
 const FARTHEST = 4;
 /** Hysteresis: the factor by which a node must exceed a bound to change its distance. */
 const MARGIN = 1.5;
-/** Decay of an earlier minimum: it takes two minutes until a node in the same data centre counts as far, however slow it is. */
+/** Decay of the minimum: a node in the same data centre counts as far only after two slow minutes. */
 const GROWTH = 1.05;
 const POLL_MS = 2000;
 /** While some node is far, each other one is probed after this time without a read. */
@@ -38,16 +36,14 @@ export interface DistanceDeps {
   readonly detector: Pick<FailureDetector, 'isUp'>;
   readonly latencies: RequestLatencies;
   readonly currentView: () => MembershipView | undefined;
-  /** Called when the distance of some node has changed. */
   readonly onChange: () => void;
 }
 
 /**
- * Estimates the network distance of other nodes, so that reads ask near ones first. It uses the latencies of reads, so a cluster in one data centre
- * pays nothing.
+ * Estimates the network distance of other nodes from read latencies, so that reads prefer near ones.
  *
- * There are few distances, far apart. All nodes at the same distance keep the order of the ring, which spreads the load: a node that is 0.1 ms faster
- * than the others must not get all reads. An unknown node counts as near, and is asked.
+ * Distances are coarse, and nodes at the same distance keep the order of the ring, which spreads the load: a node that
+ * is 0.1 ms faster must not get all reads. An unknown node counts as near.
  */
 export class NodeDistances {
   private readonly estimates = new Map<NodeId, DistanceEstimate>();
@@ -99,7 +95,6 @@ export class NodeDistances {
     return distance !== before;
   }
 
-  /** Probes a node by reading a key that does not exist. */
   private probe(id: NodeId, view: MembershipView, nowMs: number): void {
     const { calls, clock, detector, latencies } = this.deps;
     const [partition] = view.partitionsOf(id);

@@ -2,23 +2,19 @@ import { ByteReader, tryDecode } from '../core/bytes.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { Calls } from '../rpc/calls.ts';
 
-/** A question about one partition. */
 export interface PartitionQuery {
-  /** In the order in which they are asked. */
+  /** In the order in which they are queried. */
   readonly owners: readonly NodeId[];
-  /** How many of them were asked. */
   queried: number;
   /** How many more must respond. */
   missing: number;
 }
 
 /**
- * Asks the owners of many partitions, with one message to each node. Initially, as many owners of a partition are asked as must respond. Once `ask`
- * has resolved for all of these, the next ones replace those that failed or are slow, until none are left.
+ * Scatter-gather over many partitions, with one message to each node. It queries as many owners as must reply. Once
+ * `send` has resolved for all of them, the next owners replace those that failed or are slow, until none are left.
  *
- * Requests for one key do not use this, since they cannot wait for the slowest. A read asks the next owner as soon as one fails
- * (`eventual/read-operation.ts`). A write goes to all at once, and to fallbacks (`eventual/write-operation.ts`). In linearizable buckets, fallbacks
- * do not count, and one question follows another (`agreed/owners-questions.ts`).
+ * Requests for a single key cannot wait for the slowest node, and do not use this.
  */
 export async function queryOwners<Query extends PartitionQuery>(
   queries: readonly Query[],
@@ -36,7 +32,7 @@ export async function queryOwners<Query extends PartitionQuery>(
   }
 }
 
-/** Undefined if the owner does not respond in time, or refuses. */
+/** Undefined if the owner does not respond in time, or rejects the request. */
 export function callOwner<Reply>(
   calls: Calls,
   owner: NodeId,

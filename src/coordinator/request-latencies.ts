@@ -1,19 +1,13 @@
 import type { NodeId } from '../core/ids.ts';
 
-/**
- * `reads`: from the request for a key to the response. `writes`: from the coordinator's start until the node has acknowledged that the write is on
- * its disk.
- */
+/** `reads`: a round trip. `writes`: from the coordinator's start until the node's durable acknowledgement. */
 export type LatencyKind = 'reads' | 'writes';
 
-/** Number of latencies that are kept per kind and node. */
+/** Per kind and node. */
 const SAMPLES = 512;
-/** How long they are valid. */
 const RECENT_MS = 3_600_000;
 
-/**
- * The recent latencies of this node's requests to each owner, including itself, in ring buffers. Recording one takes 20 ns, and allocates nothing.
- */
+/** Recent latencies to each owner, including this node, in ring buffers. Recording takes 20 ns and no allocation. */
 export class RequestLatencies {
   private readonly latest: Readonly<Record<LatencyKind, Map<NodeId, Samples>>> = {
     reads: new Map(),
@@ -24,7 +18,7 @@ export class RequestLatencies {
   record(kind: LatencyKind, node: NodeId, ms: number, nowMs: number): void {
     let latest = this.latest[kind].get(node);
     if (latest === undefined) {
-      latest = { tookMs: new Float64Array(SAMPLES), endedMs: new Float64Array(SAMPLES), count: 0, fastestMs: NOTHING };
+      latest = { tookMs: new Float64Array(SAMPLES), endedMs: new Float64Array(SAMPLES), count: 0, fastestMs: UNSET };
       this.latest[kind].set(node, latest);
     }
     const index = latest.count++ % SAMPLES;
@@ -36,9 +30,9 @@ export class RequestLatencies {
   /** Returns the latency of the fastest read since the last call. Undefined if there was none. */
   takeFastestRead(node: NodeId): number | undefined {
     const latest = this.latest.reads.get(node);
-    if (latest === undefined || latest.fastestMs === NOTHING) return undefined;
+    if (latest === undefined || latest.fastestMs === UNSET) return undefined;
     const { fastestMs } = latest;
-    latest.fastestMs = NOTHING;
+    latest.fastestMs = UNSET;
     return fastestMs;
   }
 
@@ -54,11 +48,10 @@ export class RequestLatencies {
 interface Samples {
   readonly tookMs: Float64Array;
   readonly endedMs: Float64Array;
-  /** Counted since the start. */
   count: number;
   /** The minimum since the last call of `takeFastestRead`. */
   fastestMs: number;
 }
 
 const NONE = new Float64Array(0);
-const NOTHING = Number.POSITIVE_INFINITY;
+const UNSET = Number.POSITIVE_INFINITY;

@@ -153,7 +153,7 @@ describe('the plan of a request', () => {
 
   it('replaces each node that is lost meanwhile by the next fallback, until none is left', () => {
     const { owners, contacts } = plan();
-    const tally = new ReplyTally(owners, [{ of: owners, total: 2, owners: 0 }], 'unasked');
+    const tally = new ReplyTally(owners, [{ of: owners, total: 2, owners: 0 }], 'unqueried');
     const replaced = [];
     for (let next = contacts[1]; next !== undefined; next = plan().replacement(next, tally)) replaced.push(next);
     expect(named(replaced)).toBe('n1, n4 for n1, n5 for n1');

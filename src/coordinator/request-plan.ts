@@ -19,22 +19,23 @@ import type { Clock, Store } from '../ports.ts';
 import type { ForwardedWrite } from '../protocol.ts';
 import type { NodeDistances } from './node-distances.ts';
 
-/** The reason why a full owner is not sent a value. */
+/** Failure reasons, as clients see them. */
 export const NO_SPACE = 'no space left on the disk';
-/** The reason for considering a node lost that has sent a malformed response. */
 export const MALFORMED = 'malformed answer';
 
 /** The properties of a request on which the choice of its coordinator depends. */
 export interface PlannedWrite extends Pick<ForwardedWrite, 'partition' | 'key' | 'change' | 'context' | 'sloppy'> {}
 
-/** A node in its role for one request: an owner, or a fallback that replaces one. */
+/** A node in its role for one request: an owner, or a fallback for one. */
 export interface Contact {
   readonly node: Member;
   /** The node itself, or the owner that it replaces. */
   readonly owner: Member;
-  /** The state of the owner. Unless it is `up`, a fallback replaces it from the beginning, if there is one. */
-  readonly status: PeerState | typeof NO_SPACE;
+  /** The owner's state; `full`: it has no space for the write. Unless it is `up`, it gets a fallback from the start. */
+  readonly status: PeerState | 'full';
 }
+
+export const failureReason = (status: Contact['status']): string => (status === 'full' ? NO_SPACE : status);
 
 export const isOwner = ({ node, owner }: Contact): boolean => node === owner;
 
@@ -42,10 +43,7 @@ const ownerOf = ({ owner }: Contact): Member => owner;
 
 const isUnreachable = ({ status }: Contact): boolean => status === 'suspect' || status === 'down';
 
-/**
- * Returns the quorum that the request, its bucket or the cluster demands, checked against the N of this view (H13).
- * Errors: bad-parameter naming `r`, `w`, `pr` or `pw`.
- */
+/** The quorum of the request, else of its bucket or the cluster (H13). Errors: bad-parameter if it exceeds N. */
 export function requireQuorum(
   { state }: MembershipView,
   kind: 'r' | 'w',
@@ -61,7 +59,7 @@ export function requireQuorum(
 }
 
 /**
- * Checks the quorum of a request that another node has validated. Errors: conflict if one of the two does not know the current `n` yet. Otherwise
+ * Checks the quorum of a forwarded request. Errors: conflict if one of the two nodes has an outdated `n`. Otherwise
  * fewer replicas than requested would pass for all of them.
  */
 export function requireKnownQuorum({ state }: MembershipView, quorum: Quorum): void {
@@ -69,7 +67,7 @@ export function requireKnownQuorum({ state }: MembershipView, quorum: Quorum): v
   throw new StoreError('conflict', `this node knows of ${state.n} replicas, but the request asks for more`);
 }
 
-/** Returns the demands of the quorum on a partition's owners. `zone` is that of the node that received the client's request. */
+/** `zone` is that of the node that received the client's request. */
 export function requirementsOf(
   quorum: Quorum,
   owners: readonly Member[],
@@ -80,7 +78,6 @@ export function requirementsOf(
 
 const zoneOf = ({ zone }: Member): string => zone;
 
-/** The state of this node and its peers. */
 export interface PlanDeps {
   readonly self: NodeId;
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -91,15 +88,15 @@ export interface PlanDeps {
 }
 
 /**
- * The nodes that one request asks, as this node sees them when the request begins. A read asks one after another, a write goes to all at once:
+ * The preference list of one request, as this node sees it. A read takes nodes in order, a write goes to all at once:
  *
- * 1. steady owners in order of preference. For reads and for writes with a context, this node comes first, then its zone, then near nodes. Blind
- *    writes go through the key's first owner, whichever node receives them, because two of them would leave siblings if they went through different
- *    ones. With last write wins, and for counters, that does not matter;
+ * 1. steady owners. For reads and writes with a context, this node comes first, then its zone, then near nodes. Blind
+ *    writes go through the key's first owner, because two coordinators would leave siblings. That does not matter for
+ *    LWW and counters;
  * 2. owners that are stalled or flapping;
- * 3. fallbacks, one for each owner that is unreachable, stalled or full (Dynamo 4.6, only with a sloppy quorum), and none that would put
- *    the copies on fewer machines (H34);
- * 4. owners that are suspected, have no grant yet, or are resyncing: they may refuse, or make the request wait.
+ * 3. fallbacks, one for each owner that is unreachable, stalled or full (Dynamo 4.6, only with a sloppy quorum), and
+ *    none that would put the replicas on fewer machines (H34);
+ * 4. owners that are suspected, have no incarnation yet, or are resyncing: they may reject or delay the request.
  *
  * While the partition changes its owners, writes go to those of both sides, and one that serves reads coordinates them.
  */
@@ -115,13 +112,13 @@ export class RequestPlan {
   /** This node's own role, if it has one. */
   readonly local: Contact | undefined;
   /**
-   * The contacts in the order for a read of several owners. While the partition changes its owners, steady members of both sides come first: what
-   * they have need not be written back to the other side before the response.
+   * The order for a read of several owners. While the partition changes its owners, steady members of both sides come
+   * first: what they have needs no write-back to the other side.
    */
   readonly quorumContacts: readonly Contact[];
   /** Candidates to coordinate a write, best first. A fallback is one only if its owner is unreachable. */
   readonly coordinators: readonly Contact[];
-  /** Owners that are not asked: down, or without room for the value. */
+  /** Owners that are down or full. */
   readonly skipped: readonly Contact[];
 
   constructor(
@@ -138,7 +135,7 @@ export class RequestPlan {
     const all = this.owners.map(
       (owner): Contact => ({ node: owner, owner, status: this.statusOf(owner, write, nowMs) }),
     );
-    const reachable = all.filter(({ status }) => status !== 'down' && status !== NO_SPACE);
+    const reachable = all.filter(({ status }) => status !== 'down' && status !== 'full');
     const eligible = reachable.filter(
       ({ owner, status }) => status !== 'suspect' && this.mayServe(owner, write, nowMs),
     );
@@ -165,7 +162,7 @@ export class RequestPlan {
     this.skipped = without(all, reachable);
   }
 
-  /** Returns the quorum's demands on the readers, see {@link requirementsOf}. Caches the last ones, as most requests have the same quorum. */
+  /** The requirements on the readers. The last result is cached, as most requests have the same quorum. */
   requirementsOf(quorum: Quorum, zone: string): readonly QuorumRequirement<Member>[] {
     const last = this.lastRequirements;
     if (last?.zone === zone && last.quorum.total === quorum.total && last.quorum.owners === quorum.owners)
@@ -175,7 +172,7 @@ export class RequestPlan {
     return requirements;
   }
 
-  /** Whether all owners are up, steady and ready, so that this plan is valid for any request. `partition` may be another one with the same owners. */
+  /** If so, this plan is valid for any request. `partition` may be another one with the same owners. */
   isAllHealthy(write: PlannedWrite | undefined, partition = this.partition): boolean {
     const nowMs = this.deps.clock.monotonicMs();
     for (const owner of this.owners)
@@ -184,8 +181,8 @@ export class RequestPlan {
   }
 
   /**
-   * Returns the next fallback for an owner that was lost, or whose fallback was lost. Call it before the tally learns of the loss. Undefined if no
-   * fallback is left, or if the owner was replaced from the beginning.
+   * The next fallback for a lost owner or fallback. Call it before the tally learns of the loss. Undefined if none is
+   * left, or if the owner had a fallback from the start.
    */
   replacement(lost: Contact, tally: ReplyTally<Member>): Contact | undefined {
     if (!this.isSloppy || (isOwner(lost) && lost.status !== 'up')) return undefined;
@@ -196,7 +193,7 @@ export class RequestPlan {
     return { ...lost, node: next.fallback };
   }
 
-  /** Returns fallbacks for these owners, as far as there are any. Unreachable owners get theirs first. */
+  /** Unreachable owners get theirs first. */
   private assignFallbacks(missed: readonly Contact[]): readonly Contact[] {
     if (!this.isSloppy || missed.length === 0) return [];
     const unreachable = missed.filter(isUnreachable);
@@ -211,17 +208,14 @@ export class RequestPlan {
     });
   }
 
-  /**
-   * Returns the members that can act as fallbacks now, best first: those in the zones of unreachable owners, then other steady ones, then those that
-   * are flapping or stalled.
-   */
+  /** Best first: those in the zones of unreachable owners, other steady ones, then flapping or stalled ones. */
   private fallbacks(): readonly Member[] {
     const { view } = this;
     const { self, detector, clock, store, permissions } = this.deps;
     const nowMs = clock.monotonicMs();
     const list = view.preferenceOf(this.partition);
     const nameOf = (number: MemberNumber): NodeId => view.withNumber(number).id;
-    // Only nodes with a grant keep hints.
+    // Only nodes with an incarnation keep hints.
     const eligible = list.fallbacks.filter((number) => {
       const id = nameOf(number);
       return id === self ? permissions.actor !== undefined : detector.mayCoordinate(id, nowMs);
@@ -242,10 +236,10 @@ export class RequestPlan {
     // A read does not wait for this node's disk.
     if (id === self) return write !== undefined && store.stalled ? 'stalled' : 'up';
     const found = detector.seenAs(id, nowMs);
-    // A joining member has just started, and its first heartbeat may be in flight. Writes need it already, and it counts if it responds.
+    // A joining member's first heartbeat may be in flight. Writes need it already, and it counts if it replies.
     const status = found === 'suspect' && state === 'joining' ? 'stalled' : found;
     return status !== 'down' && write !== undefined && write.change.kind !== 'delete' && detector.isFull(id)
-      ? NO_SPACE
+      ? 'full'
       : status;
   }
 
@@ -254,7 +248,7 @@ export class RequestPlan {
     return this.statusOf(owner, write, nowMs) === 'up' && (owner.id === self || !detector.isFlapping(owner.id, nowMs));
   }
 
-  /** Whether the node has a grant, and is not resyncing. */
+  /** Whether the node has an incarnation, and is not resyncing. */
   private mayServe(
     { id }: Member,
     write: PlannedWrite | undefined,
@@ -268,8 +262,8 @@ export class RequestPlan {
 }
 
 /**
- * Plans requests. While all owners are healthy, requests share one cached plan for each partition, or for all with the same owners. Checking that it
- * is still valid takes 0.2 us with three owners. A new plan takes 0.9 us and 1 KB.
+ * Plans requests. While all owners are healthy, partitions with the same owners share a cached plan. Validating it
+ * takes 0.2 us with three owners; a new plan takes 0.9 us and 1 KB.
  */
 export class RequestPlans {
   private view: MembershipView | undefined;
@@ -326,8 +320,8 @@ function without(contacts: readonly Contact[], others: readonly Contact[]): read
 }
 
 /**
- * Explains why a request missed its quorum. The text has no times, so that equal errors can be counted. There may be more responses than required:
- * from other zones, from fallbacks, or from one side only while the partition changes its owners.
+ * Explains why a request missed its quorum, without times, so that equal errors can be counted. There may be enough
+ * replies in all, but from the wrong zones, from fallbacks, or from one side of a change of owners.
  */
 export function describeShortfall(
   tally: ReplyTally<Member>,
@@ -346,7 +340,6 @@ export function describeShortfall(
   return `${acked.length} ${what}, but ${from}`;
 }
 
-/** Lists the nodes that responded, failed or were silent, for the error of a request that missed its quorum. */
 export function quorumDetails(view: MembershipView, required: number, tally: ReplyTally<Member>): ErrorDetails {
   const { acked, failed, pending } = tally.report();
   return {

@@ -18,10 +18,7 @@ export interface SlowRequest {
   readonly explain: Explanation;
 }
 
-/**
- * Logs each slow request, with the explanation that `explain=true` would have given. It also keeps the slowest ones of the last hour, however long
- * these took.
- */
+/** Logs slow requests with their explanations, and keeps the slowest of the last hour, however fast. */
 export class SlowLog {
   private readonly slowest = new SlowestRequests();
 
@@ -46,10 +43,7 @@ export class SlowLog {
     return this.slowest.all(this.clock.monotonicMs());
   }
 
-  /**
-   * `code` is the error code of a request that failed. The explanation is only computed if it is kept, or the line is written: under overload all
-   * requests may be slow, and the logger drops most lines.
-   */
+  /** `explain` is called lazily: under overload all requests may be slow, and the logger drops most lines. */
   write(
     request: GetRequest | WriteRequest,
     tookMs: number,
@@ -85,18 +79,16 @@ const PERIODS = 10;
 const KEPT = 5;
 
 /**
- * The slowest requests of each of the last ten periods of six minutes: a bad minute does not hide what came after it. In each period, few requests
- * are slower than all but four before them, so hardly any pays for its explanation.
+ * The slowest requests of each of the last ten periods, so that a bad minute does not hide what came after it. Few
+ * requests enter the top five of their period, so hardly any pays for its explanation.
  */
 export class SlowestRequests {
   /** The current period first. */
   private periods: readonly SlowRequest[][] = [[]];
   private period = 0;
   private endMs = 0;
-  /** Threshold above which requests are kept. */
   private thresholdMs = 0;
 
-  /** Whether a request that ends now is to be added. */
   qualifies(tookMs: number, nowMs: number): boolean {
     if (nowMs >= this.endMs) this.begin(nowMs);
     return tookMs > this.thresholdMs;
@@ -110,7 +102,6 @@ export class SlowestRequests {
     if (current.length === KEPT) this.thresholdMs = current.at(-1)?.tookMs ?? 0;
   }
 
-  /** Returns all requests, slowest first. */
   all(nowMs: number): readonly SlowRequest[] {
     if (nowMs >= this.endMs) this.begin(nowMs);
     return this.periods.flat().sort(slowestFirst);

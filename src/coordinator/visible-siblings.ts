@@ -12,7 +12,6 @@ import type { MembershipView } from '../membership/membership-view.ts';
 import type { SiblingView } from './api.ts';
 import type { CoordinatorDeps, StorageDeps } from './coordinator-deps.ts';
 
-/** Creates the `Causal-Context` of a read that returned these values. */
 export function contextOfRead(
   { hlc, tokenMac }: Pick<CoordinatorDeps, 'hlc' | 'tokenMac'>,
   view: MembershipView,
@@ -25,7 +24,6 @@ export function contextOfRead(
   return sealContext(key, context, hlc.last, siblings, tokenMac(view), facts);
 }
 
-/** Returns the siblings that are visible now. */
 export function visibleSiblings(
   { replicas }: StorageDeps,
   key: ObjectKey,

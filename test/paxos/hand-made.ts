@@ -41,7 +41,7 @@ function versionBy(write: PlainWrite, by: Ballot, present?: Sibling): Sibling {
 const request = (write: PlainWrite | undefined): ProposedRequest => ({
   ...{ write, sent: timestampAt(MINUTE_MS), mayHaveBegun: false },
 });
-const isUnknown = (step: Step): boolean => step.kind === 'answer' && step.results[0]?.verdict === 'unknown';
+const isUnknown = (step: Step): boolean => step.kind === 'done' && step.results[0]?.verdict === 'unknown';
 const told = (held?: Sibling, promised = NO_BALLOT): PromiseReply => ({ accepted: held, promised });
 const acceptor = (floor: Timestamp): AcceptorState => ({ ...told(), floor });
 
@@ -71,7 +71,7 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
         decided(undefined, [
           ['a', told(x)],
           ['c', told(x, ballot(7, 3))],
-        ]).kind === 'answer'
+        ]).kind === 'done'
       );
     },
   ],
@@ -84,7 +84,7 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
       for (const owner of ['a', 'b']) proposer.onPromise(owner, told(), 0);
       proposer.propose(dotOf(ballot(100)));
       proposer.onAccepted('b');
-      return proposer.onAccepted('c').kind === 'answer';
+      return proposer.onAccepted('c').kind === 'done';
     },
   ],
   [
@@ -100,7 +100,7 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
             ['b', told(x)],
           ],
           2 * MINUTE_MS,
-        ).kind === 'answer'
+        ).kind === 'done'
       );
     },
   ],
@@ -195,7 +195,7 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
       begin(200, versionBy({ ...create('z'), condition: undefined }, ballot(150, 2), x));
       proposer.propose(dotOf(ballot(200)));
       const step = begin(300, first);
-      const answer = step.kind === 'answer' ? step.results[0]?.reply : undefined;
+      const answer = step.kind === 'done' ? step.results[0]?.reply : undefined;
       return answer === undefined || Buffer.from(answer).toString() !== 'x';
     },
   ],

@@ -129,9 +129,9 @@ export class Request {
     switch (step.kind) {
       case 'propose':
         return this.propose(stage, ballot);
-      case 'begin':
+      case 'retry':
         return this.askForPromises(step.after);
-      case 'answer':
+      case 'done':
         return this.answer(step);
       case 'fail':
         return this.abandon();
@@ -151,13 +151,13 @@ export class Request {
         if (phase !== this.phase || this.isOver) return;
         if (answer === undefined) return this.follow(proposer.onUnreachable(by), stage, ballot);
         const step = answer === 'accepted' ? proposer.onAccepted(by) : proposer.onNack(by, answer);
-        if (step.kind === 'answer') at.ownVersions.onChosen(this.key, version.dot, epoch(stage));
+        if (step.kind === 'done') at.ownVersions.onChosen(this.key, version.dot, epoch(stage));
         this.follow(step, stage, ballot);
       },
     );
   }
 
-  private answer({ results: answers }: Extract<Step, { kind: 'answer' }>): void {
+  private answer({ results: answers }: Extract<Step, { kind: 'done' }>): void {
     const { world, proposer } = this;
     this.clients.forEach((client, index) => {
       const { verdict, current: present, reply: answer } = answers[index] ?? { verdict: 'unknown', current: undefined };
@@ -165,7 +165,7 @@ export class Request {
       if (verdict === 'unknown') world.reached.undecided++;
       if (verdict === 'repeated') world.reached.repeated++;
       if (verdict === 'unknown') this.end(client, proposer.hasProposed(index) ? 'unknown' : 'not applied');
-      else if (verdict === 'shown') this.end(client, { kind: 'value', value });
+      else if (verdict === 'read') this.end(client, { kind: 'value', value });
       else if (answer !== undefined) {
         if (verdict === 'repeated') world.reached.swaps++;
         this.end(client, { kind: 'value', value: answer.length === 0 ? null : Buffer.from(answer).toString() });

@@ -1,4 +1,4 @@
-/** Forwards writes to eventually consistent buckets, which keep siblings or the last write, from the client's node to the coordinator. */
+/** Forwards writes to eventual buckets (siblings or LWW) from the client's node to the coordinator. */
 import type { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import { olderMember } from '../../core/cluster/member-status.ts';
 import { type NodeId, type ObjectKey, objectKey } from '../../core/ids.ts';
@@ -13,13 +13,13 @@ import type { NewVersions } from '../../replica/new-versions.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import type { NoReply } from '../../rpc/rejection.ts';
 import type { WriteRequest, WriteResult } from '../api.ts';
-import { lifeMsOf, localZone, requireView } from '../coordinator-deps.ts';
+import { localZone, requireView, ttlMsOf } from '../coordinator-deps.ts';
 import { explained, type WriteExplanation, type WriteFacts, WriteTimeline } from '../explanation.ts';
 import { coordinatorHandler, type Decline, Forwarding } from '../forward.ts';
 import { readForwardedOutcome, writeForwardedOutcome } from '../forwarded-messages.ts';
 import {
+  failureReason,
   isOwner,
-  NO_SPACE,
   type RequestPlan,
   requireKnownQuorum,
   requirementsOf,
@@ -30,12 +30,10 @@ import { beginWrite } from './read-before-write.ts';
 import type { ReadDeps } from './read-operation.ts';
 import type { AppliedWrite, WriteDeps } from './write-operation.ts';
 
-/** The dependencies of requests for eventually consistent buckets. */
 export interface EventualDeps extends ReadDeps, WriteDeps {
   readonly versions: Pick<NewVersions, 'digest'>;
 }
 
-/** Writes or deletes a key for a client of this node. This node or another one coordinates the write: see {@link Forwarding}. */
 export function writeEventual(deps: EventualDeps, request: WriteRequest, isInBatch: boolean): Promise<WriteResult> {
   return new Promise((resolve, reject) => new EventualForwarding(deps, request, isInBatch, resolve, reject).tryNext());
 }
@@ -81,7 +79,7 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
       returnValue: request.returnValue,
       context: opened?.context,
       change,
-      ttlMs: lifeMsOf(view, request),
+      ttlMs: ttlMsOf(view, request),
       idempotencyKey: request.idempotencyKey,
       receipts: opened?.receipts,
       sums: opened?.sums,
@@ -117,7 +115,7 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
     return readForwardedOutcome(reply, this.view);
   }
 
-  /** There is never a second coordinator (H3): it would treat the retry as another write, and the client would find both. */
+  /** There is never a second coordinator (H3): it would make another write, and the client would find both. */
   protected onCoordinatorLost(reply: NoReply): void {
     const { candidate: node = '' } = this;
     const isLost = reply.kind === 'failed' && reply.reason !== 'timeout';
@@ -139,7 +137,7 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
     super.declined(reason, code);
   }
 
-  /** Starts recording all candidates. Before, at most one was asked, at the very beginning. */
+  /** Starts recording candidates. Until now there was at most one, from the very start. */
   private ensureTimeline(): WriteTimeline {
     if (this.timeline !== undefined) return this.timeline;
     const { deps, view, candidate, required } = this;
@@ -171,7 +169,7 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
     return { ...result, siblings: visibleSiblings(this.deps, write.key, container.siblings) };
   }
 
-  /** Returns the receipts in the client's context and that of this write: the next one may be coordinated by an owner that does not have it yet. */
+  /** The client's receipts plus this write's, in case the next coordinator has not received it yet. */
   private receiptsAfter({ dot }: AppliedWrite): readonly Receipt[] {
     const { idempotencyKey, change, receipts = NO_FACTS.receipts } = this.planned;
     if (idempotencyKey === undefined || change.kind === 'operate') return receipts;
@@ -190,15 +188,15 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
     throw new StoreError('bad-context', detail, { field: 'Causal-Context' });
   }
 
-  /** Reports a full disk, overload or clock skew if a node refused for that reason: then a retry may succeed soon. */
+  /** Reports a full disk, overload or clock skew if a node gave that reason: a retry may succeed soon. */
   protected noCoordinatorError({ contacts, skipped }: RequestPlan): StoreError {
     const untried = [...skipped, ...contacts].filter((contact) => isOwner(contact) && !this.hasDeclined(contact.node));
     const declines: readonly Decline[] = [
       ...this.declines,
       ...untried.map(({ node, status }) => ({
         node: node.id,
-        reason: status === 'up' || status === 'stalled' ? 'no grant' : status,
-        code: status === NO_SPACE ? ('disk-full' as const) : undefined,
+        reason: status === 'up' || status === 'stalled' ? 'no grant' : failureReason(status),
+        code: status === 'full' ? ('disk-full' as const) : undefined,
       })),
     ];
     const full = declines.find(({ code }) => code === 'overloaded' || code === 'disk-full' || code === 'clock-skew');

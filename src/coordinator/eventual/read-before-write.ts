@@ -1,11 +1,11 @@
 /**
  * The read that precedes a write if its coordinator may have missed something that the write could undo (H31).
  *
- * A write without a context replaces what its coordinator holds, and so does any write where the last one wins. If it is a retry, it must replace
- * nothing. Other owners would recognise it too late: they can take the duplicate back, but cannot restore what it has replaced.
+ * A blind or LWW write replaces what its coordinator holds, but a retry must replace nothing. Other owners would
+ * recognize it too late: they can take the duplicate back, but cannot restore what it has replaced.
  *
- * The read is needed even if the coordinator holds nothing. The duplicate would have a later stamp than the first attempt, and the next retry would
- * replace all that is older than that.
+ * The read is needed even if the coordinator holds nothing. The duplicate would have a later timestamp than the first
+ * attempt, and the next retry would replace all that is older.
  */
 import { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import { type Container, EMPTY_CONTAINER } from '../../core/causality/container.ts';
@@ -13,6 +13,7 @@ import { hasDot, isSubset } from '../../core/causality/dot-set.ts';
 import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import { bucketOf, keyOf, type Partition } from '../../core/ids.ts';
+import { DELETE } from '../../core/key-change.ts';
 import { NO_FACTS } from '../../core/kinds/context-facts.ts';
 import { LWW_FOREVER } from '../../core/kinds/kind.ts';
 import { receiptWith } from '../../core/kinds/receipts.ts';
@@ -22,19 +23,19 @@ import { messageOf, StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { type ForwardedWrite, readForwardedWrite, writeForwardedWrite } from '../../protocol.ts';
 import { rejectEventualWrite } from '../../replica/admission.ts';
+import { acceptsReducingWrites } from '../../replica/legacy-full-disk.ts';
 import { notApplied, Rejection } from '../../rpc/rejection.ts';
 import type { OutcomeListener } from '../api.ts';
 import { localZone } from '../coordinator-deps.ts';
-import { requirementsOf } from '../request-plan.ts';
-import { withFullOwners } from './full-owners.ts';
+import { isOwner, NO_SPACE, requirementsOf } from '../request-plan.ts';
 import { type ReadDeps, readEventual, readInternal } from './read-operation.ts';
 import { type AppliedWrite, type WriteDeps, WriteOperation, type WriteTask } from './write-operation.ts';
 
 type Deps = ReadDeps & WriteDeps;
 
 /**
- * If a look-up fails this soon, owners have just been lost or cannot respond, and the write goes on: fallbacks may accept it. After a longer wait it
- * is refused. Its client may have retried it elsewhere meanwhile, and it would undo what was written since.
+ * If the read fails this soon, owners are unreachable, and the write goes on: fallbacks may accept it. After a longer
+ * wait it is rejected: its client may have retried elsewhere, and it would undo what was written since.
  */
 const FAST_FAILURE_MS = 100;
 
@@ -66,7 +67,29 @@ async function readThenWrite(deps: Deps, task: WriteTask, listener: OutcomeListe
   new WriteOperation(deps, withFullOwners(deps, replan()), listener).start();
 }
 
-/** Whether the write replaces values that its client has not read, and may be a retry that only a majority of the owners can recognise. */
+/**
+ * Plans a write like a delete if it adds no data to the local replica, so that it also goes to full owners. Errors:
+ * Rejection if it adds data and this node is full too (another owner may have more of the key); those of
+ * `Replicas.coordinate`.
+ */
+function withFullOwners({ permissions, replicas, store, plans }: WriteDeps, task: WriteTask): WriteTask {
+  const { view, write, plan } = task;
+  if (!plan.skipped.some(({ status }) => status === 'full')) return task;
+  const actor = permissions.actorOf(write.partition);
+  if (plan.local === undefined || !isOwner(plan.local) || actor === undefined) return task;
+  const wouldAccept = plan.skipped.every(({ status, owner }) => status !== 'full' || acceptsReducingWrites(owner));
+  try {
+    replicas.ownership.check({ epoch: view.epoch, partition: write.partition });
+    if (wouldAccept && !replicas.wouldGrow(write, actor))
+      return { ...task, plan: plans.plan(view, write.partition, write.sloppy, { ...write, change: DELETE }) };
+  } catch (error) {
+    throw error instanceof StoreError ? notApplied(error) : error;
+  }
+  if (store.hasSpaceFor(1)) return task;
+  throw new Rejection('disk-full', NO_SPACE);
+}
+
+/** Whether the write replaces unread values, and may be a retry that only a majority can recognize. */
 function mustFindFirstAttempt(deps: Deps, task: WriteTask): boolean {
   const { view, write } = task;
   const { idempotencyKey, context, change, key, partition } = write;
@@ -78,7 +101,7 @@ function mustFindFirstAttempt(deps: Deps, task: WriteTask): boolean {
   return !hasReceiptOf(stored, write);
 }
 
-/** Reads a majority. If one of them remembers the write, stores here what they have: the write is then recognised as a retry. */
+/** Reads a majority. If it has the write's receipt, merges the result, so that the write is seen as a retry. */
 async function findFirstAttempt(deps: Deps, task: WriteTask): Promise<void> {
   const { view, write, timeoutMs } = task;
   const { key, partition } = write;
@@ -97,14 +120,14 @@ async function findFirstAttempt(deps: Deps, task: WriteTask): Promise<void> {
   });
 }
 
-/** The majority that the write waits for, if any. A client that asks for less does not want to wait for one in a read either. */
+/** The majority that the write waits for, if any. A write that needs less does not wait for one in a read either. */
 function majorityAwaitedBy({ view, write, plan, zone }: WriteTask): QuorumLevel | undefined {
   if (write.w === 'local_quorum') return write.w;
   const required = requiredBy(plan.requirementsOf({ total: write.w, owners: write.pw }, zone));
   return 2 * required > view.readersOf(write.partition).length ? 'quorum' : undefined;
 }
 
-/** Whether enough owners are up and ready for the read. Otherwise it would hold up a write that fallbacks accept, or owners that are resyncing. */
+/** Whether enough owners are ready for the read. Otherwise it would hold up a write that could succeed. */
 function isAvailable(deps: Deps, { view, write, plan }: WriteTask, r: QuorumLevel): boolean {
   const isReady = (owner: Member): boolean =>
     plan.coordinators.some(({ node, status }) => node === owner && status === 'up');
@@ -112,7 +135,7 @@ function isAvailable(deps: Deps, { view, write, plan }: WriteTask, r: QuorumLeve
   return requirements.every(({ of, total }) => of.filter(isReady).length >= total);
 }
 
-/** Takes a step before the write. If it fails on a damaged record or a full disk, another node may coordinate the write. */
+/** If the step fails, on a damaged record or a full disk, another node may coordinate the write. */
 function orNotApplied<T>(step: () => T): T {
   try {
     return step();
@@ -124,7 +147,7 @@ function orNotApplied<T>(step: () => T): T {
 const hasReceiptOf = ({ siblings }: Container, { idempotencyKey }: ForwardedWrite): boolean =>
   idempotencyKey !== undefined && receiptWith(valuesIn(siblings), idempotencyKey) !== undefined;
 
-/** Whether there are signs that this node has missed writes to the key. That concerns all writes, however few nodes they wait for. */
+/** Whether there are signs that this node has missed writes to the key. This applies at any `w`. */
 function mustCatchUp(deps: Deps, { view, write }: WriteTask): boolean {
   if (lacksReceipts(deps, write)) return true;
   const { idempotencyKey, key, partition } = write;
@@ -132,16 +155,13 @@ function mustCatchUp(deps: Deps, { view, write }: WriteTask): boolean {
   return view.owns(deps.self, partition) && isBehind(deps, view, partition);
 }
 
-/** Repairs this node's copy by an ordinary read. The write may need fewer nodes, so it keeps half of its time, and goes on if the read fails. */
+/** Repairs the local replica by a read. The write keeps half of its time, and goes on if the read fails. */
 function catchUp(deps: Deps, { write: { key }, timeoutMs }: WriteTask): Promise<unknown> {
   const read = { bucket: bucketOf(key), key: keyOf(key), r: 'quorum', timeoutMs: timeoutMs / 2 } as const;
   return readEventual(deps, read).catch(() => undefined);
 }
 
-/**
- * Whether this node has missed the latest writes that the client has seen. The client's context only has the receipts of these. Those of the writes
- * that they have replaced would be lost.
- */
+/** Whether this node missed the client's latest writes, and so the receipts of those that they replaced. */
 function lacksReceipts({ replicas }: Deps, write: ForwardedWrite): boolean {
   const { receipts = NO_FACTS.receipts, partition } = write;
   if (receipts.length === 0) return false;
@@ -150,8 +170,8 @@ function lacksReceipts({ replicas }: Deps, write: ForwardedWrite): boolean {
 }
 
 /**
- * Whether this node was unreachable, and still lacks data of the other owners: all that are up, and at least one. Waiting for those that are down
- * would cost a read for every write until they are back.
+ * Whether this node was unreachable, and has yet to sync with all live owners, and with at least one. Waiting for those
+ * that are down would cost a read for every write until they are back.
  */
 function isBehind(deps: Deps, view: MembershipView, partition: Partition): boolean {
   const { self, replicas, detector, clock } = deps;

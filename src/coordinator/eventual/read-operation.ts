@@ -33,14 +33,13 @@ export interface ReadDeps extends CoordinatorDeps {
   readonly readRepairs: ReadRepairs;
 }
 
-/** Reads a key for a client of this node, whichever nodes own it. */
 export function readEventual(deps: ReadDeps, request: GetRequest): Promise<GetResult> {
   return new Promise((resolve, reject) => new ReadOperation(deps, request, resolve, reject).start());
 }
 
 /**
- * Reads a key for this node itself, and returns the filled container. No minority of the owners can hold this up for long: it hedges with all of
- * them, asks for no digests, and writes nothing back, since no client is shown the result.
+ * Returns the filled container, for this node's own use. No minority can delay it for long: it hedges with all owners,
+ * requests no digests, and writes nothing back, since no client sees the result.
  */
 export function readInternal(deps: ReadDeps, request: GetRequest): Promise<Container> {
   return new Promise((resolve, reject) =>
@@ -49,21 +48,19 @@ export function readInternal(deps: ReadDeps, request: GetRequest): Promise<Conta
 }
 
 /** `failed`: no replica that reported the sibling could supply its version. */
-type FetchOutcome = 'whole' | 'failed' | 'timeout';
+type FetchOutcome = 'complete' | 'failed' | 'timeout';
 
 /**
  * Coordinates one read:
  *
- * 1. Asks as many nodes as must respond, in the order of the plan: another one for each that fails, and one more after the hedging delay. While too
- *    few owners for `pr` have been asked, owners come before fallbacks.
- * 2. Writes the result back until as many owners have it as had to respond (H11). Otherwise the next read could ask just those that lack it. If a
- *    fallback was needed, `pr` owners are enough. While the partition changes its owners, as many on the other side must have the result too: the
- *    next read may ask them.
+ * 1. Queries as many nodes as must reply, in the order of the plan: another for each that fails, and one more after the
+ *    hedging delay. Until `pr` owners were queried, owners come before fallbacks.
+ * 2. Writes the result back until as many owners have it as had to reply (H11), so that the next read finds it. If a
+ *    fallback was needed, `pr` owners are enough. While the partition changes its owners, this holds for both sides.
  * 3. Returns the result.
- * 4. Read repair: updates all other stale owners once no more responses can arrive. Fallbacks are never repaired: they hold hints, not a copy.
+ * 4. Read repair: updates the other stale owners after the last reply. Fallbacks hold only hints, and are not repaired.
  *
- * The class uses callbacks instead of promises, and shares lists until they change. So a read that this node serves alone allocates 3.8 KB. A promise
- * and a list for each step would more than double that.
+ * With callbacks and shared lists, a local read allocates 3.8 KB. Promises would more than double that.
  */
 class ReadOperation implements ReadListener {
   private readonly view: MembershipView;
@@ -71,17 +68,14 @@ class ReadOperation implements ReadListener {
   private readonly quorum: Quorum;
   private readonly requirements: readonly QuorumRequirement<Member>[];
   private readonly startedMs: number;
-  /** Set for reads that are slow or need an explanation: see {@link ensureTimeline}. */
   private timeline: ReadTimeline | undefined;
   private readonly tally: ReplyTally<Member>;
   private readonly plan: RequestPlan;
-  /** The nodes to ask, in order. */
   private contacts: readonly Contact[];
   private ownersQueried = 0;
-  /** Number of owners that have responded, in time or late. */
+  /** Includes late replies. */
   private ownersReplied = 0;
   private hedged = 0;
-  /** Number of nodes that were asked, and have neither responded nor been lost. */
   private inFlight = 0;
   private readonly replies = new MergedReplies<Contact>();
   private timings: QuorumReport['timings'] = [];
@@ -113,9 +107,9 @@ class ReadOperation implements ReadListener {
     this.requirements = this.plan.requirementsOf(this.quorum, localZone(deps, view));
     const contacts = requiredBy(this.requirements) > 1 ? this.plan.quorumContacts : this.plan.contacts;
     this.contacts = contacts;
-    this.tally = new ReplyTally(owners, this.requirements, 'unasked');
+    this.tally = new ReplyTally(owners, this.requirements, 'unqueried');
     for (const contact of contacts)
-      if (!isOwner(contact)) this.tally.addFallback(contact.node, contact.owner, 'unasked');
+      if (!isOwner(contact)) this.tally.addFallback(contact.node, contact.owner, 'unqueried');
     for (const { owner, status } of skipped) this.tally.failed(owner, status);
     if (request.explain === true) this.ensureTimeline();
   }
@@ -136,7 +130,7 @@ class ReadOperation implements ReadListener {
     const ms = nowMs - this.startedMs;
     this.timings = appended(this.timings, { node: contact.node.id, ms });
     if (isOwner(contact)) this.ownersReplied++;
-    // The latencies of other nodes are recorded where these are asked.
+    // `readFromPeer` records the latencies of other nodes.
     if (isOwner(contact) && contact.node.id === self) latencies.record('reads', self, ms, nowMs);
     this.replies.add(contact, container, hidden);
     this.timeline?.replied(contact.node.id, container);
@@ -156,7 +150,7 @@ class ReadOperation implements ReadListener {
     else this.queryNext('replacement');
   }
 
-  /** A node may take all of the request's remaining time, so the request has timed out as well. */
+  /** A call gets all of the remaining time, so the request has timed out as well. */
   onTimeout(contact: Contact): void {
     this.inFlight--;
     this.timeline?.failed(contact.node.id, 'timeout');
@@ -164,7 +158,7 @@ class ReadOperation implements ReadListener {
     else this.failTimeout();
   }
 
-  /** Asks the next node. Returns false if none is left. */
+  /** Returns false if no node is left. */
   private queryNext(askedAs: AskedAs): boolean {
     const contact = this.nextContact(askedAs !== 'owner');
     if (contact === undefined) return false;
@@ -185,15 +179,15 @@ class ReadOperation implements ReadListener {
     return true;
   }
 
-  /** Returns the first node that a demand needs, owners for `pr` before all others. If there is none, returns a spare node. */
+  /** The first node that a requirement needs, owners for `pr` first; else a spare one. */
   private nextContact(orSpare: boolean): Contact | undefined {
     let next: Contact | undefined;
     let spare: Contact | undefined;
     for (const contact of this.contacts) {
-      const use = this.tally.benefitOf(contact.node);
-      if (use === 'owner') return contact;
-      if (use === 'seat') next ??= contact;
-      else if (use === 'spare') spare ??= contact;
+      const benefit = this.tally.benefitOf(contact.node);
+      if (benefit === 'owner') return contact;
+      if (benefit === 'slot') next ??= contact;
+      else if (benefit === 'spare') spare ??= contact;
     }
     return next ?? (orSpare ? spare : undefined);
   }
@@ -233,7 +227,7 @@ class ReadOperation implements ReadListener {
     this.fetchVersions((outcome) => {
       if (this.isDone) return;
       this.needsOtherSource = outcome === 'failed';
-      if (outcome === 'whole') this.decideResult();
+      if (outcome === 'complete') this.decideResult();
       else if (outcome === 'timeout') this.failTimeout();
       else if (this.inFlight === 0 && !this.queryNext('replacement'))
         this.fail('quorum-impossible', 'the owners that returned the value are no longer reachable');
@@ -241,12 +235,12 @@ class ReadOperation implements ReadListener {
   }
 
   /**
-   * Fetches the versions that digests omitted, from one replica after another. `done` is called once, and synchronously if nothing is missing.
+   * Fetches the versions that digests omitted, from one replica after another. `done` may be called synchronously.
    *
-   * The full response may be newer than the digest. It replaces the digest, and covers siblings that were overwritten since.
+   * A full reply replaces its digest. It may be newer, and then covers the siblings that were overwritten since.
    */
   private fetchVersions(done: (outcome: FetchOutcome) => void): void {
-    if (this.replies.isComplete) return done('whole');
+    if (this.replies.isComplete) return done('complete');
     const holder = this.replies.holderOfOmitted(this.failedHolders);
     if (holder === undefined) return done('failed');
     readFromPeer(this.deps, holder, this.address, false, this.leftMs(), {
@@ -280,7 +274,7 @@ class ReadOperation implements ReadListener {
     else this.writeBack(container, stale, needed, others);
   }
 
-  /** How many owners must have the result before it is returned: a quorum, or `pr` owners if the quorum needed a fallback. */
+  /** How many owners must have the result before it is returned: `pr` if a fallback was needed, else a quorum. */
   private get ownersRequired(): number {
     return this.ownersRequiredBy(this.requirements);
   }
@@ -291,8 +285,8 @@ class ReadOperation implements ReadListener {
   }
 
   /**
-   * Returns the owners on the other side of a change that may lack the result, and how many of them must have it. Undefined if enough have it, if
-   * nothing was found, or if one of several owners was enough: that promises nothing about the next read.
+   * The write-back to the other side of a change of owners. Undefined if enough have the result, if nothing was found,
+   * or if one of several owners was enough: that promises nothing about the next read.
    */
   private otherSideWriteBack(stale: readonly Contact[]): Omit<WriteBackTask, 'writeTo'> | undefined {
     const { partition } = this.address;
@@ -360,7 +354,7 @@ class ReadOperation implements ReadListener {
 
   private repairWhenIdle(): void {
     if (!this.isDone || this.inFlight > 0) return;
-    if (this.staleOwners().length > 0) this.fetchVersions((outcome) => outcome === 'whole' && this.repair());
+    if (this.staleOwners().length > 0) this.fetchVersions((outcome) => outcome === 'complete' && this.repair());
   }
 
   private repair(): void {
@@ -430,12 +424,12 @@ class ReadOperation implements ReadListener {
       slowLog.write(this.request, tookMs, code, () => this.ensureTimeline().explanation());
   }
 
-  /** Call this before each step that fast reads do not have, so that the log line of a slow read includes the step. */
+  /** Call this before each step that fast reads lack, so that the slow log includes it. */
   private markSlowPath(): void {
     if (!this.isDone && this.deps.slowLog.isOn) this.ensureTimeline();
   }
 
-  /** Starts recording all steps. The earlier ones are known: nodes were asked at the very beginning, and some have responded. */
+  /** Starts recording steps, and reconstructs the earlier ones. */
   private ensureTimeline(): ReadTimeline {
     if (this.timeline !== undefined) return this.timeline;
     const { deps, view, replies, timings } = this;
@@ -456,10 +450,7 @@ class ReadOperation implements ReadListener {
   }
 }
 
-/**
- * Returns the context of a read of one sibling: its dot, or those of its parts. If the sibling no longer exists, it covers everything but the
- * siblings that are not shown.
- */
+/** Covers the sibling or its CRDT entries. If it no longer exists, covers everything but the other siblings. */
 function contextOfSibling(returned: readonly SiblingView[], container: Container): DotSet {
   if (returned.length === 0) return without(container.context, dotsOf(container));
   return dotSetOf(returned.flatMap(({ dot, merged }) => merged?.dots ?? [dot]));

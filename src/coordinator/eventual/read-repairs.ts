@@ -11,25 +11,22 @@ const RUNNING_MAX = 256;
 const TIMEOUT_MS = 2000;
 
 /**
- * Read repair: sends the merged result of a read to stale replicas. A repair is a merge at the replica, never an overwrite, and carries the epoch of
- * the read (H12). It spreads only durable writes, because responses to reads wait for durability (C7).
+ * Read repair: sends the merged result of a read to stale replicas. A repair is a merge, never an overwrite, and
+ * carries the epoch of the read (H12). It spreads only durable writes, because replies to reads await durability (C7).
  */
 export class ReadRepairs {
   private running = 0;
   private isStopped = false;
-  /** Counted since the start. */
   private readonly counts = {
     sent: 0,
     failed: 0,
-    /** Repairs that were skipped, because too many were in flight. */
+    /** Skipped, because too many were in flight. */
     dropped: 0,
-    /** Results that were sent before the response, because too few owners had them. */
     writtenBack: 0,
   };
 
   constructor(private readonly deps: ReadRepairsDeps) {}
 
-  /** Repairs asynchronously: the client does not wait for it. */
   repairLater(owners: readonly NodeId[], update: ReplicateRequest): void {
     this.deps.clock.after(0, () => {
       if (!this.isStopped) for (const owner of owners) this.repair(owner, update);
@@ -55,7 +52,7 @@ export class ReadRepairs {
     });
   }
 
-  /** Sends a result to an owner before the response (H11). `done` may be called synchronously if the owner is this node. */
+  /** Repairs an owner before the response (H11). For this node, `done` may be called synchronously. */
   writeBack(owner: NodeId, update: ReplicateRequest, timeoutMs: number, done: ReplicateCallback): void {
     this.counts.writtenBack++;
     replicate(this.deps, owner, { ...update, writeBack: true }, timeoutMs, done);
@@ -71,7 +68,7 @@ export interface WriteBackTask {
   readonly needed: number;
   /** The owners that lack the result. All of them are sent it. */
   readonly stale: readonly NodeId[];
-  /** Owners that were not asked. Each can replace one that fails. */
+  /** Owners that were not queried. Each can replace one that fails. */
   readonly spare: readonly NodeId[];
   /** Calls back once: with undefined if the owner has the result durably, otherwise with the reason. */
   readonly writeTo: (owner: NodeId, done: (failure: string | undefined) => void) => void;

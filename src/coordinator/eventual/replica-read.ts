@@ -10,12 +10,11 @@ import type { Replicas } from '../../replica/replicas.ts';
 import type { ClusterDeps, RpcDeps, StorageDeps } from '../coordinator-deps.ts';
 import { type Contact, isOwner, MALFORMED } from '../request-plan.ts';
 
-/** Called exactly once for each node that was asked, unless the request was cancelled. */
+/** Called exactly once for each node that was queried, unless the request was cancelled. */
 export interface ReadListener {
-  /** `container` is filled, and durable at the node (C7). A digest has no versions. `late`: the late writes that the node knows of. */
+  /** `container` is filled, and durable at the node (C7). A digest has no versions. */
   onReply(contact: Contact, container: Container, hidden: HiddenWrites): void;
   onFailure(contact: Contact, reason: string): void;
-  /** The node did not respond in time. */
   onTimeout(contact: Contact): void;
 }
 
@@ -24,10 +23,7 @@ export const NO_HINT = 'no-hint';
 
 const request = new ByteWriter();
 
-/**
- * Asks another node: an owner for its copy, a fallback for its hints. `isDigestEnough` allows it to omit large versions. `listener` is never called
- * before this returns.
- */
+/** Reads an owner's replica, or a fallback's hints. `listener` is never called synchronously. */
 export function readFromPeer(
   { calls, clock, hedge, latencies }: ClusterDeps & RpcDeps,
   contact: Contact,
@@ -72,8 +68,8 @@ function hiddenDeletions(deletions: DotSet): HiddenWrites {
 }
 
 /**
- * Reads from this node itself. `listener` is called before this returns, unless a flush or a grant is pending. While reads wait for a grant, returns
- * a function that cancels the read, and returns whether it was still waiting.
+ * Calls `listener` synchronously, unless it must wait for a flush or for this node's incarnation. In the latter case,
+ * returns a function that cancels the read and tells whether it was still waiting.
  */
 export function readFromSelf(
   deps: ClusterDeps & StorageDeps,
@@ -98,7 +94,7 @@ export function readFromSelf(
 interface Found {
   readonly container: Container;
   readonly hidden: HiddenWrites;
-  /** Must be durable before the container is shown; 0 if it already is. */
+  /** Must be durable before the container is returned; 0 if it already is. */
   readonly sequence: Sequence;
 }
 
@@ -136,7 +132,7 @@ function readHints(hints: HintStore, { key }: KeyAddress): Found | undefined {
   return { container: hint.container, hidden: { deletions: EMPTY_DOTS, hinted: hint.dots }, sequence: hint.sequence };
 }
 
-/** Explains why this node cannot read its own copy. Rethrows errors that are bugs. */
+/** Rethrows errors that are bugs. */
 function localFailure(error: unknown): string {
   if (!(error instanceof StoreError || error instanceof DecodeError)) throw error;
   return error.message;

@@ -34,9 +34,9 @@ import type { CoordinatorDeps } from '../coordinator-deps.ts';
 import {
   type Contact,
   describeShortfall,
+  failureReason,
   isOwner,
   MALFORMED,
-  NO_SPACE,
   quorumDetails,
   type RequestPlan,
   requirementsOf,
@@ -44,7 +44,7 @@ import {
 
 export interface WriteDeps extends CoordinatorDeps {
   readonly fallback: Fallback;
-  /** Blind writes that had to replace something which their coordinator had missed (C13), since the start of the node. */
+  /** Blind writes that had to replace something which their coordinator had missed (C13). */
   readonly counts: { missed: number };
 }
 
@@ -59,14 +59,13 @@ export interface WriteTask {
 
 export interface AppliedWrite {
   readonly dot: Dot;
-  /** The dots that the write's context covered, and its own. They form the `Causal-Context` of the response. */
+  /** The dots that the write's context covered, and its own: the `Causal-Context` of the response. */
   readonly context: DotSet;
   /** The states of sums that the client has seen. */
   readonly sums: readonly SumState[];
   /** The siblings that the coordinator held after the write. */
   readonly container: Container;
   readonly durable: Durability;
-  /** By the coordinator's view of the cluster. */
   readonly quorum: QuorumReport;
 }
 
@@ -77,24 +76,23 @@ const request = new ByteWriter();
  * Coordinates one write:
  *
  * 1. Stores it on this node, atomically.
- * 2. Sends it to all others in the plan while the local flush is in flight. Hinted handoff: a fallback keeps it for each owner that is unreachable or
- *    fails meanwhile.
+ * 2. Sends it to all others in the plan during the local flush. Hinted handoff: a fallback keeps it for each owner that
+ *    is unreachable or fails meanwhile.
  * 3. If owners know of values that a blind write should have replaced, replaces these with a second write (C13).
- * 4. Responds once enough nodes have the write durably. With `returnValue` this node must be one of them, because what is shown must be durable (C7).
- *    There is no rollback: a write that missed its quorum may have been applied, and the response says so (H10).
+ * 4. Responds once enough nodes have it durably; with `returnValue`, this node must be one of them (C7). There is no
+ *    rollback: a write that missed its quorum may have been applied, and the response says so (H10).
  * 5. Once all have responded or timed out, keeps hints here for the owners that still lack the write (H14).
  */
 export class WriteOperation {
-  /** Has the epoch of this node's view, on which the plan is based. The node that forwarded the write may have another view (H23). */
+  /** Has the epoch of the plan's view, which may differ from that of the forwarding node (H23). */
   private readonly address: KeyAddress;
   private readonly tally: ReplyTally<Member>;
-  /** How many of the readers must acknowledge. While the partition changes its owners, as many on the other side must as well. */
+  /** How many readers must acknowledge. During a change of owners, as many on the other side must too. */
   private readonly required: number;
   private readonly startedMs: number;
   private timings: QuorumReport['timings'] = [];
   /** Owners that have the write, or for which a node keeps a hint. */
   private servedOwners: Member[] = NOBODY;
-  /** Number of nodes that were sent the write and have not responded. */
   private inFlight = 0;
   private timer: Timer | undefined;
   private graceTimer: Timer | undefined;
@@ -117,18 +115,18 @@ export class WriteOperation {
     this.required = requiredBy(requirements);
     const others = view.otherSideOf(write.partition);
     const all = others.length === 0 ? requirements : [...requirements, ...requirementsOf(quorum, others, zone)];
-    this.tally = new ReplyTally(plan.owners, all, 'asked', readers.length);
+    this.tally = new ReplyTally(plan.owners, all, 'queried', readers.length);
     for (const contact of plan.contacts) if (!isOwner(contact)) this.tally.addFallback(contact.node, contact.owner);
-    for (const { owner, status } of plan.skipped) this.tally.failed(owner, status);
+    for (const { owner, status } of plan.skipped) this.tally.failed(owner, failureReason(status));
     // A suspected owner is sent the write too, but counts as lost. A stalled one counts if it responds.
     for (const { owner, status } of plan.contacts) if (status === 'suspect') this.tally.failed(owner, status);
   }
 
   /**
-   * Errors: Refusal if another node may coordinate the write; StoreError if none can. Then nothing was stored.
+   * Errors: Rejection if another node may coordinate the write; StoreError if none can. Nothing was stored.
    *
-   * If its disk is overloaded, this node rejects the write instead of delegating it: it would get the write back as replication, and blind writes
-   * that do not all pass through one owner become siblings.
+   * If its disk is overloaded, this node fails the write instead of delegating it: it would get it back as replication,
+   * and blind writes through different owners become siblings.
    */
   start(): void {
     const { permissions, store, clock, peerClocks } = this.deps;
@@ -154,13 +152,13 @@ export class WriteOperation {
     );
   }
 
-  /** Stores the write atomically. If that fails because of what this node holds, another node may coordinate the write. */
+  /** If this fails because of what this node holds, another node may coordinate the write. */
   private storeLocally(local: Contact, actor: Actor): LocalWrite {
     const { write } = this.task;
     const { replicas, fallback, store } = this.deps;
     const before = store.lastSequence;
     try {
-      // While another node was asked to coordinate the write, the partition may have moved, or its bucket may have become linearizable.
+      // Since the request began, the partition may have moved, or its bucket may have become linearizable.
       rejectEventualWrite(this.deps.currentView(), { key: write.key, container: EMPTY_CONTAINER });
       if (isOwner(local)) replicas.ownership.check(this.address);
       else fallback.check(this.address);
@@ -172,7 +170,6 @@ export class WriteOperation {
     }
   }
 
-  /** Sends the write to all other nodes of the plan. */
   private send(local: Contact): void {
     const { contacts } = this.task.plan;
     this.replicate(local);
@@ -180,7 +177,6 @@ export class WriteOperation {
     this.storeHints();
   }
 
-  /** Sends the write to the other owners. */
   private replicate(local: Contact): void {
     const { written } = this;
     if (written === undefined) return;
@@ -200,7 +196,7 @@ export class WriteOperation {
     }
   }
 
-  /** Sends the whole container to an owner that has missed earlier writes to the key. */
+  /** For an owner that cannot apply the delta, because it has missed earlier writes. */
   private sendFullContainer(contact: Contact): void {
     if (this.written === undefined) return;
     const { dots, filled: container } = this.written;
@@ -238,8 +234,7 @@ export class WriteOperation {
 
   private onReply(contact: Contact, reply: ByteReader): void {
     if (reply.remaining > 0) {
-      // Two kinds of writes get more than an `ACK`: a blind one that still has to replace something, and a change whose owner lacks earlier writes.
-      // No write is both.
+      // More than an `ACK`: the owner lacks writes before a delta, or has siblings that a blind write missed.
       const { written } = this;
       if (written?.blind === undefined) {
         const lacking = tryDecode(() => readLackingWrites(reply));
@@ -270,8 +265,8 @@ export class WriteOperation {
   }
 
   /**
-   * Responds if the quorum is met. A node that has lost data cannot tell what a blind write should replace: then this waits for all others, but no
-   * longer than half of the remaining time.
+   * A node that has lost data cannot tell what a blind write should replace. Then this waits beyond the quorum for all
+   * others, for at most half of the remaining time.
    */
   private finishIfMet(): void {
     if (this.isDone || this.tally.outcome !== 'met' || !(this.isDurableLocally || !this.task.write.returnValue)) return;
@@ -286,7 +281,7 @@ export class WriteOperation {
     else if (replacement !== undefined) this.sendHint(replacement);
   }
 
-  /** Keeps a hint for each owner that still lacks the write once no response is pending, as far as there is room (H14). */
+  /** After the last reply, keeps a hint for each owner that still lacks the write, if there is space (H14). */
   private storeHints(): void {
     if (this.inFlight > 0 || this.written === undefined) return;
     const { dots, filled } = this.written;
@@ -311,8 +306,8 @@ export class WriteOperation {
   }
 
   /**
-   * Deletes with a second write what a blind one should have replaced. It has a context, so no third write follows. Its errors are not refusals: the
-   * first write is stored, and no other node may start again.
+   * Deletes with a second write what a blind one should have replaced. It has a context, so no third follows. Its
+   * errors are never Rejections: the first write is stored, and no other node may start again.
    */
   private replaceMissed(first: AppliedWrite, { dots, container }: MissedWrites): void {
     const { deps, task, address, listener } = this;
@@ -331,16 +326,16 @@ export class WriteOperation {
       const details = { ...error.details, outcome: 'unknown', retryable: true } as const;
       listener.failed(new StoreError('quorum-not-met', detail, details, { cause: error }));
     };
-    const nothing = {
+    const asDelete = {
       change: DELETE,
       ttlMs: undefined,
       idempotencyKey: undefined,
       receipts: undefined,
       sums: undefined,
     };
-    // Where the last write wins already, a duplicate has erased what is older, and must go on doing so on all owners.
+    // Under LWW, a duplicate has already erased what is older, and must do so on all owners.
     const undoesDuplicate = hasDot(dots, first.dot) && lwwUntil(task.view.state, address.key) !== LWW_FOREVER;
-    const write = { ...task.write, ...nothing, context: dots, timestamp: followUpTimestamp(blind, undoesDuplicate) };
+    const write = { ...task.write, ...asDelete, context: dots, timestamp: followUpTimestamp(blind, undoesDuplicate) };
     try {
       const timeoutMs = task.timeoutMs - sinceMs;
       // After a process pause, responses may be handled before the timer (H33).
@@ -361,7 +356,7 @@ export class WriteOperation {
   }
 
   private failNotApplied(): void {
-    if (this.tally.report().failed.some(({ reason }) => reason === NO_SPACE))
+    if (this.task.plan.skipped.some(({ status }) => status === 'full'))
       this.fail('disk-full', 'too few owners have free disk space; nothing was stored', 'not_applied');
     else this.fail('quorum-impossible', 'too few owners are reachable; nothing was stored', 'not_applied');
   }

@@ -17,14 +17,13 @@ const ROUND_MS = 2000;
 const TAKEOVER_MS = 30_000;
 
 /**
- * Deletes expired values in linearizable buckets, where an expiry is a write (rule L8). One owner does it for all: the one that coordinates the key's
- * writes. It has usually written the value itself, and needs no promises.
+ * Deletes expired values in linearizable buckets, where an expiry is a write (rule L8). The key's coordinator does it:
+ * it has usually written the value, and can skip phase 1.
  *
- * Thousands may expire at the same moment. They take at most half of the time: after each batch of rounds, clients get as long as it took.
+ * Thousands may expire at once. So each batch of rounds is followed by a pause as long as it took.
  */
 export class LinearizableExpiry {
   private readonly waiting = new Map<ObjectKey, Partition>();
-  /** Number of rounds in flight. */
   private inFlight = 0;
   private startedMs = 0;
   private timer: Timer | undefined;
@@ -37,7 +36,6 @@ export class LinearizableExpiry {
     this.timer?.cancel();
   }
 
-  /** Call this when something in the key has expired. */
   onExpired(partition: Partition, key: ObjectKey): void {
     if (this.waiting.size >= WAITING_MAX || !this.shouldDelete(partition, key)) return;
     this.waiting.set(key, partition);
@@ -75,7 +73,7 @@ export class LinearizableExpiry {
     }
   }
 
-  /** A read of an expired value writes its deletion. What fails is found overdue later. */
+  /** A read of an expired value writes its tombstone. After a failure, a later scan finds the value again. */
   private startRound(partition: Partition, key: ObjectKey): void {
     const read = { write: undefined, level: 'quorum', sent: NO_TIMESTAMP, mayHaveBegun: false } as const;
     enqueueRequest(this.deps, { partition, key, ...read, timeoutMs: ROUND_MS }, this.listener);

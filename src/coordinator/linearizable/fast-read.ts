@@ -13,18 +13,18 @@ import { PaxosOperation, type PaxosOperationDeps } from './paxos-operation.ts';
 
 /** Exactly one of these is called, once. */
 export interface FastReadListener {
-  /** The owners agree on this version, which may be a delete. */
+  /** The version may be a tombstone. */
   onChosen(current: Sibling | undefined, quorum: QuorumReport): void;
   /** The owners disagree, or cannot tell: a ballot is needed. */
   onUndecided(): void;
   failed(error: StoreError): void;
 }
 
-/** Reads a key without a ballot, as its owners nearly always agree. */
+/** A quorum read without a ballot. It succeeds if the replies show a chosen version, as they nearly always do. */
 export class FastRead extends PaxosOperation {
   private readonly timer: Timer;
 
-  /** `isOneEnough`: the client accepts the version of a single owner, which may be stale, or not agreed on yet. */
+  /** `isOneEnough`: the client accepts a single owner's version, which may be stale or not chosen yet. */
   constructor(
     deps: PaxosOperationDeps,
     key: LinearizableKey,

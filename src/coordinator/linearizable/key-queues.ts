@@ -8,20 +8,19 @@ import type { Clock, Durability, Timer } from '../../ports.ts';
 import type { KeyAddress } from '../../protocol.ts';
 import type { OutcomeListener, QuorumReport } from '../api.ts';
 
-/** Maximum number of requests that wait for one key at its coordinator. */
 const WAITING_MAX = 1000;
 /** Maximum number of requests per round. The version that it creates has a receipt of each write. */
 const ROUND_MAX = 64;
 
-/** Call `ended` once, before the requests get their responses. The requests passed to it are retried one by one. */
+/** Call `onEnd` once, before the requests get their responses. */
 export type BeginRound = (
   requests: readonly QueuedRequest[],
   onEnd: (retryAlone: readonly QueuedRequest[]) => void,
 ) => void;
 
 /**
- * Serializes the requests for a key, since concurrent ballots would only void each other. Requests that wait at the same time share a round (group
- * commit): its messages and flushes serve all of them.
+ * Serializes the requests for a key, since concurrent ballots would only preempt each other. Requests that wait
+ * together share a round, with its messages and flushes (group commit).
  */
 export class KeyQueues {
   /** For each key with a round in flight, the requests that wait for the next one. */
@@ -42,7 +41,7 @@ export class KeyQueues {
     }
   }
 
-  /** Starts the next round. Rounds that end before `begin` returns are followed by the next one in this loop, without recursion. */
+  /** Starts the next round. Rounds that end synchronously continue in this loop, without recursion. */
   private run(key: ObjectKey, begin: BeginRound): void {
     let isBeginning = true;
     let isDone = true;
@@ -67,34 +66,32 @@ export class KeyQueues {
   /** Takes as many of the first requests as can share a round. */
   private takeBatch(key: ObjectKey, nowMs: number): readonly QueuedRequest[] {
     const waiting = this.waiting.get(key) ?? [];
-    const takeBatch: QueuedRequest[] = [];
+    const batch: QueuedRequest[] = [];
     for (let next = waiting[0]; next !== undefined; next = waiting[0]) {
       // If this node was paused, the timer is late.
       if (next.deadlineMs <= nowMs) next.expire();
-      const [first = next] = takeBatch;
+      const [first = next] = batch;
       const canShareRound = next.task.level === first.task.level && !(first.isAlone || next.isAlone);
-      if (!next.isDone && takeBatch.length > 0 && (!canShareRound || takeBatch.length === ROUND_MAX)) break;
+      if (!next.isDone && batch.length > 0 && (!canShareRound || batch.length === ROUND_MAX)) break;
       waiting.shift();
-      if (!next.isDone) takeBatch.push(next);
+      if (!next.isDone) batch.push(next);
     }
-    return takeBatch;
+    return batch;
   }
 }
 
-/** A key of a linearizable bucket. */
 export interface LinearizableKey extends Omit<KeyAddress, 'epoch'> {
   /** How many owners must agree, if more than a majority. */
   readonly level: QuorumLevel;
 }
 
-/** A request for a key of a linearizable bucket. */
 export interface LinearizableTask extends LinearizableKey, ProposedRequest {
   readonly timeoutMs: number;
 }
 
 export interface LinearizableOutcome {
   readonly verdict: Verdict;
-  /** The version after the request, which may be a delete. */
+  /** The version after the request, which may be a tombstone. */
   readonly current: Sibling | undefined;
   readonly durable: Durability;
   /** The reply to an update. Undefined if no node has it any more. */
@@ -106,7 +103,6 @@ export interface LinearizableOutcome {
 export class QueuedRequest {
   readonly deadlineMs: number;
   isDone = false;
-  /** The request must not share its round. */
   isAlone = false;
   round: { onTimeout(request: QueuedRequest): StoreError } | undefined;
   private readonly timer: Timer;

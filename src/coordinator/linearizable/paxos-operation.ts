@@ -22,14 +22,14 @@ export interface PaxosOperationDeps extends CoordinatorDeps {
 
 export const NOBODY: readonly NodeId[] = [];
 
-/** Asks the owners of a key one question after another. Late answers to an earlier question are dropped. */
+/** Base of operations that query the acceptors of a key in phases. Late replies to an earlier phase are dropped. */
 export abstract class PaxosOperation {
   protected view: MembershipView;
   protected electorate: Electorate<NodeId>;
   protected isDone = false;
   private readonly startedMs: number;
   private call: QuorumCall | undefined;
-  /** Incremented with each question, to ignore flushes for earlier ones. */
+  /** Identifies the phase, so that flushes of earlier ones are ignored. */
   private phase = 0;
   private timings: QuorumReport['timings'] = [];
   private failures: NonNullable<ErrorDetails['failed']> = [];
@@ -44,7 +44,6 @@ export abstract class PaxosOperation {
     this.electorate = this.currentElectorate();
   }
 
-  /** Called when a step has failed as a whole. */
   protected abstract failed(error: StoreError): void;
 
   protected guarded(step: () => void): void {
@@ -56,15 +55,15 @@ export abstract class PaxosOperation {
     }
   }
 
-  /** Refreshes the view, as the owners may have changed since the last attempt. */
+  /** The owners may have changed since the last ballot. */
   protected refreshView(): void {
     this.view = requireView(this.deps);
     this.electorate = this.currentElectorate();
   }
 
   /**
-   * Prepares the next question to the other owners. Steady ones are asked first, and among them those that get a message in this event-loop tick
-   * anyway: so the reads of a pipeline share a message, and get their answers together. Owners that are `full` are not asked.
+   * Begins a phase. Steady owners come first, and among them those that get a message in this event-loop tick anyway,
+   * so that pipelined reads share it. Owners that are `full` are skipped.
    */
   protected newCall(
     calls: CallBatcher,
@@ -99,14 +98,13 @@ export abstract class PaxosOperation {
     return this.call;
   }
 
-  /** Ends the current question. The returned function tells whether another one has followed. */
+  /** Ends the current phase. The returned function tells whether the new one has ended too. */
   protected newPhase(): () => boolean {
     this.call?.stop();
     const phase = ++this.phase;
     return () => phase !== this.phase || this.isDone;
   }
 
-  /** Waits until this node's own answer is durable. */
   protected awaitLocalReply<T>({ reply, sequence }: ReplyAfterFlush<T>, done: (reply: T) => void): void {
     const { phase, deps } = this;
     const onDurable = (): void => {
@@ -120,7 +118,6 @@ export abstract class PaxosOperation {
     });
   }
 
-  /** Called when the question can no longer be decided. */
   protected abstract onNoQuorum(reason: string): void;
 
   protected end(): void {
@@ -128,7 +125,7 @@ export abstract class PaxosOperation {
     this.call?.stop();
   }
 
-  /** How many other owners must answer. While the partition changes its owners, all are asked. */
+  /** How many other owners to query first: all of them while the partition changes its owners. */
   protected get othersNeeded(): number {
     const isChanging = this.view.otherSideOf(this.key.partition).length > 0;
     return isChanging ? this.electorate.owners.length : this.electorate.required - 1;
@@ -148,7 +145,6 @@ export abstract class PaxosOperation {
     return { required, owners: timings.length, fallbacks: 0, hedged: 0, epoch: this.view.epoch, timings };
   }
 
-  /** What an error reports about the owners. */
   protected get details(): ErrorDetails {
     const { electorate, failures: failed, timings, view } = this;
     const acked = timings.map(({ node }) => node);
@@ -166,22 +162,21 @@ export abstract class PaxosOperation {
 }
 
 export interface QuorumCallListener {
-  /** Errors: DecodeError if the answer is malformed. The owner then counts as lost. */
+  /** Errors: DecodeError if the reply is malformed. The owner then counts as lost. */
   onReply(by: NodeId, body: ByteReader): void;
   onFailure(by: NodeId): void;
 }
 
 const request = new ByteWriter();
 
-/** One question to several owners: first to as many as must answer, then to the others if one is lost or slow (hedging). */
+/** One request to several owners: first to as many as must reply, then to the rest if one fails or is slow. */
 class QuorumCall {
-  /** Owners that were asked, and have neither answered nor been lost. */
   inFlight = 0;
   private next = 0;
   private hedge: Timer | undefined;
   private isDone = false;
 
-  /** `others`: the other owners, best first. `write` encodes the question. */
+  /** `others`: the other owners, best first. `write` encodes the request. */
   constructor(
     private readonly deps: Pick<PaxosOperationDeps, 'clock' | 'hedge'>,
     private readonly others: readonly NodeId[],
@@ -195,13 +190,13 @@ class QuorumCall {
     return this.next === this.others.length;
   }
 
-  /** Asks `count` more owners, and the rest after the hedging delay. */
+  /** Queries `count` more owners, and the rest after the hedging delay. */
   send(count: number): void {
     const { clock, hedge } = this.deps;
     const targets = this.others.slice(this.next, this.next + count);
     this.next += targets.length;
     this.inFlight += targets.length;
-    // If all are asked, a slow answer delays nothing, and may be waiting for a disk: it must not influence the hedging delay.
+    // Without a hedge, a slow reply may be waiting for a disk: it must not influence the hedging delay.
     const mayHedge = !this.isExhausted;
     const sentMs = clock.monotonicMs();
     if (targets.length > 0) this.write(request.reset());
@@ -219,18 +214,17 @@ class QuorumCall {
     this.send(this.others.length);
   }
 
-  /** A busy process runs its timers before it reads its sockets. So the answer may have arrived already: wait for one more event-loop tick. */
+  /** A busy process runs its timers before it reads its sockets, so the reply may have arrived already. */
   private sendToRestNextTick(): void {
     this.hedge = this.deps.clock.after(0, () => this.sendToRest());
   }
 
-  /** Drops later answers. */
   stop(): void {
     this.isDone = true;
     this.hedge?.cancel();
   }
 
-  /** Retries a question alone: the answers to all questions of a message may have been too large together. */
+  /** The replies to a whole batch may have been too large for one message. */
   private resendAlone(owner: NodeId): void {
     if (this.isDone) return;
     this.write(request.reset());
@@ -245,14 +239,13 @@ class QuorumCall {
   }
 }
 
-/** The voters for the keys of each partition, cached until the view changes, as every request needs them. */
+/** Caches the electorate of each partition until the view changes. */
 export class Electorates {
   private view: MembershipView | undefined;
   private readonly byLevel = new Map<QuorumLevel, Electorate<NodeId>[]>();
 
   constructor(private readonly self: NodeId) {}
 
-  /** `level`: how many owners must agree, if more than a majority. */
   of(view: MembershipView, partition: Partition, level: QuorumLevel): Electorate<NodeId> {
     if (view !== this.view) this.byLevel.clear();
     this.view = view;

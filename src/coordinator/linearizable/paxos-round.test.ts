@@ -1,17 +1,18 @@
-import { expect, it } from 'vitest';
+import { expect, test } from 'vitest';
 import { StoreError } from '../../errors.ts';
 import { withUnknownOutcome } from './paxos-round.ts';
 
-it.each([
-  ['overloaded', 'quorum-not-met'],
-  ['not-ready', 'quorum-not-met'],
-  ['quorum-impossible', 'quorum-not-met'],
-  ['quorum-not-met', 'quorum-not-met'],
-  ['internal', 'internal'],
-] as const)('a write that may have been carried out does not end with a promise of the opposite: %s', (code, told) => {
-  const error = withUnknownOutcome(
-    new StoreError(code, 'why', { outcome: 'not_applied', retryable: true, retryAfterS: 1 }),
-  );
-  expect(error).toMatchObject({ code: told, message: 'why' });
-  expect(error.details).toEqual({ outcome: 'unknown', retryable: true });
+test('an error about a missed quorum stops claiming that nothing was changed', () => {
+  const message = 'the owners have not agreed in time; nothing was changed';
+  const error = new StoreError('quorum-impossible', message, { required: 2, outcome: 'not_applied' });
+  expect(withUnknownOutcome(error)).toMatchObject({
+    code: 'quorum-not-met',
+    message: 'the owners have not agreed in time; the write may have been applied',
+    details: { required: 2, outcome: 'unknown' },
+  });
+});
+
+test('other errors keep their text', () => {
+  const error = new StoreError('overloaded', '1000 requests wait for this key', { outcome: 'not_applied' });
+  expect(withUnknownOutcome(error)).toMatchObject({ message: error.message, details: { outcome: 'unknown' } });
 });

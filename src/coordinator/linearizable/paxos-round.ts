@@ -32,48 +32,44 @@ export interface PaxosRoundDeps extends PaxosOperationDeps {
 const UNCHANGED = 'nothing was changed';
 const MAYBE_CHANGED = 'the write may have been applied';
 
-/**
- * Converts an error to one with an unknown outcome, as the write may have been applied. Codes that promise the opposite are replaced, with their
- * statuses, 429 and 503.
- */
+/** For a write that may have been applied. Replaces codes (status 429 and 503) and texts that promise the opposite. */
 export function withUnknownOutcome(error: StoreError): StoreError {
   const { code, message, details } = error;
   const impliesNotApplied = code === 'quorum-impossible' || isRejection(code);
   const { retryAfterS: _, ...others } = details;
   const unknown = { ...others, outcome: 'unknown' } as const;
-  const detail = message.replace(UNCHANGED, MAYBE_CHANGED);
+  // Of the errors that such a write can get, only `noQuorumError` has both. It may come from another node.
+  const saysUnchanged = details.outcome === 'not_applied' && details.required !== undefined;
+  const detail = saysUnchanged ? message.slice(0, -UNCHANGED.length) + MAYBE_CHANGED : message;
   return new StoreError(impliesNotApplied ? 'quorum-not-met' : code, detail, unknown, { cause: error });
 }
 
-/** Exponential backoff with jitter after a refused ballot, so that competing coordinators can finish. */
+/** Exponential backoff with jitter after a nack, so that competing proposers can finish. */
 const BACKOFF_MS = 4;
 const BACKOFF_MS_MAX = 250;
 
 /**
- * A round of consensus (Paxos) about a key: the owners agree on the result of the batched requests. This node is the coordinator, see
- * {@link Proposer}.
+ * Runs Paxos for a batch of requests to one key: the I/O around a {@link Proposer}.
  *
  * It starts with the first case that applies:
  * 1. All requests are reads, and the value has not expired, or one owner is enough: {@link tryFastRead}.
  * 2. Another coordinator may have begun one of the writes: {@link prepare}.
- * 3. This node has not seen all writes to the key since these were sent, so they may have been applied: they fail here. Another owner may know.
+ * 3. This node has not seen all writes to the key since these were sent: it rejects them. Another owner may know.
  * 4. Nothing would change, as far as this node knows: {@link tryFastRead}.
- * 5. The current version is this node's own. By accepting it, the owners have promised the next ballot: {@link proposeWithoutPrepare}.
+ * 5. This node proposed the current version, and so holds the next ballot: {@link proposeWithoutPrepare}.
  * 6. {@link prepare}. The other cases also lead there if the owners do not agree.
  */
 export class PaxosRound extends PaxosOperation {
   declare protected readonly deps: PaxosRoundDeps;
   private readonly proposer: Proposer<NodeId>;
   private prepareCount = 0;
-  /** The owners that have no space for the proposed version. */
   private fullOwners = NOBODY;
   private read: FastRead | undefined;
 
-  /** `ended` is called once, before the requests get their responses. */
+  /** `onEnd` is called once, before the requests get their responses. */
   constructor(
     deps: PaxosRoundDeps,
     private readonly requests: readonly QueuedRequest[],
-    /** `alone`: requests that must be retried one by one. */
     private readonly onEnd: (retryAlone: readonly QueuedRequest[]) => void,
   ) {
     const [{ task }] = requests as readonly [QueuedRequest];
@@ -100,7 +96,7 @@ export class PaxosRound extends PaxosOperation {
     });
   }
 
-  /** Whether this node has proposed the version, so that the owners have promised it the next ballot by accepting that. */
+  /** Whether this node got the version chosen, so that a quorum has promised it the next ballot. */
   private isOwnProposal({ dot }: Sibling): boolean {
     const { key, epoch } = this.address;
     return dot.actor === this.actor && this.deps.ownVersions.has(key, dot, epoch);
@@ -142,7 +138,7 @@ export class PaxosRound extends PaxosOperation {
     this.read.start();
   }
 
-  /** Phase 1 of Paxos: starts a ballot later than `after`, and asks the owners for their promises. */
+  /** Phase 1, with a ballot higher than `after`. */
   private prepare(after: Ballot): void {
     if (this.expireOverdue()) return;
     const { acceptors } = this.deps;
@@ -152,7 +148,7 @@ export class PaxosRound extends PaxosOperation {
     const ballot: Ballot = { timestamp: this.deps.hlc.next(after.timestamp), actor: this.actor };
     const own = acceptors.prepare(address, ballot);
     if (isNack(own.reply)) return this.prepare(own.reply);
-    // `held` may not be flushed yet. This is harmless: nothing is decided without this node's own promise, which waits for the flush.
+    // `accepted` may not be flushed yet. That is harmless: every quorum has the local promise, which awaits the flush.
     const { accepted } = own.reply;
     const baseline = ballotOf(accepted);
     proposer.prepare(ballot, this.electorate);
@@ -178,9 +174,9 @@ export class PaxosRound extends PaxosOperation {
     switch (step.kind) {
       case 'propose':
         return this.propose(ballot);
-      case 'answer':
+      case 'done':
         return this.finish(step.results);
-      case 'begin':
+      case 'retry':
         return this.prepareAfterBackoff(step.after);
       case 'fail':
         return this.onNoQuorum('since too few of them can be reached');
@@ -198,14 +194,14 @@ export class PaxosRound extends PaxosOperation {
     const version = own.reply;
     const accepted = (by: NodeId): void => {
       const step = proposer.onAccepted(by);
-      if (step.kind === 'answer') deps.ownVersions.onChosen(address.key, version.dot, address.epoch);
+      if (step.kind === 'done') deps.ownVersions.onChosen(address.key, version.dot, address.epoch);
       this.takeStep(step, ballot);
     };
     const listener: QuorumCallListener = {
       onReply: (by, body) => {
         const nack = readAcceptReply(body);
         if (nack === undefined) accepted(by);
-        // The ballot may be older than what some owners have forgotten, which a later one is not.
+        // The ballot may only be below an acceptor's floor, which a new one is not.
         else if (skippedPrepare) this.prepareAfterBackoff(nack);
         else this.takeStep(proposer.onNack(by, nack), ballot);
       },
@@ -217,7 +213,7 @@ export class PaxosRound extends PaxosOperation {
     call.sendToRest();
   }
 
-  /** Phase 2 of Paxos, at this node. Errors: as {@link Acceptors.acceptOwn}; nothing was proposed. */
+  /** Phase 2 at this node. Errors: as {@link Acceptors.acceptOwn}; nothing was proposed. */
   private acceptLocally(ballot: Ballot): ReplyAfterFlush<Sibling | Ballot> {
     const { address, proposer, deps } = this;
     let isProposed = false;
@@ -235,8 +231,8 @@ export class PaxosRound extends PaxosOperation {
   }
 
   /**
-   * Returns the other owners that are known to have no space for the version. Only the coordinator can tell whether it
-   * adds data: the others may have missed the one before. Errors: disk-full, unless this node and a quorum have space.
+   * The other owners that are known to have no space for the version. Only the proposer can tell whether it adds data:
+   * the others may have missed its predecessor. Errors: disk-full, unless this node and a quorum have space.
    */
   private ownersWithoutSpace(proposed: Sibling): readonly NodeId[] {
     const { self, detector, store, replicas } = this.deps;
@@ -263,7 +259,7 @@ export class PaxosRound extends PaxosOperation {
     });
   }
 
-  /** Expires late requests: none may be applied after its deadline (H33), even if its timer is late. */
+  /** Enforces deadlines (H33), even if their timers are late. Returns whether the round is done. */
   private expireOverdue(): boolean {
     const nowMs = this.deps.clock.monotonicMs();
     for (const request of this.requests) if (!request.isDone && request.deadlineMs < nowMs) request.expire();
@@ -273,7 +269,7 @@ export class PaxosRound extends PaxosOperation {
   /** Returns the error of a request that has timed out. The others continue. */
   onTimeout(request: QueuedRequest): StoreError {
     const index = this.requests.indexOf(request);
-    const error = this.errorOf(index, 'in time');
+    const error = this.noQuorumError(index, 'in time');
     this.proposer.exclude(index);
     if (this.requests.every((one) => one === request || one.isDone)) this.endRound();
     return error;
@@ -289,10 +285,10 @@ export class PaxosRound extends PaxosOperation {
     });
   }
 
-  /** Returns the error for a write whose outcome this node does not know. Another owner may have seen more of the key's writes. */
+  /** Another owner may have seen more of the key's writes. */
   private unknownOutcomeError(index: number): StoreError {
     if (this.proposer.hasProposed(index))
-      return this.errorOf(index, 'before more writes had followed than this node remembers');
+      return this.noQuorumError(index, 'before more writes had followed than this node remembers');
     const detail = 'this node has not seen all writes to the key since this one was sent';
     return new Rejection('not-ready', detail, { retryable: true });
   }
@@ -312,11 +308,11 @@ export class PaxosRound extends PaxosOperation {
   protected onNoQuorum(reason: string): void {
     this.endRound();
     this.requests.forEach((request, index) => {
-      request.failed(this.errorOf(index, reason));
+      request.failed(this.noQuorumError(index, reason));
     });
   }
 
-  private errorOf(index: number, reason: string): StoreError {
+  private noQuorumError(index: number, reason: string): StoreError {
     const outcome = this.proposer.hasProposed(index) ? 'unknown' : 'not_applied';
     const rest = outcome === 'unknown' ? MAYBE_CHANGED : UNCHANGED;
     const code = outcome === 'unknown' ? 'quorum-not-met' : 'quorum-impossible';
@@ -344,7 +340,6 @@ export class PaxosRound extends PaxosOperation {
 const isChange = ({ verdict }: RequestResult): boolean => verdict === 'change';
 
 const KEYS_MAX = 65_536;
-/** Number of keys that are evicted together. */
 const KEYS_EVICTED = KEYS_MAX / 16;
 
 interface OwnVersion {
@@ -353,15 +348,11 @@ interface OwnVersion {
   wasUsed: boolean;
 }
 
-/**
- * The versions that this node has proposed and a quorum of owners has accepted, for recently written keys. The next write to such a key needs no
- * promises, see `Proposer.skipPrepare`.
- */
+/** The chosen versions that this node has proposed lately. The next write to such a key skips phase 1. */
 export class OwnVersions {
   private readonly latest = new Map<ObjectKey, OwnVersion>();
   private epoch: Epoch | undefined;
 
-  /** `epoch`: that of the view that named the owners. */
   onChosen(key: ObjectKey, { actor, counter }: Dot, epoch: Epoch): void {
     // New owners have promised nothing.
     if (epoch !== this.epoch) this.latest.clear();

@@ -13,17 +13,14 @@ import { writeFloorRequest } from '../../replica/paxos-messages.ts';
 import type { PromiseStore } from '../../replica/promise-store.ts';
 import { type LinearizableDeps, readLinearizable } from './requests.ts';
 
-/** Poll interval. It starts short, since promises may be in doubt after a crash, and doubles each time. */
+/** The interval starts short, since promises may be in doubt after a crash, and doubles each time. */
 const POLL_MS_MIN = 1000;
 const POLL_MS_MAX = 10_000;
 const KEYS_PER_POLL = 100;
 const READ_MS = 5000;
 const CALL_MS = 5000;
 
-/**
- * Resolves promises of interrupted requests by reading the key: the read makes the owners agree on the current version again if a promise is in its
- * way. Promises never just time out.
- */
+/** Resolves the promises of interrupted rounds, which never time out: a read proposes the current version again. */
 export class PromiseResolver {
   private readonly task: PeriodicTask;
   private pollMs = POLL_MS_MIN;
@@ -53,7 +50,7 @@ export class PromiseResolver {
     const { peerClocks, currentView, self, replicas, permissions } = this.deps;
     const view = currentView();
     if (view === undefined) return;
-    // All changes of owners before the grant have arrived with it.
+    // Once this incarnation has begun, the view has all earlier changes of owners.
     if (permissions.actor !== undefined) this.promises.onRestart(view.partitionsOf(self));
     this.recovery.poll(view);
     for (const { partition, key } of this.promises.olderThan(peerClocks.nowMs() - REQUEST_MS_MAX, KEYS_PER_POLL)) {
@@ -61,7 +58,7 @@ export class PromiseResolver {
       // A repair may have brought the promised version, or a later one.
       const isFulfilled = compareBallots(this.promises.of(partition, key), ballotOf(accepted)) <= 0;
       if (isFulfilled || !view.owns(self, partition)) this.promises.discard(partition, key);
-      // If only a majority were asked, the others could agree without this node, and its promise would remain.
+      // A mere majority could agree without this node, whose promise would remain.
       else this.readFromAll(key);
     }
   }
@@ -77,7 +74,7 @@ export class PromiseResolver {
   }
 }
 
-/** The causal clocks of the other owners, since they refuse the ballots in doubt. */
+/** Collects the causal clock of each other owner, taken after it has raised its floor to `inDoubtUntil`. */
 interface FloorRound {
   readonly since: Epoch;
   readonly inDoubtUntil: Timestamp;
@@ -85,11 +82,11 @@ interface FloorRound {
 }
 
 /**
- * Recovers the acceptor state of Paxos. A node that has lost its data does not know what it had promised and accepted, and one that has crashed does
- * not know its promises. Until they are resolved, reads of keys without a value need a ballot if they rely on this node's answer.
+ * Recovers the acceptor state. A node that has lost its data has forgotten what it promised and accepted; after a
+ * crash, what it promised. While these are in doubt, reads of missing keys that rely on this node need a ballot.
  *
- * So the node makes all other owners refuse ballots from before the loss. Once it has everything that they had accepted by then, nothing that it has
- * forgotten can take effect.
+ * So the node makes all other owners reject ballots from before the loss. Once it has all that they had accepted by
+ * then, nothing that it has forgotten can take effect.
  */
 class AcceptorRecovery {
   private readonly rounds = new Map<Partition, FloorRound>();
@@ -99,13 +96,12 @@ class AcceptorRecovery {
     private readonly promises: PromiseStore,
   ) {}
 
-  /** Call this periodically. */
   poll(view: MembershipView): void {
     if (![...view.state.buckets.values()].some(({ conflict }) => conflict === 'refuse')) return;
     const { self, hlc, permissions } = this.deps;
     for (const [partition, inDoubtUntil] of this.promises.partitionsInDoubt()) {
       const isStable = view.owns(self, partition) && view.otherSideOf(partition).length === 0;
-      // The others would refuse all ballots until their clocks have passed it.
+      // The others would reject all ballots until their clocks have passed the floor.
       if (!isStable || permissions.actorOf(partition) === undefined || inDoubtUntil >= hlc.last) continue;
       const others = view.readersOf(partition).filter(({ id }) => id !== self);
       const round = this.roundFor(partition, view.since(partition), inDoubtUntil);
@@ -126,7 +122,7 @@ class AcceptorRecovery {
   private requestFloor(owner: NodeId, epoch: Epoch, partition: Partition, { inDoubtUntil, clocks }: FloorRound): void {
     writeFloorRequest(message.reset(), { epoch, partition, floor: inDoubtUntil });
     this.deps.calls.call(owner, METHOD.floor, message.view(), CALL_MS, (reply) => {
-      // Owners that do not answer are asked again.
+      // The next poll retries owners that do not reply.
       const clock = reply.kind === 'reply' ? tryDecode(() => readDotSet(reply.body)) : undefined;
       if (clock !== undefined) clocks.set(owner, clock);
     });

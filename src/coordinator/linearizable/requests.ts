@@ -16,7 +16,7 @@ import type { NewVersions } from '../../replica/new-versions.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import { isRejection, type NoReply, notApplied } from '../../rpc/rejection.ts';
 import type { GetRequest, GetResult, OutcomeListener, SiblingView, WriteRequest, WriteResult } from '../api.ts';
-import { lifeMsOf, requireView } from '../coordinator-deps.ts';
+import { requireView, ttlMsOf } from '../coordinator-deps.ts';
 import { coordinatorHandler, Forwarding } from '../forward.ts';
 import {
   readForwardedTask,
@@ -30,26 +30,21 @@ import { FastRead } from './fast-read.ts';
 import { type KeyQueues, type LinearizableOutcome, type LinearizableTask, QueuedRequest } from './key-queues.ts';
 import { PaxosRound, type PaxosRoundDeps, withUnknownOutcome } from './paxos-round.ts';
 
-/** The dependencies of requests for linearizable buckets. */
 export interface LinearizableDeps extends PaxosRoundDeps {
   readonly queues: KeyQueues;
-  /** Generates the name of a write without an `Idempotency-Key`. */
   readonly newIdempotencyKey: () => string;
   readonly versions: Pick<NewVersions, 'digest'>;
   readonly readUpdate: DecodeUpdate;
 }
 
-/**
- * Errors: not-ready while the bucket is becoming linearizable. It serves no requests then, so that eventually consistent writes never mix with agreed
- * ones.
- */
+/** Errors: not-ready. A converting bucket serves nothing, so that eventual and linearizable writes never mix. */
 function requireNotConverting(deps: LinearizableDeps, bucket: string): void {
   if (consistencyOf(requireView(deps).state, bucket) !== 'closed') return;
   const detail = `${bucket} is becoming linearizable: if that change was interrupted, repeat it`;
   throw new StoreError('not-ready', detail, { outcome: 'not_applied', retryable: true });
 }
 
-/** `seen`: an owner's version of the key. Errors: quorum-impossible while that may still replace what the owners have agreed on. */
+/** `seen`: one owner's version. Errors: quorum-impossible while that may still replace the chosen one. */
 export async function readLinearizable(
   deps: LinearizableDeps,
   request: GetRequest,
@@ -89,10 +84,10 @@ export async function writeLinearizable(
   const write: LinearizableWrite = {
     change,
     condition: request.condition,
-    ttlMs: lifeMsOf(view, request),
+    ttlMs: ttlMsOf(view, request),
     // The coordinator must also recognize this node's own retries.
     idempotencyKey: request.idempotencyKey ?? deps.newIdempotencyKey(),
-    // No other write has a name that this node has generated.
+    // A generated key is never reused.
     digest: request.idempotencyKey === undefined || change.kind === 'update' ? 0 : deps.versions.digest({ change }),
   };
   const outcome = await coordinate(deps, request, total, write, isInBatch);
@@ -127,13 +122,11 @@ function coordinate(
   );
 }
 
-/** The condition of a write does not hold. Nothing was changed. */
 export class PreconditionFailed extends StoreError {
   constructor(
     { condition }: LinearizableWrite,
-    /** The current value. Undefined if there is none. */
     readonly current: SiblingView | undefined,
-    /** Whether the client has asked for it. */
+    /** Whether the client has requested the current value. */
     readonly returnsValue: boolean,
   ) {
     const found = current === undefined ? 'the key has no value' : 'the key has another value';
@@ -147,10 +140,7 @@ function rejectParameter(isSet: boolean, field: string): void {
   throw new StoreError('bad-parameter', `${field}: not available in linearizable buckets`, { field });
 }
 
-/**
- * Returns the value that the write left when it was applied. Other writes may have followed, or it may have expired: a client that retries must not
- * mistake their result for its own.
- */
+/** The value that the write left. A client that retries must not mistake the result of later writes for its own. */
 function valueWrittenBy(write: LinearizableWrite, current: Sibling | undefined): SiblingView | undefined {
   const receipt = receiptOf(current, write);
   const { change, ttlMs } = write;
@@ -169,14 +159,11 @@ function valueIn(current: Sibling | undefined): readonly SiblingView[] {
 }
 
 /** The choice of a coordinator only depends on whether the write needs disk space. */
-const plannedChange = (written: LinearizableWrite | undefined): Put | Delete =>
-  written?.change.kind === 'update' ? ANY_PUT : (written?.change ?? DELETE);
+const plannedChange = (write: LinearizableWrite | undefined): Put | Delete =>
+  write?.change.kind === 'update' ? ANY_PUT : (write?.change ?? DELETE);
 const ANY_PUT: Put = { kind: 'put', ...NO_CONTENT };
 
-/**
- * The coordinator is the key's first live owner, so that requests through all nodes are serialized there. If this node is an owner and the owners
- * agree, it serves reads itself.
- */
+/** The key's first live owner coordinates, and so serializes all requests. Any owner may serve a fast read. */
 class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
   declare protected readonly deps: LinearizableDeps;
   protected readonly planned: PlannedWrite;
@@ -188,7 +175,7 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
     deps: LinearizableDeps,
     request: GetRequest | WriteRequest,
     level: QuorumLevel,
-    private readonly written: LinearizableWrite | undefined,
+    private readonly write: LinearizableWrite | undefined,
     isInBatch: boolean,
     private readonly resolve: (outcome: LinearizableOutcome) => void,
     private readonly reject: (error: unknown) => void,
@@ -199,9 +186,9 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
     const key = objectKey(request.bucket, request.key);
     const partition = deps.partitionOf(key);
     const sent = timestampAt(deps.peerClocks.nowMs() - this.ageMs);
-    this.task = { partition, key, write: written, level, sent };
-    // Like a write without a context, it goes to the key's first owner, whichever node receives it.
-    this.planned = { partition, key, change: plannedChange(written), context: undefined, sloppy: false };
+    this.task = { partition, key, write, level, sent };
+    // Like a blind write, it goes to the key's first owner, whichever node receives it.
+    this.planned = { partition, key, change: plannedChange(write), context: undefined, sloppy: false };
   }
 
   start(): void {
@@ -211,7 +198,7 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
       return this.tryNext();
     const isOneEnough = task.level === 1 || task.level === 'one';
     new FastRead(deps, task, this.deadlineMs, isOneEnough, {
-      onChosen: (current, quorum) => this.done({ verdict: 'shown', current, durable: 'flush', quorum }),
+      onChosen: (current, quorum) => this.done({ verdict: 'read', current, durable: 'flush', quorum }),
       onUndecided: () => this.tryNext(),
       failed: (error) => this.failed(isRejection(error.code) ? notApplied(error) : error),
     }).start();
@@ -252,32 +239,32 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
   }
 
   /**
-   * The next owner takes over, and recognizes by its receipt a write that was applied. But the write may still be queued at the lost node. Wait until
-   * it has timed out there: otherwise so many other writes could follow the next coordinator's that its receipt is gone by then.
+   * The next owner takes over, and recognizes an applied write by its receipt. But the write may still be queued at the
+   * lost node, so wait until it has timed out there: later, the receipt could be gone and the write applied twice.
    */
   protected onCoordinatorLost(reply: NoReply, untilMs: number): void {
     const { clock } = this.deps;
     const reason = reply.kind === 'failed' ? reply.reason : reply.message;
-    if (this.written === undefined) return this.declined(reason);
+    if (this.write === undefined) return this.declined(reason);
     this.mayHaveBegun = true;
     clock.after(Math.max(0, untilMs - clock.monotonicMs()), () => this.declined(reason));
   }
 
   protected noCoordinatorError(): StoreError {
-    const { declines, mayHaveBegun, written, ageMs } = this;
+    const { declines, mayHaveBegun, write, ageMs } = this;
     if (mayHaveBegun) {
       const detail = 'the coordinating node has not responded in time; the write may have been applied';
       return new StoreError('quorum-not-met', detail, { outcome: 'unknown', retryable: true });
     }
     const { code, reason = 'too few owners can be reached' } = declines.findLast((one) => one.code !== undefined) ?? {};
-    const outcome = written === undefined ? {} : ({ outcome: 'not_applied' } as const);
-    // Soon after a start, owners know everything that has followed a new write, but not what has followed an old one.
-    const isNew = written !== undefined && ageMs === 0;
+    const outcome = write === undefined ? {} : ({ outcome: 'not_applied' } as const);
+    // A node that has just started lacks the history for an old write, but soon has it for a new one.
+    const isNew = write !== undefined && ageMs === 0;
     const isReported = code === 'disk-full' || code === 'overloaded' || (isNew && code === 'not-ready');
     return new StoreError(isReported ? code : 'quorum-impossible', reason, { ...outcome, retryable: true });
   }
 
-  /** The age of the write since the client first sent it, as far as the client says. */
+  /** The time since the client first sent the write, by its own account. */
   private get ageMs(): number {
     return ('ageMs' in this.request ? this.request.ageMs : undefined) ?? 0;
   }

@@ -5,44 +5,37 @@ import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import { ballotTimestampOf } from '../kinds/encoded-version.ts';
 
 /**
- * A Paxos ballot: the number of one attempt to agree on the next version of a key. Ballots are ordered by stamp, then by the actor that coordinates
- * the attempt.
+ * A Paxos ballot, ordered by timestamp, then by the proposer's actor.
  *
- * Each version carries the ballot under which it was proposed: its stamp, and the actor of its dot. So the order of ballots is the one in which the
- * last write wins, and repairs copy versions without knowing of ballots.
+ * Each version carries its ballot: its timestamp, and the actor of its dot. So ballot order is LWW order, and repairs
+ * can copy versions without knowing of ballots.
  */
 export interface Ballot {
   readonly timestamp: Timestamp;
   readonly actor: Actor;
 }
 
-/** Earlier than all others. */
 export const NO_BALLOT: Ballot = { timestamp: NO_TIMESTAMP, actor: 0 as Actor };
 
 export const compareBallots = (a: Ballot, b: Ballot): number => a.timestamp - b.timestamp || a.actor - b.actor;
 
 export const maxBallot = (a: Ballot, b: Ballot): Ballot => (compareBallots(a, b) < 0 ? b : a);
 
-/** Whether an owner has refused, with the ballot that is in the way, and not answered with what it has or has stored. */
+/** A nack is the higher ballot that made the acceptor reject the request. */
 export const isNack = (reply: object): reply is Ballot => 'timestamp' in reply;
 
-/** The ballot under which the version was proposed. */
 export function ballotOf(version: Sibling | undefined): Ballot {
   return version === undefined
     ? NO_BALLOT
     : { timestamp: ballotTimestampOf(version.version), actor: version.dot.actor };
 }
 
-/**
- * The ballot that an owner promises by accepting the version, as in Multi-Paxos. So once a quorum has accepted it, its proposer can propose the next
- * one immediately.
- */
+/** The ballot that an acceptor implicitly promises by accepting the version, as in Multi-Paxos. */
 export function nextBallot(version: Sibling | undefined): Ballot {
   const { timestamp, actor } = ballotOf(version);
   return version === undefined ? NO_BALLOT : { timestamp: (timestamp + 1) as Timestamp, actor };
 }
 
-/** The ballot that stands for all up to a stamp. */
 export const ballotAt = (timestamp: Timestamp): Ballot => ({ ...NO_BALLOT, timestamp });
 
 export function writeBallot(out: ByteWriter, { timestamp, actor }: Ballot): void {

@@ -4,13 +4,12 @@ import { type PromiseReply, sameVersion } from './acceptor.ts';
 import { ballotOf, compareBallots, NO_BALLOT } from './ballot.ts';
 
 /**
- * The owners that vote on a key, and how many of them make a quorum: always a majority, and more if the request demands that. While the partition
- * changes its owners, there must be a majority on either side. Fallbacks have no vote.
+ * The acceptors of a key and their quorum: a majority of the owners, or more if the request requires it. While the
+ * partition changes its owners, a majority on each side (joint consensus). Fallbacks have no vote.
  */
 export class Electorate<N> {
-  /** Each owner once. */
   readonly owners: readonly N[];
-  /** How many owners must vote at least. */
+  /** The minimum size of a quorum. */
   readonly required: number;
   private readonly requirements: readonly QuorumRequirement<N>[];
 
@@ -37,8 +36,8 @@ export class Electorate<N> {
   }
 
   /**
-   * The latest version that the owners have told of. It is settled if a quorum has it, and none of these has promised a later ballot: then every later
-   * attempt finds it, and no version can turn up that was proposed without having seen it.
+   * The accepted version with the highest ballot. It is known to be chosen if a quorum has it without having promised a
+   * higher ballot: then every later ballot finds it, and no version can turn up that was proposed without seeing it.
    */
   highestAccepted(promises: ReadonlyMap<N, PromiseReply>): {
     readonly current: Sibling | undefined;

@@ -15,30 +15,29 @@ import { RECEIPTS_MS } from '../kinds/receipts.ts';
 import { CLOCK_SKEW_MS_MAX } from './acceptor.ts';
 import { RECEIPTS_KEPT, receiptLogOf, receiptsIn } from './linearizable-receipts.ts';
 
-/** After this many new receipts, the history checks whether it can drop some. */
+/** Old receipts are dropped after this many new ones. */
 const UNDECODED_BATCH = 64;
 /** A shared empty map, since most histories are never read. */
 const NO_WRITES = new Map<string, Receipt>();
 
 /**
- * The writes that have led to a version, as far as a node knows: those of which the version has receipts, and those before them that the node has seen
- * with earlier versions. A version has few receipts, as it is sent and stored with each write, and a client may repeat its write much later.
+ * The receipts of the writes that led to a version, as far as this node has seen them. It detects retries that come too
+ * late for the few receipts in the version itself.
  *
- * Each vote of an owner adds to a history, but few are ever read. So receipts stay encoded, as latin1 strings, which take a third of the memory of
- * objects.
+ * Every accept adds to a history, but few are ever read, so receipts are decoded lazily. Until then they are byte
+ * strings (latin1): these take a third of the memory of objects, and a `Uint8Array` for each would be an object too.
  */
 export class KeyHistory {
-  /** By `Idempotency-Key`, the earliest first. */
+  /** By idempotency key, oldest first. */
   private writes = NO_WRITES;
   /** The latest write. */
   private dot: Dot | undefined;
   private timestamp = NO_TIMESTAMP;
-  /** All writes with a later stamp are known. */
   private completeAfter = NO_TIMESTAMP;
-  /** The receipts of the version with which the history begins, from {@link roundOffset}. */
+  /** The encoded receipts of the first version, from {@link roundOffset}. */
   private initial = '';
   private initialCount = 0;
-  /** The receipts of the versions after that, the earliest first. They follow {@link writes}, and all are of the actor of {@link dot}. */
+  /** The encoded receipts after {@link writes}, oldest first. All have the actor of {@link dot}. */
   private undecoded: string[] = [];
 
   /** The approximate number of known writes. */
@@ -46,7 +45,7 @@ export class KeyHistory {
     return this.writes.size + this.undecoded.length + this.initialCount;
   }
 
-  /** Makes this the history of that version, which need not be later than the one before. */
+  /** Makes this the history of `version`, which need not be later than the previous one. */
   advanceTo(version: Sibling | undefined): this {
     if (version !== undefined && (this.tryAppend(version.version) || this.tryInitialize(version.version))) return this;
     this.decode();
@@ -63,7 +62,7 @@ export class KeyHistory {
     return this;
   }
 
-  /** Fast path for nearly every vote: the version is the latest one, or the one right after it, which is added. */
+  /** Fast path for nearly every accept: the version is the latest one, or its direct successor. */
   private tryAppend(version: Uint8Array): boolean {
     if (this.dot === undefined || roundOffset(version) === 0) return false;
     const own = firstReceiptIn(version);
@@ -72,35 +71,35 @@ export class KeyHistory {
     const end = afterReceipts(version, own, 1);
     if (receiptCountIn(version) === 1 || !sameDot(dotInReceipt(version, end), this.dot)) return false;
     if (dot.actor !== this.dot.actor && this.undecoded.length > 0) this.decode();
-    this.undecoded.push(textOf(version, own, end));
+    this.undecoded.push(byteString(version, own, end));
     this.dot = dot;
     this.timestamp = timestampBefore(version, end);
     const [oldest = ''] = this.undecoded;
     const isLong = this.undecoded.length % UNDECODED_BATCH === 0;
-    if (isLong && timestampMs(readReceipt(sourceOf(oldest)).timestamp) < timestampMs(this.timestamp) - RECEIPTS_MS)
+    if (isLong && timestampMs(readReceipt(readerOf(oldest)).timestamp) < timestampMs(this.timestamp) - RECEIPTS_MS)
       this.decode();
     return true;
   }
 
-  /** Whether this is the first version of the history, which has been empty. */
+  /** Starts an empty history with this version. */
   private tryInitialize(version: Uint8Array): boolean {
     if (this.dot !== undefined || this.completeAfter !== NO_TIMESTAMP || roundOffset(version) === 0) return false;
     const count = receiptCountIn(version);
     const own = firstReceiptIn(version);
     this.dot = dotInReceipt(version, own);
     this.timestamp = timestampBefore(version, afterReceipts(version, own, 1));
-    this.initial = textOf(version, roundOffset(version), afterReceipts(version, own, count));
+    this.initial = byteString(version, roundOffset(version), afterReceipts(version, own, count));
     this.initialCount = count;
     return true;
   }
 
-  /** Decodes the receipts. Call it before any query. */
+  /** Must precede any query. */
   private decode(): void {
     const { initial, undecoded } = this;
     if (initial !== '') {
       this.initial = '';
       this.initialCount = 0;
-      const source = sourceOf(initial);
+      const source = readerOf(initial);
       const roundSize = source.varint();
       const receipts = readReceipts(source);
       this.restart(receipts, roundSize);
@@ -108,7 +107,7 @@ export class KeyHistory {
     }
     if (undecoded.length === 0) return;
     this.undecoded = [];
-    for (const receipt of undecoded) this.add(readReceipt(sourceOf(receipt)));
+    for (const receipt of undecoded) this.add(readReceipt(readerOf(receipt)));
     this.forgetOld();
   }
 
@@ -118,27 +117,28 @@ export class KeyHistory {
   }
 
   /**
-   * As {@link receiptOf}, for a write that `own` has not proposed, and whose name is ASCII. It decodes nothing while that actor coordinates all
-   * writes to the key.
+   * Like {@link receiptOf}, for a write that `own` has not proposed. It decodes nothing while `own` coordinates all
+   * writes. The key must be ASCII: then it appears verbatim in an encoded receipt, and a false match only costs a
+   * decode.
    */
-  receiptByOther(name: string, own: Actor): Receipt | undefined {
-    const mayBeEncoded = this.initial.includes(name) || (this.undecoded.length > 0 && this.dot?.actor !== own);
-    return mayBeEncoded ? this.receiptOf(name) : this.writes.get(name);
+  receiptByOther(key: string, own: Actor): Receipt | undefined {
+    const mayBeEncoded = this.initial.includes(key) || (this.undecoded.length > 0 && this.dot?.actor !== own);
+    return mayBeEncoded ? this.receiptOf(key) : this.writes.get(key);
   }
 
-  /** Whether all writes are known that have followed this version. */
+  /** Whether all writes after this version are known. */
   isCompleteSince(version: Sibling | undefined): boolean {
     this.decode();
     const [last] = receiptsIn(version);
     return last === undefined ? this.completeAfter === NO_TIMESTAMP : this.has(last);
   }
 
-  /** Whether all writes are known that were proposed after this moment, whatever the difference between the nodes' clocks. */
+  /** Whether all writes proposed after this moment are known, allowing for clock skew. */
   isCompleteSinceTime(moment: Timestamp, nowMs: number): boolean {
     this.decode();
     const completeAfterMs = timestampMs(this.completeAfter);
-    // If the clocks of the nodes were set back, stamps say nothing about time until the clocks have caught up. Waiting for that would be worse than a
-    // write that is applied twice.
+    // If clocks were set back, timestamps say nothing about time until they catch up. Waiting for that would be worse
+    // than applying a write twice.
     const isClockSane = completeAfterMs <= nowMs + CLOCK_SKEW_MS_MAX;
     return (
       this.completeAfter === NO_TIMESTAMP || !isClockSane || completeAfterMs < timestampMs(moment) - CLOCK_SKEW_MS_MAX
@@ -171,12 +171,12 @@ export class KeyHistory {
   private restart(receipts: readonly Receipt[], roundSize: number): void {
     this.writes.clear();
     const earliest = receipts.findLast(({ timestamp }) => timestamp !== NO_TIMESTAMP);
-    // With fewer earlier ones than a version keeps, it has all.
+    // A version with fewer than the maximum has dropped none.
     const isComplete = receipts.length - roundSize < RECEIPTS_KEPT;
     this.completeAfter = isComplete || earliest === undefined ? NO_TIMESTAMP : earliest.timestamp;
   }
 
-  /** Versions have receipts of their latest writes, however old these are. */
+  /** Always keeps as many receipts as a version does, however old. */
   private forgetOld(): void {
     const ms = timestampMs(this.timestamp) - RECEIPTS_MS;
     for (const receipt of this.writes.values()) {
@@ -198,16 +198,16 @@ export class KeyHistory {
     return NO_TIMESTAMP;
   }
 
-  /** Drops the writes after this one: their version has lost to another. */
+  /** Drops the writes after this one: their version was not chosen. */
   private forgetAfter({ idempotencyKey }: Receipt): void {
     let isAfter = false;
-    for (const name of this.writes.keys()) {
-      if (isAfter) this.writes.delete(name);
-      isAfter ||= name === idempotencyKey;
+    for (const key of this.writes.keys()) {
+      if (isAfter) this.writes.delete(key);
+      isAfter ||= key === idempotencyKey;
     }
   }
 }
 
-const textOf = (version: Uint8Array, start: number, end: number): string =>
+const byteString = (version: Uint8Array, start: number, end: number): string =>
   bufferOf(version).toString('latin1', start, end);
-const sourceOf = (text: string): ByteReader => new ByteReader(Buffer.from(text, 'latin1'));
+const readerOf = (text: string): ByteReader => new ByteReader(Buffer.from(text, 'latin1'));

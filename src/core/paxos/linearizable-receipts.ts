@@ -1,6 +1,6 @@
 /**
- * The receipts of a version that was agreed on. A retry gets the answer of the first time from them, even after later writes. The stamp of a receipt
- * is the fencing token of its write.
+ * A linearizable version has a receipt for each of its latest writes, so that a retry gets the original response. The
+ * timestamp of a receipt is the write's fencing token.
  */
 import { ByteWriter } from '../bytes.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
@@ -13,7 +13,6 @@ import { type HeadWithReceipts, headWithReceipts } from '../kinds/version.ts';
 /** How many earlier writes a version remembers beside those of its own round. */
 export const RECEIPTS_KEPT = 8;
 
-/** What a version knows of the writes that have led to it. */
 type ReceiptLog = Pick<HeadWithReceipts, 'receipts' | 'roundSize'>;
 
 const EMPTY_LOG: ReceiptLog = { receipts: [], roundSize: 1 };
@@ -21,7 +20,7 @@ const EMPTY_LOG: ReceiptLog = { receipts: [], roundSize: 1 };
 export const receiptLogOf = (version: Pick<Sibling, 'version'> | undefined): ReceiptLog =>
   version === undefined ? EMPTY_LOG : headWithReceipts(version.version);
 
-/** The receipts of the version, the latest first. */
+/** Latest first. */
 export const receiptsIn = (version: Sibling | undefined): readonly Receipt[] => receiptLogOf(version).receipts;
 
 /** Whether the version is the result of new writes to `before`, or to a key without a history. */
@@ -32,17 +31,14 @@ export function isSuccessorOf(version: Sibling, before: Sibling | undefined): bo
   return previous === undefined || (latest !== undefined && sameDot(previous.dot, latest.dot));
 }
 
-/** The receipts that the next version inherits. An owner that has missed one version, however many writes have led to it, still knows all of them. */
+/** Includes the whole last round, so that an owner that missed one version still learns of all its writes. */
 export function inheritedReceipts({ receipts, roundSize }: ReceiptLog): readonly Receipt[] {
   return receipts.slice(0, inheritedCount(roundSize));
 }
 
 const inheritedCount = (roundSize: number): number => Math.max(RECEIPTS_KEPT, roundSize);
 
-/**
- * The receipts of a version that follows `present` and was made by one write: the write's own, and the latest before it. These are copied in encoded
- * form: decoding and encoding them takes as long as storing the version.
- */
+/** The receipts after one more write. Inherited ones stay encoded: recoding costs as much as storing the version. */
 export function nextReceipts(own: Receipt, current: Sibling | undefined): readonly Receipt[] | ReceiptBytes {
   const version = current?.version;
   if (version === undefined || roundOffset(version) === 0) return [own, ...inheritedReceipts(receiptLogOf(current))];
@@ -54,10 +50,7 @@ export function nextReceipts(own: Receipt, current: Sibling | undefined): readon
 
 const out = new ByteWriter();
 
-/**
- * The dots that a clock adds with the version, in order. Of the writes in a round, only the last has left a version: the others' dots are known by
- * the receipts.
- */
+/** The new dots of the version's round, in order. Those of all writes but the last are only in its receipts. */
 export function dotsOfRound({ dot, version }: Sibling, causalClock: DotSet): readonly Dot[] {
   const before = (distance: number): Dot => ({ actor: dot.actor, counter: dot.counter - distance });
   if (dot.counter === 1 || hasDot(causalClock, before(1))) return [dot];

@@ -1,8 +1,8 @@
 /**
- * Compare-and-set on the present version of a key, in linearizable buckets.
+ * Compare-and-set on the current version of a key, in linearizable buckets.
  *
- * Each version has the receipts of the writes that led to it, the latest first. So a write that is proposed again, by its client or by its
- * coordinator, is recognised. Its receipt also names it for clients: the dot of a version changes when another coordinator proposes it again.
+ * Receipts identify a write that its client or coordinator retries. They also give clients a stable dot: that of the
+ * version changes when another coordinator proposes it again.
  */
 
 import { type Dot, sameDot } from '../causality/dot.ts';
@@ -27,11 +27,10 @@ import type { Ballot } from './ballot.ts';
 import { nextReceipts, RECEIPTS_KEPT, receiptLogOf, receiptsIn } from './linearizable-receipts.ts';
 import { isUnchanged, type WatchedState } from './watched-state.ts';
 
-/** The precondition of a write. */
 export type Condition =
   | { readonly kind: 'absent' }
   | { readonly kind: 'present' }
-  /** The present value was written by one of these writes. */
+  /** The current value was written by one of these writes. */
   | { readonly kind: 'written-by'; readonly dots: readonly Dot[] }
   /** The key was not written since it had this state. */
   | ({ readonly kind: 'unchanged' } & WatchedState);
@@ -41,24 +40,23 @@ export interface LinearizableWrite {
   readonly condition: Condition | undefined;
   readonly ttlMs: number | undefined;
   readonly idempotencyKey: string;
-  /** Hash of the change, if a client has named the write: it may reuse the name for another one. */
+  /** Hash of the change, to detect a client that reuses its idempotency key for another write. */
   readonly digest: number;
 }
 
-/** A write whose new value does not depend on the present one. */
+/** A write whose new value does not depend on the current one. */
 export interface PlainWrite extends LinearizableWrite {
   readonly change: Put | Delete;
 }
 
 export const isPlainWrite = (write: LinearizableWrite): write is PlainWrite => write.change.kind !== 'update';
 
-/** The maximum duration of a request. */
 export const REQUEST_MS_MAX = 60_000;
 
-/** The prefix of names that coordinators give to writes without an `Idempotency-Key`. No client can send it. */
+/** Marks idempotency keys that a node has generated. No client can send it. */
 export const GENERATED_PREFIX = '\0';
 
-/** Gives each write a name of its own. `start` must be one that no other node has, and none of this node's earlier processes. */
+/** `start` must be unique among all nodes and their incarnations. */
 export function idempotencyKeyGenerator(start: () => Uint8Array): () => string {
   let prefix: string | undefined;
   let count = 0;
@@ -70,23 +68,23 @@ export function idempotencyKeyGenerator(start: () => Uint8Array): () => string {
 
 /**
  * - `change`: the write is to be applied.
- * - `shown`: the request was a read.
+ * - `read`: the request was no write.
  * - `repeated`: the write was applied before. `mismatch`: its `Idempotency-Key` belongs to another one.
  * - `unmet`: the condition does not hold. `unneeded`: nothing would change.
  */
 export type Verdict = (typeof VERDICTS)[number];
 
 /** The index of a verdict is its number in messages between nodes. */
-export const VERDICTS = ['change', 'shown', 'repeated', 'mismatch', 'unmet', 'unneeded'] as const;
+export const VERDICTS = ['change', 'read', 'repeated', 'mismatch', 'unmet', 'unneeded'] as const;
 
-/** `receipt`: left by the write before, if the key remembers that. */
+/** `receipt`: that of an earlier attempt of the write, if any. */
 export function verdictOn(
   write: LinearizableWrite,
   current: Sibling | undefined,
   nowMs: number,
   receipt: Receipt | undefined,
 ): Verdict {
-  // An update has a name of its own, and its receipt another digest: see `Updates.carryOut`.
+  // An update's key is unique, and its receipt has a summary in place of the digest: see `Updates.toPlainWrite`.
   const isSame = receipt?.digest === write.digest || write.change.kind === 'update';
   if (receipt !== undefined) return isSame ? 'repeated' : 'mismatch';
   const value = isLive(current, nowMs) ? current : undefined;
@@ -111,12 +109,11 @@ function conditionHolds(
   return condition.dots.some((dot) => sameDot(dot, written));
 }
 
-/** Whether there is a value: neither deleted nor expired. */
 export function isLive(current: Sibling | undefined, nowMs: number): boolean {
   return !isAbsent(current) && !hasExpired(current, nowMs);
 }
 
-/** Whether the version is a value that has expired, without a delete that says so. */
+/** Whether the version is an expired value that no tombstone has replaced yet. */
 export function hasExpired(current: Sibling | undefined, nowMs: number): boolean {
   if (current === undefined || isAbsent(current) || !mayExpire(current.version)) return false;
   return isExpired(headOf(current.version), nowMs);
@@ -124,10 +121,9 @@ export function hasExpired(current: Sibling | undefined, nowMs: number): boolean
 
 export const writeDotOf = ({ dot, version }: Sibling): Dot => dotOfWrite(dot, headWithReceipts(version, 1));
 
-/** The dot of the last write that a version remembers. A delete that no client has written may remember none. */
+/** A tombstone that no client has written may have no receipt. */
 export const lastWriteOf = (current: Sibling | undefined): Dot | undefined => receiptsIn(current)[0]?.dot;
 
-/** The version that a write puts in place of the present one. */
 export function versionAfterWrite(
   { change, ttlMs, idempotencyKey, digest }: PlainWrite,
   current: Sibling | undefined,
@@ -139,7 +135,7 @@ export function versionAfterWrite(
   const { value, contentType, meta } = isTombstone ? NO_CONTENT : change;
   const lifeMs = isTombstone ? tombstoneTtlMs(current, nowMs, idempotencyKey) : ttlMs;
   const before = current === undefined ? NO_TIMESTAMP : writtenTimestampOf(current.version);
-  // Ballots that follow each other without a new promise fall behind the clock.
+  // Ballots that skip phase 1 fall behind the clock.
   const written = Math.max(timestamp, timestampAfter(before, nowMs)) as Timestamp;
   const own: Receipt = { idempotencyKey, digest, dot, timestamp: written };
   const expiresMs = lifeMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs, lifeMs);
@@ -148,8 +144,8 @@ export function versionAfterWrite(
 }
 
 /**
- * The present version, proposed again under another ballot. An expired value becomes a delete: whoever finds it expired writes that first, since
- * other nodes' clocks may still show it. So does a key without a version, to void what an earlier ballot may have left somewhere.
+ * The current version under a new ballot. An expired value becomes a tombstone, since other nodes' clocks may still
+ * show it as live. So does a missing version, to void what a lower ballot may have left on a minority.
  */
 export function reproposedVersion(current: Sibling | undefined, { timestamp }: Ballot, nowMs: number): Uint8Array {
   if (current !== undefined && !hasExpired(current, nowMs))
@@ -160,8 +156,8 @@ export function reproposedVersion(current: Sibling | undefined, { timestamp }: B
 }
 
 /**
- * How long a delete is remembered at least (rule L6): as long as a write may be retried that must not be applied twice, or a round that has begun may
- * end. Clients retry writes that have an `Idempotency-Key`, up to minutes later. All other writes end with their request.
+ * The minimum lifetime of a tombstone (rule L6): as long as a write may be retried, or a round may still end. Clients
+ * retry writes with an `Idempotency-Key` for minutes. All other writes end with their request.
  */
 function tombstoneTtlMs(before: Sibling | undefined, nowMs: number, idempotencyKey = GENERATED_PREFIX): number {
   const { receipts, roundSize } = receiptLogOf(before);
@@ -171,7 +167,7 @@ function tombstoneTtlMs(before: Sibling | undefined, nowMs: number, idempotencyK
   if (hasClientKey) return RECEIPTS_MS;
   const earliest = receipts.length - roundSize < RECEIPTS_KEPT ? undefined : receipts.at(-1);
   if (earliest === undefined) return TOMBSTONE_MS_MIN;
-  // Those before it are not known, and may have had a name.
+  // Earlier writes are unknown, and may have had a client's key.
   const leftMs =
     earliest.timestamp === NO_TIMESTAMP
       ? RECEIPTS_MS
@@ -179,10 +175,8 @@ function tombstoneTtlMs(before: Sibling | undefined, nowMs: number, idempotencyK
   return Math.min(RECEIPTS_MS, Math.max(TOMBSTONE_MS_MIN, leftMs));
 }
 
-/** Allows for the clock skew between nodes. */
 const TOMBSTONE_MS_MIN = REQUEST_MS_MAX + 2 * CLOCK_SKEW_MS_MAX;
 
-/** The receipt which shows that the write was applied, although others may have followed. */
 export function receiptOf(
   version: Sibling | undefined,
   { idempotencyKey }: Pick<LinearizableWrite, 'idempotencyKey'>,
@@ -190,7 +184,7 @@ export function receiptOf(
   return receiptsIn(version).find((receipt) => receipt.idempotencyKey === idempotencyKey);
 }
 
-/** The version with one more receipt, for the answer to a write that the version itself does not remember. */
+/** Adds the receipt, for the response to a retry that the version itself no longer remembers. */
 export function withReceipt(current: Sibling, receipt: Receipt): Sibling {
   if (receiptOf(current, receipt) !== undefined) return current;
   const version = decodeVersion(current.version);

@@ -14,7 +14,7 @@ const owners = electorate('abc');
 const create = put('mine', { condition: { kind: 'absent' } });
 const dot = (counter: number) => ({ actor: ballot(1).actor, counter });
 const told = (accepted?: Sibling, promised = NO_BALLOT) => ({ accepted, promised });
-const reply = (verdict: Verdict, current: Sibling) => ({ kind: 'answer', results: [{ verdict, current }] });
+const reply = (verdict: Verdict, current: Sibling) => ({ kind: 'done', results: [{ verdict, current }] });
 
 function begun(write: LinearizableWrite | undefined): Proposer<string> {
   const proposer = new Proposer('a', [request(write)]);
@@ -58,7 +58,7 @@ describe('a round', () => {
     proposer.propose(dot(2));
     proposer.onAccepted('a');
     const step = proposer.onAccepted('b');
-    const [{ verdict, reply = '' } = {}] = step.kind === 'answer' ? step.results : [];
+    const [{ verdict, reply = '' } = {}] = step.kind === 'done' ? step.results : [];
     expect([verdict, Buffer.from(reply).toString()]).toEqual(['repeated', 'theirs']);
   });
 
@@ -70,7 +70,7 @@ describe('a round', () => {
     proposer.propose(dot(1));
     proposer.onAccepted('b');
     expect(proposer.onAccepted('c').kind).toBe('wait');
-    expect(proposer.onAccepted('a').kind).toBe('answer');
+    expect(proposer.onAccepted('a').kind).toBe('done');
   });
 
   it('answers at once if nothing is to be changed and the present version is settled', () => {
@@ -87,7 +87,7 @@ describe('a round', () => {
     expect(proposer.onPromise('b', told(accepted), 0).kind).toBe('propose');
     const version = proposer.propose(dot(1));
     proposer.onAccepted('a');
-    expect(proposer.onAccepted('b')).toEqual(reply('shown', version));
+    expect(proposer.onAccepted('b')).toEqual(reply('read', version));
     expect(proposer.hasProposed(0)).toBe(false);
   });
 
@@ -112,7 +112,7 @@ describe('a round of several requests', () => {
     const version = proposer.propose(dot(1));
     proposer.onAccepted('a');
     const step = proposer.onAccepted('b');
-    if (step.kind !== 'answer') throw new Error(step.kind);
+    if (step.kind !== 'done') throw new Error(step.kind);
     return { version, results: step.results };
   }
 
@@ -123,7 +123,7 @@ describe('a round of several requests', () => {
       shown,
       write('y', { condition: { kind: 'absent' } }),
     ]);
-    expect(results.map(({ verdict }) => verdict)).toEqual(['shown', 'change', 'shown', 'unmet']);
+    expect(results.map(({ verdict }) => verdict)).toEqual(['read', 'change', 'read', 'unmet']);
     expect(
       results.map(({ current }) => current && Buffer.from(decodeVersion(current.version).value).toString()),
     ).toEqual([undefined, 'x', 'x', 'x']);
@@ -199,7 +199,7 @@ describe('refusals and losses', () => {
   it('begin another attempt after the ballot that was in the way, while a quorum can be reached', () => {
     const proposer = begun(create);
     expect(proposer.onNack('b', ballot(12, 2)).kind).toBe('wait');
-    expect(proposer.onNack('c', ballot(11, 2))).toEqual({ kind: 'begin', after: ballot(12, 2) });
+    expect(proposer.onNack('c', ballot(11, 2))).toEqual({ kind: 'retry', after: ballot(12, 2) });
     proposer.prepare(ballot(13), owners);
     expect(proposer.onUnreachable('b').kind).toBe('wait');
     expect(proposer.onUnreachable('c').kind).toBe('fail');
@@ -247,12 +247,12 @@ describe('another attempt', () => {
     const proposer = new Proposer('a', [request(undefined)]);
     proposer.prepare(ballot(40), owners);
     proposer.onPromise('a', told(current), 0);
-    expect(proposer.onPromise('b', told(current), 0).kind).toBe('answer');
+    expect(proposer.onPromise('b', told(current), 0).kind).toBe('done');
   });
 
   it('cannot tell the outcome if more writes have followed than are remembered', () => {
     let other = versionBy(put('other 0'), ballot(15, 2));
     for (let i = 1; i < 9; i++) other = versionBy(put(`other ${i}`), ballot(15 + i, 2), other);
-    expect(secondOf(other)).toMatchObject({ kind: 'answer', results: [{ verdict: 'unknown' }] });
+    expect(secondOf(other)).toMatchObject({ kind: 'done', results: [{ verdict: 'unknown' }] });
   });
 });

@@ -1,25 +1,23 @@
 /**
- * The Paxos proposer for one key, which the coordinator of a request runs (Lamport, "Paxos Made Simple", 2001; Rystsov, "CASPaxos", 2018).
+ * The Paxos proposer for one key (Lamport, "Paxos Made Simple", 2001; Rystsov, "CASPaxos", 2018). It does no I/O.
  *
- * 1. Phase 1: it asks the owners to promise a ballot that is later than all that it knows. Each tells the version that it has.
- * 2. With a quorum of promises, the latest version among them is the present one, and the request is judged by it.
- * 3. Phase 2: the owners are asked to accept a version under this ballot: the changed one, or the present one again if it was not settled. With a
- *    quorum of votes it is decided.
+ * 1. Prepare: the owners promise a ballot higher than any known here, and each returns its accepted version.
+ * 2. With a quorum of promises, the highest of these versions is the current one. Requests are evaluated against it.
+ * 3. Accept: the owners accept a version under this ballot: the changed one, or the current one again unless it is
+ *    known to be chosen. A quorum of accepts makes it chosen.
  *
- * The requests for a key that have waited for each other go in one round, in their order. Each finds what those before it have left, and has an answer
- * of its own. A version that the owners have accepted settles all of them.
+ * Queued requests for a key share a round. They apply in order, each with its own result, and one version decides all.
  *
- * By accepting a version, an owner also promises the next ballot to its coordinator. So a coordinator skips phase 1 as long as its own version is the
- * latest (Multi-Paxos).
+ * Accepting a version also promises its proposer the next ballot. So a proposer skips phase 1 as long as its own
+ * version is the latest (Multi-Paxos).
  *
  * Rules, each with what goes wrong otherwise:
- * - The coordinator is an owner, and its own promise and vote are part of every quorum. Another owner may vote, lose its disk and vote again: without
- *   this, one quorum could consist of such votes.
- * - Nothing is answered from a version that only a minority has, not even that a condition does not hold. The next read may not find it.
- * - After the request's version has been proposed, it may be decided at any later time. Only its receipt, or those of the versions that followed, can
- *   tell what became of it.
- * - A client may send a write elsewhere as well while this request waits. So a write is judged only if all writes are known that may be the same one:
- *   those since the client has sent it. Otherwise it is applied twice.
+ * - The proposer is an owner, and part of every quorum. Otherwise a quorum could consist of owners that voted, lost
+ *   their disks and voted again.
+ * - No result, not even a failed condition, rests on a version that only a minority has. The next read may not find it.
+ * - A proposed version may be chosen at any later time. Only receipts can tell what became of its writes.
+ * - A client may retry a write elsewhere while this request waits. So a write is evaluated only if all writes since it
+ *   was first sent are known. Otherwise it could be applied twice.
  */
 
 import type { Dot } from '../causality/dot.ts';
@@ -43,31 +41,29 @@ import {
 import { Updates } from './updates.ts';
 import { VersionChain } from './version-chain.ts';
 
-/** What the coordinator is to do next. */
+/** What the caller is to do next. */
 export type Step =
   | { readonly kind: 'wait' }
   /** Call {@link Proposer.propose}. */
   | { readonly kind: 'propose' }
-  /** One answer for each request, in order. */
-  | { readonly kind: 'answer'; readonly results: readonly RequestResult[] }
-  /** Begin again under a ballot later than this one. */
-  | { readonly kind: 'begin'; readonly after: Ballot }
+  /** One result for each request, in order. */
+  | { readonly kind: 'done'; readonly results: readonly RequestResult[] }
+  /** Prepare again, with a ballot higher than `after`. */
+  | { readonly kind: 'retry'; readonly after: Ballot }
   /** Too few owners are left. */
   | { readonly kind: 'fail' };
 
 const WAIT: Step = { kind: 'wait' };
 
-/** The outcome of a request. */
 export interface RequestResult {
   /** `unknown`: nobody can tell whether the write was applied before. It is not applied now. */
   readonly verdict: Verdict | 'unknown';
   /** The version after the request, with the receipt of a write that was applied before. */
   readonly current: Sibling | undefined;
-  /** The answer of an update. Undefined if another coordinator has applied it. */
+  /** The reply of an update. Undefined if another coordinator has applied it. */
   readonly reply?: Uint8Array | undefined;
 }
 
-/** The state that the requests are applied to. */
 interface BaseState {
   readonly current: Sibling | undefined;
   readonly nowMs: number;
@@ -89,30 +85,24 @@ export class Proposer<N> {
   private acceptedBy: N[] = [];
   private nackedBy: N[] = [];
   private unreachable: N[] = [];
-  /** The latest ballot that was in the way. */
   private highestNack = NO_BALLOT;
   private baseState: BaseState | undefined;
   private results: readonly RequestResult[] = [];
-  /** For each request of which a version was proposed, the latest that this was to replace. */
+  /** For each request that was proposed, the version that its latest proposal was to replace. */
   private proposalBases: readonly (Pick<BaseState, 'current'> | undefined)[] = [];
   private previousBases = this.proposalBases;
   private excluded: readonly number[] = [];
-  /** Most rounds have none. */
   private lazyUpdates: Updates | undefined;
-  /**
-   * The history of the version that was judged last, read only if needed: most writes are new. What the version leads to is proposed in the same
-   * step.
-   */
+  /** The history of the version evaluated last. It is loaded lazily, since most writes are first attempts. */
   private history: { readonly current: Sibling | undefined; loaded: KeyHistory | undefined } | undefined;
 
-  /** `historyOf`: what this node knows of the writes that have led to a version. */
   constructor(
     private readonly self: N,
     private readonly requests: readonly ProposedRequest[],
     private readonly historyOf = (current: Sibling | undefined) => new KeyHistory().advanceTo(current),
   ) {}
 
-  /** Whether a version of the request was proposed, so that it may be applied at any later time. */
+  /** If so, the request may take effect at any later time. */
   hasProposed(index: number): boolean {
     return this.proposalBases[index] !== undefined;
   }
@@ -122,7 +112,7 @@ export class Proposer<N> {
     return this.baseState?.current;
   }
 
-  /** Excludes a request whose time is over: it is not applied from now on. */
+  /** Excludes a request that has timed out from later proposals. */
   exclude(index: number): void {
     this.excluded = [...this.excluded, index];
   }
@@ -133,7 +123,6 @@ export class Proposer<N> {
     return this.requests.map((_, index) => this.resultOf(index, current, nowMs));
   }
 
-  /** The history of the version that the round begins with. */
   private get knownWrites(): KeyHistory {
     const { history } = this;
     invariant(history !== undefined, 'a version is judged');
@@ -141,11 +130,10 @@ export class Proposer<N> {
     return history.loaded;
   }
 
-  /** `given`: the receipt of the write, if it is known already. */
   private resultOf(index: number, current: Sibling | undefined, nowMs: number, knownReceipt?: Receipt): RequestResult {
     const { write } = this.requests[index] ?? {};
     if (this.excluded.includes(index)) return { verdict: 'unknown', current };
-    if (write === undefined) return { verdict: 'shown', current };
+    if (write === undefined) return { verdict: 'read', current };
     const receipt =
       knownReceipt ?? (this.isFirstAttempt(index) ? undefined : this.knownWrites.receiptOf(write.idempotencyKey));
     if (receipt === undefined && !this.isHistoryComplete(index, nowMs)) return { verdict: 'unknown', current };
@@ -160,7 +148,7 @@ export class Proposer<N> {
     return { verdict: updated.change === undefined ? 'unneeded' : verdict, current, reply: updated.reply };
   }
 
-  /** Whether the write has certainly not been applied if it is not in the history. */
+  /** Whether absence from the history proves that the write was not applied. */
   private isHistoryComplete(index: number, nowMs: number): boolean {
     const base = this.proposalBases[index];
     // All that came before was known when the write was proposed.
@@ -171,7 +159,7 @@ export class Proposer<N> {
     );
   }
 
-  /** Whether this is the first attempt at the write: no client can retry it, and no other coordinator had it before. */
+  /** True if no client can retry the write, and no other coordinator has had it. */
   private isFirstAttempt(index: number): boolean {
     const { write, mayHaveBegun } = this.requests[index] ?? {};
     const hasGeneratedKey = write?.idempotencyKey.startsWith(GENERATED_PREFIX) === true;
@@ -179,8 +167,8 @@ export class Proposer<N> {
   }
 
   /**
-   * Begins phase 1: ask all owners for their promise, this one first. Answers to earlier attempts must not be passed on. The owners must stay the
-   * same until it ends, or quorums of its two phases may not intersect.
+   * Begins phase 1. The caller sends prepare to all owners, this one first, and drops replies to earlier ballots. The
+   * electorate must stay the same for both phases, or their quorums may not intersect.
    */
   prepare(ballot: Ballot, electorate: Electorate<N>): void {
     invariant(electorate.owners.includes(this.self), 'the coordinator is an owner');
@@ -195,15 +183,15 @@ export class Proposer<N> {
   }
 
   /**
-   * Skips phase 1. {@link Proposer.propose} is next. Call it only if this node has proposed the present version, the same owners have accepted it,
-   * the ballot is the next one, and a write is to be applied: one of which {@link Proposer.evaluate} says so, or the end of a value that has expired.
+   * Skips phase 1; {@link Proposer.propose} is next. Requires that this node proposed `current`, the same owners
+   * accepted it, `ballot` is the next one, and there is something to write: a change, or an expiry.
    */
   skipPrepare(ballot: Ballot, electorate: Electorate<N>, current: Sibling, nowMs: number): void {
     this.prepare(ballot, electorate);
     this.baseState = { current, nowMs };
   }
 
-  /** The owner has promised the ballot. `state` is what it had before. */
+  /** `state` is the acceptor's state before the promise. */
   onPromise(by: N, state: PromiseReply, nowMs: number): Step {
     if (this.baseState !== undefined || this.electorate === undefined) return WAIT;
     const promises = this.promises ?? new Map<N, PromiseReply>();
@@ -212,16 +200,16 @@ export class Proposer<N> {
     const { current, isChosen } = this.electorate.highestAccepted(promises);
     this.baseState = { current, nowMs };
     const results = this.evaluate(current, nowMs);
-    // This node may have missed the version, which alone ties what it knows to what follows.
+    // If this node missed the version, record it now: it links the known history to what follows.
     if (current !== this.promises.get(this.self)?.accepted) this.historyOf(current);
     const canSkipAccept = isChosen && !hasExpired(current, nowMs);
     const isDone = results.every(({ verdict }) => verdict === 'unknown' || (canSkipAccept && verdict !== 'change'));
-    return isDone ? { kind: 'answer', results } : { kind: 'propose' };
+    return isDone ? { kind: 'done', results } : { kind: 'propose' };
   }
 
   /**
-   * Begins phase 2: returns the version that all owners are to accept, this one first. `first` is a new dot of this node. Each write of the round
-   * takes one, and the version has the last of them. Late promises must not be passed on after this.
+   * Begins phase 2: returns the version for all owners to accept, this one first. The caller drops late promises. Each
+   * write takes a new dot of this node, from `first` on, and the version has the last.
    */
   propose(first: Dot): Sibling {
     invariant(this.baseState !== undefined && this.results.length === 0, 'a version is proposed once for each ballot');
@@ -254,8 +242,9 @@ export class Proposer<N> {
   }
 
   /**
-   * A first attempt may have been delayed until another coordinator has taken the write over. Its deadline should stop it then (H33), but comes too
-   * late if the clocks of the two nodes run at different rates. This node cannot be that coordinator: no request is forwarded to a node twice.
+   * A first attempt may be delayed until another coordinator has taken the write over. Its deadline should stop it
+   * (H33), but is late if clock rates differ. That coordinator is never this node: no request is forwarded to a node
+   * twice.
    */
   private receiptIfTakenOver(index: number, { idempotencyKey }: LinearizableWrite): Receipt | undefined {
     return this.isFirstAttempt(index) ? this.knownWrites.receiptByOther(idempotencyKey, this.ballot.actor) : undefined;
@@ -266,26 +255,24 @@ export class Proposer<N> {
     return this.lazyUpdates;
   }
 
-  /** Withdraws the proposed version. Call it if not even this node could store it, and no other node was sent it. */
+  /** Call this if the proposal was neither stored here nor sent to any other node. */
   withdraw(): void {
     this.proposalBases = this.previousBases;
   }
 
-  /** The owner has accepted the proposed version. */
   onAccepted(by: N): Step {
     if (!this.acceptedBy.includes(by)) this.acceptedBy.push(by);
     if (this.results.length === 0 || !this.isQuorum(this.acceptedBy)) return WAIT;
-    return { kind: 'answer', results: this.results };
+    return { kind: 'done', results: this.results };
   }
 
-  /** The owner has promised the ballot `obstacle` to another attempt, or has a version of it. */
-  onNack(by: N, highestNack: Ballot): Step {
-    this.highestNack = maxBallot(this.highestNack, highestNack);
+  onNack(by: N, nack: Ballot): Step {
+    this.highestNack = maxBallot(this.highestNack, nack);
     this.nackedBy.push(by);
     return this.stepAfterFailure();
   }
 
-  /** The owner is unreachable, or has no vote at present. */
+  /** Also for an owner that may not vote at present. */
   onUnreachable(by: N): Step {
     this.unreachable.push(by);
     return this.stepAfterFailure();
@@ -295,10 +282,10 @@ export class Proposer<N> {
     const reachable = (this.electorate?.owners ?? []).filter((owner) => !this.unreachable.includes(owner));
     if (!this.isQuorum(reachable)) return { kind: 'fail' };
     const notNacked = reachable.filter((owner) => !this.nackedBy.includes(owner));
-    return this.isQuorum(notNacked) ? WAIT : { kind: 'begin', after: this.highestNack };
+    return this.isQuorum(notNacked) ? WAIT : { kind: 'retry', after: this.highestNack };
   }
 
-  private isQuorum(acceptedBy: readonly N[]): boolean {
-    return acceptedBy.includes(this.self) && this.electorate?.isQuorum(acceptedBy) === true;
+  private isQuorum(voters: readonly N[]): boolean {
+    return voters.includes(this.self) && this.electorate?.isQuorum(voters) === true;
   }
 }

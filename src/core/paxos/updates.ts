@@ -9,15 +9,13 @@ import { isLive, type LinearizableWrite, type PlainWrite } from './linearizable-
 /**
  * The read-modify-write updates of a round, and their results (rule L12).
  *
- * 1. An update is computed once for each version that it meets, however often the proposer asks.
- * 2. The answer belongs to the version that the update has made. That may be accepted at a later attempt, when the write is recognised as applied:
- *    the answer is the original one, not what the present version would give.
+ * 1. An update is computed once for each version that it is applied to.
+ * 2. If a later ballot finds the update applied, it gets its original reply, not one for the current version.
  */
 export class Updates {
   private readonly latest = new Map<Update, { readonly current: Sibling | undefined; readonly updated: Updated }>();
   private readonly applied: { readonly update: Update; readonly dot: Dot; readonly reply: Uint8Array }[] = [];
 
-  /** The result of the update on this version. */
   of(update: Update, current: Sibling | undefined, nowMs: number, ttlMs?: number): Updated {
     const latest = this.latest.get(update);
     if (latest !== undefined && latest.current === current) return latest.updated;
@@ -27,7 +25,7 @@ export class Updates {
     return updated;
   }
 
-  /** Turns the update into a write that replaces this version, as `dot`. Its receipt keeps the summary of the answer. */
+  /** Turns the update into a put or delete with this dot. Its receipt keeps the summary of the reply. */
   toPlainWrite(write: LinearizableWrite, current: Sibling | undefined, dot: Dot, nowMs: number): PlainWrite {
     const { change: update } = write;
     invariant(update.kind === 'update', 'all other writes are carried out as they are');
@@ -37,7 +35,7 @@ export class Updates {
     return { ...write, change, ttlMs: lifeMs === UNLIMITED ? undefined : lifeMs, digest: summary };
   }
 
-  /** Undefined if another coordinator has applied the write. A version that not even this node has accepted leaves its dot to the next one. */
+  /** Undefined if another coordinator has applied it. The last match counts: a withdrawn proposal's dot is reused. */
   replyOf(update: Update, dot: Dot): Uint8Array | undefined {
     return this.applied.findLast((one) => one.update === update && sameDot(one.dot, dot))?.reply;
   }

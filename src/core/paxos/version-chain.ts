@@ -9,16 +9,16 @@ import { inheritedReceipts, receiptLogOf } from './linearizable-receipts.ts';
 import { hasExpired, type PlainWrite, reproposedVersion, versionAfterWrite } from './linearizable-write.ts';
 
 /**
- * The versions that the writes of one round make, one after the other. Each has a dot of its own, and so an `ETag`.
+ * The successive versions that the writes of one round make. Each has its own dot, and so its own `ETag`.
  *
- * Only the last one is stored. It has the receipts of all writes of the round, however many they are, and of the latest before them.
+ * Only the last is stored. It has the receipts of all writes of the round, and the inherited ones.
  */
 export class VersionChain {
-  /** Of the writes of this round, the latest first. */
+  /** Of this round, latest first. */
   private receipts: readonly Receipt[] = [];
   private readonly before: Sibling | undefined;
 
-  /** `present` is what the next request finds. `first`: the dot of the first new version. The counters of the others follow. */
+  /** `first`: the dot of the first new version. The others have consecutive counters. */
   constructor(
     public current: Sibling | undefined,
     private readonly ballot: Ballot,
@@ -29,22 +29,18 @@ export class VersionChain {
     if (hasExpired(current, nowMs)) this.repropose();
   }
 
-  /** The number of new versions. */
   get length(): number {
     return this.receipts.length;
   }
 
-  /** Proposes the present version again, under this ballot. An expired value becomes a delete. */
   repropose(): void {
     this.current = { dot: this.first, version: reproposedVersion(this.current, this.ballot, this.nowMs) };
   }
 
-  /** The receipt of a write of this round. */
   receiptOf(idempotencyKey: string): Receipt | undefined {
     return this.receipts.find((receipt) => receipt.idempotencyKey === idempotencyKey);
   }
 
-  /** The dot of the next version. */
   get next(): Dot {
     return { actor: this.first.actor, counter: this.first.counter + this.length };
   }
@@ -58,7 +54,6 @@ export class VersionChain {
     return this.current;
   }
 
-  /** The last version, with the receipts of all. */
   toProposal(): Sibling {
     const { current, length } = this;
     invariant(current !== undefined, 'there is a version of this ballot');

@@ -4,19 +4,18 @@ import { invariant } from '../invariant.ts';
 export const HEDGE_MS_MIN = 1;
 export const HEDGE_MS_MAX = 50;
 
-/** The number of response times remembered. */
 const SAMPLES = 256;
-/** The percentile is recomputed after this many answers, which takes less than 0.1 us for each. */
+/** The percentile is recomputed after this many replies, at less than 0.1 us for each. */
 const SAMPLES_MIN = 64;
 const QUANTILE = 0.95;
 
 /**
- * Hedged requests: how long a read waits for the replicas that it asked before it asks one more. This is the 95th percentile of the peers' recent
- * response times. So one read in twenty costs an extra message, and a slow replica hardly delays reads.
+ * How long a read waits before it queries one more replica: the 95th percentile of recent latencies. So one read in
+ * twenty costs an extra message, and a slow replica hardly delays reads.
  *
- * 1. `HEDGE_MS_MIN <= delayMs <= HEDGE_MS_MAX`; the latter until {@link SAMPLES_MIN} answers were seen.
- * 2. Within these bounds at least 95 in 100 of the {@link SAMPLES} answers before its last change took no longer than `delayMs`.
- * 3. Answers that came after their read was over count too. Without these slow ones the delay would be too short.
+ * 1. `HEDGE_MS_MIN <= delayMs <= HEDGE_MS_MAX`; the latter until {@link SAMPLES_MIN} replies were seen.
+ * 2. Within these bounds, 95 % or more of the {@link SAMPLES} replies before its last change took at most `delayMs`.
+ * 3. Replies that come after their read has ended count too. Otherwise the delay would be too short.
  *
  * All peers share one delay. A slow peer's own percentile would be as slow as the peer.
  *
@@ -31,7 +30,6 @@ export class HedgeDelay {
     return this.delay;
   }
 
-  /** Records a peer's response time. */
   record(ms: number): void {
     invariant(ms >= 0, 'an answer comes after its question');
     this.samples[this.count % SAMPLES] = ms;

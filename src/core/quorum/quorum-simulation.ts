@@ -1,7 +1,4 @@
-/**
- * One write, and a read that begins some time after it was acknowledged. All times in ms; the lists are by owner, in the order in which the reader
- * asks them. A model fills in one after another, so nothing is allocated for a run.
- */
+/** One write and a later read. Times are in ms, by owner, in the reader's order. One object serves all runs. */
 export interface Run {
   /** When each owner shows the write, since the write began. */
   readonly visibleMs: Float64Array;
@@ -11,13 +8,11 @@ export interface Run {
   readonly reachedMs: Float64Array;
   /** When the response arrives. */
   readonly repliedMs: Float64Array;
-  /** How long the reader waits before it asks one more owner. */
+  /** How long the reader waits before it queries one more owner. */
   hedgeMs: number;
 }
 
-/** Draws the latencies of a run. */
 export interface LatencyModel {
-  /** The owners of a key. */
   readonly n: number;
   draw(run: Run): void;
 }
@@ -26,30 +21,30 @@ export interface LatencyModel {
 export interface ReadsAfter {
   /** They do not show the write. */
   readonly stale: number;
-  /** They show it, but only some of the owners that answered have it: these reads take an extra write (rule H11). */
+  /** They return the write, but must first write it back to owners that lack it (rule H11). */
   readonly writtenBack: number;
 }
 
 /**
  * Staleness and latency for each r and w, by Monte Carlo simulation (probabilistically bounded staleness, PBS).
  *
- * With `w` the write is acknowledged at `a`, the w-th smallest of `ackedMs`. A read that begins `t` later sees the write at owner i if
- * `a + t + reachedMs[i] >= visibleMs[i]`. It is stale if none of the r owners sees it whose answers come first. So with
- * `missed = min(visibleMs[i] - reachedMs[i])` over these owners, the read is stale iff `a + t < missed`.
+ * With `w` the write is acknowledged at `a`, the w-th smallest of `ackedMs`. A read that begins `t` later sees the
+ * write at owner i if `a + t + reachedMs[i] >= visibleMs[i]`. It is stale if none of the r owners sees it whose replies
+ * come first. So with `missed = min(visibleMs[i] - reachedMs[i])` over these owners, the read is stale iff
+ * `a + t < missed`.
  *
- * One simulation answers for every r, w and t, because `a` depends on w alone, and `missed` on r alone.
+ * One simulation covers every r, w and t, because `a` depends on w alone, and `missed` on r alone.
  *
- * Source: Bailis, Venkataraman, Franklin, Hellerstein, Stoica: "Probabilistically Bounded Staleness for Practical Partial Quorums" (VLDB 2012),
- * sections 4.1 and 5.1.
+ * Source: Bailis, Venkataraman, Franklin, Hellerstein, Stoica: "Probabilistically Bounded Staleness for Practical
+ * Partial Quorums" (VLDB 2012), sections 4.1 and 5.1.
  */
 export class QuorumSimulation {
   readonly n: number;
-  /** The number of runs so far. */
   runs = 0;
   private readonly run: Run;
   private readonly acked: readonly Float64Array[];
   private readonly replied: readonly Float64Array[];
-  /** When a read must begin so that one of its r owners shows it the write, and so that all do; since the write began. */
+  /** The earliest start of a read at which one, or all, of its r owners have the write; since the write began. */
   private readonly firstVisible: readonly Float64Array[];
   private readonly allVisible: readonly Float64Array[];
 
@@ -101,7 +96,7 @@ export class QuorumSimulation {
     put(this.allVisible[r - 1], this.runs, all);
   }
 
-  /** The owner whose answer is not awaited: the hedge, or the slowest of the others if the hedge answers first. */
+  /** The owner that is not awaited: the hedge, or the slowest of the others if the hedge replies first. */
   private lateOf(r: number): number {
     const { repliedMs, hedgeMs } = this.run;
     let slowest = 0;
@@ -125,7 +120,7 @@ export class QuorumSimulation {
     return { stale: stale / this.runs, writtenBack: writtenBack / this.runs };
   }
 
-  /** Returns latency percentiles of reads with `r`, one for each share, provided that all owners have the same value. */
+  /** Latency percentiles of reads with `r`, provided that all owners have the same value. */
   readMs(r: number, ...shares: readonly number[]): readonly number[] {
     return this.quantiles(this.replied[r - 1], shares);
   }

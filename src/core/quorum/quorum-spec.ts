@@ -1,25 +1,25 @@
 /**
- * Consistency level: how many replicas must answer. `quorum` is a majority of the owners, `local_quorum` of those in the zone of the node that receives the request, or of
- * all if it has none, and `each_quorum` of those in every zone.
+ * Consistency level: how many replicas must reply. `quorum` is a majority of the owners; `local_quorum` of those in the
+ * zone of the receiving node, or of all if it has none; `each_quorum` of those in every zone.
  */
 export type QuorumLevel = CountLevel | ZoneLevel;
 export type CountLevel = number | 'one' | 'quorum' | 'all';
 type ZoneLevel = 'local_quorum' | 'each_quorum';
 
-/** The demands of a request: its r or w, and its pr or pw. 0 owners: none are required. */
+/** A request's r or w (`total`), and its pr or pw (`owners`, 0 for none). */
 export interface Quorum {
   readonly total: QuorumLevel;
   readonly owners: QuorumLevel;
 }
 
-/** How many of the owners `of` must answer. `total` counts their fallbacks too (sloppy quorum), `owners` does not. */
+/** How many of the owners `of` must reply. `total` counts their fallbacks too (sloppy quorum), `owners` does not. */
 export interface QuorumRequirement<N> {
   readonly of: readonly N[];
   readonly total: number;
   readonly owners: number;
 }
 
-/** `part` is the parameter at fault; `reason` says what was expected, in human-readable form. */
+/** `part` is the parameter at fault; `reason` says what was expected. */
 export interface QuorumProblem {
   readonly part: 'total' | 'owners';
   readonly reason: string;
@@ -27,13 +27,9 @@ export interface QuorumProblem {
 
 /** The index of a word is its number in messages between nodes. */
 export const LEVEL_WORDS = ['one', 'quorum', 'all', 'local_quorum', 'each_quorum'] as const;
-/** The words as a human-readable list. */
 export const LEVEL_NAMES = `${LEVEL_WORDS.slice(0, -1).join(', ')} or ${LEVEL_WORDS.at(-1)}`;
 
-/**
- * Parses a level from a query string: a word, or a decimal number without sign or leading zero, from `least` on (0 for pr and pw, 1 for r and w).
- * Undefined for anything else: a mistyped quorum must never pass unnoticed.
- */
+/** Parses a word, or a plain decimal number of at least `least` (0 for pr and pw). Undefined for anything else. */
 export function parseLevel(text: string, least: 0 | 1): QuorumLevel | undefined {
   const word = LEVEL_WORDS.find((known) => known === text);
   if (word !== undefined) return word;
@@ -64,10 +60,7 @@ export function quorumProblem({ total, owners }: Quorum, n: number): QuorumProbl
   return { part: 'owners', reason: `expected at most the ${most} replicas that must answer, got ${owners}` };
 }
 
-/**
- * The quorum as demands on the owners `of`. A number above that of the owners means all of them. While a partition changes its owners, writes have
- * such demands on either side.
- */
+/** Resolves the quorum for the owners `of`. A number above their count means all of them. */
 export function requirementsOn<N>(
   { total, owners }: Quorum,
   of: readonly N[],
@@ -81,7 +74,7 @@ export function requirementsOn<N>(
   return requirements;
 }
 
-/** The groups of owners from each of which the level demands answers. */
+/** The groups of owners that must each meet the level. */
 function groupsOf<N>(
   level: QuorumLevel,
   of: readonly N[],
@@ -93,7 +86,7 @@ function groupsOf<N>(
   const inZone = (zone: string): readonly N[] => of.filter((owner) => zoneOf(owner) === zone);
   if (level === 'each_quorum') return [...new Set(of.map(zoneOf))].map(inZone);
   const local = inZone(localZone);
-  // No owner is in the coordinator's zone. It may be a node that only votes, in a zone of its own, which serves requests too.
+  // The local zone may have no owner, such as that of a node that only votes but serves requests too.
   return [local.length === 0 ? of : local];
 }
 
@@ -106,7 +99,6 @@ function countOf(level: QuorumLevel, n: number): number {
   return isByZone(level) ? majorityOf(n) : (resolveLevel(level, n) ?? n);
 }
 
-/** The sum of all demands, reported to the client as required. */
 export function requiredBy(requirements: readonly QuorumRequirement<unknown>[]): number {
   let sum = 0;
   for (const { total } of requirements) sum += total;

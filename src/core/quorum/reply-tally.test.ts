@@ -199,7 +199,7 @@ describe('the tally of a write', () => {
 });
 
 describe('the tally of a read', () => {
-  const readOf = (r: number) => new ReplyTally(range(3), [{ of: range(3), total: r, owners: 0 }], 'unasked');
+  const readOf = (r: number) => new ReplyTally(range(3), [{ of: range(3), total: r, owners: 0 }], 'unqueried');
 
   it('hopes for owners that were not asked yet', () => {
     const tally = readOf(2);
@@ -220,18 +220,18 @@ describe('the tally of a read', () => {
 
 describe('whom a read should ask next', () => {
   it('is whoever a demand lacks, and then anybody who could take the place of another', () => {
-    const tally = new ReplyTally(range(3), [{ of: range(3), total: 1, owners: 0 }], 'unasked');
-    expect(tally.benefitOf(1)).toBe('seat');
+    const tally = new ReplyTally(range(3), [{ of: range(3), total: 1, owners: 0 }], 'unqueried');
+    expect(tally.benefitOf(1)).toBe('slot');
     tally.markQueried(1);
     expect([1, 2].map((node) => tally.benefitOf(node))).toEqual([undefined, 'spare']);
     tally.failed(1, 'down');
-    expect(tally.benefitOf(2)).toBe('seat');
+    expect(tally.benefitOf(2)).toBe('slot');
   });
 
   it('is an owner as long as owners are demanded, and nobody who counts for nothing', () => {
-    const tally = new ReplyTally(range(3), [{ of: [1, 2], total: 1, owners: 1 }], 'unasked');
-    tally.addFallback(9, 1, 'unasked');
-    expect([9, 2, 3].map((node) => tally.benefitOf(node))).toEqual(['seat', 'owner', undefined]);
+    const tally = new ReplyTally(range(3), [{ of: [1, 2], total: 1, owners: 1 }], 'unqueried');
+    tally.addFallback(9, 1, 'unqueried');
+    expect([9, 2, 3].map((node) => tally.benefitOf(node))).toEqual(['slot', 'owner', undefined]);
     tally.markQueried(9);
     expect([1, 2].map((node) => tally.benefitOf(node))).toEqual(['owner', 'owner']);
   });
@@ -288,13 +288,13 @@ function nodesOf(run: Run): number[] {
 }
 
 function tallyOf(run: Run): ReplyTally<number> {
-  const tally = new ReplyTally(run.owners, run.requirements, 'asked');
+  const tally = new ReplyTally(run.owners, run.requirements, 'queried');
   for (const { fallback, owner } of run.standIns) tally.addFallback(fallback, owner);
   return tally;
 }
 
 function writeOf(n: number, w: number, pw = 0): ReplyTally<number> {
-  return new ReplyTally(range(n), [{ of: range(n), total: w, owners: pw }], 'asked');
+  return new ReplyTally(range(n), [{ of: range(n), total: w, owners: pw }], 'queried');
 }
 
 function add(tally: ReplyTally<number>, { node, acked }: Reply): QuorumOutcome {

@@ -3,24 +3,24 @@ import type { QuorumRequirement } from './quorum-spec.ts';
 
 export type QuorumOutcome = 'pending' | 'met' | 'failed';
 
-/** Each node that was asked is in one of the lists. */
+/** Each queried node is in one of the lists. */
 export interface TallyReport<N> {
   readonly acked: readonly N[];
   readonly failed: readonly { readonly node: N; readonly reason: string }[];
-  /** Asked, but without an answer yet. */
   readonly pending: readonly N[];
 }
 
-/** The state of a node. An `unasked` one counts as able to answer. An object says why the node has failed. */
-type ReplyState = 'unasked' | 'asked' | 'acked' | { readonly reason: string };
+/** An `unqueried` node counts as able to reply. An object says why the node has failed. */
+type ReplyState = 'unqueried' | 'queried' | 'acked' | { readonly reason: string };
 
 /**
- * Counts the replies to one read or write, and decides whether its quorum is met or has become impossible. `N` is whatever names a node.
+ * Counts the replies to one read or write, and decides whether its quorum is met or has become impossible.
  *
- * Each owner has a *seat*. It is taken once the owner, or a fallback that stands in for it, has acked; it is lost once all of these have
- * failed. Laws:
- * 1. `met` iff for each demand at least `total` seats of its owners are taken, at least `owners` of them by the owners themselves (H9).
- * 2. `failed` iff for some demand too few seats, or too few owners, are left.
+ * Each owner has a *slot*. It is taken once the owner or one of its fallbacks has acked, and lost once all of these
+ * have failed. Laws:
+ * 1. `met` iff each requirement has `total` of its slots taken, at least `owners` of them by the owners themselves
+ *    (H9).
+ * 2. `failed` iff for some requirement too few slots, or too few owners, are left.
  * 3. `met` and `failed` are final and mutually exclusive.
  * 4. Only the first reply of a node counts.
  * 5. The outcome after a set of replies does not depend on their order.
@@ -43,13 +43,13 @@ export class ReplyTally<N> {
   outcome: QuorumOutcome;
 
   /**
-   * `state` is `asked` if all owners are asked in parallel, and `unasked` if each is {@link markQueried}ed on its own. An answer reports only the first
-   * `counted` owners: while the partition changes its owners, those that reads ask.
+   * `state` is `unqueried` if the caller uses {@link markQueried}. Responses report only the first `counted` owners:
+   * while the partition changes its owners, those that serve reads.
    */
   constructor(
     owners: readonly N[],
     private readonly requirements: readonly QuorumRequirement<N>[],
-    state: 'unasked' | 'asked',
+    state: 'unqueried' | 'queried',
     private readonly counted: number = owners.length,
   ) {
     this.ownerCount = owners.length;
@@ -58,14 +58,12 @@ export class ReplyTally<N> {
     this.outcome = this.evaluate();
   }
 
-  /** Marks the node as asked. Has no effect if it was asked before. */
   markQueried(node: N): void {
     const index = this.indexOf(node);
-    if (this.states[index] === 'unasked') this.states[index] = 'asked';
+    if (this.states[index] === 'unqueried') this.states[index] = 'queried';
   }
 
-  /** Adds a fallback to be asked in place of the owner. A fallback is not an owner, and replaces only one. */
-  addFallback(fallback: N, owner: N, state: 'unasked' | 'asked' = 'asked'): void {
+  addFallback(fallback: N, owner: N, state: 'unqueried' | 'queried' = 'queried'): void {
     invariant(!this.nodes.includes(fallback), 'a fallback is no owner, and is asked once');
     invariant(this.indexOf(owner) < this.ownerCount, 'a fallback stands in for an owner');
     this.nodes = [...this.nodes, fallback];
@@ -73,30 +71,29 @@ export class ReplyTally<N> {
     this.states.push(state);
   }
 
-  /** The fallbacks so far, each with the owner that it replaces. */
   get substitutions(): readonly { readonly owner: N; readonly fallback: N }[] {
     return this.replaced.map((owner, index) => ({ owner, fallback: this.nodes[this.ownerCount + index] ?? owner }));
   }
 
   isUnqueried(node: N): boolean {
-    return this.states[this.indexOf(node)] === 'unasked';
+    return this.states[this.indexOf(node)] === 'unqueried';
   }
 
   /**
-   * What asking this node too would contribute. `owner`: a demand needs one more owner than were asked. `slot`: it needs another seat. `spare`: the
-   * node can only replace another one. Undefined if it was asked, or counts for no demand.
+   * What querying this node would add: an `owner` or a `slot` that a requirement still lacks, or only a `spare`.
+   * Undefined if it was queried, or counts for no requirement.
    */
-  benefitOf(node: N): 'owner' | 'seat' | 'spare' | undefined {
+  benefitOf(node: N): 'owner' | 'slot' | 'spare' | undefined {
     const index = this.indexOf(node);
-    if (this.states[index] !== 'unasked') return undefined;
+    if (this.states[index] !== 'unqueried') return undefined;
     const isOwner = index < this.ownerCount;
     const slot = isOwner ? index : this.nodes.indexOf(this.replaced[index - this.ownerCount] ?? node);
-    let benefit: 'seat' | 'spare' | undefined;
+    let benefit: 'slot' | 'spare' | undefined;
     for (const requirement of this.requirements) {
       if (!this.isIn(requirement, slot)) continue;
       if (isOwner && this.ownersOf(requirement, isAckedOrPending) < requirement.owners) return 'owner';
       if (this.slotsOf(requirement, isAckedOrPending) < requirement.total && !this.isTaken(slot, isAckedOrPending))
-        benefit = 'seat';
+        benefit = 'slot';
       else benefit ??= 'spare';
     }
     return benefit;
@@ -116,10 +113,9 @@ export class ReplyTally<N> {
       const state = this.states[index];
       return typeof state === 'object' ? [{ node, reason: state.reason }] : [];
     });
-    return { acked: withState('acked'), failed, pending: withState('asked') };
+    return { acked: withState('acked'), failed, pending: withState('queried') };
   }
 
-  /** The first demand that is not met. */
   get unmet(): QuorumRequirement<N> | undefined {
     return this.requirements.find((requirement) => !this.isMet(requirement));
   }
@@ -127,7 +123,7 @@ export class ReplyTally<N> {
   private settle(node: N, state: ReplyState): QuorumOutcome {
     const index = this.indexOf(node);
     const before = this.states[index];
-    if (before !== 'unasked' && before !== 'asked') return this.outcome;
+    if (before !== 'unqueried' && before !== 'queried') return this.outcome;
     this.states[index] = state;
     const outcome = this.evaluate();
     if (this.outcome === 'pending') this.outcome = outcome;
@@ -158,7 +154,6 @@ export class ReplyTally<N> {
     );
   }
 
-  /** How many of the demand's seats have an owner or a fallback in such a state. */
   private slotsOf(requirement: QuorumRequirement<N>, is: (state: ReplyState) => boolean): number {
     let count = 0;
     for (let slot = 0; slot < this.ownerCount; slot++)
@@ -170,18 +165,18 @@ export class ReplyTally<N> {
     if (requirement.owners === 0) return 0;
     let count = 0;
     for (let slot = 0; slot < this.ownerCount; slot++)
-      if (this.isIn(requirement, slot) && is(this.states[slot] ?? 'unasked')) count++;
+      if (this.isIn(requirement, slot) && is(this.states[slot] ?? 'unqueried')) count++;
     return count;
   }
 
   private isTaken(slot: number, is: (state: ReplyState) => boolean): boolean {
-    if (is(this.states[slot] ?? 'unasked')) return true;
+    if (is(this.states[slot] ?? 'unqueried')) return true;
     for (let i = 0; i < this.replaced.length; i++)
-      if (this.replaced[i] === this.nodes[slot] && is(this.states[this.ownerCount + i] ?? 'unasked')) return true;
+      if (this.replaced[i] === this.nodes[slot] && is(this.states[this.ownerCount + i] ?? 'unqueried')) return true;
     return false;
   }
 
-  /** Whether the seat belongs to the demand. Most demands have all owners, in the same order, so that index is tried first. */
+  /** Most requirements list all owners in the same order, so the same index is tried first. */
   private isIn({ of }: QuorumRequirement<N>, slot: number): boolean {
     const owner = this.nodes[slot];
     return of[slot] === owner || (owner !== undefined && of.includes(owner));
@@ -195,7 +190,7 @@ export class ReplyTally<N> {
 }
 
 const isAcked = (state: ReplyState): boolean => state === 'acked';
-const isAckedOrPending = (state: ReplyState): boolean => state === 'acked' || state === 'asked';
+const isAckedOrPending = (state: ReplyState): boolean => state === 'acked' || state === 'queried';
 const isNotFailed = (state: ReplyState): boolean => typeof state !== 'object';
 
 const NOBODY: readonly never[] = [];

@@ -3,33 +3,31 @@ import type { LatencyModel, Run } from './quorum-simulation.ts';
 /** Latencies that one node has measured, by node, in ms. */
 export interface NodeLatencies {
   readonly zone: string;
-  /** Reads of one key: from the request to the response. For the node itself: reading its own copy. */
+  /** From the request to the reply. For the node itself: a local read. */
   readonly reads: readonly Float64Array[];
-  /**
-   * Replication: from a write at this node, as its coordinator, until the other one has acknowledged it, flushed. For the node itself: its own flush.
-   */
+  /** From the start of a write that this node coordinates until the other node, or this one, has flushed it. */
   readonly writes: readonly Float64Array[];
   readonly hedgeMs: number;
 }
 
-/** A partition whose latencies are known. Nodes are known by their index. */
+/** Nodes are identified by their index. */
 interface MeasuredPartition {
   readonly owners: readonly number[];
   readonly coordinator: number;
-  /** The nodes that clients ask. */
+  /** The nodes that clients connect to. */
   readonly entryNodes: readonly number[];
 }
 
-/** With fewer samples, too little is known of the slow ones. */
+/** Fewer samples say too little about the tail. */
 export const SAMPLES_MIN = 100;
 
 /**
- * Latency model of this store, from what its nodes have measured. Both clients ask any node, for any key:
+ * Latency model of this store, from what its nodes have measured. Both clients use any node, for any key:
  *
  * 1. A write without a context goes to the key's first owner, which sends it to all others in parallel.
- * 2. A read asks `r` owners: this node's copy, then owners in its zone, then the others in order; and one more after the hedging delay.
- * 3. An owner shows a write as soon as it has arrived, although it acknowledges only after its flush. One way takes half of a read's round trip. The
- *    node that the client has asked gets the write before the answer, because messages between two nodes keep their order.
+ * 2. A read queries `r` owners: this node, its zone, then the others in order; and one more after the hedging delay.
+ * 3. A write is visible on arrival, but acknowledged after the flush. One way takes half of a read's round trip. The
+ *    client's node gets the write before the reply, because messages between two nodes keep their order.
  *
  * Partitions with too few measurements are omitted.
  */
@@ -57,7 +55,7 @@ export class StoreModel implements LatencyModel {
     });
   }
 
-  /** Whether enough was measured for any partition. Otherwise nothing can be drawn. */
+  /** Otherwise nothing can be drawn. */
   get hasEnoughSamples(): boolean {
     return this.partitions.length > 0;
   }
@@ -99,7 +97,7 @@ export class StoreModel implements LatencyModel {
     return (this.nodes[from]?.[kind][to]?.length ?? 0) >= SAMPLES_MIN;
   }
 
-  /** A node without samples of its own reads has not read its copy lately, and needs next to no time for it. */
+  /** Local reads may have no samples, and take next to no time. */
   private sample(kind: 'reads' | 'writes', from: number, to: number): number {
     const samples = this.nodes[from]?.[kind][to];
     return samples?.[Math.floor(this.random() * samples.length)] ?? 0;
