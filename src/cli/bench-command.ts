@@ -7,10 +7,7 @@ import { SIGNALS } from './process-signals.ts';
 /** A separate program in the same package, so that the store does not load what only its benchmark needs. */
 const PROGRAM = fileURLToPath(new URL('../../bench/run.js', import.meta.url));
 
-/**
- * Runs the benchmark in this terminal, and returns its exit code, or 128 + n if signal n ended it. Forwards signals to it, and then waits for it to
- * end.
- */
+/** Runs the benchmark and forwards signals to it. Returns its exit code, or 128 + n if signal n ended it. */
 export async function bench(args: readonly string[]): Promise<number> {
   const child = spawn(process.execPath, [PROGRAM, ...args], { stdio: 'inherit' });
   const passOn = (signal: NodeJS.Signals): void => void child.kill(signal);
@@ -23,5 +20,4 @@ export async function bench(args: readonly string[]): Promise<number> {
   }
 }
 
-/** Shells add the signal's number to this to form the exit code. */
 const SIGNALLED = 128;

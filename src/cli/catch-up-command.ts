@@ -27,10 +27,7 @@ async function catchUp({ except, ...options }: CatchUpOptions): Promise<number> 
   return EXIT.ok;
 }
 
-/**
- * Tells each node to stop waiting for each process that `name` stands for. Some processes of a machine may wait while others do not, so a refusal is
- * an error only if all refuse.
- */
+/** Tells each node to stop waiting for the processes of `name`. Only some may wait, so it fails only if all reject. */
 async function stopWaiting(nodes: readonly TargetNode[], name: string): Promise<void> {
   const rejections: ClientError[] = [];
   let isAccepted = false;

@@ -1,4 +1,3 @@
-/** Determines how a command reaches the cluster, so that operators need to type neither a URL nor a token. */
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { rootCertificates } from 'node:tls';
@@ -13,23 +12,20 @@ import { type ClusterSecret, readClusterSecret, SECRET_VARIABLE } from '../syste
 import { DEFAULT_FILE } from './default-file.ts';
 import { EXIT } from './exit-codes.ts';
 
-/** The nodes to contact, with the credentials. */
 export interface ClusterAddress extends Pick<ClientOptions, 'token' | 'ca'> {
-  /** Any of them can answer for the cluster. */
+  /** Any of them can respond for the cluster. */
   readonly urls: readonly string[];
   /** The node that was specified, or the one on this machine. Undefined if there are several, or none. */
   readonly node: string | undefined;
-  /** The processes of the machine that `--node` names, if the file does not list it: the cluster does not know their shared address. */
+  /** The processes of the `--node` machine if the file does not list it: the cluster lacks their shared address. */
   readonly processes?: ClusterView['members'];
   /** Options that address the same cluster, for the next command to type: ` --url 10.0.0.1:8081`. */
   readonly options: string;
 }
 
 export interface AddressOptions {
-  /** As it was typed. */
   readonly url?: string | undefined;
   readonly config?: string | undefined;
-  /** The id of a node, instead of its URL. */
   readonly node?: string | undefined;
 }
 
@@ -38,9 +34,10 @@ const DEFAULT_PORT = 8081;
 const DEFAULT_URL = `127.0.0.1:${DEFAULT_PORT}`;
 
 /**
- * Without `--config`, and without a file here that has a secret or other ports, this is the default address. Otherwise the nodes are taken from the
- * cluster's file, and those that have joined later from the cluster itself. Errors: {@link FatalError} (2) for an invalid file, and for an unknown
- * node; {@link ClientError} if no node of the file answers.
+ * Without `--config`, and without a file here that has a secret or other ports, this is the default address. Otherwise
+ * the nodes are taken from the cluster's file, and those that have joined later from the cluster itself. Errors:
+ * {@link FatalError} (2) for an invalid file, and for an unknown node; {@link ClientError} if no node of the file
+ * answers.
  */
 export async function clusterAddress({ url: given, config: file, node: id }: AddressOptions): Promise<ClusterAddress> {
   if (given !== undefined && id !== undefined) throw new FatalError('--url and --node both name a node', EXIT.usage);
@@ -64,13 +61,12 @@ export async function clusterAddress({ url: given, config: file, node: id }: Add
   return { ...(isUnknown ? await memberAt({ urls, ...access }, named) : { urls, node }), options, ...access };
 }
 
-/** `url`: undefined if the file has no such node. */
 async function nodeNamed(id: string, file: string | undefined) {
-  const [{ localConfig: clusterHere }, { clientUrl, machineUrl }] = await Promise.all([
+  const [{ localConfig }, { clientUrl, machineUrl }] = await Promise.all([
     import('./cluster-file.ts'),
     import('../config/cluster-config.ts'),
   ]);
-  const { config } = clusterHere(file);
+  const { config } = localConfig(file);
   const node = config.nodes.find((known) => known.id === id);
   // The id of an entry stands for all of its processes.
   const urlOf = node?.group?.id === id ? machineUrl : clientUrl;
@@ -98,7 +94,6 @@ async function memberAt(
   return { urls: processes.map((one) => clientUrl(config, one)), node: url, processes };
 }
 
-/** The CA certificates that a client has to trust, as PEM. Undefined: the default ones. */
 export function trustedBy(config: Pick<ClusterConfig, 'tls'> | undefined, secret: ClusterSecret): string | undefined {
   const tls = config?.tls;
   if (typeof tls !== 'object') return secret.authoritySeeds.map((seed) => certificateAuthority(seed).cert).join('');
@@ -106,8 +101,9 @@ export function trustedBy(config: Pick<ClusterConfig, 'tls'> | undefined, secret
 }
 
 /**
- * The certificates that commands on this machine trust. The operator's file rarely has the root certificate, but the node here presents the
- * certificates in the file, and other nodes one of the same CA. Nodes may also have certificates of a CA that Node trusts by default.
+ * The certificates that commands on this machine trust. The operator's file rarely has the root certificate, but the
+ * node here presents the certificates in the file, and other nodes one of the same CA. Nodes may also have certificates
+ * of a CA that Node trusts by default.
  */
 function trustedHere(config: Pick<ClusterConfig, 'tls'> | undefined, secret: ClusterSecret): string | undefined {
   const trusted = trustedBy(config, secret);
@@ -118,20 +114,19 @@ function trustedHere(config: Pick<ClusterConfig, 'tls'> | undefined, secret: Clu
 }
 
 /**
- * The specified file, or the nodes in the environment, or the default file if it exists. The default file is skipped if its cluster would be at the
- * default address anyway, because reading it takes longer than many a command.
+ * The specified file, or the nodes in the environment, or the default file. The latter is skipped if its cluster is at
+ * the default address anyway, because parsing it takes longer than many commands.
  */
 export async function clusterFile(file: string | undefined): Promise<ClusterConfig | undefined> {
   const isNamed = file !== undefined || namesNodes(process.env);
   if (!isNamed && !changesAccess(process.env) && isDefault(DEFAULT_FILE)) return undefined;
-  const { localConfig: clusterHere } = await import('./cluster-file.ts');
-  const { config } = clusterHere(file);
+  const { localConfig } = await import('./cluster-file.ts');
+  const { config } = localConfig(file);
   const isNeeded =
     config.secret !== undefined || config.nodes.every(({ http, group }) => (group?.http ?? http) !== DEFAULT_PORT);
   return isNamed || isNeeded ? config : undefined;
 }
 
-/** The secret of the file's cluster; without a file, that of the environment. */
 export function secretOf(config: ClusterConfig | undefined): ClusterSecret | undefined {
   const file = config === undefined ? process.env[SECRET_VARIABLE] && SECRET_VARIABLE : config.secret;
   return file ? readClusterSecret(file) : undefined;

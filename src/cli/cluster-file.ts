@@ -9,8 +9,8 @@ import { DEFAULT_FILE } from './default-file.ts';
 export const PACKAGED = fileURLToPath(new URL('../../../cluster.yaml', import.meta.url));
 
 /**
- * Loads the specified file, or else {@link DEFAULT_FILE} in the current folder, or else the nodes in the environment, or else {@link PACKAGED} with its
- * data in the current folder. `id`: the node that runs here.
+ * Loads the first of: `file`, {@link DEFAULT_FILE}, the nodes in the environment, {@link PACKAGED} with its data in the
+ * current folder. `id`: the node that runs here.
  */
 export function localConfig(
   file: string | undefined,

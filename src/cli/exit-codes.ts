@@ -11,13 +11,11 @@ export const EXIT = {
   unmet: 6,
   /** Clients are served, but an operator should act. */
   degraded: 7,
-  /** No node has answered. */
   unreachable: 8,
   /** A bug in this program (EX_SOFTWARE of sysexits). The process exited immediately, as after a crash. */
   bug: 70,
 } as const;
 
-/** Turns a function that returns the exit code into an action for commander. */
 export type ExitWith = <Args extends unknown[]>(
   command: (...args: Args) => number | Promise<number>,
 ) => (...args: Args) => Promise<void>;

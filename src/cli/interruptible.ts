@@ -8,7 +8,7 @@ import { LiveLines } from './terminal.ts';
 /** Returns a step that shows the progress of a copy. `total`: the approximate number of objects. */
 export type TrackProgress = (what: string, total: number) => Step;
 
-/** Runs work that can be cancelled with Ctrl-C: `signal` is aborted, the next step ends the work, and the work removes what it has created. */
+/** On Ctrl-C, `signal` is aborted, the next step ends the work, and the work removes what it has created. */
 export async function interruptible<T>(work: (signal: AbortSignal, track: TrackProgress) => Promise<T>): Promise<T> {
   const controller = new AbortController();
   const { signal } = controller;

@@ -3,7 +3,6 @@ import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import type { NodeConfig } from '../config/cluster-config.ts';
 
-/** The nodes whose `bind` or `host` is an address of this machine. */
 export async function localNodes<Node extends Pick<NodeConfig, 'host' | 'bind'>>(
   nodes: readonly Node[],
 ): Promise<readonly Node[]> {
@@ -15,7 +14,6 @@ export async function localNodes<Node extends Pick<NodeConfig, 'host' | 'bind'>>
   return nodes.filter((_, index) => areHere[index]);
 }
 
-/** Empty if the name cannot be resolved. */
 async function addressesOf(host: string): Promise<readonly string[]> {
   if (isIP(host) !== 0) return [host];
   const found = await lookup(host, { all: true }).catch(() => []);

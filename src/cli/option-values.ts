@@ -1,10 +1,9 @@
-/** Option values are parsed strictly, so that a misspelled quorum or time is not ignored. Commander turns the errors into exit code 2. */
+/** Option values are parsed strictly, so that a typo is not ignored. Commander turns errors into exit code 2. */
 import { InvalidArgumentError } from 'commander';
 import { formatDuration, parseDurationMs } from '../config/units.ts';
 import { parseTtl, TTL_FORMS } from '../core/cluster/bucket-properties.ts';
 import { LEVEL_NAMES, parseLevel, type QuorumLevel } from '../core/quorum/quorum-spec.ts';
 
-/** Creates a parser for an option. `read` returns undefined for invalid text. */
 export function expecting<Value>(what: string, read: (text: string) => Value | undefined): (text: string) => Value {
   return (text) => {
     const value = read(text);
@@ -23,7 +22,6 @@ export const timeoutMs = expecting(`1ms..${formatDuration(TIMEOUT_MS_MAX)}, such
   return ms !== undefined && ms >= 1 && ms <= TIMEOUT_MS_MAX ? ms : undefined;
 });
 
-/** The timeout of a command. */
 export const durationMs = expecting('a time such as 30s or 10m', parseDurationMs);
 
 /** Returns the text unchanged, because the server parses it. */
@@ -41,7 +39,6 @@ export const countOrNone = expecting('a whole number', (text) =>
   /^(0|[1-9][0-9]{0,14})$/.test(text) ? Number(text) : undefined,
 );
 
-/** Returns the canonical name of the encoding in TextDecoder. */
 export const encoding = expecting('an encoding such as utf-8, windows-1252 or shift_jis', (text) => {
   try {
     return new TextDecoder(text).encoding;
@@ -50,7 +47,6 @@ export const encoding = expecting('an encoding such as utf-8, windows-1252 or sh
   }
 });
 
-/** Adds one `--meta NAME=VALUE` to the earlier ones. */
 export function metaEntry(
   text: string,
   earlier: Readonly<Record<string, string>> = {},

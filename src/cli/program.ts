@@ -20,13 +20,11 @@ import type { RunNode } from './start/node-process.ts';
 import type { StartOptions } from './start/start-command.ts';
 import { say, tolerateOutputErrors } from './terminal.ts';
 
-/** Dependencies that are injected, because they belong to a higher layer. */
 export interface CliDeps {
   readonly runNode: RunNode;
   readonly version: string;
 }
 
-/** Errors that mean that too few replicas have answered. */
 const QUORUM_CODES: ReadonlySet<string> = new Set([
   'quorum-not-met',
   'quorum-impossible',
@@ -76,7 +74,6 @@ export function allCommands({ runNode, version }: CliDeps, exitWith: ExitWith): 
   return program;
 }
 
-/** Commander prints its suggestion on a separate line. */
 function oneLine(text: string): string {
   return text
     .trim()
@@ -169,7 +166,7 @@ function failed(error: unknown): number {
 
 function clientExitCode({ code, problem }: ClientError): number {
   if (QUORUM_CODES.has(code)) return EXIT.quorumNotMet;
-  // The client refused the key, bucket or URL before sending anything.
+  // The client rejected the key, bucket or URL before sending anything.
   const isUsage = problem.status === undefined && code.startsWith('bad-');
   return isUsage ? EXIT.usage : EXIT.error;
 }

@@ -1,6 +1,5 @@
 import type { Transfer } from '../admin/api.ts';
 
-/** The progress of a task, in any unit. */
 export interface Progress {
   readonly done: number;
   /** May be an estimate. */
@@ -65,7 +64,6 @@ function counted({ length }: readonly unknown[]): string {
   return `${length} ${length === 1 ? 'partition' : 'partitions'}`;
 }
 
-/** Groups the transfers, and omits those without a group. */
 function groupedBy(
   transfers: readonly Transfer[],
   groupOf: (transfer: Transfer) => string | null,
@@ -111,7 +109,6 @@ export function readableTime(seconds: number): string {
 
 const BAR_CELLS = 24;
 
-/** `part` is from 0 to 1. */
 export function progressBar(part: number): string {
   const full = Math.floor(part * BAR_CELLS);
   return `[${'#'.repeat(full)}${'.'.repeat(BAR_CELLS - full)}]`;

@@ -1,4 +1,3 @@
-/** Shared by the commands that send requests to a node. */
 import type { Command } from 'commander';
 import type { ClusterView } from '../admin/api.ts';
 import type { ClientOptions } from '../client/call-options.ts';
@@ -44,7 +43,6 @@ export function clientOf({ url }: UrlOptions, options: ClientOptions = {}): Quor
   return new QuorateClient(urls, { ...options, token, ca });
 }
 
-/** A node to which a command applies. `id` is undefined if it is the only one. */
 export interface TargetNode {
   readonly id: string | undefined;
   readonly options: UrlOptions;
@@ -61,7 +59,7 @@ export async function targetNodes(options: UrlOptions): Promise<readonly TargetN
   return own.map((node) => ({ id: node.id, options: at(memberUrl(node, scheme)) }));
 }
 
-/** The processes that share the address. None if it is that of one node, or if the node does not have the cluster state yet. */
+/** The processes that share the address. None for a single node, or one without the cluster state. */
 async function processesAt(options: UrlOptions): Promise<ClusterView['members']> {
   try {
     const { members, processes = [] } = await clientOf(options).cluster();

@@ -1,13 +1,9 @@
-/** Output to the terminal or the calling program. Results go to stdout, and messages to stderr. */
 import { createInterface } from 'node:readline/promises';
 import { FatalError } from '../errors.ts';
 import { writeNow } from '../system/log-output.ts';
 import { EXIT } from './exit-codes.ts';
 
-/**
- * Resolves once the bytes are written, so that the process may exit. False if the reader has closed the output. Errors: FatalError, if the disk is
- * full.
- */
+/** Resolves once written; false if the reader has closed the output. Errors: FatalError if the disk is full. */
 export function print(output: string | Uint8Array): Promise<boolean> {
   return new Promise((resolve, reject) => {
     process.stdout.write(output, (cause) => {
@@ -17,26 +13,21 @@ export function print(output: string | Uint8Array): Promise<boolean> {
   });
 }
 
-/**
- * Escapes control characters in untrusted text as `\u001b`, because a terminal would execute them. If the output does not go to a terminal, the text
- * is unchanged.
- */
+/** Escapes control characters in untrusted text as `\u001b`, but only for a terminal, which would execute them. */
 export function forTerminal(text: string, isTerminal = process.stdout.isTTY): string {
   if (!isTerminal) return text;
   return text.replace(/\p{Cc}/gu, (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
-/** Prints one line to stderr. */
 export function say(line: string): void {
   process.stderr.write(`quorate: ${line}\n`);
 }
 
-/** Prints one line to stderr from a process that serves clients: never blocks, and drops the line if there is no reader. */
+/** For a process that serves clients: drops the line if there is no reader. */
 export function sayNonBlocking(line: string): void {
   writeNow(`quorate: ${line}\n`);
 }
 
-/** Asks for confirmation, which only `y` or `yes` gives. */
 export async function confirm(question: string): Promise<boolean> {
   const lines = createInterface({ input: process.stdin, output: process.stdout });
   try {
@@ -53,7 +44,6 @@ export function ownCommand(): string {
   return process.env.npm_command === undefined ? 'quorate' : 'npx quorate';
 }
 
-/** Formats columns as wide as their widest cell. */
 export function table(rows: readonly (readonly (string | number)[])[]): string {
   const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => String(row[column]).length)));
   const lines = rows.map((row) =>
@@ -103,7 +93,7 @@ export class LiveLines {
   }
 }
 
-/** Handles errors of the output, which would otherwise end the process. {@link print} reports those of stdout; those of stderr cannot be reported. */
+/** Output errors would end the process. {@link print} reports those of stdout; those of stderr are lost. */
 export function tolerateOutputErrors(): void {
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
 }

@@ -1,7 +1,7 @@
 import { AIM_FIELDS, type QuorumAim } from '../admin/quorums-view.ts';
 import { rejectUnknown } from './call-options.ts';
 
-/** The query of `GET /v1/cluster/quorums`. Errors: ClientError `bad-parameter` for an unknown part; the server checks the values. */
+/** The query of `GET /v1/cluster/quorums`. Errors: `bad-parameter` for an unknown field. The server checks values. */
 export function aimQuery(aim: QuorumAim): Readonly<Record<string, string | undefined>> {
   const parts = Object.entries(AIM_FIELDS);
   const fields = parts.map(([, { field }]) => field);

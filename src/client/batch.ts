@@ -1,4 +1,3 @@
-/** Encodes the items of a batch, and parses the response into a result for each. */
 import { unpack } from 'msgpackr';
 import type { CrdtType } from '../core/kinds/version.ts';
 import { packDocument } from '../encoding/message-pack.ts';
@@ -34,7 +33,7 @@ export type BatchItem =
         'contentType' | 'meta' | 'ifMatch' | 'ifAbsent'
       >);
 
-/** The change of a counter, set or map, in the server's form: `{ increment: 5 }`. */
+/** The change of a CRDT, in the server's form: `{ increment: 5 }`. */
 interface CrdtOperation {
   readonly type: CrdtType;
   readonly operation: object;
@@ -45,7 +44,10 @@ type VersionOptions = Pick<
   'context' | 'ifMatch' | 'ifAbsent' | 'idempotencyKey' | 'contentType' | 'meta' | 'ttl' | 'expires'
 >;
 
-/** The result of an item: that of `get`, the acknowledgement of a write, or the error that a single call would have thrown. */
+/**
+ * The result of an item: that of `get`, the acknowledgement of a write, or the error that a single call would have
+ * thrown.
+ */
 export type BatchResult = ReadResult | WrittenResult | FailedResult;
 
 export interface WrittenResult extends WriteResult {
@@ -57,7 +59,6 @@ export interface FailedResult {
   readonly error: ClientError;
 }
 
-/** An item as it is sent. */
 export interface SentItem extends Partial<CrdtOperation>, Pick<VersionOptions, 'idempotencyKey'> {
   readonly op: BatchItem['op'];
   readonly key: string;
@@ -93,7 +94,7 @@ export function checkItems(items: readonly BatchItem[]): void {
   }
 }
 
-/** Returns a promise only if the bytes of a value have yet to be read. Errors: {@link ClientError} `bad-key`, `bad-bucket`, `bad-body`. */
+/** Returns a promise only if the value has yet to be read. Errors: `bad-key`, `bad-bucket`, `bad-body`. */
 export function sentItem(bucket: string, item: BatchItem): SentItem | Promise<SentItem> {
   const { op, key } = item;
   checkBucketAndKey(bucket, key);
@@ -130,7 +131,6 @@ export function putItem(key: string, { body: value, contentType }: EncodedBytes,
 
 export const batchBody = (items: readonly SentItem[]): Uint8Array => packDocument({ items });
 
-/** Errors: {@link ClientError} `bad-answer`. */
 export function batchResults(
   response: NodeResponse,
   bucket: string,
@@ -172,7 +172,6 @@ function resultOf(fields: Fields, facts: WriteResult['facts'], response: NodeRes
   return { kind: 'failed', error };
 }
 
-/** Formats a date like the headers of a single response. */
 const httpDateOf = (date: unknown): string | undefined =>
   typeof date === 'string' ? new Date(date).toUTCString() : undefined;
 

@@ -8,7 +8,6 @@ import { NODE_FAILED } from './transport.ts';
 
 type Success = ReadResult | WrittenResult;
 
-/** A call that can be sent in a batch, or alone. */
 export interface BatchedCall {
   readonly bucket: string;
   readonly item: SentItem;
@@ -23,23 +22,19 @@ export type SendBatch = (
   options: BatchOptions,
 ) => Promise<readonly (Success | FailedResult)[]>;
 
-/** The maximum number of items in a batch. */
 const CALLS_MAX = 1000;
-/** The maximum size of the values in one batch. */
 const BYTES_MAX = 4 * 1024 * 1024;
-/** The maximum number of attempts for calls of which none could be served. The first retry asks another node, and a pause precedes the others. */
+/** For calls of which none could be served. The first retry goes to another node; later ones follow a pause. */
 const ATTEMPTS_MAX = 4;
 const PAUSE_MS = 400;
 
 interface Waiting {
   readonly call: BatchedCall;
-  /** Bucket and key. */
   readonly keyId: string;
   readonly resolve: (result: Success) => void;
   readonly reject: (error: unknown) => void;
 }
 
-/** Calls for one bucket that are sent together. */
 interface Group {
   /** Groups wait only for those with a smaller number. */
   readonly number: number;
@@ -56,11 +51,11 @@ interface Group {
 }
 
 /**
- * Batches the calls of one event-loop tick, with one batch for each node that coordinates some of them. Calls for one key run in the order in which
- * they were made, even in different batches.
+ * Batches the calls of one event-loop tick, with one batch for each node that coordinates some of them. Calls for one
+ * key run in the order in which they were made, even in different batches.
  *
- * Each call ends as it would have ended alone. Those that a node could not serve are retried together, and only invalid ones are sent alone:
- * otherwise an overloaded cluster would get a thousand requests for one that it has refused.
+ * Each call ends as it would have ended alone. Those that a node could not serve are retried together, and only invalid
+ * ones are sent alone: otherwise an overloaded cluster would get a thousand requests for one that it has rejected.
  */
 export class CallBatcher {
   private open: Group[] = [];
@@ -170,7 +165,6 @@ export class CallBatcher {
     });
   }
 
-  /** The whole batch failed. */
   private async batchFailed(
     calls: readonly Waiting[],
     group: Group,
@@ -178,7 +172,7 @@ export class CallBatcher {
     error: unknown,
   ): Promise<void> {
     const { status, outcome, detail } = error instanceof ClientError ? error.problem : NO_PROBLEM;
-    // Nothing was applied. The items after the invalid one were not checked: each time, twice as many of them are sent alone.
+    // Nothing was applied. Items after the invalid one are unchecked: each time, twice as many are sent alone.
     const invalid = status === 400 ? /^items\.(\d+)/.exec(detail)?.[1] : undefined;
     const [from, to] =
       invalid === undefined
@@ -205,7 +199,6 @@ interface Retry {
 
 const NO_PROBLEM = { status: undefined, outcome: undefined, detail: '' };
 
-/** Sends calls alone, those with the same key one after another. Never rejects. */
 async function sendAlone(calls: readonly Waiting[]): Promise<void> {
   const latest = new Map<string, Promise<void>>();
   for (const { call, resolve, reject } of calls) {
@@ -216,7 +209,6 @@ async function sendAlone(calls: readonly Waiting[]): Promise<void> {
   await Promise.all(latest.values());
 }
 
-/** Returns the options of the group that apply to these calls. */
 function optionsOf(calls: readonly Waiting[], { options }: Group): BatchOptions {
   const { r, pr, w, pw, ...others } = options;
   const reads = calls.filter(({ call }) => call.item.op === 'get').length;

@@ -1,4 +1,3 @@
-/** The options of the client's calls, and their validation. */
 import { nearestWord } from '../core/nearest-word.ts';
 import type { CountLevel, QuorumLevel } from '../core/quorum/quorum-spec.ts';
 import { ClientError } from './client-error.ts';
@@ -8,16 +7,18 @@ export interface ClientOptions {
   /** The timeout of calls without `timeoutMs`, including all attempts. Default 65 s: longer than any server takes. */
   readonly deadlineMs?: number | undefined;
   /**
-   * Ring-aware routing: learns which nodes own which keys, and sends each request to an owner directly, which saves a hop. For a process that sends
-   * many requests, and reaches all members at their addresses in `/v1/cluster`; not through a proxy, nor for a single request. With `local_quorum`,
-   * it asks owners in the zone of the first URL. Default false.
+   * Ring-aware routing: learns which nodes own which keys, and sends each request to an owner directly, which saves a
+   * hop. For a process that sends many requests, and reaches all members at their addresses in `/v1/cluster`; not
+   * through a proxy, nor for a single request. With `local_quorum`, it asks owners in the zone of the first URL.
+   * Default false.
    *
-   * `checked`: first checks which members are reachable there, and belong to the cluster. All others are reached through the given nodes.
+   * `checked`: first checks which members are reachable there, and belong to the cluster. All others are reached
+   * through the given nodes.
    */
   readonly ringAware?: boolean | 'checked' | undefined;
   /**
-   * Batches the gets, puts, deletes, and changes of sets and maps that are made in one event-loop tick: for a process with many concurrent calls.
-   * Calls for one key then run in the order in which they were made. Default false.
+   * Batches the gets, puts, deletes, and changes of sets and maps that are made in one event-loop tick: for a process
+   * with many concurrent calls. Calls for one key then run in the order in which they were made. Default false.
    */
   readonly batch?: boolean | undefined;
   /** Authenticates this program in a closed cluster. `quorate token add` prints it. */
@@ -40,7 +41,10 @@ export interface ApplyOptions extends SignalOption {
 export interface CallOptions extends SignalOption {
   /** The server's timeout, 1..60 000. Default: the server's own. */
   readonly timeoutMs?: number | undefined;
-  /** False: only owners count (strict quorum). Default true: other nodes act as fallbacks for unreachable owners (sloppy quorum). */
+  /**
+   * False: only owners count (strict quorum). Default true: other nodes act as fallbacks for unreachable owners (sloppy
+   * quorum).
+   */
   readonly sloppy?: boolean | undefined;
 }
 
@@ -57,8 +61,8 @@ export interface DeleteOptions extends CallOptions {
   /** The `context` of an earlier result: the write replaces exactly the values that it covers. */
   readonly context?: string | undefined;
   /**
-   * The `etag` of an earlier result, for compare-and-set: the write fails with `precondition-failed` if that value has been replaced. Only in
-   * linearizable buckets (`conflict: refuse`).
+   * The `etag` of an earlier result, for compare-and-set: the write fails with `precondition-failed` if that value has
+   * been replaced. Only in linearizable buckets (`conflict: refuse`).
    */
   readonly ifMatch?: string | undefined;
   /** An idempotency key for this write, at most 64 bytes: a retry with the same key is not applied twice. */
@@ -66,21 +70,23 @@ export interface DeleteOptions extends CallOptions {
 }
 
 export interface PutOptions extends DeleteOptions {
-  /** Fails with `precondition-failed` if there is a value. Only in linearizable buckets (`conflict: refuse`); see `create`. */
+  /**
+   * Fails with `precondition-failed` if there is a value. Only in linearizable buckets (`conflict: refuse`); see
+   * `create`.
+   */
   readonly ifAbsent?: boolean | undefined;
   /** Default `application/json` for `{ json }`, otherwise `application/octet-stream`. */
   readonly contentType?: string | undefined;
   readonly meta?: Readonly<Record<string, string>> | undefined;
   /** Time to live: `30s`, `15m`, `12h`, `30d`. Default: the bucket's. */
   readonly ttl?: string | undefined;
-  /** Instead of `ttl`: the `expires` of an earlier result, or `never`. Ignored in a result that is passed as options. */
+  /**
+   * Instead of `ttl`: the `expires` of an earlier result, or `never`. Ignored in a result that is passed as options.
+   */
   readonly expires?: string | undefined;
 }
 
-/**
- * The expiry time of a write. A whole result has that of an old value, and programs that pass one as options rely on the bucket's `ttl` for the new
- * value.
- */
+/** Ignores the expiry of a result that is passed as options: such programs rely on the bucket's `ttl`. */
 export function expiryIn(options: Pick<PutOptions, 'expires'>): string | undefined {
   return 'lastModified' in options ? undefined : options.expires;
 }
@@ -109,7 +115,10 @@ export interface KeysOptions extends Pick<CallOptions, 'timeoutMs' | 'signal'> {
   readonly end?: string | undefined;
   /** How many owners of each partition must respond. Default: one, which may lack keys if it was recently down. */
   readonly r?: CountLevel | undefined;
-  /** Continue although keys of some partitions may be missing, because too few of their owners respond. Default: an error, `incomplete`. */
+  /**
+   * Continue although keys of some partitions may be missing, because too few of their owners respond. Default: an
+   * error, `incomplete`.
+   */
   readonly partial?: boolean | undefined;
 }
 
@@ -125,7 +134,6 @@ export interface ListOptions extends Omit<KeysOptions, 'partial'> {
   readonly partition?: number | undefined;
 }
 
-/** The options of listings that read several partitions in parallel. */
 export type ScanOptions = Omit<ListOptions, 'limit' | 'cursor' | 'partition' | 'signal'>;
 
 /** The options of `changes`. */
@@ -137,7 +145,7 @@ export interface ChangesOptions extends SignalOption {
   readonly values?: boolean | undefined;
 }
 
-/** The names of all options, by what they are for. Reads and writes share one list, since programs hand the same options to both. */
+/** Reads and writes share one list, since programs pass the same options to both. */
 const OPTIONS = {
   client: Object.keys({
     deadlineMs: true,

@@ -1,4 +1,3 @@
-/** Follows the change feed of a bucket, with failover between nodes. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { backoffMs } from './backoff.ts';
 import { ClientError } from './client-error.ts';
@@ -12,7 +11,6 @@ import { siblingsOf } from './results.ts';
 
 export interface Feed {
   readonly bucket: string;
-  /** Path and query, encoded. */
   readonly target: string;
   readonly since: string;
   readonly signal: AbortSignal | undefined;
@@ -20,21 +18,22 @@ export interface Feed {
 
 /** A node sends a heartbeat every 10 s. One that does not respond is abandoned quickly: any other can continue. */
 const TIMEOUTS = { silenceMs: 3000, hangMsMax: 3000, waitMsMax: 30_000 };
-/** A feed stays with a node for this long, even if a preferred one is ready again. That one may serve requests, but refuse feeds. */
+/** A feed stays this long even if a preferred node is ready again, since that one may still reject feeds. */
 const STAY_MS = 60_000;
 const BACKOFF = { firstMs: 50, maxMs: 10_000, jitter: [0.5, 1] } as const;
 /** After a connection that has lasted this long, the backoff starts over. */
 const STEADY_MS = 10_000;
 /** How often each node is asked before the first event. */
 const ROUNDS = 2;
-/** The request itself is invalid, or its token: all other nodes would refuse it too. */
+/** The request itself is invalid, or its token: all other nodes would reject it too. */
 const FINAL: ReadonlySet<number | undefined> = new Set([400, 401, 403]);
-/** The cursor is too long for a proxy, or for a node of an earlier release. Another node may accept it. */
+/** The cursor is too long for a proxy or an older node. Another node may accept it. */
 const TOO_LONG = 413;
 
 /**
- * Continues from the last cursor when a connection breaks, or a preferred node is ready again, until the reader leaves or `signal` is aborted.
- * Errors: {@link ClientError}, if no node accepts the first request, or if it is refused for good later.
+ * Continues from the last cursor when a connection breaks, or a preferred node is ready again, until the reader leaves
+ * or `signal` is aborted.
+ * Errors: {@link ClientError}, if no node accepts the first request, or if it is rejected for good later.
  */
 export async function* changeFeed(
   feed: Feed,
@@ -52,7 +51,6 @@ export async function* changeFeed(
   let isInterrupted = false;
   let failures = 0;
   let rejection: ClientError | undefined;
-  /** How often the cursor was too long since the last event. */
   let tooLong = 0;
   try {
     while (!ended.aborted) {
@@ -83,12 +81,11 @@ export async function* changeFeed(
         nodes.failed(url);
         if (performance.now() - beganMs > STEADY_MS) failures = 0;
         failures++;
-        // An unreachable node says less than the response of another one.
+        // Any response is a more informative error than `unreachable`.
         if (rejection === undefined || error.code !== 'unreachable') rejection = error;
         if (!hasBegun && failures >= ROUNDS * rotation.count) throw rejection;
         if (hasBegun && !isInterrupted) yield { kind: 'interrupted', error };
         isInterrupted = true;
-        // Rejects when the feed ends.
         await delay(backoffMs(BACKOFF, failures), undefined, { signal: ended }).catch(() => {});
       }
     }
@@ -97,7 +94,7 @@ export async function* changeFeed(
   }
 }
 
-/** Round-robin in the present order: a node that serves other requests may still refuse this one. */
+/** Round-robin in the current order: a node that serves other requests may still reject this one. */
 class RoundRobin {
   private readonly tried = new Set<string>();
 
@@ -118,7 +115,6 @@ class RoundRobin {
     return url;
   }
 
-  /** The preferred node, which should serve the feed as long as it can. */
   get first(): string | undefined {
     return this.urls[0];
   }
@@ -179,7 +175,6 @@ export type FeedEvent =
   /** The connection broke, and changes are delayed until the next event. The feed reconnects by itself. */
   | { readonly kind: 'interrupted'; readonly error: ClientError };
 
-/** One connection's events. */
 export class FeedReader {
   /** The keys received so far, of each part whose snapshot is being sent. */
   private readonly snapshotKeys = new Map<number, Set<string>>();

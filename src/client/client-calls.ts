@@ -12,7 +12,6 @@ import type { Transport, TransportRequest } from './transport.ts';
 /** How much longer than the server's timeout the client waits for the response that reports it. */
 const GRACE_MS = 1000;
 
-/** The target of a request about a key. */
 export interface KeyTarget {
   readonly path: string;
   readonly bucket: string;
@@ -28,7 +27,6 @@ export class ClientCalls {
     private readonly deadlineMs: number,
   ) {}
 
-  /** For requests whose response has no document. */
   async change(
     method: TransportRequest['method'],
     path: string,
@@ -145,7 +143,7 @@ function headerValue(name: string, text: unknown): string {
   return headerBytes(text);
 }
 
-/** Not URLSearchParams: it encodes a space as `+`, which nodes before 0.5.0 read as a plus. */
+/** Legacy: nodes before 0.5.0 read URLSearchParams' `+` as a plus. It can be used once they are unsupported. */
 export function queryString(query: Query): string {
   const parameters = definedEntries(query).map(([name, value]) => `${name}=${encodeURIComponent(value)}`);
   return parameters.length === 0 ? '' : `?${parameters.join('&')}`;
@@ -155,7 +153,6 @@ export function queryString(query: Query): string {
 const SENDS_MAX = 3;
 const PAUSE_MS = 50;
 
-/** Identifies a write, so that the nodes recognise a retry. */
 export interface WriteId {
   readonly idempotencyKey: string;
   /** When it was first sent, by `performance.now()`. Undefined while no node can have applied it. */

@@ -3,10 +3,11 @@ import type { WriteOutcome } from '../errors.ts';
 /** The problem document of a response, or the client's own error in the same shape. */
 export interface ProblemFields {
   /**
-   * One of the server's error codes (`quorum-not-met`, ...), newer servers may know further ones; or what the client itself finds: `unreachable`
-   * (nothing was sent), `no-answer` (the connection broke or the call timed out), `aborted` (by the call's `signal`), `bad-answer` (not Quorate's),
-   * `incomplete` (of a listing), `missing` and `siblings` (of a result that is read as one value), and the server's `bad-...` for arguments that were
-   * not sent at all, and for a value that is not the JSON it is read as.
+   * One of the server's error codes (`quorum-not-met`, ...), newer servers may know further ones; or what the client
+   * itself finds: `unreachable` (nothing was sent), `no-answer` (the connection broke or the call timed out), `aborted`
+   * (by the call's `signal`), `bad-answer` (not Quorate's), `incomplete` (of a listing), `missing` and `siblings` (of a
+   * result that is read as one value), and the server's `bad-...` for arguments that were not sent at all, and for a
+   * value that is not the JSON it is read as.
    */
   readonly code: string;
   readonly title: string;

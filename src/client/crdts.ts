@@ -1,5 +1,3 @@
-/** CRDTs: counters, sets and maps. Each call is one operation, and the cluster merges concurrent ones. */
-
 import type { PutOptions, ReadOptions } from './call-options.ts';
 import { ClientError } from './client-error.ts';
 import { fieldsOf } from './response.ts';
@@ -14,8 +12,8 @@ export interface MergedReadOptions extends Omit<ReadOptions, 'dot'> {}
 export interface MergedKey {
   get(options?: MergedReadOptions): Promise<ReadResult>;
   /**
-   * Retried while its outcome is unknown, and applied once. `context`: what removals are to cover; default: everything present. Only with
-   * `returnsValue` the result has the value, as the coordinator of the operation has it.
+   * Retried while its outcome is unknown, and applied once. `context`: what removals are to cover; default: everything
+   * present. Only with `returnsValue` the result has the value, as the coordinator of the operation has it.
    */
   operate(
     operation: object,
@@ -26,7 +24,6 @@ export interface MergedKey {
 
 let hasWarned = false;
 
-/** A program's handle on such a key. It sends nothing before a method is called. */
 export abstract class CrdtHandle {
   private isUsed = false;
 
@@ -43,8 +40,9 @@ export abstract class CrdtHandle {
   }
 
   /**
-   * `await` reads this property, and that is all that happens in `await client.set('greeting', 'hello')`, which looks like a write to users of other
-   * stores. So they are warned, once. What an async function returns is awaited too, but then it is used.
+   * `await` reads this property, and that is all that happens in `await client.set('greeting', 'hello')`, which looks
+   * like a write to users of other stores. So they are warned, once. What an async function returns is awaited too, but
+   * then it is used.
    */
   // biome-ignore lint/suspicious/noThenProperty: it is read, and never called
   get then(): undefined {
@@ -82,7 +80,10 @@ export class TextSet extends CrdtHandle {
     if (add.length > 0) await this.observed.change(add, () => this.key.operate({ add }, options));
   }
 
-  /** Removes elements. If the latest `get` of this object has returned them all, those that others have added again since stay. */
+  /**
+   * Removes elements. If the latest `get` of this object has returned them all, those that others have added again
+   * since stay.
+   */
   async remove(members: string | Iterable<string>, options: OperationOptions = {}): Promise<void> {
     const remove = listOf(members);
     const context = this.observed.contextFor(remove);
@@ -130,13 +131,16 @@ type MembersOf<Held> = Held extends readonly (infer Member extends string)[]
 export class FieldMap<Fields extends object = Record<string, unknown>> extends CrdtHandle {
   private readonly observed = new Observed();
 
-  /** Changes fields: `{ name: 'Ada', visits: { increment: 1 }, tags: { add: ['x'], remove: ['y'] } }`. Removes as {@link TextSet.remove}. */
+  /**
+   * Changes fields: `{ name: 'Ada', visits: { increment: 1 }, tags: { add: ['x'], remove: ['y'] } }`. Removes as
+   * {@link TextSet.remove}.
+   */
   async update(
     fields: { readonly [Name in keyof Fields]?: FieldUpdateOf<Fields[Name]> },
     options: OperationOptions = {},
   ): Promise<void> {
     const updates = Object.entries(fields);
-    // A Map has no entries here either, and is refused.
+    // A Map has no entries here either, and is rejected.
     if (updates.length === 0) return void encodeValue({ json: fields });
     const members = (part: 'add' | 'remove') =>
       updates.flatMap(([field, update]) => memberNames(field, fieldsOf(update)[part]));
@@ -146,7 +150,10 @@ export class FieldMap<Fields extends object = Record<string, unknown>> extends C
     await this.observed.change(changed, () => this.key.operate({ update: fields }, { ...options, context }));
   }
 
-  /** Removes fields. If the latest `get` of this object has returned them all, what others have written to them since stays. */
+  /**
+   * Removes fields. If the latest `get` of this object has returned them all, what others have written to them since
+   * stays.
+   */
   async remove(
     fields: (keyof Fields & string) | Iterable<keyof Fields & string>,
     options: OperationOptions = {},
@@ -169,8 +176,8 @@ export class FieldMap<Fields extends object = Record<string, unknown>> extends C
 }
 
 /**
- * The names that the latest read has returned and this object has not changed since. The context of that read covers nothing else: with it, a removal
- * of what was added later would have no effect.
+ * The names that the latest read has returned and this object has not changed since. The context of that read covers
+ * nothing else: with it, a removal of what was added later would have no effect.
  */
 class Observed {
   private context = '';
@@ -195,7 +202,6 @@ class Observed {
   }
 }
 
-/** Names a field, or a member of the set in it. */
 const nameOf = (...path: readonly unknown[]): string => JSON.stringify(path);
 
 const memberNames = (field: string, members: unknown): readonly string[] =>

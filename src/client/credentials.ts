@@ -12,8 +12,8 @@ export function credentialsOf({ token, ca }: Pick<ClientOptions, 'token' | 'ca'>
 }
 
 /**
- * Trusts each of the certificates, not only a root: a company's file often has the node's own and that of the authority that has issued it. A node
- * that presents one of them is the right one, whatever its hostname.
+ * Trusts each of the certificates, not only a root: a company's file often has the node's own and that of the authority
+ * that has issued it. A node that presents one of them is the right one, whatever its hostname.
  */
 function trusting(ca: string | Uint8Array): Omit<Credentials, 'headers'> {
   try {

@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 
-/** Calls `listener` when the signal is aborted, or immediately if it is already. Returns a function that removes the listener. */
+/** Calls `listener` on abort, immediately if that has happened. Returns a function that removes it. */
 export function whenAborted(signal: AbortSignal | undefined, listener: () => void): () => void {
   if (signal === undefined) return () => {};
   if (signal.aborted) listener();
@@ -51,7 +51,6 @@ export class Deadline {
     for (const listener of this.listeners) listener();
   };
 
-  /** `listener` is called once, when the time is up, unless {@link removeListener} is called before. */
   onExpiry(listener: () => void): void {
     this.listeners.add(listener);
   }

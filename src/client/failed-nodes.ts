@@ -1,10 +1,9 @@
-/** Circuit breaker: nodes that have failed are asked last until they are ready again. */
+/** Circuit breaker: nodes that have failed are tried last until they are ready again. */
 import type { Clock } from '../ports.ts';
 import { systemClock } from '../system/system-clock.ts';
 import { backoffMs } from './backoff.ts';
 import { type Credentials, connectionsTo, getInBackground } from './http-request.ts';
 
-/** Checks whether a node accepts requests. Never rejects. */
 export type ReadyCheck = (url: string) => Promise<boolean>;
 
 /** The delay from a failure to the first check, and between two checks. */
@@ -20,8 +19,9 @@ interface Failure {
 }
 
 /**
- * Checks in the background, and only while there are requests. So no request waits for a node that is still down, or is overtaken by a later one.
- * Clients that have lost a node together return to it one after another, since their delays have jitter.
+ * Checks in the background, and only while there are requests. So no request waits for a node that is still down, or is
+ * overtaken by a later one. Clients that have lost a node together return to it one after another, since their delays
+ * have jitter.
  */
 export class FailedNodes {
   private readonly failures = new Map<string, Failure>();
@@ -31,7 +31,6 @@ export class FailedNodes {
     private readonly clock: Pick<Clock, 'monotonicMs'> = systemClock,
   ) {}
 
-  /** Notes that the node could not serve what others may. */
   add(url: string): void {
     const before = this.failures.get(url);
     if (before !== undefined && before.backMs === undefined) return;
@@ -41,7 +40,6 @@ export class FailedNodes {
     this.failures.set(url, { relapses, checkMs: nowMs + checkDelayMs(relapses), backMs: undefined });
   }
 
-  /** Notes that the node has served a request. */
   remove(url: string): void {
     const failure = this.failures.get(url);
     if (failure !== undefined) failure.backMs ??= this.clock.monotonicMs();
@@ -52,7 +50,6 @@ export class FailedNodes {
     return failure !== undefined && failure.backMs === undefined;
   }
 
-  /** Moves failed nodes to the end. */
   last(urls: readonly string[]): readonly string[] {
     const failed = this.failures.size === 0 ? [] : urls.filter((url) => this.has(url));
     if (failed.length === 0 || failed.length === urls.length) return urls;
@@ -73,7 +70,6 @@ export class FailedNodes {
 
 const checkDelayMs = (relapses: number): number => backoffMs({ ...BACKOFF, jitter: [0.5, 1] }, relapses);
 
-/** Timeout of a readiness check. */
 const TIMEOUT_MS = 5000;
 
 /** Checks `/readyz`. Only a server error means no: a proxy may reserve this path. */

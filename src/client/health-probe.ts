@@ -3,20 +3,20 @@ import { type Connections, getInBackground, type NodeListener } from './http-req
 
 /** A distant node that has sent something this recently is considered alive. */
 const RECENT_MS = 50;
-/** Up to here a round trip is short compared with a write, which waits for a disk: probing first makes it 5 % slower. */
+/** Up to this round trip, probing before a write (which waits for a disk) makes it only 5 % slower. */
 const NEAR_MS = 10;
 /** Added to the timeout of a probe: the round trips in which a distant node accepts a connection and responds on it. */
 const ROUND_TRIPS = 3;
 /** A probe stays open for this long: whenever the response comes, the node is back. */
 const TIMEOUT_MS = 10_000;
-/** The interval between probes while a node is unresponsive. */
 const PROBE_EVERY_MS = 1000;
 
 /**
  * Health probe: distinguishes a hanging node from a slow one.
  *
- * While a process is paused, its system continues to accept connections and data. Silence alone proves nothing either, since a request may take as
- * long as its client allows. But a live node responds to `GET /healthz` immediately, even during an overload.
+ * While a process is paused, its system continues to accept connections and data. Silence alone proves nothing either,
+ * since a request may take as long as its client allows. But a live node responds to `GET /healthz` immediately, even
+ * during an overload.
  */
 export class HealthProbe implements NodeListener {
   private heardMs = Number.NEGATIVE_INFINITY;
@@ -26,7 +26,6 @@ export class HealthProbe implements NodeListener {
   private inFlight: Promise<void> | undefined;
   private probedMs = Number.NEGATIVE_INFINITY;
 
-  /** `connections`: see {@link ./http-request.ts}. */
   constructor(
     private readonly connections: Connections,
     private readonly onHang: () => void,
@@ -66,8 +65,8 @@ export class HealthProbe implements NodeListener {
   }
 
   /**
-   * Calls `missed` repeatedly while the node is silent for this time, and does not respond to probes either. Returns a function that ends this.
-   * `busyMs`: additional time in which it is not expected to send anything.
+   * Calls `missed` repeatedly while the node is silent for this time, and does not respond to probes either. Returns a
+   * function that ends this. `busyMs`: additional time in which it is not expected to send anything.
    */
   watch(withinMs: number, busyMs: () => number, onSilence: (silentMs: number) => void): () => void {
     const beganMs = performance.now();

@@ -1,4 +1,3 @@
-/** One node, as seen by one client. */
 import { messageOf } from '../errors.ts';
 import { ClientError, type ProblemFields } from './client-error.ts';
 import type { Deadline } from './deadline.ts';
@@ -8,22 +7,19 @@ import type { NodeResponse } from './response.ts';
 
 export interface NodeRequest {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE';
-  /** Path and query, encoded. */
   readonly target: string;
   /** The timeout that is sent to the node, if any. */
   readonly timeoutMs?: number | undefined;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: Uint8Array | undefined;
-  /** Whether the request has no effect. */
   readonly isRead: boolean;
   /** Whether applying it twice has the same effect as once: it has none, or the nodes recognise a retry. */
   readonly isIdempotent: boolean;
 }
 
-/** Whether the caller can ask other nodes after this one. */
 export interface Failover {
   readonly hasNext: boolean;
-  /** Called while the node hangs with a repeatable request: the next one may be asked, and this one may still respond. */
+  /** Called while the node hangs with an idempotent request, which may then be hedged to the next node. */
   readonly onHang: () => void;
 }
 
@@ -52,10 +48,11 @@ export class HttpNode {
   }
 
   /**
-   * Returns the response, whatever its status. Never rejects: the error is `unreachable` if the node cannot have the request, otherwise `no-answer`,
-   * and `aborted` if the program has aborted the call.
+   * Returns the response, whatever its status. Never rejects: the error is `unreachable` if the node cannot have the
+   * request, otherwise `no-answer`, and `aborted` if the program has aborted the call.
    *
-   * While there are other nodes, this one gets a write only after it has responded to a probe: afterwards no other node may get the write.
+   * While there are other nodes, this one gets a write only after it has responded to a probe: afterwards no other node
+   * may get the write.
    */
   async send(request: NodeRequest, deadline: Deadline, failover: Failover): Promise<NodeResponse | ClientError> {
     const hasPermit = await this.permits.acquire(deadline, failover.hasNext);
@@ -115,7 +112,6 @@ export class HttpNode {
   }
 }
 
-/** The program has aborted the call through its `signal`. `isSent`: a node may have the request. */
 export function abortedError({ abortReason: cause }: Deadline, isRead: boolean, isSent: boolean): ClientError {
   const detail = cause instanceof Error && cause.name !== 'AbortError' ? messageOf(cause) : 'by the signal of the call';
   return new ClientError({ code: 'aborted', title: 'Aborted', detail, ...outcomeOf(isRead, isSent) }, { cause });
@@ -124,7 +120,7 @@ export function abortedError({ abortReason: cause }: Deadline, isRead: boolean, 
 const outcomeOf = (isRead: boolean, isSent: boolean): Pick<ProblemFields, 'outcome'> =>
   isRead ? {} : { outcome: isSent ? 'unknown' : 'not_applied' };
 
-/** Adds the node's timeout, which is shorter than the rest of the call's time, so that its response can report the outcome of a write. */
+/** Adds a timeout shorter than the call's remaining time, so that the node can report a write's outcome. */
 function targetOf({ target, timeoutMs }: NodeRequest, { leftMs }: Deadline): string {
   if (timeoutMs === undefined) return target;
   const returnTripMs = Math.min(RETURN_TRIP_MS, leftMs / 2);
@@ -132,7 +128,6 @@ function targetOf({ target, timeoutMs }: NodeRequest, { leftMs }: Deadline): str
   return `${target}${target.includes('?') ? '&' : '?'}timeout=${ms}ms`;
 }
 
-/** The maximum number of concurrent requests of one client to a node. */
 const REQUESTS_MAX = 64;
 
 interface Waiting {
@@ -144,13 +139,10 @@ interface Waiting {
 export class RequestSemaphore {
   private free = REQUESTS_MAX;
   private readonly waiting = new Set<Waiting>();
-  /** Continues where it was. A new iterator for each release would first skip everything that has left the set. */
+  /** A persistent iterator: a new one for each release would first skip all deleted entries. */
   private inOrder = this.waiting.values();
 
-  /**
-   * Resolves with true when the request may be sent; the caller must then {@link release} its slot. False if the call's time is up before that, or if
-   * the node hangs and the caller can ask another one.
-   */
+  /** True: the caller must {@link release} the permit. False: timeout, or the node hangs and failover is possible. */
   acquire(deadline: Deadline, canFailOver: boolean): Promise<boolean> | boolean {
     if (deadline.isExpired) return false;
     if (this.free > 0) {

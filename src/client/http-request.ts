@@ -7,7 +7,6 @@ import { messageOf } from '../errors.ts';
 
 export interface HttpMessage {
   readonly method: string;
-  /** Path and query, encoded. */
   readonly target: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: Uint8Array | undefined;
@@ -20,12 +19,10 @@ export interface HttpResponse {
   readonly body: Uint8Array;
 }
 
-/** Idle timeout of connections. It is shorter than the server's: a request must not meet a server that closes the connection in that moment. */
+/** Shorter than the server's idle timeout, so that no request races with the server closing the connection. */
 const IDLE_MS = 4000;
 
-/** The client's credentials, and the certificates that it trusts. */
 export interface Credentials {
-  /** Headers of every request. */
   readonly headers: Readonly<Record<string, string>>;
   /** Default: Node's own authorities. Cached, since creating one takes as long as a request. */
   readonly secureContext?: SecureContext;
@@ -38,18 +35,15 @@ const NO_CREDENTIALS: Credentials = { headers: {} };
 /** The connection pool of a node, and the headers of all requests to it. */
 export type Connections = RequestOptions & Pick<Credentials, 'headers'>;
 
-/** Connections are kept alive for later requests. */
 export function connectionsTo(url: string, { headers, ...trust }: Credentials = NO_CREDENTIALS): Connections {
   const options = { keepAlive: true, timeout: IDLE_MS };
   const agent = url.startsWith('https:') ? new SecureAgent({ ...options, ...trust }) : new Agent(options);
   return { ...urlToHttpOptions(new URL(url)), agent, headers };
 }
 
-/** Receives signs of life from a node while it serves a request. */
 export interface NodeListener {
-  /** The node has sent something. */
   heard(): void;
-  /** A new connection was made, which took one round trip: the operating system accepts connections even for a paused process. */
+  /** Connecting takes one round trip: the kernel accepts connections even for a paused process. */
   connected(tookMs: number): void;
 }
 
@@ -87,13 +81,12 @@ export class HttpRequest {
     this.request.destroy(reason);
   }
 
-  /** Lets the process end before the response has come. */
   unref(): void {
     this.request.once('socket', (socket) => socket.unref());
   }
 }
 
-/** `socket`: that of the request. `begin` is called once it is connected: until then the node has nothing of the request. */
+/** Calls `begin` once `socket` is connected. Until then the node has nothing of the request. */
 function whenConnected(request: ClientRequest, socket: Socket, { connected }: NodeListener, begin: () => void): void {
   if (request.reusedSocket) return begin();
   const beganMs = performance.now();
@@ -103,7 +96,6 @@ function whenConnected(request: ClientRequest, socket: Socket, { connected }: No
   });
 }
 
-/** Reads the response with its body. Rejects if the connection breaks before the end. */
 export function readResponse(incoming: IncomingMessage, listener: NodeListener): Promise<HttpResponse> {
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];

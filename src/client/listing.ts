@@ -1,5 +1,3 @@
-/** Listings of keys, as the client returns them. */
-
 import type { ListOptions } from './call-options.ts';
 import { ClientError } from './client-error.ts';
 import { badResponse, fieldsOf, jsonOf, type NodeResponse } from './response.ts';
@@ -34,7 +32,6 @@ export interface ListedLines {
 
 export const NEWLINE = 0x0a;
 
-/** Errors: {@link ClientError} `bad-answer`. */
 export function listedLines(response: NodeResponse): ListedLines {
   const { body } = response;
   // The last line has the end of the listing.
@@ -47,7 +44,6 @@ export function listedLines(response: NodeResponse): ListedLines {
   return { lines, count, ...(typeof cursor === 'string' ? { cursor } : {}), complete };
 }
 
-/** Errors: {@link ClientError} `bad-answer`. */
 export function listPage(response: NodeResponse, bucket: string): ListPage {
   const { keys, items = [], cursor, complete } = fieldsOf(jsonOf(response));
   if (!Array.isArray(items) || typeof complete !== 'boolean') throw badResponse(response, 'no page of a listing');
@@ -67,7 +63,7 @@ function entryOf(item: unknown, response: NodeResponse, bucket: string): ListedE
   return { key, context, siblings: siblingsOf(siblings, response, `${bucket}/${key}`) };
 }
 
-/** All pages, one after another. Errors: {@link ClientError} `incomplete` for one with missing keys, unless `partial` allows them. */
+/** Errors: {@link ClientError} `incomplete` for a page with missing keys, unless `partial` allows them. */
 export async function* allPages(
   list: (options: ListOptions) => Promise<ListPage>,
   { partial = false, ...options }: ListOptions & { readonly partial?: boolean | undefined },
@@ -81,7 +77,6 @@ export async function* allPages(
   } while (cursor !== undefined);
 }
 
-/** Errors: {@link ClientError} `incomplete`. */
 export function checkComplete({ complete }: Pick<ListPage, 'complete'>): void {
   if (complete) return;
   const detail = 'too few owners of some partitions responded, and keys of these may be missing';

@@ -5,7 +5,6 @@ import type { ClusterChange } from './quorate-client.ts';
 type Members = ClusterView['members'];
 type State = Members[number]['state'];
 
-/** The states of nodes that each change applies to. */
 const SUBJECTS: Readonly<Record<Exclude<ClusterChange['kind'], 'replace' | 'replication'>, readonly State[]>> = {
   join: ['waiting', 'leaving'],
   leave: ['active', 'joining'],
@@ -13,10 +12,7 @@ const SUBJECTS: Readonly<Record<Exclude<ClusterChange['kind'], 'replace' | 'repl
   zone: ['active', 'joining'],
 };
 
-/**
- * Expands a change of a machine, or of an entry with several processes, into one for each of its nodes. An unknown name stays as it is, so that the
- * cluster refuses it.
- */
+/** Expands a change of a machine or an entry into one per node. An unknown name is left for the cluster to reject. */
 export function changesNamed(change: ClusterChange, members: Members): readonly ClusterChange[] {
   if (change.kind === 'replication') return [change];
   if (change.kind === 'replace') return replacements(change, members);
@@ -25,7 +21,7 @@ export function changesNamed(change: ClusterChange, members: Members): readonly 
   return nodes.length === 0 ? [change] : nodes.map(({ id }) => ({ ...change, id }));
 }
 
-/** Pairs each lost node with a replacement. If there are too few, they take over more; if there are more, the rest joins. */
+/** Pairs each lost node with a replacement. Too few replacements take over several each; surplus ones join. */
 function replacements(
   change: Extract<ClusterChange, { readonly kind: 'replace' }>,
   members: Members,

@@ -3,33 +3,29 @@ import type { Clock } from '../ports.ts';
 import { ClientError } from './client-error.ts';
 import { FailedNodes, type ReadyCheck } from './failed-nodes.ts';
 
-/** Orders the nodes of a cluster for each request (load balancing and failover), and learns from their responses. */
 export interface NodeOrder {
-  /** The nodes to ask, one after another until one serves the request; never empty. Without `use` the request does not concern data. */
+  /** The nodes to try in order; never empty. Without `use` the request does not concern data. */
   urlsFor(use?: KeyUse): readonly string[];
   /** Call it if the node has handled a request, whatever the result. */
   served(url: string, facts?: NodeFacts): void;
-  /** Call it if the node was unreachable, did not respond, refused what others may accept, or is about to stop. */
+  /** Call it if the node was unreachable, did not respond, rejected what others may accept, or is about to stop. */
   failed(url: string): void;
 }
 
-/** What a response says about the node that has sent it. */
 export interface NodeFacts {
   readonly node?: string | undefined;
   /** The epoch of its cluster state. */
   readonly epoch?: number | undefined;
 }
 
-/** How a request uses a key, or a bucket. */
 export interface KeyUse {
   readonly bucket: string;
-  /** Undefined if the request names none. */
   readonly key?: string | undefined;
   /** The only partition that a listing reads. */
   readonly partition?: number | undefined;
   /** A write without a context: its first live owner coordinates it, whichever node is asked. */
   readonly isBlindWrite: boolean;
-  /** Whether a write with a context is part of an update: other clients that have read the same may write concurrently. */
+  /** Part of a read-modify-write, which other clients may perform concurrently. */
   readonly isUpdate?: boolean | undefined;
   /** The request itself asks for `local_quorum`. */
   readonly isLocal?: boolean | undefined;
@@ -40,7 +36,6 @@ export class FixedOrder implements NodeOrder {
   private readonly urls: readonly string[];
   private readonly failures: FailedNodes;
 
-  /** Errors: as {@link nodeUrls}. */
   constructor(urls: readonly string[], isReady: ReadyCheck, clock?: Clock) {
     this.urls = nodeUrls(urls);
     this.failures = new FailedNodes(isReady, clock);
@@ -61,17 +56,13 @@ export class FixedOrder implements NodeOrder {
 
 export type Scheme = 'http' | 'https';
 
-/**
- * Normalizes each URL to `http://host:port`. `scheme`: the default. Errors: {@link ClientError} `bad-parameter` for anything else, and for an empty
- * list.
- */
+/** Normalizes each URL to `http://host:port`. Errors: `bad-parameter` for anything else, or an empty list. */
 export function nodeUrls(urls: readonly string[], scheme: Scheme = 'http'): readonly string[] {
   if (!Array.isArray(urls)) throw badUrl(`expected a list of URLs, not ${typeof urls}`);
   if (urls.length === 0) throw badUrl('no URL was given');
   return urls.map((url) => nodeUrl(url, scheme));
 }
 
-/** The URL of a member for clients. */
 export function memberUrl(
   { host, http }: { readonly host: string; readonly http: number },
   scheme: Scheme = 'http',

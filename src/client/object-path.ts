@@ -3,17 +3,17 @@ import type { CrdtType } from '../core/kinds/version.ts';
 import { ClientError } from './client-error.ts';
 
 /**
- * The request target of a key: `/v1/kv/BUCKET/KEY`, every byte that is not safe percent-encoded, slashes of the key as they are.
+ * The request target of a key: `/v1/kv/BUCKET/KEY`, every byte that is not safe percent-encoded, slashes of the key as
+ * they are.
  *
- * Segments that a URL parser would rewrite (`.` and `..`) are refused here, as by the server, since the request would reach another key. Errors:
- * {@link ClientError} `bad-bucket`, `bad-key`.
+ * Segments that a URL parser would rewrite (`.` and `..`) are rejected here, as by the server, since the request would
+ * reach another key. Errors: {@link ClientError} `bad-bucket`, `bad-key`.
  */
 export function objectPath(bucket: string, key: string): string {
   checkBucketAndKey(bucket, key);
   return `/v1/kv/${bucket}/${encoded(key)}`;
 }
 
-/** `/v1/types/TYPE/BUCKET/KEY`, as {@link objectPath}. */
 export function typePath(type: CrdtType, bucket: string, key: string): string {
   checkBucketAndKey(bucket, key);
   return `/v1/types/${type}/${bucket}/${encoded(key)}`;
@@ -21,7 +21,6 @@ export function typePath(type: CrdtType, bucket: string, key: string): string {
 
 const encoded = (key: string): string => encodeURIComponent(key).replaceAll('%2F', '/');
 
-/** Validates a key that is not sent in a path. Errors: as of {@link objectPath}. */
 export function checkBucketAndKey(bucket: string, key: string): void {
   checkBucket(bucket);
   if (typeof key !== 'string') throw rejection('bad-key', `a key is a string, not ${typeof key}`);
@@ -30,19 +29,16 @@ export function checkBucketAndKey(bucket: string, key: string): void {
   if (/(?:^|\/)\.\.?(?:\/|$)/.test(key)) throw rejection('bad-key', 'a key has no segment "." or ".."');
 }
 
-/** `/v1/kv/BUCKET`. Errors: {@link ClientError} `bad-bucket`. */
 export function bucketPath(bucket: string): string {
   checkBucket(bucket);
   return `/v1/kv/${bucket}`;
 }
 
-/** `/v1/batch/BUCKET`. Errors: {@link ClientError} `bad-bucket`. */
 export function batchPath(bucket: string): string {
   checkBucket(bucket);
   return `/v1/batch/${bucket}`;
 }
 
-/** `/v1/changes/BUCKET`. Errors: {@link ClientError} `bad-bucket`. */
 export function changesPath(bucket: string): string {
   checkBucket(bucket);
   return `/v1/changes/${bucket}`;
@@ -54,7 +50,7 @@ function checkBucket(bucket: string): void {
   }
 }
 
-/** The inverse of {@link objectPath}, for the `Location` of a generated key; undefined if it is not a path in `bucket`. */
+/** The inverse of {@link objectPath}. Undefined if it is not a path in `bucket`. */
 export function keyOfPath(bucket: string, path: string): string | undefined {
   const prefix = `/v1/kv/${bucket}/`;
   if (!path.startsWith(prefix)) return undefined;

@@ -10,21 +10,20 @@ export interface OpenStream {
 }
 
 export interface StreamOptions {
-  /** Sent as JSON, with POST. */
   readonly document?: object;
   /** How long the node may be silent before it is probed. */
   readonly silenceMs?: number;
   /** How long it may hang after that. */
   readonly hangMsMax?: number;
-  /** How long the reader waits for the head and for each part of the body, even if the node is alive. Default: for ever. */
+  /** The timeout for the head and for each chunk of the body, even if the node is alive. Default: none. */
   readonly waitMsMax?: number;
 }
 
 const notBusy = (): number => 0;
 
 /**
- * Opens a response whose body is read as it arrives, from this node alone. Errors: {@link ClientError}, also for a problem document; the reason of
- * `signal`. If the connection breaks later, or the node hangs, the body throws.
+ * Opens a response whose body is read as it arrives, from this node alone. Errors: {@link ClientError}, also for a
+ * problem document; the reason of `signal`. If the connection breaks later, or the node hangs, the body throws.
  */
 export async function openStream(
   url: string,

@@ -94,11 +94,11 @@ type Plain<Change> = { readonly [Name in keyof Change]: Change[Name] extends Nod
 export type AskedRights = { readonly [Name in keyof TokenRights]?: TokenRights[Name] | undefined };
 
 /**
- * A client of a cluster, through any of its nodes: each request goes to the first URL that can serve it, or with `ringAware` to an owner of its key.
- * A node that has failed gets requests again some seconds after it is ready.
+ * A client of a cluster, through any of its nodes: each request goes to the first URL that can serve it, or with
+ * `ringAware` to an owner of its key. A node that has failed gets requests again some seconds after it is ready.
  *
- * Every method throws {@link ClientError}. A write that may have been applied is never retried automatically, unless the nodes would recognise the
- * retry: its error then has the outcome `unknown`, and the program decides.
+ * Every method throws {@link ClientError}. A write that may have been applied is never retried automatically, unless
+ * the nodes would recognise the retry: its error then has the outcome `unknown`, and the program decides.
  */
 export class QuorateClient {
   private readonly transport: Transport;
@@ -166,8 +166,8 @@ export class QuorateClient {
   }
 
   /**
-   * Writes a value if the key has none; returns undefined if it has one. Of several concurrent calls, one succeeds. Only in linearizable buckets
-   * (`conflict: refuse`).
+   * Writes a value if the key has none; returns undefined if it has one. Of several concurrent calls, one succeeds.
+   * Only in linearizable buckets (`conflict: refuse`).
    */
   async create(
     bucket: string,
@@ -194,8 +194,9 @@ export class QuorateClient {
   }
 
   /**
-   * Read-modify-write: reads a key, and writes what `next` returns for its values: none, one, or siblings to be merged. `undefined` deletes. After a
-   * concurrent write, `next` is called again with all present values, including its own result: it must be idempotent.
+   * Read-modify-write: reads a key, and writes what `next` returns for its values: none, one, or siblings to be merged.
+   * `undefined` deletes. After a concurrent write, `next` is called again with all present values, including its own
+   * result: it must be idempotent.
    *
    * Returns what is stored in the end. Errors: `conflict` if there was a concurrent write in each round.
    */
@@ -229,8 +230,8 @@ export class QuorateClient {
   }
 
   /**
-   * A handle on the set (CRDT) under this key. It does not write a value: that is {@link put}. Errors: `bad-bucket`, `bad-key`; `bad-parameter` for a
-   * third argument.
+   * A handle on the set (CRDT) under this key. It does not write a value: that is {@link put}. Errors: `bad-bucket`,
+   * `bad-key`; `bad-parameter` for a third argument.
    */
   set(bucket: string, key: string, ...more: readonly never[]): TextSet {
     return new TextSet(this.merged('set', bucket, key), handleName('set', bucket, key, more));
@@ -246,8 +247,8 @@ export class QuorateClient {
   }
 
   /**
-   * The key behind {@link counter}, {@link set} and {@link map}: distinguishes 0 from a missing value, and accepts any operation, such as a
-   * {@link Sibling.operation}.
+   * The key behind {@link counter}, {@link set} and {@link map}: distinguishes 0 from a missing value, and accepts any
+   * operation, such as a {@link Sibling.operation}.
    */
   merged(type: CrdtType, bucket: string, key: string): MergedKey {
     const target = { path: typePath(type, bucket, key), bucket, key };
@@ -277,7 +278,7 @@ export class QuorateClient {
     };
   }
 
-  /** Retries a write that has an idempotency key or a precondition while its outcome is unknown: the nodes recognise it, and apply it once. */
+  /** Retries a write with an idempotency key or a precondition while its outcome is unknown. It is applied once. */
   private withRetries<Result>(options: PutOptions, send: (options: SentOptions) => Promise<Result>): Promise<Result> {
     if (!isConditional(options) && (options.idempotencyKey ?? undefined) === undefined) return send(options);
     return writeOnce((name) => send({ ...options, ...name }), options.idempotencyKey);
@@ -298,8 +299,9 @@ export class QuorateClient {
   }
 
   /**
-   * Sends up to 1000 operations in one request, and returns their results in the same order. Those of one key run in order; a batch is not a
-   * transaction. Rejects if the whole request fails: with the outcome `unknown`, some operations may have been applied.
+   * Sends up to 1000 operations in one request, and returns their results in the same order. Those of one key run in
+   * order; a batch is not a transaction. Rejects if the whole request fails: with the outcome `unknown`, some
+   * operations may have been applied.
    */
   async batch(
     bucket: string,
@@ -312,8 +314,8 @@ export class QuorateClient {
   }
 
   /**
-   * The node that coordinates writes of this key: a batch for one node costs the cluster least. Undefined without `ringAware`, and while the ring is
-   * not known.
+   * The node that coordinates writes of this key: a batch for one node costs the cluster least. Undefined without
+   * `ringAware`, and while the ring is not known.
    */
   nodeOf(bucket: string, key: string): string | undefined {
     return this.router?.nodeOf(bucket, key);
@@ -386,7 +388,10 @@ export class QuorateClient {
     );
   }
 
-  /** Newline-delimited JSON for each key, in order, as the server writes it and `quorate load` reads it. As fast as {@link scan}. */
+  /**
+   * Newline-delimited JSON for each key, in order, as the server writes it and `quorate load` reads it. As fast as
+   * {@link scan}.
+   */
   lines(bucket: string, options: ScanOptions = {}): AsyncGenerator<ListedLines, void> {
     checkOptions(options, 'scan');
     return linesInOrder(
@@ -406,7 +411,10 @@ export class QuorateClient {
     for await (const { keys } of allPages((page) => this.list(bucket, page), options)) yield* keys;
   }
 
-  /** Iterates over all keys like {@link keys}, with their values: `for await (const { key, siblings } of client.entries('users'))`. */
+  /**
+   * Iterates over all keys like {@link keys}, with their values: `for await (const { key, siblings } of
+   * client.entries('users'))`.
+   */
   async *entries(bucket: string, options: KeysOptions = {}): AsyncGenerator<ListedEntry, void> {
     checkOptions(options, 'keys');
     const pages = allPages((page) => this.list(bucket, page), { ...options, values: true });
@@ -414,8 +422,9 @@ export class QuorateClient {
   }
 
   /**
-   * The change feed of a bucket, without end: `for await (const event of client.changes('carts', { since: 'beginning' }))`. The last state of each
-   * key is delivered at least once, and in order. Fails over to another node if one dies; ends when the loop does, or without an error by `signal`.
+   * The change feed of a bucket, without end: `for await (const event of client.changes('carts', { since: 'beginning'
+   * }))`. The last state of each key is delivered at least once, and in order. Fails over to another node if one dies;
+   * ends when the loop does, or without an error by `signal`.
    */
   changes(bucket: string, options: ChangesOptions = {}): AsyncGenerator<FeedEvent, void> {
     checkOptions(options, 'changes');
@@ -447,8 +456,8 @@ export class QuorateClient {
   }
 
   /**
-   * The reads and writes that the responding node has served in the last hour, and the slowest of them. Give the client one URL: each node has its
-   * own.
+   * The reads and writes that the responding node has served in the last hour, and the slowest of them. Give the client
+   * one URL: each node has its own.
    */
   async requests(options: SignalOption = {}): Promise<RequestsView> {
     const response = await this.calls.read('/v1/cluster/requests', options);
@@ -466,13 +475,19 @@ export class QuorateClient {
     return documentOf<KeyPlacement>(response, 'partition', 'owners', 'preferenceList');
   }
 
-  /** Predicts latency and staleness for each r and w in this cluster. With an aim it also names the cheapest setting that meets it. */
+  /**
+   * Predicts latency and staleness for each r and w in this cluster. With an aim it also names the cheapest setting
+   * that meets it.
+   */
   async quorums(aim: QuorumAim = {}, options: SignalOption = {}): Promise<QuorumsView> {
     const response = await this.calls.read('/v1/cluster/quorums', options, aimQuery(aim));
     return documentOf<QuorumsView>(response, 'node', 'rows', 'waitsFor');
   }
 
-  /** The partitions that the responding node must resync before it serves them again. Give the client one URL: each node has its own. */
+  /**
+   * The partitions that the responding node must resync before it serves them again. Give the client one URL: each node
+   * has its own.
+   */
   async catchUp(options: SignalOption = {}): Promise<CatchUpView> {
     const response = await this.calls.read('/v1/cluster/catch-up', options);
     return documentOf<CatchUpView>(response, 'node', 'partitions', 'excepted');
@@ -485,8 +500,8 @@ export class QuorateClient {
   }
 
   /**
-   * Drains that node before it is stopped: it hands over what others need, and returns what is left. It still serves requests, but reports to load
-   * balancers that it is not ready. Call it until nothing is left.
+   * Drains that node before it is stopped: it hands over what others need, and returns what is left. It still serves
+   * requests, but reports to load balancers that it is not ready. Call it until nothing is left.
    */
   async drain(options: SignalOption = {}): Promise<DrainView> {
     const response = await this.calls.request('POST', '/v1/cluster/drain', options);
@@ -517,8 +532,8 @@ export class QuorateClient {
   }
 
   /**
-   * Applies a plan. `epoch`: the plan's. Errors: `conflict` if the cluster has changed since, or if the plan warns of a `quorum-loss` that is not
-   * accepted.
+   * Applies a plan. `epoch`: the plan's. Errors: `conflict` if the cluster has changed since, or if the plan warns of a
+   * `quorum-loss` that is not accepted.
    */
   async apply(epoch: number, options: ApplyOptions = {}): Promise<void> {
     const { signal, ...accepted } = options;
@@ -531,8 +546,8 @@ export class QuorateClient {
   }
 
   /**
-   * Creates a token with these rights: `addToken('web', { read: ['products'], write: ['carts/eu/'] })`. It cannot be read again. Errors: `conflict`
-   * if the name exists.
+   * Creates a token with these rights: `addToken('web', { read: ['products'], write: ['carts/eu/']
+   * })`. It cannot be read again. Errors: `conflict` if the name exists.
    */
   async addToken(name: string, rights: AskedRights, options: SignalOption = {}): Promise<NewToken> {
     const response = await this.calls.request('POST', '/v1/tokens', options, { name, ...definedFields(rights) });
@@ -545,8 +560,8 @@ export class QuorateClient {
   }
 
   /**
-   * Secures the cluster for good: only nodes with the secret and clients with a token can use it. Errors: `conflict` if a member does not use the
-   * secret yet.
+   * Secures the cluster for good: only nodes with the secret and clients with a token can use it. Errors: `conflict` if
+   * a member does not use the secret yet.
    */
   async closeCluster(options: SignalOption = {}): Promise<void> {
     await this.calls.change('POST', '/v1/cluster/close', options);
@@ -560,7 +575,7 @@ export class QuorateClient {
 
 const targetOf = (bucket: string, key: string): KeyTarget => ({ path: objectPath(bucket, key), bucket, key });
 
-/** The call in messages. Errors: {@link ClientError} `bad-parameter` for more arguments than it accepts, such as a value. */
+/** The call as shown in messages. Errors: {@link ClientError} `bad-parameter` for surplus arguments. */
 function handleName(type: CrdtType, bucket: string, key: string, more: readonly unknown[]): string {
   const name = `client.${type}(${[bucket, key].map((text) => JSON.stringify(text)).join(', ')})`;
   if (more.every((one) => one === undefined)) return name;

@@ -1,15 +1,11 @@
-/** Parses responses. One without the documented shape is `bad-answer`: it is not from Quorate. */
 import { bufferOf } from '../core/bytes.ts';
 import type { WriteOutcome } from '../errors.ts';
 import { ClientError, type ProblemFields } from './client-error.ts';
 import { definedFields } from './defined-fields.ts';
 import type { HttpResponse } from './http-request.ts';
 
-/** A response with its whole body. */
 export interface NodeResponse extends HttpResponse {
-  /** The URL of the responding node. */
   readonly url: string;
-  /** Whether this is the response to a write. */
   readonly isWrite: boolean;
 }
 
@@ -29,7 +25,6 @@ export function problemOf(response: NodeResponse): ClientError {
   return describedProblem(isProblem ? fieldsOf(jsonOf(response)) : {}, response);
 }
 
-/** Converts a problem document that is part of a response. */
 export function describedProblem(fields: Fields, response: NodeResponse): ClientError {
   const { status, headers } = response;
   const { code, title, detail, outcome, retryable, epoch, required, acked, failed, pending } = fields;
@@ -63,7 +58,7 @@ function failureOf(failure: unknown): { node: string; reason: string } {
   return { node: String(node), reason: String(reason) };
 }
 
-/** The error for a response that is not from Quorate. The server that sent it may have forwarded a write, so the outcome is unknown. */
+/** For a response that is not from Quorate. Its sender may have forwarded a write, so the outcome is unknown. */
 export function badResponse({ status, isWrite }: NodeResponse, what: string): ClientError {
   const outcome = isWrite ? ({ outcome: 'unknown' } as const) : {};
   return new ClientError({
@@ -75,12 +70,10 @@ export function badResponse({ status, isWrite }: NodeResponse, what: string): Cl
   });
 }
 
-/** The fields of an object; empty for anything else. */
 export function fieldsOf(value: unknown): Fields {
   return typeof value === 'object' && value !== null && !Array.isArray(value) ? { ...value } : {};
 }
 
-/** The body as JSON, undefined if it is invalid. */
 export function jsonOf({ body }: Pick<NodeResponse, 'body'>): unknown {
   try {
     return JSON.parse(bufferOf(body).toString('utf8'));

@@ -1,4 +1,3 @@
-/** The results of calls about keys, parsed from headers and bodies of responses. */
 import { CRDT_TYPES, type CrdtType } from '../core/kinds/version.ts';
 import { headerText } from '../encoding/header-text.ts';
 import { messageOf } from '../errors.ts';
@@ -15,9 +14,15 @@ export interface AnswerFacts {
 }
 
 export interface WriteResult {
-  /** The causal context of what this call has read or written. A write with it replaces exactly that. Empty in linearizable buckets. */
+  /**
+   * The causal context of what this call has read or written. A write with it replaces exactly that. Empty in
+   * linearizable buckets.
+   */
   readonly context: string;
-  /** The version of the value: a write with it as `ifMatch` replaces only that one (compare-and-set), in linearizable buckets. */
+  /**
+   * The version of the value: a write with it as `ifMatch` replaces only that one (compare-and-set), in linearizable
+   * buckets.
+   */
   readonly etag?: string;
   /** Fencing token, in linearizable buckets: a number that grows with each write to the key. */
   readonly fence?: number;
@@ -70,7 +75,10 @@ export interface SiblingsResult extends WriteResult {
   readonly siblings: readonly Sibling[];
 }
 
-/** The key has no value, as far as the quorum has seen. A write with this context replaces nothing that the quorum has not seen. */
+/**
+ * The key has no value, as far as the quorum has seen. A write with this context replaces nothing that the quorum has
+ * not seen.
+ */
 export interface MissingResult extends WriteResult {
   readonly kind: 'missing';
 }
@@ -79,7 +87,7 @@ export type ReadResult = ValueResult | SiblingsResult | MissingResult;
 
 const META_PREFIX = 'quorate-meta-';
 
-/** Parses what all responses to reads and writes have. Errors: {@link ClientError} `bad-answer` for a page of some other server. */
+/** Parses the headers common to reads and writes. Errors: `bad-answer` if they are from some other server. */
 export function writeResult(response: NodeResponse): WriteResult {
   const { headers } = response;
   const context = headers.get('causal-context');
@@ -98,10 +106,7 @@ export function factsOf({ headers }: NodeResponse): AnswerFacts {
   });
 }
 
-/**
- * Parses the response to a read, or to a write that requested the value. `path`: as of {@link withContent}. Errors: {@link ClientError}, the one in
- * the response.
- */
+/** Also for a write that requested the value. `path`: for errors. Throws the response's {@link ClientError}. */
 export function readResult(response: NodeResponse, path: string): ReadResult {
   if (response.status === 200) return valueResult(response, path);
   if (response.status === 300) return siblingsResult(response, path);
@@ -136,7 +141,6 @@ function siblingsResult(response: NodeResponse, path: string): SiblingsResult {
   return withoutContent(result, path);
 }
 
-/** Parses siblings in a document. `path`: as of {@link withContent}. */
 export function siblingsOf(siblings: unknown, response: NodeResponse, path: string): readonly Sibling[] {
   if (!Array.isArray(siblings)) throw badResponse(response, 'siblings without a list');
   return siblings.map((sibling) => siblingOf(sibling, response, path));
@@ -153,7 +157,6 @@ export function siblingOf(sibling: unknown, response: NodeResponse, path: string
   return withContent({ dot, ...contentOf(fields, response), lastModified: timestamp, ...end, ...merged }, path);
 }
 
-/** Parses a version in a JSON or MessagePack document. */
 export function contentOf(fields: Fields, response: NodeResponse): Pick<Sibling, 'value' | 'contentType' | 'meta'> {
   const { contentType, meta } = fields;
   return {
@@ -173,10 +176,10 @@ function bytesOf({ value, valueBase64 }: Fields, response: NodeResponse): Uint8A
 }
 
 const TEXT = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
-/** Drops the byte order mark, which some editors add and JSON.parse refuses. */
+/** Drops the byte order mark, which some editors add and JSON.parse rejects. */
 const JSON_TEXT = new TextDecoder('utf-8', { fatal: true });
 
-/** Adds `text()` and `json()`, which are not enumerable: copies and comparisons of a result use its data alone. `path`: for errors. */
+/** Adds `text()` and `json()` as non-enumerable, so that copies and comparisons ignore them. `path`: for errors. */
 export function withContent<Fields extends Pick<Content, 'value' | 'contentType'>>(
   fields: Fields,
   path: string,
@@ -197,10 +200,7 @@ export function withContent<Fields extends Pick<Content, 'value' | 'contentType'
   }) as Fields & Content;
 }
 
-/**
- * Makes `text()` and `json()` throw the reason why there is no single value. The types omit them: TypeScript programs must check `kind` first.
- * `path`: as of {@link withContent}.
- */
+/** Makes `text()` and `json()` throw why there is no single value. The types omit them, to force a `kind` check. */
 export function withoutContent<Result extends SiblingsResult | MissingResult>(result: Result, path: string): Result {
   const [title, detail] =
     result.kind === 'missing'

@@ -15,25 +15,25 @@ export interface RingRouterOptions {
   readonly clock?: Clock;
   readonly fetchRing?: (urls: readonly string[]) => Promise<RingMap>;
   readonly isReady?: ReadyCheck;
-  /** Default: it is fetched. */
   readonly ring?: RingMap;
 }
 
-/** The minimum interval between two fetches of the ring. */
 const FETCH_EVERY_MS = 1000;
 
 /**
  * Sends each request to a node that can serve it without forwarding it (Dynamo 6.4, client-driven coordination).
  *
- * 1. A write without a context goes to the key's owners in their order, since the first live one coordinates it; an update too, since concurrent ones
- *    through different owners leave siblings. All other requests for a key go to its owners by round-robin. Then come the given URLs, and all other
- *    members.
- * 2. All others, and everything while the ring is unknown, go to the given URLs, in their order. Requests for data continue with the members: the
- *    given nodes may have left the cluster. A request about a node itself goes to no other.
- * 3. With `local_quorum`, a response reflects the zone of the node that was asked. So the client stays in one zone, that of the first URL, as long as
- *    a node there serves its requests, and reads its own writes. A write whose first owner is elsewhere is forwarded, and waits for this zone.
+ * 1. A write without a context goes to the key's owners in their order, since the first live one coordinates it; an
+ *    update too, since concurrent ones through different owners leave siblings. All other requests for a key go to its
+ *    owners by round-robin. Then come the given URLs, and all other members.
+ * 2. All others, and everything while the ring is unknown, go to the given URLs, in their order. Requests for data
+ *    continue with the members: the given nodes may have left the cluster. A request about a node itself goes to no
+ *    other.
+ * 3. With `local_quorum`, a response reflects the zone of the node that was asked. So the client stays in one zone,
+ *    that of the first URL, as long as a node there serves its requests, and reads its own writes. A write whose first
+ *    owner is elsewhere is forwarded, and waits for this zone.
  * 4. The ring is fetched in the background: at the first request, and when a response has a higher epoch.
- * 5. A node that failed is asked last until it is ready again.
+ * 5. A node that failed is tried last until it is ready again.
  */
 export class RingRouter implements NodeOrder {
   private readonly given: readonly string[];
@@ -69,7 +69,6 @@ export class RingRouter implements NodeOrder {
     return this.failures.last([...new Set(urls)]);
   }
 
-  /** The node that coordinates a write of this key without a context. Undefined while the ring is not known. */
   nodeOf(bucket: string, key: string): string | undefined {
     const { ring } = this;
     if (ring === undefined) {
@@ -91,7 +90,7 @@ export class RingRouter implements NodeOrder {
     this.failures.add(url);
   }
 
-  /** Returns a predicate for the nodes that come first for every request: those in the client's zone, or all if zones do not matter. */
+  /** A predicate for the preferred nodes: those in the client's zone, or all if zones do not matter. */
   private nearness(ring: RingMap, isLocal = false): (url: string) => boolean {
     if (!ring.isLocal && !isLocal) return () => true;
     const zoneAt = (url: string): string | undefined => ring.zoneOf(this.nodes.get(url) ?? url) ?? ring.zoneOf(url);
@@ -131,13 +130,11 @@ export class RingRouter implements NodeOrder {
   }
 }
 
-/** Empty for requests without a key, such as a listing of a whole bucket. */
 function ownersFor(ring: RingMap, { bucket, key, partition }: KeyUse): readonly string[] {
   if (partition !== undefined) return ring.ownersAt(partition);
   return key === undefined ? [] : ring.ownersOf(bucket, key);
 }
 
-/** The owners of each key in one epoch. */
 export interface RingMap {
   readonly epoch: number;
   /** The URLs of all members except lost ones. */
@@ -146,19 +143,16 @@ export interface RingMap {
   readonly isLocal: boolean;
   /** `member`: its id or URL. */
   zoneOf(member: string): string | undefined;
-  /** URLs of the key's owners, in order of preference. */
   ownersOf(bucket: string, key: string): readonly string[];
-  /** URLs of the partition's owners, in order of preference. */
   ownersAt(partition: number): readonly string[];
 }
 
 const DEADLINE_MS = 5000;
-/** The timeout of the reachability check of a member. */
 const CHECK_MS = 1000;
 
 /**
- * Fetches the ring from the first of these nodes that responds. Its members get the same credentials. `isChecked`: the ring has only members that
- * respond at their address, and belong to this cluster. Errors: `ClientError`.
+ * Fetches the ring from the first of these nodes that responds. Its members get the same credentials. `isChecked`: the
+ * ring has only members that respond at their address, and belong to this cluster. Errors: `ClientError`.
  */
 export async function fetchRing(
   nodes: readonly string[],
@@ -197,10 +191,7 @@ export async function fetchRing(
   };
 }
 
-/**
- * Whether a node of this cluster responds here. From another machine, or from outside a container, a member's address may belong to no node, or to
- * one of another cluster.
- */
+/** From another machine, or outside a container, a member's address may lead nowhere or to another cluster. */
 async function isInCluster(url: string, cluster: ClusterView, credentials?: Credentials): Promise<boolean> {
   if (isLegacyNode(cluster)) return false;
   try {

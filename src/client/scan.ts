@@ -2,21 +2,19 @@ import { bufferOf } from '../core/bytes.ts';
 import type { ListOptions } from './call-options.ts';
 import { type ListedLines, NEWLINE } from './listing.ts';
 
-/** A page of a listing, in any form. */
 export interface ScannedPage {
   readonly cursor?: string;
   readonly complete: boolean;
 }
 
-/** Where a page begins, and how long it may be. */
 export type ScanPosition = Pick<ListOptions, 'partition' | 'cursor' | 'start' | 'limit' | 'signal'>;
 
-/** The maximum number of pages that are being fetched or wait for the reader: each has at most about 1 MiB of values. */
+/** The limit of pages in flight or waiting for the reader. Each has at most about 1 MiB of values. */
 export const PAGES_MAX = 8;
 
 /**
- * Yields all pages of a bucket, from several partitions in parallel: in no particular order, but the keys of each partition are ordered. A bucket
- * that fits into one page takes one request.
+ * Yields all pages of a bucket, from several partitions in parallel: in no particular order, but the keys of each
+ * partition are ordered. A bucket that fits into one page takes one request.
  *
  * `partitions`: their number; 0 if the nodes cannot list a single one.
  */
@@ -53,24 +51,22 @@ export async function* scan<Page extends ScannedPage>(
   }
 }
 
-/** Where the rest of each partition begins; a single place if no partition can be listed alone. */
+/** Where the rest of each partition begins; a single position if partitions cannot be listed separately. */
 export function positionsAfter(cursor: string, partitions: number): ScanPosition[] {
   return partitions === 0 ? [{ cursor }] : Array.from({ length: partitions }, (_, i) => ({ partition: i, cursor }));
 }
 
-/** The maximum number of lines that a node sends in one page. */
 const LINES_MAX = 1000;
 /** The memory limit for the lines of all partitions. Beyond that there are a few pages, and the next line. */
 const HELD_BYTES = 128 * 1024 * 1024;
-/** The size of the chunks that are yielded. */
 const CHUNK_BYTES = 256 * 1024;
 
 /**
- * K-way merge: yields the lines of a whole bucket in the order of the keys' UTF-8 bytes. Pages of several partitions are fetched in parallel. Each
- * partition is in order, so its next line is compared with those of the others.
+ * K-way merge: yields the lines of a whole bucket in the order of the keys' UTF-8 bytes. Pages of several partitions
+ * are fetched in parallel. Each partition is in order, so its next line is compared with those of the others.
  *
- * The more partitions there are, and the longer the lines, the smaller the pages. A page that exceeds the memory limit is dropped, and fetched again
- * when its first line is the next one.
+ * The more partitions there are, and the longer the lines, the smaller the pages. A page that exceeds the memory limit
+ * is dropped, and fetched again when its first line is the next one.
  *
  * `partitions`: as in {@link scan}.
  */
@@ -169,13 +165,11 @@ class Pages {
   }
 }
 
-/** The lines of one partition, or of all of them if none can be listed alone. */
 class PartitionLines {
   /** The key of the next line: see {@link keyAt}. Undefined: there is none. */
   key: string | undefined;
   private page: Buffer = NO_LINES;
   private at = 0;
-  /** Where the next page begins. */
   private position: ScanPosition | undefined;
   private ahead: Promise<ListedLines> | undefined;
 
@@ -186,7 +180,6 @@ class PartitionLines {
     this.position = position;
   }
 
-  /** False if the page must be fetched before the next line can be taken. */
   get hasLine(): boolean {
     return this.at < this.page.length;
   }
@@ -238,7 +231,7 @@ const HEAD = '{"key":';
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 
-/** The key of the line that begins at `start`, with one character for each byte of its UTF-8, so that strings compare like the bytes. */
+/** The key of the line at `start`, with one character per UTF-8 byte, so that strings compare like the bytes. */
 function keyAt(lines: Buffer, start: number): string {
   const from = start + HEAD.length + 1;
   let end = from;

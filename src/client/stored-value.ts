@@ -1,11 +1,12 @@
-/** Encodes the values that a program passes to `put` and `post`. */
-
 import { types } from 'node:util';
 import { isWellFormed } from '../core/bytes.ts';
 import { messageOf } from '../errors.ts';
 import { ClientError } from './client-error.ts';
 
-/** Text is stored as UTF-8, a number or boolean as its text, bytes as they are, and the content of `json` as a JSON document. */
+/**
+ * Text is stored as UTF-8, a number or boolean as its text, bytes as they are, and the content of `json` as a JSON
+ * document.
+ */
 export type StoredValue =
   | string
   | number
@@ -16,7 +17,6 @@ export type StoredValue =
   | Blob
   | { readonly json: unknown };
 
-/** The bytes to be stored, or the object from which they will be read. */
 export interface EncodedValue {
   readonly body: Uint8Array | DeferredBody;
   /** Missing if there is none, and if {@link bytesOf} determines it. */
@@ -29,7 +29,6 @@ export interface EncodedBytes extends EncodedValue {
 
 type DeferredBody = Blob | FormData | URLSearchParams;
 
-/** The content type that fetch uses for text. */
 const TEXT_TYPE = 'text/plain;charset=UTF-8';
 
 /** Errors: {@link ClientError} `bad-body` for anything but text or bytes, and for values that JSON cannot express. */
@@ -81,10 +80,7 @@ function jsonOf(document: unknown): Uint8Array {
 
 const PLAIN_LEVELS_MAX = 100;
 
-/**
- * Fast path: whether the value certainly contains nothing that JSON lacks. This check takes 5 % of the time of JSON.stringify, which takes twice as
- * long with a replacer function.
- */
+/** Fast path: takes 5 % of the time of JSON.stringify, which a replacer function would make twice as slow. */
 function isPlain(value: unknown, levels = PLAIN_LEVELS_MAX): boolean {
   if (typeof value === 'string' || typeof value === 'boolean' || value === null) return true;
   if (typeof value === 'number') return Number.isFinite(value);
@@ -103,14 +99,14 @@ function isPlain(value: unknown, levels = PLAIN_LEVELS_MAX): boolean {
   return true;
 }
 
-/** A replacer for JSON.stringify, which refuses cycles and BigInt itself, but writes `null` or `{}` for everything else that JSON lacks. */
+/** A replacer. JSON.stringify rejects cycles and BigInt, but writes `null` or `{}` for other non-JSON values. */
 function rejectLossy(this: unknown, field: string, value: unknown): unknown {
   const mayBeLeftOut = field !== '' && !Array.isArray(this);
   if (isLost(value, mayBeLeftOut)) throw new TypeError(`JSON cannot express ${nameOf(value)}`);
   return value;
 }
 
-/** `mayBeLeftOut`: whether it is the field of an object. An undefined field is undefined for readers of the document too. */
+/** `mayBeLeftOut`: true for an object's field, which stays undefined for readers if it is omitted. */
 function isLost(value: unknown, mayBeLeftOut: boolean): boolean {
   if (typeof value === 'number') return !Number.isFinite(value);
   if (typeof value !== 'object') return ['undefined', 'function', 'symbol'].includes(typeof value) && !mayBeLeftOut;
@@ -118,7 +114,6 @@ function isLost(value: unknown, mayBeLeftOut: boolean): boolean {
   return value !== null && !/^(Array|Object)$/.test(nameOf(value)) && Object.keys(value).length === 0;
 }
 
-/** The value's name in errors: `null`, `NaN`; for an object its kind: `Array`, `Map`. */
 function nameOf(value: unknown): string {
   return Object(value) === value ? Object.prototype.toString.call(value).slice('[object '.length, -1) : String(value);
 }

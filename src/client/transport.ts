@@ -1,4 +1,3 @@
-/** Sends one request to the first node that can serve it, within one timeout. */
 import { invariant } from '../core/invariant.ts';
 import { backoffMs } from './backoff.ts';
 import { ClientError } from './client-error.ts';
@@ -13,7 +12,6 @@ export interface TransportRequest extends Omit<NodeRequest, 'isRead' | 'isIdempo
   readonly deadlineMs: number;
   /** Aborts the call. */
   readonly signal?: AbortSignal | undefined;
-  /** Undefined if the request does not concern a key. */
   readonly use?: KeyUse | undefined;
   /** Whether the request has no effect. Default: true for GET alone. */
   readonly isRead?: boolean | undefined;
@@ -23,7 +21,7 @@ export interface TransportRequest extends Omit<NodeRequest, 'isRead' | 'isIdempo
   readonly firstSentMs?: number | undefined;
 }
 
-/** The age from which on a write has an `Idempotency-Age`. */
+/** A write of at least this age is sent with `Idempotency-Age`. */
 const NEW_MS = 10;
 
 /** Errors that concern only the node that was asked, and not the others. */
@@ -36,8 +34,8 @@ export const NODE_FAILED: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * The pause between two rounds over all nodes. Heartbeats come every 300 ms: by then the nodes know that one is back. The server still has its whole
- * timeout, since the client waits a second longer than that.
+ * The pause between two rounds over all nodes. Heartbeats come every 300 ms: by then the nodes know that one is back.
+ * The server still has its whole timeout, since the client waits a second longer than that.
  */
 const PAUSE_MS = 400;
 /** How long starting nodes may take until they listen, if none does. */
@@ -63,9 +61,9 @@ export class Transport {
   ) {}
 
   /**
-   * Returns the response, whatever its status. The next node is asked only if the request is repeatable or cannot have had an effect. If no node
-   * served it, all are asked once more after a pause, which overloaded nodes choose; and repeatedly while the cluster starts. Errors:
-   * {@link ClientError} `unreachable`, `no-answer` or `aborted`.
+   * Returns the response, whatever its status. The next node is asked only if the request is idempotent or cannot have
+   * had an effect. If no node served it, all are tried once more after a pause, which overloaded nodes choose; and
+   * repeatedly while the cluster starts. Errors: {@link ClientError} `unreachable`, `no-answer` or `aborted`.
    */
   async send({
     deadlineMs,
@@ -90,7 +88,7 @@ export class Transport {
           if (deadline.isAborted) throw abortedError(deadline, isRead, isUnknown(result));
           break;
         }
-        // A write that all have refused is new again. Owners that were restarted can decide about that sooner than about an old one.
+        // A write that all have rejected is new again. Restarted owners can decide about it sooner than an old one.
         if (firstSentMs === undefined && !isUnknown(result)) request = { ...base, firstSentMs: performance.now() };
         const next = await this.tryNodes(request, use, deadline);
         result = combined(result, next.result);
@@ -103,12 +101,11 @@ export class Transport {
     }
   }
 
-  /** Prefers other nodes next time, since the one that sent this response could not serve everything. */
   avoid({ url }: NodeResponse): void {
     this.order.failed(url);
   }
 
-  /** Asks one node after another until one gives a final response. If one hangs, the next is asked in parallel, provided that is safe. */
+  /** Tries the nodes in order until one gives a final response. If one hangs, hedges to the next where safe. */
   private async tryNodes(request: SentRequest, use: KeyUse | undefined, deadline: Deadline): Promise<Round> {
     const urls = this.urlsFor(use);
     const running = new Map<string, Promise<Attempt>>();
@@ -132,7 +129,7 @@ export class Transport {
       // A write that may have been applied is treated as applied.
       if (problem.outcome === 'unknown' && !request.isIdempotent) return { result, pauseMs: undefined };
       if (deadline.isExpired) urls.length = 0;
-      // An unreachable node says less than the response of another one, and that says less than the possibility that a node has applied the write.
+      // Keeps the most informative error: an unknown outcome, then any response, then `unreachable`.
       if (!isUnknown(rejection) && (rejection === undefined || problem.code !== 'unreachable')) rejection = result;
     }
     invariant(rejection !== undefined, 'there is a node to ask');
@@ -161,7 +158,6 @@ export class Transport {
     });
   }
 
-  /** Moves hanging nodes to the end, until they respond again. */
   private urlsFor(use: KeyUse | undefined): string[] {
     const urls = this.order.urlsFor(use);
     const hung = urls.filter((url) => this.node(url).probe.isHung);
@@ -181,19 +177,14 @@ interface SentRequest extends NodeRequest {
   readonly firstSentMs: number;
 }
 
-/**
- * Adds the age of a retry. A node that does not remember writes for that long cannot tell whether it was applied before, and must not apply it again.
- */
+/** Adds the age of a retry. A node that does not remember writes for that long must not apply it again. */
 function withAge(request: SentRequest): NodeRequest {
   const ageMs = Math.ceil(performance.now() - request.firstSentMs);
   if (request.isRead || !request.isIdempotent || ageMs < NEW_MS) return request;
   return { ...request, headers: { ...request.headers, 'idempotency-age': String(ageMs) } };
 }
 
-/**
- * The pause that an overloaded node requests (`Retry-After`), with jitter up to twice as long: clients that were refused together must not return
- * together. Undefined if a node does not request one.
- */
+/** `Retry-After` with jitter. Undefined if some overloaded node has not sent one. */
 function overloadPauseMs(pauseMs: number | undefined, retryAfterS: number | undefined): number | undefined {
   if (pauseMs === undefined || retryAfterS === undefined) return undefined;
   return Math.max(pauseMs, backoffMs({ firstMs: retryAfterS * 1000, jitter: [1, 2] }));
@@ -208,7 +199,7 @@ function isUnknown(result: NodeResponse | ClientError | undefined): boolean {
   return result !== undefined && problemIn(result)?.outcome === 'unknown';
 }
 
-/** Combines the responses of two nodes. If the earlier one may have applied a write, an error of the later one does not change that. */
+/** If the earlier node may have applied a write, an error of the later one does not change that. */
 function combined(
   earlier: NodeResponse | ClientError | undefined,
   later: NodeResponse | ClientError,
@@ -223,10 +214,7 @@ function isNodeFailure({ isRead }: NodeRequest, { problem }: ClientError): boole
   return status >= 500 && status !== 504 && (isRead || outcome === 'not_applied');
 }
 
-/**
- * Whether to wait for a starting cluster. Data will be available soon, but requests about the cluster itself should immediately report that it is not
- * ready.
- */
+/** Requests for data wait for a starting cluster. Those about the cluster itself report `not-ready` at once. */
 function isStarting(result: NodeResponse | ClientError, { target }: NodeRequest, silentUntilMs: number): boolean {
   if (target.startsWith('/v1/cluster')) return false;
   const problem = problemIn(result);

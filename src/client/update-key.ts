@@ -10,7 +10,6 @@ import { encodeValue, type StoredValue } from './stored-value.ts';
 /** Undefined deletes the key. */
 export type NextValue = StoredValue | undefined;
 
-/** The requests of an update, all for one key. */
 export interface UpdateCalls {
   read(): Promise<ReadResult>;
   /** Returns what the coordinator holds after a put; `missing` after a delete. */
@@ -18,12 +17,9 @@ export interface UpdateCalls {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The maximum number of calls of `next`. */
 const ROUNDS_MAX = 10;
-/** The maximum pause between two rounds. */
 const ROUND_PAUSE_MS_MAX = 5000;
 
-/** See `QuorateClient.update`. */
 export async function updateKey(
   next: (values: readonly Content[]) => NextValue | Promise<NextValue>,
   calls: UpdateCalls,
@@ -76,7 +72,7 @@ function valuesOf(read: ReadResult): readonly Content[] {
   return read.kind === 'value' ? [read] : [];
 }
 
-/** Exponential backoff with jitter, so that clients that disturb each other spread out: each round over twice the time. */
+/** Backs off, so that clients in conflict spread out. */
 async function pauseAfter(round: number, tookMs: number, signal: AbortSignal | undefined): Promise<void> {
   const pauseMs = backoffMs({ firstMs: tookMs, maxMs: ROUND_PAUSE_MS_MAX, jitter: [0, 1] }, round);
   // If the signal is aborted, the next call reports that.

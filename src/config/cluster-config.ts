@@ -1,4 +1,4 @@
-/** The schema of cluster.yaml, with the meaning and default of each setting. config-checks.ts checks settings against each other. */
+/** The schema of cluster.yaml. config-checks.ts checks settings against each other. */
 import { isIP } from 'node:net';
 import { z } from 'zod';
 import { httpUrl } from '../core/http-url.ts';
@@ -13,8 +13,8 @@ import { parseBytes, parseDurationMs } from './units.ts';
 /**
  * The parsed file: sizes in bytes, durations in milliseconds, absolute paths of folders, and defaults filled in.
  *
- * A new cluster is created from it, unless it has `join`. Afterwards the cluster's settings are those of the metadata group. Addresses, data, limits
- * and timeouts are the node's own, and are read at each start.
+ * A new cluster is created from it, unless it has `join`. Afterwards the cluster's settings are those of the metadata
+ * group. Addresses, data, limits and timeouts are the node's own, and are read at each start.
  */
 export interface ClusterConfig extends Readonly<Omit<z.infer<typeof CONFIG_SCHEMA>, 'nodes' | 'timeouts' | 'join'>> {
   readonly nodes: readonly NodeConfig[];
@@ -47,7 +47,6 @@ const MAPPING = { error: 'expected a mapping' };
 const NAME = 'expected a name of 1..64 letters, digits, ".", "_" or "-"';
 const MACHINE = 'expected a name of 1..253 letters, digits, ".", ":", "_" or "-"';
 const PORT = 'expected a port 1..65535';
-/** The default port for other nodes. */
 export const DEFAULT_RPC = 9081;
 const PROCESSES_MAX = 64;
 export const NODES_MAX = 256;
@@ -85,7 +84,7 @@ export const REPLICATION_SCHEMA = z.strictObject(
   {
     /** The replication factor: how many owners each partition has. */
     n: field('expected a whole number 1..16', (text) => integer(Number(text), 1, 16), 3),
-    /** The read quorum: how many replicas must answer a read, unless the bucket or the request overrides it. */
+    /** The read quorum: how many replicas must respond to a read, unless the bucket or the request overrides it. */
     r: field<QuorumLevel>(LEVEL, level, 'quorum'),
     /** The write quorum: how many replicas must acknowledge a write, unless the bucket or the request overrides it. */
     w: field<QuorumLevel>(LEVEL, level, 'quorum'),
@@ -101,7 +100,7 @@ const TLS_SCHEMA = z.union(
   [
     z.literal('off'),
     z.strictObject({
-      /** PEM files: the certificate with its intermediate certificates, and its private key. They are reloaded when they change. */
+      /** PEM files: the certificate chain and its private key. They are reloaded when they change. */
       cert: field('expected a PEM file', (text) => text),
       key: field('expected a PEM file', (text) => text),
     }),
@@ -111,18 +110,18 @@ const TLS_SCHEMA = z.union(
 
 export const CONFIG_SCHEMA = z.strictObject(
   {
-    /** The cluster's name. Nodes refuse connections from nodes of another cluster. */
+    /** The cluster's name. Nodes reject connections from nodes of another cluster. */
     cluster: field(NAME, name),
     /** The number of equal slices of the hash space. Fixed when the cluster is created. */
     partitions: field(`expected a power of two 1..${PARTITIONS_MAX}`, partitions, 256),
     replication: REPLICATION_SCHEMA.default(() => REPLICATION_SCHEMA.parse({})),
-    /** What an acknowledgement guarantees. `flush`: the write is on disk. `os`: it survives a crash of the process, but not a power failure. */
+    /** An acknowledged write is on disk (`flush`), or survives a process crash but not a power failure (`os`). */
     durability: field<Durability>('expected "flush" or "os"', durability, 'flush'),
     nodes: z
       .array(NODE_SCHEMA, { error: 'expected a list of nodes' })
       .min(1, { error: 'expected at least one node' })
       .max(NODES_MAX, { error: `expected at most ${NODES_MAX} nodes` }),
-    /** Seed nodes: addresses of members through which the node finds the cluster. A file with `join` never creates a cluster. */
+    /** Seed nodes, through which the node finds the cluster. A file with `join` never creates a cluster. */
     join: z
       .array(field('expected HOST:PORT, as other nodes reach a member', peerAddress), {
         error: 'expected a list of HOST:PORT',
@@ -149,12 +148,9 @@ export const CONFIG_SCHEMA = z.strictObject(
       .default([]),
     /** Whether programs, too, may reach the nodes only at these names and at IP addresses. */
     strictHosts: field('expected true or false', trueOrFalse, false),
-    /**
-     * The file with the cluster's secret, relative to the configuration file. With a secret, clients need HTTPS and a token, and nodes authenticate
-     * each other.
-     */
+    /** The secret's file, relative to this one. With it, clients need HTTPS and a token, and peers authenticate. */
     secret: field('expected the file with the secret of the cluster', (text) => text).optional(),
-    /** How connections of clients are encrypted if there is a secret. Default: with a certificate that the node issues for itself. */
+    /** TLS for clients if there is a secret. Default: a certificate that the node issues for itself. */
     tls: TLS_SCHEMA.optional(),
     /** Required to listen on anything but loopback without a secret. */
     insecure: field('expected true or false', trueOrFalse, false),
@@ -162,7 +158,7 @@ export const CONFIG_SCHEMA = z.strictObject(
   MAPPING,
 );
 
-/** Every path that the file may contain, without the index: `nodes[].http`, `limits.valueBytes`. The manual documents each. */
+/** Every path that the file may contain, without indexes: `nodes[].http`, `limits.valueBytes`. */
 export const SETTING_PATHS: readonly string[] = [
   'cluster',
   'partitions',
@@ -184,7 +180,7 @@ export const SETTING_PATHS: readonly string[] = [
 /** What environment variables can set: each of {@link SETTING_PATHS}, and the whole list of nodes. */
 export const PATHS_OF_VARIABLES: readonly string[] = ['nodes', ...SETTING_PATHS];
 
-/** A scalar setting, which the parser leaves as text. `read` converts it, or returns undefined if it is invalid. `fallback`: the default. */
+/** A scalar setting. `read` converts its text, or returns undefined if it is invalid. `fallback`: the default. */
 function field<T>(expected: string, read: (text: string) => T | undefined, defaultValue?: T): z.ZodType<T> {
   const input: z.ZodType = defaultValue === undefined ? z.unknown() : z.unknown().optional();
   return input.transform((value, context) => {
@@ -260,15 +256,15 @@ function host(text: string): string | undefined {
   return isIP(text) !== 0 || isHostName ? text : undefined;
 }
 
-/** Refuses wildcard addresses: a node can listen on one, but no other node can connect to it. */
+/** Rejects wildcard addresses: a node can listen on one, but no other node can connect to it. */
 function reachableHost(text: string): string | undefined {
   const found = host(text);
   return found === '0.0.0.0' || found === '::' ? undefined : found;
 }
 
 /**
- * Returns the origin as browsers send it: in lower case, without the scheme's default port. `*` is refused: without a secret, every web page opened
- * within the network could read and change all data.
+ * Returns the origin as browsers send it: in lower case, without the scheme's default port. `*` is rejected: without a
+ * secret, every web page opened within the network could read and change all data.
  */
 function webOrigin(text: string): string | undefined {
   if (!/^[a-z][a-z0-9+.-]*:\/\/[^/\\?#@*\s]+$/i.test(text) || !URL.canParse(text)) return undefined;
@@ -283,17 +279,14 @@ function peerAddress(text: string): PeerAddress | undefined {
   return reached === undefined || number === undefined ? undefined : { host: reached, port: number };
 }
 
-/** Whether the nodes use HTTPS for clients. */
 export function hasHttps({ secret, tls }: Pick<ClusterConfig, 'secret' | 'tls'>): boolean {
   return secret !== undefined && tls !== 'off';
 }
 
-/** The URL at which clients reach the machine of a node, whichever process serves them. */
 export function machineUrl(config: Pick<ClusterConfig, 'secret' | 'tls'>, { host, http, group }: NodeConfig): string {
   return clientUrl(config, { host, http: group?.http ?? http });
 }
 
-/** The URL at which clients reach a node. */
 export function clientUrl(
   config: Pick<ClusterConfig, 'secret' | 'tls'>,
   node: Pick<NodeConfig, 'host' | 'http'>,

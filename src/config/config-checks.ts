@@ -1,4 +1,4 @@
-/** Checks settings of cluster.yaml against each other, as far as they are well-formed, so that all problems are reported together. */
+/** Checks the well-formed settings of cluster.yaml against each other, so that all problems are reported together. */
 
 import { BlockList, isIP } from 'node:net';
 import { homedir } from 'node:os';
@@ -39,7 +39,6 @@ export function crossCheck(raw: unknown, folder: string): readonly Problem[] {
   ];
 }
 
-/** Whether there is a secret, or the operator has declared the network trusted. */
 function isProtected({ insecure, secret }: Fields): boolean {
   return secret !== undefined || valid(CONFIG_SCHEMA.shape.insecure, insecure) === true;
 }
@@ -76,7 +75,6 @@ function countProblems(nodes: readonly DraftNode[]): Problem[] {
   return [`nodes: expected at most ${NODES_MAX} nodes, not ${count}: each of the \`processes\` is one`];
 }
 
-/** The default data folder of a node. */
 export function defaultData(id: NodeId): string {
   return `data/${id}`;
 }
@@ -96,14 +94,13 @@ function replicationProblems(file: Fields, nodes: number): Problem[] {
   return problems;
 }
 
-/** The default replication factor of a new cluster. */
 export function defaultN(nodes: number): number {
   return nodes === 1 ? 1 : REPLICATION_SCHEMA.parse({}).n;
 }
 
 /**
- * Checks `n` only if it is present. A file without it may be that of a node which joins a cluster, or of a member which lists only some others.
- * Whether a cluster can be created is checked when that happens ({@link ownersProblem}).
+ * Checks `n` only if it is present. A file without it may be that of a node which joins a cluster, or of a member which
+ * lists only some others. Whether a cluster can be created is checked when that happens ({@link ownersProblem}).
  */
 function sizeProblems({ replication }: Fields, nodes: readonly DraftNode[]): Problem[] {
   const given = fieldsOf(replication).n;
@@ -112,7 +109,6 @@ function sizeProblems({ replication }: Fields, nodes: readonly DraftNode[]): Pro
   return problem === undefined ? [] : [problem];
 }
 
-/** Explains why a cluster with this number of nodes cannot have `n` owners of each partition. Undefined if it can. */
 export function ownersProblem(n: number, nodes: number): Problem | undefined {
   if (n <= nodes) return undefined;
   return `replication.n: ${n} owners need ${n} nodes, not ${nodes}. To join a cluster that is there already, name a member of it under \`join\``;
@@ -143,7 +139,6 @@ function nodeProblems(draft: DraftNode): Problem[] {
 
 const PORT_MAX = 65_535;
 
-/** The ports of all processes of an entry. Empty for a malformed one. */
 function portsOf({ ports: { http, rpc }, instances, processes }: DraftNode) {
   return {
     http: http === undefined ? [] : [...(processes === 1 ? [] : [http]), ...instances.map((instance) => instance.http)],
@@ -158,7 +153,6 @@ function explained({ index, instances, processes, ports }: DraftNode): string {
   return ` (the ${processes} processes of nodes[${index}] use the ports ${ports.http}..${instances.at(-1)?.http} and ${from}..${to})`;
 }
 
-/** The problems of two entries that share an id, a port or a folder. */
 function conflicts(node: DraftNode, earlier: DraftNode): Problem[] {
   const here = `nodes[${node.index}]`;
   const there = `nodes[${earlier.index}]`;
@@ -188,7 +182,6 @@ function conflicts(node: DraftNode, earlier: DraftNode): Problem[] {
 const foldersOf = ({ data, instances }: DraftNode): readonly string[] =>
   data === undefined ? [] : instances.map((instance) => instance.data);
 
-/** The problem of a node that would listen on the network without a secret or `insecure`. */
 function exposure(node: DraftNode): Problem[] {
   const [key, address] = node.bind === undefined ? ['host', node.host] : ['bind', node.bind];
   if (address === undefined || isLoopback(address)) return [];
@@ -197,7 +190,7 @@ function exposure(node: DraftNode): Problem[] {
   ];
 }
 
-/** Finds limits that are too small for what another one allows, which would show only under load. Malformed ones are replaced by their defaults. */
+/** Finds limits that are too small for another one, which would show only under load. */
 function limitProblems(given: Fields): Problem[] {
   const wellFormed = Object.fromEntries(
     Object.entries(LIMITS_SCHEMA.shape).map(([name, schema]) => [
@@ -216,7 +209,6 @@ function limitProblems(given: Fields): Problem[] {
   });
 }
 
-/** Parses the value with the schema. Undefined if it is malformed. */
 function valid<T>(schema: z.ZodType<T>, value: unknown): T | undefined {
   const result = schema.safeParse(value);
   return result.success ? result.data : undefined;
@@ -247,7 +239,6 @@ function unexpanded(data: string, folder: string): string | undefined {
   return literalTildeProblem(data, folder);
 }
 
-/** The absolute path of a data folder that a file in `folder` specifies. `~/` is the home folder. */
 export function dataFolder(data: string, folder: string): string {
   return data.startsWith('~/') ? join(homedir(), data.slice(2)) : resolve(folder, data);
 }

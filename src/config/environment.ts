@@ -1,18 +1,16 @@
 /**
- * Environment variables for settings: `QUORATE_` and the name in cluster.yaml, in upper snake case. Settings of a node apply to the one that runs
- * here.
+ * Environment variables for settings: `QUORATE_` and the name in cluster.yaml, in upper snake case. Settings of a node
+ * apply to the one that runs here.
  *
- * `limits.valueBytes` is QUORATE_LIMITS_VALUE_BYTES, and `nodes[].data` is QUORATE_DATA. `secret` is QUORATE_SECRET_FILE: QUORATE_SECRET is the secret
- * itself.
+ * `limits.valueBytes` is QUORATE_LIMITS_VALUE_BYTES, and `nodes[].data` is QUORATE_DATA. `secret` is
+ * QUORATE_SECRET_FILE: QUORATE_SECRET is the secret itself.
  */
 import { editsBetween } from '../core/nearest-word.ts';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 const PREFIX = 'QUORATE_';
-/** The id of the node that runs here. */
 export const ID_VARIABLE = variableOf('nodes[].id');
-/** Contains the cluster's secret itself. */
 export const INLINE_SECRET = `${PREFIX}SECRET`;
 /** Set internally by the supervisor for the processes that it starts. */
 const INTERNAL = `${PREFIX}SUPERVISOR`;
@@ -23,7 +21,6 @@ export function variableOf(path: string): string {
   return `${PREFIX}${words.toUpperCase()}`;
 }
 
-/** Whether the environment specifies nodes, so that no file is needed. */
 export function namesNodes(environment: Environment): boolean {
   return ['nodes', 'nodes[].host', 'join'].some((path) => Boolean(environment[variableOf(path)]));
 }
@@ -34,8 +31,8 @@ export function changesAccess(environment: Environment): boolean {
 }
 
 /**
- * Variables that look like misspelled settings, or like settings with an extra word. Other variables are ignored, since programs may use the same
- * prefix. `paths`: all settings.
+ * Variables that look like misspelled settings, or like settings with an extra word. Other variables are ignored, since
+ * programs may use the same prefix. `paths`: all settings.
  */
 export function unknownVariables(environment: Environment, paths: readonly string[]): readonly string[] {
   const known = [...paths.map(variableOf), INLINE_SECRET, INTERNAL];
@@ -56,8 +53,8 @@ function isMistyped(word: string, setting: string): boolean {
 }
 
 /**
- * Matches the variables that Kubernetes sets in every container for each service: one called `quorate` yields QUORATE_SERVICE_HOST,
- * QUORATE_PORT=tcp://10.0.0.1:8081 and more. A port that is just a number is a mistake.
+ * Matches the variables that Kubernetes sets in every container for each service: one called `quorate` yields
+ * QUORATE_SERVICE_HOST, QUORATE_PORT=tcp://10.0.0.1:8081 and more. A port that is just a number is a mistake.
  */
 const KUBERNETES =
   /^\w+_(?:SERVICE_HOST|SERVICE_PORT(?:_\w+)?|PORT_\d+_(?:TCP|UDP|SCTP)(?:_(?:PROTO|PORT|ADDR))?)=|^\w+_PORT=\w+:\/\//;

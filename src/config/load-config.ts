@@ -24,8 +24,9 @@ export type ParsedConfig =
   | { readonly kind: 'problems'; readonly problems: readonly Problem[] };
 
 /**
- * Loads the configuration from `file`, overridden by environment variables. Without a file, these are the whole configuration. Relative `data` paths
- * start at `folder`, by default that of the file. Errors: {@link FatalError} with exit code 2 and every problem, one per line.
+ * Loads the configuration from `file`, overridden by environment variables. Without a file, these are the whole
+ * configuration. Relative `data` paths start at `folder`, by default that of the file. Errors: {@link FatalError} with
+ * exit code 2 and every problem, one per line.
  */
 export function loadConfig(
   file: string | undefined,
@@ -50,7 +51,6 @@ export function nodeOf(config: ClusterConfig, id: string): NodeConfig {
   );
 }
 
-/** Parses the text of a cluster.yaml, if there is one, and the environment. Relative `data` paths start at `folder`. */
 export function parseConfig(text: string | undefined, folder: string, environment: Environment = {}): ParsedConfig {
   const yaml = text === undefined ? {} : parseYaml(text);
   const { raw, problems: misread, blame } = withEnvironment(yaml.raw, environment, PATHS_OF_VARIABLES);
@@ -95,7 +95,6 @@ function nodesOf({ processes, ...entry }: z.infer<typeof NODE_SCHEMA>, folder: s
   return expandProcesses({ ...entry, data }, processes).map((instance) => ({ ...entry, ...instance, ...shared }));
 }
 
-/** Whether the file has a value at this path. */
 function isGiven(raw: unknown, path: string): boolean {
   let value = raw;
   for (const key of path.split('.'))

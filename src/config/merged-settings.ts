@@ -1,4 +1,3 @@
-/** Merges the settings from environment variables into those of cluster.yaml, for validation by the same schema. */
 import { isIPv6 } from 'node:net';
 import { z } from 'zod';
 import { CONFIG_SCHEMA, DEFAULT_RPC } from './cluster-config.ts';
@@ -7,10 +6,9 @@ import { type Environment, ID_VARIABLE, INLINE_SECRET, variableOf } from './envi
 import { type ParsedYaml, parseYaml } from './yaml-text.ts';
 
 export interface MergedSettings {
-  /** The merged settings, as if parsed from a file. */
   readonly raw: unknown;
   readonly problems: readonly Problem[];
-  /** Attributes a problem to its source: replaces the path in the file by the variable's name, if the setting comes from one. */
+  /** Replaces the path in a problem by the name of the variable that the setting comes from, if any. */
   readonly blame: (problem: Problem) => Problem;
 }
 
@@ -29,7 +27,7 @@ export function withEnvironment(file: unknown, environment: Environment, paths: 
     if (raw !== undefined) given.set(path, raw);
   }
   if (environment[INLINE_SECRET]) given.set('secret', given.get('secret') ?? INLINE_SECRET);
-  // Settings can only be merged into a mapping. The schema refuses anything else.
+  // Settings can only be merged into a mapping. The schema rejects anything else.
   if (given.size === 0 || (file !== undefined && !isMapping(file))) return { raw: file, problems, blame: same };
   const shared = [...given].filter(([path]) => !path.startsWith(OF_NODE));
   const own = Object.fromEntries(
@@ -45,7 +43,6 @@ export function withEnvironment(file: unknown, environment: Environment, paths: 
 
 const same = (problem: Problem): Problem => problem;
 
-/** The settings that are lists of text. */
 const LISTS = Object.entries(CONFIG_SCHEMA.shape).flatMap(([path, schema]) =>
   schema instanceof z.ZodDefault && schema.unwrap() instanceof z.ZodArray ? [path] : [],
 );
@@ -76,8 +73,8 @@ function withSetting(fields: Fields, [key = '', ...rest]: readonly string[], val
 }
 
 /**
- * Merges the settings of the node that runs here. If it has a host and is not among `nodes`, it joins their cluster. So all nodes can share one
- * environment, including those that are added later.
+ * Merges the settings of the node that runs here. If it has a host and is not among `nodes`, it joins their cluster. So
+ * all nodes can share one environment, including those that are added later.
  */
 function withOwnNode(
   raw: Fields,
@@ -85,7 +82,7 @@ function withOwnNode(
 ): { readonly raw: Fields; readonly index: number; readonly problem?: Problem } {
   const { nodes = [] } = raw;
   const [first, ...others] = Object.keys(own);
-  // The schema refuses anything but a list.
+  // The schema rejects anything but a list.
   if (first === undefined || !isList(nodes)) return { raw, index: -1 };
   const isOwn = (node: unknown): boolean => isMapping(node) && node.id === own.id;
   const index = own.id === undefined && nodes.length === 1 ? 0 : nodes.findIndex(isOwn);

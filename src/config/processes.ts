@@ -1,16 +1,12 @@
-/** Expands an entry of `nodes` with several `processes` into that many nodes on one machine. The rest of the code treats them like any other nodes. */
+/** Expands an entry with several `processes` into that many nodes, which other code treats like any others. */
 import { processName } from '../core/cluster/processes.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
 import { LIMIT_SETTINGS, SHARED_LIMITS } from './settings.ts';
 
-/** The settings that must differ between the processes of an entry. */
 export interface ProcessSettings {
   readonly id: NodeId;
-  /** The port for clients. */
   readonly http: number;
-  /** The port for other nodes. */
   readonly rpc: number;
-  /** The data folder. */
   readonly data: string;
 }
 
@@ -24,9 +20,9 @@ export interface ProcessGroup {
 }
 
 /**
- * The ids, ports and folders of an entry's processes. The first one keeps the entry's id, folder and `rpc` port, so that it remains the same node
- * when their number changes. The others are numbered: `n1`, `n1.2`, `n1.3`. The entry's `http` port is shared, and the ports after it belong to the
- * processes.
+ * The ids, ports and folders of an entry's processes. The first one keeps the entry's id, folder and `rpc` port, so
+ * that it remains the same node when their number changes. The others are numbered: `n1`, `n1.2`, `n1.3`. The entry's
+ * `http` port is shared, and the ports after it belong to the processes.
  */
 export function expandProcesses(
   { id, http, rpc, data }: ProcessSettings,
@@ -39,10 +35,7 @@ export function expandProcesses(
   });
 }
 
-/**
- * Interleaves the entries round-robin: the first process of each, then the second ones, and so on. So the first nodes, which bootstrap the cluster,
- * are on different machines.
- */
+/** Round-robin over the entries, so that the first nodes, which bootstrap the cluster, are on different machines. */
 export function interleaved<Node>(entries: readonly (readonly Node[])[]): readonly Node[] {
   const longest = Math.max(0, ...entries.map(({ length }) => length));
   return Array.from({ length: longest }, (_, index) =>
@@ -52,7 +45,7 @@ export function interleaved<Node>(entries: readonly (readonly Node[])[]): readon
 
 type Limits = Readonly<Record<keyof typeof LIMIT_SETTINGS, number>>;
 
-/** The limits of one process: limits on memory are divided by the number of processes, but each can still hold the largest object. */
+/** Divides the memory limits among the processes, but each can still hold the largest object. */
 export function shareOfLimits(limits: Limits, processes: number): Limits {
   const shares = SHARED_LIMITS.map((name) => {
     const least = Math.max(LIMIT_SETTINGS[name].min, limits.objectBytes, limits.valueBytes);

@@ -4,10 +4,11 @@ import type { NodeId } from '../core/ids.ts';
 import { type ClusterConfig, NODE_SCHEMA } from './cluster-config.ts';
 
 /**
- * Finds the settings in cluster.yaml that differ from the cluster's own, which apply once the cluster exists. Each difference is a line with both
- * values and the command that changes the cluster's setting.
+ * Finds the settings in cluster.yaml that differ from the cluster's own, which apply once the cluster exists. Each
+ * difference is a line with both values and the command that changes the cluster's setting.
  *
- * The file's list of nodes and their addresses may be incomplete or outdated: they only serve to find the first members.
+ * The file's list of nodes and their addresses may be incomplete or outdated: they only serve to find the first
+ * members.
  */
 export function recordDifferences(config: ClusterConfig, self: NodeId, state: ClusterState): readonly string[] {
   const { durability, given, nodes, replication } = config;

@@ -1,9 +1,8 @@
-/** The numeric settings of cluster.yaml with their meaning, unit, default and bounds. The parser, its messages and the manual share this table. */
+/** The numeric settings of cluster.yaml. The parser, its messages and the manual share this table. */
 import { formatBytes, formatDuration } from './units.ts';
 
 export type SettingUnit = 'bytes' | 'count' | 'ms';
 
-/** An integer setting with inclusive bounds. */
 export interface NumberSetting {
   readonly unit: SettingUnit;
   readonly defaultValue: number;
@@ -31,11 +30,14 @@ export const LIMIT_SETTINGS = {
   peerQueueBytes: bytes(64 * MIB, MIB, 4 * GIB),
   /** Requests to each other node that are in flight. */
   peerRequests: count(16_384, 1, 1_048_576),
-  /** The memtable: changes in the write-ahead log that are not in the state table yet. When full, writes are refused: 429 `overloaded`. */
+  /** The memtable: logged changes that are not in the state table yet. When full: 429 `overloaded`. */
   memtableBytes: bytes(64 * MIB, MIB, 16 * GIB),
-  /** Hints: writes kept for unreachable nodes, with the memory for their index. When full, this node accepts no more of them. */
+  /** Hinted handoff: writes kept for unreachable nodes, with their index. When full, no more are accepted. */
   hintBytes: bytes(256 * MIB, MIB, 16 * GIB),
-  /** Reserved free space on the disk with the data. Below it, writes that add data are refused: 507 `disk-full`. 0: 5 % of the disk, 512 MiB at most. */
+  /**
+   * Reserved free space on the disk with the data. Below it, writes that add data are rejected: 507 `disk-full`. 0: 5 %
+   * of the disk, 512 MiB at most.
+   */
   diskFreeBytes: bytes(0, 0, 16_384 * GIB),
 } as const satisfies Record<string, NumberSetting>;
 
@@ -68,29 +70,27 @@ type LimitName = keyof typeof LIMIT_SETTINGS;
 export const TIMEOUT_SETTINGS = {
   /** The timeout of a request that has no parameter `timeout`. */
   request: duration(2000, 1, 60_000),
-  /** The time within which a client must send 10 KiB of an upload, or all of a smaller one. Otherwise: 408 `request-timeout`. */
+  /** For 10 KiB of an upload, or all of a smaller one. Beyond: 408 `request-timeout`. */
   progress: duration(10_000, 100, 600_000),
   /** The keep-alive timeout: how long a client's connection may be idle. */
   idle: duration(120_000, 1000, 86_400_000),
   /** The maximum duration of a graceful shutdown, in which a node finishes its requests. */
   drain: duration(10_000, 0, 600_000),
   /**
-   * The first part of `drain`, in which the node still accepts requests while `/readyz` returns 503. It must be longer than load balancers need to
-   * notice.
+   * The first part of `drain`, in which the node still accepts requests while `/readyz` returns 503. It must be longer
+   * than load balancers need to notice.
    */
   drainNotice: duration(2000, 0, 600_000),
   /** The threshold of the slow log: a read or write that takes longer is logged with its explanation. 0: off. */
   slow: duration(500, 0, 60_000),
-  /** How long the `Idempotency-Key` of an operation on a counter, set or map is remembered. */
+  /** How long the `Idempotency-Key` of an operation on a CRDT is remembered. */
   idempotency: duration(600_000, 1000, 86_400_000),
 } as const satisfies Record<string, NumberSetting>;
 
-/** Formats the setting's range for messages: `1..64MiB`. */
 export function describeRange(setting: NumberSetting): string {
   return `${formatSetting(setting.unit, setting.min)}..${formatSetting(setting.unit, setting.max)}`;
 }
 
-/** Formats the value in the setting's unit: `1MiB`, `2s`, `32`. */
 export function formatSetting(unit: SettingUnit, value: number): string {
   if (unit === 'bytes') return formatBytes(value);
   return unit === 'ms' ? formatDuration(value) : String(value);

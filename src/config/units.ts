@@ -2,19 +2,18 @@
  * Human-readable sizes and durations.
  *
  * 1. A size is a whole number of bytes, or one followed by `KiB`, `MiB` or `GiB`: `65536`, `64KiB`.
- * 2. A duration is a whole number followed by `ms`, `s`, `m`, `h` or `d`: `250ms`, `2s`. A number without a unit is refused.
+ * 2. A duration is a whole number followed by `ms`, `s`, `m`, `h` or `d`: `250ms`, `2s`. A number without a unit is
+ *    rejected.
  * 3. Formatting and parsing round-trip exactly.
- * 4. Signs, fractions, spaces, other letter cases and results above 2^53-1 are refused.
+ * 4. Signs, fractions, spaces, other letter cases and results above 2^53-1 are rejected.
  */
 const SIZE_UNITS = { GiB: 1024 ** 3, MiB: 1024 ** 2, KiB: 1024 } as const;
 const DURATION_UNITS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1 } as const;
 
-/** The number of bytes, or undefined if `text` is not a size. */
 export function parseBytes(text: string): number | undefined {
   return parseUnits(text, { ...SIZE_UNITS, '': 1 });
 }
 
-/** The number of milliseconds, or undefined if `text` is not a duration. */
 export function parseDurationMs(text: string): number | undefined {
   return parseUnits(text, DURATION_UNITS);
 }

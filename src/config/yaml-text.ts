@@ -3,7 +3,6 @@ import { firstLine, messageOf } from '../errors.ts';
 
 export interface ParsedYaml {
   readonly raw?: unknown;
-  /** Why the text is not valid YAML. */
   readonly problems?: readonly string[];
 }
 

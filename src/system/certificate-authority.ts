@@ -1,6 +1,6 @@
 /**
- * The certificate authority (CA) that signs the certificates of a cluster's nodes. Its key is derived from the cluster's secret, so every node has
- * it, and a client needs only one CA certificate to trust all nodes (RFC 5280).
+ * The certificate authority (CA) that signs the certificates of a cluster's nodes. Its key is derived from the
+ * cluster's secret, so every node has it, and a client needs only one CA certificate to trust all nodes (RFC 5280).
  */
 import {
   createECDH,
@@ -28,7 +28,6 @@ import {
   utf8String,
 } from './der.ts';
 
-/** PEM texts, as Node's TLS expects them. */
 export interface Certificate {
   readonly cert: string;
   readonly key: string;
@@ -153,10 +152,9 @@ function generalName(host: string): Buffer {
   return isIP(host) === 0 ? implicit(2, Buffer.from(host, 'latin1')) : implicit(7, addressBytes(host));
 }
 
-/** The address as 4 or 16 bytes. */
 function addressBytes(address: string): Buffer {
   if (isIP(address) === 4) return Buffer.from(address.split('.').map(Number));
-  // `URL` normalizes the address to the short form without decimal parts. The zone is dropped, since it is only valid on one machine.
+  // `URL` normalizes to the short form without decimal parts. The zone is only valid on one machine.
   const short = new URL(`http://[${address.replace(/%.*/, '')}]`).hostname.slice(1, -1);
   const [head = [], tail = []] = short.split('::').map((half) => half.split(':').filter((part) => part !== ''));
   const zeros = Array.from({ length: 8 - head.length - tail.length }, () => '0');

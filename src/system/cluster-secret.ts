@@ -1,9 +1,10 @@
 /**
- * The secret of a cluster, and the keys derived from it: those for connections between nodes, that of the CA which signs the nodes' certificates, and
- * the operator's token. The file gives full access.
+ * The secret of a cluster, and the keys derived from it: those for connections between nodes, that of the CA which
+ * signs the nodes' certificates, and the operator's token. The file gives full access.
  *
- * During a rotation the file has two secrets. Keys of both are accepted, and the last line is the one in use: nodes present certificates of it, and
- * commands send its token. So a new secret is inserted above the old one, which remains in use until every node and client has the new one as well.
+ * During a rotation the file has two secrets. Keys of both are accepted, and the last line is the one in use: nodes
+ * present certificates of it, and commands send its token. So a new secret is inserted above the old one, which remains
+ * in use until every node and client has the new one as well.
  *
  * Each key is derived by HKDF (RFC 5869) with its own label, so that none reveals anything about the others.
  */
@@ -16,13 +17,14 @@ import { type CertificateAuthority, certificateAuthority } from './certificate-a
 export interface ClusterSecret {
   /** Keys that are accepted from other nodes. The first one, of the secret in use, is used to authenticate to them. */
   readonly peerKeys: readonly [PeerKey, ...PeerKey[]];
-  /** Seeds of 32 bytes from which the private keys of the CAs are derived. Clients trust all CAs; the first one signs. */
+  /**
+   * Seeds of 32 bytes from which the private keys of the CAs are derived. Clients trust all CAs; the first one signs.
+   */
   readonly authoritySeeds: readonly [Buffer, ...Buffer[]];
   /** Tokens with full access. The first one is used by the commands on this machine. */
   readonly operatorTokens: readonly [string, ...string[]];
 }
 
-/** The environment variable that holds the secret itself, instead of the file named in the configuration. */
 export const SECRET_VARIABLE = 'QUORATE_SECRET';
 const SECRET_BYTES = 32;
 /** The length of 32 random bytes in base64. */
@@ -31,18 +33,17 @@ const LENGTH_MIN = 43;
 const SECRETS_MAX = 2;
 const OPERATOR = 'qt_operator_';
 
-/** Generates a secret as text, for a file. */
 export function newSecret(): string {
   return `${randomBytes(SECRET_BYTES).toString('base64url')}\n`;
 }
 
-/** Reads the cluster's secret from the environment, or else from `file`. Errors: {@link FatalError} with exit code 2. */
+/** The environment takes precedence over `file`. Errors: {@link FatalError} (2). */
 export function readClusterSecret(file: string, environment = process.env): ClusterSecret {
   const given = environment[SECRET_VARIABLE];
   return given ? clusterSecret(given, SECRET_VARIABLE) : clusterSecret(textOf(file), file);
 }
 
-/** Whether the secret's file is readable by other users of this machine. This is only worth a warning: containers mount secrets like that. */
+/** Whether other users can read the file. Only worth a warning: containers mount secrets like that. */
 export function isExposed(file: string, environment = process.env): boolean {
   return !environment[SECRET_VARIABLE] && process.platform !== 'win32' && (statSync(file).mode & 0o007) !== 0;
 }
@@ -90,13 +91,13 @@ type Seeds = ClusterSecret['authoritySeeds'];
 /**
  * The CAs of the secrets with which a node was started: one, or two during a rotation.
  *
- * The file determines which of the two is in use, and is read again each time. So once all clients trust both, the nodes switch without a restart.
+ * The file determines which of the two is in use, and is read again each time. So once all clients trust both, the
+ * nodes switch without a restart.
  */
 export class Authorities {
   private readonly all: readonly CertificateAuthority[];
   private current: CertificateAuthority;
 
-  /** `readSeeds`: reads the seeds of the secrets that are in the file now. */
   constructor(
     private readonly seeds: Seeds,
     private readonly readSeeds: () => readonly Buffer[],
@@ -113,7 +114,7 @@ export class Authorities {
     return [used, ...this.all.filter((one) => one !== used)].map(({ id }) => id);
   }
 
-  /** The CA that signs. A secret that was added to the file after the start is ignored until a restart, because clients cannot trust it yet. */
+  /** The CA that signs. A secret added after the start is ignored until a restart: clients cannot trust it yet. */
   used(): CertificateAuthority {
     if (this.all.length === 1) return this.current;
     const next = this.inFile();

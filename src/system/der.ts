@@ -22,11 +22,10 @@ export const octetString = (content: Uint8Array): Buffer => tagged(TAG.octetStri
 export const utf8String = (text: string): Buffer => tagged(TAG.utf8String, Buffer.from(text, 'utf8'));
 export const TRUE = tagged(TAG.boolean, Buffer.of(0xff));
 
-/** A field `[number]` of a SEQUENCE, with an explicit tag around the value, or an implicit one that replaces the value's own. */
+/** The field `[number]` of a SEQUENCE. An explicit tag wraps the value; an implicit one replaces its own. */
 export const explicit = (number: number, value: Uint8Array): Buffer => tagged(0xa0 | number, value);
 export const implicit = (number: number, content: Uint8Array): Buffer => tagged(0x80 | number, content);
 
-/** A non-negative integer from its bytes in big-endian order. */
 export function integer(bytes: Uint8Array): Buffer {
   const first = bytes.findIndex((byte) => byte !== 0);
   const digits = first < 0 ? Buffer.of(0) : bytes.subarray(first);
@@ -34,7 +33,6 @@ export function integer(bytes: Uint8Array): Buffer {
   return (digits[0] ?? 0) < 0x80 ? tagged(TAG.integer, digits) : tagged(TAG.integer, Buffer.of(0), digits);
 }
 
-/** `unused`: the number of unused bits at the end. */
 export function bitString(bytes: Uint8Array, unused = 0): Buffer {
   return tagged(TAG.bitString, Buffer.of(unused), bytes);
 }

@@ -5,8 +5,9 @@ const KILLED_AFTER_MS = 3000;
 /**
  * Exits this process with `code`. If it still runs after {@link KILLED_AFTER_MS}, a watchdog kills it with SIGKILL.
  *
- * `process.exit` waits for the threads of Node's thread pool, and one that is blocked in the kernel, as by a hanging disk, does not end. By then no
- * code runs in this process, so the watchdog is another process. It exits when its standard input closes, which happens when this process has ended.
+ * `process.exit` waits for the threads of Node's thread pool, and one that is blocked in the kernel, as by a hanging
+ * disk, does not end. By then no code runs in this process, so the watchdog is another process. It exits when its
+ * standard input closes, which happens when this process has ended.
  */
 export function endProcess(code: number): never {
   const watch = spawn(process.execPath, ['-e', WATCH, String(process.pid)], {

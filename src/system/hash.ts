@@ -8,7 +8,6 @@ export interface Hashes {
   checksum32(bytes: Uint8Array): number;
 }
 
-/** Compiles the hash functions. Call it once per process. */
 export async function loadHashes(): Promise<Hashes> {
   const { h64, h32Raw } = await xxhash();
   return {

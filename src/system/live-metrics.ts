@@ -1,4 +1,4 @@
-/** Metrics that are computed when they are collected. Frequent events are counted in plain numbers, which are cheaper than prom-client's counters. */
+/** Metrics computed on collection. Plain numbers count frequent events more cheaply than prom-client does. */
 import { Counter, Gauge, type Registry } from 'prom-client';
 
 export function liveGauge(registry: Registry, name: string, help: string, read: () => number): void {
@@ -14,7 +14,6 @@ export function liveGauge(registry: Registry, name: string, help: string, read: 
 
 type Labels = Readonly<Record<string, string | number>>;
 
-/** `read` returns the totals with their labels, whose names are `labelNames`. */
 export function liveCounter(
   registry: Registry,
   name: string,

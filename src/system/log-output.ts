@@ -4,15 +4,15 @@ const STDERR = 2;
 /** The size of the buffer for a reader that is slower than the log. Lines that exceed it are dropped. */
 const WAITING_BYTES_MAX = 4 * 1024 * 1024;
 const RETRY_MS = 100;
-/** A write that takes longer is blocked by its reader. Then the rest is not written when the process exits, since that would block too. */
+/** A longer write is blocked by its reader. The rest is then dropped at exit, since it would block too. */
 const STUCK_MS = 500;
 
 /**
- * A non-blocking log output to stderr, which never delays the node even if nobody reads it: at most one write is in flight, on another thread. Lines
- * for which the buffer or the disk has no space are dropped and counted. Lines still in the buffer at exit are written then, if that does not block.
+ * A non-blocking log output to stderr, which never delays the node even if nobody reads it: at most one write is in
+ * flight, on another thread. Lines for which the buffer or the disk has no space are dropped and counted. Lines still
+ * in the buffer at exit are written then, if that does not block.
  */
 export class LogOutput {
-  /** Lines dropped since the start. */
   lost = 0;
   private waiting: string[] = [];
   private waitingBytes = 0;
@@ -31,7 +31,7 @@ export class LogOutput {
     this.waitingBytes += line.length;
     if (this.writingSinceMs !== undefined) return;
     this.writingSinceMs = performance.now();
-    // At the end of the event-loop tick: its lines are written together, and in order even if the process exits in this tick.
+    // Writes the lines of one event-loop tick together, and in order even if the process exits in it.
     setImmediate(() => this.writeNext());
   }
 
@@ -72,10 +72,7 @@ export function writeNow(text: string, file = ownStderr()): void {
 
 let own: number | undefined;
 
-/**
- * Opens a pipe again in non-blocking mode, so that a write to a full one fails instead of waiting for a reader. Other processes that share the pipe
- * are not affected.
- */
+/** Reopens a pipe as non-blocking, so that a write to a full one fails. Other processes are not affected. */
 function ownStderr(): number {
   own ??= reopened();
   return own;

@@ -1,4 +1,3 @@
-/** The certificate that a node presents to clients: one that it issues for itself, or one from the operator's files. */
 import { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
@@ -12,17 +11,14 @@ export type CertificateSource = () => Promise<Certificate>;
 const DAY_MS = 24 * 60 * 60 * 1000;
 const VALID_MS = 365 * DAY_MS;
 const RENEW_AFTER_MS = 30 * DAY_MS;
-/** The number of failed checks in a row before an error is logged. The two files are replaced one after the other, and do not match in between. */
+/** Failed checks in a row before an error is logged: the two files do not match while they are being replaced. */
 const FAILURES_TO_LOG = 5;
 /** The clock of a client may be this far behind. */
 const SKEW_MS = DAY_MS;
 /** An operator's certificate that expires this soon is worth a warning each day. */
 const WARN_BEFORE_MS = 14 * DAY_MS;
 
-/**
- * Issues a new certificate when the CA has changed, long before the current one expires, and when the machine's clock was set back. `hosts`: the
- * names and addresses at which clients reach the node.
- */
+/** Issues a new certificate when the CA changes, long before expiry, and when the clock was set back. */
 export function ownCertificate(
   used: () => CertificateAuthority,
   node: string,
@@ -45,8 +41,8 @@ export function ownCertificate(
 }
 
 /**
- * Reads the files each time, since a symbolic link in their path may have changed. Invalid files are logged, and the previous certificate remains in
- * use. Errors: {@link FatalError} with exit code 2 if there is none yet.
+ * Reads the files each time, since a symbolic link in their path may have changed. Invalid files are logged, and the
+ * previous certificate remains in use. Errors: {@link FatalError} with exit code 2 if there is none yet.
  */
 export function certificateInFiles(
   files: Certificate,

@@ -1,7 +1,4 @@
-/**
- * The maximum number of open files and sockets of this process (`ulimit -n`; Node raises the soft limit to the hard one when it starts). Infinity if
- * the system has no limit, or does not report it.
- */
+/** `ulimit -n`, which Node raises to the hard limit at start. Infinity if there is none, or it is unknown. */
 export function openFilesMax(): number {
   const report: { userLimits?: { open_files?: { soft?: unknown } } } = process.report.getReport();
   const soft = report.userLimits?.open_files?.soft;

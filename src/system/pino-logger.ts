@@ -5,7 +5,7 @@ import { LogOutput } from './log-output.ts';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 
-/** One JSON object per line, with `level`, `time` (ISO 8601), `node` and `msg`. A field `err` is logged with its stack trace. */
+/** One JSON object per line: `level`, `time` (ISO 8601), `node`, `msg`, and `err` with its stack trace. */
 export function pinoLogger(node: NodeId, level: LogLevel, to: DestinationStream = new LogOutput()): Logger {
   const options = {
     base: { node },
@@ -35,8 +35,9 @@ interface Window {
 }
 
 /**
- * A rate limiter which keeps a repeated line from filling the log, and then the disk. All of a node's lines pass through it, so callers need no
- * limits of their own. The first line after a pause has the number of suppressed ones in `unlogged`. Debug lines are not limited.
+ * A rate limiter which keeps a repeated line from filling the log, and then the disk. All of a node's lines pass
+ * through it, so callers need no limits of their own. The first line after a pause has the number of suppressed ones in
+ * `unlogged`. Debug lines are not limited.
  */
 export function limitedLogger(inner: Logger, clock: Pick<Clock, 'monotonicMs'>): Logger {
   const windows = new Map<string, Window>();

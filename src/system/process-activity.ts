@@ -19,7 +19,7 @@ export function activityOf(pid: number | undefined): () => boolean {
   };
 }
 
-/** The times of a process include all its threads, but its state is that of the main one, which may wait for another. */
+/** A process's times include all its threads, but its state is the main thread's, which may wait for another. */
 function threadsOf(pid: number | undefined): readonly string[] {
   try {
     return readdirSync(`/proc/${pid}/task`).map((thread) => `/proc/${pid}/task/${thread}`);

@@ -1,4 +1,3 @@
-/** The processor time and memory that this process uses, and the delay of its event loop. */
 import { RecentSymptom } from '../core/recent-symptom.ts';
 import type { ProcessUsage } from '../ports.ts';
 
@@ -10,7 +9,7 @@ interface Sample {
   readonly cpuMs: number;
 }
 
-/** Samples the usage periodically, so that a reading covers the last 5 to 10 s, independent of earlier ones. A sample takes a microsecond. */
+/** Samples periodically (1 µs each), so that a reading covers the last 5 to 10 s, independent of earlier ones. */
 export class UsageWatch {
   private samples: readonly Sample[] = [sample()];
 
@@ -33,13 +32,13 @@ function sample(): Sample {
   return { atMs: performance.now(), cpuMs: (user + system) / 1000 };
 }
 
-/** The sampling interval. Each sample wakes the process: with a shorter interval, an idle node would wake up mostly for this. */
+/** With a shorter sampling interval, an idle node would wake up mostly for this. */
 const DELAY_EVERY_MS = 1000;
 const SAMPLES_KEPT = 60;
 /** A request waits for the event loop several times, so with this delay it takes seconds. */
 const LATE_MS = 500;
 
-/** The delay of the event loop during the last minute: how late a timer ran that is due once a second. Reading it resets nothing. */
+/** How late a timer that is due once a second ran during the last minute. Reading it resets nothing. */
 export class EventLoopDelay {
   private readonly delaysMs: number[] = [];
   private readonly lateness = new RecentSymptom(LATE_MS);
@@ -65,7 +64,7 @@ export class EventLoopDelay {
     return this.lateness.worst(nowMs);
   }
 
-  /** The quantile `part` of the delays, from 0 (the minimum) to 1 (the maximum); 0 before the first sample. */
+  /** `fraction` is from 0 (the minimum) to 1 (the maximum). Returns 0 before the first sample. */
   quantileMs(fraction: number): number {
     const sorted = this.delaysMs.toSorted((a, b) => a - b);
     return sorted[Math.max(0, Math.ceil(fraction * sorted.length) - 1)] ?? 0;

@@ -12,15 +12,14 @@ export interface StatsdOptions {
   readonly node: string;
   readonly metrics: Registry;
   readonly logger: Logger;
-  /** Default: 10 s. */
   readonly everyMs?: number;
 }
 
 /**
  * Pushes the metrics to a StatsD receiver periodically. If the receiver is unreachable, this is logged once.
  *
- * All datagrams come from the same port for as long as the node runs: receivers such as the OpenTelemetry Collector treat each port as a separate
- * sender, and keep only the last of several senders' counters.
+ * All datagrams come from the same port for as long as the node runs: receivers such as the OpenTelemetry Collector
+ * treat each port as a separate sender, and keep only the last of several senders' counters.
  */
 export class StatsdOutput {
   private readonly lines: StatsdLines;
@@ -91,14 +90,18 @@ function sendOne(socket: Socket, datagram: string, { host, port }: PeerAddress):
 }
 
 /**
- * Formats metrics as StatsD lines, with labels as DogStatsD tags: `quorate_http_requests_total:12|c|#node:n1,method:GET,status:200`. Plain StatsD has
- * no labels, but most receivers understand this format.
+ * Formats metrics as StatsD lines, with labels as DogStatsD tags:
+ * `quorate_http_requests_total:12|c|#node:n1,method:GET,status:200`. Plain StatsD has no labels, but most receivers
+ * understand this format.
  *
- * 1. Names are those of `/metrics`. Every line is tagged with the node, because gauges of several nodes would overwrite each other.
- * 2. A counter is sent as its increase since the last time, if there is any; the first time, as its total. The numbers are integers, since many
- *    receivers accept nothing else: the fraction of a counter of seconds is carried over.
- * 3. A gauge is sent as it is. NaN and infinity are omitted, and so are negative numbers, whose sign would mean a relative change.
- * 4. A histogram becomes a counter `_count`, and the gauges `_mean`, `_p50` and `_p99` of the observations since the last time, 0 if there were none.
+ * 1. Names are those of `/metrics`. Every line is tagged with the node, because gauges of several nodes would overwrite
+ *    each other.
+ * 2. A counter is sent as its increase since the last time, if there is any; the first time, as its total. The numbers
+ *    are integers, since many receivers accept nothing else: the fraction of a counter of seconds is carried over.
+ * 3. A gauge is sent as it is. NaN and infinity are omitted, and so are negative numbers, whose sign would mean a
+ *    relative change.
+ * 4. A histogram becomes a counter `_count`, and the gauges `_mean`, `_p50` and `_p99` of the observations since the
+ *    last time, 0 if there were none.
  */
 export class StatsdLines {
   private readonly before = new Map<string, number>();
@@ -167,23 +170,20 @@ export class StatsdLines {
 
 type Labels = Readonly<Partial<Record<string, string | number>>>;
 
-/** A metric of prom-client's registry. */
 export interface Metric {
   readonly name: string;
   readonly type: unknown;
   readonly values: readonly { readonly metricName?: string; readonly labels: Labels; readonly value: number }[];
 }
 
-/** The observations of one histogram series since the last time. */
 interface Added {
   /** Cumulative buckets, in ascending order. */
   readonly buckets: { readonly le: number; readonly count: number }[];
   sum: number;
-  /** Since the start. */
   total: number;
 }
 
-/** Interpolates linearly within a bucket, as Prometheus does. For the last bucket, which has no upper bound, returns its lower one. */
+/** Interpolates linearly, as Prometheus does. For the last, unbounded bucket, returns its lower bound. */
 function quantile(share: number, buckets: Added['buckets']): number {
   const rank = share * (buckets.at(-1)?.count ?? 0);
   let lower = { le: 0, count: 0 };
@@ -197,7 +197,6 @@ function quantile(share: number, buckets: Added['buckets']): number {
   return 0;
 }
 
-/** Replaces characters that have a special meaning in a line by `_`. */
 function clean(text: string): string {
   return text.replace(/[^\w./-]/g, '_');
 }

@@ -1,16 +1,13 @@
 import { uptime } from 'node:os';
 import type { Clock, Timer } from '../ports.ts';
 
-/**
- * The interval of comparing clocks, in running time. The system freezes processes well before the machine is suspended, and resumes them well after.
- */
+/** In running time. The system freezes processes well before a suspension, and resumes them well after it. */
 const COMPARE_MS = 1;
 /** A larger difference is not a mere adjustment of the clock. */
 const JUMP_MS = 100;
 /** Some systems report their uptime in whole seconds. */
 const UPTIME_GRAIN_MS = 1000;
 
-/** A machine's clocks, in ms. */
 export interface MachineTimes {
   wallMs(): number;
   /** Does not count while the machine is suspended. */
@@ -26,11 +23,11 @@ const MACHINE: MachineTimes = {
 };
 
 /**
- * Monotonic time that includes suspensions of the machine, like `CLOCK_BOOTTIME` of Linux. Node's own monotonic time excludes them
- * (`CLOCK_MONOTONIC`), so deadlines and TTLs would last longer here than on other nodes.
+ * Monotonic time that includes suspensions of the machine, like `CLOCK_BOOTTIME` of Linux. Node's own monotonic time
+ * excludes them (`CLOCK_MONOTONIC`), so deadlines and TTLs would last longer here than on other nodes.
  *
- * The wall clock jumps at the end of a suspension. So it is compared with the running time often, and the uptime, which is slow to read, only after a
- * jump.
+ * The wall clock jumps at the end of a suspension. So it is compared with the running time often, and the uptime, which
+ * is slow to read, only after a jump.
  */
 export class ContinuousTime {
   private comparedMs: number;

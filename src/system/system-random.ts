@@ -3,12 +3,11 @@ import type { Random } from '../ports.ts';
 
 const POOL_BYTES = 4096;
 
-/** Random numbers from the system's cryptographically secure generator. */
 export function systemRandom(): Random {
   let pool = Buffer.alloc(0);
   let used = 0;
   return {
-    /** 53 random bits over 2^53. They come from a pool, since a system call for each number would cost a microsecond. */
+    /** 53 random bits over 2^53, from a pool: a system call for each number would cost a microsecond. */
     next: () => {
       if (used + 8 > pool.length) {
         pool = randomBytes(POOL_BYTES);

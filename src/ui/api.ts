@@ -1,8 +1,6 @@
-/** HTTP client of the web UI: sends requests to the node that has served it, with the user's token. */
 import { signal as shared } from './signal.ts';
 import { token } from './token.ts';
 
-/** The id of the node that responds. */
 export const servedBy = shared<string | undefined>(undefined);
 
 /** The UI is at `/ui/`, perhaps behind a reverse proxy that adds a prefix. */
@@ -10,7 +8,6 @@ const ROOT = new URL('..', document.baseURI);
 /** Longer than the maximum default timeout of the store, so that its own error arrives first. */
 const TIMEOUT_MS = 15_000;
 
-/** An error response of the node, from its problem document. */
 export class Problem extends Error {
   constructor(
     readonly status: number,
@@ -22,7 +19,6 @@ export class Problem extends Error {
   }
 }
 
-/** The node did not respond at all. */
 export class Unreachable extends Error {}
 
 export interface RequestOptions {
@@ -30,11 +26,10 @@ export interface RequestOptions {
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: BodyInit | undefined;
   readonly signal?: AbortSignal | undefined;
-  /** The timeout, after which the node counts as unreachable. */
   readonly withinMs?: number | undefined;
 }
 
-/** Returns any response but an error. Statuses in `expected` are not errors. Errors: {@link Problem}, {@link Unreachable}; those of the signal. */
+/** Statuses in `expected` are not errors. Errors: {@link Problem}, {@link Unreachable}; those of the signal. */
 export async function request(
   path: string,
   asked: RequestOptions = {},
@@ -79,7 +74,6 @@ async function problemOf(response: Response): Promise<Problem> {
   return new Problem(response.status, String(code), String(detail), document);
 }
 
-/** A human-readable error message. */
 export function wordsOf(error: unknown): string {
   if (error instanceof Problem && error.code === 'forbidden')
     return `Your token does not allow this: ${error.message}.`;

@@ -26,7 +26,6 @@ const VIEWS = [
   { view: 'quorums', name: 'Quorums' },
 ] as const;
 
-/** The polling interval of views that need only the title and the most severe problem. */
 const SELDOM_MS = 4000;
 
 export function App(): VNode {
@@ -115,7 +114,6 @@ function Unsaved(): ComponentChildren {
   );
 }
 
-/** The problems of the cluster, on all views that do not show them anyway. */
 function HealthBanner({ health: { data } }: Pick<Overview, 'health'>): ComponentChildren {
   if (data === undefined || data.status === 'ok') return null;
   const [first, ...others] = data.problems;

@@ -1,5 +1,3 @@
-/** Human-readable numbers: three digits, and a unit with a non-breaking space. */
-
 const SIZES = [
   [1024 ** 4, 'TiB'],
   [1024 ** 3, 'GiB'],
@@ -59,7 +57,6 @@ const TO_THE_MINUTE = new Intl.DateTimeFormat('en-GB', { hour: '2-digit', minute
 const TO_THE_SECOND = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium', hourCycle: 'h23' });
 const DAY = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short', year: 'numeric' });
 
-/** Date and time. */
 export function moment(at: string): string {
   return `${DAY.format(new Date(at))}, ${clock(at)}`;
 }
@@ -72,18 +69,16 @@ export function lonePoints(values: ArrayLike<number | null | undefined>): number
 
 export interface Sign {
   readonly text: string;
-  /** The visible replacement of invisible characters. */
   readonly shownAs?: string;
 }
 
 /**
- * Matches leading, trailing and repeated spaces, and all invisible characters, including those that change the text direction. Zero-width joiners are
- * excluded, because emoji need them.
+ * Matches leading, trailing and repeated spaces, and all invisible characters, including those that change the text
+ * direction. Zero-width joiners are excluded, because emoji need them.
  */
 const UNSEEN = /^ +| +$| {2,}|[\p{Cc}\p{Zl}\p{Zp}]|(?! )\p{Zs}|(?!\u200d)\p{Cf}/gu;
 const SHOWN: Readonly<Record<string, string>> = { '\n': '↵', '\r': '␍', '\t': '⇥' };
 
-/** Splits a name into visible and invisible parts. */
 export function signsIn(name: string): readonly Sign[] {
   const signs: Sign[] = [];
   let end = 0;

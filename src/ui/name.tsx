@@ -1,7 +1,6 @@
 import type { VNode } from 'preact';
 import { signsIn } from './format.ts';
 
-/** The name of a key, member or field, with invisible characters made visible. */
 export function Name({ text }: { readonly text: string }): VNode {
   return (
     <>

@@ -1,4 +1,3 @@
-/** Links to the same view on other nodes, which also pass on the token. */
 import type { VNode } from 'preact';
 import type { ClusterView } from '../admin/api.ts';
 import { pageAt } from './route.ts';
@@ -11,8 +10,8 @@ const QUESTION = 'quorate-token?';
 const opened = new Set<string>();
 
 /**
- * With a token, the other node's UI opens in a new tab, which can request the token from this one by `postMessage`. Browsers isolate the storage of
- * different origins, and a token in the URL would remain in the history.
+ * With a token, the other node's UI opens in a new tab, which can request the token from this one by `postMessage`.
+ * Browsers isolate the storage of different origins, and a token in the URL would remain in the history.
  */
 export function NodeLink({ member }: { readonly member: Member }): VNode {
   const href = pageAt(member);
@@ -35,7 +34,7 @@ addEventListener('message', ({ data, origin, source }: MessageEvent<unknown>) =>
     source?.postMessage({ token: token.value }, { targetOrigin: origin });
 });
 
-/** The time within which the opener must answer. */
+/** The time within which the opener must respond. */
 const TIMEOUT_MS = 500;
 
 /** Requests the token from the page that has opened this one. */

@@ -2,10 +2,7 @@ import { useEffect, useRef } from 'preact/hooks';
 
 const STOPS = 'a[href], button:not(:disabled), summary';
 
-/**
- * A roving tab index: all links and buttons in an element are a single stop for the Tab key. The arrow keys, Home and End move between them.
- * `columns`: the number of items per row.
- */
+/** A roving tab index: the element is one Tab stop, and arrows, Home and End move between its links and buttons. */
 export function useOneStop<E extends HTMLElement>(columns = 1): { readonly current: E | null } {
   const box = useRef<E>(null);
   const stopsIn = (): readonly HTMLElement[] =>

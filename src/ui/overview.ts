@@ -2,7 +2,6 @@ import type { ClusterView } from '../admin/api.ts';
 import type { HealthView } from '../admin/health.ts';
 import type { Polled } from './use-poll.ts';
 
-/** The data that all views share. */
 export interface Overview {
   readonly cluster: Polled<ClusterView>;
   readonly health: Polled<HealthView>;

@@ -1,4 +1,4 @@
-/** The user's access rights. The node enforces them; the UI only hides what would be refused. */
+/** The user's access rights. The node enforces them; the UI only hides what would be rejected. */
 import type { TokenRights } from '../admin/api.ts';
 import { isAllowed, parseScope } from '../core/access/access-rules.ts';
 import { signal } from './signal.ts';

@@ -1,4 +1,4 @@
-/** Client-side routing by the URL's fragment, such as `#/keys?bucket=carts&key=42`, so that views can be linked and the back button works. */
+/** Routing by the URL's fragment, such as `#/keys?bucket=carts&key=42`, so that links and the back button work. */
 import { signal } from './signal.ts';
 
 export interface Route {

@@ -1,4 +1,3 @@
-/** Components that several views share. */
 import type { ComponentChildren, VNode } from 'preact';
 import { Unreachable, wordsOf } from './api.ts';
 import { isUnsupported } from './legacy-nodes.ts';
@@ -36,7 +35,6 @@ export function Missing({ error, what }: { readonly error: unknown; readonly wha
   return <p class="soft">{text}</p>;
 }
 
-/** The result of the user's last action. */
 export function Outcome({ error }: { readonly error: unknown }): VNode | null {
   if (error === undefined) return null;
   return (
@@ -46,7 +44,6 @@ export function Outcome({ error }: { readonly error: unknown }): VNode | null {
   );
 }
 
-/** A share as a bar with its number. */
 export function Bar({ share, children }: { readonly share: number; readonly children: ComponentChildren }): VNode {
   const width = `${Math.min(100, Math.max(0, share * 100))}%`;
   return (
@@ -110,11 +107,13 @@ export function Text({ label, value, placeholder = '', list, onInput }: TextProp
 }
 
 export interface LinesProps extends Pick<TextProps, 'label' | 'value' | 'onInput'> {
-  /** Whether the label is only for screen readers. */
   readonly isLabelUnseen?: boolean;
 }
 
-/** A text input that may have several lines. Enter submits the form as long as there is one line; with Shift it starts another. */
+/**
+ * A text input that may have several lines. Enter submits the form as long as there is one line; with Shift it starts
+ * another.
+ */
 export function Lines({ label, isLabelUnseen = false, value, onInput }: LinesProps): VNode {
   const shown = withPlainEnds(value);
   const lines = shown.split('\n').length;

@@ -1,6 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
 
-/** An observable value that several components show. */
 export interface Signal<T> {
   readonly value: T;
   set(value: T): void;

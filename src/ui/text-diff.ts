@@ -1,7 +1,7 @@
 /** Text diffs, based on the longest common subsequence of two lists. */
 import { diffArrays } from 'diff';
 
-/** With more differences, everything between the common prefix and suffix counts as different, because the cost is quadratic. */
+/** Beyond this, everything between the common prefix and suffix counts as different: the cost is quadratic. */
 const DIFFERENCES_MAX = 1000;
 
 /** For each item of `a`, its index in `b`, or -1. The indexes are ascending. */
@@ -49,8 +49,8 @@ export function piecesOf(text: string, others: readonly string[]): readonly Piec
 }
 
 /**
- * Restores the line endings of `before` in a text that was edited, because text fields normalize them. A changed line keeps the ending of the one
- * that it replaces, and an added line gets that of the previous one.
+ * Restores the line endings of `before` in a text that was edited, because text fields normalize them. A changed line
+ * keeps the ending of the one that it replaces, and an added line gets that of the previous one.
  */
 export function withLineEnds(typed: string, before: string): string {
   if (!before.includes('\r')) return typed;
@@ -86,5 +86,4 @@ export function originsOf(items: readonly string[], before: readonly string[]): 
   });
 }
 
-/** Normalizes line endings as text fields do. */
 export const withPlainEnds = (text: string): string => text.replace(/\r\n?/g, '\n');

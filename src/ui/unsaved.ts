@@ -1,4 +1,4 @@
-/** Unsaved input of the user. It survives navigation and a reload, and is lost when the tab is closed, for which the browser asks for confirmation. */
+/** Unsaved input survives navigation and a reload. The browser asks for confirmation before the tab is closed. */
 import { useEffect, useState } from 'preact/hooks';
 import { hrefTo, type Route, route } from './route.ts';
 import { signal } from './signal.ts';
@@ -18,7 +18,6 @@ const all = new Map<string, Kept>(JSON.parse(sessionStorage.getItem(STORAGE_KEY)
 /** For input that is currently shown, checks whether the user has not changed anything yet. */
 const checks = new Map<string, (value: unknown) => boolean>();
 
-/** The addresses with unsaved text. */
 export const unsavedAt = signal(placesOfText());
 
 function placesOfText(): readonly string[] {
@@ -52,7 +51,7 @@ export function forgetUnsaved(): void {
   store();
 }
 
-/** State that is kept under a name until it is set to undefined, or until the user leaves it unchanged, as determined by `isUntouched`. */
+/** State kept under a name until it is set to undefined, or until the user leaves while it `isUntouched`. */
 export function useUnsaved<T>(
   name: string,
   isUntouched: (value: T) => boolean = () => false,

@@ -4,13 +4,10 @@ import { getJson, Problem, type RequestOptions } from './api.ts';
 export interface Polled<T> {
   /** The latest response. It is kept while later requests fail. */
   readonly data: T | undefined;
-  /** The error of the latest request. */
   readonly error: unknown;
-  /** Requests it immediately. */
   readonly refresh: () => void;
 }
 
-/** The shortest polling interval. */
 export const OFTEN_MS = 2000;
 /** A node may hang, and the user should learn that soon. Requests that are sent rarely may take longer. */
 const SILENT_MS = 6000;
@@ -23,15 +20,14 @@ interface PollResult<T> {
   readonly error?: unknown;
 }
 
-/** The token lacks the right, or the node's release does not support the request. Repeating it would only distort the node's metrics. */
+/** The token lacks the permission, or the node lacks the route. Polling would only distort its metrics. */
 function isFinal(error: unknown): boolean {
   return error instanceof Problem && [403, 404, 405].includes(error.status);
 }
 
 /**
- * Polls while the component is mounted and the tab is visible, with one request at a time. Without a path it sends none. When `version` changes, it
- * sends one immediately.
- * `everyMs`: infinite for a single request. `get`: sends the request.
+ * Polls while mounted and visible, one request at a time, and at once when `version` changes. Without a path it sends
+ * nothing. `everyMs`: infinite for a single request.
  */
 export function usePoll<T>(
   path: string | undefined,
@@ -84,7 +80,6 @@ export interface Action {
   readonly run: (work: () => Promise<void>) => void;
 }
 
-/** An action of the user, of which only one can run at a time. */
 export function useAction(): Action {
   const [isBusy, setBusy] = useState(false);
   const [error, setError] = useState<unknown>(undefined);

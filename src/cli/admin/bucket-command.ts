@@ -11,7 +11,6 @@ const RULES = ['siblings', 'lww', 'refuse'] as const;
 const rule = expecting('siblings, lww or refuse', (text) => RULES.find((known) => known === text));
 const size = expecting('a size such as 65536 or 64KiB', (text) => parseBytes(text) || undefined);
 
-/** Resets a property to the cluster's default. */
 const DEFAULT = 'default';
 
 type Changes = { readonly [Name in keyof BucketChanges]: BucketChanges[Name] | typeof DEFAULT };

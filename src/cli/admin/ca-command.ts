@@ -3,7 +3,7 @@ import { clusterFile, secretOf, trustedBy } from '../cluster-address.ts';
 import { EXIT } from '../exit-codes.ts';
 import { print } from '../terminal.ts';
 
-/** Prints the CA certificates that clients of the cluster have to trust. Errors: {@link FatalError} if there are none. */
+/** Prints the CA certificates that clients must trust. Errors: {@link FatalError} if there are none. */
 export async function ca({ config: file }: { readonly config?: string }): Promise<number> {
   const config = await clusterFile(file);
   const secret = secretOf(config);

@@ -66,7 +66,6 @@ async function drainNode(node: TargetNode): Promise<Pick<DrainView, 'waitsFor' |
   return view ?? { node: node.id ?? '', waitsFor: ['its restart'] };
 }
 
-/** Undefined if the node is a process of a machine, and does not listen. */
 async function unlessDown({ id }: TargetNode, response: Promise<DrainView>): Promise<DrainView | undefined> {
   try {
     return await response;

@@ -6,7 +6,6 @@ import type { QuorateClient } from '../../client/quorate-client.ts';
 
 export type Verdict = Pick<HealthView, 'status' | 'summary'>;
 
-/** Empty for a node of a release without transfers. */
 export async function transfersOf(client: QuorateClient): Promise<readonly Transfer[]> {
   try {
     return (await client.transfers()).transfers;
@@ -16,7 +15,6 @@ export async function transfersOf(client: QuorateClient): Promise<readonly Trans
   }
 }
 
-/** Undefined from a node of a release without health checks. */
 export async function healthOf(client: QuorateClient): Promise<HealthView | undefined> {
   try {
     return await client.health();
@@ -26,7 +24,6 @@ export async function healthOf(client: QuorateClient): Promise<HealthView | unde
   }
 }
 
-/** Derives the health from which nodes such a node can reach. */
 export function legacyVerdict({ members, problems = [] }: ClusterView): Verdict {
   const unreachable = members.filter(({ state, seenAs }) => state !== 'down' && state !== 'waiting' && seenAs !== 'up');
   const found = problems.length > 0 ? problems : unreachable.map(({ id, seenAs }) => `${id} is seen as ${seenAs}`);

@@ -5,10 +5,7 @@ import { table } from '../terminal.ts';
 
 type Member = ClusterView['members'][number];
 
-/**
- * A row for each node, or for all processes of an entry in the same state. Machines are shown only if nodes specify them; otherwise they equal the
- * hosts.
- */
+/** A row per node, or per group of an entry's processes in one state. Shows machines only if nodes specify them. */
 export function memberTable(members: readonly Member[]): string {
   const namesMachines = members.some(({ host, machine }) => {
     return machine !== undefined && host !== '' && machine !== canonicalHost(host);

@@ -91,7 +91,7 @@ async function stage(change: ClusterChange, options: ChangeOptions): Promise<num
   return EXIT.ok;
 }
 
-/** The changes that are or were staged for this one. Both are the same, because staging does not alter the states of nodes. */
+/** The per-node changes for this one. Staging does not alter node states, so the result is the same afterwards. */
 async function expandChange(client: QuorateClient, change: ClusterChange): Promise<readonly ClusterChange[]> {
   return changesNamed(change, (await client.cluster()).members);
 }
@@ -99,7 +99,7 @@ async function expandChange(client: QuorateClient, change: ClusterChange): Promi
 const INTRODUCTION_MS_MAX = 30_000;
 const RETRY_MS = 500;
 
-/** Returns what was staged. Retries for a moment, because a node that has just started may not have introduced itself yet. */
+/** Returns what was staged. Retries briefly: a node that has just started may not have introduced itself yet. */
 async function stageOnceKnown(client: QuorateClient, change: ClusterChange): Promise<readonly ClusterChange[]> {
   const newcomer = change.kind === 'join' ? change.id : change.kind === 'replace' ? change.with : undefined;
   const startMs = performance.now();
@@ -124,7 +124,7 @@ async function stageOnceKnown(client: QuorateClient, change: ClusterChange): Pro
   }
 }
 
-/** Applies the change immediately. Refuses if others are staged, since they may not be ready to be applied. */
+/** Applies the change immediately. Rejects if others are staged, since they may not be ready to be applied. */
 async function stageAndApply(client: QuorateClient, change: ClusterChange, options: ApplyOptions): Promise<number> {
   const { staged = [], members } = await client.cluster();
   const own = changesNamed(change, members).map(describeChange);
@@ -148,7 +148,7 @@ async function stageAndApply(client: QuorateClient, change: ClusterChange, optio
   }
 }
 
-/** Discards a refused change, which would block the next one. Keeps it if other changes have been staged meanwhile. */
+/** Discards a rejected change, which would block the next one. Keeps it if other changes have been staged meanwhile. */
 async function withdraw(client: QuorateClient, staged: number): Promise<boolean> {
   try {
     const { changes } = await client.plan();
@@ -206,7 +206,6 @@ async function applyPlan(client: QuorateClient, epoch: number | undefined, accep
   }
 }
 
-/** The option that the plan requires. */
 const acceptance = ({ warnings }: PlanView): string =>
   warnings.some(({ code }) => code === 'quorum-loss') ? ` ${ACCEPT[0]}` : '';
 

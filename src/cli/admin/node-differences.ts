@@ -1,9 +1,7 @@
-/** Reports differences between nodes during a rolling upgrade, or during a rotation of the secret. */
 import type { NodesView } from '../../admin/node-states.ts';
 
 type States = NodesView['nodes'];
 
-/** Lists the nodes by release, if there are several releases, and the next step. */
 export function releaseLines(states: States): readonly string[] {
   const nodes = new Map<string, string[]>();
   for (const state of states)
@@ -21,7 +19,6 @@ export function releaseLines(states: States): readonly string[] {
   ];
 }
 
-/** Lists the nodes by secret, if there are several secrets. */
 export function secretLines(states: States): readonly string[] {
   const secretsOf = (state: States[number]): readonly string[] => ('secrets' in state && state.secrets) || [];
   if (new Set(states.flatMap(secretsOf)).size < 2) return [];

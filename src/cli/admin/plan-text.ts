@@ -3,7 +3,6 @@ import type { ClusterChange } from '../../client/quorate-client.ts';
 import { readableSize } from '../progress.ts';
 import { table } from '../terminal.ts';
 
-/** Summarizes the changes, and how much data they move. */
 export function summaryOf({ epoch, changes, moves, bytes }: PlanView, label: 'staged' | 'applied' = 'staged'): string {
   const fetched = moves.reduce((sum, { to }) => sum + to.length, 0);
   const dropped = moves.reduce((sum, { from, to }) => sum + Math.max(0, from.length - to.length), 0);
@@ -54,7 +53,6 @@ function changeOf({ before, after }: BeforeAndAfter<number>, text: (value: numbe
   return before === after ? text(after) : `${text(before)} -> ${text(after)}`;
 }
 
-/** Describes a change by the command that stages it. */
 export function describeChange(change: ClusterChange): string {
   switch (change.kind) {
     case 'join':

@@ -23,7 +23,7 @@ interface StatusOptions extends UrlOptions {
   readonly check?: true;
 }
 
-/** The timeout of the node's answer. It takes up to two seconds to ask others that may be silent, and an operator must learn soon that a node hangs. */
+/** The node waits up to 2 s for silent peers, and an operator must learn soon that a node hangs. */
 const TIMEOUT_MS = 5000;
 
 export function addStatus(program: Command, exitWith: ExitWith): void {
@@ -73,7 +73,7 @@ async function status(options: StatusOptions): Promise<number> {
   return isDone ? EXIT.ok : EXIT.error;
 }
 
-/** A leaving node exits when its data has moved. Adds the members that stay, so that they can answer from then on. */
+/** A leaving node exits when its data has moved. Adds the members that stay, so that they can respond from then on. */
 async function withSuccessors(options: UrlOptions): Promise<UrlOptions> {
   const { url } = options;
   const client = clientOf(options, { deadlineMs: TIMEOUT_MS });
@@ -131,7 +131,6 @@ async function statesOf(client: QuorateClient): Promise<NodesView['nodes']> {
   }
 }
 
-/** The details of the problems. The effect and remedy of the first one are in the summary already. */
 function problemLines({ problems = [] }: ClusterView, health: HealthView | undefined): readonly string[] {
   const judged = health?.problems ?? [];
   const others = problems.filter((problem) => judged.every((one) => one.problem !== problem));
@@ -177,7 +176,6 @@ function describe(
 
 type Member = ClusterView['members'][number];
 
-/** The commands that admit the node of an entry, or all of its processes together. */
 function admissions(
   nodes: readonly Member[],
   isWaiting: (node: Member) => boolean,
@@ -189,7 +187,6 @@ function admissions(
   return [`${others.length + 1} processes of ${nodes[0]?.id} wait to be admitted: ${command(`join ${nodes[0]?.id}`)}`];
 }
 
-/** The progress towards closing an open cluster. */
 function securingHints(access: AccessView | undefined, command: string): readonly string[] {
   if (access === undefined || access.closed) return [];
   if (access.waitsFor.length === 0)
@@ -203,7 +200,7 @@ const CODES: Readonly<Record<HealthView['status'], number>> = {
   failing: EXIT.quorumNotMet,
 };
 
-/** Prints to stdout even if a node does not answer, because monitoring systems show only that. */
+/** Prints to stdout even if a node does not respond, because monitoring systems show only that. */
 export async function checkHealth(client: QuorateClient, json: true | undefined): Promise<number> {
   let verdict: Verdict;
   try {

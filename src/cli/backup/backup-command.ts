@@ -14,8 +14,8 @@ import { targetNodes, type UrlOptions } from '../remote-command.ts';
 import { print, say } from '../terminal.ts';
 
 /**
- * Copies a running node's data to a new folder, or for each process of a machine to a folder in it: all of them or none. Returns the exit code.
- * Errors: ClientError, if a node does not send it; FatalError (2), if the folder is in use; FatalError, if the copy is incomplete.
+ * Backs up a running node, or all processes of a machine or none, to a new folder. Errors: ClientError if a node does
+ * not send its data; FatalError if the folder is in use (2) or the backup is incomplete.
  */
 export async function backup(folder: string, options: UrlOptions): Promise<number> {
   const nodes = await targetNodes(options);

@@ -20,18 +20,17 @@ import { restoredTokensNotice } from './restored-tokens.ts';
 export interface RecoverOptions {
   /** The data folder of a remaining member, whose node must not be running. */
   readonly data: string;
-  /** The cluster file with the secret of a closed cluster. Default: that of {@link localConfig}. */
+  /** The cluster file with the secret of a secured cluster. Default: that of {@link localConfig}. */
   readonly config?: string;
   readonly withoutTokens?: boolean;
-  /** Skips the confirmation. */
   readonly yes?: boolean;
 }
 
 const TIMEOUT_MS = 2000;
 
 /**
- * Bootstraps the metadata group again from a data folder after it has lost its majority for good. Explains the consequences and asks for confirmation
- * first. Returns the exit code. Errors: FatalError when the folder cannot be used, or when there still is a majority.
+ * Bootstraps the metadata group again from a data folder, after confirmation, when its majority is lost for good.
+ * Errors: FatalError if the folder cannot be used, or there still is a majority.
  */
 export async function recover({ data, config, withoutTokens = false, yes = false }: RecoverOptions): Promise<number> {
   // Opening it would create one.
@@ -55,7 +54,7 @@ export async function recover({ data, config, withoutTokens = false, yes = false
   }
 }
 
-/** Refuses if there is a majority: then nothing is lost, and the running members would be replaced by a group with older state. */
+/** With a majority nothing is lost, and recovery would replace the running members by a group with older state. */
 async function checkMajorityIsLost({ identity, state }: SurvivingFolder, keys: readonly PeerKey[]): Promise<void> {
   const { cluster, node } = identity;
   const { clusterId } = state;
@@ -78,7 +77,7 @@ async function checkMajorityIsLost({ identity, state }: SurvivingFolder, keys: r
   throw new FatalError(`${why}, and there is nothing to recover. Start ${node}`);
 }
 
-/** Nodes of a closed cluster respond only to those that have the secret. Errors: {@link FatalError} (2). */
+/** Nodes of a secured cluster respond only to peers with the secret. Errors: {@link FatalError} (2). */
 function keysNamedBy(file: string | undefined): readonly PeerKey[] {
   const { secret } = localConfig(file).config;
   if (secret !== undefined) return readClusterSecret(secret).peerKeys;

@@ -2,7 +2,7 @@ import type { ClusterAccess } from '../../core/cluster/access.ts';
 
 const NAMED_MAX = 20;
 
-/** Lists the tokens that are valid in a cluster restored from older data, since some of them may have been revoked later. Empty if there are none. */
+/** Lists the tokens of a restored cluster, since some may have been revoked after the backup. Empty if none. */
 export function restoredTokensNotice({ tokens, isClosed }: ClusterAccess, command: 'restore' | 'recover'): string {
   if (tokens.length === 0) return '';
   const names = tokens.slice(0, NAMED_MAX).map(({ name }) => name);

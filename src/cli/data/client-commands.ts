@@ -1,4 +1,3 @@
-/** The commands that send requests to a node. */
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import type { KeyPlacement, RingView } from '../../admin/api.ts';

@@ -1,4 +1,4 @@
-/** Counters, sets and maps from the shell: each command combines its options in one operation, and prints the resulting value as JSON. */
+/** CRDT commands: each combines its options in one operation, and prints the resulting value as JSON. */
 import type { Command } from 'commander';
 import type { PutOptions, ReadOptions } from '../../client/call-options.ts';
 import { CRDT_RULES } from '../../core/kinds/crdt/crdt-rules.ts';

@@ -12,8 +12,8 @@ export interface DeletePrefixOptions extends Pick<DeleteOptions, 'w' | 'pw' | 's
 }
 
 /**
- * Deletes all keys with the prefix, after showing their number and asking for confirmation. Returns the exit code. Errors: ClientError `incomplete`,
- * if keys cannot be counted; FatalError (2), if there is no terminal to ask.
+ * Deletes all keys with the prefix, after showing their number and asking for confirmation. Returns the exit code.
+ * Errors: ClientError `incomplete`, if keys cannot be counted; FatalError (2), if there is no terminal to ask.
  */
 export async function deletePrefix(bucket: string, prefix: string, options: DeletePrefixOptions): Promise<number> {
   const { url, yes, w, pw, sloppy } = options;

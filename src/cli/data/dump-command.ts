@@ -80,14 +80,14 @@ const printable = (lines: Uint8Array): string =>
 type Fields = Readonly<Record<string, unknown>>;
 
 const BOM = '\ufeff';
-/** Rows that are printed together. */
 const ROWS_PER_WRITE = 1000;
 /** Further ones are only counted. */
 const NAMED_MAX = 100;
 
 /**
- * Prints a CSV row for each key, for spreadsheets, which recognize UTF-8 only by a byte order mark. Reads the bucket twice, because the header must
- * list the fields of all objects, and they may not fit into memory. Returns the exit code: 1 if a key does not fit into a table.
+ * Prints a CSV row for each key, for spreadsheets, which recognize UTF-8 only by a byte order mark. Reads the bucket
+ * twice, because the header must list the fields of all objects, and they may not fit into memory. Returns the exit
+ * code: 1 if a key does not fit into a table.
  */
 async function dumpTable(bucket: string, { url, prefix }: DumpOptions, write: Write): Promise<number> {
   const client = clientOf({ url }, { ringAware: 'checked' });
@@ -152,5 +152,5 @@ function cellOf(value: unknown): string {
   return typeof value === 'object' ? JSON.stringify(value) : String(value);
 }
 
-/** Quotes semicolons too, because some spreadsheets take them for separators, and cells with leading or trailing spaces, which would be lost. */
+/** Also quotes semicolons, which some spreadsheets take for separators, and outer spaces, which would be lost. */
 const quoted = (cell: string): string => (/[",;\t\r\n]|^\s|\s$/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell);

@@ -1,7 +1,4 @@
-/**
- * Counts distinct keys in a hash set that stores only their hashes, in 16 to 32 bytes per key. A `Set` of strings would take 100 bytes per key, and
- * is limited to 16 million.
- */
+/** Counts distinct keys by their hashes: 16 to 32 bytes per key. A `Set` takes 100, and holds only 16 million. */
 export class KeyCount {
   size = 0;
   /** Open addressing with linear probing. At most half of the slots are occupied. */
@@ -23,7 +20,6 @@ export class KeyCount {
   }
 }
 
-/** False if the hash is already present. */
 function put(slots: BigUint64Array, hash: bigint): boolean {
   let at = Number(hash % BigInt(slots.length));
   while (slots[at] !== 0n && slots[at] !== hash) at = (at + 1) % slots.length;

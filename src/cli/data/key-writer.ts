@@ -20,19 +20,14 @@ import { say } from '../terminal.ts';
 import { KeyCount } from './key-count.ts';
 
 export interface KeyToWrite extends DumpedKey {
-  /** Identifies the key in errors. */
   readonly name: string;
-  /** The approximate size in memory. */
   readonly bytes: number;
 }
 
 /** Limits of the writes in flight: the number of keys, and their bytes. */
 const KEYS_MAX = 1800;
 const BYTES_MAX = 8 * 1024 * 1024;
-/**
- * New writes are started when this share of the limit is free, so that the client sends them as one batch. Larger batches would not be cheaper per
- * key, and a node serves others between them.
- */
+/** Writes start when this share is free, so that they form one batch. Larger batches are no cheaper per key. */
 const BATCH_SHARE = 1 / 3;
 /** After this many errors, the whole input is probably wrong. */
 const ERRORS_MAX = 100;
@@ -42,35 +37,31 @@ const RESTART_MS = 60_000;
 /** Failures that pass sooner are not reported. */
 const SILENT_ATTEMPTS = 3;
 const BACKOFF = { firstMs: 100, maxMs: 1000, jitter: [1, 2] } as const;
-/** Transient errors, after which the write is retried. */
 const TRANSIENT: ReadonlySet<string> = new Set([...NODE_FAILED, 'quorum-not-met', 'deadline-exceeded']);
 /** The maximum timeout of a request, since no user is waiting for a single one. */
 export const BULK_TIMEOUT_MS = 60_000;
 
-/** Starts the writes of a counter, set or map, in order. */
 type Writes = () => readonly Promise<unknown>[];
 
 /**
- * Writes many keys idempotently: afterwards each has exactly the given values, however often this is repeated. Keys without values are deleted. A
- * single value replaces the existing ones, and siblings replace those from before, but not each other. A counter, set or map is set in one operation.
- * Only a value of another type is deleted first, and it is written back if the new one is refused.
+ * Writes many keys idempotently: afterwards each has exactly the given values, however often this is repeated. Keys
+ * without values are deleted. A single value replaces the existing ones, and siblings replace those from before, but
+ * not each other. A CRDT is set in one operation. Only a value of another type is deleted first, and it is written back
+ * if the new one is rejected.
  *
  * So writes can be retried even if they may have been applied, which the client never does by itself.
  */
 export class KeyWriter {
   errors = 0;
   private readonly done: KeyCount;
-  /** Keys whose writes are in flight. */
   private readonly open = new Set<string>();
   private openBytes = 0;
   /** The earlier values of those that are deleted first. */
   private readonly earlier = new Map<string, DumpedKey>();
   private isClosed = false;
-  /** Called when a key's writes have ended. */
   private ended = (): void => {};
   private pausing: Promise<void> | undefined;
   private hasWaited = false;
-  /** Whether the bucket is known to keep siblings. */
   private keepsSiblings = false;
   private progressMs = performance.now();
   private readonly options: BatchOptions;
@@ -90,15 +81,11 @@ export class KeyWriter {
     return new KeyWriter(client, bucket, options, await loadHashes());
   }
 
-  /** The number of distinct keys so far. */
   get written(): number {
     return this.done.size;
   }
 
-  /**
-   * Starts to write the keys. If a key occurs several times, the last one wins. Resolves once there is space for more. Errors: FatalError after many
-   * errors.
-   */
+  /** Starts the writes, and resolves once there is capacity for more. Errors: FatalError after many errors. */
   async write(keys: Iterable<KeyToWrite>): Promise<void> {
     for (const key of keys) {
       if (this.open.has(key.key)) await this.until(() => !this.open.has(key.key));
@@ -107,12 +94,11 @@ export class KeyWriter {
     }
   }
 
-  /** Waits for all writes in flight. Errors: see {@link write}. */
   async end(): Promise<void> {
     await this.until(() => this.open.size === 0);
   }
 
-  /** Waits until no key is deleted without its new value or its old one. Call it before exiting, even after an error. */
+  /** Waits until each deleted key has its new or its old value. Call it before exiting, even after an error. */
   async close(): Promise<void> {
     this.isClosed = true;
     while (this.earlier.size > 0) {
@@ -122,12 +108,10 @@ export class KeyWriter {
     }
   }
 
-  /** The free share of the limits. */
   private get capacity(): number {
     return 1 - Math.max(this.open.size / KEYS_MAX, this.openBytes / BYTES_MAX);
   }
 
-  /** Reports a failure on stderr. */
   failed(name: string, error: unknown): void {
     if (this.errors++ < ERRORS_MAX) say(`${name}: ${messageOf(error)}`);
   }
@@ -144,7 +128,6 @@ export class KeyWriter {
     this.checkErrorLimit();
   }
 
-  /** Errors: FatalError after many errors. */
   checkErrorLimit(): void {
     if (this.errors >= ERRORS_MAX) throw new FatalError(`stopped after ${ERRORS_MAX} errors`);
   }
@@ -161,7 +144,7 @@ export class KeyWriter {
         const live = withoutExpired(key);
         if (live.merged === undefined) await this.replace(live, deletesFirst);
         else {
-          // The same operation in all attempts: nodes detect a retry by its idempotency key, and refuse a different operation with the same one.
+          // Retries must repeat the operation: nodes reject a different one with the same idempotency key.
           operation ??= await this.operationOf(key.key, live.merged, await this.find(key), deletesFirst);
           await allOf(operation());
         }
@@ -189,7 +172,7 @@ export class KeyWriter {
     this.ended();
   }
 
-  /** Saves the key's values before it is deleted. A listing tells how to create a counter, set or map; a read does not. */
+  /** Saves the key's values before it is deleted. Only a listing has the operation that recreates a CRDT. */
   private async remember(key: string): Promise<void> {
     if (this.earlier.has(key)) return;
     const options = { prefix: key, limit: 1, values: true, r: 'quorum', timeoutMs: BULK_TIMEOUT_MS } as const;
@@ -227,7 +210,7 @@ export class KeyWriter {
     this.hasWaited = true;
   }
 
-  /** Keys that were refused together are retried together, to share requests again. */
+  /** Keys that were rejected together are retried together, to share requests again. */
   private pause(ms: number): Promise<void> {
     this.pausing ??= setTimeout(ms).then(() => {
       this.pausing = undefined;
@@ -235,7 +218,6 @@ export class KeyWriter {
     return this.pausing;
   }
 
-  /** Errors: those of the client. */
   private replace(key: KeyToWrite, deletesFirst: boolean): Promise<unknown> {
     const [only, another] = key.versions;
     if (deletesFirst || another !== undefined) return this.replaceSeen(key, deletesFirst);
@@ -277,7 +259,7 @@ export class KeyWriter {
     const { ttl, expires } = merged;
     const options = { ...this.options, ttl, expires, context, idempotencyKey: randomUUID() };
     const operate = () => this.client.merged(merged.type, this.bucket, key).operate(operation, options);
-    // Reads of a linearizable bucket have no context. It refuses the operation, so its value must not be deleted.
+    // Reads of a linearizable bucket have no context. It rejects the operation, so its value must not be deleted.
     if (!isRecreated || !context) return () => [operate()];
     await this.remember(key);
     return () => [this.remove(key, context), operate()];
@@ -307,7 +289,6 @@ async function allOf(writes: readonly Promise<unknown>[]): Promise<void> {
   for (const result of results) if (result.status === 'rejected') throw result.reason;
 }
 
-/** Undefined if it is not JSON, and so cannot be a counter, set or map. */
 function jsonOf(content: Content): unknown {
   try {
     return content.json();
@@ -326,10 +307,7 @@ function withoutExpired(key: KeyToWrite): KeyToWrite {
 const hasExpired = ({ expires }: DumpedExpiry): boolean =>
   expires !== undefined && expires !== 'never' && Date.parse(expires) <= Date.now();
 
-/**
- * Whether the key must be deleted before it is written. No plain value can replace a counter, set or map, nor vice versa. And a single operation that
- * removes all old elements and adds all new ones may be too large.
- */
+/** A plain value cannot replace a CRDT, nor vice versa, and one operation that replaces all may be too large. */
 function mustDeleteFirst({ merged }: KeyToWrite, error: unknown): boolean {
   if (!(error instanceof ClientError)) return false;
   return error.code === 'wrong-type' || (merged !== undefined && /^(bad-body|value-too-large)$/.test(error.code));

@@ -11,7 +11,6 @@ export interface ListCommandOptions extends Omit<ListOptions, 'cursor' | 'timeou
   readonly timeout?: number;
 }
 
-/** The page size limit of one request. */
 const LIST_LIMIT_MAX = 1000;
 
 /** Prints the available keys even if some partitions cannot be read. The exit code indicates that. */
@@ -42,19 +41,16 @@ export async function list(bucket: string, options: ListCommandOptions): Promise
   return exitCodeOf(isComplete);
 }
 
-/** Says so if a listing is incomplete. */
 export function exitCodeOf(isComplete: boolean): number {
   if (isComplete) return EXIT.ok;
   say('keys may be missing: too few owners of some partitions responded');
   return EXIT.quorumNotMet;
 }
 
-/** The entry in the format of the server's listing. */
 function entryDocument({ siblings, ...rest }: ListedEntry): string {
   return JSON.stringify({ ...rest, siblings: siblings.map(versionDocument) });
 }
 
-/** The version in the format of the server's documents. */
 export function versionDocument({ value, ...rest }: { readonly value: Uint8Array }): object {
   return { ...rest, ...jsonValue(value) };
 }
@@ -88,7 +84,6 @@ export async function changes(bucket: string, options: ChangesCommandOptions): P
   return EXIT.ok;
 }
 
-/** The event in the server's format. */
 function lineOf(event: Exclude<FeedEvent, { kind: 'interrupted' }>, keysOnly: boolean): string {
   if (event.kind === 'cursor') return JSON.stringify({ cursor: event.cursor });
   if (event.kind !== 'change') return JSON.stringify({ [event.kind]: event.part });

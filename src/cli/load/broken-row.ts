@@ -1,7 +1,4 @@
-/**
- * Error recovery of the CSV parser: finds the next row after one with malformed quotes. Only rows that are reported may be lost, and no cell may get
- * a wrong value.
- */
+/** CSV error recovery after malformed quotes. Only reported rows may be lost, and no cell may get a wrong value. */
 
 /** `text`: from the beginning of the row, with one character per byte, so that positions are the same in both. */
 export interface BrokenRow {
@@ -22,10 +19,12 @@ export interface RecoveryPoint {
 /**
  * Finds the next row. Undefined: more text is needed to decide.
  *
- * 1. In `1,"1/2" pipe`, text follows the closing quote of a cell. The row ends with that line, unless a later cell continues on the next one.
- * 2. In `1,"1/2 pipe`, the closing quote is missing: the next quote opens another cell, or there is none. If it is on a later line, only the first
- *    line is malformed.
- * 3. A file can also be truncated within a cell of many lines. These are taken for rows only if each has enough separators.
+ * 1. In `1,"1/2" pipe`, text follows the closing quote of a cell. The row ends with that line, unless a later cell
+ *    continues on the next one.
+ * 2. In `1,"1/2 pipe`, the closing quote is missing: the next quote opens another cell, or there is none. If it is on a
+ *    later line, only the first line is malformed.
+ * 3. A file can also be truncated within a cell of many lines. These are taken for rows only if each has enough
+ *    separators.
  *
  * `isEof`: no more text follows.
  */
@@ -56,21 +55,19 @@ function nextRow(row: BrokenRow, quote: number, isEof: boolean): number | undefi
   }
 }
 
-/** The closing quote of the cell that starts with `opening`; -1 if there is none. Two quotes in a row are an escaped one. */
+/** The closing quote of the cell at `opening`, or -1. Two quotes in a row are an escaped one. */
 function closingQuote(text: string, opening: number): number {
   let at = text.indexOf('"', opening + 1);
   while (at >= 0 && text[at + 1] === '"') at = text.indexOf('"', at + 2);
   return at;
 }
 
-/** The start of the next line, or the end of the text. */
 function nextLineStart(text: string, from: number): number {
   const end = /\r\n?|\n/g;
   end.lastIndex = from;
   return end.test(text) ? end.lastIndex : text.length;
 }
 
-/** Whether there are only spaces between the start of a cell and this position. */
 function beginsCell(text: string, at: number, separator: string): boolean {
   let before = at;
   while (text[before - 1] === ' ') before--;

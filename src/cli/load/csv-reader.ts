@@ -9,20 +9,15 @@ import type { TextReader } from './file-decoder.ts';
 
 export interface TableRow {
   readonly cells: readonly string[];
-  /** The first line of the row. */
   readonly line: number;
 }
 
-/** Receives the rows of a table, and the errors of those that cannot be parsed. */
 export interface RowReader {
   take(row: TableRow): void;
   failed(line: number, error: Error): void;
 }
 
-/**
- * Parses CSV as spreadsheets save it: separated by commas, semicolons or tabs, with the line endings of any system. Rows with malformed quotes are
- * skipped.
- */
+/** Parses CSV with commas, semicolons or tabs, and any line endings. Skips rows with malformed quotes. */
 export class CsvReader implements TextReader {
   /** Buffered until the separator can be detected. */
   private beginning: Buffer | undefined = NO_TEXT;
@@ -32,13 +27,11 @@ export class CsvReader implements TextReader {
   /** The text after the last row, by the parser's count. */
   private rest = NO_TEXT;
   private rowEnd = 0;
-  /** The number of cells in the last row. */
   private width = 0;
   /** The line of the next row, if no blank lines precede it. */
   private nextLine = 1;
   /** The offset from the parser's line numbers to those of the file. */
   private linesBefore = 0;
-  /** The number of line breaks so far. */
   private lines = 0;
   private readonly decoder = new TextDecoder('utf-8', { fatal: true });
 
@@ -52,7 +45,6 @@ export class CsvReader implements TextReader {
     if (this.beginning.length >= BEGINNING_BYTES) await this.begin(this.beginning);
   }
 
-  /** Errors: see {@link push}. */
   async end(): Promise<void> {
     if (this.beginning !== undefined) await this.begin(this.beginning);
     this.check(NO_TEXT, false);
@@ -128,7 +120,6 @@ export class CsvReader implements TextReader {
     return recoveryPoint({ text: this.rest.toString('latin1', 0, length), cell, separator, width: this.width }, isEof);
   }
 
-  /** A parser for the text from the next row on. */
   private newParser(): Parser {
     this.linesBefore = this.nextLine - 1;
     this.rowEnd = 0;
@@ -176,10 +167,7 @@ export class CsvReader implements TextReader {
   }
 }
 
-/**
- * Detects the separator: the one by which most lines have the same number of cells. Titles above the header have few or none, and commas within
- * numbers or sentences are irregular.
- */
+/** The separator by which most lines have equally many cells. Titles and commas within text are irregular. */
 function separatorOf(beginning: string): string {
   const lines = beginning
     .replace(QUOTED_CELL, 'cell')
@@ -203,7 +191,6 @@ const QUOTED_CELL = /"(?<=(?:^|[,;\t\r\n]) *")(?:[^"]|"")*"/g;
 const SEPARATORS = [',', ';', '\t'];
 /** More than any server accepts. Without this limit, a stray quote would buffer the rest of the file in memory. */
 const ROW_CHARACTERS_MAX = 64 * 1024 * 1024;
-/** Enough for most rows. */
 const USUAL_BYTES = 8 * 1024;
 const SAMPLE_LINES = 50;
 const BEGINNING_BYTES = 16 * 1024;

@@ -8,12 +8,10 @@ import { CRDT_TYPES, type CrdtType } from '../../core/kinds/version.ts';
 import { decodeBase64 } from '../../encoding/json-value.ts';
 import { messageOf } from '../../errors.ts';
 
-/** A key with the values to store under it. */
 export interface DumpedKey {
   readonly key: string;
   /** One value, or siblings. Empty if there is `merged`. */
   readonly versions: readonly DumpedVersion[];
-  /** A counter, set or map. */
   readonly merged?: DumpedCrdt;
 }
 
@@ -35,7 +33,6 @@ export interface DumpedExpiry {
   readonly expires: string | undefined;
 }
 
-/** An object that is not a line of a dump. */
 export class NoKeyError extends Error {
   constructor(fields: readonly string[]) {
     const found = fields.map((name) => `"${name}"`).join(', ') || 'none';
@@ -48,7 +45,7 @@ export class NoKeyError extends Error {
 type Fields = Readonly<Record<string, unknown>>;
 
 const VERSION_FIELDS = ['value', 'valueBase64', 'json', 'contentType', 'meta', 'ttl', 'expires'];
-/** Fields of a listing that refer to writes of the listed bucket. They have no meaning in another one, and are ignored. */
+/** Fields that refer to writes of the listed bucket, and have no meaning in another one. */
 const IGNORED_FIELDS = ['dot', 'lastModified', 'context'];
 
 const WITH_YEAR_AND_DAY = /\d{4}\D+\d|\d\D+\d{4}/;
@@ -101,7 +98,6 @@ export function textOfLine(line: Uint8Array): string | undefined {
   return text.trim() === '' ? undefined : text.replace(/^\ufeff/, '');
 }
 
-/** Errors: an Error that says why it is not JSON. */
 export function parse(text: string): unknown {
   try {
     return JSON.parse(text);
@@ -110,7 +106,7 @@ export function parse(text: string): unknown {
   }
 }
 
-/** Finds integers that JavaScript silently rounds, such as long ids from other stores, with their positions. `json` must be valid. */
+/** Finds integers that JavaScript silently rounds, such as long ids. `json` must be valid. */
 export function* roundedNumbers(json: string): Generator<{ readonly number: string; readonly at: number }> {
   const textOrNumber = /"|(?<![\d.])-?\d{16,}(?![\d.eE])/g;
   for (let found = textOrNumber.exec(json); found !== null; found = textOrNumber.exec(json)) {
@@ -158,7 +154,7 @@ function operationOf(fields: Fields): DumpedCrdt {
 
 function expiryOf(fields: Fields): DumpedExpiry {
   const [ttl, time] = [textOf(fields, 'ttl'), textOf(fields, 'expires')];
-  // A value that a read has returned without an expiry has none, whatever the `ttl` of the bucket into which it is loaded.
+  // A value that was read without an expiry keeps none, whatever the `ttl` of the target bucket.
   const neverExpires = time === 'never' || (time === undefined && ttl === undefined && 'lastModified' in fields);
   if (neverExpires) return { ttl: undefined, expires: 'never' };
   if (time === undefined) return { ttl, expires: undefined };
@@ -201,8 +197,9 @@ function rejectUnknown(fields: Fields, known: readonly string[]): void {
 }
 
 /**
- * Stores any JSON object as a whole, under the string or integer in the field `name`. If JavaScript would round a number in it, the original text of
- * the object is stored. Undefined for a blank line. Errors: an Error that says what is malformed.
+ * Stores any JSON object as a whole, under the string or integer in the field `name`. If JavaScript would round a
+ * number in it, the original text of the object is stored. Undefined for a blank line. Errors: an Error that says what
+ * is malformed.
  */
 export function readObject(line: Uint8Array, name: string): DumpedKey | undefined {
   const text = textOfLine(line);
@@ -231,14 +228,13 @@ function keyOf(fields: Readonly<Record<string, unknown>>, name: string): string 
   throw new Error(`field "${name}": expected text or a whole number, and found ${JSON.stringify(key)}`);
 }
 
-/** Parses JSON, with strings in place of numbers that JavaScript would round. Errors: an Error that says why it is not JSON. */
+/** Parses JSON, with strings in place of numbers that JavaScript would round. Throws if it is invalid. */
 export function exactJson(text: string): unknown {
   const document = parse(text);
   const rounded = [...roundedNumbers(text)];
   return rounded.length === 0 ? document : parse(withTexts(text, rounded));
 }
 
-/** Replaces these numbers in the JSON by strings, so that they keep their digits. */
 function withTexts(json: string, numbers: readonly { readonly number: string; readonly at: number }[]): string {
   let end = 0;
   const parts = numbers.map(({ number, at }) => {

@@ -3,14 +3,12 @@ import { encodingOf } from '../../core/text-encoding.ts';
 import { FatalError } from '../../errors.ts';
 import { EXIT } from '../exit-codes.ts';
 
-/** Parses the text of a file, which is passed as UTF-8 without a byte order mark. */
 export interface TextReader {
   /** May modify the buffer. */
   push(text: Buffer): void | Promise<void>;
   end(): void | Promise<void>;
 }
 
-/** Decodes a file that arrives in chunks, and selects the reader for its format. */
 export class FileDecoder {
   /** Buffered until the format can be detected. */
   private beginning: Buffer | undefined = Buffer.alloc(0);
@@ -18,8 +16,8 @@ export class FileDecoder {
   private reader: TextReader | undefined;
 
   /**
-   * `readerOf` gets the first characters: at least two that are not whitespace, unless the file has fewer. Without an `encoding`, the file must be
-   * UTF-8 or UTF-16.
+   * `readerOf` gets the first characters: at least two that are not whitespace, unless the file has fewer. Without an
+   * `encoding`, the file must be UTF-8 or UTF-16.
    */
   constructor(
     private readonly readerOf: (beginning: string) => TextReader,
@@ -34,7 +32,6 @@ export class FileDecoder {
     if (isDetectable || this.beginning.length >= BEGINNING_BYTES) await this.begin(this.beginning);
   }
 
-  /** Call it at the end of the file. Errors: see {@link push}. */
   async end(): Promise<void> {
     if (this.beginning !== undefined) await this.begin(this.beginning);
     await this.reader?.end();

@@ -13,7 +13,6 @@ export class JsonReader implements TextReader {
   private readonly flattener: JsonFlattener | undefined;
   private endsWithReturn = false;
 
-  /** `beginning`: the first characters. */
   constructor(
     private readonly lines: LineSplitter,
     beginning: string,
@@ -21,7 +20,6 @@ export class JsonReader implements TextReader {
     if (/^\s*(?:\[|\{[ \t]*[\r\n])/.test(beginning)) this.flattener = new JsonFlattener();
   }
 
-  /** Identifies the last document in error messages. */
   get name(): string {
     return `${this.flattener === undefined ? 'line' : 'item'} ${this.lines.count}`;
   }
@@ -51,11 +49,9 @@ export class JsonReader implements TextReader {
 /** Puts each item of an array, and each object, on a single line, and changes nothing else. */
 class JsonFlattener {
   isInList = false;
-  /** The nesting depth of the position within the document. */
   private depth = 0;
   private isInText = false;
   private isEscaped = false;
-  /** Nothing has been written to the current line yet. */
   private isBlank = true;
 
   rewrite(text: Buffer): void {

@@ -18,7 +18,6 @@ interface Failures {
   failed(name: string, error: unknown): void;
 }
 
-/** Extracts keys and values from a file: lines of a dump, any JSON objects, or a table. */
 export class KeyReader {
   private count = 0;
 
@@ -38,7 +37,7 @@ export class KeyReader {
     return new KeyReader(key, take, failures, new KeyCount((await loadHashes()).hash64));
   }
 
-  /** Returns the reader for a text with this beginning. The reader throws a {@link FatalError} (2) if it cannot determine where the keys are. */
+  /** The reader throws a {@link FatalError} (2) if it cannot determine where the keys are. */
   begin(beginning: string): TextReader {
     return /^\s*(?:[[{]|$)/.test(beginning) ? this.json(beginning) : this.table();
   }

@@ -11,22 +11,20 @@ import { FileDecoder } from './file-decoder.ts';
 import { KeyReader } from './key-reader.ts';
 
 export interface LoadOptions extends Pick<PutOptions, 'w'>, UrlOptions {
-  /** The column or field that contains the keys, in tables and lists of arbitrary objects. */
   readonly key?: string;
   readonly encoding?: string;
 }
 
 interface Source {
   readonly chunks: AsyncIterable<Buffer>;
-  /** Undefined if it is unknown. */
   readonly bytes: number | undefined;
 }
 
 const CHUNK_BYTES = 1024 * 1024;
 
 /**
- * Stores the keys from a file or stdin. Returns the exit code. After an interruption it can simply be repeated. Errors: ClientError, if the node does
- * not answer; FatalError, if the file cannot be read or too many lines fail.
+ * Stores the keys from a file or stdin. Returns the exit code. After an interruption it can simply be repeated. Errors:
+ * ClientError, if the node does not respond; FatalError, if the file cannot be read or too many lines fail.
  */
 export async function load(bucket: string, file: string | undefined, options: LoadOptions): Promise<number> {
   const { url, w } = options;

@@ -14,10 +14,7 @@ const ROWS_ABOVE_MAX = 10;
 /** The scientific notation in which spreadsheets display long numbers, and then export them: `4.00638E+12`. */
 const SHORTENED = /^[+-]?\d(?:[.,]\d+)?E\+\d+$/;
 
-/**
- * Converts each row of a table to a key and a JSON object. The header names the fields. Every cell remains a string, because only the owner of the
- * data knows whether `007` and `1.10` are numbers.
- */
+/** Converts rows to JSON objects. Cells remain strings: only the data's owner knows whether `007` is a number. */
 export class TableRows {
   /** The rows before the header has been found. */
   private above: Row[] = [];
@@ -27,15 +24,14 @@ export class TableRows {
   /** Columns with a shortened number, or without a name. Each is reported once. */
   private readonly warned = new Set<number>();
 
-  /** `key`: the column that contains the keys. */
   constructor(
     private readonly key: string | undefined,
     private readonly warn: (text: string) => void,
   ) {}
 
   /**
-   * Undefined for the header and for empty rows. Errors: an Error that says what is wrong with the row; {@link FatalError} (2) if there is no header
-   * with the key column.
+   * Undefined for the header and for empty rows. Errors: an Error that says what is wrong with the row;
+   * {@link FatalError} (2) if there is no header with the key column.
    */
   read(cells: Cells, line: number): DumpedKey | undefined {
     if (cells.every((cell) => cell === '')) return undefined;
@@ -52,7 +48,6 @@ export class TableRows {
     return { key, versions: [version] };
   }
 
-  /** Call it at the end of the table. Errors: see {@link read}. */
   end(): void {
     if (this.keyColumn < 0 && this.above.length > 0) throw this.noHeader();
   }

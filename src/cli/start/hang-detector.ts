@@ -1,6 +1,3 @@
-/** Decides from a process's heartbeats whether it hangs. */
-
-/** The interval of heartbeats, and of the checks for them. */
 export const HEARTBEAT_MS = 250;
 /** After this time without a heartbeat, a process gets no new connections. */
 const SILENT_MS = 1000;
@@ -14,17 +11,17 @@ const STARTING_MS_MAX = 30 * 60_000;
 export type Liveness = 'responsive' | 'silent' | 'hung';
 
 /**
- * Time is counted in checks, not read from a clock. While the whole machine is paused no check runs, so the pause does not count as silence. Readiness
- * plays no part: a process that is drained, or has lost its peers, still sends heartbeats.
+ * Time is counted in checks, not read from a clock. While the whole machine is paused no check runs, so the pause does
+ * not count as silence. Readiness plays no part: a process that is drained, or has lost its peers, still sends
+ * heartbeats.
  */
 export class HangDetector {
-  /** The time since the last heartbeat. */
   silentMs = 0;
   private idleMs = 0;
   private hasStarted = false;
   private isHung = false;
 
-  /** `isWorking`: whether the process has worked since the previous call. It is called only while the process is silent. */
+  /** `isWorking`: whether the process has worked since the previous call. Called only during silence. */
   constructor(private readonly isWorking: () => boolean) {}
 
   heartbeat(hasStarted: boolean): void {

@@ -1,4 +1,3 @@
-/** `init`: creates a cluster.yaml, and with it the cluster's secret. */
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parseConfig } from '../../config/load-config.ts';
@@ -20,10 +19,9 @@ export interface InitOptions {
 const SECRET = 'cluster.secret';
 const HTTP_PORT = 8081;
 const RPC_PORT = 9081;
-/** The default replication factor, which is reduced if there are fewer nodes. */
 const OWNERS = 3;
 
-/** Writes a cluster.yaml to `file`. Returns the exit code. Errors: {@link FatalError}, also when a file exists: then nothing is written. */
+/** Errors: {@link FatalError}, also if the file exists: then nothing is written. */
 export async function init(file: string, { hosts, processes }: InitOptions = {}): Promise<number> {
   const command = `${ownCommand()} ${file === DEFAULT_FILE ? 'start' : `start --config ${file}`}`;
   if (hosts === undefined) {

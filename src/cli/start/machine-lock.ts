@@ -1,4 +1,4 @@
-/** Keeps a second `quorate start` away from the processes of a machine. Otherwise it would retry until the first one stops, and then take over. */
+/** Locks out a second `quorate start`, which would otherwise retry until the first one stops, and then take over. */
 import { createHash } from 'node:crypto';
 import type { NodeConfig } from '../../config/cluster-config.ts';
 import { FatalError } from '../../errors.ts';
@@ -6,8 +6,8 @@ import { listenLocally } from '../../rpc/local-socket.ts';
 import { lockFolder } from '../../storage/folder-lock.ts';
 
 /**
- * Claims the entries with several processes until this process ends. Errors: {@link FatalError} if another supervisor has one of them, or another
- * process one of their data folders.
+ * Claims the entries with several processes until this process ends. Errors: {@link FatalError} if another supervisor
+ * has one of them, or another process one of their data folders.
  */
 export async function lockMachines(nodes: readonly NodeConfig[]): Promise<void> {
   for (const { id, data, group } of nodes) {
@@ -17,7 +17,7 @@ export async function lockMachines(nodes: readonly NodeConfig[]): Promise<void> 
   }
 }
 
-/** The locks of the folders do not suffice: they are free while a process restarts. The kernel releases the name of a socket when its process ends. */
+/** Folder locks are free while a process restarts. A socket's name is held until the supervisor ends. */
 async function claim(id: string, data: string, port: number): Promise<void> {
   const host = createHash('sha256').update(data).digest('hex');
   const lock = await listenLocally({ host, port }, (socket) => socket.destroy()).catch((cause) => {

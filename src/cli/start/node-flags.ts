@@ -1,9 +1,9 @@
-/** The name of the flag, also in `NODE_OPTIONS`. */
 const YOUNG_GENERATION = 'semi-space-size';
 
 /**
- * The Node.js flags for a process that runs a node. They enlarge V8's young generation, unless the user has set its size. With the default size, it
- * is collected so often during batches that many live objects are copied, which takes a quarter of the processor time.
+ * The Node.js flags for a process that runs a node. They enlarge V8's young generation, unless the user has set its
+ * size. With the default size, it is collected so often during batches that many live objects are copied, which takes a
+ * quarter of the processor time.
  */
 export function nodeFlags({ execArgv, env }: Pick<NodeJS.Process, 'execArgv' | 'env'>): readonly string[] {
   const isSet = [...execArgv, env.NODE_OPTIONS ?? ''].some((text) =>

@@ -11,7 +11,7 @@ import { HEARTBEAT_MS } from './hang-detector.ts';
 import { isSupervised, STOPPED_BY_SIGNAL, stopRequest } from './stop-signals.ts';
 
 export interface RunningNode {
-  /** A graceful shutdown: refuses new requests, finishes those in flight within the drain limit, and closes everything. */
+  /** Graceful shutdown: rejects new requests, and finishes those in flight within the drain limit. */
   stop(): Promise<void>;
   /** Resolves with a message once the node has left its cluster, and is no longer needed. */
   readonly left?: Promise<string>;
@@ -29,9 +29,10 @@ export type RunNode = (config: ClusterConfig, id: NodeId, logLevel: LogLevel) =>
 const STOP_MARGIN_MS = 2000;
 
 /**
- * Runs the node until it is told to stop (SIGTERM, SIGINT, or the end of its supervisor) or has left its cluster. Then drains it and returns 0, or
- * {@link STOPPED_BY_SIGNAL}. A second signal ends the process immediately with 1, and so does a drain that exceeds its limit. An uncaught error also
- * ends it immediately (crash-only design): the store is made to survive crashes, but not to continue after a violated invariant.
+ * Runs the node until it is told to stop (SIGTERM, SIGINT, or the end of its supervisor) or has left its cluster. Then
+ * drains it and returns 0, or {@link STOPPED_BY_SIGNAL}. A second signal ends the process immediately with 1, and so
+ * does a drain that exceeds its limit. An uncaught error also ends it immediately (crash-only design): the store is
+ * made to survive crashes, but not to continue after a violated invariant.
  */
 export async function runNodeProcess(
   config: ClusterConfig,

@@ -1,7 +1,4 @@
-/**
- * The shared address of a machine with several processes. It passes whole connections to them, at a cost of 40 µs of processor time each, so requests
- * have no overhead.
- */
+/** The shared address of a machine's processes. It passes whole connections (40 µs each), so requests cost nothing. */
 import type { ChildProcess } from 'node:child_process';
 import { createServer, type Socket } from 'node:net';
 import { httpUrl } from '../../core/http-url.ts';
@@ -13,7 +10,7 @@ import { HEARTBEAT_MS, type Liveness } from './hang-detector.ts';
 
 /** A process that has not returned its metrics by then is omitted. */
 const METRICS_MS = 2000;
-/** A connection that a responsive process has not confirmed by then was lost, because the process had no descriptor for it. */
+/** A connection that a responsive process has not confirmed by then was lost for lack of a descriptor. */
 const CONFIRMATION_MS = 5000;
 
 interface AddressOptions {
@@ -30,7 +27,6 @@ export class SharedListener {
   private readonly server = createServer({ pauseOnConnect: true, allowHalfOpen: true, noDelay: true }, (socket) =>
     this.handOver(socket),
   );
-  /** The processes that serve clients. The one selected last is at the end. */
   private readonly processes = new Set<ServingProcess>();
 
   constructor(private readonly options: AddressOptions) {
@@ -45,8 +41,8 @@ export class SharedListener {
   }
 
   /**
-   * Adds a process. It gets connections from its first report on, until it closes or ends. Call the returned function with the result of each check of
-   * its heartbeats, and with `hung` only once it was killed.
+   * Adds a process. It gets connections from its first report on, until it closes or ends. Call the returned function
+   * with the result of each check of its heartbeats, and with `hung` only once it was killed.
    */
   add(child: ChildProcess): (liveness: Liveness) => void {
     const added = new ServingProcess(child);
@@ -55,7 +51,7 @@ export class SharedListener {
       else if (message.kind === 'closed') this.remove(added);
       else if (added.receive(message)) this.include(added);
     });
-    // By now all of its messages have been read. `disconnect` is not emitted if a process dies while a connection is being sent to it.
+    // All its messages have been read by now. `disconnect` is not emitted if it dies while being sent a connection.
     child.once('close', () => this.remove(added));
     return (liveness) => {
       // A killed process that waits for a disk may not end for a long time, but it never reads from a connection again.
@@ -110,8 +106,9 @@ class ServingProcess implements Candidate {
   /** Connections that can still go to another process, the oldest first. */
   private readonly unsent: Socket[] = [];
   /**
-   * The connection that was sent and is not confirmed. It can go to another process only once this one cannot read from it any more: otherwise both
-   * would get parts of it. Sending one at a time costs nothing, since Node also awaits an acknowledgement for each.
+   * The connection that was sent and is not confirmed. It can go to another process only once this one cannot read from
+   * it any more: otherwise both would get parts of it. Sending one at a time costs nothing, since Node also awaits an
+   * acknowledgement for each.
    */
   private sent: { readonly socket: Socket; waitedMs: number } | undefined;
   private lastConnection = 0;
@@ -184,7 +181,7 @@ class ServingProcess implements Candidate {
     }
   }
 
-  /** Undefined if it does not answer in time. */
+  /** Undefined if it does not respond in time. */
   metrics(): Promise<Metrics | undefined> {
     const request = ++this.lastRequest;
     return new Promise((resolve) => {
@@ -199,7 +196,6 @@ class ServingProcess implements Candidate {
     });
   }
 
-  /** Ignores errors: the process may just have ended. */
   send(message: SupervisorMessage): void {
     this.child.send(message, () => {});
   }

@@ -1,4 +1,3 @@
-/** `start`: selects the cluster.yaml, and which of its nodes to run. */
 import { statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { type ClusterConfig, type NodeConfig, PATHS_OF_VARIABLES } from '../../config/cluster-config.ts';
@@ -19,11 +18,11 @@ export interface StartOptions {
   readonly config?: string;
   /** Default: the one in the environment, or else every node of the file that is on this machine. */
   readonly node?: string;
-  /** Default: `info` for a single entry of the file, which runs as a service, and `warn` for several, which share a terminal. */
+  /** Default: `info` for a single entry (a service), `warn` for several, which share a terminal. */
   readonly logLevel?: LogLevel;
 }
 
-/** Runs until stopped, and returns the exit code. Errors: {@link FatalError}; for an invalid file, before anything is started. */
+/** Runs until stopped. Errors: {@link FatalError}; for an invalid file, before anything is started. */
 export async function start(
   { config: file, node = process.env[ID_VARIABLE], logLevel }: StartOptions,
   runNode: RunNode,
@@ -67,7 +66,7 @@ function nodesNamed(config: ClusterConfig, name: string): readonly NodeConfig[] 
   return processes.length === 0 ? [nodeOf(config, name)] : processes;
 }
 
-/** The folders of an entry's other processes are next to this one. Errors: {@link FatalError} (2) if they would be on another disk. */
+/** The other processes' folders are next to this one. Errors: {@link FatalError} (2) if that is another disk. */
 function requireSameDisk(data: string): void {
   const disk = statSync(data, { throwIfNoEntry: false })?.dev;
   if (disk === undefined || disk === statSync(dirname(data)).dev) return;

@@ -3,33 +3,34 @@ import { isatty } from 'node:tty';
 import { SIGNALS } from '../process-signals.ts';
 
 /**
- * Signals within this time are one request: Ctrl-C reaches the whole process group, and the supervisor or npm forwards it; a service manager signals
- * every process and the supervisor signals its nodes again.
+ * Signals within this time are one request: Ctrl-C reaches the whole process group, and the supervisor or npm forwards
+ * it; a service manager signals every process and the supervisor signals its nodes again.
  */
 const SAME_REQUEST_MS = 1000;
 const PARENT_CHECK_MS = 500;
 
-/** Added to the environment of the nodes that a supervisor starts, to identify it as the process that stops them all together. */
+/** Identifies the supervisor in the environment of the nodes that it starts. */
 export const SUPERVISION = { QUORATE_SUPERVISOR: String(process.pid) };
 
 /**
- * The exit code by which one of several processes tells its supervisor that it has stopped after a signal. With 0, it is meant to stay down: it has
- * left the cluster, or an operator drained it before the signal.
+ * The exit code by which one of several processes tells its supervisor that it has stopped after a signal. With 0, it
+ * is meant to stay down: it has left the cluster, or an operator drained it before the signal.
  */
 export const STOPPED_BY_SIGNAL = 143;
 
 /**
- * Whether a supervisor of ours started this process and is still running. An IPC channel does not prove that: process managers such as pm2 open one
- * too, and may stop this node alone. Nor does the environment variable, which may have been inherited.
+ * Whether a supervisor of ours started this process and is still running. An IPC channel does not prove that: process
+ * managers such as pm2 open one too, and may stop this node alone. Nor does the environment variable, which may have
+ * been inherited.
  */
 export function isSupervised(): boolean {
   return process.connected === true && process.env.QUORATE_SUPERVISOR === String(process.ppid);
 }
 
 /**
- * Resolves with the first request to stop: SIGTERM, SIGINT, SIGHUP if this process has a terminal, or `disconnect` when the parent
- * process has ended, if there is an IPC channel to it.
- * `again` is called for each later request that is not a duplicate of the first.
+ * Resolves with the first request to stop: SIGTERM, SIGINT, SIGHUP if this process has a terminal, or `disconnect` when
+ * the parent process has ended, if there is an IPC channel to it. `again` is called for each later request that is not
+ * a duplicate of the first.
  */
 export function stopRequest(again: () => void): Promise<string> {
   return new Promise((resolve) => {
@@ -49,7 +50,7 @@ export function stopRequest(again: () => void): Promise<string> {
     };
     process.on('SIGHUP', isSupervised() || !SIGNALS.includes('SIGHUP') ? ignore : request);
     endWithoutTerminal();
-    // `connected` exists only if there is an IPC channel to the parent. It may have been closed while modules were loading.
+    // `connected` exists only with an IPC channel, which may have closed while modules were loading.
     if (process.connected === false) request('disconnect');
     if (process.connected) process.once('disconnect', () => request('disconnect'));
     else if (isScriptOfNpm()) {
@@ -61,10 +62,7 @@ export function stopRequest(again: () => void): Promise<string> {
   });
 }
 
-/**
- * At exit, Node restores the terminal's settings. If the terminal is gone, it aborts or hangs instead. So the process kills itself just before that,
- * when everything is closed.
- */
+/** At exit, Node aborts or hangs while restoring a terminal that is gone. So the process kills itself first. */
 function endWithoutTerminal(): void {
   const terminals = [0, 1, 2].filter(isatty);
   process.once('exit', () => {
@@ -72,10 +70,7 @@ function endWithoutTerminal(): void {
   });
 }
 
-/**
- * npm and npx run a command through a shell, and send SIGTERM only to that shell, so the command would outlive it. A script that puts the command
- * into the background intends this.
- */
+/** npm sends SIGTERM only to its shell, so the command would outlive it. A script that backgrounds it intends this. */
 function isScriptOfNpm(): boolean {
   const script = process.env.npm_lifecycle_script ?? '';
   return script.includes(basename(process.argv[1] ?? '')) && !script.includes('&');

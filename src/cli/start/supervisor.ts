@@ -1,4 +1,3 @@
-/** A supervisor that runs several nodes as child processes, and stops them together. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { setTimeout as wait } from 'node:timers/promises';
 import { type ClusterConfig, machineUrl, type NodeConfig } from '../../config/cluster-config.ts';
@@ -18,7 +17,6 @@ import { SharedListener } from './shared-listener.ts';
 import { STOPPED_BY_SIGNAL, SUPERVISION, stopRequest } from './stop-signals.ts';
 
 export interface SuperviseOptions {
-  /** The value of `--config`, as given to this process. */
   readonly file: string | undefined;
   readonly logLevel: LogLevel;
 }
@@ -30,23 +28,22 @@ interface Exit {
 
 /** Added to the drain limit and the node's own margin (node-process.ts) before a process is killed. */
 const KILL_MARGIN_MS = 5000;
-/** The maximum number of connections that wait in the supervisor, for each process. */
 const WAITING_MAX = 1024;
-/** Descriptors that clients must leave to the supervisor, so that it can restart processes: its own, and more for each process. */
+/** Descriptors reserved for the supervisor, so that it can restart processes: its own, and more per process. */
 const OWN_DESCRIPTORS = 48;
 const PROCESS_DESCRIPTORS = 4;
 
 /**
- * Runs every node of the configuration as a child process until all have ended for good. SIGTERM and SIGINT stop all of them: each gets SIGTERM, and
- * SIGKILL if it exceeds the drain limit or at a second signal. Each child has an IPC channel to this process and drains when it closes, so that no
- * child outlives `kill -9` of the supervisor.
+ * Runs every node of the configuration as a child process until all have ended for good. SIGTERM and SIGINT stop all of
+ * them: each gets SIGTERM, and SIGKILL if it exceeds the drain limit or at a second signal. Each child has an IPC
+ * channel to this process and drains when it closes, so that no child outlives `kill -9` of the supervisor.
  *
- * One of several `processes` of a machine is restarted when it dies, hangs, or is stopped alone without having been drained. Any other node is not
- * restarted, and the others continue.
+ * One of several `processes` of a machine is restarted when it dies, hangs, or is stopped alone without having been
+ * drained. Any other node is not restarted, and the others continue.
  *
- * Returns 0 when a stop was requested and every child ended with 0, otherwise 1. If no process of a machine can be restarted, the supervisor ends by
- * itself: with 0 if all have left the cluster or were drained, otherwise with 2. If all fail before any has started, it ends with 1, as a single node
- * does. Errors: those of {@link lockMachines}.
+ * Returns 0 when a stop was requested and every child ended with 0, otherwise 1. If no process of a machine can be
+ * restarted, the supervisor ends by itself: with 0 if all have left the cluster or were drained, otherwise with 2. If
+ * all fail before any has started, it ends with 1, as a single node does. Errors: those of {@link lockMachines}.
  */
 export async function supervise(config: ClusterConfig, options: SuperviseOptions): Promise<number> {
   await lockMachines(config.nodes);
@@ -95,7 +92,6 @@ class Supervisor {
     for (const child of this.children.values()) child.kill(signal);
   }
 
-  /** Runs the node until it has ended for good, and returns its last exit code. */
   async run(node: NodeConfig): Promise<number | null> {
     const { id, group } = node;
     for (let pauseMs = 0; ; ) {
@@ -171,10 +167,10 @@ class Supervisor {
   }
 }
 
-/** Whether a restart would not help. A node ends with 0 by itself only when it is meant to stay down, and with 2 if the error is permanent. */
+/** A restart would not help: a node exits with 0 only if it is meant to stay down, and with 2 on a permanent error. */
 const isPermanent = ({ code }: Exit): boolean => code === EXIT.ok || code === EXIT.usage;
 
-/** Starts this program again, with the same output. In the same folder it finds the same file, even if none was specified. */
+/** In the same folder the child finds the same file, even if none was specified. */
 function startNode({ id, group }: NodeConfig, { file, logLevel }: SuperviseOptions): ChildProcess {
   const script = process.argv[1] ?? '';
   const which = file === undefined ? [] : ['--config', file];

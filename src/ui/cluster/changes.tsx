@@ -18,7 +18,6 @@ type Change = ClusterView['staged'][number];
 /** A plan's sizes are only estimates, so they need not be recent. */
 const PLAN_EVERY_MS = 10_000;
 
-/** Membership and ownership changes: they are staged, reviewed together, and then applied or discarded. */
 export function Changes({ cluster, refresh }: ChangesProps): VNode {
   const { staged, epoch, rights, sharedMachines } = cluster;
   const isPlanned = staged.length > 0 || sharedMachines !== undefined;
@@ -95,7 +94,6 @@ interface PlanProps {
   readonly run: (work: () => Promise<unknown>) => void;
 }
 
-/** The combined effects of the staged changes, or without any, those of rebalancing. */
 function Plan({ plan, action, run }: PlanProps): VNode {
   const [isLossAccepted, setLossAccepted] = useState(false);
   const { epoch, changes, moves, balance, spread, machines = spread, warnings } = plan;

@@ -13,7 +13,6 @@ import { Members } from './members.tsx';
 /** The ring is loaded again when the epoch changes. If that request fails, outdated data is shown for this long. */
 const RING_EVERY_MS = 30_000;
 
-/** The cluster view: health, members, changes, and the remaining repairs. */
 export function ClusterPage({ cluster, health }: Overview): VNode {
   const view = cluster.data;
   const ring = usePoll<RingView>('/v1/cluster/ring', RING_EVERY_MS, view?.epoch);
@@ -32,10 +31,8 @@ export function ClusterPage({ cluster, health }: Overview): VNode {
   );
 }
 
-/** The health of the cluster in one sentence, followed by every problem with its remedy. */
 function Headline({ cluster, health }: Overview): ComponentChildren {
   const { data, error } = health;
-  // The current health is unknown.
   if (error instanceof Unreachable) return null;
   if (data === undefined) {
     if (error === undefined) return <h1 class="headline">…</h1>;
@@ -77,7 +74,6 @@ function Headline({ cluster, health }: Overview): ComponentChildren {
 /** Long, because repair is slow: hints wait for nodes, and owners compare their data every two seconds. */
 const REPAIR_EVERY_MS = 4000;
 
-/** The remaining repairs of this node, and the hints that it keeps for others. */
 function Repair(): VNode {
   const hints = usePoll<HintsView>('/v1/cluster/hints', REPAIR_EVERY_MS);
   const sync = usePoll<SyncView>('/v1/cluster/sync', REPAIR_EVERY_MS);
@@ -123,7 +119,7 @@ function hintFacts({ targets, refused: rejected, damaged, bytes: used, bytesMax 
   );
 }
 
-/** Owners exchange clocks about every two seconds. Until then, each new write looks like a difference. */
+/** Owners sync about every two seconds. Until then, each new write looks like a difference. */
 const SETTLED_MS = 6000;
 
 function differences({ partitions, unheard }: SyncView): ComponentChildren {
@@ -160,7 +156,6 @@ function waiting({ partitions, excepted }: CatchUpView): ComponentChildren {
 
 type Transfer = TransfersView['transfers'][number];
 
-/** Transfers, grouped by the node that fetches the replicas. */
 function Transfers(): VNode {
   const { data, error } = usePoll<TransfersView>('/v1/cluster/transfers');
   const groups = Map.groupBy(data?.transfers ?? [], ({ to }) => to);

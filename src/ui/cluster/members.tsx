@@ -85,11 +85,9 @@ export function Members({ cluster, ring }: MembersProps): VNode {
 }
 
 interface MachineProps extends Pick<RowProps, 'nodes' | 'report' | 'ring'> {
-  /** The rows of its processes. */
   readonly rows: readonly VNode[];
 }
 
-/** One row for all processes of a machine, which can be expanded. */
 function Machine({ nodes, rows, ...facts }: MachineProps): VNode {
   const [isOpen, setOpen] = useState(false);
   const up = nodes.filter(({ state, seenAs }) => state === 'active' && seenAs === 'up').length;
@@ -131,7 +129,6 @@ function together(reports: readonly NodeState[]): NodeState | undefined {
 
 interface RowProps {
   readonly name: ComponentChildren;
-  /** One node, or all processes of a machine. */
   readonly nodes: readonly MemberView[];
   readonly state: VNode;
   readonly report: NodeState | undefined;
@@ -198,7 +195,6 @@ interface StateProps {
   readonly hasSeveralVersions: boolean;
 }
 
-/** The state of a node, and its current activity. */
 function State({ member, report, hasSeveralVersions }: StateProps): VNode {
   const { state, seenAs } = member;
   const own = seenAs === 'up' || state === 'down' ? STATES[state] : seenAs;
@@ -219,7 +215,7 @@ function State({ member, report, hasSeveralVersions }: StateProps): VNode {
 /** With more partitions, the strip would consist mostly of gaps. */
 const APART_MAX = 128;
 
-/** The partitions of nodes as marks on a strip of all partitions in order. Those that they will drop are pale, and those that they will get are low. */
+/** A strip of all partitions, with marks for those of the nodes: pale if outgoing, low if incoming. */
 function PartitionStrip({ nodes, ring }: { readonly nodes: readonly string[]; readonly ring: RingView }): VNode {
   const all = ring.partitions;
   const positions = (isMeant: (partition: RingView['partitions'][number]) => boolean): readonly number[] =>

@@ -20,14 +20,12 @@ export interface CrdtValueProps {
 }
 
 interface PartProps extends Pick<CrdtValueProps, 'made'> {
-  /** The name under which unsaved text is kept. */
   readonly draftId: string;
   readonly action: Action;
-  /** `check` throws to refuse the operation if the state just before is not the one that the user saw. `done` is called once it is stored. */
+  /** `check` throws if the current state is not the one that the user saw. `done` is called once stored. */
   readonly apply: (operation: Operation, done?: () => void, check?: (current: Operation) => void) => void;
 }
 
-/** A counter, set or map (CRDT). Each click is one operation, which the store merges with concurrent ones. */
 export function CrdtValue({ address, type, made, seen, changed }: CrdtValueProps): VNode {
   const action = useAction();
   const apply: PartProps['apply'] = (operation, done, check) =>
@@ -199,7 +197,6 @@ function Note({ text }: { readonly text: string }): VNode | null {
   return note === undefined ? null : <small class={note.prevents ? 'trouble' : ''}>{note.words}</small>;
 }
 
-/** The user's edit of a field. */
 interface Typed {
   readonly text: string;
   /** The text that it replaces. */

@@ -1,8 +1,6 @@
-/** Drafts of values to be written. An edit keeps everything that it does not change. */
 import { positionsIn } from '../text-diff.ts';
 import { indented, inOneLine, isDocument, partsOf, type Version } from './value-text.ts';
 
-/** A value to be written: text, or bytes as base64. */
 export interface Draft {
   readonly contentType: string;
   readonly value?: string | undefined;
@@ -14,7 +12,6 @@ export interface Draft {
   readonly ttl: string;
 }
 
-/** The draft for a key without a value. */
 export const EMPTY: Draft = { value: '', contentType: 'text/plain', meta: {}, ttl: '' };
 
 /** The draft that would not change the version. */
@@ -22,41 +19,33 @@ export function draftOf({ contentType, value, valueBase64, meta, expires = 'neve
   return { contentType, value, valueBase64, meta, expires, ttl: '' };
 }
 
-/** The fields of an operation in a batch. */
 export function fieldsOf({ contentType, value, valueBase64, meta, expires, ttl }: Draft): object {
   const asked = ttl.trim();
   const expiry = asked === 'never' ? { expires: asked } : asked === '' ? { expires } : { ttl: asked };
   return { contentType, value, valueBase64, meta, ...expiry };
 }
 
-/** A draft while it is being edited. */
 export interface Edited extends Draft {
   /** The original JSON if it was on a single line. It is indented for editing, and then formatted as before. */
   readonly line?: string | undefined;
 }
 
-/** Starts to edit a value, or resumes editing a draft. */
 export function editedFrom(draft: Draft): Edited {
   const { value = '' } = draft;
   if (!isDocument(value) || value.trim().includes('\n')) return draft;
   return { ...draft, value: indented(value), line: value };
 }
 
-/** The draft to be stored. */
 export function storedFrom({ line, ...draft }: Edited): Draft {
   return line === undefined || draft.value === undefined ? draft : { ...draft, value: inOneLine(draft.value, line) };
 }
 
-/**
- * A suggested merge of siblings. It is not applied automatically: an element that a sibling lacks may never have been there, or may have been
- * removed.
- */
+/** A suggested merge of siblings. Not automatic: an element that a sibling lacks may have been removed. */
 export interface Offer {
   readonly name: string;
   readonly draft: Draft;
 }
 
-/** Suggests the newest value, and the union of all values. */
 export function offersFor(versions: readonly Version[]): readonly Offer[] {
   const byAge = versions.toSorted((a, b) => Date.parse(a.lastModified) - Date.parse(b.lastModified));
   const newest = byAge.at(-1);
@@ -129,14 +118,12 @@ function separatorOf(texts: readonly string[]): string | undefined {
   return texts.every((text) => !/,(?! )/.test(text)) ? ', ' : ',';
 }
 
-/** An empty draft for a merge by hand, with the other properties of the newest version. */
 export function blankFor(versions: readonly Version[]): Draft {
   const [newest] = versions.toSorted((a, b) => Date.parse(b.lastModified) - Date.parse(a.lastModified));
   if (newest === undefined) return EMPTY;
   return { ...draftOf(newest), value: '', valueBase64: undefined, expires: latestExpiry(versions) };
 }
 
-/** The merged value expires with the latest of them. */
 function latestExpiry(versions: readonly Version[]): string {
   const ends = versions.map(({ expires }) => expires ?? 'never');
   return ends.includes('never') ? 'never' : ends.reduce((a, b) => (Date.parse(a) < Date.parse(b) ? b : a));

@@ -1,7 +1,4 @@
-/**
- * Reads and writes a single key without lost updates (optimistic concurrency control). Uses batches with one operation, because their responses have
- * all properties of a value in one document.
- */
+/** Optimistic concurrency control for one key. Uses batches, whose responses have all properties of a value. */
 
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import type { CrdtType } from '../../core/kinds/version.ts';
@@ -9,7 +6,6 @@ import { Problem, request, sendJson } from '../api.ts';
 import { type Draft, draftOf, EMPTY, fieldsOf } from './draft.ts';
 import type { Operation, Version } from './value-text.ts';
 
-/** The result of a read. Several versions are siblings. */
 export interface Seen {
   readonly versions: readonly Version[];
   readonly context?: string;
@@ -29,9 +25,9 @@ async function readKey(bucket: string, key: string, query = ''): Promise<Seen> {
 }
 
 /**
- * Replaces `seen` by the draft, or deletes it without one. If others have changed the key since, nothing is written, and the current state is
- * returned. A change between the two requests becomes a sibling, or makes the write fail in a linearizable bucket; it is lost only with last write
- * wins. `name`: the idempotency key, for retries.
+ * Replaces `seen` by the draft, or deletes it without one. If others have changed the key since, nothing is written,
+ * and the current state is returned. A change between the two requests becomes a sibling, or makes the write fail in a
+ * linearizable bucket; it is lost only with last write wins. `name`: the idempotency key, for retries.
  */
 export async function change(
   { bucket, key }: Address,
@@ -59,8 +55,8 @@ export interface Address {
 }
 
 /**
- * Writes the current value again, or a new text if there is none, and returns the explanation of the request. `query`: the quorum. Errors: those of a
- * write, and an Error unless the key has a single plain value.
+ * Writes the current value again, or a new text if there is none, and returns the explanation of the request. `query`:
+ * the quorum. Errors: those of a write, and an Error unless the key has a single plain value.
  */
 export async function writeAgain({ bucket, key }: Address, query: string): Promise<unknown> {
   const seen = await readKey(bucket, key);
@@ -73,8 +69,8 @@ export async function writeAgain({ bucket, key }: Address, query: string): Promi
 }
 
 /**
- * Applies an operation to a counter, set or map, and keeps its expiry time. Concurrent changes are merged: elements that `seen` does not contain are
- * not removed. `check` may refuse by throwing, based on the state just before.
+ * Applies an operation to a CRDT, and keeps its expiry time. Concurrent changes are merged: elements that `seen` does
+ * not contain are not removed. `check` may reject by throwing, based on the state just before.
  */
 export async function update(
   { bucket, key }: Address,
@@ -133,16 +129,13 @@ function seenIn({ status, siblings, context, etag, ...version }: Result): Seen {
   return { versions, ...(context !== undefined && { context }), ...(etag !== undefined && { etag }) };
 }
 
-/** The state of a key, kept up to date while it is shown. */
-
 export interface KeyState {
   readonly seen: Seen | undefined;
   readonly error: unknown;
-  /** Reads immediately. */
   readonly read: () => Promise<void>;
 }
 
-/** An owner reports a write before the others have it. So an immediate read may miss it, and is followed by a second one. */
+/** An owner reports a write before the others have it, so an immediate read may miss it. */
 const SECOND_READ_MS = 1000;
 /** The polling interval if the node has no change feed. */
 const POLL_MS = 4000;
@@ -185,7 +178,7 @@ export function useKey({ bucket, key }: Address): KeyState {
   return { seen, error, read };
 }
 
-/** Contexts grow even if the value does not change. Using the later one would be correct, but would render everything again. */
+/** Contexts grow even if the value does not change. The later one would be correct, but would cause a render. */
 const isUnchanged = (before: Seen, found: Seen): boolean =>
   before.versions.length > 0 && before.etag === found.etag && areSame(before.versions, found.versions);
 

@@ -19,7 +19,6 @@ import { Download, ValueView } from './value-view.tsx';
 
 export interface KeyPanelProps {
   readonly address: Address;
-  /** Called when the key may have been created or deleted. */
   readonly changed: () => void;
 }
 
@@ -38,7 +37,6 @@ function isUntouched({ seen: { versions }, draft, mine }: Work): boolean {
   return JSON.stringify(draft) === JSON.stringify(only === undefined ? EMPTY : editedFrom(draftOf(only)));
 }
 
-/** One key: its value or siblings, and the actions for them. */
 export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
   const { bucket, key } = address;
   const { seen, error, read } = useKey(address);
@@ -74,7 +72,11 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
     if (work?.mine !== undefined || versions.length > 1)
       return (
         <Merge
-          {...{ name: key, versions, isWritable, edit, write }}
+          name={key}
+          versions={versions}
+          isWritable={isWritable}
+          edit={edit}
+          write={write}
           draft={work?.draft}
           mine={work?.mine}
           cancel={work === undefined ? undefined : end}
@@ -150,11 +152,9 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
 }
 
 interface CreationProps extends Pick<CrdtValueProps, 'address' | 'seen' | 'changed'> {
-  /** The form for a plain value. */
   readonly children: ComponentChildren;
 }
 
-/** Creates a plain value, or a counter, set or map by its first operation. */
 function Creation({ children, ...place }: CreationProps): VNode {
   const [kind, setKind] = useState('value');
   return (
@@ -167,7 +167,7 @@ function Creation({ children, ...place }: CreationProps): VNode {
   );
 }
 
-/** Deletes on the second click, and only the state at the first one, because the displayed value may change by itself. */
+/** Deletes on the second click, and only the state at the first one: the displayed value may change meanwhile. */
 function Deletion({ remove }: { readonly remove: () => Promise<void> }): VNode {
   const [asked, setAsked] = useState<{ readonly remove: () => Promise<void> } | undefined>(undefined);
   const { isBusy, error, run } = useAction();

@@ -11,14 +11,12 @@ import { useSignal } from '../signal.ts';
 import { type Polled, usePoll } from '../use-poll.ts';
 import { KeyPanel } from './key-panel.tsx';
 
-/** The response of `GET /v1/buckets`. */
 interface Buckets {
   readonly buckets: readonly { readonly bucket: string; readonly properties: Readonly<Record<string, unknown>> }[];
   readonly others: readonly string[];
   readonly complete: boolean;
 }
 
-/** Buckets, their keys, and one key, in three columns. A small screen shows only the last one. */
 export function KeysPage(): VNode {
   const { given } = useSignal(route);
   const [bucket, key] = [given.get('bucket') ?? undefined, given.get('key') ?? undefined];
@@ -100,7 +98,6 @@ interface Page {
 }
 
 const PAGE_KEYS = 200;
-/** The maximum page size of the node. */
 const RESPONSE_KEYS = 1000;
 const EVERY_MS = 3000;
 
@@ -111,7 +108,6 @@ export interface KeyListProps {
   readonly changes: number;
 }
 
-/** The keys of a bucket in order, up to the number that the user wants to see. */
 function KeyList({ bucket, chosen, changes }: KeyListProps): VNode {
   const [prefix, setPrefix] = useState(route.value.given.get('prefix') ?? '');
   const [wanted, setWanted] = useState(PAGE_KEYS);
@@ -183,7 +179,7 @@ function useSettled(text: string): string {
   return settled;
 }
 
-/** Loads as many keys as the `limit` in the path, in several pages if necessary. A page may be empty without being the last one. */
+/** Loads `limit` keys, in several pages if necessary. A page may be empty without being the last one. */
 async function keysIn(path: string, options: RequestOptions): Promise<Page> {
   const [start = '', limit = '', rest = ''] = path.split(/limit=(\d+)/);
   const keys: string[] = [];
@@ -201,7 +197,6 @@ async function keysIn(path: string, options: RequestOptions): Promise<Page> {
   return { keys, cursor, complete: isComplete };
 }
 
-/** The first steps in a cluster without keys. */
 function Beginning(): VNode {
   const url = new URL('../v1/kv/fruit/apple', document.baseURI);
   return (

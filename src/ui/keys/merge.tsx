@@ -16,7 +16,7 @@ export interface MergeProps extends Pick<ValueFormProps, 'edit' | 'write' | 'can
   readonly mine?: Draft | undefined;
 }
 
-/** Conflicting values side by side with their differences, and an editor for their replacement, which is empty at first. */
+/** Conflicting values side by side with their differences, and an editor for their replacement. */
 export function Merge({ name, versions, draft, isWritable, mine, edit, write, cancel }: MergeProps): VNode {
   const own = mine && { ...plain(mine), lastModified: new Date().toISOString() };
   const all = own === undefined ? versions : [...versions, own];

@@ -19,7 +19,6 @@ export interface ValueFormProps {
   readonly cancel?: (() => void) | undefined;
 }
 
-/** Edits a value as text, or loads it from a file. */
 export function ValueForm({ draft, edit, verb, isReady = true, write, cancel }: ValueFormProps): VNode {
   const { isBusy, error, run } = useAction();
   const [isAsked, setAsked] = useState(false);

@@ -1,7 +1,4 @@
-/**
- * Conversion of values to text and back: JSON, bytes, and the fields of typed values. JSON is processed as tokens, because parsed numbers would lose
- * digits.
- */
+/** Converts values to text and back. JSON is processed as tokens, because parsed numbers would lose digits. */
 import type { CrdtType } from '../../core/kinds/version.ts';
 import { originsOf } from '../text-diff.ts';
 
@@ -45,11 +42,10 @@ export function isJson(text: string): boolean {
 /** Whether the text is a JSON object or list. Other JSON is readable as it is. */
 export const isDocument = (text: string): boolean => /^\s*[[{]/.test(text) && isJson(text);
 
-/** Whether a value of this content type must be JSON. */
 export const requiresJson = (contentType: string): boolean =>
   /^\s*(application|text)\/([^;\s]+\+)?json\s*(;|$)/i.test(contentType);
 
-/** Puts JSON on a single line again, with the whitespace that it had `before`. New tokens get that of the first similar place. */
+/** Puts JSON on one line again, with the whitespace it had `before`. New tokens copy that of a similar one. */
 export function inOneLine(text: string, before: string): string {
   if (!isJson(text)) return text;
   const [old, tokens] = [tokensOf(before), tokensOf(text)];
@@ -83,7 +79,7 @@ export function longNumber(text: string): string | undefined {
   return tokensOf(text).find((token) => /^[-\d]/.test(token) && digitsOf(token) !== digitsOf(String(Number(token))));
 }
 
-/** The elements of a JSON object or list in their original text. Those of a list have empty names. Undefined for other text. */
+/** The elements of a JSON object or list (with empty names) in their original text. Undefined for other text. */
 export function partsOf(text: string): readonly { readonly name: string; readonly text: string }[] | undefined {
   const tokens = isDocument(text) ? tokensOf(text) : [];
   if (tokens.length === 0) return undefined;
@@ -107,7 +103,6 @@ function fromBase64(text: string): Uint8Array<ArrayBuffer> {
   return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
 }
 
-/** The stored bytes of a value. */
 export function bytesOf({ value, valueBase64 = '' }: Pick<Version, 'value' | 'valueBase64'>): Uint8Array<ArrayBuffer> {
   return value === undefined ? fromBase64(valueBase64) : new TextEncoder().encode(value);
 }
@@ -121,7 +116,6 @@ export function toBase64(bytes: Uint8Array): string {
 
 const LINE_BYTES = 16;
 
-/** A hex dump with sixteen bytes per line, their offset, and their characters. */
 export function hexLines(bytes: Uint8Array): string {
   const lines: string[] = [];
   for (let at = 0; at < bytes.length; at += LINE_BYTES) {
@@ -168,7 +162,6 @@ export function fileName(key: string, contentType: string): string {
   return /\.\w+$/.test(base) || ending === '' ? base : `${base}.${ending}`;
 }
 
-/** One version of a key. Binary values are in base64. */
 export interface Version {
   readonly contentType: string;
   readonly value?: string;

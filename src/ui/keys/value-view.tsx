@@ -11,16 +11,13 @@ const SHOWN_BYTES = 4096;
 type Form = 'image' | 'JSON' | 'text' | 'bytes';
 
 export interface ValueViewProps {
-  /** The key. */
   readonly name: string;
   readonly version: Version;
   /** Highlights the parts that these versions do not have. */
   readonly others?: readonly Version[];
 }
 
-/**
- * Shows a value in a suitable format, which the user can change. The value is untrusted: it is never rendered as HTML, and images cannot run scripts.
- */
+/** The value is untrusted: it is never rendered as HTML, and images cannot run scripts. */
 export function ValueView({ name, version, others = [] }: ValueViewProps): VNode {
   const { value, valueBase64, contentType } = version;
   const bytes = useMemo(() => bytesOf(version), [value, valueBase64]);
@@ -92,12 +89,10 @@ function Picture({ bytes, contentType }: PictureProps): VNode {
 }
 
 export interface DownloadProps {
-  /** The key. */
   readonly name: string;
   readonly version: Version;
 }
 
-/** Saves a value as a file, byte for byte. */
 export function Download({ name, version }: DownloadProps): VNode {
   const save = (): void => {
     // Browsers never render this type, so a stored HTML page cannot run scripts with the rights of the UI.

@@ -14,10 +14,8 @@ export interface QuorumTableProps {
 
 /** Long, because the node runs a simulation, whose result changes slowly with the latencies of the cluster. */
 const EVERY_MS = 60_000;
-/** The interval while the node has too few measurements. */
 const WAITING_EVERY_MS = 5000;
 
-/** Staleness and latency for each r and w in this cluster, and the cheapest setting that meets the requirements. */
 export function QuorumTable({ r, w, choose }: QuorumTableProps): VNode {
   const [aim, setAim] = useState(NO_AIM);
   const query = queryOf(aim);
@@ -59,10 +57,7 @@ export function QuorumTable({ r, w, choose }: QuorumTableProps): VNode {
   );
 }
 
-/**
- * All combinations of r and w. The rows have what depends only on r, the columns what depends only on w, and the cells the probability of a stale
- * read.
- */
+/** A row for each r and a column for each w. The cells have the probability of a stale read. */
 function Matrix({ data, r, w, choose }: QuorumTableProps & { readonly data: QuorumsView }): VNode {
   const { n, rows, best } = data;
   const levels = Array.from({ length: n }, (_, i) => i + 1);
@@ -136,10 +131,7 @@ interface StaleProps {
   readonly of: QuorumsView;
 }
 
-/**
- * The probability of a stale read, by the time since the write. Only overlapping quorums always see the latest write: a simulation without stale
- * reads proves nothing.
- */
+/** By the time since the write. Without overlapping quorums, a simulation without stale reads proves nothing. */
 function Stale({ row: { r, w, stale }, of: { n, runs } }: StaleProps): VNode {
   if (r + w > n) return <span>sees every write</span>;
   return (

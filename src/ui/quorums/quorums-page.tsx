@@ -11,7 +11,6 @@ import { Timeline } from './timeline.tsx';
 
 type Explanation = ReadExplanation | WriteExplanation;
 
-/** Traces one request with the selected quorum, and compares all other quorums. */
 export function QuorumsPage({ n = 3 }: { readonly n?: number | undefined }): VNode {
   const { given } = route.value;
   const [bucket, setBucket] = useState(given.get('bucket') ?? 'try');

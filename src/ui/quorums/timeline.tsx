@@ -7,12 +7,11 @@ export interface TimelineProps {
   readonly explanation: ReadExplanation | WriteExplanation;
 }
 
-/** A call to one node. */
 interface Span {
   readonly node: string;
   readonly role: string;
   readonly fromMs: number;
-  /** Undefined: there was no answer before the request ended. */
+  /** Undefined: there was no response before the request ended. */
   readonly toMs?: number | undefined;
   readonly outcome: string;
   readonly hasFailed?: boolean;
@@ -26,7 +25,6 @@ interface Trace {
   readonly after: ComponentChildren;
 }
 
-/** A timeline of a request: which nodes were asked, when each answered, and when the quorum was reached. */
 export function Timeline({ explanation }: TimelineProps): VNode {
   const { spans, decidedMs, decision, after } =
     explanation.kind === 'read' ? readTrace(explanation) : writeTrace(explanation);

@@ -16,7 +16,6 @@ import { usePoll } from '../use-poll.ts';
 const NOW_S = 60;
 const EVERY_MS = 5000;
 
-/** Reads and writes that clients sent to this node. */
 export function RequestsPage(): VNode {
   const { data, error } = usePoll<RequestsView>('/v1/cluster/requests', EVERY_MS);
   if (data === undefined) return <Missing error={error} what="which requests it has served" />;
@@ -59,7 +58,6 @@ export function RequestsPage(): VNode {
   );
 }
 
-/** Summarizes the last minute. The latency is that of its slowest step. */
 function nowOf({ count, errors, p50Ms, p99Ms }: RequestSteps, stepS: number): string {
   const steps = -Math.max(1, Math.round(NOW_S / stepS));
   const sum = (values: readonly number[]): number => values.slice(steps).reduce((all, one) => all + one, 0);
@@ -78,7 +76,6 @@ function nowOf({ count, errors, p50Ms, p99Ms }: RequestSteps, stepS: number): st
 
 export interface Line {
   readonly label: string;
-  /** The name of a colour in the stylesheet. */
   readonly colour: 'accent' | 'mark' | 'trouble';
   readonly values: readonly (number | null)[];
 }
@@ -97,7 +94,6 @@ const SPAN_S_MIN = 600;
 /** Synchronizes the cursors of all charts. */
 const together = uPlot.sync('requests');
 
-/** A time series chart. The legend shows the values under the pointer. */
 function Chart({ title, unit, times, lines }: ChartProps): VNode {
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | undefined>(undefined);
@@ -188,7 +184,6 @@ export interface SlowRequestsProps {
   readonly node: string;
 }
 
-/** The slowest recent requests. Each can be expanded to show which nodes it waited for. */
 function SlowRequests({ requests, node }: SlowRequestsProps): VNode {
   const stops = useOneStop<HTMLDivElement>();
   return (
