@@ -1,4 +1,4 @@
-/** All reasons why a request is refused or fails. They are stable, because clients depend on them. docs/http.md describes each. */
+/** Why a request is rejected or fails. Clients depend on these codes; docs/http.md describes each. */
 export const ERROR_CODES = [
   'bad-parameter',
   'bad-key',
@@ -56,15 +56,13 @@ export interface ErrorDetails {
   readonly epoch?: number;
   /** The invalid parameter, header or field. */
   readonly field?: string;
-  /** The number of seconds after which a retry makes sense. */
   readonly retryAfterS?: number;
   /** The current value, if a condition does not hold and the client has requested the value. */
   readonly present?: object;
-  /** The explanation requested with `explain=true`. */
   readonly explain?: object;
 }
 
-/** A request that cannot be served. `message` is the `detail` of the problem document: one human-readable sentence. */
+/** A request that cannot be served. `message` is one sentence: the `detail` of the problem document. */
 export class StoreError extends Error {
   override readonly name = 'StoreError';
 
@@ -78,7 +76,7 @@ export class StoreError extends Error {
   }
 }
 
-/** The reason why a node cannot start or must stop, as human-readable text, with the exit code of the process. */
+/** Why a node cannot start or must stop, with the exit code of the process. */
 export class FatalError extends Error {
   override readonly name = 'FatalError';
 
@@ -91,7 +89,6 @@ export class FatalError extends Error {
   }
 }
 
-/** A human-readable message for anything that was thrown. */
 export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
 /** Why a node cannot listen on its address, and the remedy. */

@@ -6,8 +6,8 @@ import { liveCounter, liveGauge } from './system/live-metrics.ts';
 import { EventLoopDelay } from './system/process-usage.ts';
 
 /**
- * Registers the metrics of a node, except those of its HTTP server. They are computed when `/metrics` is scraped, and cost requests nothing.
- * docs/reference/metrics.md shows the help texts.
+ * Registers the metrics of a node, except those of its HTTP server. They are computed when `/metrics` is scraped, and
+ * cost requests nothing. docs/reference/metrics.md shows the help texts.
  */
 export function registerNodeMetrics(
   registry: Registry,
@@ -249,7 +249,7 @@ export function registerNodeMetrics(
   gauge('store_state_bytes', 'Size of the state file.', () => store.stats().stateBytes);
 }
 
-/** Registers prom-client's default metrics, except for its event loop delay, which includes the sampling interval and is reset by each scrape. */
+/** Registers prom-client's default metrics, except its event loop delay, which each scrape resets. */
 function registerProcessMetrics(registry: Registry, delay: EventLoopDelay): void {
   collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: NEVER_MS });
   const lag = (part: string, help: string, readMs: () => number): void => {

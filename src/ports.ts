@@ -10,7 +10,7 @@ import type { NodeId, ObjectKey, Partition } from './core/ids.ts';
 export interface Clock {
   /** Wall clock time: milliseconds since 1970. It may jump when the clock is adjusted. */
   wallMs(): number;
-  /** Monotonic time: milliseconds from an arbitrary start. It includes suspensions of the machine. All timeouts are based on it. */
+  /** Milliseconds from an arbitrary start, including suspensions of the machine. All timeouts are based on it. */
   monotonicMs(): number;
   /** Runs `task` once after `delayMs`; if that is negative, soon. */
   after(delayMs: number, task: () => void): Timer;
@@ -59,17 +59,18 @@ export interface Logger {
  * Message transport between nodes, with guarantees similar to those of TCP.
  *
  * 1. Messages arrive whole and unchanged, and `from` was authenticated by the handshake (name and cluster).
- * 2. `send` never blocks, and never throws because of the network. It copies `message`, which the caller may reuse immediately.
+ * 2. `send` never blocks, and never throws because of the network. It copies `message`, which the caller may reuse
+ *    immediately.
  * 3. `received` is called in a separate event-loop tick, never from within `send`.
- * 4. Messages from one node arrive in order and at most once, even if the connection was replaced. Some may be missing: a broken connection loses
- *    those in flight.
+ * 4. Messages from one node arrive in order and at most once, even if the connection was replaced. Some may be missing:
+ *    a broken connection loses those in flight.
  * 5. Nodes exchange no more messages once either of them has found that they belong to different clusters.
  */
 export interface Transport {
   start(receiver: TransportReceiver): Promise<void>;
-  /** Sets the cluster of this node's data folder. Until then it has none. `isConfirmed`: whether the metadata group has admitted this process. */
+  /** Sets the cluster of this node's data folder. `isConfirmed`: the metadata group has admitted this process. */
   setClusterIdentity(clusterIdentity: ClusterIdentity, isConfirmed: boolean): void;
-  /** From now on, refuses connections from nodes that do not support this protocol version. `release`: the first one that does. */
+  /** From now on, rejects nodes that do not support this protocol version. `release`: the first one that does. */
   setMinVersion(version: number, release: string): void;
   /** Sets the nodes to stay connected to, replacing the earlier set. The addresses of each are tried in turn. */
   setPeers(peers: ReadonlyMap<NodeId, readonly PeerAddress[]>): void;
@@ -98,7 +99,7 @@ export interface PeerKey {
 
 /** Encryption between nodes, for a node whose cluster has a secret. */
 export interface PeerSecurity {
-  /** A closed cluster allows only encrypted connections. It is assumed to be closed until this is called. */
+  /** A secured cluster allows only encrypted connections. It is assumed to be secured until this is called. */
   setSecured(isSecured: boolean): void;
   /** Whether the peer is connected and uses the same secret as this node. */
   isEncrypted(peer: NodeId): boolean;
@@ -114,13 +115,14 @@ export interface TransportReceiver {
   connected(peer: NodeId): void;
   /** The connection to `peer` was lost. Messages that were not answered may be lost as well. */
   disconnected(peer: NodeId, reason: string): void;
-  /** The peer refuses this node. It is dialed again, in case that changes. */
+  /** The peer rejects this node. It is dialed again, in case that changes. */
   rejected(peer: NodeId, rejection: PeerRejection): void;
 }
 
 /**
- * `foreign`: the data folders belong to two clusters; `outdated`: the metadata group of this node was replaced; `doubled`: another process is already
- * running as this node, at the address known to the others; `too-old`: the peer's release is incompatible with this one.
+ * `foreign`: the data folders belong to two clusters; `outdated`: the metadata group of this node was replaced;
+ * `doubled`: another process is already running as this node, at the address known to the others; `too-old`: the peer's
+ * release is incompatible with this one.
  */
 export interface PeerRejection {
   readonly cause: 'foreign' | 'outdated' | 'doubled' | 'too-old';
@@ -134,7 +136,8 @@ export interface PeerRejection {
 export type Sequence = number;
 
 /**
- * The durability level: on disk (`flush`), or passed to the operating system (`os`), which survives a crash of the process, but not a power failure.
+ * The durability level: on disk (`flush`), or passed to the operating system (`os`), which survives a crash of the
+ * process, but not a power failure.
  */
 export type Durability = 'flush' | 'os';
 
@@ -162,39 +165,42 @@ export type SpaceClaim = 'growing' | 'awaited' | 'replacing' | 'shrinking';
  * 1. A change is immediately visible to reads, and durable once {@link Store.durable} resolves.
  * 2. A change is atomic: after a crash, either both its object and its dots are there, or neither.
  * 3. After a crash, the state is a prefix of the changes which contains at least all durable ones.
- * 4. A failed write or flush is final: `failed` is called once, nothing more becomes durable, and the process must end. A full disk is not a failure:
- *    applied changes wait for space.
+ * 4. A failed write or flush is final: `failed` is called once, nothing more becomes durable, and the process must end.
+ *    A full disk is not a failure: applied changes wait for space.
  * 5. Damaged data is an error (`storage-failed`), and never reported as absent.
  */
 export interface Store {
   /** The object's stored bytes, or undefined. The caller may keep them, but must not modify them. */
   read(partition: Partition, key: ObjectKey): Uint8Array | undefined;
   /**
-   * The sequence of the last change that affects the key, or 0 if that is already on disk. It may be a change of the object or its removal, or one of
-   * the clock by {@link Store.applyClock}, which may imply that there is no object (rule C7).
+   * The sequence of the last change that affects the key, or 0 if that is already on disk. It may be a change of the
+   * object or its removal, or one of the clock by {@link Store.applyClock}, which may imply that there is no object
+   * (rule C7).
    */
   unflushed(partition: Partition, key: ObjectKey): Sequence;
   /** The partition's clock: the dots of all writes that have been applied to it, flushed or not. */
   causalClock(partition: Partition): DotSet;
-  /** Stores the object (undefined deletes it) and adds `dots` to the partition's clock, in one atomic change. Copies `object`. */
+  /** Atomically stores a copy of the object (undefined deletes it) and adds `dots` to the partition's clock. */
   apply(partition: Partition, key: ObjectKey, object: Uint8Array | undefined, dots: readonly Dot[]): Sequence;
   /** Adds dots to the partition's clock. Their writes must have been applied to its objects already. */
   applyClock(partition: Partition, dots: DotSet): Sequence;
   /** Replaces the partition's clock by that of the writes which its objects actually contain. */
   replaceClock(partition: Partition, causalClock: DotSet): Sequence;
   /**
-   * Partitions whose objects on disk were found to differ from those written, when the store was opened: some have vanished, but their dots are still
-   * in the clock. A partition remains in this list until its clock is replaced, even by a later process.
+   * Partitions whose objects on disk were found to differ from those written, when the store was opened: some have
+   * vanished, but their dots are still in the clock. A partition remains in this list until its clock is replaced, even
+   * by a later process.
    */
   readonly vanished: readonly Partition[];
   /**
-   * Up to `limit` objects of the partition after the key `after`, in byte order of their keys, as {@link Store.read} returns them. There are fewer if
-   * they would exceed `bytesMax` together with their keys, but at least one: only an empty result means the end.
+   * Up to `limit` objects of the partition after the key `after`, in byte order of their keys, as {@link Store.read}
+   * returns them. There are fewer if they would exceed `bytesMax` together with their keys, but at least one: only an
+   * empty result means the end.
    */
   scan(partition: Partition, after: ObjectKey | undefined, limit: number, bytesMax?: number): readonly StoredObject[];
   /**
-   * The same without tombstones. Once these may be stored separately, they take hardly any time here, however many there are. Older ones are still
-   * stored among the other objects.
+   * The same without tombstones. Once these may be stored separately, they take hardly any time here, however many
+   * there are. Older ones are still stored among the other objects.
    */
   scanValues(
     partition: Partition,
@@ -205,46 +211,46 @@ export interface Store {
   /** Allows tombstones to be stored separately from now on, where releases before 0.5.0 do not find them. */
   keepTombstonesApart(): void;
   /**
-   * Calls `changed` with the key of every object of the partition that is stored or deleted, until the returned function is called. Only one watch at
-   * a time is possible.
+   * Calls `changed` with the key of every object of the partition that is stored or deleted, until the returned
+   * function is called. Only one watch at a time is possible.
    */
   watch(partition: Partition, changed: (key: ObjectKey) => void): () => void;
 
   meta(key: string): Uint8Array | undefined;
   /** All records whose key starts with `prefix`, in byte order. Errors: storage-failed, if one of them is damaged. */
   metaWithPrefix(prefix: string): readonly { readonly key: string; readonly value: Uint8Array }[];
-  /** Visits the same records one by one, in no particular order, if they may not fit into memory together. A damaged one has no value. */
+  /** Visits the same records one by one in any order, to save memory. A damaged one has no value. */
   visitMeta(prefix: string, visit: (key: string, value: Uint8Array | undefined) => void): void;
   /**
-   * The keys of the first `limit` records after `after` whose key starts with `prefix`, in byte order. Deleted records before them do not slow this
-   * down.
+   * The keys of the first `limit` records after `after` whose key starts with `prefix`, in byte order. Deleted records
+   * before them do not slow this down.
    */
   metaAfter(prefix: string, after: string, limit: number): readonly string[];
   /** Applies all changes atomically. */
   applyMeta(changes: readonly MetaChange[]): Sequence;
 
-  /** The most recent writes that were still in the write-ahead log when the store was opened, the oldest first. They are returned only once. */
+  /** The latest writes in the write-ahead log when the store was opened, the oldest first. Returned only once. */
   takeLogged(): readonly LoggedWrite[];
 
   /** The sequence of the last change; 0 before the first. */
   readonly lastSequence: Sequence;
-  /** Resolves once all changes up to `sequence` are durable at `level`. Rejects (`storage-failed`) if that has become impossible. */
+  /** Resolves once all changes up to `sequence` are durable at `level`. Errors: storage-failed. */
   durable(sequence: Sequence, level: Durability): Promise<void>;
-  /** Backpressure: more changes wait to be written than the limit allows, so writes must be refused until the disk has caught up. */
+  /** Backpressure: too many changes wait for the disk, so writes must be rejected until it has caught up. */
   readonly isBehind: boolean;
   /**
-   * The number of bytes per second that clients may write in batches, so that no writes have to be refused. Infinity while there is enough space for
-   * changes that wait to be written.
+   * The number of bytes per second that clients may write in batches, so that no writes have to be rejected. Infinity
+   * while there is enough space for changes that wait to be written.
    */
   readonly writeRate: number;
   /**
-   * Whether the disk has space for a change that adds this many bytes. If not, the change must be refused. Changes that only delete need not ask.
-   * `claim` defaults to `growing`.
+   * Whether the disk has space for a change that adds this many bytes. If not, the change must be rejected. Changes
+   * that only delete need not ask. `claim` defaults to `growing`.
    */
   hasSpaceFor(bytes: number, claim?: SpaceClaim): boolean;
   /** Whether the disk hangs: it has not completed the last write within a second. */
   readonly stalled: boolean;
-  /** The longest time that changes have waited for the disk in the last minute; 0 unless many of them have waited for half a second. */
+  /** The longest wait of changes for the disk in the last minute; 0 unless many have waited for half a second. */
   readonly slowWritesMs: number;
   stats(): StoreStats;
   /** The estimated size of each partition on disk at the last checkpoint, derived from its number of objects. Cheap. */

@@ -32,15 +32,14 @@ import { systemClock } from './system/system-clock.ts';
 import { systemRandom } from './system/system-random.ts';
 import { tokenMacs } from './system/token-mac.ts';
 
-/** The interval of checking whether the node is ready. */
 const READY_CHECK_MS = 20;
-/** Concurrent writes to different owners can make a key this many times as large as the limit of a single coordinator. */
+/** Concurrent writes to different owners can make a key this many times as large as one coordinator's limit. */
 const OBJECT_FRAMES = 4;
 
 /**
- * Runs one node in this process, with its data folder, sockets and HTTP server. Resolves once HTTP listens, which is before the node is ready. Prints
- * `ready ID URL` when it is, and before that `waiting ID URL` with the command that admits the node, if it is not a member yet. A fatal error later
- * ends the process through an unhandled FatalError.
+ * Runs one node in this process, with its data folder, sockets and HTTP server. Resolves once HTTP listens, which is
+ * before the node is ready. Prints `ready ID URL` when it is, and before that `waiting ID URL` with the command that
+ * admits the node, if it is not a member yet. A fatal error later ends the process through an unhandled FatalError.
  */
 export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLevel): Promise<RunningNode> {
   keepHeapSmall();
@@ -121,7 +120,7 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
   const writeRate = () => store.writeRate;
   const { permissions } = node.membership;
   const known = () => node.membership.view?.state.access;
-  // Tokens may have been removed while this node was down. So the tokens in its state are used only once it has its grant, or finds no leader.
+  // Tokens may have been removed meanwhile, so they count only once the node has its incarnation, or finds no leader.
   let isCurrent = false;
   const state = () => {
     isCurrent ||= permissions.mayRead;
@@ -194,9 +193,10 @@ function certificateOf(
 }
 
 /**
- * Makes V8 collect garbage once the heap is 30 % larger than its live objects. By default it grows to two or three times their size. With writes to a
- * million keys, a node takes 160 MB with this setting, 177 MB with 50 %, and 215 MB or more without (Node 26), for at most 2 % more processor time.
- * V8 reads the flag at each major collection, so it can be set at runtime.
+ * Makes V8 collect garbage once the heap is 30 % larger than its live objects. By default it grows to two or three
+ * times their size. With writes to a million keys, a node takes 160 MB with this setting, 177 MB with 50 %, and 215 MB
+ * or more without (Node 26), for at most 2 % more processor time. V8 reads the flag at each major collection, so it can
+ * be set at runtime.
  */
 function keepHeapSmall(): void {
   setFlagsFromString('--heap-growing-percent=30');
@@ -209,7 +209,7 @@ function crash(error: unknown): void {
   });
 }
 
-/** Reports differences between the file and the cluster's settings as soon as these are known, and that the node is ready once it is. */
+/** Reports differences between the file and the cluster's settings, and then that the node is ready. */
 function announce(node: Node, config: ClusterConfig, own: NodeConfig, logger: Logger): { cancel(): void } {
   let isCompared = false;
   let admission: string | undefined;

@@ -17,7 +17,6 @@ import type { SyncView } from './sync-view.ts';
 
 export interface StoreApi {
   readonly keys: KeyApi;
-  /** The change feeds of buckets. */
   readonly feeds: Pick<ChangeFeeds, 'begin' | 'next'>;
   /** Notifies listeners when a key may have changed. */
   readonly watch: Pick<KeyWatch, 'follow'>;
@@ -30,7 +29,6 @@ export interface StoreApi {
   olderMember(protocol: number): NodeId | undefined;
   /** The health of the cluster. Also available before the node has the cluster state. */
   health(): HealthView;
-  /** What each member reports of itself. */
   nodes(): Promise<NodesView>;
   /** Statistics of client requests, to which each server adds its own. */
   readonly requests: RequestHistory;
@@ -42,8 +40,9 @@ export interface StoreApi {
   sync(): SyncView;
   catchUp(): CatchUpView;
   /**
-   * Stops waiting for an owner that will never come back. Writes that only this owner had besides this node may be missed by reads from now on, with
-   * any quorum. Errors: bad-body (not another member), conflict (it is reachable, or nothing waits for it).
+   * Stops waiting for an owner that will never come back. Writes that only this owner had besides this node may be
+   * missed by reads from now on, with any quorum. Errors: bad-body (not another member), conflict (it is reachable, or
+   * nothing waits for it).
    */
   exceptOwner(owner: string): Promise<CatchUpView>;
   hints(): HintsView;
@@ -57,32 +56,31 @@ export interface StoreApi {
   putBucket(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void>;
   /** Changes the given settings, and keeps the others. Errors: as putBucket. */
   putSettings(settings: Partial<ClusterSettings>, timeoutMs: number): Promise<void>;
-  /** The tokens of clients. */
   tokens(): readonly AccessToken[];
   /** Errors: as putBucket; conflict if another token has the name. */
   addToken(token: AccessToken, timeoutMs: number): Promise<void>;
   /** Errors: as putBucket; conflict if there is no token of that name. */
   removeToken(name: string, timeoutMs: number): Promise<void>;
   /**
-   * Closes the cluster for good: from then on it requires the secret from nodes, and a token from clients. Errors: conflict, if a member would be
-   * locked out; no-leader, deadline-exceeded.
+   * Secures the cluster permanently: from then on it requires the secret from nodes, and a token from clients. Errors:
+   * conflict, if a member would be locked out; no-leader, deadline-exceeded.
    */
   secureCluster(timeoutMs: number): Promise<void>;
   readonly changes: ClusterChanges;
-  /** Whether the node is about to stop. It still serves requests. */
   readonly isDraining: boolean;
   /** What the node still has to hand over before it can be stopped. */
   draining(): DrainView;
   /** Starts to hand over, or retries what has failed. False: cancels that. */
   drain(isDraining: boolean): DrainView;
-  /** Undefined when the node is ready, otherwise what is missing, as human-readable text. */
+  /** Undefined when the node is ready, otherwise what is missing, as text. */
   notReady(): string | undefined;
 }
 
 /**
  * Changes of the cluster's members and partition owners: they are staged, reviewed as a plan, and applied together.
  *
- * Errors of all methods that change something: no-leader, deadline-exceeded, and conflict if the cluster's state forbids it.
+ * Errors of all methods that change something: no-leader, deadline-exceeded, and conflict if the cluster's state
+ * forbids it.
  */
 export interface ClusterChanges {
   /** Errors: bad-body for an unknown node; conflict for a change that could not be applied. */
@@ -91,8 +89,8 @@ export interface ClusterChanges {
   discard(timeoutMs: number, change?: StagedChange): Promise<void>;
   plan(): Promise<PlanView>;
   /**
-   * Applies the plan that was computed in this epoch. Errors: conflict if the cluster has changed since, or if partitions would lose their quorum and
-   * that is not accepted.
+   * Applies the plan that was computed in this epoch. Errors: conflict if the cluster has changed since, or if
+   * partitions would lose their quorum and that is not accepted.
    */
   apply(planned: Epoch, timeoutMs: number, acceptsQuorumLoss?: boolean): Promise<void>;
   transfers(): Promise<TransfersView>;
@@ -181,7 +179,10 @@ export interface TokenRights {
 export interface AccessView {
   /** Whether nodes need the secret, and clients HTTPS and a token. */
   readonly closed: boolean;
-  /** The members that prevent an open cluster from being closed, each with the reason, as human-readable text: `n3, which is down`. */
+  /**
+   * The members that prevent an open cluster from being closed, each with the reason, as human-readable text:
+   * `n3, which is down`.
+   */
   readonly waitsFor: readonly string[];
 }
 
@@ -196,8 +197,8 @@ export interface RingView {
 }
 
 /**
- * The effects of the staged changes. Without any, the effects of rebalancing, which moves nothing if the replicas are well spread. Sizes are
- * estimates, and null if no owner could be asked.
+ * The effects of the staged changes. Without any, the effects of rebalancing, which moves nothing if the replicas are
+ * well spread. Sizes are estimates, and null if no owner could be asked.
  */
 export interface PlanView {
   /** Pass it to `apply`. */
@@ -213,13 +214,13 @@ export interface PlanView {
     readonly bytes: number | null;
   }[];
   readonly bytes: number;
-  /** By member. */
   readonly balance: Readonly<Record<string, BeforeAndAfter<Holding>>>;
-  /** By zone. */
   readonly zones: Readonly<Record<string, BeforeAndAfter<Holding>>>;
   /** The minimum number of zones over which a partition's replicas are spread. */
   readonly spread: BeforeAndAfter<number>;
-  /** The minimum number of machines over which a partition's replicas are spread. Absent from nodes of release 0.4.0. */
+  /**
+   * The minimum number of machines over which a partition's replicas are spread. Absent from nodes of release 0.4.0.
+   */
   readonly machines?: BeforeAndAfter<number>;
   readonly warnings: readonly PlanWarning[];
 }
@@ -237,11 +238,13 @@ export interface Holding {
 }
 
 /**
- * `impossible`: the cluster has changed, and the changes can no longer be made. `quorum-above-n`, `quorums-apart`: r or w exceeds the new N; r + w no
- * longer exceeds N, so quorums do not overlap. `dead-is-up`, `leaving-is-down`: a member to be declared lost is reachable; one that is to hand over
- * its replicas is not. `joining-is-down`: one that is to fetch replicas is not reachable. `owner-is-down`: partitions wait for an unreachable owner.
- * `quorum-loss`: partitions that have a quorum now would have none until owners are back; such a plan is applied only if that is accepted.
- * `already-changing`: an earlier plan is still changing owners. `size-unknown`: no owner of some partitions could be asked.
+ * `impossible`: the cluster has changed, and the changes can no longer be made. `quorum-above-n`, `quorums-apart`: r or
+ * w exceeds the new N; r + w no longer exceeds N, so quorums do not overlap. `dead-is-up`, `leaving-is-down`: a member
+ * to be declared lost is reachable; one that is to hand over its replicas is not. `joining-is-down`: one that is to
+ * fetch replicas is not reachable. `owner-is-down`: partitions wait for an unreachable owner. `quorum-loss`: partitions
+ * that have a quorum now would have none until owners are back; such a plan is applied only if that is accepted.
+ * `already-changing`: an earlier plan is still changing owners. `size-unknown`: no owner of some partitions could be
+ * asked.
  */
 export interface PlanWarning {
   readonly code:
@@ -303,9 +306,15 @@ export interface HintsView {
 export interface DrainView {
   readonly node: NodeId;
   readonly draining: boolean;
-  /** The remaining tasks, as human-readable text such as `n3, which is down, to take 12 hints`. Empty once the node can be stopped. */
+  /**
+   * The remaining tasks, as human-readable text such as `n3, which is down, to take 12 hints`. Empty once the node can
+   * be stopped.
+   */
   readonly waitsFor: readonly string[];
-  /** The number of partitions with too few owners to keep a quorum without this node, even if all others are up. Absent if it is 0. */
+  /**
+   * The number of partitions with too few owners to keep a quorum without this node, even if all others are up. Absent
+   * if it is 0.
+   */
   readonly withoutQuorum?: number;
 }
 
@@ -318,7 +327,9 @@ export interface CatchUpView {
     /** The other owners with which this node still has to exchange data. */
     readonly waitsFor: readonly NodeId[];
   }[];
-  /** Owners for which this node does not wait, by order of an operator, neither in a partition nor for a damaged record. */
+  /**
+   * Owners for which this node does not wait, by order of an operator, neither in a partition nor for a damaged record.
+   */
   readonly excepted: readonly NodeId[];
 }
 

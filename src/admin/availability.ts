@@ -1,4 +1,4 @@
-/** Which requests with the default quorums can be served with the nodes that are reachable, and which could be after one more loss. */
+/** Which requests with the default quorums the reachable nodes can serve, now and after one more loss. */
 import { requirementsOf } from '../coordinator/request-plan.ts';
 import type { BucketRecord } from '../core/cluster/bucket-properties.ts';
 import type { ClusterState, Member } from '../core/cluster/cluster-state.ts';
@@ -14,17 +14,15 @@ interface Ability {
   readonly isThere: boolean;
   /** `maybe`: it lacks the data of some partitions, and only it knows which. */
   readonly reads: 'yes' | 'maybe' | 'no';
-  /** Whether it accepts values. */
   readonly stores: boolean;
   /** Whether it may coordinate writes, and be a fallback for owners. */
   readonly coordinates: boolean;
 }
 
-/** A quorum that applies by default. */
 export interface DefaultQuorum {
   readonly kind: 'reads' | 'writes';
   readonly level: QuorumLevel;
-  /** Whether it is for linearizable buckets, where a majority of the owners must agree, and there are no fallbacks. */
+  /** Linearizable buckets need a majority of the owners, and have no fallbacks. */
   readonly isLinearizable: boolean;
   /** Whether it is the cluster's own, and not only that of some buckets. */
   readonly isOwn: boolean;
@@ -44,7 +42,6 @@ export class Availability {
   /** The cluster's own come first. */
   readonly quorums: readonly DefaultQuorum[];
   private readonly abilities: ReadonlyMap<Member, Ability>;
-  /** The zone of the client's node. */
   private readonly zone: string;
 
   constructor(
@@ -56,7 +53,7 @@ export class Availability {
     this.abilities = new Map(view.state.members.map((member) => [member, abilityOf(members.see(member))]));
   }
 
-  /** The share of requests for the member's partitions that fail for lack of a quorum. `all` refers to the requests of the whole cluster. */
+  /** The share of requests for the member's partitions that lack a quorum. `all` refers to the whole cluster. */
   failing(quorum: DefaultQuorum, owner: NodeId): Share {
     if (this.groupsOf(owner).every((group) => this.isServed(quorum, group))) return 'none';
     return groupsIn(this.view).some((group) => this.isServed(quorum, group, { isOptimistic: true })) ? 'some' : 'all';

@@ -1,4 +1,4 @@
-/** The health of the cluster as seen by one node, and for each problem its effect on clients and the remedy. */
+/** The health of the cluster as seen by one node, with the effect and the remedy of each problem. */
 import type { ClusterState } from '../core/cluster/cluster-state.ts';
 import { olderMember } from '../core/cluster/member-status.ts';
 import { type Epoch, epoch, type NodeId } from '../core/ids.ts';
@@ -18,7 +18,9 @@ export interface HealthView {
   readonly node: NodeId;
   /** 0 until the node has the cluster state. */
   readonly epoch: Epoch;
-  /** `degraded`: clients are served, but an operator should act. `failing`: some requests with the default quorums fail. */
+  /**
+   * `degraded`: clients are served, but an operator should act. `failing`: some requests with the default quorums fail.
+   */
   readonly status: 'ok' | 'degraded' | 'failing';
   /** A short human-readable summary. Of several problems, it describes the most severe. */
   readonly summary: string;
@@ -34,14 +36,14 @@ export interface HealthProblem {
   readonly action: string;
 }
 
-/** `failing`: some requests with the default quorums fail. `tight`: some would fail after one more loss. */
-type Severity = 'failing' | 'tight' | 'calm';
+/** `failing`: some requests with the default quorums fail. `at-risk`: some would fail after one more loss. */
+type Severity = 'failing' | 'at-risk' | 'harmless';
 
 interface GradedProblem extends HealthProblem {
   readonly severity: Severity;
 }
 
-const SEVERITIES: readonly Severity[] = ['failing', 'tight', 'calm'];
+const SEVERITIES: readonly Severity[] = ['failing', 'at-risk', 'harmless'];
 const UNAFFECTED = 'reads and writes continue';
 
 export function healthOf(context: HealthContext): HealthView {
@@ -62,7 +64,7 @@ export function healthOf(context: HealthContext): HealthView {
   const availability = new Availability(view, members);
   const ofMembers = [...memberProblems(context, view), ...transientProblems(context, view)].map((found) => {
     const effects = found.ids.map((id) => impactOf(availability, id));
-    const { severity, requests } = bySeverity(effects)[0] ?? { severity: 'calm', requests: UNAFFECTED };
+    const { severity, requests } = bySeverity(effects)[0] ?? { severity: 'harmless', requests: UNAFFECTED };
     return graded(found, severity, requests);
   });
   const isServing = ofMembers.every(({ severity }) => severity !== 'failing');
@@ -71,10 +73,10 @@ export function healthOf(context: HealthContext): HealthView {
   const onGroup = lost === undefined ? undefined : impactOf(availability, lost);
   const problems = [
     ...groupProblems(context, view).map((found) =>
-      graded(found, onGroup?.severity ?? 'calm', onGroup?.requests ?? (isServing ? UNAFFECTED : '')),
+      graded(found, onGroup?.severity ?? 'harmless', onGroup?.requests ?? (isServing ? UNAFFECTED : '')),
     ),
     ...ofMembers,
-    ...ownProblems(context, view).map((found) => graded(found, 'calm', '')),
+    ...ownProblems(context, view).map((found) => graded(found, 'harmless', '')),
   ];
   const overall = summarize(problems, activityIn(view.state, members));
   const shared = sharedMachines(view);
@@ -137,11 +139,11 @@ function impactOf(
     const more = others.length === 0 ? '' : ', and others';
     return { severity: 'failing', requests: `${UNAFFECTED}, except ${first}${more}` };
   }
-  const tight = availability.quorums.filter((quorum) => quorum.isOwn && availability.isAtRisk(quorum, owner));
-  if (tight.length === 0) return { severity: 'calm', requests: UNAFFECTED };
-  const [first, second] = tight;
+  const atRisk = availability.quorums.filter((quorum) => quorum.isOwn && availability.isAtRisk(quorum, owner));
+  if (atRisk.length === 0) return { severity: 'harmless', requests: UNAFFECTED };
+  const [first, second] = atRisk;
   const stopped = second === undefined ? `some ${first?.kind}` : 'some of them';
-  return { severity: 'tight', requests: `${UNAFFECTED}, but the loss of one more node would stop ${stopped}` };
+  return { severity: 'at-risk', requests: `${UNAFFECTED}, but the loss of one more node would stop ${stopped}` };
 }
 
 function failure(own: readonly { readonly quorum: DefaultQuorum; readonly share: Share }[]): string {

@@ -9,12 +9,14 @@ import { METHOD } from '../protocol.ts';
 import { firstKeyOnDisk, readEmptyBucketReply, writeEmptyBucketRequest } from '../replica/empty-bucket.ts';
 
 /**
- * Sets the properties of a linearizable bucket (`conflict=refuse`), or makes a bucket linearizable. The latter takes two steps:
+ * Sets the properties of a linearizable bucket (`conflict=refuse`), or makes a bucket linearizable. The latter takes
+ * two steps:
  *
- * 1. The bucket is closed: members that have applied this refuse all requests for its keys.
- * 2. It is opened once every member has confirmed this, and that it has no data of the bucket. Otherwise the first step is reverted.
+ * 1. The bucket is converting: members that have applied this reject all requests for its keys.
+ * 2. It becomes linearizable once every member has confirmed this, and that it has no data of the bucket. Otherwise the
+ *    first step is reverted.
  *
- * So eventually consistent writes never mix with those agreed on by Paxos: neither would keep its guarantees (rule L9).
+ * So eventual writes never mix with those chosen by Paxos: neither would keep its guarantees (rule L9).
  * Errors: conflict; and those of {@link Membership.putBucket}.
  */
 export async function putLinearizableBucket(

@@ -38,7 +38,7 @@ import { sharedMachines } from './shared-machines.ts';
 import { type SyncView, syncView } from './sync-view.ts';
 import type { IncomingTransfer } from './transfers.ts';
 
-/** The API of this node. Questions about the cluster are answered from the node's own view. */
+/** The API of this node. Queries about the cluster are served from the node's own view. */
 export class LocalApi implements StoreApi {
   readonly feeds: StoreApi['feeds'];
   readonly watch: StoreApi['watch'];
@@ -145,7 +145,6 @@ export class LocalApi implements StoreApi {
     return queryStates(this.sources, requireView(this.deps).state.members);
   }
 
-  /** What this node reports of itself. */
   state(): ReturnType<typeof ownState> {
     return ownState(this.sources);
   }
@@ -248,8 +247,9 @@ export class LocalApi implements StoreApi {
   }
 
   /**
-   * Whether the cluster is closed, or which members prevent that. The secret is rolled out with a rolling restart. Every member must be connected to
-   * this node with the secret in use: this shows that all have it, and can still communicate when nothing else is allowed.
+   * Whether the cluster is secured, or which members prevent that. The secret is rolled out with a rolling restart.
+   * Every member must be connected to this node with the secret in use: this shows that all have it, and can still
+   * communicate when nothing else is allowed.
    */
   private access(): AccessView | undefined {
     const { security, members } = this;
@@ -281,7 +281,6 @@ export class LocalApi implements StoreApi {
     return this.draining();
   }
 
-  /** Whether every partition has its default quorums now, as seen by this node. */
   get seesQuorums(): boolean {
     return this.readiness.seesQuorums;
   }

@@ -16,7 +16,7 @@ const SIZES_MS = 10_000;
 
 /** Membership and ownership changes, as this node offers them to operators. */
 export class LocalChanges implements ClusterChanges {
-  /** The last plan, cached because computing one takes a second with thousands of partitions, and it is needed again to be applied. */
+  /** Cached, because planning takes a second with thousands of partitions, and applying needs the plan again. */
   private last:
     | {
         readonly state: ClusterState;
@@ -32,7 +32,6 @@ export class LocalChanges implements ClusterChanges {
     private readonly deps: CoordinatorDeps,
     private readonly membership: Membership,
     private readonly members: SeenMembers,
-    /** The replicas that this node is fetching. */
     private readonly incoming: () => readonly IncomingTransfer[],
   ) {}
 
@@ -160,7 +159,7 @@ export class LocalChanges implements ClusterChanges {
     const unavailable = state.members
       .filter((member) => this.members.isUnavailable(member) || isMissing(member))
       .map(({ number }) => number);
-    // A grant creates a new state as well, but does not affect the plan.
+    // An incarnation creates a new state as well, but does not affect the plan.
     const isSame =
       this.last?.state.epoch === state.epoch &&
       this.last.state.waiting === state.waiting &&
@@ -174,8 +173,8 @@ export class LocalChanges implements ClusterChanges {
 const detailsOf = (warnings: readonly PlanWarning[]): string => warnings.map(({ detail }) => detail).join('; ');
 
 /**
- * Plans the staged changes. Without any, it rebalances the current replicas, which moves nothing if they are well spread. An earlier plan that is
- * still being applied does that already.
+ * Plans the staged changes. Without any, it rebalances the current replicas, which moves nothing if they are well
+ * spread. An earlier plan that is still being applied does that already.
  */
 function plan(state: ClusterState, unavailable: ReadonlySet<MemberNumber>): PlannedCluster | string {
   const changed = withChanges(state, state.staged);

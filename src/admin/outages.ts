@@ -1,4 +1,4 @@
-/** Zones and machines of which no node is reachable. This has a single cause, so operators must not replace one node after the other. */
+/** Zones and machines with no reachable node. That has one cause, so operators must not replace node after node. */
 import { locationOf } from '../core/cluster/member-location.ts';
 import { describeNodes } from '../core/cluster/processes.ts';
 import type { NodeId } from '../core/ids.ts';
@@ -8,13 +8,13 @@ export interface Outage {
   /** `the zones oslo and rome`. */
   readonly name: string;
   readonly nodes: readonly NodeId[];
-  /** The nodes, as human-readable text. */
   readonly members: string;
 }
 
 /**
- * Groups unreachable nodes by zone, and the others by machine. All lost zones are reported together, since it may be this node's own zone that is
- * isolated. A single node is not reported as a zone or machine. `members`: those that have been up before, and were not declared lost.
+ * Groups unreachable nodes by zone, and the others by machine. All lost zones are reported together, since it may be
+ * this node's own zone that is isolated. A single node is not reported as a zone or machine. `members`: those that have
+ * been up before, and were not declared lost.
  */
 export function outagesOf(members: readonly SeenMember[]): readonly Outage[] {
   const zones = lostGroups(members, ({ member }) => member.zone);

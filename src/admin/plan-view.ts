@@ -15,13 +15,12 @@ import {
   type SeenMembers,
 } from './seen-members.ts';
 
-/** The cluster after the staged changes. */
 export interface PlannedCluster {
   readonly changed: ChangedMembers;
   readonly ownership: OwnershipTable;
 }
 
-/** `planned`: a string says why the changes cannot be made. `bytesOf`: the size of one replica, or undefined if it is unknown. */
+/** `planned`: a string says why the changes are impossible. `bytesOf`: the size of one replica, if known. */
 export function planView(
   state: ClusterState,
   planned: PlannedCluster | string,
@@ -104,7 +103,7 @@ function lossWarnings(state: ClusterState, planned: PlannedCluster, seen: SeenMe
   return [warning('quorum-loss', detail)];
 }
 
-/** The partitions that have a quorum now, but would have none with the next owners, and which of these are unreachable. */
+/** The partitions that would lose their quorum with the next owners, and which of these are unreachable. */
 function lostQuorums(
   state: ClusterState,
   { changed, ownership }: PlannedCluster,
@@ -203,7 +202,7 @@ function movesBetween(
   });
 }
 
-/** Counts the replicas of each group of members, in the order of the members. `groupOf` returns a member's group. */
+/** Counts the replicas of each group of members, in the order of the members. */
 function holdings(
   members: BeforeAndAfter<readonly Member[]>,
   tables: BeforeAndAfter<OwnershipTable>,

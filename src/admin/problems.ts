@@ -1,6 +1,6 @@
 /**
- * The kinds of problems that a cluster can have, as seen by one node, in a table. `quorate status`, `/readyz`, refused requests and
- * `/v1/cluster/health` all use its texts. Problems contain no figures, so that equal ones can be counted.
+ * The kinds of problems that a cluster can have, as seen by one node, in a table. `quorate status`, `/readyz`, rejected
+ * requests and `/v1/cluster/health` all use its texts. Problems contain no figures, so that equal ones can be counted.
  */
 import type { CoordinatorDeps } from '../coordinator/coordinator-deps.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
@@ -17,15 +17,10 @@ import type { RequestHistory } from './request-history.ts';
 import type { SeenMember, SeenMembers } from './seen-members.ts';
 import { hasCorruptReplicas, ownersAhead } from './sync-view.ts';
 
-/** This node and its view of the others. */
 export interface HealthContext {
-  /** The components of this node. */
   readonly node: CoordinatorDeps;
-  /** Its membership in the cluster. */
   readonly membership: Membership;
-  /** All members, including this node. */
   readonly members: SeenMembers;
-  /** The requests of its clients. */
   readonly requests: Pick<RequestHistory, 'areMissed'>;
 }
 
@@ -35,13 +30,11 @@ interface ProblemKind<Subject> {
   readonly problem: (id: NodeId, subject: Subject) => string;
   /** The effect on clients. `requests`: the effect on reads and writes, as text. Default: no other effect. */
   readonly effect?: (requests: string, id: NodeId, view: MembershipView, subject: Subject) => string;
-  /** The remedy. */
   readonly action: (id: NodeId, subject: Subject, view: MembershipView) => string;
 }
 
 type ProblemKinds<Subject> = Readonly<Record<string, ProblemKind<Subject>>>;
 
-/** Problems of the metadata group. */
 const GROUP: ProblemKinds<HealthContext> = {
   leaderless: {
     applies: ({ membership }) => membership.metadata?.whyNoLeader !== undefined,
@@ -152,7 +145,7 @@ const MEMBERS: ProblemKinds<SeenMember> = {
   },
 };
 
-/** Transient states of members. They are not reported as problems of the cluster, although requests may fail meanwhile. */
+/** Transient states of members. They are not reported as problems, although requests may fail meanwhile. */
 const TRANSIENT: ProblemKinds<SeenMember> = {
   'given-up': {
     applies: ({ member }, view) => member.state === 'down' && view.partitionsOf(member.id).length > 0,
@@ -214,16 +207,14 @@ const OWN: ProblemKinds<HealthContext> = {
   },
 };
 
-/** A current problem, as text. */
 export interface Problem {
-  /** The affected nodes. */
   readonly ids: readonly NodeId[];
   readonly problem: string;
   readonly effect: (requests: string) => string;
   readonly action: string;
 }
 
-/** The problems of the cluster, as human-readable text. Empty when all is well, and until the node has the cluster state. */
+/** The problems of the cluster. Empty when all is well, and until the node has the cluster state. */
 export function problemTexts(context: HealthContext): readonly string[] {
   const view = context.node.currentView();
   if (view === undefined) return [];
@@ -288,7 +279,6 @@ const isRestored = ({ grant: incarnation, store }: Member): boolean => incarnati
 const isLate = ({ loopDelayMs = 0 }: Condition): boolean => loopDelayMs > 0;
 const isSlow = ({ slowWritesMs = 0, loopDelayMs = 0 }: Condition): boolean => slowWritesMs + loopDelayMs > 0;
 
-/** Formats a duration as human-readable text. */
 function formatDuration(ms = 0): string {
   const seconds = ms / 1000;
   if (seconds < 10) return `${seconds.toFixed(1)} s`;

@@ -1,4 +1,4 @@
-/** Predicts staleness and latency for each r and w in this cluster, from latencies that its nodes have measured (PBS, see {@link QuorumSimulation}). */
+/** Predicts staleness and latency for each r and w from measured latencies (PBS, see {@link QuorumSimulation}). */
 import { pack } from 'msgpackr';
 import { z } from 'zod';
 import { type ClusterDeps, type RpcDeps, requireView } from '../coordinator/coordinator-deps.ts';
@@ -22,12 +22,11 @@ import {
   type StaleReads,
 } from './quorums-view.ts';
 
-/** How long a prediction is cached. Then the nodes are asked again. */
 const FRESH_MS = 10_000;
 const RUNS = 20_000;
 /** The maximum number of runs times settings, so with more than five owners there are fewer runs. */
 const OUTCOMES_MAX = 25 * RUNS;
-/** Runs times settings per event-loop tick, which take less than a millisecond. Other requests are served in between. */
+/** Runs times settings per event-loop tick, which take less than a millisecond. */
 const OUTCOMES_AT_ONCE = 2000;
 const AFTER_MS = [0, 10, 100, 1000];
 
@@ -38,7 +37,7 @@ interface Prediction {
 
 type Reports = ReadonlyMap<NodeId, LatencyReport | string>;
 
-/** Predicts staleness and latency for each r and w. All requests within 10 s share one simulation. */
+/** All requests within 10 s share one simulation. */
 export class QuorumPredictions {
   private latest: Promise<Prediction> | undefined;
   private latestMs = Number.NEGATIVE_INFINITY;
@@ -156,7 +155,7 @@ interface LatencyReport {
   readonly hedgeMs: number;
 }
 
-/** The interval and timeout of reads for measurement. They are short enough for a node to finish before the others stop waiting for its report. */
+/** Reads for measurement must end before the other nodes stop waiting for the report. */
 const READ_EVERY_MS = 5;
 const READ_WITHIN_MS = 1000;
 /** The maximum number of latencies of each kind in one report. In large clusters there are fewer for each node. */
@@ -212,8 +211,8 @@ async function ownReport(deps: ClusterDeps & RpcDeps): Promise<LatencyReport> {
 }
 
 /**
- * Reads a nonexistent key until there are enough measurements of the node. Where clients read with `r=1`, nodes rarely read from each other, so the
- * latency of `r=2` would be unknown.
+ * Reads a nonexistent key until there are enough measurements of the node. Where clients read with `r=1`, nodes rarely
+ * read from each other, so the latency of `r=2` would be unknown.
  */
 async function measureReads(deps: ClusterDeps & RpcDeps, view: MembershipView, id: NodeId): Promise<void> {
   const { self, calls, clock, detector, latencies } = deps;

@@ -40,8 +40,8 @@ export interface StaleReads {
   /** The probability that the read misses the write. */
   readonly probability: number;
   /**
-   * The probability that the read returns the write, but first has to write it back to other owners (read repair). That takes as long as another
-   * write.
+   * The probability that the read returns the write, but first has to write it back to other owners (read repair). That
+   * takes as long as another write.
    */
   readonly writtenBack: number;
 }
@@ -64,8 +64,8 @@ export interface QuorumSetting {
 }
 
 /**
- * The setting that meets the aim and waits for the fewest owners, `r + w`; among equals, the one with the lowest latencies. Null if none does. The
- * rows must include reads after `afterMs`.
+ * The setting that meets the aim and waits for the fewest owners, `r + w`; among equals, the one with the lowest
+ * latencies. Null if none does. The rows must include reads after `afterMs`.
  */
 export function cheapest(rows: readonly QuorumRow[], aim: QuorumAim): QuorumSetting | null {
   const { afterMs = 0, stale = 1, readsMs = Number.POSITIVE_INFINITY, writesMs = Number.POSITIVE_INFINITY } = aim;
@@ -82,7 +82,6 @@ export function cheapest(rows: readonly QuorumRow[], aim: QuorumAim): QuorumSett
 
 interface AimField {
   readonly field: keyof QuorumAim;
-  /** The expected format, as human-readable text. */
   readonly expected: string;
   /** Parses the text. Undefined if it is malformed. */
   readonly read: (text: string) => number | undefined;

@@ -15,7 +15,6 @@ export class Readiness {
 
   constructor(private readonly context: HealthContext) {}
 
-  /** Undefined when the node is ready, otherwise what is missing, as human-readable text. */
   notReady(): string | undefined {
     if (this.context.membership.isDraining) return 'the node is draining';
     if (this.hasBeenReady) return undefined;
@@ -26,11 +25,12 @@ export class Readiness {
   }
 
   /**
-   * A node becomes ready once it has the cluster state, its grant, all data that it had lost, and the default quorums of every partition. Writes
-   * without a context are coordinated by an owner, which refuses them unless it sees a quorum itself.
+   * A node becomes ready once it has the cluster state, its incarnation, all data that it had lost, and the default
+   * quorums of every partition. Writes without a context are coordinated by an owner, which rejects them unless it sees
+   * a quorum itself.
    *
-   * Others could serve the data that this node still has to fetch. But a rolling replacement of nodes relies on readiness, and the next node may have
-   * the last other replica.
+   * Others could serve the data that this node still has to fetch. But a rolling replacement of nodes relies on
+   * readiness, and the next node may have the last other replica.
    */
   private missing(): string | undefined {
     const { node, membership, members } = this.context;
@@ -151,7 +151,7 @@ export class Readiness {
 }
 
 interface StopCosts {
-  /** Unreachable members that could keep a quorum, with what depends on them, as human-readable text. */
+  /** Unreachable members that could keep a quorum, with what depends on them, as text. */
   readonly waitsFor: readonly string[];
   /**
    * Partitions with too few owners to keep the cluster's own levels without this node, whichever nodes are back. Of the
@@ -160,7 +160,7 @@ interface StopCosts {
   readonly withoutQuorum: number;
 }
 
-/** Determines which quorums would be lost if the `stopping` nodes stopped, so that its operator can wait for other nodes first. */
+/** The quorums that would be lost without the `stopping` nodes, so that an operator can wait for others first. */
 function costsOfStop(self: NodeId, stopping: readonly Member[], state: ClusterState, reach: Reachability): StopCosts {
   const isSelf = ({ id }: Member): boolean => id === self;
   const stops = (member: Member): boolean => stopping.includes(member);
@@ -197,7 +197,7 @@ function costsOfStop(self: NodeId, stopping: readonly Member[], state: ClusterSt
   };
 }
 
-/** For each partition of the node, the owners on its side of an ownership change, or on both: each side needs its quorum. */
+/** For each partition of the node, the owners on its sides of an ownership change: each side needs a quorum. */
 function ownedSides(
   { ownership, members }: ClusterState,
   isSelf: (member: Member) => boolean,

@@ -1,4 +1,4 @@
-/** A time series of client requests: how many a node has served in each ten seconds of the last hour, how many failed, and their latency. */
+/** A time series of client requests: their number, failures and latency for each ten seconds of the last hour. */
 import type { ReadExplanation, WriteExplanation } from '../coordinator/explanation.ts';
 import type { NodeId } from '../core/ids.ts';
 import { RecentSymptom } from '../core/recent-symptom.ts';
@@ -8,7 +8,8 @@ const STEP_MS = 10_000;
 const STEPS_MAX = 360;
 
 /**
- * A request for one key counts as one, and so does each operation of a batch. A batch that is refused as a whole is one write. Listings do not count.
+ * A request for one key counts as one, and so does each operation of a batch. A batch that is refused as a whole is one
+ * write. Listings do not count.
  */
 export type RequestKind = 'reads' | 'writes';
 
@@ -52,8 +53,8 @@ export interface RequestsView extends Omit<RequestsInHour, 'fromMs'> {
 }
 
 /**
- * Counting a request takes a few additions and no memory: only the current step has a histogram, and earlier ones are reduced to their quantiles. A
- * step is completed by the next request or reader.
+ * Counting a request takes a few additions and no memory: only the current step has a histogram, and earlier ones are
+ * reduced to their quantiles. A step is completed by the next request or reader.
  */
 export class RequestHistory {
   private readonly reads = new KindHistory();
@@ -70,7 +71,6 @@ export class RequestHistory {
     this.endMs = (this.step + 1) * STEP_MS;
   }
 
-  /** Counts a request that has just ended. */
   count(kind: RequestKind, outcome: RequestOutcome, tookMs: number, nowMs: number): void {
     if (nowMs >= this.endMs) this.endSteps(nowMs);
     this[kind].add(outcome !== 'served', tookMs);
@@ -82,7 +82,6 @@ export class RequestHistory {
     return this.missed.worst(this.clock.monotonicMs()) > 0;
   }
 
-  /** The complete steps. */
   lastHour(): RequestsInHour {
     const nowMs = this.clock.monotonicMs();
     if (nowMs >= this.endMs) this.endSteps(nowMs);
@@ -117,7 +116,7 @@ export class RequestHistory {
   }
 }
 
-/** A log-linear histogram, like HdrHistogram: four buckets for each power of two, in microseconds. So a quantile is off by 12 % at most. */
+/** A log-linear histogram like HdrHistogram: four buckets per power of two in µs, so at most 12 % of error. */
 const BUCKETS = 4 * 32;
 
 class KindHistory {

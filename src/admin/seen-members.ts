@@ -16,7 +16,7 @@ export interface SeenMember {
   /** Whether its heartbeats arrive. */
   readonly isUp: boolean;
   readonly condition: Condition;
-  /** Whether it has a grant, and so may create dots for writes. */
+  /** Without one it may not create dots for writes. */
   readonly hasIncarnation: boolean;
   /** The first release that this node is compatible with, if the member runs an older one. */
   readonly neededRelease?: string | undefined;
@@ -33,7 +33,7 @@ export interface Reachability {
   readonly zone: string;
 }
 
-/** The members of the cluster as seen by this node, itself included. Reported problems, quorums and plans are based on this. */
+/** All members as seen by this node: the basis of reported problems, quorums and plans. */
 export class SeenMembers implements Reachability {
   constructor(
     private readonly deps: ClusterDeps & StorageDeps,
@@ -71,7 +71,7 @@ export class SeenMembers implements Reachability {
     return { member, seen, isUp, condition, hasIncarnation, neededRelease, hasLostFolder, clockSkewMs };
   }
 
-  /** `seenAs` in `/v1/cluster`. It is stricter than {@link SeenMember.seen}: a node that is up, but stalled or flapping, is shown as suspect. */
+  /** `seenAs` in `/v1/cluster`. Stricter than {@link SeenMember.seen}: a stalled or flapping node is suspect. */
   statusOf(id: NodeId): SeenAs {
     const { self, detector, clock } = this.deps;
     const nowMs = clock.monotonicMs();
@@ -90,7 +90,7 @@ export class SeenMembers implements Reachability {
     return id === self ? permissions.mayCoordinate : detector.mayCoordinate(id, clock.monotonicMs());
   }
 
-  /** Whether the member is unreachable, or lacks data that others have. False for a member that has not started yet. */
+  /** Whether the member is unreachable, or lacks data that others have. False if it has not started yet. */
   readonly isUnavailable = ({ id, grant: incarnation }: Member): boolean =>
     !this.mayCoordinate(id) && (incarnation !== 0 || id === this.deps.self);
 

@@ -16,13 +16,12 @@ export interface SharedMachines {
 
 const found = new WeakMap<MembershipView, SharedMachines | undefined>();
 
-/** Undefined if no plan could spread the replicas better, as on a single machine, and while replicas move. Cached for each view. */
+/** Undefined if no plan could spread the replicas better, and while they move. Cached for each view. */
 export function sharedMachines(view: MembershipView): SharedMachines | undefined {
   if (!found.has(view)) found.set(view, find(view.state));
   return found.get(view);
 }
 
-/** Human-readable text. */
 export function describeShared({ partitions, withoutQuorum, hasMixedZones }: SharedMachines, of: number): string {
   const cost =
     withoutQuorum > 0

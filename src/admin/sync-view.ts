@@ -9,14 +9,18 @@ import type { Replicas } from '../replica/replicas.ts';
 /** The divergence between this node and the other owners of its partitions. */
 export interface SyncView {
   readonly node: NodeId;
-  /** The time since the oldest difference was first seen, in ms; null when all owners agree, as far as this node knows. */
+  /**
+   * The time since the oldest difference was first seen, in ms; null when all owners agree, as far as this node knows.
+   */
   readonly oldestMs: number | null;
   /** Pairs of a partition and another owner with which this process has not exchanged clocks yet. */
   readonly unheard: number;
   readonly partitions: readonly PartitionDivergence[];
 }
 
-/** Counted in writes that one has and the other lacks. If both counts are 0, the clocks agree, but the values differ. */
+/**
+ * Counted in writes that one has and the other lacks. If both counts are 0, the clocks agree, but the values differ.
+ */
 export interface PartitionDivergence {
   readonly partition: Partition;
   readonly peer: NodeId;
@@ -35,7 +39,6 @@ export interface SyncViewDeps {
 /** Normally a node gets all writes of a connected owner within seconds. */
 const BEHIND_MS_MAX = 300_000;
 
-/** The divergence of this node's replicas from those of other owners, for operators. */
 export function syncView({ self, replicas, clock, currentView }: SyncViewDeps): SyncView {
   const partitions = [...replicas.all()].flatMap(({ partition, knownPeers }) =>
     [...knownPeers].flatMap(([peer, { mine = EMPTY_DOTS, theirs = EMPTY_DOTS, divergedSinceMs, mismatch }]) => {
@@ -75,8 +78,9 @@ export function hasCorruptReplicas({ replicas }: Pick<SyncViewDeps, 'replicas'>)
 }
 
 /**
- * The reachable owners from which this node has not completed anti-entropy for a while, although they differ. Both conditions are needed: under load
- * two owners always differ by some writes in flight, and a node that has been told that nothing differs does not start an exchange itself.
+ * The reachable owners from which this node has not completed anti-entropy for a while, although they differ. Both
+ * conditions are needed: under load two owners always differ by some writes in flight, and a node that has learned that
+ * nothing differs does not start a sync itself.
  */
 export function ownersAhead({
   self,

@@ -20,7 +20,6 @@ export interface BackupDeps {
   readonly logger: Logger;
   readonly checksum32: Checksum32;
   readonly currentView: () => MembershipView | undefined;
-  /** The last entry of the metadata log that this node has applied. */
   readonly appliedIndex: () => number;
 }
 
@@ -31,7 +30,6 @@ export interface BackupStream {
   readonly frames: AsyncIterable<Uint8Array>;
 }
 
-/** Limits of one step, which reads in a single event-loop tick. */
 const KEYS_PER_STEP = 200;
 const STEP_BYTES = 1 << 18;
 /** The fixed cost of reading a key, in bytes, so that small objects fill a step as well. */
@@ -40,16 +38,18 @@ const KEY_BYTES = STEP_BYTES / KEYS_PER_STEP;
 const RESTS_FOR_WORK = 3;
 /** ... and so is most of the bandwidth. */
 const BYTES_PER_MS = 64_000;
-/** The maximum number of keys that changed after they were sent. It is reached only if the receiver is slower than the writes. */
+/** The limit of keys that changed after they were sent. Only a receiver slower than the writes reaches it. */
 const CHANGED_MAX = 100_000;
 
 /**
- * Takes an online backup: streams a consistent snapshot of this node's store while it serves requests. One backup at a time.
+ * Takes an online backup: streams a consistent snapshot of this node's store while it serves requests. One backup at a
+ * time.
  *
- * Each partition is copied as of one moment, objects and clock alike, so the backup equals an older copy of the data folder. The method is iterative
- * pre-copy, as in the live migration of virtual machines: one pass sends all keys, and keys that change behind it are noted and sent again. The clock
- * is sent in the same event-loop tick in which the pass is complete and no noted key is left. At that moment the last record sent of every key is its
- * current value. No read transaction stays open between two steps, and only the names of the noted keys are kept in memory.
+ * Each partition is copied as of one moment, objects and clock alike, so the backup equals an older copy of the data
+ * folder. The method is iterative pre-copy, as in the live migration of virtual machines: one pass sends all keys, and
+ * keys that change behind it are noted and sent again. The clock is sent in the same event-loop tick in which the pass
+ * is complete and no noted key is left. At that moment the last record sent of every key is its current value. No read
+ * transaction stays open between two steps, and only the names of the noted keys are kept in memory.
  */
 export class BackupSource {
   private isRunning = false;
@@ -206,7 +206,7 @@ export class BackupSource {
     return view;
   }
 
-  /** Refuses a restored or damaged folder that has not been examined yet: its clocks may claim writes that it does not have. */
+  /** Rejects a restored or damaged folder until it is examined: its clocks may claim writes that it lacks. */
   private requireExamined(): void {
     const { store, catchUp, permissions } = this.deps;
     const isDoubtful = catchUp.isUnexamined || store.vanished.length > 0;

@@ -4,8 +4,9 @@
  *     stream = frame*
  *     frame  = length u32 | a group of the write-ahead log, see `log-format.ts`
  *
- * The sequence numbers have no gaps and each group has a checksum, so the receiver detects missing and damaged frames. Of several records of one key
- * the last one wins. The last frame says how the backup ended ({@link endOf}); a stream without it was truncated.
+ * The sequence numbers have no gaps and each group has a checksum, so the receiver detects missing and damaged frames.
+ * Of several records of one key the last one wins. The last frame says how the backup ended ({@link endOf}); a stream
+ * without it was truncated.
  */
 import { pack, unpack } from 'msgpackr';
 import { z } from 'zod';
@@ -83,7 +84,7 @@ export type BackupEnd =
   | { readonly kind: 'whole'; readonly changes: readonly MetaChange[] }
   | { readonly kind: 'failed'; readonly reason: string };
 
-/** Reads how the stream ended, if these are the records of its last frame. `mark` is the key of a record that only a complete backup ends with. */
+/** How the stream ended, if this is its last frame. `mark`: the key of the record that ends a complete backup. */
 export function endOf([record]: readonly LogRecord[], mark: string): BackupEnd | undefined {
   if (record?.kind !== 'meta') return undefined;
   const failure = record.changes.find(({ key }) => key === FAILED)?.value;
@@ -91,22 +92,21 @@ export function endOf([record]: readonly LogRecord[], mark: string): BackupEnd |
   return record.changes.some(({ key }) => key === mark) ? { kind: 'whole', changes: record.changes } : undefined;
 }
 
-/** Metadata of a backup, in the record that marks it as one. */
 export interface BackupMetadata {
   /** When the backup was complete, by the node's clock. */
   readonly takenMs: number;
-  /** The index of the last metadata log entry in `state`. Of several backups, the one with the highest has the latest state. */
+  /** The last metadata log entry in `state`. Of several backups, the highest has the latest state. */
   readonly appliedIndex: number;
   /** The cluster state without its secret, which signs context tokens. */
   readonly state: ClusterState;
-  /** Data that the backup may lack, as human-readable text. */
+  /** Data that the backup may lack, as text. */
   readonly gaps: readonly string[];
 }
 
 /** Totals that are known once all records have been read back. */
 export interface BackupTotals {
   readonly objects: number;
-  /** The highest grant of all actors in clocks, objects and hints. */
+  /** The highest incarnation of all actors in clocks, objects and hints. */
   readonly highestGrant: number;
 }
 

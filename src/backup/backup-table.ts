@@ -37,7 +37,8 @@ const STEP_BYTES = 4 << 20;
 /**
  * A state table that is being written as a copy of another node's or folder's, or read as one. It has no other user.
  *
- * The copy is compact: entries that arrive in key order fill their B+ tree pages, and no page is left over from earlier data.
+ * The copy is compact: entries that arrive in key order fill their B+ tree pages, and no page is left over from earlier
+ * data.
  */
 export class BackupTable {
   private readonly table: CheckedTable;
@@ -74,7 +75,6 @@ export class BackupTable {
     if (parseStateKey(key).kind !== 'own') this.put(key, value);
   }
 
-  /** Whether the batch must be flushed before more entries are added. */
   get isFull(): boolean {
     return this.batch.length >= BATCH_ENTRIES || this.batchBytes >= BATCH_BYTES;
   }
@@ -132,15 +132,15 @@ export class BackupTable {
   }
 }
 
-/** Verifies a copy entry by entry, in key order: each must be readable, and the clocks must contain the dots of the objects (invariant 3). */
+/** Verifies a copy in key order: each entry must be readable, and clocks must cover the objects (invariant 3). */
 export class BackupVerifier implements BackupTotals {
   objects = 0;
   highestGrant = 0;
   private readonly clocks = new Map<Partition, DotSet>();
 
   /**
-   * False for an object of a partition without a clock: the node was dropping that replica, beginning with the clock, because other nodes have all of
-   * it. Such leftovers must not be restored. Errors: FatalError.
+   * False for an object of a partition without a clock: the node was dropping that replica, beginning with the clock,
+   * because other nodes have all of it. Such leftovers must not be restored. Errors: FatalError.
    */
   take({ key, value }: BackupEntry): boolean {
     try {

@@ -16,12 +16,12 @@ import {
 import { type BackupEntry, BackupTable, BackupVerifier, damagedBackup } from './backup-table.ts';
 import type { FoundBackup } from './restored-cluster.ts';
 
-/** Awaited after each step, with the number of objects so far. It may report progress, yield to other work, and abort by throwing. */
+/** Awaited after each step, with the objects so far. It may report progress, yield, or abort by throwing. */
 export type Step = (objects: number) => Promise<void>;
 
 /**
- * Writes the stream of a node to an empty table, and reads it back to verify it. Only then adds the records that make it a backup. Errors:
- * FatalError, if the stream is incomplete.
+ * Writes the stream of a node to an empty table, and reads it back to verify it. Only then adds the records that make
+ * it a backup. Errors: FatalError, if the stream is incomplete.
  */
 export async function receiveBackup(
   chunks: AsyncIterable<Uint8Array>,
@@ -77,7 +77,7 @@ export function foundBackup(table: BackupTable): FoundBackup | undefined {
   return clusterId === metadata.state.clusterId ? { identity, metadata } : undefined;
 }
 
-/** Replaces the facts in the mark of a restored folder. A node that starts on it only checks that there is a mark. */
+/** Replaces the metadata in the mark of a restored folder. A node only checks that there is a mark. */
 const RESTORED = pack('restored');
 
 /** Copies a backup to an empty table, and verifies every record on the way. Errors: FatalError, if it is damaged. */
@@ -94,7 +94,7 @@ export async function restoreBackup(
   await table.flush();
 }
 
-/** `contents`: totals of the backup, counted by reading all of it. Errors: FatalError, if objects are missing. */
+/** Compares the totals of reading the backup with its metadata. Errors: FatalError, if objects are missing. */
 export function requireComplete({ objects }: BackupTotals, { metadata }: FoundBackup): void {
   if (objects !== metadata.objects) throw damagedBackup(`it has ${objects} objects, expected ${metadata.objects}`);
 }

@@ -35,11 +35,12 @@ const KEYS_PER_STEP = 500;
 /**
  * Restores the backups of several nodes to empty tables, and merges the partitions that they share.
  *
- * Backups of a running cluster differ by the writes that arrived between them. Each table gets the state to which anti-entropy would bring the
- * owners: for every key the merge of the filled containers, and for every partition the union of the clocks. So the restored owners are in sync
- * before they serve.
+ * Backups of a running cluster differ by the writes that arrived between them. Each table gets the state to which
+ * anti-entropy would bring the owners: for every key the merge of the filled containers, and for every partition the
+ * union of the clocks. So the restored owners are in sync before they serve.
  *
- * This is a k-way merge: all backups are read side by side in key order, each entry once. Errors: FatalError, if one of them is damaged.
+ * This is a k-way merge: all backups are read side by side in key order, each entry once. Errors: FatalError, if one of
+ * them is damaged.
  */
 export async function mergeBackups(
   folders: readonly RestoredFolder[],
@@ -72,7 +73,6 @@ export async function mergeBackups(
   for (const input of inputs) await input.finish();
 }
 
-/** The lowest of the copies' next keys. */
 function firstKey(inputs: readonly MergeInput[]): Uint8Array | undefined {
   let first: Uint8Array | undefined;
   for (const { next } of inputs)
@@ -81,8 +81,8 @@ function firstKey(inputs: readonly MergeInput[]): Uint8Array | undefined {
 }
 
 /**
- * Merges the values that the copies have for one key. Undefined if none is left, because one of the copies has seen a delete. A copy without a clock
- * has no replica of the partition, and is ignored.
+ * Merges the values that the copies have for one key. Undefined if none is left, because one of the copies has seen a
+ * delete. A copy without a clock has no replica of the partition, and is ignored.
  */
 function merged(
   inputs: readonly MergeInput[],
@@ -123,7 +123,7 @@ class MergeInput {
     this.advance();
   }
 
-  /** Consumes the value of the key, which must not come after the next one. Undefined if there is none, or none that counts. */
+  /** Consumes the value of the key, which must not come after the next one. Undefined if there is no valid one. */
   take(key: Uint8Array): Uint8Array | undefined {
     const { next } = this;
     if (next === undefined || Buffer.compare(next.key, key) !== 0) return undefined;

@@ -49,15 +49,17 @@ const NOWHERE: Addresses = { host: '', http: 0, rpc: 0 };
 /**
  * Creates a cluster from backups of another one's nodes, at most one of each.
  *
- * 1. It has an id and a secret of its own, so it never talks to the old cluster (H7), and refuses its context tokens.
- * 2. Its metadata log begins above every grant in any of the backups, so that no dot is reused (invariant 2).
- * 3. Members, owners, settings and buckets are those of the backup with the latest state. Partition moves that were in progress continue.
- * 4. It has no addresses of its members, and so never contacts the old cluster. Each node takes them from its own cluster.yaml until all have
- *    started.
- * 5. The folders get the merge of all backups ({@link mergeBackups}), so that no node has to catch up. This holds only for the first folder of each
- *    node: one that is restored from a copy later has to catch up as always.
- * 6. Retirements are dropped (C9). The backups may be of different days: a floor in the latest one may claim writes whose value only an older backup
- *    has, and examining that backup would drop them. The members agree on retirements again once they are in sync.
+ * 1. It has an id and a secret of its own, so it never talks to the old cluster (H7), and rejects its context tokens.
+ * 2. Its metadata log begins above every incarnation in any of the backups, so that no dot is reused (invariant 2).
+ * 3. Members, owners, settings and buckets are those of the backup with the latest state. Partition moves that were in
+ *    progress continue.
+ * 4. It has no addresses of its members, and so never contacts the old cluster. Each node takes them from its own
+ *    cluster.yaml until all have started.
+ * 5. The folders get the merge of all backups ({@link mergeBackups}), so that no node has to catch up. This holds only
+ *    for the first folder of each node: one that is restored from a copy later has to catch up as always.
+ * 6. Retirements are dropped (C9). The backups may be of different days: a floor in the latest one may claim writes
+ *    whose value only an older backup has, and examining that backup would drop them. The members agree on retirements
+ *    again once they are in sync.
  * 7. It has `partitions` partitions; by default, as many as before.
  * 8. Its tokens are those of the latest backup, even if they were removed since, unless `withoutTokens`.
  *
@@ -119,7 +121,7 @@ export function restoredCluster(
   return { founder: node, members, missing: missing * splitFactor, changes, ...size, splitFactor, owns, access };
 }
 
-/** Whether the node was an owner that served reads. A next or former one may have had only a part of the partition. */
+/** Whether the node served reads. A next or former owner may have had only a part of the partition. */
 function hasAllData(backup: FoundBackup, partition: number): boolean {
   const number = numberOf(backup);
   return backup.metadata.state.ownership[partition]?.owners.some((owner) => owner === number) === true;

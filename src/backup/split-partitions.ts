@@ -7,25 +7,25 @@ import { clockKey, objectStateKey, parseStateKey } from '../storage/state-format
 import type { BackupEntry } from './backup-table.ts';
 
 /**
- * Splits the partitions of a restored cluster, so that it has more than before. Each key goes to the part that the next bits of its hash select
- * (`partitioner`). The parts have the owners of the original partition.
+ * Splits the partitions of a restored cluster, so that it has more than before. Each key goes to the part that the next
+ * bits of its hash select (`partitioner`). The parts have the owners of the original partition.
  *
  * Each part gets a copy of the original clock. So every stored dot, context, receipt and `ETag` keeps its meaning:
  *
- * 1. For a key, the clock says that a write whose dot it contains, and which is not a sibling, was overwritten. It has always contained dots of other
- *    keys as well, which say nothing about this one. So it does not matter that some of those keys are in another partition now (I3).
- * 2. A dot names one write of its partition. The parts only have fewer writes, and no new dot can equal an old one: the grants of a restored cluster
- *    are above all those of the backups (I2).
+ * 1. For a key, the clock says that a write whose dot it contains, and which is not a sibling, was overwritten. It has
+ *    always contained dots of other keys as well, which say nothing about this one. So it does not matter that some of
+ *    those keys are in another partition now (I3).
+ * 2. A dot names one write of its partition. The parts only have fewer writes, and no new dot can equal an old one: the
+ *    incarnations of a restored cluster are above all those of the backups (I2).
  *
- * Partitions cannot be merged: each has counters of its own, so two of them have different writes with the same dot. An owner that fetched both would
- * take the second write for a duplicate of the first, and drop it.
+ * Partitions cannot be merged: each has counters of its own, so two of them have different writes with the same dot. An
+ * owner that fetched both would take the second write for a duplicate of the first, and drop it.
  */
 export class SplitPartitions {
   private readonly partitionOf: (key: ObjectKey) => Partition;
 
   constructor(
     partitions: number,
-    /** The number of parts of each partition. */
     private readonly splitFactor: number,
     hash64: (text: string) => bigint,
   ) {
@@ -52,9 +52,7 @@ export class SplitPartitions {
 const childrenOf = (partition: Partition, splitFactor: number): readonly Partition[] =>
   Array.from({ length: splitFactor }, (_, child) => partitionAt(partition * splitFactor + child));
 
-/**
- * Returns the number of parts into which each partition is split. `wanted`: the new number of partitions. Default: `before`. Errors: FatalError (2).
- */
+/** The number of parts of each partition, to get from `before` partitions to `wanted`. Errors: FatalError (2). */
 export function splitFactorOf(before: number, wanted = before): number {
   if (isPartitionCount(wanted) && wanted >= before) return wanted / before;
   const fewer = 'For fewer, create an empty cluster, and fill it with `quorate dump` and `quorate load`';

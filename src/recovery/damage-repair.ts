@@ -25,10 +25,7 @@ export interface DamageRepairDeps {
   readonly currentView: () => MembershipView | undefined;
 }
 
-/**
- * A node's copy of a key. `clock`: the writes whose effect the container shows. `unreadable`: the node's own record is damaged as well. `silent`: no
- * answer.
- */
+/** `causalClock`: the writes that the container reflects. `unreadable`: damaged there too. `silent`: no reply. */
 type KeyReply = { readonly container: Container; readonly causalClock: DotSet } | 'unreadable' | 'silent';
 
 const KEYS_PER_ROUND = 100;
@@ -36,20 +33,23 @@ const NOTHING_DAMAGED: readonly DamagedKey[] = [];
 /** The maximum duration of a round: after it, anti-entropy continues. */
 const TIME_SLICE_MS = 1000;
 const CALL_MS = 5000;
-/** Writes that no node has returned for this long are lost. A disk with intermittent errors has been read by then, here or at another owner. */
+/** Writes that no node has returned for this long are lost. Even a flaky disk has been read by then. */
 const UNREADABLE_MS = 60_000;
 
 /**
- * Restores damaged records from the other replicas. Until every other owner has answered, the key cannot be served here (rule C8).
+ * Restores damaged records from the other replicas. Until every other owner has replied, the key cannot be served here
+ * (rule C8).
  *
- * A node whose clock contains a dot has the effect of that write. So if the other owners' clocks together cover this node's, their copies together
- * have everything that was in the record. If they do not, a fallback may have the rest as a hint (H18), and every node is asked for its hints. Then
- * the owners are asked again, because a fallback drops a hint as soon as the owner has acknowledged it.
+ * A node whose clock contains a dot has the effect of that write. So if the other owners' clocks together cover this
+ * node's, their copies together have everything that was in the record. If they do not, a fallback may have the rest as
+ * a hint (H18), and every node is asked for its hints. Then the owners are queried again, because a fallback drops a
+ * hint as soon as the owner has acknowledged it.
  *
- * The restored record is read together with this node's clock, so a write that no node has any more counts as deleted from then on.
+ * The restored record is read together with this node's clock, so a write that no node has any more counts as deleted
+ * from then on.
  */
 export class DamageRepair {
-  /** Nodes that did not answer in this round: each costs one timeout, not one per key. */
+  /** Nodes that did not reply in this round: each costs one timeout, not one per key. */
   private silent = new Set<NodeId>();
   private isStopped = false;
   /** Records restored since the start. */
@@ -110,23 +110,20 @@ export class DamageRepair {
     const all = [this.ownHints(damaged), ...hints, ...again];
     if (all.includes('silent')) return waitForSilent(damaged);
     if (!covers(all, lost) && !this.isOverdue(damaged)) return undefined;
-    // Without another copy the record remains an error, and is never reported as absent (H1), unless an operator has declared the other owners lost.
+    // Without another replica the record stays an error, never absent (H1), unless the others were declared lost.
     return owners.some((owner) => this.isDeclaredLost(owner)) || again.some((reply) => typeof reply === 'object')
       ? merged(all)
       : undefined;
   }
 
-  /**
-   * Whether writes have been missing from all answers for {@link UNREADABLE_MS}: then they are lost, here and at every other node that cannot read
-   * its record.
-   */
+  /** Whether writes have been missing from all replies for {@link UNREADABLE_MS}, and so count as lost. */
   private isOverdue(damaged: DamagedKey): boolean {
     const nowMs = this.deps.clock.monotonicMs();
     damaged.incompleteSinceMs ??= nowMs;
     return nowMs - damaged.incompleteSinceMs >= UNREADABLE_MS;
   }
 
-  /** The copies of all members but this node. A single `silent` if one of them is unreachable, unless an operator has declared it lost. */
+  /** The replies of all other members. A single `silent` if one is unreachable and not declared lost. */
   private async queryAll(
     view: MembershipView,
     key: DamagedKey,
@@ -143,7 +140,7 @@ export class DamageRepair {
     );
   }
 
-  /** Declared lost for this repair alone, or for good: in that case the change of owners that replaces the node may be waiting for this record. */
+  /** For this repair alone, or permanently: then the ownership change may be waiting for this record. */
   private isDeclaredLost({ number, state }: Member): boolean {
     return state === 'down' || this.deps.replicas.damaged.excepted.has(number);
   }
@@ -152,7 +149,7 @@ export class DamageRepair {
     const outcome = await this.request(view, key, id, METHOD.read);
     if (outcome.kind !== 'reply') return failureOf(outcome);
     const reply = tryDecode(() => readReadReply(outcome.body));
-    // A record that release 0.1.0 restored only in part is sent as it is, and cannot be decoded.
+    // Legacy: 0.1.0 restored some records only in part, and they cannot be decoded. Can go with support for its data.
     if (reply === undefined) return 'unreadable';
     return { container: fill(reply.stored ?? EMPTY_CONTAINER, reply.causalClock), causalClock: reply.causalClock };
   }
@@ -189,7 +186,7 @@ export class DamageRepair {
   }
 }
 
-/** Resets the time after which missing writes count as lost: a node that has not answered may have them. */
+/** Resets the time after which missing writes count as lost: a node that has not replied may have them. */
 function waitForSilent(damaged: DamagedKey): undefined {
   damaged.incompleteSinceMs = undefined;
 }
@@ -203,7 +200,7 @@ function hintReply(container: Container = EMPTY_CONTAINER): KeyReply {
   return { container, causalClock: EMPTY_DOTS };
 }
 
-/** False if no node has answered, even for an empty clock. */
+/** False if no node has replied, even for an empty clock. */
 function covers(replies: readonly KeyReply[], dots: DotSet): boolean {
   const clocks = replies.flatMap((reply) => (typeof reply === 'object' ? [reply.causalClock] : []));
   return clocks.length > 0 && isSubset(dots, clocks.reduce(union, EMPTY_DOTS));

@@ -22,7 +22,6 @@ export interface FolderDeps {
   readonly isStopped: () => boolean;
 }
 
-/** Limits of one step. */
 const KEYS_PER_STEP = 100;
 const STEP_BYTES = 1 << 20;
 /** The pause between two steps, which is left to heartbeats and messages of the metadata group. */
@@ -31,9 +30,10 @@ const PAUSE_MS = 2;
 /**
  * Prepares a data folder that was restored from a copy, or that has lost objects, to catch up with the other owners.
  *
- * It runs after the node has got its grant, and before the grant takes effect. Earlier, actors could still be retired without regard to this folder;
- * later, the partitions take part in anti-entropy and writes. It is safe to crash: the next start begins again, because objects are removed before
- * the clock that shows why, and the folder is marked as examined last.
+ * It runs after the node has got its incarnation, and before the incarnation takes effect. Earlier, actors could still
+ * be retired without regard to this folder; later, the partitions take part in anti-entropy and writes. It is safe to
+ * crash: the next start begins again, because objects are removed before the clock that shows why, and the folder is
+ * marked as examined last.
  */
 export async function examineFolder(deps: FolderDeps, state: ClusterState): Promise<void> {
   const view = new MembershipView(state);
@@ -45,8 +45,9 @@ export async function examineFolder(deps: FolderDeps, state: ClusterState): Prom
 }
 
 /**
- * Empties the partitions that the node has handed over since the copy was made: their current owners have all of the data. If the node becomes an
- * owner again, it must not start with writes that the cluster has retired meanwhile. False if the node stops.
+ * Empties the partitions that the node has handed over since the copy was made: their current owners have all of the
+ * data. If the node becomes an owner again, it must not start with writes that the cluster has retired meanwhile. False
+ * if the node stops.
  */
 async function dropFormerPartitions(deps: FolderDeps, view: MembershipView): Promise<boolean> {
   const { self, logger } = deps;
@@ -62,9 +63,10 @@ async function dropFormerPartitions(deps: FolderDeps, view: MembershipView): Pro
 /**
  * Empties the partitions in which a restored folder has writes that were retired as lost (rules C9, H24).
  *
- * Such a write reached only this folder, before the folder was lost. No node reported it when its actor was retired, so every owner's floor claims
- * it. Here it has overwritten other writes, whose dots are in this clock. If only the stray write were removed, those would look deleted too, and
- * every owner would delete them. The clock does not show which they are, so the whole partition is fetched again (rule C8).
+ * Such a write reached only this folder, before the folder was lost. No node reported it when its actor was retired, so
+ * every owner's floor claims it. Here it has overwritten other writes, whose dots are in this clock. If only the stray
+ * write were removed, those would look deleted too, and every owner would delete them. The clock does not show which
+ * they are, so the whole partition is fetched again (rule C8).
  */
 async function dropStrayWrites(deps: FolderDeps, view: MembershipView): Promise<void> {
   const { self, store, hints, catchUp, logger } = deps;
@@ -103,11 +105,12 @@ const firstKeys = (store: Store, partition: Partition): readonly StoredObject[] 
 /**
  * Removes from the clocks the dots of keys that have vanished from the disk (H1, invariant 3).
  *
- * A dot in the clock without an object means "overwritten or deleted", so the other owners would delete those keys too. Which keys are gone is
- * unknown. So the clock is reduced to the dots of the remaining siblings, and the partition catches up (rule C8).
+ * A dot in the clock without an object means "overwritten or deleted", so the other owners would delete those keys too.
+ * Which keys are gone is unknown. So the clock is reduced to the dots of the remaining siblings, and the partition
+ * catches up (rule C8).
  *
- * For the remaining keys, the old clock is still right: each gets it as its own context until the new clock has caught up. Otherwise writes that they
- * have overwritten would come back as siblings.
+ * For the remaining keys, the old clock is still right: each gets it as its own context until the new clock has caught
+ * up. Otherwise writes that they have overwritten would come back as siblings.
  *
  * A partition without another owner keeps its clock: no node could complete it again, and the vanished keys are lost.
  */
@@ -135,7 +138,7 @@ async function storeContexts(deps: FolderDeps, partition: Partition): Promise<Do
   }
 }
 
-/** Stores the key's context, and returns the dots of its siblings. A damaged record yields none, and is restored later. */
+/** Stores the key's context, and returns the dots of its siblings: none for a damaged record, restored later. */
 function storeContext(
   store: Store,
   partition: Partition,

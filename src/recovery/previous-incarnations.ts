@@ -1,4 +1,4 @@
-/** The member's side of retiring ended actors: which of their writes it still accepts, keeps and passes on. */
+/** The member's side of retiring previous incarnations: which of their writes it still accepts and passes on. */
 import { ByteReader, ByteWriter, DecodeError, tryDecode } from '../core/bytes.ts';
 import { actorIncarnation, actorMember, type Dot, formatDot } from '../core/causality/dot.ts';
 import {
@@ -31,17 +31,18 @@ const PROMISES = 'ended/';
 const VERSION = 1;
 
 /**
- * Decides which writes of ended actors this node still accepts from messages (rule C9).
+ * Decides which writes of previous incarnations this node still accepts from messages (rule C9).
  *
- * 1. After a promise: the writes among its entries, those that the clock contains, and those that arrive by hinted handoff. Anti-entropy is not
- *    checked: it brings only what another owner has flushed, and a restored folder is examined before it takes part.
- * 2. After a retirement: the writes among its entries. Any other was lost before, and the floor claims that it has been applied. Accepting it would
- *    remove what it had overwritten, and then the write itself.
+ * 1. After a promise: the writes among its entries, those that the clock contains, and those that arrive by hinted
+ *    handoff. Anti-entropy is not checked: it brings only what another owner has flushed, and a restored folder is
+ *    examined before it takes part.
+ * 2. After a retirement: the writes among its entries. Any other was lost before, and the floor claims that it has been
+ *    applied. Accepting it would remove what it had overwritten, and then the write itself.
  * 3. As in Paxos, a promise is durable before it is given.
  */
 export class PreviousIncarnations {
   private readonly promises = new Map<MemberNumber, Retirement>();
-  /** Messages refused since the start. */
+  /** Messages rejected since the start. */
   rejected = 0;
 
   /** Loads the promises of earlier starts. Errors: storage-failed. */
@@ -57,7 +58,7 @@ export class PreviousIncarnations {
     }
   }
 
-  /** From now on refuses all dots of these actors except the entries. The promise must not be sent before the sequence is durable. */
+  /** From now on rejects all dots of these actors except the entries. Send it only once the sequence is durable. */
   promise(retirement: Retirement): Sequence {
     const before = this.promises.get(retirement.member);
     // An earlier promise about more actors is the stricter one: it covers all writes of these.
@@ -102,8 +103,9 @@ export class PreviousIncarnations {
 const CLOCKS_MAX = 1000;
 
 /**
- * Prunes the version vectors of the node's partitions: replaces retired actors by their floor, where a clock covers the agreed entries. Other clocks
- * wait for anti-entropy (rule C9), and those beyond the limit for the next call. Returns the number of entries removed.
+ * Prunes the version vectors of the node's partitions: replaces retired actors by their floor, where a clock covers the
+ * agreed entries. Other clocks wait for anti-entropy (rule C9), and those beyond the limit for the next call. Returns
+ * the number of entries removed.
  */
 export function pruneRetired(store: Store, view: MembershipView, self: NodeId, limit = CLOCKS_MAX): number {
   const retirements = [...view.state.retirements.values()];
@@ -147,13 +149,13 @@ export interface RetiredHintsDeps {
 
 type RetiredMembers = ReadonlyMap<MemberNumber, Retirement>;
 
-/** The maximum number and size of hints to read in one step: as much as anti-entropy sends in a few messages. */
+/** Limits of one step: as much as anti-entropy sends in a few messages. */
 const STEP_HINTS = 200;
 const STEP_BYTES = 1 << 20;
 /** The pause between two steps, which is left to requests. */
 const PAUSE_MS = 5;
 
-/** After each retirement, removes the hints whose writes all owners have. Runs in the background, since there may be hundreds of thousands. */
+/** After each retirement, removes the hints whose writes all owners have. In the background: there may be many. */
 export class RetiredHints {
   private discardedFor: RetiredMembers | undefined;
   private work: Iterator<undefined, void> | undefined;
@@ -190,7 +192,7 @@ export class RetiredHints {
   }
 }
 
-/** For each partition, the dots in this node's hints that belong to the member's actors up to this grant. Reads all hints. */
+/** By partition, the dots in this node's hints of the member's actors up to this incarnation. Reads all hints. */
 export function hintedDots(hints: HintStore, member: MemberNumber, incarnation: LogIndex): PartitionDots {
   const found = new Map<Partition, DotSet>();
   for (const { partition, dots } of allHints(hints)) {
@@ -201,8 +203,9 @@ export function hintedDots(hints: HintStore, member: MemberNumber, incarnation: 
 }
 
 /**
- * Removes the hints of a restored folder that contain a write which was retired as lost. Their contexts cover the writes that it had overwritten, so
- * a reader of such a hint would take those for deleted. Pauses between steps. Errors: storage-failed.
+ * Removes the hints of a restored folder that contain a write which was retired as lost. Their contexts cover the
+ * writes that it had overwritten, so a reader of such a hint would take those for deleted. Pauses between steps.
+ * Errors: storage-failed.
  */
 export function discardStray(hints: HintStore, retirements: readonly Retirement[]): Iterable<undefined> {
   return discard(hints, ({ partition, dots }) => mayHaveStrays(dots, partition, retirements));
@@ -221,7 +224,7 @@ function* discard(hints: HintStore, isDue: (hint: StoredHint) => boolean): Gener
   }
 }
 
-/** Whether all owners have every write of the hint. The counter of this node's own writes as a fallback is another record, and remains (rule C6). */
+/** Whether all owners have every write of the hint. This node's counter as a fallback is kept apart (rule C6). */
 function isRetired({ partition, dots }: StoredHint, retirements: RetiredMembers): boolean {
   return dots.every((entry) => {
     const retirement = retirements.get(actorMember(entry.actor));
@@ -230,7 +233,7 @@ function isRetired({ partition, dots }: StoredHint, retirements: RetiredMembers)
   });
 }
 
-/** Reads hints one by one, because all of them may not fit into memory. Hints that are added meanwhile may or may not be included. */
+/** Reads hints one by one, since they may not fit into memory. Those added meanwhile may be missed. */
 function* allHints(hints: HintStore): Generator<StoredHint, void> {
   for (const { target } of hints.totals()) {
     for (const key of hints.keysFor(target)) {

@@ -16,15 +16,16 @@ export type RecoveryDeps = FolderDeps &
 const NONE_RETIRED: ClusterState['retirements'] = new Map();
 
 /**
- * The facade of everything that follows the loss, restoration or damage of a data folder, and of the retirement of ended actors (docs/recovery.md).
- * All of it is rare or runs in the background. Only {@link Recovery.check} is on the path of requests.
+ * The facade of everything that follows the loss, restoration or damage of a data folder, and of the retirement of
+ * previous incarnations (docs/recovery.md). All of it is rare or runs in the background. Only {@link Recovery.check} is
+ * on the path of requests.
  */
 export class Recovery {
   private readonly previous: PreviousIncarnations;
   private readonly retirements: Retirements;
   private readonly retiredHints: RetiredHints;
   private damage: DamageRepair | undefined;
-  /** Entries of ended actors that were removed from this node's clocks, since the start. */
+  /** Entries of previous incarnations that were removed from this node's clocks, since the start. */
   pruned = 0;
 
   /** Errors: storage-failed. */
@@ -43,7 +44,7 @@ export class Recovery {
     return this.damage?.restored ?? 0;
   }
 
-  /** Messages refused since the start because they brought a write of an ended actor. */
+  /** Messages rejected since the start because they brought a write of a previous incarnation. */
   get rejected(): number {
     return this.previous.rejected;
   }
@@ -72,7 +73,7 @@ export class Recovery {
     this.previous.check(write);
   }
 
-  /** Prepares a restored or damaged folder before the grant takes effect. Errors: storage-failed. */
+  /** Prepares a restored or damaged folder before the incarnation takes effect. Errors: storage-failed. */
   examine(state: ClusterState): Promise<void> {
     return examineFolder(this.deps, state);
   }

@@ -1,15 +1,17 @@
 /**
- * Prunes version vectors: retires the actors of ended processes, so that clocks do not grow with every restart (rule C9). The leader of the metadata
- * group asks every member in three rounds which writes it has of the actors under which a restarted member wrote before:
+ * Prunes version vectors: retires the actors of previous incarnations, so that clocks do not grow with every restart
+ * (rule C9). The leader of the metadata group queries every member in three rounds which writes it has of the actors
+ * under which a restarted member wrote before:
  *
- *     ask      a member and a grant -> what flushed clocks and hints hold of its actors up to that grant
- *     promise  the same, with the entries that all owners told -> the same, once the member has durably promised to accept no others
- *     ask      again, after all have promised: the entries are still all that there is
+ *     query    a member and an incarnation -> what flushed clocks and hints hold of its actors up to that one
+ *     promise the same, with the entries that all owners reported -> the same, once the member has durably promised to
+ *     accept no others query again, after all have promised: the entries are still all that there is
  *
- * The third round is needed because a hint may reach a fallback that has not promised yet, and then be delivered to an owner that has. The owner had
- * not reported the write, the fallback no longer has it, and both would agree without it.
+ * The third round is needed because a hint may reach a fallback that has not promised yet, and then be delivered to an
+ * owner that has. The owner had not reported the write, the fallback no longer has it, and both would agree without it.
  *
- * This is maintenance, on which nothing depends. If anything is wrong, above all if a node is unreachable, it is skipped until the next attempt.
+ * This is maintenance, on which nothing depends. If anything is wrong, above all if a node is unreachable, it is
+ * skipped until the next attempt.
  */
 import { type ByteReader, ByteWriter, DecodeError, tryDecode } from '../core/bytes.ts';
 import { actorIncarnation } from '../core/causality/dot.ts';
@@ -52,9 +54,9 @@ import { hintedDots, type PreviousIncarnations } from './previous-incarnations.t
 
 export interface RetirementRequest {
   readonly member: MemberNumber;
-  /** The actors with this grant or a lower one. */
+  /** The actors with this incarnation or a lower one. */
   readonly floor: LogIndex;
-  /** Undefined: only a question, without a promise. */
+  /** Undefined: only a query, without a promise. */
   readonly entries: PartitionDots | undefined;
 }
 
@@ -62,9 +64,8 @@ export type RetirementReply =
   | { readonly kind: 'refused'; readonly reason: string }
   | (RetiringDots & {
       readonly kind: 'writes';
-      /** The epoch of the answering node's view, which determines the owners. */
+      /** The epoch of the responder's view, which determines the owners. */
       readonly epoch: Epoch;
-      /** The grant of the answering process. */
       readonly incarnation: LogIndex;
     });
 
@@ -98,7 +99,7 @@ const POLL_MS = 30_000;
 const CALL_MS = 5000;
 /** Half of the maximum size of a command. Beyond it, the older actors are retired first. */
 const ENTRIES_BYTES_MAX = COMMAND_BYTES_MAX / 2;
-/** A node with more hints, or larger ones, declines to read them in one step. They are being delivered, and the next attempt follows soon. */
+/** A node with more hints, or larger ones, rejects the request. They are being delivered, so a retry succeeds. */
 const HINTS_MAX = 1000;
 const HINT_BYTES_MAX = 8 << 20;
 
@@ -171,7 +172,7 @@ export class Retirements {
     logger.info({ member: id, floor }, 'ended actors retired');
   }
 
-  /** The writes of the actors that all owners have. Undefined if the owners differ, if a hint has more, or if a member cannot answer. */
+  /** The actors' writes that all owners have. Undefined if owners differ, a hint has more, or a member is silent. */
   private async collectAgreement(
     calls: Calls,
     view: MembershipView,
@@ -209,16 +210,13 @@ export class Retirements {
   }
 }
 
-/**
- * Whether the member has started more than once since its last retirement. This is true of a readmitted one, although its starts are counted from the
- * beginning again.
- */
+/** Whether the member has started more than once since its last retirement, as any readmitted one has. */
 function hasRestarted({ state }: MembershipView, { number, grant: incarnation, starts, raft }: Member): boolean {
   const retired = state.retirements.get(number);
   return retired === undefined ? starts.length > 1 || raft !== firstRaftId(number) : incarnation > retired.floor + 1;
 }
 
-/** Answers with a consistent state: after the promise has taken effect, and once both are flushed (rule C3). */
+/** Replies with a consistent state: after the promise has taken effect, and once both are flushed (rule C3). */
 export async function handleRetirement(deps: HandlerDeps, request: RetirementRequest): Promise<RetirementReply> {
   const { self, store, hints, previous, permissions } = deps;
   const view = deps.currentView();
@@ -233,13 +231,13 @@ export async function handleRetirement(deps: HandlerDeps, request: RetirementReq
     .map((partition) => [partition, restrictedTo(store.causalClock(partition), member, floor)] as const)
     .filter(([, dots]) => dots.length > 0);
   const inHints = hintedDots(hints, member, floor);
-  // Hints that remain unreadable are ignored in the end: their writes reach no node, or are refused.
+  // Hints that remain unreadable are ignored in the end: their writes reach no node, or are rejected.
   if (hints.damaged.mayBeReadLater) return rejected('hints that cannot be read now');
   await store.durable(store.lastSequence, 'flush');
   return { kind: 'writes', epoch: view.epoch, incarnation, inClocks: new Map(inClocks), inHints };
 }
 
-/** Why this node cannot answer for these actors now. */
+/** Why this node cannot report on these actors now. */
 function retirementProblem(
   { self, hints, permissions, hasAllData }: HandlerDeps,
   view: MembershipView,
@@ -270,7 +268,6 @@ export function writeRetirementRequest(out: ByteWriter, { member, floor, entries
   if (entries !== undefined) writePartitionDots(out, entries);
 }
 
-/** Errors: DecodeError. */
 export function readRetirementRequest(source: ByteReader): RetirementRequest {
   const kind = source.u8();
   if (kind > PROMISE) throw new DecodeError(`a question of kind ${kind}`);
@@ -294,7 +291,6 @@ export function writeRetirementReply(out: ByteWriter, reply: RetirementReply): v
   writePartitionDots(out, reply.inHints);
 }
 
-/** Errors: DecodeError. */
 export function readRetirementReply(source: ByteReader): RetirementReply {
   const kind = source.u8();
   if (kind > WRITES) throw new DecodeError(`an answer of kind ${kind}`);

@@ -10,14 +10,14 @@ import { clusterStateIn, RaftStorage } from '../membership/raft-storage.ts';
 import type { Random, Store } from '../ports.ts';
 
 /**
- * The data folder of a stopped node, from which the metadata group can be bootstrapped again after it has lost its majority for good (E8,
- * {@link recoveredState}), as etcd does with `--force-new-cluster`. Its objects are not changed.
+ * The data folder of a stopped node, from which the metadata group can be bootstrapped again after it has lost its
+ * majority for good (E8, {@link recoveredState}), as etcd does with `--force-new-cluster`. Its objects are not changed.
  */
 export class SurvivingFolder {
   readonly identity: StoreIdentity;
   /** With every change in the folder's log, committed or not: the lost group may have acknowledged it. */
   readonly state: ClusterState;
-  /** The last entry of its metadata log. Of several folders, the one with the highest term, then the highest index, has the latest state. */
+  /** Of several folders, the one with the highest term, then the highest index, has the latest state. */
   readonly last: EntryId;
   private readonly storage: RaftStorage;
 
@@ -37,8 +37,9 @@ export class SurvivingFolder {
   }
 
   /**
-   * Bootstraps a new metadata group with this folder's node as its only member, in one atomic change of the folder. Returns the recovery number. The
-   * node has to catch up with all other owners, since any of them may have writes that this folder lacks. `access`: that of the new group.
+   * Bootstraps a new metadata group with this folder's node as its only member, in one atomic change of the folder.
+   * Returns the recovery number. The node has to catch up with all other owners, since any of them may have writes that
+   * this folder lacks. `access`: that of the new group.
    *
    * Errors: FatalError when the cluster's log indexes are used up.
    */
@@ -55,7 +56,7 @@ export class SurvivingFolder {
     const sequence = this.storage.create(raft, [
       ...renewed.changes,
       foundersRecord(state.members),
-      // The new group starts with the retirements that this folder knows, so there is nothing to examine, unless there was before.
+      // The new group starts with this folder's retirements, so there is nothing new to examine.
       CatchUp.ofWholeFolder(new CatchUp(store).isUnexamined),
     ]);
     await store.durable(sequence, 'flush');

@@ -9,40 +9,39 @@ import { runOrLog, SyncSession, type SyncSessionDeps } from './sync-session.ts';
 export interface AntiEntropyOptions extends Omit<SyncSessionDeps, 'isAwaited'> {
   readonly random: Random;
   readonly stability: CausalStability;
-  /** Work that belongs to each round: see `src/recovery/recovery.ts`. `fold` is called whenever clocks have grown. */
+  /** Work that belongs to each round: see `src/recovery/recovery.ts`. */
   readonly recovery: { pruneRetired(): void; restoreDamaged(): Promise<void> };
 }
 
-/** Poll interval while there is no grant. */
+/** The poll interval until this node has its incarnation. */
 const STARTUP_POLL_MS = 50;
-/** The mean interval of exchanges with a peer, with jitter of half of it; and while a partition cannot be served yet. */
+/** The mean interval of syncs with a peer (±50 % jitter), and the same while a partition cannot be served yet. */
 const ROUND_MS = 2000;
 const CATCH_UP_ROUND_MS = 200;
-/** The exchange with a peer that is back begins within this time. */
+/** The sync with a peer that is back begins within this time. */
 const RETURN_MS = 200;
 /** While partitions change their owners, a slow peer delays the others no longer than this. */
 const SLOW_MS = 300;
-/** Keys per partition and round that are checked for a context which the clock now covers, and how many of them in one step. */
+/** Keys per partition and round that are checked for a context which the clock now covers; and keys per step. */
 const STRIPPED_PER_ROUND = 500;
 const STRIPPED_PER_STEP = 50;
 const STRIP_PAUSE_MS = 2;
 
 /**
- * Anti-entropy: synchronizes this node with the other owners, by an exchange with each of them every few seconds ({@link SyncSession}). Each owner
- * pulls for itself, at the rate at which it can store the data.
+ * Anti-entropy: synchronizes this node with the other owners, by a sync with each of them every few seconds
+ * ({@link SyncSession}). Each owner pulls for itself, at the rate at which it can store the data.
  *
- * Nothing happens before this node has its grant: its folder may be an older copy, which must be examined before anything is compared with it (rule
- * C9).
+ * Nothing happens before this node has its incarnation: its folder may be an older copy, which must be examined before
+ * anything is compared with it (rule C9).
  */
 export class AntiEntropy {
   private readonly peers: SyncSchedule;
   private readonly task: PeriodicTask;
-  /** Undefined while no round is in progress. */
   private running: Promise<void> | undefined;
-  /** Exchanges that continue in parallel to the rounds, by peer. */
+  /** Syncs with slow peers, which continue in parallel to the rounds. */
   private readonly slow = new Map<NodeId, Promise<void>>();
   private readonly session: SyncSession;
-  /** The state at the last complete tidying. */
+  /** The state at the last complete cleanup. */
   private cleanedAt: SyncPoint | undefined;
 
   constructor(private readonly options: AntiEntropyOptions) {
@@ -63,12 +62,10 @@ export class AntiEntropy {
     );
   }
 
-  /** The number of exchanges since the start. */
   get rounds(): number {
     return this.session.count;
   }
 
-  /** The amount of data that they have fetched. */
   get pulled(): SyncSession['pulled'] {
     return this.session.pulled;
   }
@@ -77,7 +74,7 @@ export class AntiEntropy {
     this.schedule();
   }
 
-  /** Resolves when nothing more is written to the store. Calls to other nodes must have been stopped, or it waits for them. */
+  /** Resolves when nothing more is written to the store. Stop the calls to other nodes, or it waits for them. */
   async stop(): Promise<void> {
     this.task.stop();
     this.session.stop();
@@ -93,7 +90,7 @@ export class AntiEntropy {
     this.schedule();
   }
 
-  /** Call it when the peer's own request has shown that nothing differs. A node that counts whom it has asked still asks itself. */
+  /** The peer's own request has shown that nothing differs. That saves a sync, unless something waits for one. */
   noteInSync(peer: NodeId): void {
     if (!this.isUrgent && !this.options.stability.isAwaited) this.peers.noteInSync(peer);
   }
@@ -105,7 +102,7 @@ export class AntiEntropy {
     this.schedule();
   }
 
-  /** Whether partitions wait for exchanges: after a loss of data, or because they change their owners. */
+  /** Whether partitions wait for syncs: after a loss of data, or because they change their owners. */
   private get isUrgent(): boolean {
     return !this.options.catchUp.isDone || this.options.steps.isDue;
   }
@@ -139,7 +136,7 @@ export class AntiEntropy {
     }
   }
 
-  /** All peers while this node catches up: a partition is served once every other owner has shown what it has (rule C8). */
+  /** All peers while this node catches up: a partition is served after a sync with every other owner (rule C8). */
   private duePeers(): readonly NodeId[] {
     const { partners } = this;
     const due = this.peers.take(partners, this.isUrgent ? CATCH_UP_ROUND_MS : ROUND_MS);
@@ -151,7 +148,7 @@ export class AntiEntropy {
     return currentView()?.partnersOf(self) ?? [];
   }
 
-  /** The owners that came back, or got their grant, while this node fetches what it has lost. */
+  /** The owners that came back, or got their incarnation, while this node fetches what it has lost. */
   private readonly latePeers = (replied: readonly NodeId[]): readonly NodeId[] => {
     if (this.options.catchUp.isDone) return [];
     return this.peers.takeDue(
@@ -161,8 +158,8 @@ export class AntiEntropy {
   };
 
   /**
-   * Sequential, because what one peer has sent need not be fetched from the next. While partitions are moving to this node, it fetches different ones
-   * from all peers in parallel, but never one partition from two (rule C2).
+   * Sequential, because what one peer has sent need not be fetched from the next. While partitions are moving to this
+   * node, it fetches different ones from all peers in parallel, but never one partition from two (rule C2).
    */
   private async syncWith(peers: readonly NodeId[]): Promise<void> {
     if (!this.options.steps.isDue) {
@@ -215,8 +212,8 @@ export class AntiEntropy {
   }
 
   /**
-   * A full comparison leaves a context with every key that it merges, and each is written once more without it. So this runs in steps, and waits
-   * until the pull is complete: before that, the clock has gaps.
+   * A full comparison leaves a context with every key that it merges, and each is written once more without it. So this
+   * runs in steps, and waits until the pull is complete: before that, the clock has gaps.
    */
   private async strip(partition: Partition): Promise<void> {
     const { replicas, clock } = this.options;
@@ -228,10 +225,10 @@ export class AntiEntropy {
   }
 }
 
-/** The schedule of exchanges with each peer, on the monotonic clock. */
+/** The schedule of syncs with each peer, on the monotonic clock. */
 class SyncSchedule {
   private readonly dueMs = new Map<NodeId, number>();
-  /** Peers that have shown their clocks of all common partitions over the present connection. */
+  /** Peers that have shown their clocks of all common partitions over the current connection. */
   private readonly replied = new Set<NodeId>();
 
   constructor(
@@ -239,7 +236,6 @@ class SyncSchedule {
     private readonly random: Random,
   ) {}
 
-  /** Makes all peers due soon. */
   expedite(): void {
     for (const peer of this.dueMs.keys()) this.reconnected(peer);
   }
@@ -253,12 +249,12 @@ class SyncSchedule {
     this.replied.add(peer);
   }
 
-  /** One request is enough for two equal nodes. But this node must have sent one itself. */
+  /** One request is enough for two equal nodes, once this node has synced with the peer over this connection. */
   noteInSync(peer: NodeId): void {
     if (this.replied.has(peer)) this.postpone(peer, ROUND_MS);
   }
 
-  /** Takes the peers that are due, or will be soon, to save wake-ups of the process. Every one of `peers` is scheduled again. */
+  /** Takes the peers that are due, or will be soon, to save wake-ups. Each of `peers` is scheduled again. */
   take(peers: readonly NodeId[], roundMs: number): readonly NodeId[] {
     const soonMs = this.clock.monotonicMs() + roundMs / 4;
     const taken = [...this.dueMs].filter(([, atMs]) => atMs <= soonMs).map(([peer]) => peer);

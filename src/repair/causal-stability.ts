@@ -20,27 +20,27 @@ export interface StabilityDeps {
   readonly replicas: Pick<Replicas, 'of'>;
 }
 
-/** After this time every node's hybrid logical clock is past a stamp. */
+/** After this time every node's hybrid logical clock is past a timestamp. */
 const PAST_MS = 2000;
 
 /**
- * Causal stability: a stamp is stable once every write up to it has reached all owners of its partition. Then a delete need not be remembered, since
- * no older write can arrive any more and win as the last one.
+ * Causal stability: a timestamp is stable once every write up to it has reached all owners of its partition. Then a
+ * delete need not be remembered, since no older write can arrive any more and win as the last one.
  *
- * A write that some owner lacks is in another owner's clock, or in a hint of any member. So a stamp is stable if
+ * A write that some owner lacks is in another owner's clock, or in a hint of any member. So a timestamp is stable if
  *
- * 1. no member has had a hint since a moment after which only later stamps were given;
- * 2. since that moment, this node has completed an exchange with each other owner.
+ * 1. no member has had a hint since a moment after which only later timestamps were given;
+ * 2. since that moment, this node has completed a sync with each other owner.
  *
- * For a removal from a counter, that is not enough: an owner that did not know of it may have written later. If all clocks of these exchanges have
- * the removal (`known`), all such writes are here.
+ * For a removal from a counter, that is not enough: an owner that did not know of it may have written later. If all
+ * clocks of these syncs have the removal (`known`), all such writes are here.
  */
 export class CausalStability {
   private awaitedMs = Number.NEGATIVE_INFINITY;
 
   constructor(private readonly deps: StabilityDeps) {}
 
-  /** Whether something waits for its stamp to be stable: then this node must ask the other owners itself. */
+  /** Whether something waits for a timestamp to be stable: then this node must start its own syncs. */
   get isAwaited(): boolean {
     return this.deps.clock.monotonicMs() - this.awaitedMs < AWAITED_MS;
   }

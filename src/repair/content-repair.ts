@@ -1,10 +1,12 @@
 /**
- * Repair of silent data corruption (rule C10). Owners with equal clocks must have equal siblings. Otherwise a bug or a disk has lost, kept or changed
- * something:
+ * Repair of silent data corruption (rule C10). Owners with equal clocks must have equal siblings. Otherwise a bug or a
+ * disk has lost, kept or changed something:
  *
  * 1. {@link ContentScan} reads all that is stored, and hashes it. From then on each write keeps the hash up to date.
- * 2. In each exchange, owners with equal clocks compare their hashes. {@link ContentChecks} remembers which differ, and since when.
- * 3. What has differed twice is damage. {@link ContentRepair} compares the partition key by key, and restores what this node has lost.
+ * 2. In each sync, owners with equal clocks compare their hashes. {@link ContentChecks} remembers which differ, and
+ *    since when.
+ * 3. What has differed twice is damage. {@link ContentRepair} compares the partition key by key, and restores what this
+ *    node has lost.
  * 4. What still differs after that is reported as corrupt.
  */
 import { formatDot } from '../core/causality/dot.ts';
@@ -28,18 +30,16 @@ export interface ContentChecksOptions {
   readonly currentView: () => MembershipView | undefined;
 }
 
-/** The messages in the log. */
 export const CONTENT_DIFFERS = 'a partition differs from another owner although the clocks are equal';
 export const CONTENT_CORRUPT = 'a partition is corrupt: repairs do not mend it';
 
 /** Some differences are writes in flight: only what was found twice is repaired (H27). */
 const CHECKS_MIN = 2;
-/** After this many unsuccessful repairs it counts as corruption. By then the peer has repaired its own copy as well. */
+/** After this many unsuccessful repairs it counts as corruption. By then the peer has repaired its replica too. */
 const REPAIRS_MIN = 2;
 /** Exponential backoff: the pause between the first two repairs. Each further one is four times as long. */
 const RETRY_MS = 10_000;
 const RETRY_MS_MAX = 3_600_000;
-/** The pause after an interrupted repair. */
 const POSTPONE_MS = 5000;
 
 /** Tracks which partitions differ from another owner's although the clocks are equal, and schedules their repairs. */
@@ -52,8 +52,9 @@ export class ContentChecks {
   /**
    * The hash of the partition's contents, if it may be compared with that of an owner whose clock is equal.
    *
-   * Before a restart this node may have stopped while it merged what another owner had. Its keys then reflect writes that its clock lacks, and
-   * nothing shows which. So it must first have caught up with every other owner since the start.
+   * Before a restart this node may have stopped while it merged what another owner had. Its keys then reflect writes
+   * that its clock lacks, and nothing shows which. So it must first have caught up with every other owner since the
+   * start.
    */
   hashOf(partition: Partition): number | undefined {
     const { self, replicas, currentView } = this.options;
@@ -63,7 +64,7 @@ export class ContentChecks {
     return isCaughtUp ? replica.contentHash() : undefined;
   }
 
-  /** Records an exchange that has found both clocks equal, and compared the hashes. */
+  /** Records a sync that has found both clocks equal, and compared the hashes. */
   compared(peer: NodeId, partition: Partition, isSame: boolean): void {
     this.counts.compared++;
     const { clock, logger } = this.options;
@@ -113,7 +114,7 @@ export class ContentChecks {
     if (mismatch !== undefined) mismatch.dueMs = this.options.clock.monotonicMs() + POSTPONE_MS;
   }
 
-  /** The number of partitions that cannot be compared at present: not scanned yet, not caught up yet, or with keys that reflect more than the clock. */
+  /** The number of partitions that cannot be compared now: not scanned, not caught up, or ahead of their clock. */
   get unknown(): number {
     const { self, currentView } = this.options;
     const owned = currentView()?.partitionsOf(self) ?? [];
@@ -133,8 +134,8 @@ export class ContentChecks {
       this.counts.mismatches++;
       this.options.logger.error({ peer, partition }, CONTENT_DIFFERS);
     }
-    const { repairs, detectionsSinceRepair: looksSince, isCorrupt } = mismatch;
-    if (repairs < REPAIRS_MIN || looksSince < CHECKS_MIN || isCorrupt) return;
+    const { repairs, detectionsSinceRepair, isCorrupt } = mismatch;
+    if (repairs < REPAIRS_MIN || detectionsSinceRepair < CHECKS_MIN || isCorrupt) return;
     mismatch.isCorrupt = true;
     this.options.logger.error({ peer, partition, repairs }, CONTENT_CORRUPT);
   }
@@ -150,20 +151,20 @@ export interface ContentRepairDeps extends PullDeps {
   readonly scan: ContentScan;
 }
 
-/** Under traffic clocks are equal only for moments. This many attempts are made to find one, with this pause between them. */
+/** Under traffic, clocks are equal only for moments: the attempts to find one, and the pause between them. */
 const ATTEMPTS = 10;
 const ATTEMPT_MS = 20;
 /** If more keys than this change meanwhile, the repair stops, and is retried at a better time. */
 const CHANGED_MAX = 100_000;
-/** The maximum number of repaired keys in the log, for each repair. */
 const LOGGED_MAX = 20;
 
 /**
- * Compares one partition with a peer's copy, and restores the siblings that this node has lost. The peer does the same for itself.
+ * Compares one partition with a peer's replica, and restores the siblings that this node has lost. The peer does the
+ * same for itself.
  *
- * It begins at a moment at which both clocks are equal, and then goes through all keys in pieces. Both copies change meanwhile (rule C2). So it
- * restores only siblings whose dots were in the clocks at that moment, and skips each key that has changed here since: what such a key lacks may have
- * been overwritten a moment ago.
+ * It begins at a moment at which both clocks are equal, and then goes through all keys in pages. Both replicas change
+ * meanwhile (rule C2). So it restores only siblings whose dots were in the clocks at that moment, and skips each key
+ * that has changed here since: what such a key lacks may have been overwritten a moment ago.
  */
 export class ContentRepair {
   private readonly throttle = new PullThrottle();
@@ -179,10 +180,7 @@ export class ContentRepair {
     this.replica = deps.replicas.of(partition);
   }
 
-  /**
-   * If it cannot begin, or is interrupted, a later exchange retries it. Concurrent repairs would disturb each other: a copy has one scan, and one set
-   * of changed keys.
-   */
+  /** A later sync retries it if necessary. Only one may run at a time: a replica has one scan and one key watch. */
   async run(): Promise<void> {
     const { contents, logger } = this.deps;
     const { peer, partition, replica } = this;
@@ -232,12 +230,12 @@ export class ContentRepair {
     }
   }
 
-  /** Returns false if it was interrupted. `first` is the first piece of the peer's copy, and has the clock that both had then. */
+  /** Returns false if interrupted. `first`: the peer's first page, with the clock that both had then. */
   private async repairAll(first: CompareReply, changed: ReadonlySet<ObjectKey>): Promise<boolean> {
     let page: CompareReply | undefined = first;
     for (let step = 0; step < STEPS_MAX; step++) {
       if (page === undefined || page.runId !== first.runId || changed.size > CHANGED_MAX) return false;
-      // This node has dropped its copy meanwhile, as a former owner.
+      // This node has dropped its replica meanwhile, as a former owner.
       if (this.deps.replicas.of(this.partition) !== this.replica) return false;
       this.repairPage(page, first, changed);
       if (page.isLast) return true;

@@ -8,7 +8,6 @@ export interface ContentScanOptions {
   readonly replicas: Replicas;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Keys read in one step. */
   readonly keys: number;
 }
 
@@ -16,23 +15,21 @@ export interface ContentScanOptions {
 const STEP_BYTES = 1 << 20;
 /** The pause between two steps, so that requests take precedence. */
 const PAUSE_MS = 2;
-/** The duration of one turn, after which exchanges with other owners follow. The scan continues in the next round. */
+/** The scan then yields to syncs with other owners, and continues in the next round. */
 const TIME_SLICE_MS = 1000;
-/** Scrubbing: at this interval one more partition is read again, round-robin. That detects what has vanished from the disk while the node ran. */
+/** Scrubbing: at this interval the next partition is read again, to detect what has vanished from the disk. */
 const RESCAN_MS = 600_000;
 
-/** The message in the log. */
 export const CONTENT_MISMATCH = 'what is stored of a partition is not what was written';
 
 /** One scan of a partition. The keys up to `passed` have been read. */
 interface Pass {
   readonly partition: Partition;
   lastKey: ObjectKey | undefined;
-  /** Whether no damaged record was found. */
   isIntact: boolean;
 }
 
-/** Scans everything that is stored, partition by partition: to hash the contents, and to find damaged records and keys with a context. */
+/** Scans all partitions, to hash their contents and to find damaged records and keys with a context. */
 export class ContentScan {
   /** Continues in the next round. Writes meanwhile are either in its hash or still ahead of it. */
   private interrupted: Pass | undefined;
@@ -52,7 +49,7 @@ export class ContentScan {
     this.isStopped = true;
   }
 
-  /** Scans the partitions that were not read since the start, until its time is up, and periodically one of the others. */
+  /** Scans, for one time slice, the partitions not read since the start, and periodically one of the others. */
   async run(partitions: readonly Partition[]): Promise<void> {
     const { clock } = this.options;
     const endMs = clock.monotonicMs() + TIME_SLICE_MS;
@@ -63,7 +60,7 @@ export class ContentScan {
     }
   }
 
-  /** Scans the whole partition, however long that takes. An unreadable partition is logged, and its hash stays as it is. */
+  /** Scans the whole partition, however long that takes. If it is unreadable, that is logged and the hash stays. */
   async rehash(partition: Partition): Promise<void> {
     await this.proceed(this.begin(partition), Number.POSITIVE_INFINITY);
   }
@@ -102,7 +99,7 @@ export class ContentScan {
     }
   }
 
-  /** Returns false if the time is up. The last read and the end are one step: a key written between them would not be in the hash. */
+  /** Returns false if the time is up. The last read and the end are one step, or a write between them is missed. */
   private async scanUntil(pass: Pass, endMs: number): Promise<boolean> {
     const { store, clock, keys, replicas } = this.options;
     const { partition } = pass;
@@ -120,7 +117,7 @@ export class ContentScan {
       if (clock.monotonicMs() >= endMs) return false;
     }
     const replica = replicas.of(partition);
-    // The scan is due again if the copy was dropped meanwhile, or if a damaged record was restored.
+    // The scan is due again if the replica was dropped meanwhile, or if a damaged record was restored.
     if (replica.scan === 'begun') replica.scan = 'done';
     if (!pass.isIntact) replica.content.abortScan();
     else if (!replica.content.endScan()) {

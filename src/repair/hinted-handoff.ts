@@ -53,8 +53,9 @@ interface Target {
 }
 
 /**
- * Hinted handoff: delivers hints once their owners are back (H16, H20): the oldest first, few at a time, fewer while requests are served, and with
- * exponential backoff if the owner is overloaded. A hint is removed only when its owner has it durably, and only if it has not changed since (H17).
+ * Hinted handoff: delivers hints once their owners are back (H16, H20): the oldest first, few at a time, fewer while
+ * requests are served, and with exponential backoff if the owner is overloaded. A hint is removed only when its owner
+ * has it durably, and only if it has not changed since (H17).
  */
 export class HintedHandoff {
   private readonly ownerClocks: OwnerClocks;
@@ -62,7 +63,6 @@ export class HintedHandoff {
   private readonly task: PeriodicTask;
   private inFlight = 0;
   private inFlightMax = 1;
-  /** The number of failed attempts since the start. */
   failures = 0;
 
   constructor(private readonly deps: HintedHandoffDeps) {
@@ -108,8 +108,9 @@ export class HintedHandoff {
   }
 
   /**
-   * Whether the target's hints can be delivered. An owner must hold a grant: without one its folder may be an older copy, which is about to be
-   * refused. If the target owns nothing any more, the present owners get its hints, without waiting for it.
+   * Whether the target's hints can be delivered. An owner must hold an incarnation: without one its folder may be an
+   * older copy, which is about to be rejected. If the target owns nothing any more, the current owners get its hints,
+   * without waiting for it.
    */
   private isAvailable(view: MembershipView, number: MemberNumber, member: Member | undefined): boolean {
     const { self, detector, clock } = this.deps;
@@ -137,7 +138,7 @@ export class HintedHandoff {
     if (target.inFlight === 0) target.busy.clear();
   }
 
-  /** Removes the hint if the owner has got its writes from another node. Returns false otherwise, or if the hint is unreadable. */
+  /** Removes the hint if the owner has got its writes from another node. False if not, or if it is unreadable. */
   private removeIfKnown(number: MemberNumber, key: ObjectKey): boolean {
     const { hints } = this.deps;
     try {
@@ -206,24 +207,22 @@ export class HintedHandoff {
   }
 }
 
-/**
- * Congestion control: one more hint in flight if nothing else is, half as many otherwise, but at least one: delivery must make progress under load
- * too.
- */
+/** Congestion control: one more hint in flight while the node is idle, otherwise half as many, but at least one. */
 export function nextInFlightMax(current: number, foreground: number): number {
   return foreground > 0 ? Math.max(1, Math.floor(current / 2)) : Math.min(IN_FLIGHT_MAX, current + 1);
 }
 
 const DELIVERY_MS = 2000;
 /**
- * A hint of a key that is overwritten constantly has a dot for each write. 4,096 of them take the owner 3 ms, 100,000 would block it for 30, and more
- * would not fit into a frame.
+ * A hint of a key that is overwritten constantly has a dot for each write. 4,096 of them take the owner 3 ms, 100,000
+ * would block it for 30, and more would not fit into a frame.
  */
 const DOTS_PER_MESSAGE = 4096;
 
 /**
- * Sends one hint to its owner, or to all present owners if that one no longer owns the partition (H19), and removes it once they have it durably. The
- * merge is idempotent, so it may be sent twice. Returns false if the hint stays. Errors: storage-failed.
+ * Sends one hint to its owner, or to all current owners if that one no longer owns the partition (H19), and removes it
+ * once they have it durably. The merge is idempotent, so it may be sent twice. Returns false if the hint stays. Errors:
+ * storage-failed.
  */
 export async function deliverHint(deps: DeliverDeps, target: MemberNumber, key: ObjectKey): Promise<boolean> {
   const { hints, store, currentView } = deps;
@@ -236,7 +235,7 @@ export async function deliverHint(deps: DeliverDeps, target: MemberNumber, key: 
   const recipients = owners.filter(({ number }) => number === target);
   const { partition, container } = hint;
   for (const dots of piecesOf(hint.dots)) {
-    // Each message has the whole container: an owner that adds a dot needs the effect of its write, even if the message before was lost.
+    // Each message has the whole container: a dot needs the effect of its write, even if an earlier message was lost.
     const message = { epoch: view.epoch, partition, key, dots, container, isHintDelivery: true };
     const sent = (recipients.length > 0 ? recipients : owners).map(
       ({ id }) => new Promise<string | undefined>((done) => replicate(deps, id, message, DELIVERY_MS, done)),
@@ -247,7 +246,6 @@ export async function deliverHint(deps: DeliverDeps, target: MemberNumber, key: 
   return true;
 }
 
-/** Splits the dots into pieces, at least one. */
 function* piecesOf(dots: DotSet): Generator<readonly Dot[], void> {
   let piece: Dot[] = [];
   for (const dot of dotsIn(dots)) {
@@ -260,10 +258,9 @@ function* piecesOf(dots: DotSet): Generator<readonly Dot[], void> {
   yield piece;
 }
 
-/** The interval between two requests to one owner. */
 const REFRESH_MS = 500;
 const CALL_MS = 2000;
-/** Differs from the digest of any clock, so that the response has the clock. */
+/** Differs from the digest of any clock, so that the reply has the clock. */
 const NO_DIGEST = 0n;
 
 interface OwnerReply {
@@ -272,8 +269,8 @@ interface OwnerReply {
 }
 
 /**
- * What the owners of hints had on their disks when they were last asked. An owner that is back gets most missed writes from the other owners, many in
- * one message. These need not be sent again.
+ * What the owners of hints had on their disks when they were last queried. An owner that is back gets most missed
+ * writes from the other owners, many in one message. These need not be sent again.
  */
 export class OwnerClocks {
   private readonly replies = new Map<MemberNumber, OwnerReply>();
@@ -283,7 +280,7 @@ export class OwnerClocks {
     private readonly clock: Clock,
   ) {}
 
-  /** Does nothing if the owner was asked recently. */
+  /** Does nothing if the owner was queried recently. */
   refresh(view: MembershipView, { id, number }: Member): void {
     const nowMs = this.clock.monotonicMs();
     const latest = this.replies.get(number) ?? { clocks: new Map(), nextMs: nowMs };

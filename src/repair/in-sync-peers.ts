@@ -3,7 +3,7 @@ import type { MembershipView } from '../membership/membership-view.ts';
 import type { Sequence, Store } from '../ports.ts';
 import type { ContentScan } from './content-scan.ts';
 
-/** Everything that an exchange of clocks and contents depends on. */
+/** Everything that the result of a sync depends on. */
 export interface SyncPoint {
   readonly view: MembershipView | undefined;
   readonly sequence: Sequence;
@@ -19,21 +19,22 @@ export interface InSyncPeersDeps {
 /**
  * The owners that had the same as this node in all partitions, clocks and contents, when the two last compared them.
  *
- * While nothing has changed on either side since, that is still true: one short request confirms it, however many partitions there are. The two may
- * remember different exchanges. In each, both had the same, and clocks only grow: so the state that one of them still has is the other's as well.
+ * While nothing has changed on either side since, that is still true: one short request confirms it, however many
+ * partitions there are. The two may remember different syncs. In each, both had the same, and clocks only grow: so the
+ * state that one of them still has is the other's as well.
  */
 export class InSyncPeers {
   private readonly since = new Map<NodeId, SyncPoint>();
 
   constructor(private readonly deps: InSyncPeersDeps) {}
 
-  /** Call it in the same step in which the clocks for an exchange are collected. */
+  /** Call it in the same step in which the clocks for a sync are collected. */
   current(): SyncPoint {
     const { store, scan, currentView } = this.deps;
     return { view: currentView(), sequence: store.lastSequence, mismatches: scan.mismatches };
   }
 
-  /** Records that an exchange about all common partitions has found no difference. */
+  /** Records that a sync about all common partitions has found no difference. */
   record(peer: NodeId, point: SyncPoint): void {
     this.since.set(peer, point);
   }
@@ -43,7 +44,7 @@ export class InSyncPeers {
     this.since.delete(peer);
   }
 
-  /** Whether this node still has the same as then. The peer may have changed. */
+  /** Whether this node is unchanged since the last sync without differences. The peer may have changed. */
   isUnchanged(peer: NodeId, epoch: Epoch): boolean {
     const then = this.since.get(peer);
     return then?.view?.epoch === epoch && isSameSyncPoint(then, this.current());

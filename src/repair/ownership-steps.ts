@@ -18,7 +18,7 @@ export interface OwnershipStepsDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly currentView: () => MembershipView | undefined;
-  /** Drains this node: clients and other nodes switch to others, while it still serves. False: it stays after all. */
+  /** Drains this node: it still serves while clients and other nodes switch to others. False cancels that. */
   readonly drain: (isDraining: boolean) => void;
   /** How long clients need for that. */
   readonly drainNoticeMs: number;
@@ -29,16 +29,17 @@ export interface OwnershipStepsDeps {
 /** Keys removed in one step of a drop, and the pause after it, so that requests take precedence. */
 const KEYS_PER_STEP = 100;
 const PAUSE_MS = 2;
-/** The maximum duration of dropping in one round. */
 const TIME_SLICE_MS = 1000;
 
 /**
  * This node's part in moving partitions ({@link ../core/cluster/ownership-change.ts}):
  *
- * 1. As a next owner it has to exchange with every present one, after that one has stopped serving earlier views. The exchange itself is that of
- *    {@link ./anti-entropy.ts}, and this only counts. Owners that stay do the same: a write may have been acknowledged by the others.
- * 2. Once the partition is switched, it has to refuse earlier views.
- * 3. As a former owner it keeps its copy until every present one has all of it on disk (rule C12), and then drops it.
+ * 1. As a next owner it has to sync with every current one, after that one has stopped serving earlier views. The sync
+ *    itself is that of {@link ./anti-entropy.ts}, and this only counts. Owners that stay do the same: a write may have
+ *    been acknowledged by the others.
+ * 2. Once the partition is switched, it has to reject earlier views.
+ * 3. As a former owner it keeps its replica until every current one has all of it on disk (rule C12), and then drops
+ *    it.
  */
 export class OwnershipSteps {
   private drainedMs: number | undefined;
@@ -50,13 +51,13 @@ export class OwnershipSteps {
     this.isStopped = true;
   }
 
-  /** Whether this node has something to do, so that exchanges should come soon. */
+  /** Whether this node has something to do, so that syncs should come soon. */
   get isDue(): boolean {
     const view = this.deps.currentView();
     return view !== undefined && (!isOwnershipStable(view.state) || this.hasLeft(view));
   }
 
-  /** The present owners with which a next one has yet to exchange, since they have refused requests from before the change. */
+  /** The current owners with which a next one has yet to sync since they began to reject earlier views. */
   waitsFor(view: MembershipView, partition: Partition): readonly Member[] {
     const replica = this.deps.replicas.of(partition);
     const since = view.since(partition);
@@ -115,10 +116,7 @@ export class OwnershipSteps {
     return own?.state === 'leaving' && hints.isEmpty && !isNeeded(view.state, own);
   }
 
-  /**
-   * Waits until clients have switched to other nodes. Once this one has left it can serve no request, because the others no longer communicate with
-   * it.
-   */
+  /** Waits until clients have switched to other nodes, since a node that has left can serve no request. */
   private isDrained(): boolean {
     const { clock, drain, drainNoticeMs } = this.deps;
     const nowMs = clock.monotonicMs();

@@ -30,36 +30,34 @@ export interface PullDeps {
   readonly logger: Logger;
 }
 
-/** Counters of all pulls of the node. */
 export interface PullCounts {
   keys: number;
   bytes: number;
   comparisons: number;
 }
 
-/** Keys of a response that could not be merged, and the error of the first. */
+/** Keys of a reply that could not be merged, and the error of the first. */
 interface Damage {
   readonly error: StoreError;
   readonly keys: number;
 }
 
-/** `incomplete`: the peer has omitted a version that is missing here after all, or is unreadable. Nothing was merged. */
-type PageProgress = 'passed' | 'under way' | 'incomplete';
+/** `incomplete`: nothing was merged, because the peer omitted a version that is missing or unreadable here. */
+type PageProgress = 'merged' | 'partial' | 'incomplete';
 
 const CALL_MS = 10_000;
-/** How many of this node's own keys one step reads. */
 const SCAN_KEYS = 100;
-/** The maximum number of steps in one pull. No partition takes this many: it ends a loop that would otherwise be endless because of a bug. */
+/** No partition takes this many steps: the limit ends a loop that a bug has made endless. */
 export const STEPS_MAX = 1_000_000;
 
-/** Fetches what one owner of a partition has and this one lacks: by the missing dots, or by comparing all keys. */
+/** Fetches what another owner has and this one lacks: by the missing dots, or by comparing all keys. */
 export class PartitionPull implements Pull {
   private readonly throttle = new PullThrottle();
-  /** Whether a request to the peer has timed out, so that further ones are useless for now. A refusal concerns only this partition. */
+  /** If so, further requests to the peer are useless for now. A rejection, in contrast, concerns one partition. */
   hasTimedOut = false;
   receivedBytes = 0;
   readonly begunMs: number;
-  /** The copy at the start of the pull, even after it was dropped: a later copy has a pull of its own. */
+  /** The replica at the start of the pull, even after it was dropped: a later replica has a pull of its own. */
   private readonly replica: PartitionReplica;
 
   constructor(
@@ -74,8 +72,9 @@ export class PartitionPull implements Pull {
   }
 
   /**
-   * Ends when this node has everything that the peer had at the last request, or when the peer refuses or does not respond. Errors, if the rest
-   * cannot be merged: storage-failed for damaged records here, disk-full when only deletes were accepted.
+   * Ends when this node has everything that the peer had at the last request, or when the peer rejects or does not
+   * respond. Errors, if the rest cannot be merged: storage-failed for damaged records here, disk-full when only deletes
+   * were accepted.
    */
   async run(): Promise<void> {
     this.replica.pull = this;
@@ -93,7 +92,7 @@ export class PartitionPull implements Pull {
       if (reply.kind === 'unknown') return this.compare();
       if (reply.keys.length === 0) return;
       const damage = this.mergeKeys(reply.keys, reply.causalClock);
-      // On a full disk the rest would be sent again with each response.
+      // On a full disk the rest would be sent again with each reply.
       if (damage !== undefined && (damage.keys === reply.keys.length || damage.error.code === 'disk-full'))
         throw damage.error;
       if (isSubset(reply.causalClock, this.replica.causalClock)) return;
@@ -112,8 +111,9 @@ export class PartitionPull implements Pull {
   }
 
   /**
-   * Compares every key of the partition, in order and in pieces. The peer's clock of the first piece is adopted after the last one. Until then, late
-   * copies of the writes in it are dropped for the keys that were passed (rule C2, {@link PartitionReplica.beginComparison}).
+   * Compares every key of the partition, in order and in pages. The peer's clock of the first page is adopted after the
+   * last one. Until then, late copies of the writes in it are dropped for the keys that were passed (rule C2,
+   * {@link PartitionReplica.beginComparison}).
    */
   private async compare(): Promise<void> {
     this.counts.comparisons++;
@@ -128,26 +128,26 @@ export class PartitionPull implements Pull {
     }
   }
 
-  /** Returns false if it was interrupted. One piece may take several steps: between two keys of the peer there may be many of this node's own. */
+  /** Returns false if interrupted. A page may take several steps: many local keys may lie between two of the peer's. */
   private async compareAll(first: CompareReply, comparison: FullComparison): Promise<boolean> {
     let page: CompareReply | undefined = first;
     for (let step = 0; step < STEPS_MAX; step++) {
       if (page === undefined || page.runId !== first.runId) return false;
       if (!page.isLast && page.keys.length === 0) return false;
       const progress = this.mergePage(page, comparison);
-      if (progress === 'passed' && page.isLast) return true;
-      await this.pause(progress === 'under way' ? [] : page.keys);
+      if (progress === 'merged' && page.isLast) return true;
+      await this.pause(progress === 'partial' ? [] : page.keys);
       if (this.deps.calls.isStopped) return false;
-      if (progress !== 'under way') page = await this.requestCompare(comparison.lastKey, progress === 'incomplete');
+      if (progress !== 'partial') page = await this.requestCompare(comparison.lastKey, progress === 'incomplete');
     }
     return false;
   }
 
   /**
-   * Continues after the last key that was passed, up to the end of the piece or of one read of this node's keys.
+   * Continues after the last key that was passed, up to the end of the page or of one read of this node's keys.
    *
-   * This is one synchronous step, in this order. If a key was merged but not passed, a late copy of what the peer has deleted would reappear. If it
-   * was passed but not merged, siblings that the peer still has would be lost (rule C2).
+   * This is one synchronous step, in this order. If a key was merged but not passed, a late copy of what the peer has
+   * deleted would reappear. If it was passed but not merged, siblings that the peer still has would be lost (rule C2).
    */
   private mergePage(page: CompareReply, comparison: FullComparison): PageProgress {
     const after = comparison.lastKey;
@@ -169,12 +169,13 @@ export class PartitionPull implements Pull {
     if (damage !== undefined) throw damage.error;
     this.dropAbsent(mine.filter(isWithin), theirs, page.causalClock);
     if (bound !== undefined) comparison.lastKey = bound;
-    return isPassed ? 'passed' : 'under way';
+    return isPassed ? 'merged' : 'partial';
   }
 
   /**
-   * The peer's copy of the key, completed with the omitted versions, which are here. Undefined if one is missing, or if the record is damaged. Once
-   * all versions have been sent, {@link mergeKeys} reports the damage and merges the other keys.
+   * The peer's copy of the key, completed with the omitted versions, which are here. Undefined if one is missing, or if
+   * the record is damaged. Once all versions have been sent, {@link mergeKeys} reports the damage and merges the other
+   * keys.
    */
   private restored(received: ReceivedKey): ReceivedKey | undefined {
     const { key, theirs } = received;
@@ -201,9 +202,9 @@ export class PartitionPull implements Pull {
     return requestCompare(this.deps.calls, this.peer, request, this.noteTimeout);
   }
 
-  /** Merges keys. One that is unreadable here stays missing, and does not block the others. Errors: conflict if this node is not an owner any more. */
+  /** An unreadable key stays missing, and does not block the others. Errors: conflict, if no longer an owner. */
   private mergeKeys(keys: readonly ReceivedKey[], theirClock: DotSet): Damage | undefined {
-    // A late response must not bring back a part of a copy that was dropped meanwhile.
+    // A late reply must not bring back a part of a replica that was dropped meanwhile.
     this.deps.replicas.ownership.check({ epoch: this.view.epoch, partition: this.partition });
     let damage: Damage | undefined;
     for (const { key, dots, theirs, bytes } of keys) {
@@ -229,14 +230,14 @@ export class PartitionPull implements Pull {
     }
   }
 
-  /** Also waits until the disk has caught up: a pull must not cause writes to be refused. */
+  /** Also waits until the disk has caught up: a pull must not cause writes to be rejected. */
   private async pause(keys: readonly Pick<ReceivedKey, 'bytes'>[]): Promise<void> {
     do await pauseAfter(this.deps, this.throttle, keys);
     while (this.deps.store.isBehind && !this.deps.calls.isStopped);
   }
 }
 
-/** Fetches one piece of the peer's copy of a partition. Undefined if the peer refuses, or does not respond: then `silent` is called. */
+/** Fetches one page of the peer's replica. Undefined if the peer rejects the request or does not reply. */
 export function requestCompare(
   calls: Calls,
   peer: NodeId,
@@ -266,8 +267,9 @@ const PAUSE_MS_MAX = 16;
 const BYTES_PER_S_MAX = 16 << 20;
 
 /**
- * Throttles pulls: the pause after each merged response doubles while requests are in flight, and halves while none are. A response takes about a
- * millisecond of this node's time. So requests get nine tenths of it, and the pull still makes progress.
+ * Throttles pulls: the pause after each merged reply doubles while requests are in flight, and halves while none are. A
+ * reply takes about a millisecond of this node's time. So requests get nine tenths of it, and the pull still makes
+ * progress.
  */
 export class PullThrottle {
   private pauseMs = 4;

@@ -38,18 +38,18 @@ export interface SyncHandlerDeps {
   readonly digest: (causalClock: DotSet) => bigint;
   readonly retirements: () => Iterable<Retirement>;
   readonly admit: Admit;
-  /** Without a grant this node shows nothing: its folder may be an older copy (rule C9). */
+  /** Without an incarnation this node shares nothing: its folder may be an older copy (rule C9). */
   readonly hasIncarnation: () => boolean;
   /** Distinguishes this process from earlier ones (rule C1). Any 32 bits. */
   readonly runId: number;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly contents: Pick<ContentChecks, 'hashOf' | 'compared'>;
-  /** Called when a peer's request has shown that nothing differs: then this node need not ask the same. */
+  /** Called when a peer's request has shown that nothing differs, which saves this node a sync. */
   readonly noteInSync: (peer: NodeId) => void;
   readonly inSync: InSyncPeers;
 }
 
-/** Serves the other owners' exchanges from flushed state: each response is a snapshot, and waits for its flush. */
+/** Serves the other owners' syncs from flushed state: each reply is a snapshot, and waits for its flush. */
 export function syncHandlers(deps: SyncHandlerDeps): ReadonlyMap<number, RequestHandler> {
   return new Map([
     [METHOD.sync, syncHandler(deps)],
@@ -94,13 +94,12 @@ function syncHandler(deps: SyncHandlerDeps): RequestHandler {
   };
 }
 
-/** A partition in an exchange, with this node's clock and contents. */
 interface OwnedDigest extends PartitionDigest {
   readonly causalClock: DotSet;
   readonly mine: number | undefined;
 }
 
-/** Responds whether this node still has the same as at the last exchange, which found no difference. */
+/** Replies whether this node is unchanged since the last sync without differences. */
 function unchangedHandler({ inSync, hasIncarnation, noteInSync }: SyncHandlerDeps): RequestHandler {
   return (body, request) => {
     const isUnchanged = hasIncarnation() && inSync.isUnchanged(request.from, epochOf(body.varint()));
@@ -110,8 +109,8 @@ function unchangedHandler({ inSync, hasIncarnation, noteInSync }: SyncHandlerDep
 }
 
 /**
- * Whether the clock of the partition may be shown to the peer. A fallback drops a hint when this clock has its write. If a record of the partition is
- * damaged, or may be, that hint may be what restores it.
+ * Whether the clock of the partition may be shown to the peer. A fallback drops a hint when this clock has its write.
+ * If a record of the partition is damaged, or may be, that hint may be what restores it.
  */
 function mayShareWith(replicas: Replicas, peer: NodeId, partition: Partition): boolean {
   return replicas.ownership.owns(peer, partition) || replicas.of(partition).hasAllData;
@@ -150,7 +149,7 @@ function missingHandler(deps: SyncHandlerDeps): RequestHandler {
     const { causalClock } = replica;
     replica.peer(request.from).compared(causalClock, theirs, clock.monotonicMs());
     const out = new ByteWriter();
-    // A peer that only has not folded retired actors yet lacks nothing.
+    // A peer that only has not pruned retired actors yet lacks nothing.
     const missing = subtract(causalClock, union(theirs, adoptableFloors(theirs, partition, retirements())));
     const keys = hasFloor(missing)
       ? undefined
@@ -166,7 +165,7 @@ function missingHandler(deps: SyncHandlerDeps): RequestHandler {
   };
 }
 
-/** Omits the dots of keys that are damaged here: they must not fill the response. */
+/** Omits the dots of keys that are damaged here: they must not fill the reply. */
 function* readableDots({ dotLog, damaged }: PartitionReplica, missing: DotSet): Generator<Dot> {
   for (const dot of dotsIn(missing)) {
     const key = damaged.size === 0 ? undefined : dotLog.keyOf(dot);
@@ -186,8 +185,8 @@ function* readable(replica: PartitionReplica, keys: ReadonlyMap<ObjectKey, reado
 }
 
 /**
- * Omits versions that the asking owner has seen, by the clock in its request for missing dots just before. Why not by one in each request: during a
- * comparison that clock has thousands of runs, one for nearly every merged key.
+ * Omits versions that the requester has seen, by the clock in its request for missing dots just before. Why not by one
+ * in each request: during a comparison that clock has thousands of runs, one for nearly every merged key.
  */
 function compareHandler(deps: SyncHandlerDeps): RequestHandler {
   const { replicas, store, runId, limits, contents, admit } = deps;
@@ -209,7 +208,7 @@ function compareHandler(deps: SyncHandlerDeps): RequestHandler {
   };
 }
 
-/** As many keys as fit into one response, and into one step. Errors: storage-failed. */
+/** As many keys as fit into one reply, and into one step. Errors: storage-failed. */
 function keysAfter(
   { replicas, store, limits }: SyncHandlerDeps,
   partition: Partition,
@@ -251,7 +250,7 @@ function checkIntact(replicas: Replicas, partition: Partition, found: readonly S
   if (damaged.length > 0) throw new StoreError('storage-failed', `a damaged record in partition ${partition}`);
 }
 
-/** At least one key, so that the asking owner makes progress. Keys beyond the limit are not even read. */
+/** At least one key, so that the requester makes progress. Keys beyond the limit are not even read. */
 function takeWhileSmall(keys: Iterable<SentKey>, bytesMax: number): readonly SentKey[] {
   const taken: SentKey[] = [];
   let bytes = 0;
@@ -263,7 +262,7 @@ function takeWhileSmall(keys: Iterable<SentKey>, bytesMax: number): readonly Sen
   return taken;
 }
 
-/** Whether the partition's clock may be shown. It must include every write of views that the asking node may have left behind (H23). */
+/** Whether the clock may be shared. It must include every write of views that the requester may have left (H23). */
 function mayShareClock(replicas: Replicas, epoch: Epoch, partition: Partition): boolean {
   try {
     replicas.ownership.check({ epoch, partition }, 'holder');

@@ -1,12 +1,14 @@
 /**
- * The three requests of anti-entropy, each with one response.
+ * The three requests of anti-entropy, each with one reply.
  *
- *     sync     for each partition a digest of the asking owner's clock, and the hash of its contents
- *              -> the clocks that differ here, and the partitions whose contents differ although the clocks are equal (rule C10)
- *     missing  a partition and the asking owner's clock -> the keys of the dots that it lacks, as they are stored here
- *     compare  a partition and a key -> the next keys, as they are stored here, without the versions that the asking owner has
+ *     sync     for each partition a digest of the requester's clock, and the hash of its contents
+ *              -> the clocks that differ here, and the partitions whose contents differ although the clocks are equal
+ *              (rule C10)
+ *     missing  a partition and the requester's clock -> the keys of the dots that it lacks, as they are stored here
+ *     compare a partition and a key -> the next keys, as they are stored here, without the versions that the requester
+ *     has
  *
- * Everything sent was flushed before (rule C3), and each answer shows objects and clock of one moment.
+ * Everything sent was flushed before (rule C3), and each reply shows objects and clock of one moment.
  */
 import { type ByteReader, type ByteWriter, DecodeError } from '../core/bytes.ts';
 import { type Container, decodeContainer, EMPTY_CONTAINER } from '../core/causality/container.ts';
@@ -23,20 +25,19 @@ import {
   partition as partitionOf,
 } from '../core/ids.ts';
 
-/** Size limits of a response. The asking owner continues where it ended. */
+/** Size limits of a reply. The requester continues where it ended. */
 export interface SyncLimits {
-  /** Keys in one response of a full comparison. */
   readonly keys: number;
-  /** A response includes no more keys after this many bytes. */
+  /** A reply includes no more keys after this many bytes. */
   readonly bytes: number;
-  /** Missing dots whose keys are sent in one response. */
+  /** Missing dots whose keys are sent in one reply. */
   readonly dots: number;
 }
 
 /**
- * Small enough that neither creating a response nor merging it delays requests. With 100-byte values, 64 keys take 0.4 ms of processor time at the
- * receiver and 0.2 at the sender. With 4,096 dots and 128 KiB it was 5.6 and 2.1 ms, and 74 in a process that has just started, as a node that
- * catches up has.
+ * Small enough that neither creating a reply nor merging it delays requests. With 100-byte values, 64 keys take 0.4 ms
+ * of processor time at the receiver and 0.2 at the sender. With 4,096 dots and 128 KiB it was 5.6 and 2.1 ms, and 74 in
+ * a process that has just started, as a node that catches up has.
  */
 export const SYNC_LIMITS: SyncLimits = { keys: 64, bytes: 64 * 1024, dots: 64 };
 
@@ -46,7 +47,6 @@ export const SCAN_BYTES = 256 * 1024;
 /** Clock and contents are from one snapshot. */
 export interface PartitionDigest {
   readonly partition: Partition;
-  /** The digest of the clock. */
   readonly digest: bigint;
   /** The hash of the contents, undefined if it is not known. */
   readonly content: number | undefined;
@@ -58,7 +58,7 @@ export interface SyncRequest {
   readonly digests: readonly PartitionDigest[];
 }
 
-/** Delta encoding: consecutive partitions take 13 bytes each; 64 of them in sync take 835, and the response 4. */
+/** Delta encoding: consecutive partitions take 13 bytes each; 64 of them in sync take 835, and the reply 4. */
 export function writeSyncRequest(out: ByteWriter, { epoch, digests }: SyncRequest): void {
   out.varint(epoch).varint(digests.length);
   let next = 0;
@@ -89,13 +89,13 @@ const LOW = 0xffff_ffffn;
 
 /** Partitions that are in none of these lists are equal. */
 export interface SyncReply {
-  /** Partitions whose digests differ, with the clock of the responding owner. */
+  /** Partitions whose digests differ, with the clock of the responder. */
   readonly differing: readonly { readonly partition: Partition; readonly causalClock: DotSet }[];
-  /** Partitions about which the responding owner cannot answer. */
+  /** Partitions that the responder cannot sync now. */
   readonly rejected: readonly Partition[];
   /** Partitions with equal clocks and different contents. */
   readonly mismatched: readonly Partition[];
-  /** Partitions with equal clocks, whose contents' hash the responding owner does not know. */
+  /** Partitions with equal clocks whose content hash the responder does not know. */
   readonly uncompared: readonly Partition[];
 }
 
@@ -139,7 +139,7 @@ export function readMissingRequest(source: ByteReader): MissingRequest {
   return request;
 }
 
-/** One key as the responding owner has stored it. No object: nothing is left of it. */
+/** One key as the responder has stored it. No object: nothing is left of it. */
 export interface SentKey {
   readonly key: ObjectKey;
   /** The missing dots that are writes to this key. */
@@ -151,13 +151,13 @@ export interface SentKey {
 export interface ReceivedKey {
   readonly key: ObjectKey;
   readonly dots: readonly Dot[];
-  /** As it is stored at the responding owner, or a partial container of that. Its versions are views into the message. */
+  /** As it is stored at the responder, or a partial container of that. Its versions are views into the message. */
   readonly theirs: Container;
   /** Its size in the message. */
   readonly bytes: number;
 }
 
-/** `unknown`: the responding owner has forgotten the keys of some dots. Only a full comparison finds them. */
+/** `unknown`: the responder has forgotten the keys of some dots. Only a full comparison finds them. */
 export type MissingReply<Key = ReceivedKey> =
   | { readonly kind: 'keys'; readonly causalClock: DotSet; readonly keys: readonly Key[] }
   | { readonly kind: 'unknown' };
@@ -188,7 +188,6 @@ export interface CompareRequest {
   readonly partition: Partition;
   /** Undefined: from the first key on. */
   readonly after: ObjectKey | undefined;
-  /** Omit no versions. */
   readonly withAllVersions: boolean;
 }
 
@@ -212,7 +211,7 @@ export function readCompareRequest(source: ByteReader): CompareRequest {
   return { epoch: at, partition, after: text === '' ? undefined : decodedObjectKey(text), withAllVersions };
 }
 
-/** One key of a full comparison: a partial container, encoded as the siblings that have versions, and the dots of the others. */
+/** A key of a full comparison: a partial container, as the siblings with versions and the dots of the others. */
 export interface ComparedKey extends Pick<SentKey, 'key' | 'object'> {
   readonly omitted: readonly Dot[];
 }
@@ -224,7 +223,6 @@ export interface CompareReply<Key = ReceivedKey> {
   /** The hash of the contents under that clock. Undefined if it is not known. */
   readonly content: number | undefined;
   readonly keys: readonly Key[];
-  /** Whether this is the last piece. */
   readonly isLast: boolean;
 }
 

@@ -31,19 +31,18 @@ export interface SyncSessionDeps extends PullDeps {
   readonly scan: ContentScan;
   readonly steps: OwnershipSteps;
   readonly inSync: InSyncPeers;
-  /** Whether something waits for the time of an exchange about each partition. */
+  /** Whether something waits for the time of each partition's last sync. */
   readonly isAwaited: () => boolean;
 }
 
-/** How a peer's response affects the next exchange with it. */
+/** How a peer's reply affects the next sync with it. */
 export interface SyncListener {
   /** The peer has shown its clock of every partition that both have. */
   complete(peer: NodeId): void;
-  /** The peer has no grant yet, and will have one soon. */
+  /** The peer has no incarnation yet, and will have one soon. */
   notReady(peer: NodeId): void;
 }
 
-/** This node's state of a partition when an exchange begins. */
 interface PartitionState {
   readonly partition: Partition;
   readonly causalClock: DotSet;
@@ -52,27 +51,27 @@ interface PartitionState {
 
 const CALL_MS = 5000;
 
-/** One round of exchanges with some peers. */
 interface Round {
   readonly view: MembershipView;
-  /** The partitions whose data had been lost when it began. Clocks from before say nothing about later losses (rule C8). */
+  /** The partitions that were lost when the round began. Earlier clocks say nothing about later losses (rule C8). */
   readonly lost: ReadonlySet<Partition>;
   /** By peer, the clocks that it has shown, until they are processed. */
   readonly peerClocks: Map<NodeId, Map<Partition, DotSet>>;
 }
 
 /**
- * One exchange with other owners, about all partitions that this node has in common with them. If both were equal at the last exchange and neither
- * has changed since, one request is enough ({@link InSyncPeers}). Otherwise:
+ * One sync with other owners, about all partitions that this node has in common with them. If both were equal at the
+ * last sync and neither has changed since, one request is enough ({@link InSyncPeers}). Otherwise:
  *
- * 1. It asks for their clocks.
- * 2. It pulls what they have and this node lacks ({@link PartitionPull}), one partition after the other: one that was lost is served again as soon as
- *    it is complete, and does not wait for the others.
- * 3. Where clocks are equal, contents must be equal too: it compares their hashes, and repairs differences ({@link ContentRepair}).
+ * 1. It requests their clocks.
+ * 2. It pulls what they have and this node lacks ({@link PartitionPull}), one partition after the other: one that was
+ *    lost is served again as soon as it is complete, and does not wait for the others.
+ * 3. Where clocks are equal, contents must be equal too: it compares their hashes, and repairs differences
+ *    ({@link ContentRepair}).
  */
 export class SyncSession {
   private isStopped = false;
-  /** Exchanges since the start, and what they have fetched. */
+  /** Syncs since the start, and what they have fetched. */
   count = 0;
   readonly pulled = { keys: 0, bytes: 0, comparisons: 0 };
 
@@ -142,7 +141,7 @@ export class SyncSession {
     }
   }
 
-  /** On a full disk only deletes are accepted, and everything else is sent in vain: so the order of partitions rotates. */
+  /** On a full disk only deletes are accepted and the rest is sent in vain, so the order of partitions rotates. */
   private pullOrder({ peerClocks }: Round): readonly Partition[] {
     const { store, steps } = this.options;
     const partitions = [...new Set([...peerClocks.values()].flatMap((clocks) => [...clocks.keys()]))];
@@ -150,7 +149,7 @@ export class SyncSession {
     return [...partitions.slice(first), ...partitions.slice(0, first)];
   }
 
-  /** Pulls what this node lacks of the partition, from one peer after the other. Returns false if there is no disk space for more. */
+  /** Pulls the partition from one peer after the other. Returns false if the disk is full. */
   private async pull(round: Round, partition: Partition): Promise<boolean> {
     const { self, replicas, store, logger } = this.options;
     const { view, peerClocks } = round;
@@ -173,7 +172,7 @@ export class SyncSession {
     return true;
   }
 
-  /** Whether both still have the same as at the last exchange, which found no difference. */
+  /** Whether both still have the same as at the last sync, which found no difference. */
   private async isUnchanged(view: MembershipView, peer: NodeId): Promise<boolean> {
     const { inSync, catchUp, steps, calls, detector, clock, isAwaited } = this.options;
     if (
@@ -188,7 +187,7 @@ export class SyncSession {
     return outcome.kind === 'reply' && tryDecode(() => outcome.body.u8()) === 1;
   }
 
-  /** Returns the peer's clocks of the partitions, without those that it refuses to show. */
+  /** Returns the peer's clocks of the partitions, without those that it rejects to show. */
   private async compareClocks(
     view: MembershipView,
     peer: NodeId,
@@ -237,10 +236,7 @@ export class SyncSession {
     }
   }
 
-  /**
-   * Completes exchanges: one is complete once this node has everything that the peer has shown. After the last owner's the partition has caught up
-   * (rule C8).
-   */
+  /** A sync is complete once this node has all that the peer's clock has. The last one ends a catch-up (rule C8). */
   private completeCovered({ view, lost }: Round, peer: NodeId, partitions: readonly Partition[]): void {
     const { catchUp, replicas } = this.options;
     const owner = view.member(peer);
