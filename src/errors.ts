@@ -54,7 +54,6 @@ export interface ErrorDetails {
   readonly outcome?: WriteOutcome;
   readonly retryable?: boolean;
   readonly epoch?: number;
-  /** The invalid parameter, header or field. */
   readonly field?: string;
   readonly retryAfterS?: number;
   /** The current value, if a condition does not hold and the client has requested the value. */
@@ -110,7 +109,6 @@ export function cannotListen(address: string, setting: 'http' | 'rpc', cause: No
   return new FatalError(`cannot listen on ${address}: ${detail}`, 1, { cause });
 }
 
-/** A message without the excerpt or log that follows it. */
 export function firstLine(message: string): string {
   return message.split('\n', 1)[0]?.replace(/:$/, '') ?? message;
 }

@@ -5,10 +5,7 @@ import { METHOD } from './protocol.ts';
 import { liveCounter, liveGauge } from './system/live-metrics.ts';
 import { EventLoopDelay } from './system/process-usage.ts';
 
-/**
- * Registers the metrics of a node, except those of its HTTP server. They are computed when `/metrics` is scraped, and
- * cost requests nothing. docs/reference/metrics.md shows the help texts.
- */
+/** Registers a node's metrics, except those of HTTP. They are computed at each scrape, and cost requests nothing. */
 export function registerNodeMetrics(
   registry: Registry,
   node: Node,

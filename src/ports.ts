@@ -20,7 +20,6 @@ export interface Timer {
   cancel(): void;
 }
 
-/** Resolves after `ms`. */
 export function sleep(clock: Pick<Clock, 'after'>, ms: number): Promise<void> {
   return new Promise((resolve) => {
     clock.after(ms, resolve);
@@ -47,7 +46,6 @@ export interface Random {
   bytes(length: number): Uint8Array;
 }
 
-/** The structured log of a node, with four common levels of syslog. */
 export interface Logger {
   debug(fields: object, message: string): void;
   info(fields: object, message: string): void;
@@ -135,10 +133,7 @@ export interface PeerRejection {
 /** The sequence number of a change in a store, from 1. 0 means that there is nothing to wait for. */
 export type Sequence = number;
 
-/**
- * The durability level: on disk (`flush`), or passed to the operating system (`os`), which survives a crash of the
- * process, but not a power failure.
- */
+/** `flush`: on disk. `os`: passed to the operating system, which survives a process crash, but not a power failure. */
 export type Durability = 'flush' | 'os';
 
 export interface MetaChange {
@@ -210,10 +205,7 @@ export interface Store {
   ): readonly StoredObject[];
   /** Allows tombstones to be stored separately from now on, where releases before 0.5.0 do not find them. */
   keepTombstonesApart(): void;
-  /**
-   * Calls `changed` with the key of every object of the partition that is stored or deleted, until the returned
-   * function is called. Only one watch at a time is possible.
-   */
+  /** Reports each key of the partition that changes, until the returned function is called. One watch at a time. */
   watch(partition: Partition, changed: (key: ObjectKey) => void): () => void;
 
   meta(key: string): Uint8Array | undefined;
@@ -221,10 +213,7 @@ export interface Store {
   metaWithPrefix(prefix: string): readonly { readonly key: string; readonly value: Uint8Array }[];
   /** Visits the same records one by one in any order, to save memory. A damaged one has no value. */
   visitMeta(prefix: string, visit: (key: string, value: Uint8Array | undefined) => void): void;
-  /**
-   * The keys of the first `limit` records after `after` whose key starts with `prefix`, in byte order. Deleted records
-   * before them do not slow this down.
-   */
+  /** The first `limit` keys with `prefix` after `after`, in byte order. Deleted records do not slow this down. */
   metaAfter(prefix: string, after: string, limit: number): readonly string[];
   /** Applies all changes atomically. */
   applyMeta(changes: readonly MetaChange[]): Sequence;
@@ -238,15 +227,9 @@ export interface Store {
   durable(sequence: Sequence, level: Durability): Promise<void>;
   /** Backpressure: too many changes wait for the disk, so writes must be rejected until it has caught up. */
   readonly isBehind: boolean;
-  /**
-   * The number of bytes per second that clients may write in batches, so that no writes have to be rejected. Infinity
-   * while there is enough space for changes that wait to be written.
-   */
+  /** Bytes per second that clients may write in batches without causing rejections. Infinity without a backlog. */
   readonly writeRate: number;
-  /**
-   * Whether the disk has space for a change that adds this many bytes. If not, the change must be rejected. Changes
-   * that only delete need not ask. `claim` defaults to `growing`.
-   */
+  /** Whether a change may add this many bytes. Pure deletes need no check. `claim` defaults to `growing`. */
   hasSpaceFor(bytes: number, claim?: SpaceClaim): boolean;
   /** Whether the disk hangs: it has not completed the last write within a second. */
   readonly stalled: boolean;
@@ -289,9 +272,7 @@ export interface StoreStats {
   readonly diskBytes: number | undefined;
 }
 
-/** The process that runs this node, for operators. */
 export interface ProcessPort {
-  /** The product's version. */
   readonly version: string;
   usage(): ProcessUsage;
   /** The maximum delay of the event loop in the last minute; 0 unless it has often been half a second or more. */

@@ -18,7 +18,6 @@ import type { SyncView } from './sync-view.ts';
 export interface StoreApi {
   readonly keys: KeyApi;
   readonly feeds: Pick<ChangeFeeds, 'begin' | 'next'>;
-  /** Notifies listeners when a key may have changed. */
   readonly watch: Pick<KeyWatch, 'follow'>;
   /** A unique id, which differs if the cluster is created again under the same name. Errors: not-ready. */
   clusterId(): string;
@@ -30,13 +29,11 @@ export interface StoreApi {
   /** The health of the cluster. Also available before the node has the cluster state. */
   health(): HealthView;
   nodes(): Promise<NodesView>;
-  /** Statistics of client requests, to which each server adds its own. */
   readonly requests: RequestHistory;
   /** The slowest requests of clients in the last hour, at most 50. */
   slowest(): readonly SlowRequest[];
   ring(): RingView;
   ringOf(bucket: string, key: string): KeyPlacement;
-  /** The partitions in which this node and other owners were found to differ, and for how long. */
   sync(): SyncView;
   catchUp(): CatchUpView;
   /**
@@ -48,7 +45,6 @@ export interface StoreApi {
   hints(): HintsView;
   /** Predicts staleness and latency for each r and w, and selects the setting that meets the aim. Errors: not-ready. */
   quorums(aim: QuorumAim): Promise<QuorumsView>;
-  /** Buckets that have their own properties, by name. */
   buckets(): readonly { readonly bucket: string; readonly properties: BucketProperties }[];
   /** The effective properties of a bucket: its own, with the cluster's as defaults. */
   bucket(bucket: string): EffectiveProperties;
@@ -68,7 +64,6 @@ export interface StoreApi {
   secureCluster(timeoutMs: number): Promise<void>;
   readonly changes: ClusterChanges;
   readonly isDraining: boolean;
-  /** What the node still has to hand over before it can be stopped. */
   draining(): DrainView;
   /** Starts to hand over, or retries what has failed. False: cancels that. */
   drain(isDraining: boolean): DrainView;
@@ -88,10 +83,7 @@ export interface ClusterChanges {
   /** Discards this change, or all staged ones. Errors: conflict if it is not staged, or if others depend on it. */
   discard(timeoutMs: number, change?: StagedChange): Promise<void>;
   plan(): Promise<PlanView>;
-  /**
-   * Applies the plan that was computed in this epoch. Errors: conflict if the cluster has changed since, or if
-   * partitions would lose their quorum and that is not accepted.
-   */
+  /** Applies the plan of this epoch. Errors: conflict if it is outdated, or loses a quorum without consent. */
   apply(planned: Epoch, timeoutMs: number, acceptsQuorumLoss?: boolean): Promise<void>;
   transfers(): Promise<TransfersView>;
 }
@@ -139,7 +131,6 @@ export interface ClusterView {
   readonly problems: readonly string[];
 }
 
-/** A member as clients see it. */
 export interface ClientNode {
   readonly id: NodeId;
   readonly number: number;
@@ -179,10 +170,7 @@ export interface TokenRights {
 export interface AccessView {
   /** Whether nodes need the secret, and clients HTTPS and a token. */
   readonly closed: boolean;
-  /**
-   * The members that prevent an open cluster from being closed, each with the reason, as human-readable text:
-   * `n3, which is down`.
-   */
+  /** The members that prevent `closed`, each with the reason: `n3, which is down`. */
   readonly waitsFor: readonly string[];
 }
 
@@ -218,9 +206,7 @@ export interface PlanView {
   readonly zones: Readonly<Record<string, BeforeAndAfter<Holding>>>;
   /** The minimum number of zones over which a partition's replicas are spread. */
   readonly spread: BeforeAndAfter<number>;
-  /**
-   * The minimum number of machines over which a partition's replicas are spread. Absent from nodes of release 0.4.0.
-   */
+  /** The minimum number of machines that a partition's replicas span. Absent from nodes of release 0.4.0. */
   readonly machines?: BeforeAndAfter<number>;
   readonly warnings: readonly PlanWarning[];
 }
@@ -306,15 +292,9 @@ export interface HintsView {
 export interface DrainView {
   readonly node: NodeId;
   readonly draining: boolean;
-  /**
-   * The remaining tasks, as human-readable text such as `n3, which is down, to take 12 hints`. Empty once the node can
-   * be stopped.
-   */
+  /** The remaining tasks, such as `n3, which is down, to take 12 hints`. Empty once the node can be stopped. */
   readonly waitsFor: readonly string[];
-  /**
-   * The number of partitions with too few owners to keep a quorum without this node, even if all others are up. Absent
-   * if it is 0.
-   */
+  /** Partitions that have no quorum without this node, even if all others are up. Absent if there are none. */
   readonly withoutQuorum?: number;
 }
 
@@ -327,9 +307,7 @@ export interface CatchUpView {
     /** The other owners with which this node still has to exchange data. */
     readonly waitsFor: readonly NodeId[];
   }[];
-  /**
-   * Owners for which this node does not wait, by order of an operator, neither in a partition nor for a damaged record.
-   */
+  /** Owners that an operator has told this node not to wait for, in a partition or for a damaged record. */
   readonly excepted: readonly NodeId[];
 }
 

@@ -8,7 +8,6 @@ import type { Substitution } from '../core/ring/fallback-placement.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { hasQuorum, type SeenMember, type SeenMembers } from './seen-members.ts';
 
-/** What a member can currently do. */
 interface Ability {
   /** Whether it is reachable. If not, a fallback may even coordinate writes in its place. */
   readonly isThere: boolean;
@@ -28,7 +27,6 @@ export interface DefaultQuorum {
   readonly isOwn: boolean;
 }
 
-/** The share of requests that fail. */
 export type Share = 'none' | 'some' | 'all';
 
 /** Partitions with the same owners, for which requests have the same outcome. */

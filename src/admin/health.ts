@@ -18,9 +18,7 @@ export interface HealthView {
   readonly node: NodeId;
   /** 0 until the node has the cluster state. */
   readonly epoch: Epoch;
-  /**
-   * `degraded`: clients are served, but an operator should act. `failing`: some requests with the default quorums fail.
-   */
+  /** `degraded`: clients are served, but an operator should act. `failing`: some default quorums are missing. */
   readonly status: 'ok' | 'degraded' | 'failing';
   /** A short human-readable summary. Of several problems, it describes the most severe. */
   readonly summary: string;

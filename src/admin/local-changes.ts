@@ -133,7 +133,6 @@ export class LocalChanges implements ClusterChanges {
     return queryReports({ self, store, calls, incoming }, state.members);
   }
 
-  /** The warnings that currently prevent the change from being applied. */
   private blockers(change: StagedChange): readonly PlanWarning[] {
     return changeWarnings(this.state, change, this.members).filter(({ prevents }) => prevents);
   }
@@ -172,10 +171,7 @@ export class LocalChanges implements ClusterChanges {
 
 const detailsOf = (warnings: readonly PlanWarning[]): string => warnings.map(({ detail }) => detail).join('; ');
 
-/**
- * Plans the staged changes. Without any, it rebalances the current replicas, which moves nothing if they are well
- * spread. An earlier plan that is still being applied does that already.
- */
+/** Plans the staged changes. Without any it rebalances, unless an earlier plan is still being applied. */
 function plan(state: ClusterState, unavailable: ReadonlySet<MemberNumber>): PlannedCluster | string {
   const changed = withChanges(state, state.staged);
   if (state.staged.length === 0 && (typeof changed === 'string' || state.target !== undefined))

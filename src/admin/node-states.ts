@@ -1,5 +1,3 @@
-/** What each member reports of itself, collected for an operator. */
-
 import { pack } from 'msgpackr';
 import { z } from 'zod';
 import type { CoordinatorDeps } from '../coordinator/coordinator-deps.ts';
@@ -38,18 +36,13 @@ export interface StateFigures {
   readonly diskBytes: number | null;
   /** The number of writes that it keeps for other nodes. */
   readonly hints: number;
-  /**
-   * Partitions that differed from another owner's in the last comparison, including differences by writes in flight.
-   */
+  /** Partitions that differed from another owner's in the last sync, if only by writes in flight. */
   readonly divergentPartitions: number;
   /** Partitions that it does not serve yet, because it has lost data. */
   readonly catchingUp: number;
   readonly uptimeS: number;
   readonly version: string;
-  /**
-   * Ids of the secrets that it accepts, the one in use first: two during a rotation. Absent without a secret, and from
-   * earlier releases.
-   */
+  /** Ids of the accepted secrets, the one in use first. Absent without a secret, and from earlier releases. */
   readonly secrets?: readonly string[] | undefined;
 }
 

@@ -1,4 +1,3 @@
-/** A plan as operators see it: the replicas that move, the balance before and after, and warnings. */
 import type { ClusterState, Member, StagedChange } from '../core/cluster/cluster-state.ts';
 import { locationOf } from '../core/cluster/member-location.ts';
 import { type ChangedMembers, isStaying, unfitQuorums } from '../core/cluster/staged-changes.ts';
@@ -47,7 +46,6 @@ export function planView(
   };
 }
 
-/** The change as an operator has staged it. */
 export const asStaged = (change: StagedChange): StagedChange =>
   change.kind === 'join' ? { kind: 'join', id: change.id } : change;
 
@@ -216,7 +214,6 @@ function holdings(
   );
 }
 
-/** Returns a function for the replicas of each group in this table. */
 function holdingsIn(
   members: readonly Member[],
   table: OwnershipTable,
@@ -239,7 +236,6 @@ function holdingsIn(
   });
 }
 
-/** The minimum number of groups over which a partition's replicas are spread. */
 function leastSpread(
   members: BeforeAndAfter<readonly Member[]>,
   tables: BeforeAndAfter<OwnershipTable>,

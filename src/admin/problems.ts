@@ -51,7 +51,6 @@ const GROUP: ProblemKinds<HealthContext> = {
   },
 };
 
-/** Problems of members that are not declared lost. */
 const MEMBERS: ProblemKinds<SeenMember> = {
   'too-old': {
     applies: ({ neededRelease }) => neededRelease !== undefined,
@@ -287,7 +286,6 @@ function formatDuration(ms = 0): string {
   return seconds < 172_800 ? `${Math.round(seconds / 3600)} h` : `${Math.round(seconds / 86_400)} days`;
 }
 
-/** Whether the member is needed for an ownership change. */
 function isMoving(id: NodeId, view: MembershipView): boolean {
   const { ownership, target } = view.state;
   const number = view.member(id)?.number;

@@ -129,7 +129,6 @@ function percentiles([p50Ms = 0, p99Ms = 0]: readonly number[]): Percentiles {
   return { p50Ms: rounded(p50Ms), p99Ms: rounded(p99Ms) };
 }
 
-/** Says for each node which measurements are missing. */
 function lacking(view: MembershipView, reports: Reports): readonly string[] {
   return view.state.members.flatMap(({ id }) => {
     const report = reports.get(id);
@@ -181,7 +180,6 @@ export function latencyHandler(deps: () => ClusterDeps & RpcDeps): RequestHandle
   };
 }
 
-/** Returns each member's report, or a human-readable reason why there is none. */
 async function queryLatencies(deps: ClusterDeps & RpcDeps): Promise<Reports> {
   const replies = await queryMembers(deps, requireView(deps).state.members, {
     method: METHOD.latencies,
@@ -210,10 +208,7 @@ async function ownReport(deps: ClusterDeps & RpcDeps): Promise<LatencyReport> {
   return { reads: timesOf('reads'), writes: timesOf('writes'), hedgeMs: hedge.delayMs };
 }
 
-/**
- * Reads a nonexistent key until there are enough measurements of the node. Where clients read with `r=1`, nodes rarely
- * read from each other, so the latency of `r=2` would be unknown.
- */
+/** Reads a nonexistent key until the node's latency is known: with `r=1`, nodes rarely read from each other. */
 async function measureReads(deps: ClusterDeps & RpcDeps, view: MembershipView, id: NodeId): Promise<void> {
   const { self, calls, clock, detector, latencies } = deps;
   const [partition] = view.partitionsOf(id);

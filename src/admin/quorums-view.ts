@@ -39,10 +39,7 @@ export interface StaleReads {
   readonly afterMs: number;
   /** The probability that the read misses the write. */
   readonly probability: number;
-  /**
-   * The probability that the read returns the write, but first has to write it back to other owners (read repair). That
-   * takes as long as another write.
-   */
+  /** The probability that the read returns the write only after read repair, which takes as long as a write. */
   readonly writtenBack: number;
 }
 
@@ -83,7 +80,6 @@ export function cheapest(rows: readonly QuorumRow[], aim: QuorumAim): QuorumSett
 interface AimField {
   readonly field: keyof QuorumAim;
   readonly expected: string;
-  /** Parses the text. Undefined if it is malformed. */
   readonly read: (text: string) => number | undefined;
 }
 

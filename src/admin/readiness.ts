@@ -78,7 +78,6 @@ export class Readiness {
     return index < 0 ? undefined : index;
   }
 
-  /** The partitions that this node does not serve yet, because it has lost data. */
   catchUp(): CatchUpView {
     const { node, membership } = this.context;
     const view = requireView(node);
@@ -120,7 +119,6 @@ export class Readiness {
     return this.catchUp();
   }
 
-  /** What this node still has to hand over before it is stopped, and for which nodes it waits. */
   draining({ targets }: HintsView): DrainView {
     const { node, membership, members } = this.context;
     const { self } = node;

@@ -7,10 +7,7 @@ import type { Clock } from '../ports.ts';
 const STEP_MS = 10_000;
 const STEPS_MAX = 360;
 
-/**
- * A request for one key counts as one, and so does each operation of a batch. A batch that is refused as a whole is one
- * write. Listings do not count.
- */
+/** Each operation of a batch counts as one request, a rejected batch as one write. Listings do not count. */
 export type RequestKind = 'reads' | 'writes';
 
 /** `missed`: the node was overloaded, or missed the deadline. `failed`: another error of the store. */
@@ -52,16 +49,12 @@ export interface RequestsView extends Omit<RequestsInHour, 'fromMs'> {
   }[];
 }
 
-/**
- * Counting a request takes a few additions and no memory: only the current step has a histogram, and earlier ones are
- * reduced to their quantiles. A step is completed by the next request or reader.
- */
+/** Only the current step has a histogram. The next request or reader after its end reduces it to quantiles. */
 export class RequestHistory {
   private readonly reads = new KindHistory();
   private readonly writes = new KindHistory();
   private readonly missed = new RecentSymptom(1);
   private readonly first: number;
-  /** The index of the current step of the monotonic clock. */
   private step: number;
   private endMs: number;
 
@@ -94,7 +87,6 @@ export class RequestHistory {
     };
   }
 
-  /** The rate of reads and writes in the last complete step. */
   perSecond(): number {
     const nowMs = this.clock.monotonicMs();
     if (nowMs >= this.endMs) this.endSteps(nowMs);
@@ -176,7 +168,6 @@ function bucketOf(us: number): number {
   return 4 * (power - 1) + ((whole >> (power - 2)) & 3);
 }
 
-/** The lower bound of the bucket in microseconds. */
 function boundOf(bucket: number): number {
   if (bucket < 4) return bucket;
   const power = (bucket >> 2) + 1;

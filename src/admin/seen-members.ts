@@ -1,4 +1,3 @@
-/** Which members are reachable, and which quorums that yields. */
 import { type ClusterDeps, localZone, requireView, type StorageDeps } from '../coordinator/coordinator-deps.ts';
 import { requirementsOf } from '../coordinator/request-plan.ts';
 import type { ClusterState, Member } from '../core/cluster/cluster-state.ts';
@@ -13,7 +12,6 @@ export type SeenAs = 'up' | 'suspect' | 'down';
 export interface SeenMember {
   readonly member: Member;
   readonly seen: PeerState;
-  /** Whether its heartbeats arrive. */
   readonly isUp: boolean;
   readonly condition: Condition;
   /** Without one it may not create dots for writes. */
@@ -29,7 +27,6 @@ export interface SeenMember {
 export interface Reachability {
   /** Whether the member is unreachable, or lacks data that others have. */
   readonly isUnavailable: (member: Member) => boolean;
-  /** The zone of the client's node. */
   readonly zone: string;
 }
 
@@ -99,7 +96,6 @@ export class SeenMembers implements Reachability {
   }
 }
 
-/** Whether enough of the owners are available for a read or write with this level. */
 export function hasQuorum(
   total: QuorumLevel,
   owners: readonly Member[],
@@ -110,7 +106,6 @@ export function hasQuorum(
   );
 }
 
-/** The distinct read and write levels configured for the cluster and its buckets. */
 export function defaultLevels({
   settings,
   buckets,

@@ -9,18 +9,14 @@ import type { Replicas } from '../replica/replicas.ts';
 /** The divergence between this node and the other owners of its partitions. */
 export interface SyncView {
   readonly node: NodeId;
-  /**
-   * The time since the oldest difference was first seen, in ms; null when all owners agree, as far as this node knows.
-   */
+  /** The age of the oldest difference, in ms; null when all owners agree, as far as this node knows. */
   readonly oldestMs: number | null;
   /** Pairs of a partition and another owner with which this process has not exchanged clocks yet. */
   readonly unheard: number;
   readonly partitions: readonly PartitionDivergence[];
 }
 
-/**
- * Counted in writes that one has and the other lacks. If both counts are 0, the clocks agree, but the values differ.
- */
+/** Counted in writes that one has and the other lacks. If both are 0, the clocks agree, but the values differ. */
 export interface PartitionDivergence {
   readonly partition: Partition;
   readonly peer: NodeId;
@@ -70,7 +66,6 @@ export function syncView({ self, replicas, clock, currentView }: SyncViewDeps): 
   }
 }
 
-/** Whether some values here differ permanently from another owner's. */
 export function hasCorruptReplicas({ replicas }: Pick<SyncViewDeps, 'replicas'>): boolean {
   return [...replicas.all()].some(({ knownPeers }) =>
     [...knownPeers.values()].some(({ mismatch }) => mismatch?.isCorrupt),

@@ -1,5 +1,3 @@
-/** Transfers of replicas: what each node fetches, what it reports to the others, and what operators see. */
-
 import { pack } from 'msgpackr';
 import { z } from 'zod';
 import type { CoordinatorDeps } from '../coordinator/coordinator-deps.ts';
@@ -38,7 +36,6 @@ export interface IncomingTransfersDeps {
   readonly steps: Pick<OwnershipSteps, 'waitsFor'>;
 }
 
-/** The partitions that this node still has to fetch to become their owner. */
 export function incomingTransfers(deps: IncomingTransfersDeps): readonly IncomingTransfer[] {
   const { self, store, currentView } = deps;
   const view = currentView();
@@ -125,7 +122,6 @@ function ownReport({ store, incoming }: ReportOptions): NodeReport {
   return { bytes: store.partitionBytes(), incoming: incoming() };
 }
 
-/** Returns a function for the size of a partition's largest replica. */
 export function sizesIn(state: ClusterState, reports: NodeReports): (partition: Partition) => number | undefined {
   const ids = new Map(state.members.map(({ number, id }) => [number, id]));
   return (partition) => {

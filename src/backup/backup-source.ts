@@ -24,7 +24,6 @@ export interface BackupDeps {
 }
 
 export interface BackupStream {
-  /** The approximate number of objects. */
   readonly objects: number;
   /** See `backup-stream.ts`. */
   readonly frames: AsyncIterable<Uint8Array>;
@@ -99,7 +98,6 @@ export class BackupSource {
     }
   }
 
-  /** Each step is read in one event-loop tick. */
   private *steps(): Generator<readonly LogRecord[], void> {
     yield* this.hints();
     for (let index = 0; index < this.view.state.ownership.length; index++) yield* this.partition(partition(index));

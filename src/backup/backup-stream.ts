@@ -19,7 +19,6 @@ import type { Checksum32 } from '../storage/devices.ts';
 import { GroupBuffer, groupAt, type LogRecord, recordsOf } from '../storage/log-format.ts';
 
 const LENGTH_BYTES = 4;
-/** The key of the record with the reason why the node aborted the backup. */
 const FAILED = 'failed';
 
 export class FrameWriter {
@@ -40,12 +39,10 @@ export class FrameWriter {
     return frame;
   }
 
-  /** The last frame of a complete backup. */
   end(changes: readonly MetaChange[]): Uint8Array {
     return this.frame([{ kind: 'meta', changes }]);
   }
 
-  /** The last frame of an aborted one. */
   failure(reason: string): Uint8Array {
     return this.end([{ key: FAILED, value: Buffer.from(reason) }]);
   }

@@ -27,10 +27,8 @@ export interface BackupEntry {
   readonly value: Uint8Array;
 }
 
-/** Limits of one transaction. */
 const BATCH_ENTRIES = 8192;
 const BATCH_BYTES = 8 << 20;
-/** Limits of what is read in one event-loop tick. */
 const ENTRIES_PER_STEP = 500;
 const STEP_BYTES = 4 << 20;
 
@@ -151,7 +149,6 @@ export class BackupVerifier implements BackupTotals {
     }
   }
 
-  /** The partition's clock; empty if the copy has no data of the partition. */
   clockOf(partition: Partition): DotSet {
     return this.clocks.get(partition) ?? EMPTY_DOTS;
   }

@@ -19,10 +19,7 @@ import type { FoundBackup } from './restored-cluster.ts';
 /** Awaited after each step, with the objects so far. It may report progress, yield, or abort by throwing. */
 export type Step = (objects: number) => Promise<void>;
 
-/**
- * Writes the stream of a node to an empty table, and reads it back to verify it. Only then adds the records that make
- * it a backup. Errors: FatalError, if the stream is incomplete.
- */
+/** Writes a node's stream to an empty table, verifies it, and only then marks it as a backup. Errors: FatalError. */
 export async function receiveBackup(
   chunks: AsyncIterable<Uint8Array>,
   state: StateTable,

@@ -16,7 +16,6 @@ import { requireComplete, type Step } from './backup-transfer.ts';
 import type { FoundBackup, RestoredCluster } from './restored-cluster.ts';
 import { SplitPartitions } from './split-partitions.ts';
 
-/** A backup, and the empty table that it is restored to. */
 export interface RestoredFolder extends FoundBackup {
   readonly source: BackupTable;
   readonly target: StateTable;
@@ -29,7 +28,6 @@ export interface RestoreHashes {
   readonly hash64: (text: string) => bigint;
 }
 
-/** Small keys that are merged in one event-loop tick. */
 const KEYS_PER_STEP = 500;
 
 /**
@@ -102,7 +100,6 @@ function merged(
   return isEmptyContainer(stored) ? undefined : Uint8Array.from(encodeContainer(stored));
 }
 
-/** One backup as it is read, and the table that it is restored to. */
 class MergeInput {
   readonly check = new BackupVerifier();
   /** The next entry of the backup; undefined at its end. */

@@ -30,7 +30,6 @@ export interface RestoredCluster {
   /** Its node bootstraps the metadata group. The others join it, as restored folders do. */
   readonly founder: NodeId;
   readonly members: readonly NodeId[];
-  /** The number of partitions that no backup has in full. */
   readonly missing: number;
   /** For the copy of each node, the records that move it to the new cluster. */
   readonly changes: ReadonlyMap<NodeId, readonly MetaChange[]>;

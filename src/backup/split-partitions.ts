@@ -32,7 +32,6 @@ export class SplitPartitions {
     this.partitionOf = partitioner(partitions, hash64);
   }
 
-  /** Returns the entries that replace one entry of the state table. */
   entriesFor({ key, value }: BackupEntry): readonly BackupEntry[] {
     const parsed = parseStateKey(key);
     if (this.splitFactor === 1 || parsed.kind === 'own') return [{ key, value }];

@@ -30,7 +30,6 @@ type KeyReply = { readonly container: Container; readonly causalClock: DotSet } 
 
 const KEYS_PER_ROUND = 100;
 const NOTHING_DAMAGED: readonly DamagedKey[] = [];
-/** The maximum duration of a round: after it, anti-entropy continues. */
 const TIME_SLICE_MS = 1000;
 const CALL_MS = 5000;
 /** Writes that no node has returned for this long are lost. Even a flaky disk has been read by then. */
@@ -52,7 +51,6 @@ export class DamageRepair {
   /** Nodes that did not reply in this round: each costs one timeout, not one per key. */
   private silent = new Set<NodeId>();
   private isStopped = false;
-  /** Records restored since the start. */
   restored = 0;
 
   constructor(private readonly deps: DamageRepairDeps) {}

@@ -42,7 +42,6 @@ const VERSION = 1;
  */
 export class PreviousIncarnations {
   private readonly promises = new Map<MemberNumber, Retirement>();
-  /** Messages rejected since the start. */
   rejected = 0;
 
   /** Loads the promises of earlier starts. Errors: storage-failed. */
@@ -152,7 +151,6 @@ type RetiredMembers = ReadonlyMap<MemberNumber, Retirement>;
 /** Limits of one step: as much as anti-entropy sends in a few messages. */
 const STEP_HINTS = 200;
 const STEP_BYTES = 1 << 20;
-/** The pause between two steps, which is left to requests. */
 const PAUSE_MS = 5;
 
 /** After each retirement, removes the hints whose writes all owners have. In the background: there may be many. */

@@ -39,7 +39,6 @@ export class Recovery {
     this.retiredHints = new RetiredHints(deps);
   }
 
-  /** Damaged records that were restored since the start. */
   get restored(): number {
     return this.damage?.restored ?? 0;
   }
@@ -49,7 +48,6 @@ export class Recovery {
     return this.previous.rejected;
   }
 
-  /** The total number of clock entries in this node's partitions, which retirement keeps small. */
   get clockEntries(): number {
     const { store, self, currentView } = this.deps;
     const partitions = currentView()?.partitionsOf(self) ?? [];

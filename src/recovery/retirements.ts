@@ -76,7 +76,6 @@ export interface HandlerDeps {
   readonly previous: PreviousIncarnations;
   readonly permissions: Permissions;
   readonly currentView: () => MembershipView | undefined;
-  /** Whether this node has caught up with the partition. */
   readonly hasAllData: (partition: Partition) => boolean;
 }
 

@@ -225,7 +225,6 @@ export class AntiEntropy {
   }
 }
 
-/** The schedule of syncs with each peer, on the monotonic clock. */
 class SyncSchedule {
   private readonly dueMs = new Map<NodeId, number>();
   /** Peers that have shown their clocks of all common partitions over the current connection. */
@@ -263,7 +262,6 @@ class SyncSchedule {
     return taken;
   }
 
-  /** Takes those of the peers that are due, and schedules them again. */
   takeDue(peers: readonly NodeId[], roundMs: number): readonly NodeId[] {
     const nowMs = this.clock.monotonicMs();
     const due = peers.filter((peer) => (this.dueMs.get(peer) ?? Number.POSITIVE_INFINITY) <= nowMs);
@@ -271,7 +269,6 @@ class SyncSchedule {
     return due;
   }
 
-  /** When the next peer is due, or in {@link ROUND_MS}. */
   get nextMs(): number {
     return Math.min(this.clock.monotonicMs() + ROUND_MS, ...this.dueMs.values());
   }

@@ -64,7 +64,6 @@ export class ContentChecks {
     return isCaughtUp ? replica.contentHash() : undefined;
   }
 
-  /** Records a sync that has found both clocks equal, and compared the hashes. */
   compared(peer: NodeId, partition: Partition, isSame: boolean): void {
     this.counts.compared++;
     const { clock, logger } = this.options;
@@ -97,7 +96,6 @@ export class ContentChecks {
       .map(({ partition }) => partition);
   }
 
-  /** Records that this node has restored what it lacked of the peer's contents. */
   repaired(peer: NodeId, partition: Partition): void {
     this.counts.repairs++;
     const { mismatch } = this.options.replicas.of(partition).peer(peer);
@@ -108,7 +106,6 @@ export class ContentChecks {
     mismatch.dueMs = this.options.clock.monotonicMs() + retryMs;
   }
 
-  /** Postpones a repair that could not begin, or was interrupted. */
   postpone(peer: NodeId, partition: Partition): void {
     const { mismatch } = this.options.replicas.of(partition).peer(peer);
     if (mismatch !== undefined) mismatch.dueMs = this.options.clock.monotonicMs() + POSTPONE_MS;
@@ -121,7 +118,6 @@ export class ContentChecks {
     return owned.filter((partition) => this.hashOf(partition) === undefined).length;
   }
 
-  /** The number of differences that remain after repairs. */
   get corrupt(): number {
     const all = [...this.options.replicas.all()].flatMap(({ knownPeers }) => [...knownPeers.values()]);
     return all.filter(({ mismatch }) => mismatch?.isCorrupt).length;
@@ -141,7 +137,6 @@ export class ContentChecks {
   }
 }
 
-/** Whether the difference was found more than once. */
 export function isConfirmed(mismatch: Mismatch | undefined): mismatch is Mismatch {
   return mismatch !== undefined && mismatch.detections >= CHECKS_MIN;
 }

@@ -11,7 +11,6 @@ export interface ContentScanOptions {
   readonly keys: number;
 }
 
-/** A step reads no more keys after this many bytes. */
 const STEP_BYTES = 1 << 20;
 /** The pause between two steps, so that requests take precedence. */
 const PAUSE_MS = 2;
@@ -38,7 +37,6 @@ export class ContentScan {
   private isStopped = false;
   private rescanAtMs: number;
   private rescans = 0;
-  /** How often the stored contents were not what had been written. */
   mismatches = 0;
 
   constructor(private readonly options: ContentScanOptions) {

@@ -35,13 +35,11 @@ const IDLE_POLL_MS = 1000;
 const START_SPREAD_MS = 500;
 const BACK_OFF_MIN_MS = 100;
 const BACK_OFF_MAX_MS = 5000;
-/** Hints removed in one batch because their owner has them already. */
 const KNOWN_PER_STEP = 32;
 const NEXT_STEP_MS = 5;
 /** The maximum number of hints in flight, to all targets together. */
 const IN_FLIGHT_MAX = 16;
 
-/** A member for which there are hints. */
 interface Target {
   /** Keys whose hint is in flight, or has failed and must wait. */
   readonly busy: Set<ObjectKey>;
@@ -213,10 +211,7 @@ export function nextInFlightMax(current: number, foreground: number): number {
 }
 
 const DELIVERY_MS = 2000;
-/**
- * A hint of a key that is overwritten constantly has a dot for each write. 4,096 of them take the owner 3 ms, 100,000
- * would block it for 30, and more would not fit into a frame.
- */
+/** A hint has a dot for each write of its key. 4,096 take the owner 3 ms; far more would not fit into a frame. */
 const DOTS_PER_MESSAGE = 4096;
 
 /**
@@ -268,10 +263,7 @@ interface OwnerReply {
   nextMs: number;
 }
 
-/**
- * What the owners of hints had on their disks when they were last queried. An owner that is back gets most missed
- * writes from the other owners, many in one message. These need not be sent again.
- */
+/** The durable clocks of hints' owners. Writes that they have fetched from other owners need not be sent again. */
 export class OwnerClocks {
   private readonly replies = new Map<MemberNumber, OwnerReply>();
 
@@ -280,7 +272,6 @@ export class OwnerClocks {
     private readonly clock: Clock,
   ) {}
 
-  /** Does nothing if the owner was queried recently. */
   refresh(view: MembershipView, { id, number }: Member): void {
     const nowMs = this.clock.monotonicMs();
     const latest = this.replies.get(number) ?? { clocks: new Map(), nextMs: nowMs };

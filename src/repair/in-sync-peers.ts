@@ -34,7 +34,6 @@ export class InSyncPeers {
     return { view: currentView(), sequence: store.lastSequence, mismatches: scan.mismatches };
   }
 
-  /** Records that a sync about all common partitions has found no difference. */
   record(peer: NodeId, point: SyncPoint): void {
     this.since.set(peer, point);
   }

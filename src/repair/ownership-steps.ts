@@ -20,7 +20,6 @@ export interface OwnershipStepsDeps {
   readonly currentView: () => MembershipView | undefined;
   /** Drains this node: it still serves while clients and other nodes switch to others. False cancels that. */
   readonly drain: (isDraining: boolean) => void;
-  /** How long clients need for that. */
   readonly drainNoticeMs: number;
   /** Reports to the metadata group that this node has done its part. Errors: no-leader, conflict. */
   readonly propose: (partitions: PartitionSteps, hasLeft: boolean) => Promise<void>;

@@ -116,7 +116,6 @@ function mayShareWith(replicas: Replicas, peer: NodeId, partition: Partition): b
   return replicas.ownership.owns(peer, partition) || replicas.of(partition).hasAllData;
 }
 
-/** Compares the contents of partitions with equal clocks. */
 function compareContents(
   { contents }: SyncHandlerDeps,
   peer: NodeId,

@@ -48,7 +48,6 @@ export const SCAN_BYTES = 256 * 1024;
 export interface PartitionDigest {
   readonly partition: Partition;
   readonly digest: bigint;
-  /** The hash of the contents, undefined if it is not known. */
   readonly content: number | undefined;
 }
 
@@ -89,11 +88,9 @@ const LOW = 0xffff_ffffn;
 
 /** Partitions that are in none of these lists are equal. */
 export interface SyncReply {
-  /** Partitions whose digests differ, with the clock of the responder. */
   readonly differing: readonly { readonly partition: Partition; readonly causalClock: DotSet }[];
   /** Partitions that the responder cannot sync now. */
   readonly rejected: readonly Partition[];
-  /** Partitions with equal clocks and different contents. */
   readonly mismatched: readonly Partition[];
   /** Partitions with equal clocks whose content hash the responder does not know. */
   readonly uncompared: readonly Partition[];
@@ -147,13 +144,11 @@ export interface SentKey {
   readonly object: Uint8Array | undefined;
 }
 
-/** A {@link SentKey} as it arrives. */
 export interface ReceivedKey {
   readonly key: ObjectKey;
   readonly dots: readonly Dot[];
   /** As it is stored at the responder, or a partial container of that. Its versions are views into the message. */
   readonly theirs: Container;
-  /** Its size in the message. */
   readonly bytes: number;
 }
 
@@ -186,7 +181,6 @@ export function readMissingReply(source: ByteReader): MissingReply {
 export interface CompareRequest {
   readonly epoch: Epoch;
   readonly partition: Partition;
-  /** Undefined: from the first key on. */
   readonly after: ObjectKey | undefined;
   readonly withAllVersions: boolean;
 }

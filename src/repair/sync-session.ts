@@ -25,7 +25,6 @@ export interface SyncSessionDeps extends PullDeps {
   readonly permissions: Permissions;
   /** Called before a resynced partition is served again. */
   readonly caughtUp: (partition: Partition) => void;
-  /** The other owners that a partition waits for before it is served. */
   readonly waitsFor: (view: MembershipView, partition: Partition) => readonly unknown[];
   readonly contents: ContentChecks;
   readonly scan: ContentScan;
@@ -35,7 +34,6 @@ export interface SyncSessionDeps extends PullDeps {
   readonly isAwaited: () => boolean;
 }
 
-/** How a peer's reply affects the next sync with it. */
 export interface SyncListener {
   /** The peer has shown its clock of every partition that both have. */
   complete(peer: NodeId): void;
@@ -71,7 +69,6 @@ interface Round {
  */
 export class SyncSession {
   private isStopped = false;
-  /** Syncs since the start, and what they have fetched. */
   count = 0;
   readonly pulled = { keys: 0, bytes: 0, comparisons: 0 };
 
@@ -172,7 +169,6 @@ export class SyncSession {
     return true;
   }
 
-  /** Whether both still have the same as at the last sync, which found no difference. */
   private async isUnchanged(view: MembershipView, peer: NodeId): Promise<boolean> {
     const { inSync, catchUp, steps, calls, detector, clock, isAwaited } = this.options;
     if (
@@ -252,7 +248,6 @@ export class SyncSession {
     this.serve(view, open);
   }
 
-  /** Serves those of the partitions again that no longer wait for any owner. */
   private serve(view: MembershipView, partitions: readonly Partition[]): void {
     const { catchUp, permissions, caughtUp, waitsFor, self } = this.options;
     if (!permissions.mayEndCatchUp) return;
