@@ -68,7 +68,10 @@ for (const path of [...ONLY_IN_ALL, ...ONLY_IN_LONG, ...REAL_PROCESSES]) {
     throw new Error(`vitest.config.ts lists ${path}, which does not exist`);
 }
 
-/** The longest files, longest first: one that began last would leave the other cores without work, and a clean machine has no record of times. */
+/**
+ * The longest files, longest first: one that began last would leave the other cores without work, and a clean machine
+ * has no record of times.
+ */
 const LONGEST = [
   ...[
     'simulation',

@@ -1,6 +1,7 @@
 /**
- * What each step of a write costs, in an ordinary bucket and in one that refuses conflicts: bytes allocated in the heap, messages between nodes, their
- * bytes, and flushes. One write at a time, in a cluster within this process whose clock, disks and network are in memory.
+ * What each step of a write costs, in an ordinary bucket and in one that refuses conflicts: bytes allocated in the
+ * heap, messages between nodes, their bytes, and flushes. One write at a time, in a cluster within this process whose
+ * clock, disks and network are in memory.
  *
  * In a clone: `node dist/bench/budget.js [writes]`, by default 2000 of each kind.
  */

@@ -19,7 +19,10 @@ interface LayersOptions {
   readonly repetitions: number;
 }
 
-/** The same load asks servers of which each does more than the one before: what one takes more than the last is its layer's own. */
+/**
+ * The same load asks servers of which each does more than the one before: what one takes more than the last is its
+ * layer's own.
+ */
 export function addLayers(bench: Command): void {
   bench
     .command('layers')

@@ -33,7 +33,10 @@ export function addOverload(bench: Command): void {
 }
 
 const CALM_CONNECTIONS = 64;
-/** Of what the nodes take: so much is sent by clients of their own, before, during and after the overload. Their latencies are measured. */
+/**
+ * Of what the nodes take: so much is sent by clients of their own, before, during and after the overload. Their
+ * latencies are measured.
+ */
 const MEASURED_SHARE = 0.5;
 
 type Found = Omit<Sample, 'serverCpuUs'>;
@@ -96,8 +99,8 @@ export async function inWorker(load: WriteLoad): Promise<Found> {
 }
 
 /**
- * How long the event loop of a node was ready to run and had no processor so far: the mean of all nodes. Where other processes share the
- * processors, latencies are made of that first. NaN outside Linux.
+ * How long the event loop of a node was ready to run and had no processor so far: the mean of all nodes. Where other
+ * processes share the processors, latencies are made of that first. NaN outside Linux.
  */
 function waitedMs(pids: readonly number[]): number {
   try {

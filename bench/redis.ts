@@ -182,8 +182,8 @@ function haveReplicas(answer: string, replicas: number): boolean {
 }
 
 /**
- * Sends what `next` returns, each time once `isWhole` has found the answer to the last one complete, until there is nothing more. Errors: one that Redis
- * answers, no answer in time, a lost connection, and those of `isWhole`.
+ * Sends what `next` returns, each time once `isWhole` has found the answer to the last one complete, until there is
+ * nothing more. Errors: one that Redis answers, no answer in time, a lost connection, and those of `isWhole`.
  */
 function converse(
   address: string,

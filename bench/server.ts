@@ -1,8 +1,8 @@
 /**
  * What the store's HTTP server does without a store: `node server.js sockets|http|memory PORT`.
  *
- * `sockets` answers whatever comes with the same, and reads nothing of it: no parser, however fast, could take less. `http` does so with
- * `node:http`. `memory` is the store's own HTTP server, which answers from memory.
+ * `sockets` answers whatever comes with the same, and reads nothing of it: no parser, however fast, could take less.
+ * `http` does so with `node:http`. `memory` is the store's own HTTP server, which answers from memory.
  */
 import { createServer as createNodeServer } from 'node:http';
 import { createServer } from 'node:net';

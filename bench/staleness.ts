@@ -33,7 +33,10 @@ export function addStaleness(bench: Command): void {
 const LINKS = '127.0.1.1';
 /** How long clients pause between a write and its read, in delays between nodes. */
 const PAUSES = [0, 0.4, 0.8, 1.6];
-/** Predictions go by what the nodes have measured lately: at first by the warm-up, so what is stale most often comes last. */
+/**
+ * Predictions go by what the nodes have measured lately: at first by the warm-up, so what is stale most often comes
+ * last.
+ */
 const WAYS = [
   { r: 2, w: 2, pause: 0 },
   { r: 2, w: 1, pause: 0 },
@@ -78,8 +81,8 @@ async function staleness({ delay, jitter, reads, connections }: StalenessOptions
 }
 
 /**
- * A row of the table. What is predicted is the mean over the times that passed between write and read, which differ on a busy machine: over ten
- * of them, from the shortest to the longest.
+ * A row of the table. What is predicted is the mean over the times that passed between write and read, which differ on
+ * a busy machine: over ten of them, from the shortest to the longest.
  */
 async function comparison(
   clients: readonly QuorateClient[],
@@ -102,8 +105,9 @@ async function comparison(
 }
 
 /**
- * Each write goes to a new key through any node, and each read goes through any node. For the nodes, more time passes between the two than for the
- * client: the way of the answer and that of the next question. Together they take as long as a read that a node answers at once.
+ * Each write goes to a new key through any node, and each read goes through any node. For the nodes, more time passes
+ * between the two than for the client: the way of the answer and that of the next question. Together they take as long
+ * as a read that a node answers at once.
  */
 async function measure(
   clients: readonly QuorateClient[],

@@ -1,8 +1,8 @@
 /**
  * What the store does on this machine's disk: `node dist/bench/store.js [seconds] [folder] [limits as JSON]`.
  *
- * Random overwrites of 100,000 objects of 150 bytes in 64 partitions, checkpoints running: appends a second and the time until
- * they are durable, with 1, 16 and 64 of them in flight; then reads.
+ * Random overwrites of 100,000 objects of 150 bytes in 64 partitions, checkpoints running: appends a second and the
+ * time until they are durable, with 1, 16 and 64 of them in flight; then reads.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,7 @@
-/** What deploy/ has for places where tests cannot run it: that it is well-formed, and that it fits the program and the image. */
+/**
+ * What deploy/ has for places where tests cannot run it: that it is well-formed, and that it fits the program and the
+ * image.
+ */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

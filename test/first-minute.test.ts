@@ -13,7 +13,10 @@ const ROOT = fileURLToPath(new URL('../', import.meta.url));
 const IDS = ['n1', 'n2', 'n3'];
 const folder = mkdtempSync(join(tmpdir(), 'quorate-first-'));
 const programs: Program[] = [];
-/** Puts free ports in the place of those that `cluster.yaml` and the README name, where the reader's own cluster may run. */
+/**
+ * Puts free ports in the place of those that `cluster.yaml` and the README name, where the reader's own cluster may
+ * run.
+ */
 let atFreePorts: (text: string) => string;
 
 function run(...args: readonly string[]): Program {

@@ -1,4 +1,6 @@
-/** The mutations fit the compiled product as it is now. `npm run check` looks too: any line that changes may have one. */
+/**
+ * The mutations fit the compiled product as it is now. `npm run check` looks too: any line that changes may have one.
+ */
 import { describe, expect, it } from 'vitest';
 import { compiledText } from './simulator/mutations/mutant.ts';
 import { type Mutation, mutated } from './simulator/mutations/mutation.ts';

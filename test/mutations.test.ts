@@ -1,4 +1,7 @@
-/** The simulator's checkers catch broken products: one of each rule that has a scenario here, all of them with `npm run mutations`. */
+/**
+ * The simulator's checkers catch broken products: one of each rule that has a scenario here, all of them with
+ * `npm run mutations`.
+ */
 import { afterAll, describe, expect, it } from 'vitest';
 import { Mutants } from './simulator/mutations/mutant.ts';
 import { MUTATIONS } from './simulator/mutations/mutations.ts';

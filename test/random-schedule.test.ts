@@ -6,8 +6,9 @@ import { get, put, valuesOf } from './support/requests.ts';
 import { runs } from './support/times.ts';
 
 /**
- * Random work on a small cluster under random faults, against one promise: what was acknowledged by w replicas is read from r of
- * them as long as r + w > n. The full simulator draws more of everything; this one fails within seconds when the basics break.
+ * Random work on a small cluster under random faults, against one promise: what was acknowledged by w replicas is read
+ * from r of them as long as r + w > n. The full simulator draws more of everything; this one fails within seconds when
+ * the basics break.
  */
 type Step =
   | { readonly kind: 'write'; readonly at: number; readonly key: number }
@@ -107,8 +108,8 @@ class Run {
   }
 
   /**
-   * Blind writes one after another: each replaces, wherever it is coordinated, what was acknowledged before it. One whose client lost its node
-   * may still be on its way to another coordinator, until its time is up.
+   * Blind writes one after another: each replaces, wherever it is coordinated, what was acknowledged before it. One
+   * whose client lost its node may still be on its way to another coordinator, until its time is up.
    */
   private async write(node: string, key: number): Promise<void> {
     if (this.busy.has(key)) return;

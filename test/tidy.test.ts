@@ -183,7 +183,7 @@ describe('the rule of floors', () => {
     ['the server does not import the client', 'src/http/a.ts', '../client/b.ts'],
     ['the server does not import the client', 'src/redis/a.ts', '../client/b.ts'],
     ['the server does not import the client', 'src/serving/a.ts', '../client/b.ts'],
-    ['it is for tests only', 'src/storage/a.ts', './store.contract.ts'],
+    ['it is for tests only', 'src/storage/a.ts', './store.test.ts'],
     ['test/a.ts is on no floor', 'src/cli/a.ts', '../../test/a.ts'],
   ])('%s', (reason, path, specifier) => {
     expect(floorFindings([file(path, `import { x } from '${specifier}';`)])).toEqual([

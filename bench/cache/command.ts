@@ -1,4 +1,6 @@
-/** A cache, whose keys come and go, beside one whose keys stay: what its own clients feel, and those of another bucket. */
+/**
+ * A cache, whose keys come and go, beside one whose keys stay: what its own clients feel, and those of another bucket.
+ */
 import type { Command } from 'commander';
 import { STORE_LIMITS } from '../../src/storage/store-options.ts';
 import { checkMachine } from '../cluster/machine.ts';

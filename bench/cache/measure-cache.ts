@@ -41,8 +41,9 @@ const BUCKET = 'cache';
 const MIX: Mix = { ...HALF_AND_HALF, distribution: 'zipfian' };
 
 /**
- * One turn, with nodes of its own: keys that expire late would slow whatever is measured next. First the cache is filled with keys that live for as
- * long as the first measurement takes, which begins when they begin to expire. So they expire during it, about as fast as they were written.
+ * One turn, with nodes of its own: keys that expire late would slow whatever is measured next. First the cache is
+ * filled with keys that live for as long as the first measurement takes, which begins when they begin to expire. So
+ * they expire during it, about as fast as they were written.
  */
 export async function measureCache(kind: CacheKind, load: CacheLoad, say: (text: string) => void): Promise<CacheTurn> {
   const { keys, value, connections, seconds, ttl } = load;

@@ -14,12 +14,13 @@ const DEVIATIONS = 3;
 const THIRD_MIN = 7;
 
 /**
- * Whether a figure that was read at equal intervals still grows in the end. The first third does not count: nodes warm up. A figure grows if the last
- * third is higher than the one before it
+ * Whether a figure that was read at equal intervals still grows in the end. The first third does not count: nodes warm
+ * up. A figure grows if the last third is higher than the one before it
  *
- * 1. by more than `tolerance`, a share: median against median, so that single readings do not matter, however far off they are
- * 2. and by more than chance explains (Mann-Whitney U test): the late reading must be the higher one in 9 of 10 pairs if there are 30 readings, in 4 of 5
- *    if there are 60.
+ * 1. by more than `tolerance`, a share: median against median, so that single readings do not matter, however far off
+ *    they are
+ * 2. and by more than chance explains (Mann-Whitney U test): the late reading must be the higher one in 9 of 10 pairs
+ *    if there are 30 readings, in 4 of 5 if there are 60.
  */
 export function growthOf(readings: readonly number[], tolerance: number): Growth {
   const third = Math.floor(readings.length / 3);

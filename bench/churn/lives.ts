@@ -21,8 +21,9 @@ const DELETED: readonly Step[] = [
 const EXPIRED: readonly Step[] = [CREATE, FIND, { kind: 'update', ttlS: TTL_S }, { kind: 'read' }];
 
 /**
- * A key that comes and goes: created, read, overwritten and read, then deleted if its number is even. The others expire. Of each kind, every second key
- * comes again under its old name, and the others under a new one each time, as sessions do.
+ * A key that comes and goes: created, read, overwritten and read, then deleted if its number is even. The others
+ * expire. Of each kind, every second key comes again under its old name, and the others under a new one each time, as
+ * sessions do.
  */
 export class Life {
   private names = 0;

@@ -12,7 +12,10 @@ import type { ChurnedBucket } from './churned-bucket.ts';
 /** What the nodes did in an interval, and have at its end. All of them together. */
 export interface Reading {
   readonly operationsPerS: number;
-  /** The least within the interval, at whose beginning all garbage is collected. NaN outside Linux, as is the processor time. */
+  /**
+   * The least within the interval, at whose beginning all garbage is collected. NaN outside Linux, as is the processor
+   * time.
+   */
   readonly memoryBytes: number;
   readonly diskBytes: number;
   readonly objects: number;

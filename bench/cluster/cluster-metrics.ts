@@ -1,7 +1,10 @@
 import { get, until } from './get.ts';
 import { metric, parseMetrics, sentBytes } from './metrics.ts';
 
-/** What the nodes of a cluster have done since their starts, all together: differences between two of these are what a load took. */
+/**
+ * What the nodes of a cluster have done since their starts, all together: differences between two of these are what a
+ * load took.
+ */
 export interface ClusterMetrics {
   /** From node to node, answers included. */
   readonly sentBytes: number;
@@ -32,8 +35,8 @@ export async function clusterMetrics(urls: readonly string[]): Promise<ClusterMe
 const SETTLED_WITHIN_MS = 600_000;
 
 /**
- * Resolves once nodes have nothing left to do after writes or a start: checkpoints, which come every 10 s, have taken in all changes, and the
- * keys were looked through. To the counts of that moment.
+ * Resolves once nodes have nothing left to do after writes or a start: checkpoints, which come every 10 s, have taken
+ * in all changes, and the keys were looked through. To the counts of that moment.
  */
 export async function settledMetrics(urls: readonly string[]): Promise<ClusterMetrics> {
   let latest: ClusterMetrics | undefined;

@@ -8,8 +8,8 @@ const BLOCKS = 1100;
 let unused: number[] = [];
 
 /**
- * Ports of 127.0.0.1 that nobody listens on now, and that this function gives to nobody else before this process ends: a node that is
- * killed and started again finds its ports as it left them, whatever is started beside it meanwhile.
+ * Ports of 127.0.0.1 that nobody listens on now, and that this function gives to nobody else before this process ends:
+ * a node that is killed and started again finds its ports as it left them, whatever is started beside it meanwhile.
  */
 export async function freePorts(count: number): Promise<readonly number[]> {
   const ports: number[] = [];
@@ -27,7 +27,10 @@ export async function freePorts(count: number): Promise<readonly number[]> {
   return ports;
 }
 
-/** Of a block whose first port this process keeps to itself from now on: who cannot have that one leaves the others alone. */
+/**
+ * Of a block whose first port this process keeps to itself from now on: who cannot have that one leaves the others
+ * alone.
+ */
 async function claimedPorts(): Promise<number[]> {
   for (;;) {
     const first = FIRST_PORT + Math.floor(Math.random() * BLOCKS) * BLOCK_PORTS;

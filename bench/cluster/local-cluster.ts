@@ -31,8 +31,9 @@ const MEET_WITHIN_MS = 60_000;
 const View = z.object({ members: z.array(z.object({ id: z.string(), seenAs: z.string() })) });
 
 /**
- * Nodes of this build as processes of this machine: n1, n2, ... They end, and what they keep is removed, with {@link remove} or with this
- * process; when SIGKILL ends this process, the nodes still stop, and only the folder is left.
+ * Nodes of this build as processes of this machine: n1, n2, ... They end, and what they keep is removed, with
+ * {@link remove} or with this process; when SIGKILL ends this process, the nodes still stop, and only the folder is
+ * left.
  */
 export class LocalCluster {
   readonly folder: string;
@@ -69,7 +70,10 @@ export class LocalCluster {
     return `  - { id: ${id}, zone: z${i % 3}, ${place} }`;
   }
 
-  /** Starts the nodes and waits until each is ready and sees the others. Rejects when one does not get there; then nothing is left. */
+  /**
+   * Starts the nodes and waits until each is ready and sees the others. Rejects when one does not get there; then
+   * nothing is left.
+   */
   static async start(options: LocalClusterOptions = {}): Promise<LocalCluster> {
     const cluster = new LocalCluster(options, await freePorts(2 * (options.nodes ?? NODES)));
     try {
@@ -112,7 +116,10 @@ export class LocalCluster {
     return this.running.flatMap((id) => this.latest.get(id)?.pid ?? []);
   }
 
-  /** Starts nodes that do not run (all, when none is named), and waits until each that runs is ready and sees the others. */
+  /**
+   * Starts nodes that do not run (all, when none is named), and waits until each that runs is ready and sees the
+   * others.
+   */
   async start(ids: readonly string[] = this.ids): Promise<void> {
     await Promise.all(ids.map((id) => this.startOne(id)));
     await this.meet();

@@ -23,8 +23,8 @@ export async function checkMachine(folder?: string): Promise<Machine> {
 }
 
 /**
- * This machine, with the disk of `folder`, where the nodes keep their data: not measured when it is undefined. Takes up to 4 s, longer
- * on a slow disk.
+ * This machine, with the disk of `folder`, where the nodes keep their data: not measured when it is undefined. Takes up
+ * to 4 s, longer on a slow disk.
  */
 export async function machine(folder: string | undefined): Promise<Machine> {
   return {
@@ -51,8 +51,8 @@ const FLUSHES_MIN = 20;
 const WITHIN_MS = 3000;
 
 /**
- * Times of a page's write and its fdatasync, each over a part of the file that was written before, as in the store's log: the file
- * does not grow, so that nothing but data is flushed. Signals are taken between two flushes.
+ * Times of a page's write and its fdatasync, each over a part of the file that was written before, as in the store's
+ * log: the file does not grow, so that nothing but data is flushed. Signals are taken between two flushes.
  */
 async function flushTimes(folder: string): Promise<NonNullable<Machine['flush']>> {
   let made: string | undefined;

@@ -11,7 +11,10 @@ export interface Operator {
 
 let operator: Operator | undefined;
 
-/** How the benchmark reaches a closed cluster: as its operator, with the secret in the environment. Undefined for plain HTTP, which gets no token. */
+/**
+ * How the benchmark reaches a closed cluster: as its operator, with the secret in the environment. Undefined for plain
+ * HTTP, which gets no token.
+ */
 export function operatorAt(address: string): Operator | undefined {
   if (!address.startsWith('https:')) return undefined;
   operator ??= operatorOf(process.env);

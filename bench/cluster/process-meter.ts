@@ -10,7 +10,10 @@ export interface ProcessReading {
   readonly writtenBytes: number;
 }
 
-/** What processes of this machine use together since the meter was made. Undefined outside Linux, and once one of them has ended. */
+/**
+ * What processes of this machine use together since the meter was made. Undefined outside Linux, and once one of them
+ * has ended.
+ */
 export class ProcessMeter {
   private readonly before: readonly ProcessReading[] | undefined;
 
@@ -68,9 +71,9 @@ const SECTOR_BYTES = 512;
 const SECTORS_WRITTEN = 6;
 
 /**
- * Bytes that everybody has given to the disk of `folder` to write since the machine started. Undefined where Linux does not tell, and in
- * memory. What Linux counts for a process is another thing: of a file that was once written in large pieces, a change of one page counts
- * as the whole piece, four and more times what reaches the disk.
+ * Bytes that everybody has given to the disk of `folder` to write since the machine started. Undefined where Linux does
+ * not tell, and in memory. What Linux counts for a process is another thing: of a file that was once written in large
+ * pieces, a change of one page counts as the whole piece, four and more times what reaches the disk.
  */
 export function diskWrites(folder: string): number | undefined {
   try {

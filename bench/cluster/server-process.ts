@@ -11,7 +11,9 @@ const OUTPUT_MAX = 16_384;
 
 export type ServerProcess = ReturnType<typeof startServer>;
 
-/** Runs a program of this build that says `ready ...` once it serves. It stops when its channel to this process breaks. */
+/**
+ * Runs a program of this build that says `ready ...` once it serves. It stops when its channel to this process breaks.
+ */
 export function startServer(script: string, args: readonly string[], flags: readonly string[] = []) {
   // This file runs compiled, beside the program, or from its source.
   const places = [`../../${script}`, `../../dist/${script}`].map((path) =>
@@ -59,8 +61,9 @@ export function startServer(script: string, args: readonly string[], flags: read
 const removals = new Set<() => void>();
 
 /**
- * Calls `remove` when this process ends by a signal, by `process.exit` or by an error that nobody caught. It must do its work in one step:
- * in the last moment of a process nothing can be waited for. Returns what to call once the work was done before.
+ * Calls `remove` when this process ends by a signal, by `process.exit` or by an error that nobody caught. It must do
+ * its work in one step: in the last moment of a process nothing can be waited for. Returns what to call once the work
+ * was done before.
  */
 export function removedAtTheEnd(remove: () => void): () => void {
   if (removals.size === 0) watch('on');

@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 
 /**
- * Stands in front of a node's port, and passes on what it gets in either direction, late: as a longer way would. `delayMs` is asked for each piece.
- * Nothing overtakes what came before it.
+ * Stands in front of a node's port, and passes on what it gets in either direction, late: as a longer way would.
+ * `delayMs` is asked for each piece. Nothing overtakes what came before it.
  */
 export class SlowLink {
   private readonly sockets = new Set<Socket>();

@@ -15,7 +15,10 @@ import type { BenchOptions } from './options.ts';
 import { runParts } from './parts.ts';
 import { runnerOf } from './runner.ts';
 
-/** Measures what the options ask for, and shows it. Rejects when something could not be measured, or a file not be written. */
+/**
+ * Measures what the options ask for, and shows it. Rejects when something could not be measured, or a file not be
+ * written.
+ */
 export async function bench(options: BenchOptions): Promise<void> {
   const { json, html } = options;
   await expectInstalled(options);
@@ -96,7 +99,10 @@ export async function expectPackage({ option, name, major }: typeof REDIS): Prom
   });
 }
 
-/** Rejects when the file cannot be written: better before a measurement than after it. What is in it stays; a file that is not there is not left there. */
+/**
+ * Rejects when the file cannot be written: better before a measurement than after it. What is in it stays; a file that
+ * is not there is not left there.
+ */
 export async function expectWritable(file: string): Promise<void> {
   const isThere = existsSync(file);
   await (await open(file, isThere ? 'r+' : 'wx')).close();

@@ -5,7 +5,10 @@ import { infoOf, type Target } from './target.ts';
 
 const READY_WITHIN_MS = 60_000;
 
-/** What our HTTP server and the load generator allow at most, with a store that does nothing. Rejects when it cannot be started. */
+/**
+ * What our HTTP server and the load generator allow at most, with a store that does nothing. Rejects when it cannot be
+ * started.
+ */
 export const memoryTarget = async (port?: number): Promise<Target> =>
   serverTarget('memory', port === undefined ? await freePorts(1) : [port]);
 

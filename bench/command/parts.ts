@@ -57,7 +57,10 @@ type SharedPart = (
 
 /** Of the cluster in question, and of what it is compared with. */
 const SHARED: Readonly<Record<(typeof SHARED_PARTS)[number], SharedPart>> = {
-  /** Every way to read and write that can be compared, and the strong PUT once more by clients that ask an owner directly. */
+  /**
+   * Every way to read and write that can be compared, and the strong PUT once more by clients that ask an owner
+   * directly.
+   */
   async main(runner, options, target, others) {
     const [strong, ...all] = [target, ...others].flatMap((one) => {
       const writes = one.store.writes.filter(({ strength }) => strength !== 'other');
@@ -73,8 +76,9 @@ const SHARED: Readonly<Record<(typeof SHARED_PARTS)[number], SharedPart>> = {
   },
 
   /**
-   * At rates that follow from what the closed loop reached just before. Beside it the peers at half of what they reached, and the server
-   * that answers from memory at half of what the cluster did: what it waits for at that rate is the machine.
+   * At rates that follow from what the closed loop reached just before. Beside it the peers at half of what they
+   * reached, and the server that answers from memory at half of what the cluster did: what it waits for at that rate is
+   * the machine.
    */
   async 'open-loop'(runner, options, target, others) {
     const at = (one: Measurement, rate: number): Measurement => ({
@@ -247,8 +251,8 @@ async function withCluster(
 const AWAY = 'n3';
 
 /**
- * A node is killed and comes back while requests go to the others, at half of the rate that all of them reach. Then as fast as they go:
- * while it is away, and while it is brought up to date.
+ * A node is killed and comes back while requests go to the others, at half of the rate that all of them reach. Then as
+ * fast as they go: while it is away, and while it is brought up to date.
  */
 async function outage(runner: Runner, options: BenchOptions, target: OwnTarget): Promise<void> {
   const { cluster } = target;

@@ -29,7 +29,10 @@ export interface Repetition extends Measured {
 
 export type Runner = ReturnType<typeof runnerOf>;
 
-/** Makes measurements, one at a time, and keeps what came of each. `say` tells people what is being done, and how the last second went. */
+/**
+ * Makes measurements, one at a time, and keeps what came of each. `say` tells people what is being done, and how the
+ * last second went.
+ */
 export function runnerOf(
   options: Extent & Pick<BenchOptions, 'warmup' | 'generator'>,
   say: (text: string, now?: TimelinePoint) => void,
@@ -73,9 +76,9 @@ export function runnerOf(
   };
 
   /**
-   * Makes each measurement once in every repetition, one after the other, so that a slow moment of the machine hits them all, and in
-   * another order in each, see {@link orderOf}. Returns a series for each, in their own order. Rejects when one cannot be made; what was
-   * measured by then is kept.
+   * Makes each measurement once in every repetition, one after the other, so that a slow moment of the machine hits
+   * them all, and in another order in each, see {@link orderOf}. Returns a series for each, in their own order. Rejects
+   * when one cannot be made; what was measured by then is kept.
    */
   const run = async (
     measurements: readonly Measurement[],
@@ -103,12 +106,12 @@ export function runnerOf(
 }
 
 /**
- * The order in which `count` measurements are made in a round: in a balanced Latin square (Williams, "Experimental designs balanced for the
- * estimation of residual effects of treatments", 1949), so that what one leaves behind (checkpoints, compactions, a hot machine) is not
- * always paid for by the same next one.
+ * The order in which `count` measurements are made in a round: in a balanced Latin square (Williams, "Experimental
+ * designs balanced for the estimation of residual effects of treatments", 1949), so that what one leaves behind
+ * (checkpoints, compactions, a hot machine) is not always paid for by the same next one.
  *
- * Law: in `count` rounds, twice as many where it is odd, each measurement stands at each place equally often, and comes right after each
- * other one equally often. Rounds count from 0.
+ * Law: in `count` rounds, twice as many where it is odd, each measurement stands at each place equally often, and comes
+ * right after each other one equally often. Rounds count from 0.
  */
 export function orderOf(count: number, round: number): readonly number[] {
   // 0, 1, count - 1, 2, count - 2, ...
@@ -147,7 +150,10 @@ export function kindOf({ reads }: Pick<Store, 'reads'>, mix: Mix, { strength, re
   return strength === 'quorum' || replicas === undefined || replicas > majority ? 'agreed-read' : 'local-read';
 }
 
-/** What all repetitions say together, at least one: medians, the spread, the curve of all latencies, and the last timeline. */
+/**
+ * What all repetitions say together, at least one: medians, the spread, the curve of all latencies, and the last
+ * timeline.
+ */
 export function seriesOf(repetitions: readonly Repetition[]) {
   const samples: Sample[] = repetitions.map(({ sample, serverCpuUs }) => ({ ...sample, serverCpuUs }));
   const rates = samples.map(({ operationsPerS }) => operationsPerS);

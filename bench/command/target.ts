@@ -83,7 +83,10 @@ export function toldApart(target: Target, others: readonly Target[]): Target {
 
 const FILL_CONNECTIONS = 64;
 
-/** Writes every key once, also those that were written before, and waits until the store has done all that they left to be done. */
+/**
+ * Writes every key once, also those that were written before, and waits until the store has done all that they left to
+ * be done.
+ */
 export async function filled(
   target: Target,
   keys: number,

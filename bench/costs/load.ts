@@ -4,8 +4,8 @@ import { PUT } from '../load/operations.ts';
 import { failedOf } from '../report/series.ts';
 
 /**
- * Writes to the first `keys` keys in a closed loop. `operations` is all that was sent, with no warm-up left out, since what nodes used
- * meanwhile is divided by it. `clientCpuUs` is of the load generator, an operation.
+ * Writes to the first `keys` keys in a closed loop. `operations` is all that was sent, with no warm-up left out, since
+ * what nodes used meanwhile is divided by it. `clientCpuUs` is of the load generator, an operation.
  */
 export type Load = (
   urls: readonly string[],

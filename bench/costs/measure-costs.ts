@@ -20,7 +20,9 @@ export interface CostsOptions {
   readonly keys: readonly number[];
   /** Of the load under which memory is watched. */
   readonly watchedS: number;
-  /** Between the last work and `idleS`: for some seconds a node takes twice as much as later, while its heap shrinks. */
+  /**
+   * Between the last work and `idleS`: for some seconds a node takes twice as much as later, while its heap shrinks.
+   */
   readonly restS: number;
   /** Without any load. */
   readonly idleS: number;
@@ -31,7 +33,10 @@ export interface CostsOptions {
 const MEMORY_REST_MS = 5000;
 /** At the memory, while it is watched. */
 const LOOKS = 60;
-/** Short of the 10 s between two checkpoints: at most one comes in between, and what is written after it is in the log alone. */
+/**
+ * Short of the 10 s between two checkpoints: at most one comes in between, and what is written after it is in the log
+ * alone.
+ */
 const BEFORE_START_S = 4;
 
 /** Starts a cluster, measures what it takes for what it does, and removes it. What could not be measured is absent. */
@@ -80,9 +85,9 @@ function largestMemory({ pids }: LocalCluster): number | undefined {
 }
 
 /**
- * Seconds from the start of a process until it serves: the median of the nodes, each ended by SIGKILL right after a load, and started again
- * at once while the others run. So it replays what its log has and no checkpoint. Its files are still in the page cache. One of the
- * nodes led the metadata group, so that its start waits for an election.
+ * Seconds from the start of a process until it serves: the median of the nodes, each ended by SIGKILL right after a
+ * load, and started again at once while the others run. So it replays what its log has and no checkpoint. Its files are
+ * still in the page cache. One of the nodes led the metadata group, so that its start waits for an election.
  */
 async function startTime(cluster: LocalCluster, keys: number, load: Load): Promise<number> {
   const times: number[] = [];
@@ -95,7 +100,10 @@ async function startTime(cluster: LocalCluster, keys: number, load: Load): Promi
   return Math.round(median(times) * 1000) / 1000;
 }
 
-/** Of the busiest node, in percent of one core. The clock of /proc goes by hundredths of a second, so that 10 s tell 0.1 %. */
+/**
+ * Of the busiest node, in percent of one core. The clock of /proc goes by hundredths of a second, so that 10 s tell 0.1
+ * %.
+ */
 async function idleCpu(cluster: LocalCluster, { restS, idleS }: CostsOptions): Promise<number | undefined> {
   await settledMetrics(cluster.urls);
   await pause(restS * 1000);
@@ -108,8 +116,9 @@ async function idleCpu(cluster: LocalCluster, { restS, idleS }: CostsOptions): P
 }
 
 /**
- * What nodes do for one put, from before the load until checkpoints have taken in all of it. What they do anyway is part of it, for up to
- * 10 s after the load as well: about a hundredth of what a load of 30 s takes. What else writes to the disk counts too.
+ * What nodes do for one put, from before the load until checkpoints have taken in all of it. What they do anyway is
+ * part of it, for up to 10 s after the load as well: about a hundredth of what a load of 30 s takes. What else writes
+ * to the disk counts too.
  */
 async function putCosts(cluster: LocalCluster, options: CostsOptions, keys: number): Promise<Costs['perPut']> {
   const { load, valueBytes, seconds, warmupS } = options;

@@ -14,9 +14,10 @@ const REQUEST_BYTES_MAX = 256 * 1024 * 1024;
 const REQUEST_OVERHEAD_BYTES = 1000;
 
 /**
- * Begins a closed loop, with one autocannon for each member. Drawing the requests takes a while: only afterwards can there be a window. Resolves to
- * what records the load until `endMs` and ends it; that it does after `secondsMax` anyway. It is meant for members that stay up: autocannon connects
- * again without a pause. Answers are told apart by their status alone.
+ * Begins a closed loop, with one autocannon for each member. Drawing the requests takes a while: only afterwards can
+ * there be a window. Resolves to what records the load until `endMs` and ends it; that it does after `secondsMax`
+ * anyway. It is meant for members that stay up: autocannon connects again without a pause. Answers are told apart by
+ * their status alone.
  */
 export async function startAutocannon(
   { addresses, connections }: { readonly addresses: readonly string[]; readonly connections: number },
@@ -60,7 +61,8 @@ export async function startAutocannon(
   return async (to, endMs) => {
     recorder = to;
     await pause(Math.max(0, endMs - performance.now()));
-    // Each connection has one request under way that began before. Those that were not answered by the deadline are counted by then.
+    // Each connection has one request under way that began before. Those that were not answered by the deadline are
+    // counted by then.
     const answered = new Set<autocannon.Client>();
     const late = new AbortController();
     onAnswer = (client) => {

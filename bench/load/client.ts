@@ -19,15 +19,18 @@ const RETRY_MS = 100;
 export type Client = ReturnType<typeof clientOf>;
 
 /**
- * One user of the store, with one connection. When that breaks it goes to the next member, as a user who knows several addresses does.
- * `number`: of this client; clients are spread over the members in turn.
+ * One user of the store, with one connection. When that breaks it goes to the next member, as a user who knows several
+ * addresses does. `number`: of this client; clients are spread over the members in turn.
  */
 export function clientOf({ store, addresses, session: options }: ClientOptions, number: number) {
   let member = number;
   let session: Session | undefined;
   let isClosed = false;
 
-  /** To the next member that can be reached. Undefined, after a pause: there was none, and asking again at once would only keep the machine busy. */
+  /**
+   * To the next member that can be reached. Undefined, after a pause: there was none, and asking again at once would
+   * only keep the machine busy.
+   */
   const connect = async (): Promise<Session | undefined> => {
     for (let attempt = 0; attempt < addresses.length && !isClosed; attempt++) {
       try {
@@ -44,7 +47,10 @@ export function clientOf({ store, addresses, session: options }: ClientOptions, 
 
   return {
     connect,
-    /** Undefined: it succeeded. Never rejects. Ends by the session's deadline, and that again for each member where there is no connection at first. */
+    /**
+     * Undefined: it succeeded. Never rejects. Ends by the session's deadline, and that again for each member where
+     * there is no connection at first.
+     */
     async run(operation: Operation): Promise<Failure | undefined> {
       const open = session?.isOpen ? session : await connect();
       if (open === undefined) return CONNECTION;

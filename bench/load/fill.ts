@@ -9,8 +9,8 @@ const PROGRESS_MS = 100;
 const ATTEMPTS = 20;
 
 /**
- * Writes every key once: key-0 to key-(keys - 1). A write that fails is repeated; rejects when one fails too often. `onProgress` is called
- * about ten times a second.
+ * Writes every key once: key-0 to key-(keys - 1). A write that fails is repeated; rejects when one fails too often.
+ * `onProgress` is called about ten times a second.
  */
 export async function fill(options: FillOptions, onProgress?: (written: number) => void): Promise<void> {
   const { store, addresses, write, connections, keys, valueBytes } = options;

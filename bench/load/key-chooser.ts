@@ -5,13 +5,17 @@ export function uniform(keys: number, random: () => number): KeyChooser {
   return () => Math.floor(random() * keys);
 }
 
-/** YCSB draws ranks from so many whatever the number of keys, so that the skew does not depend on it. Its zeta is a constant in YCSB too. */
+/**
+ * YCSB draws ranks from so many whatever the number of keys, so that the skew does not depend on it. Its zeta is a
+ * constant in YCSB too.
+ */
 const YCSB_ITEMS = 10_000_000_000;
 const YCSB_ZETA = 26.46902820178302;
 
 /**
- * A few keys are asked for most, and they are spread over all: a rank is drawn from ten billion, hashed, and taken modulo the number of
- * keys (YCSB's ScrambledZipfianGenerator, with another hash). With 100,000 keys the hottest gets 3.8 % of all operations.
+ * A few keys are asked for most, and they are spread over all: a rank is drawn from ten billion, hashed, and taken
+ * modulo the number of keys (YCSB's ScrambledZipfianGenerator, with another hash). With 100,000 keys the hottest gets
+ * 3.8 % of all operations.
  */
 export function scrambledZipfian(keys: number, random: () => number): KeyChooser {
   const ranks = zipfian(YCSB_ITEMS, random, YCSB_ZETA);
@@ -19,8 +23,8 @@ export function scrambledZipfian(keys: number, random: () => number): KeyChooser
 }
 
 /**
- * The newest key is asked for most, the one before it less, and so on back to the first (YCSB's SkewedLatestGenerator). `count` tells how
- * many keys there are by now, at least 2; it never goes down.
+ * The newest key is asked for most, the one before it less, and so on back to the first (YCSB's SkewedLatestGenerator).
+ * `count` tells how many keys there are by now, at least 2; it never goes down.
  */
 export function latest(count: () => number, random: () => number): KeyChooser {
   const ages = zipfian(count(), random);
@@ -51,11 +55,12 @@ const ZETA_2 = 1 + 0.5 ** ZIPFIAN_THETA;
 /**
  * Draws ranks 0, 1, 2, ... with P(rank) proportional to 1 / (rank + 1)^theta, each in constant time.
  *
- * Law (Gray et al., "Quickly generating billion-record synthetic databases", SIGMOD 1994, section 3.2), with u uniform in [0, 1):
- *   zeta(n) = sum of 1 / i^theta for i in 1..n,  alpha = 1 / (1 - theta),  eta = (1 - (2/n)^(1 - theta)) / (1 - zeta(2) / zeta(n))
- *   u zeta(n) < 1: rank 0;  < 1 + 0.5^theta: rank 1;  else floor(n (eta u - eta + 1)^alpha)
- * Ranks 0 and 1 are exact; the others follow the continuous curve. `zeta` of the items is given where it is known: to add up ten billion
- * terms takes minutes.
+ * Law (Gray et al., "Quickly generating billion-record synthetic databases", SIGMOD 1994, section 3.2), with u uniform
+ * in [0, 1):
+ *   zeta(n) = sum of 1 / i^theta for i in 1..n, alpha = 1 / (1 - theta), eta = (1 - (2/n)^(1 - theta)) / (1 - zeta(2) /
+ *   zeta(n)) u zeta(n) < 1: rank 0; < 1 + 0.5^theta: rank 1; else floor(n (eta u - eta + 1)^alpha)
+ * Ranks 0 and 1 are exact; the others follow the continuous curve. `zeta` of the items is given where it is known: to
+ * add up ten billion terms takes minutes.
  */
 export function zipfian(items: number, random: () => number, zeta = zetaOf(0, items, 0)) {
   let [count, sum] = [items, zeta];

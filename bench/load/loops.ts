@@ -12,8 +12,9 @@ async function next(client: Client, source: OperationSource, recorder: Recorder,
 }
 
 /**
- * Each client sends its next operation when the last one ended, until `endMs`, and waits for the end of its last one, which counts when
- * it began before. (While the store pauses, nothing is sent: what users would have waited during a pause is seen by the open loop alone.)
+ * Each client sends its next operation when the last one ended, until `endMs`, and waits for the end of its last one,
+ * which counts when it began before. (While the store pauses, nothing is sent: what users would have waited during a
+ * pause is seen by the open loop alone.)
  */
 export async function closedLoop(
   clients: readonly Client[],
@@ -49,10 +50,11 @@ export function dueBy({ startMs, endMs, ratePerS }: Schedule, nowMs: number): nu
 const TICK_MS = 1;
 
 /**
- * Operations start at a fixed rate, whatever the store does. Each one's latency is counted from when it was to start: the time in
- * which it waited for a free connection belongs to it, or a pause of the store would be seen by one operation of each connection and by none
- * of those that would have come meanwhile ("coordinated omission", Tene, "How not to measure latency"). What waited for longer than
- * `giveUpMs` is not sent any more and counts as `not-sent`: no backlog grows beyond that.
+ * Operations start at a fixed rate, whatever the store does. Each one's latency is counted from when it was to start:
+ * the time in which it waited for a free connection belongs to it, or a pause of the store would be seen by one
+ * operation of each connection and by none of those that would have come meanwhile ("coordinated omission", Tene, "How
+ * not to measure latency"). What waited for longer than `giveUpMs` is not sent any more and counts as `not-sent`: no
+ * backlog grows beyond that.
  */
 export async function openLoop(
   clients: readonly Client[],

@@ -29,9 +29,9 @@ export interface MeasureOptions extends Workload, WindowListeners {
   /** How long a request of an open loop waits for a free connection at most. Left out: for its deadline. */
   readonly giveUpMs?: number;
   /**
-   * What sends the requests of a closed loop. Our own sessions draw each operation when it is sent. autocannon, the reference that others
-   * can repeat a figure with, sends requests that were drawn before and takes more processor time for each; it drives HTTP and
-   * workloads of plain reads and updates only.
+   * What sends the requests of a closed loop. Our own sessions draw each operation when it is sent. autocannon, the
+   * reference that others can repeat a figure with, sends requests that were drawn before and takes more processor time
+   * for each; it drives HTTP and workloads of plain reads and updates only.
    */
   readonly generator?: 'sessions' | 'autocannon';
   readonly random?: () => number;
@@ -50,7 +50,10 @@ export const TIMEOUT_MS = 10_000;
 /** How much later than asked for a load may begin on a busy machine. */
 const LATE_S = 60;
 
-/** Drives one workload against one store, and says what came of it. Rejects when there is no connection at the start; later failures are counted. */
+/**
+ * Drives one workload against one store, and says what came of it. Rejects when there is no connection at the start;
+ * later failures are counted.
+ */
 export async function measure(options: MeasureOptions): Promise<Measured> {
   const { store, addresses, mix, loop, connections, keys, valueBytes, seconds, warmupS } = options;
   const { read, write, timeoutMs = TIMEOUT_MS, random = Math.random } = options;

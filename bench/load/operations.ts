@@ -20,7 +20,10 @@ export const GET: Mix = { ...NONE, name: 'GET', read: 1 };
 export const HALF_AND_HALF: Mix = { ...NONE, name: 'half reads, half writes', read: 0.5, update: 0.5 };
 export const READ_MODIFY_WRITE: Mix = { ...NONE, name: 'read-modify-write', readModifyWrite: 1 };
 
-/** Cooper et al., "Benchmarking cloud serving systems with YCSB", SoCC 2010, table 2, and F of the YCSB distribution. E scans, which is another question. */
+/**
+ * Cooper et al., "Benchmarking cloud serving systems with YCSB", SoCC 2010, table 2, and F of the YCSB distribution. E
+ * scans, which is another question.
+ */
 export const YCSB: readonly Mix[] = [
   { ...NONE, name: 'YCSB A', read: 0.5, update: 0.5, distribution: 'zipfian' },
   { ...NONE, name: 'YCSB B', read: 0.95, update: 0.05, distribution: 'zipfian' },
@@ -29,7 +32,10 @@ export const YCSB: readonly Mix[] = [
   { ...NONE, name: 'YCSB F', read: 0.5, readModifyWrite: 0.5, distribution: 'zipfian' },
 ];
 
-/** Whether requests can be drawn before they are sent: none reads a key that an earlier one inserts, or writes what an earlier one read. */
+/**
+ * Whether requests can be drawn before they are sent: none reads a key that an earlier one inserts, or writes what an
+ * earlier one read.
+ */
 export const isPlain = ({ insert, readModifyWrite }: Mix): boolean => insert === 0 && readModifyWrite === 0;
 
 export const keyName = (key: number): string => `key-${key}`;
@@ -47,7 +53,8 @@ export function operationSource(
 ) {
   // In the names of inserted keys: what another run inserted is not there yet for this one.
   const tag = Math.floor(random() * 2 ** 32).toString(36);
-  // Keys below it are written: only those are read. An insert that failed counts as well, as in YCSB, or nothing newer would ever be read.
+  // Keys below it are written: only those are read. An insert that failed counts as well, as in YCSB, or nothing newer
+  // would ever be read.
   let written = keys;
   let nextInsert = keys;
   const insertedEarly = new Set<number>();

@@ -3,7 +3,9 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Sample, TimelinePoint } from '../report/bench-report.ts';
 import type { Failure } from '../stores/store.ts';
 
-/** What is measured, in milliseconds of `performance.now()`: start inclusive, end exclusive. The warm-up is before it. */
+/**
+ * What is measured, in milliseconds of `performance.now()`: start inclusive, end exclusive. The warm-up is before it.
+ */
 export interface Window {
   readonly startMs: number;
   readonly endMs: number;
@@ -17,10 +19,10 @@ export type Recorder = ReturnType<typeof recorderOf>;
 /**
  * Counts operations, second by second and in all.
  *
- * 1. An operation belongs to the window when it began within it: its latency or its error counts however long it took. Were it to count when
- *    it ends, a stall or a time-out that outlasts the window would be seen by nobody.
- * 2. The rate is of those that ended within the window, whenever they began: so many the store did in that time, and so many the
- *    processor time of the window was spent on. What a backlog owes after the window is none of it.
+ * 1. An operation belongs to the window when it began within it: its latency or its error counts however long it took.
+ *    Were it to count when it ends, a stall or a time-out that outlasts the window would be seen by nobody.
+ * 2. The rate is of those that ended within the window, whenever they began: so many the store did in that time, and so
+ *    many the processor time of the window was spent on. What a backlog owes after the window is none of it.
  */
 export function recorderOf(window: Window) {
   const lengthS = lengthMs(window) / 1000;
@@ -87,8 +89,8 @@ export interface WindowListeners {
 }
 
 /**
- * Tells the listeners when the window begins and ends and what each second brought. Resolves after its end to the processor time of this
- * process within it, user and system, in microseconds.
+ * Tells the listeners when the window begins and ends and what each second brought. Resolves after its end to the
+ * processor time of this process within it, user and system, in microseconds.
  */
 export async function watchWindow(
   { startMs, endMs }: Window,

@@ -40,7 +40,10 @@ export function repairCluster(nodes: LocalCluster) {
     return answer.then(({ status }) => status).catch(() => 0);
   };
 
-  /** What `some` lack, and what `keepers` keep for others, in words. Undefined while one of `some` has not asked all others. */
+  /**
+   * What `some` lack, and what `keepers` keep for others, in words. Undefined while one of `some` has not asked all
+   * others.
+   */
   const differences = async (some: readonly string[], keepers: readonly string[]) => {
     const view = (id: string, name: string): Promise<unknown> => getJson(`${nodes.url(id)}/v1/cluster/${name}`);
     const found: string[] = [];

@@ -10,7 +10,9 @@ export interface Latency {
   readonly putP99Ms: number;
   readonly getP50Ms: number;
   readonly getP99Ms: number;
-  /** Answers other than success, and none. Siblings are a success: a blind write at a node that is behind makes some. */
+  /**
+   * Answers other than success, and none. Siblings are a success: a blind write at a node that is behind makes some.
+   */
   readonly errors: number;
 }
 
@@ -24,8 +26,8 @@ const LEAST_S = 1;
 export const FOREGROUND_KEYS = 200;
 
 /**
- * What a fixed number of clients feel while `work` is done. Each writes (w=2) and reads (r=2) in turn at all nodes in turn, and pauses after
- * each answer.
+ * What a fixed number of clients feel while `work` is done. Each writes (w=2) and reads (r=2) in turn at all nodes in
+ * turn, and pauses after each answer.
  */
 export async function latencyDuring<T>(
   { ids, ask }: Pick<RepairCluster, 'ids' | 'ask'>,
@@ -91,8 +93,9 @@ export async function foregroundLoad(
 export const round = (value: number): number => Math.round(value * 10) / 10;
 
 /**
- * What was among the differences in every look so far. While clients write, something is on its way at any moment, and the nodes may
- * never be equal; but that is another write in another partition each time, and what a node has missed stays until it is repaired.
+ * What was among the differences in every look so far. While clients write, something is on its way at any moment, and
+ * the nodes may never be equal; but that is another write in another partition each time, and what a node has missed
+ * stays until it is repaired.
  */
 export function stillLacking(
   before: readonly string[] | undefined,

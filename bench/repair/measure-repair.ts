@@ -20,7 +20,10 @@ interface Prepared {
   readonly value: Uint8Array;
 }
 
-/** What happens while the node is away, and by it the way in which it is repaired. Resolves to the bytes that it lacks when it comes back. */
+/**
+ * What happens while the node is away, and by it the way in which it is repaired. Resolves to the bytes that it lacks
+ * when it comes back.
+ */
 type Happening = (prepared: Prepared) => Promise<number>;
 
 const missWrites: Happening = ({ writes }) => writes.next();
@@ -143,7 +146,10 @@ async function restOf(cluster: RepairCluster, seconds: number) {
   return { partitions: PARTITIONS, rounds, bytesPerRound: Math.round((after.bytes - before.bytes) / rounds) };
 }
 
-/** Starts the node and waits until no node knows of a difference or keeps a hint. Resolves to the seconds from its being ready. */
+/**
+ * Starts the node and waits until no node knows of a difference or keeps a hint. Resolves to the seconds from its being
+ * ready.
+ */
 async function bringBack(cluster: RepairCluster): Promise<number> {
   await cluster.nodes.startOne(AWAY);
   const readyMs = performance.now();
@@ -168,7 +174,8 @@ async function quietReturn(happens: Happening, prepared: Prepared) {
   }
   const hintBytes = (await cluster.sum(ids, HINT_METHODS)) - hintBytesBefore;
   const exchangeBytes = (await cluster.sum(ids, EXCHANGE_METHODS)) - exchangeBytesBefore;
-  // Bytes with answers, from the node's start until nothing differed. A hint may also have been found to be known to its owner.
+  // Bytes with answers, from the node's start until nothing differed. A hint may also have been found to be known to
+  // its owner.
   return {
     differingBytes,
     hintBytes,
@@ -182,8 +189,9 @@ async function quietReturn(happens: Happening, prepared: Prepared) {
 }
 
 /**
- * Writes every key and deletes every key, and looks at what is left in each store. A node is away for half of the writes and half of
- * the deletes: of a quarter of the keys it misses both, of a quarter the write, of a quarter the delete, of a quarter nothing.
+ * Writes every key and deletes every key, and looks at what is left in each store. A node is away for half of the
+ * writes and half of the deletes: of a quarter of the keys it misses both, of a quarter the write, of a quarter the
+ * delete, of a quarter nothing.
  */
 async function deletes({ cluster, value }: Prepared, keys: number) {
   liveLine(`deleting ${keys} keys`);

@@ -13,8 +13,8 @@ const [NEW, DELETE, KINDS] = [0, 2, 3];
 export type Writes = ReturnType<typeof writesTo>;
 
 /**
- * Writes of `keys` keys in rounds. In each a third of the keys is written anew, a third is overwritten, a third is deleted; the thirds take
- * turns, so that after each round two of three keys are there.
+ * Writes of `keys` keys in rounds. In each a third of the keys is written anew, a third is overwritten, a third is
+ * deleted; the thirds take turns, so that after each round two of three keys are there.
  */
 export function writesTo({ ids, staying, write }: RepairCluster, keys: number, value: Uint8Array) {
   let round = 0;
@@ -44,7 +44,9 @@ export function writesTo({ ids, staying, write }: RepairCluster, keys: number, v
 /** Any will do: it takes as many bytes as another. */
 const ACTOR = actorOf(memberNumber(1), logIndex(10));
 
-/** Of the key that was written as number `i`: key, dot and value with what describes it. A delete leaves a dot alone. */
+/**
+ * Of the key that was written as number `i`: key, dot and value with what describes it. A delete leaves a dot alone.
+ */
 export function storedBytes(bucket: string, i: number, value?: Uint8Array): number {
   const dot = { actor: ACTOR, counter: 1 + Math.floor(i / PARTITIONS) };
   const keyBytes = Buffer.byteLength(objectKey(bucket, `key-${i}`));

@@ -1,6 +1,6 @@
 /**
- * What one run of the benchmark found: the form of its JSON file, and the types that follow from it. Times are in milliseconds, rates
- * per second and sizes in bytes unless a name says otherwise.
+ * What one run of the benchmark found: the form of its JSON file, and the types that follow from it. Times are in
+ * milliseconds, rates per second and sizes in bytes unless a name says otherwise.
  */
 import { z } from 'zod';
 
@@ -107,7 +107,10 @@ const targetInfo = z.object({
 
 const sample = z.object({
   seconds: amount,
-  /** Successful ones that ended within these seconds. Latencies and errors are of those that began, or were to begin, within them. */
+  /**
+   * Successful ones that ended within these seconds. Latencies and errors are of those that began, or were to begin,
+   * within them.
+   */
   operationsPerS: amount,
   p50Ms: amount,
   p90Ms: amount,
@@ -131,11 +134,14 @@ const series = z.object({
   target: text,
   workload: text,
   /**
-   * What the workload asks of a store, whatever the store calls it. An agreed read sees what a majority acknowledged before it; a local
-   * read may be behind; a mix is all that is not one operation.
+   * What the workload asks of a store, whatever the store calls it. An agreed read sees what a majority acknowledged
+   * before it; a local read may be behind; a mix is all that is not one operation.
    */
   kind: z.enum(['write', 'agreed-read', 'local-read', 'mix']),
-  /** Closed: each connection sends its next request when the last was answered. Open: at a fixed rate, latency from the intended start. */
+  /**
+   * Closed: each connection sends its next request when the last was answered. Open: at a fixed rate, latency from the
+   * intended start.
+   */
   loop: z.discriminatedUnion('kind', [
     z.object({ kind: z.literal('closed') }),
     z.object({ kind: z.literal('open'), ratePerS: z.number().positive() }),
@@ -180,7 +186,10 @@ const costs = z.object({
   memory: z.array(z.object({ keys: whole, bytesPerNode: amount })).optional(),
   /** Under a steady load. */
   memoryOverTime: z.array(z.object({ second: amount, bytesPerNode: amount })).optional(),
-  /** From the start of a killed process until it serves, after writes that only its log has; its files are in the page cache. */
+  /**
+   * From the start of a killed process until it serves, after writes that only its log has; its files are in the page
+   * cache.
+   */
   start: z.array(z.object({ keys: whole, seconds: amount })).optional(),
   /** Of a node without requests: percent of one core. */
   idleCpuPercent: amount.optional(),

@@ -33,13 +33,19 @@ export function compareReports(before: BenchReport, after: BenchReport): Compari
   return { both, onlyBefore: alone(before), onlyAfter: alone(after), isSameGenerator };
 }
 
-/** Open loops are the same only at the same rate: one that follows from a maximum differs from run to run, and so does what it finds. */
+/**
+ * Open loops are the same only at the same rate: one that follows from a maximum differs from run to run, and so does
+ * what it finds.
+ */
 function identity(series: Series): string {
   const { section, target, workload, loop, connections, nodes, keys, valueBytes, distribution, r, w } = series;
   return JSON.stringify([section, target, workload, loop, connections, nodes, keys, valueBytes, distribution, r, w]);
 }
 
-/** Of four repetitions on each side, chance alone sets all of one side above all of the other in 2 of 70 cases; of three, in 2 of 20. */
+/**
+ * Of four repetitions on each side, chance alone sets all of one side above all of the other in 2 of 70 cases; of
+ * three, in 2 of 20.
+ */
 const APART_REPETITIONS_MIN = 4;
 
 /** Whether all repetitions of one are above all those of the other; undefined where there are too few to tell. */

@@ -132,7 +132,10 @@ function slotsOf({ targets }: BenchReport): ReadonlyMap<string, number> {
   return slots;
 }
 
-/** Kinds of requests first, then each mix by its name. Writes that outlive a power cut and writes that do not are two things. */
+/**
+ * Kinds of requests first, then each mix by its name. Writes that outlive a power cut and writes that do not are two
+ * things.
+ */
 function bars({ targets }: BenchReport, series: readonly Series[], slots: ReadonlyMap<string, number>): Markup {
   const durabilityOf = ({ target }: Series): string => targets.find(({ name }) => name === target)?.durability ?? '';
   const isPale = (one: Series): boolean => one.kind === 'write' && isDurable(durabilityOf(one)) === false;

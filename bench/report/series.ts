@@ -11,8 +11,9 @@ export const KINDS = [
 ] as const;
 
 /**
- * Whether an acknowledged write outlives a power cut, as far as the store's own words tell: 'flush', 'fsync by a majority' and
- * 'appendfsync always' do; 'os', 'appendfsync everysec', 'flush, to a disk in memory' and 'memory' do not; undefined when they do not say.
+ * Whether an acknowledged write outlives a power cut, as far as the store's own words tell: 'flush', 'fsync by a
+ * majority' and 'appendfsync always' do; 'os', 'appendfsync everysec', 'flush, to a disk in memory' and 'memory' do
+ * not; undefined when they do not say.
  */
 export function isDurable(durability: string): boolean | undefined {
   if (NOT_DURABLE.test(durability)) return false;

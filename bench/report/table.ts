@@ -25,8 +25,8 @@ export function markdownText(raw: string): string {
 }
 
 /**
- * Shows each control character as �, since a terminal would obey it: names, versions and words of durability come from other stores, and
- * whole reports from files.
+ * Shows each control character as �, since a terminal would obey it: names, versions and words of durability come from
+ * other stores, and whole reports from files.
  */
 export const printable = (text: string): string => text.replace(/\p{Cc}/gu, '\ufffd');
 

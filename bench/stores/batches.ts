@@ -52,7 +52,10 @@ const FORMATS = {
   },
 } as const;
 
-/** The same store, asked for `size` keys in each request: that of the operation, and others far from it among the `keys` that were written. */
+/**
+ * The same store, asked for `size` keys in each request: that of the operation, and others far from it among the `keys`
+ * that were written.
+ */
 export function inBatches(store: Store, format: BatchFormat, size: number, keys: number): Store {
   const { path, type, body, read, written } = FORMATS[format];
   const step = Math.max(1, Math.floor(keys / size));

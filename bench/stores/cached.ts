@@ -6,7 +6,10 @@ export interface Hits {
   found: number;
 }
 
-/** The same store as a cache: what is written expires after `ttlS`, if that is given, and a read that finds no value has not failed. */
+/**
+ * The same store as a cache: what is written expires after `ttlS`, if that is given, and a read that finds no value has
+ * not failed.
+ */
 export function cached(store: Store, ttlS: number | undefined, hits: Hits): Store {
   return {
     ...store,

@@ -4,8 +4,9 @@ import { isSuccess, openHttpSession } from './http.ts';
 import { CONFLICT, type HttpDialect, type HttpRequest, type Store } from './store.ts';
 
 /**
- * Consul's key-value store (developer.hashicorp.com/consul/api-docs/kv). A read asks for the value as it is (`raw`), which costs Consul less
- * than JSON with base64 in it. Read-modify-write is a check-and-set upon the key's ModifyIndex, which only the JSON form tells.
+ * Consul's key-value store (developer.hashicorp.com/consul/api-docs/kv). A read asks for the value as it is (`raw`),
+ * which costs Consul less than JSON with base64 in it. Read-modify-write is a check-and-set upon the key's ModifyIndex,
+ * which only the JSON form tells.
  */
 const DIALECT: HttpDialect = {
   read: (key, { parameter }) => get(key, ['raw', parameter]),

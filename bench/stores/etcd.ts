@@ -4,8 +4,8 @@ import { isSuccess, openHttpSession } from './http.ts';
 import { CONFLICT, type HttpDialect, NOT_FOUND, type Store, type Value, type Way } from './store.ts';
 
 /**
- * etcd 3.4 and later over its JSON gateway (etcd.io/docs, "gRPC gateway"): keys and values are base64. Read-modify-write is a
- * transaction that compares the key's mod_revision with the one that was read.
+ * etcd 3.4 and later over its JSON gateway (etcd.io/docs, "gRPC gateway"): keys and values are base64.
+ * Read-modify-write is a transaction that compares the key's mod_revision with the one that was read.
  */
 const DIALECT: HttpDialect = {
   read: (key, way) => post('range', rangeOf(key, way)),
@@ -16,7 +16,10 @@ const DIALECT: HttpDialect = {
     const compare = `{"key":"${nameOf(key)}","target":"MOD","result":"EQUAL","mod_revision":"${revision}"}`;
     return post('txn', `{"compare":[${compare}],"success":[{"request_put":${putOf(key, value)}}]}`);
   },
-  /** What is false or empty is left out of the answer: a transaction that did not take place, and a key that is not there. */
+  /**
+   * What is false or empty is left out of the answer: a transaction that did not take place, and a key that is not
+   * there.
+   */
   failureOf(step, answer) {
     if (!isSuccess(answer)) return `${answer.status}`;
     if (step === 'read' && !answer.body.includes('"kvs"')) return NOT_FOUND;

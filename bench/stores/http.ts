@@ -48,8 +48,9 @@ export async function openHttpSession(
 }
 
 /**
- * One kept connection, one request at a time, each with a deadline. After a failure the connection is closed for good: a late answer to
- * one request must never be taken for the answer to the next. Rejects when there is no connection after `timeoutMs`.
+ * One kept connection, one request at a time, each with a deadline. After a failure the connection is closed for good:
+ * a late answer to one request must never be taken for the answer to the next. Rejects when there is no connection
+ * after `timeoutMs`.
  */
 export async function connectHttp(address: string, timeoutMs: number) {
   const { hostname, port, host } = new URL(address);
@@ -124,8 +125,9 @@ const EMPTY: Buffer = Buffer.alloc(0);
 const EMPTY_LINE = Buffer.from('\r\n\r\n');
 
 /**
- * Puts the answers of one connection together, one at a time. It reads what the measured stores send to GET, PUT and POST: a length, chunks or
- * no body at all; an answer that ends with the connection is none. A parser of all of HTTP/1.1 costs the client several times as much.
+ * Puts the answers of one connection together, one at a time. It reads what the measured stores send to GET, PUT and
+ * POST: a length, chunks or no body at all; an answer that ends with the connection is none. A parser of all of
+ * HTTP/1.1 costs the client several times as much.
  */
 export class AnswerReader {
   private received: Buffer = EMPTY;

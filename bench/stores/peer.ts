@@ -24,7 +24,9 @@ const KINDS: ReadonlyMap<string, PeerKind> = new Map([
   ['redis', { form: 'host:port, several with commas between them', parse: redisAddress, storeOf: redis }],
 ]);
 
-/** `etcd=http://host:port,...`, `consul=http://host:port,...` or `redis=host:port,...`. Throws, with what was expected. */
+/**
+ * `etcd=http://host:port,...`, `consul=http://host:port,...` or `redis=host:port,...`. Throws, with what was expected.
+ */
 export function parsePeer(text: string): Peer {
   const [name = '', list] = text.split(/=(.*)/s);
   const kind = KINDS.get(name);

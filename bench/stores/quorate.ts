@@ -6,7 +6,10 @@ import { CONFLICT, type HttpDialect, type Store, type Way } from './store.ts';
 /** Every key of the benchmark is in this bucket, unless it says otherwise. */
 export const BUCKET = 'bench';
 
-/** Read-modify-write sends the context of the read: what was written meanwhile stays beside it as a sibling, nothing is refused. */
+/**
+ * Read-modify-write sends the context of the read: what was written meanwhile stays beside it as a sibling, nothing is
+ * refused.
+ */
 function dialectOf(bucket: string): HttpDialect {
   const pathOf = (key: string, { parameter }: Way): string => `/v1/kv/${bucket}/${key}?${parameter}`;
   const dialect: HttpDialect = {

@@ -17,8 +17,8 @@ const SET: Way = { label: 'SET', parameter: '0', strength: 'one', replicas: 1 };
 const TOO_FEW = 'too few replicas';
 
 /**
- * A Redis primary and its replicas, `members` together, over RESP. A write goes to the primary wherever the session is; with WAIT it is
- * acknowledged when a majority has received it, which is not the same as having it on disk.
+ * A Redis primary and its replicas, `members` together, over RESP. A write goes to the primary wherever the session is;
+ * with WAIT it is acknowledged when a majority has received it, which is not the same as having it on disk.
  */
 export function redis(members: number): Store {
   const others = Math.floor(members / 2);
@@ -113,7 +113,10 @@ async function answerTo(address: string, command: Command): Promise<unknown> {
     .finally(() => client.destroy());
 }
 
-/** RESP 2 and nothing said of the client: one command less on each new connection. A broken connection is not opened again. */
+/**
+ * RESP 2 and nothing said of the client: one command less on each new connection. A broken connection is not opened
+ * again.
+ */
 async function openClient(address: string, timeoutMs: number) {
   // The package does not come with Quorate.
   const { createClient } = await import('@redis/client');

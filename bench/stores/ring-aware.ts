@@ -5,8 +5,9 @@ import { BUCKET } from './quorate.ts';
 import { CONNECTION, type Session, type Store } from './store.ts';
 
 /**
- * The same cluster, asked by clients that know who owns which key. Undefined where it has a single node, or members elsewhere than at
- * `addresses`: other clients could not be held against these. Rejects when the ring cannot be fetched.
+ * The same cluster, asked by clients that know who owns which key. Undefined where it has a single node, or members
+ * elsewhere than at `addresses`: other clients could not be held against these. Rejects when the ring cannot be
+ * fetched.
  */
 export async function ringAware(store: Store, addresses: readonly string[]): Promise<Store | undefined> {
   if (addresses.length === 1) return undefined;

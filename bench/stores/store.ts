@@ -1,6 +1,9 @@
 import { randomBytes } from 'node:crypto';
 
-/** A store that can be measured: how it is asked, and what it says of itself. An address is `http://host:port`, or `redis://host:port`. */
+/**
+ * A store that can be measured: how it is asked, and what it says of itself. An address is `http://host:port`, or
+ * `redis://host:port`.
+ */
 export interface Store {
   /** "quorate", "memory", "etcd", "consul" or "redis". */
   readonly name: string;
@@ -12,7 +15,10 @@ export interface Store {
   readonly dialect: HttpDialect | undefined;
   /** Its sessions ask whichever member owns the key. */
   readonly isRingAware?: true;
-  /** A session that is connected. Rejects when that is not so after `timeoutMs`, which is also each request's deadline afterwards. */
+  /**
+   * A session that is connected. Rejects when that is not so after `timeoutMs`, which is also each request's deadline
+   * afterwards.
+   */
   open(address: string, options: SessionOptions): Promise<Session>;
   versionOf(address: string): Promise<string>;
   /** What a write that was acknowledged survives, in the store's own words. */
@@ -25,8 +31,8 @@ export interface Way {
   /** What the dialect puts into the request. */
   readonly parameter: string;
   /**
-   * What it can be compared with. `quorum`: what a majority holds, or what the leader says for it. `one`: whatever one member has.
-   * `other`: with nothing.
+   * What it can be compared with. `quorum`: what a majority holds, or what the leader says for it. `one`: whatever one
+   * member has. `other`: with nothing.
    */
   readonly strength: 'quorum' | 'one' | 'other';
   /** Replicas that answer it, where a request can say so. */
@@ -46,7 +52,10 @@ export function wayWith(ways: readonly Way[], replicas: number): Way {
   return way;
 }
 
-/** How a store takes operations over HTTP: pure functions from an operation to a request, and from an answer to what it means. */
+/**
+ * How a store takes operations over HTTP: pure functions from an operation to a request, and from an answer to what it
+ * means.
+ */
 export interface HttpDialect {
   read(key: string, way: Way): HttpRequest;
   /** `ttlS` and {@link delete}: of stores that churn is measured with. */
@@ -54,7 +63,9 @@ export interface HttpDialect {
   delete?(key: string, way: Way): HttpRequest;
   /** A read whose answer tells what {@link writeAfter} needs. */
   readBeforeWrite(key: string, way: Way): HttpRequest;
-  /** A write that takes effect only upon what the answer `seen` showed (or, in Quorate, beside what it did not show). */
+  /**
+   * A write that takes effect only upon what the answer `seen` showed (or, in Quorate, beside what it did not show).
+   */
   writeAfter(key: string, value: Value, way: Way, seen: HttpAnswer): HttpRequest;
   /** Undefined: it succeeded. */
   failureOf(step: 'read' | 'write' | 'write-after', answer: HttpAnswer): Failure | undefined;
@@ -94,8 +105,8 @@ export const newValue = (bytes: Buffer): Value => ({ bytes, base64: bytes.toStri
 const VALUES = 64;
 
 /**
- * Random values that are written in turn: a store that notices that a key already has the value may leave the write out (Consul does), and one
- * that compresses would find the same value over and over.
+ * Random values that are written in turn: a store that notices that a key already has the value may leave the write out
+ * (Consul does), and one that compresses would find the same value over and over.
  */
 export function randomValues(valueBytes: number): () => Value {
   const values = Array.from({ length: VALUES }, () => newValue(randomBytes(valueBytes)));
@@ -117,8 +128,9 @@ export interface Session {
   /** False after a time-out or a broken connection: a session is not opened again. */
   readonly isOpen: boolean;
   /**
-   * Undefined: it succeeded. Otherwise what came instead: an HTTP status, {@link TIMEOUT}, {@link CONNECTION}, {@link CONFLICT} (somebody else
-   * wrote between the read and the write of a read-modify-write), {@link NOT_FOUND} or an error code of the store. Never rejects.
+   * Undefined: it succeeded. Otherwise what came instead: an HTTP status, {@link TIMEOUT}, {@link CONNECTION},
+   * {@link CONFLICT} (somebody else wrote between the read and the write of a read-modify-write), {@link NOT_FOUND} or
+   * an error code of the store. Never rejects.
    */
   run(operation: Operation): Promise<Failure | undefined>;
   close(): void;

@@ -30,7 +30,7 @@ export async function putLinearizableBucket(
   const deadlineMs = clock.monotonicMs() + timeoutMs;
   const leftMs = (): number => Math.max(1, deadlineMs - clock.monotonicMs());
   const { state } = requireView(deps);
-  if (consistencyOf(state, bucket) === 'conflicts') {
+  if (consistencyOf(state, bucket) === 'linearizable') {
     const { conflict = 'refuse' } = properties;
     if (conflict !== 'refuse')
       throw conflictError(`${bucket} is linearizable, which cannot be changed: use another bucket`);

@@ -209,7 +209,7 @@ export class LocalApi implements StoreApi {
   }
 
   putBucket(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void> {
-    if (properties.conflict === 'refuse' || consistencyOf(requireView(this.deps).state, bucket) === 'conflicts')
+    if (properties.conflict === 'refuse' || consistencyOf(requireView(this.deps).state, bucket) === 'linearizable')
       return putLinearizableBucket(this.deps, this.membership, bucket, properties, timeoutMs);
     return this.membership.putBucket(bucket, properties, timeoutMs);
   }

@@ -12,7 +12,10 @@ function failed(code: string, status: number, more: Partial<ProblemFields> = {})
 
 type NodeResponse = (item: SentItem) => typeof WRITTEN | FailedResult;
 
-/** Gathers the calls of one event-loop tick, and responds to their batches. `sizes`: of all batches, and 1 for each call that was made alone. */
+/**
+ * Gathers the calls of one event-loop tick, and responds to their batches. `sizes`: of all batches, and 1 for each call
+ * that was made alone.
+ */
 function gathering(
   response: (items: readonly SentItem[], options: BatchOptions, sizes: readonly number[]) => NodeResponse,
 ) {

@@ -13,8 +13,8 @@ const textOf = (line: Line): string => `${JSON.stringify(line)}\n`;
 const inOrder = (lines: readonly Line[]): readonly Line[] => lines.toSorted((a, b) => compareKeys(a.key, b.key));
 
 /**
- * A bucket whose partitions are listed in pages of at most `pageLines`. `asked`: the places in the order of the requests. `most`: the maximum number
- * of concurrent requests.
+ * A bucket whose partitions are listed in pages of at most `pageLines`. `asked`: the places in the order of the
+ * requests. `most`: the maximum number of concurrent requests.
  */
 function aBucket(partitions: readonly (readonly Line[])[], pageLines = 3) {
   const asked: ScanPosition[] = [];

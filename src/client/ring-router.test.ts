@@ -19,7 +19,10 @@ const aRing = (values: Partial<RingMap> = {}): RingMap => ({
 const blindWrite: KeyUse = { bucket: 'b', key: 'k', isBlindWrite: true };
 const read: KeyUse = { ...blindWrite, isBlindWrite: false };
 
-/** A router of a and e that fetches `rings` one after another, and the nodes that it asked for them; a string is an error. */
+/**
+ * A router of a and e that fetches `rings` one after another, and the nodes that it asked for them; a string is an
+ * error.
+ */
 function aRouter({ ring, rings = [] }: { ring?: RingMap; rings?: readonly (RingMap | string)[] }) {
   const clock = new ManualClock();
   const asked: (readonly string[])[] = [];

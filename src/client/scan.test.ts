@@ -5,7 +5,10 @@ interface Page extends ScannedPage {
   readonly name: string;
 }
 
-/** A bucket whose partitions have this many pages each. `asked`: the present and the maximum number of concurrent requests. */
+/**
+ * A bucket whose partitions have this many pages each. `asked`: the present and the maximum number of concurrent
+ * requests.
+ */
 function aBucket(pages: number, { fails }: { readonly fails?: string } = {}) {
   const positions: ScanPosition[] = [];
   const asked = { now: 0, most: 0 };

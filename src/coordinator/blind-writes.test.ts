@@ -50,7 +50,10 @@ describe('a write without a context (C13)', () => {
   const writeBehindFirst = (text: string, more: Partial<WriteRequest> = {}) =>
     only([[second, first]], () => write(second, put('k', text, { w: 2, context: empty, ...more })));
 
-  /** Starts a write at the first owner. It reaches the second one when the returned function is called, and never the third. */
+  /**
+   * Starts a write at the first owner. It reaches the second one when the returned function is called, and never the
+   * third.
+   */
   const begin = async (request: WriteRequest, timeoutMs = 5000) => {
     const kept: Uint8Array[] = [];
     const losesBefore = cluster.loses;

@@ -17,7 +17,9 @@ const changed = (events: readonly FeedEvent[]): readonly string[] =>
   });
 const changes = (events: readonly FeedEvent[]) => changed(events).filter((one) => one.includes('='));
 
-/** Restarts the node without its memory of earlier writes. After the first restart, the log no longer has any of them. */
+/**
+ * Restarts the node without its memory of earlier writes. After the first restart, the log no longer has any of them.
+ */
 async function forget(cluster: InProcessCluster, node: string): Promise<void> {
   await cluster.crash(node);
   await cluster.start([node]);

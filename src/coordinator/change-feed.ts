@@ -51,11 +51,11 @@ interface AtClock {
 
 /** A snapshot in progress. `from`: its owner, the clock from which changes will follow, and its next key. */
 interface InSnapshot {
-  readonly kind: 'anew';
+  readonly kind: 'snapshot';
   readonly from?: (UpToDateOwner & { readonly next?: ObjectKey }) | undefined;
 }
 
-const NEW_SNAPSHOT: InSnapshot = { kind: 'anew' };
+const NEW_SNAPSHOT: InSnapshot = { kind: 'snapshot' };
 
 /** A batch of events, and the reader's position after it. */
 export interface FeedStep {
@@ -107,7 +107,7 @@ export class ChangeFeeds {
   /** Waits for changes, or returns an empty step. Errors: StoreError; the reader may retry from the same step. */
   next(request: FeedRequest, after: FeedStep): Promise<FeedStep> {
     // Readers in a snapshot are at different keys, so they cannot share steps.
-    if (after.positions.some((position) => position.kind === 'anew' || position.kind === 'now'))
+    if (after.positions.some((position) => position.kind === 'snapshot' || position.kind === 'now'))
       return this.run(request, after);
     const name = `${request.bucket}/${request.prefix ?? ''}\0${after.cursor}`;
     const shared = this.steps.get(name);
@@ -178,7 +178,7 @@ export class ChangeFeeds {
     let hasMore = false;
     let isBehind = false;
     const known = positions.flatMap((position, index): PartitionPosition[] =>
-      position.kind === 'anew'
+      position.kind === 'snapshot'
         ? []
         : [{ partition: partitionAt(index), clock: position.kind === 'at' ? position.clock : undefined }],
     );
@@ -188,7 +188,7 @@ export class ChangeFeeds {
     for (const [index, position] of positions.entries()) {
       const partition = partitionAt(index);
       const result = results.get(partition);
-      if (position.kind === 'anew') snapshots.set(partition, position);
+      if (position.kind === 'snapshot') snapshots.set(partition, position);
       if (result === undefined) continue;
       const { changes } = result;
       const changed = changes && (await this.changeEvents(request.bucket, view, partition, changes.entries));
@@ -199,7 +199,7 @@ export class ChangeFeeds {
         continue;
       }
       const waiting = changes === undefined && position.kind === 'at' ? this.waiting(position, result) : position;
-      if (waiting === undefined) snapshots.set(partition, { kind: 'anew', from: result.forgotten });
+      if (waiting === undefined) snapshots.set(partition, { kind: 'snapshot', from: result.forgotten });
       else {
         next[index] = waiting;
         isBehind = true;
@@ -262,7 +262,8 @@ export class ChangeFeeds {
       ...(isBeginning ? [{ kind: 'reset', partition } as const] : []),
       ...pageEvents,
     ];
-    if (page.next !== undefined) return { events, position: { kind: 'anew', from: { owner, clock, next: page.next } } };
+    if (page.next !== undefined)
+      return { events, position: { kind: 'snapshot', from: { owner, clock, next: page.next } } };
     return { events: [...events, { kind: 'complete', partition }], position: { kind: 'at', clock } };
   }
 
@@ -274,7 +275,7 @@ export class ChangeFeeds {
     entries: readonly ListedKey[],
   ): Promise<readonly FeedEvent[] | undefined> {
     const toEvent = (entry: ListedEntry): FeedEvent => ({ kind: 'change', partition, entry });
-    if (consistencyOf(view.state, bucket) === 'none')
+    if (consistencyOf(view.state, bucket) === 'eventual')
       return entries.map((entry) => toEvent(listedEntry(this.deps, view, entry)));
     // One owner's version may not be chosen yet, but be chosen later under the same dot. Until then, the reader must
     // not count as having seen it.

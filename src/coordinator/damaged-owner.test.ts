@@ -1,4 +1,6 @@
-/** Writes to a key whose first owner cannot read its record: other owners serve the key until the record is repaired. */
+/**
+ * Writes to a key whose first owner cannot read its record: other owners serve the key until the record is repaired.
+ */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { InProcessCluster, type InProcessOptions } from '../../test/support/in-process-cluster.ts';
 import { requestMethod } from '../../test/support/messages.ts';

@@ -52,6 +52,6 @@ export class Keys implements KeyApi {
   /** Also true for a converting bucket. */
   private isLinearizable(bucket: string): boolean {
     const view = this.eventual.currentView();
-    return view !== undefined && consistencyOf(view.state, bucket) !== 'none';
+    return view !== undefined && consistencyOf(view.state, bucket) !== 'eventual';
   }
 }

@@ -56,7 +56,7 @@ export async function listKeys(
   const start = cursor === undefined ? range.from : openListCursor(bucket, cursor, macOf);
   if (start === undefined)
     throw new StoreError('bad-parameter', 'the cursor is not from this bucket', { field: 'cursor' });
-  const isEventual = consistencyOf(view.state, bucket) === 'none';
+  const isEventual = consistencyOf(view.state, bucket) === 'eventual';
   const r = resolveLevel(request.r ?? (isEventual ? 1 : 'quorum'), view.state.n);
   if (r === undefined) throw new StoreError('bad-parameter', `r: expected 1..${view.state.n}`, { field: 'r' });
   const partitions = partitionsOf(view, request.partition);

@@ -10,7 +10,10 @@ import type { WriteRequest } from './api.ts';
 const EXCHANGES: readonly unknown[] = [METHOD.sync, METHOD.missing, METHOD.compare, METHOD.hint];
 const COPIES: readonly unknown[] = [METHOD.replicate, METHOD.replicateAll];
 
-/** Owners that converge only through requests. The first one coordinates blind writes, and each one the writes with a context that it receives. */
+/**
+ * Owners that converge only through requests. The first one coordinates blind writes, and each one the writes with a
+ * context that it receives.
+ */
 async function start(n: number, conflict: 'siblings' | 'lww' = 'siblings', nodes = n) {
   const cluster = new InProcessCluster({ nodes, n, partitions: 1 });
   for (const id of cluster.ids)

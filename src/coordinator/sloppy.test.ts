@@ -30,7 +30,10 @@ async function crash(...nodes: readonly string[]): Promise<void> {
   await cluster.pass(1);
 }
 
-/** Writes while this owner is paused, so a fallback keeps a hint. The owner then serves requests again, but its heartbeats are lost. */
+/**
+ * Writes while this owner is paused, so a fallback keeps a hint. The owner then serves requests again, but its
+ * heartbeats are lost.
+ */
 async function suspectedWhileWritten(node: string): Promise<void> {
   cluster.pause(node);
   await cluster.pass(1100);

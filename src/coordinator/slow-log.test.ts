@@ -26,7 +26,10 @@ describe('the log of slow requests', () => {
     await cluster.pass(ms);
     cluster.resume(node);
   };
-  /** Sends a request twice concurrently, asks only one of them for its explanation, and expects the same from the log of both. */
+  /**
+   * Sends a request twice concurrently, asks only one of them for its explanation, and expects the same from the log of
+   * both.
+   */
   const expectExplained = async (ask: (explain: boolean) => Promise<{ explanation?: object }>): Promise<object> => {
     const asked = [ask(true), ask(false)].map((reply) =>
       reply.then(

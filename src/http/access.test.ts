@@ -16,7 +16,10 @@ import { systemRandom } from '../system/system-random.ts';
 import { createAdminRoutes } from './admin/admin-routes.ts';
 import { HttpContext } from './http-context.ts';
 
-/** The right that each method needs, in the notation of `quorate token add`. `any`: a token without a single right is enough. */
+/**
+ * The right that each method needs, in the notation of `quorate token add`. `any`: a token without a single right is
+ * enough.
+ */
 const NEEDS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   '/healthz': { GET: 'none' },
   '/readyz': { GET: 'none' },

@@ -1,4 +1,7 @@
-/** H24: a node may lose its place in the metadata group after it was granted a start, and before the grant is on its disk. */
+/**
+ * H24: a node may lose its place in the metadata group after it was granted a start, and before the grant is on its
+ * disk.
+ */
 import { pack, unpack } from 'msgpackr';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';

@@ -6,7 +6,10 @@ import { get, put, valuesOf } from '../../test/support/requests.ts';
 import { nodeId } from '../core/ids.ts';
 import { FatalError } from '../errors.ts';
 
-/** Asymmetric partition: others receive the node's messages, but it receives neither their responses nor those of the metadata group. */
+/**
+ * Asymmetric partition: others receive the node's messages, but it receives neither their responses nor those of the
+ * metadata group.
+ */
 const deafTo =
   (node: string): Loses =>
   (_, to, message) =>

@@ -3,18 +3,21 @@
  * "Legacy" in group-membership.ts goes with this file.
  */
 import type { Store } from '../ports.ts';
-import type { StoreIdentity } from './data-folder.ts';
 import { clusterStateIn, RaftStorage } from './raft-storage.ts';
 
 /** The format of release 0.1.0. It is raised at once, since no node can return to that release while others run. */
 const FORMAT_1 = 1;
 
+interface FolderFormat {
+  readonly format: number;
+}
+
 /** Returns `found` itself if there is nothing to upgrade. `format` is that of new folders. */
-export function upgradeLegacyIdentity(
+export function upgradeLegacyIdentity<Identity extends FolderFormat & { readonly clusterId?: string | undefined }>(
   store: Store,
-  found: StoreIdentity,
-  format: Pick<StoreIdentity, 'format' | 'readFrom'>,
-): StoreIdentity {
+  found: Identity,
+  format: FolderFormat,
+): Identity {
   const identity = found.format === FORMAT_1 ? { ...found, ...format } : found;
   if (identity.clusterId !== undefined) return identity;
   // Release 0.1.0 kept the cluster's id only in the cluster state.

@@ -1,4 +1,7 @@
-/** H1, H24, R3: a folder that was emptied, or restored from a copy, is recognised; its node comes back, and no write is missing. */
+/**
+ * H1, H24, R3: a folder that was emptied, or restored from a copy, is recognised; its node comes back, and no write is
+ * missing.
+ */
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Loses } from '../../test/support/faulty-ports.ts';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
@@ -9,7 +12,10 @@ import { epoch, nodeId, objectKey } from '../core/ids.ts';
 import { raftId } from '../core/raft/types.ts';
 import { METHOD } from '../protocol.ts';
 
-/** Asymmetric partition: others receive the node's messages, but it receives neither their responses nor those of the metadata group. */
+/**
+ * Asymmetric partition: others receive the node's messages, but it receives neither their responses nor those of the
+ * metadata group.
+ */
 const deafTo =
   (node: string): Loses =>
   (_, to, message) =>

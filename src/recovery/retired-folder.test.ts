@@ -1,4 +1,7 @@
-/** A folder that is restored after the actors that wrote to it were retired by owners which had not seen all of their writes (C9, H1). */
+/**
+ * A folder that is restored after the actors that wrote to it were retired by owners which had not seen all of their
+ * writes (C9, H1).
+ */
 import { expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { requestMethod } from '../../test/support/messages.ts';
@@ -14,8 +17,8 @@ interface Setting {
 }
 
 /**
- * A key is written on all nodes, and overwritten on n3 only. Then n3's folder is lost, the actor that wrote there is retired, other keys of the
- * partition are written, and the folder is restored. Resolves once it has caught up.
+ * A key is written on all nodes, and overwritten on n3 only. Then n3's folder is lost, the actor that wrote there is
+ * retired, other keys of the partition are written, and the folder is restored. Resolves once it has caught up.
  */
 async function putBack(): Promise<Setting> {
   const cluster = new InProcessCluster({ partitions: 4, retirementMs: 400 });

@@ -4,8 +4,9 @@
  * under which a restarted member wrote before:
  *
  *     query    a member and an incarnation -> what flushed clocks and hints hold of its actors up to that one
- *     promise the same, with the entries that all owners reported -> the same, once the member has durably promised to
- *     accept no others query again, after all have promised: the entries are still all that there is
+ *     promise  the same, with the entries that all owners reported -> the same, once the member has durably promised
+ *              to accept no others
+ *     query    again, after all have promised: the entries are still all that there is
  *
  * The third round is needed because a hint may reach a fallback that has not promised yet, and then be delivered to an
  * owner that has. The owner had not reported the write, the fallback no longer has it, and both would agree without it.

@@ -110,8 +110,8 @@ it.each(['hello there', 'nonsense', '', 'PING/1'])('leaves the answer to %j to H
 });
 
 /**
- * Requests that a web page can make its browser send: the page chooses the method, path, body and some headers, but every request begins with its
- * request line.
+ * Requests that a web page can make its browser send: the page chooses the method, path, body and some headers, but
+ * every request begins with its request line.
  */
 describe('takes no command from a web page, whether HTTP accepts its request or not:', () => {
   const commands = 'SET stolen 1\r\n'.repeat(3);

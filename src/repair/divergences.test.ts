@@ -30,7 +30,8 @@ describe('what owners say of each other', () => {
       return false;
     };
     await cluster.pass(60_000);
-    // Each waits for 2 s, plus or minus one, and the first one asks: every 1.67 s. If both asked, there would be 60 requests.
+    // Each waits for 2 s, plus or minus one, and the first one asks: every 1.67 s. If both asked, there would be 60
+    // requests.
     expect(queried).toBeGreaterThan(30);
     expect(queried).toBeLessThan(45);
   });

@@ -161,12 +161,17 @@ async function pulled(meanwhile: (step: number) => void = () => undefined): Prom
 }
 
 const name = (i: number): string => `k${String(i).padStart(4, '0')}`;
-/** The value of a key that the peer has or had, the one that it has overwritten, and one that the peer does not know. */
+/**
+ * The value of a key that the peer has or had, the one that it has overwritten, and one that the peer does not know.
+ */
 const latestOf = (i: number): Dot => dot(`2.7.${i + 1}`);
 const olderOf = (i: number): Dot => dot(`2.8.${i + 1}`);
 const newOf = (i: number): Dot => dot(`3.7.${i + 1}`);
 
-/** Stores `count` keys that the peer has deleted: it has no others, and responds with one empty piece. Its clock has one dot more. */
+/**
+ * Stores `count` keys that the peer has deleted: it has no others, and responds with one empty piece. Its clock has one
+ * dot more.
+ */
 function deletedThere(count: number, bytes = 1): void {
   const values = Array.from({ length: count }, (_, i) => latestOf(i));
   for (const [i, own] of values.entries()) store(name(i), own, bytes);

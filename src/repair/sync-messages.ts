@@ -5,8 +5,8 @@
  *              -> the clocks that differ here, and the partitions whose contents differ although the clocks are equal
  *              (rule C10)
  *     missing  a partition and the requester's clock -> the keys of the dots that it lacks, as they are stored here
- *     compare a partition and a key -> the next keys, as they are stored here, without the versions that the requester
- *     has
+ *     compare  a partition and a key -> the next keys, as they are stored here, without the versions that the
+ *              requester has
  *
  * Everything sent was flushed before (rule C3), and each reply shows objects and clock of one moment.
  */

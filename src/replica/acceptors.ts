@@ -176,7 +176,7 @@ export class Acceptors {
     const { partition } = address;
     replicas.ownership.check(address);
     const view = currentView();
-    if (view !== undefined && consistencyOf(view.state, bucketOf(address.key)) !== 'conflicts')
+    if (view !== undefined && consistencyOf(view.state, bucketOf(address.key)) !== 'linearizable')
       throw new StoreError('conflict', 'the bucket does not refuse conflicts, as far as this node knows');
     if (permissions.actorOf(partition) === undefined)
       throw new StoreError('not-ready', permissions.notReadyReason(partition), { retryable: true });

@@ -73,7 +73,7 @@ export function rejectEventualWrite(
   view: MembershipView | undefined,
   { key, container }: Pick<ReplicateRequest, 'key' | 'container'>,
 ): void {
-  if (view === undefined || consistencyOf(view.state, bucketOf(key)) === 'none') return;
+  if (view === undefined || consistencyOf(view.state, bucketOf(key)) === 'eventual') return;
   if (!areLinearizable(container.siblings))
     throw new StoreError('conflict', 'the bucket refuses conflicts, and takes no ordinary writes');
 }

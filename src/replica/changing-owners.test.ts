@@ -58,7 +58,9 @@ class Node {
     return stored === undefined ? EMPTY_CONTAINER : decodeContainer(stored);
   }
 
-  /** Returns what the other owners are sent. A fallback keeps a hint for one of them, and for another if there is room. */
+  /**
+   * Returns what the other owners are sent. A fallback keeps a hint for one of them, and for another if there is room.
+   */
   increment([first, second]: readonly Node[], hasRoom: boolean): ReplicateRequest | undefined {
     const by = actor(this.number);
     if (this.isOwner) {

@@ -118,7 +118,8 @@ describe('a fallback', () => {
     open();
     const { dot: minted, filled } = put('w');
     expect(textsOf([minted])).toEqual(['3.9.2']);
-    // The context may not cover the fallback's own first write: an owner may have that, and the fallback has forgotten for which key it was.
+    // The context may not cover the fallback's own first write: an owner may have that, and the fallback has forgotten
+    // for which key it was.
     expect(filled.context).toEqual(dots('3.9.2'));
     expect(textsOf([put('x', undefined, actor(3, 12)).dot])).toEqual(['3.12.1']);
   });

@@ -277,7 +277,9 @@ const anyHappening: fc.Arbitrary<Happening> = fc.record({
   pick: fc.nat({ max: 100 }),
 });
 
-/** An owner has one part of a value that expires, and lacks the others. That part does not say when the value expires. */
+/**
+ * An owner has one part of a value that expires, and lacks the others. That part does not say when the value expires.
+ */
 const partUnheard: Happening[] = [
   { what: 'write', at: 2, arrives: ['never', 'now'], ttlMs: undefined, pick: 0 },
   { what: 'write', at: 0, arrives: ['now', 'now'], ttlMs: 1000, pick: 1 },

@@ -11,7 +11,10 @@ beforeEach(() => {
   told = [];
 });
 
-/** Serves a message with these requests, each of which begins with an epoch. Its answers, or its failure, are added to `told`. */
+/**
+ * Serves a message with these requests, each of which begins with an epoch. Its answers, or its failure, are added to
+ * `told`.
+ */
 async function serve(handler: RequestHandler, ...requests: readonly (readonly [epoch: number, text: string])[]) {
   const message = new ByteWriter();
   for (const [at, text] of requests) message.bytes(new ByteWriter().varint(at).string(text).copy());

@@ -1,4 +1,7 @@
-/** Nodes of different releases, on real sockets: this one, the ones before and after it, and those that are too old for it. */
+/**
+ * Nodes of different releases, on real sockets: this one, the ones before and after it, and those that are too old for
+ * it.
+ */
 import { connect, createServer, type Socket } from 'node:net';
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';

@@ -65,7 +65,8 @@ describe('pending calls', () => {
       gc({ type: 'minor' });
       return (process.memoryUsage().heapUsed - before) / payloadBytes;
     };
-    // While a major collection is in progress, which the other tests of this process may cause, a minor one frees nothing.
+    // While a major collection is in progress, which the other tests of this process may cause, a minor one frees
+    // nothing.
     let fewest = survivors();
     for (let tries = 1; fewest >= 500 && tries < 20; tries++) fewest = Math.min(fewest, survivors());
     expect(fewest).toBeLessThan(500);

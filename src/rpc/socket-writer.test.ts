@@ -32,8 +32,8 @@ describe('a socket writer', () => {
   const message = (index: number) => Buffer.alloc(1_000 + (index % 7) * 100, `${index} `);
 
   /**
-   * Sends in successive event-loop ticks until the operating system accepts no more, then until the queue is full; returns how many messages were
-   * accepted.
+   * Sends in successive event-loop ticks until the operating system accepts no more, then until the queue is full;
+   * returns how many messages were accepted.
    */
   const fill = async (writer: SocketWriter): Promise<number> => {
     let sent = 0;

@@ -29,8 +29,8 @@ type Step =
   | { readonly kind: 'time'; readonly ms: number };
 
 /**
- * One life of the store: its steps, then the end of the process alone, perhaps because of a failed flush, or a power cut that keeps the fraction
- * `kept` of every unflushed write (per mille).
+ * One life of the store: its steps, then the end of the process alone, perhaps because of a failed flush, or a power
+ * cut that keeps the fraction `kept` of every unflushed write (per mille).
  */
 interface Life {
   /** Whether tombstones may be stored apart from now on. */

@@ -177,7 +177,10 @@ describe.skipIf(WHY_NO_SMALL_DISK !== undefined)(`a small disk${why}`, () => {
     }, WAIT);
   }
 
-  /** Writes until there is no space any more, even after everything is in the state. Returns how many writes were accepted. */
+  /**
+   * Writes until there is no space any more, even after everything is in the state. Returns how many writes were
+   * accepted.
+   */
   async function fill(): Promise<number> {
     const before = names.length;
     for (;;) {

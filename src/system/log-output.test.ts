@@ -9,7 +9,9 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const LINES = 50_000;
 
-/** Logs more than fits into a pipe and the buffer, prints the number of lost lines to stdout, and exits when told to. */
+/**
+ * Logs more than fits into a pipe and the buffer, prints the number of lost lines to stdout, and exits when told to.
+ */
 const SCRIPT = `
   const { createViteServer } = await import('vitest/node');
   const server = await createViteServer({ configFile: false, logLevel: 'silent', server: { middlewareMode: true, ws: false } });

@@ -1,4 +1,7 @@
-/** `quorate backup` and `quorate restore`: a copy taken while clients write, one node restored from it, then the whole cluster. Real processes. */
+/**
+ * `quorate backup` and `quorate restore`: a copy taken while clients write, one node restored from it, then the whole
+ * cluster. Real processes.
+ */
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

@@ -1,4 +1,6 @@
-/** `npm run bench -- repair` and `rebalance` with few keys: that it runs, and that what it says of any machine is so. */
+/**
+ * `npm run bench -- repair` and `rebalance` with few keys: that it runs, and that what it says of any machine is so.
+ */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,6 @@
-/** `quorate bench` with few keys: that every part runs, and that its report says what was asked. No figure is judged. */
+/**
+ * `quorate bench` with few keys: that every part runs, and that its report says what was asked. No figure is judged.
+ */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';

@@ -23,7 +23,10 @@ const restart = async (id: string): Promise<void> => {
 const accessAt = async (id: string) =>
   jsonOf(await send(cluster.httpPort(id), '/v1/cluster', { headers: cluster.headers })).access;
 
-/** Writes one key after another while `work` goes on, each to the first node that does not just start. Returns what has failed. */
+/**
+ * Writes one key after another while `work` goes on, each to the first node that does not just start. Returns what has
+ * failed.
+ */
 async function failuresDuring(work: () => Promise<void>): Promise<readonly string[]> {
   const failures: string[] = [];
   let isOver = false;

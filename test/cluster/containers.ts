@@ -1,8 +1,9 @@
 /**
- * Real containers without a daemon: podman, with images and volumes in a folder of their own. They share this machine's network, so each node has
- * ports of its own.
+ * Real containers without a daemon: podman, with images and volumes in a folder of their own. They share this machine's
+ * network, so each node has ports of its own.
  *
- * No registry of images is asked. The base image is made of Debian's packages and of this machine's Node.js, with npm as it is set up here.
+ * No registry of images is asked. The base image is made of Debian's packages and of this machine's Node.js, with npm
+ * as it is set up here.
  */
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { copyFileSync, cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';

@@ -64,7 +64,8 @@ describe.concurrent('the costs of a cluster', { timeout: 180_000 }, () => {
     expect(costs.start?.[0]?.seconds).toBeGreaterThan(0);
     expect(costs.idleCpuPercent).toBeGreaterThanOrEqual(0);
     expect(costs.memoryOverTime?.length).toBeGreaterThanOrEqual(2);
-    // The value goes to two other nodes at least, and into three logs; at most one flush a replica, but for what nodes do anyway.
+    // The value goes to two other nodes at least, and into three logs; at most one flush a replica, but for what nodes
+    // do anyway.
     expect(costs.perPut).toMatchObject({ valueBytes: VALUE_BYTES });
     expect(costs.perPut?.wireBytes).toSatisfy((bytes) => bytes > 2 * VALUE_BYTES && bytes < 100 * VALUE_BYTES);
     expect(costs.perPut?.flushes).toSatisfy((flushes) => flushes > 0 && flushes < 2 * REPLICAS);

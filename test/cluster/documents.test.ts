@@ -38,7 +38,10 @@ npx quorate put news today/1 'It rains'
 until grep rains live.log; do sleep 1; done
 kill $!`;
 
-/** All commands of these pages are those of `quorate`: they must also work in a closed cluster, with a node on each machine. */
+/**
+ * All commands of these pages are those of `quorate`: they must also work in a closed cluster, with a node on each
+ * machine.
+ */
 const ALSO_CLOSED = [
   'cluster-changes',
   'restart',
@@ -93,7 +96,10 @@ function programOf({ code }: Command): string | undefined {
   return OPTIONAL.find((program) => code.startsWith(`${program} `));
 }
 
-/** In one shell, so that a later block has the variables and functions of those before it. Ends at the first command that fails. */
+/**
+ * In one shell, so that a later block has the variables and functions of those before it. Ends at the first command
+ * that fails.
+ */
 async function paste(commands: readonly Command[], cwd = folder): Promise<void> {
   const script = commands.map(({ code }) => `${code}\necho; echo '${MARK}'\n`).join('');
   const shell = spawn('bash', ['-eo', 'pipefail', '-c', script], {

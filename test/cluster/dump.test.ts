@@ -1,4 +1,7 @@
-/** What `quorate dump` prints of a bucket, `quorate load` stores in another one, and clients see no difference. Real processes. */
+/**
+ * What `quorate dump` prints of a bucket, `quorate load` stores in another one, and clients see no difference. Real
+ * processes.
+ */
 import { beforeAll, expect, it } from 'vitest';
 import type { LocalCluster } from '../../bench/cluster/local-cluster.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';

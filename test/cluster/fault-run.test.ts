@@ -1,4 +1,7 @@
-/** A short run of `npm run faults`: what it takes links between the nodes for. Nodes are killed, frozen and emptied in other tests too. */
+/**
+ * A short run of `npm run faults`: what it takes links between the nodes for. Nodes are killed, frozen and emptied in
+ * other tests too.
+ */
 import { expect, it } from 'vitest';
 import { runFaults } from './fault-run.ts';
 import type { FaultKind } from './faults/nemesis.ts';

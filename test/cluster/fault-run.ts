@@ -1,9 +1,11 @@
 /**
- * Real nodes, n=3, under clients that keep all that they are told, while nodes are killed and frozen and the links between them cut. After each
- * round of faults, one of every kind, the clients rest until all nodes agree, and the cluster is judged by what they were told.
+ * Real nodes, n=3, under clients that keep all that they are told, while nodes are killed and frozen and the links
+ * between them cut. After each round of faults, one of every kind, the clients rest until all nodes agree, and the
+ * cluster is judged by what they were told.
  *
- * `node dist/test/cluster/fault-run.js`: docs/inside/correctness.md has the options. Prints what it does and one line of figures; exits 1 when something is
- * wrong. The seed fixes which faults come in which order and what clients ask for, not how the processes interleave.
+ * `node dist/test/cluster/fault-run.js`: docs/inside/correctness.md has the options. Prints what it does and one line
+ * of figures; exits 1 when something is wrong. The seed fixes which faults come in which order and what clients ask
+ * for, not how the processes interleave.
  */
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual, parseArgs } from 'node:util';
@@ -24,7 +26,10 @@ const NODES = 5;
 /** Of linearizable keys: beside the others, and alone. */
 const LINEARIZABLE_CLIENTS = 6;
 const LINEARIZABLE_CLIENTS_ALONE = 16;
-/** A node whose folder was emptied fetches partition after partition: seconds on an idle machine, over a minute beside other long runs. */
+/**
+ * A node whose folder was emptied fetches partition after partition: seconds on an idle machine, over a minute beside
+ * other long runs.
+ */
 const READY_MS = 300_000;
 
 export interface FaultRunOptions {

@@ -1,4 +1,7 @@
-/** Five nodes, three owners for each key: any node serves any request. And one node alone, with limits that a test can reach. */
+/**
+ * Five nodes, three owners for each key: any node serves any request. And one node alone, with limits that a test can
+ * reach.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Program } from '../support/child-process.ts';
 import { headerOf, jsonOf, RawConnection, send } from './http-request.ts';

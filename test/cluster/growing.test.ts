@@ -1,4 +1,7 @@
-/** Nodes join, leave and are replaced, and N changes, while clients read, write and delete: none of them notices. Real processes. */
+/**
+ * Nodes join, leave and are replaced, and N changes, while clients read, write and delete: none of them notices. Real
+ * processes.
+ */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { BalancedLoad } from './faults/balanced-load.ts';

@@ -1,4 +1,7 @@
-/** A cluster as `quorate init --hosts` makes it: its operator types nothing, a program has a token, and nobody else gets in. */
+/**
+ * A cluster as `quorate init --hosts` makes it: its operator types nothing, a program has a token, and nobody else gets
+ * in.
+ */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

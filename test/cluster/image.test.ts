@@ -1,6 +1,7 @@
 /**
- * The image of deploy/Dockerfile, built from this clone, and the services of deploy/compose.yaml in real containers. They share this machine's network:
- * in place of published ports, each node has an address of loopback. Their /etc/hosts is the name server, which can be late and change its mind.
+ * The image of deploy/Dockerfile, built from this clone, and the services of deploy/compose.yaml in real containers.
+ * They share this machine's network: in place of published ports, each node has an address of loopback. Their
+ * /etc/hosts is the name server, which can be late and change its mind.
  */
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';

@@ -28,7 +28,10 @@ async function post(path: string, body: object): Promise<number> {
   return (await send(cluster.httpPort('n1'), path, sent)).status;
 }
 
-/** Stages the change and applies it, as an operator does. Plans again if the change before it has only now come to its end. */
+/**
+ * Stages the change and applies it, as an operator does. Plans again if the change before it has only now come to its
+ * end.
+ */
 async function apply(staged: object): Promise<void> {
   expect(await post('/v1/cluster/plan', staged)).toBe(204);
   await eventually(async () => {
@@ -37,7 +40,10 @@ async function apply(staged: object): Promise<void> {
   });
 }
 
-/** Resolves when every copy is in place. A member that stops before leaves partitions without all owners that a write needs. */
+/**
+ * Resolves when every copy is in place. A member that stops before leaves partitions without all owners that a write
+ * needs.
+ */
 async function allInPlace(): Promise<void> {
   await eventually(async () => {
     const { transfers } = jsonOf(await send(cluster.httpPort('n1'), '/v1/cluster/transfers'));

@@ -1,4 +1,6 @@
-/** Nodes that are killed, stopped and started again under load: what was acknowledged is there, and stopping is orderly. */
+/**
+ * Nodes that are killed, stopped and started again under load: what was acknowledged is there, and stopping is orderly.
+ */
 import { Agent } from 'node:http';
 import { setTimeout as wait } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

@@ -1,4 +1,7 @@
-/** Bytes that no client should send, on real sockets: each gets its answer or loses its connection, and the node goes on. */
+/**
+ * Bytes that no client should send, on real sockets: each gets its answer or loses its connection, and the node goes
+ * on.
+ */
 
 import { existsSync, readdirSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
@@ -27,7 +30,10 @@ function openFiles(): number {
   return existsSync(files) ? readdirSync(files).length : 0;
 }
 
-/** After each of these every node answers a write and a read that need all three: no process and no link between them was lost. */
+/**
+ * After each of these every node answers a write and a read that need all three: no process and no link between them
+ * was lost.
+ */
 afterEach(async () => {
   for (const { socket } of connections.splice(0)) socket.destroy();
   const value = `after ${++counter}`;

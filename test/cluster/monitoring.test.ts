@@ -1,4 +1,7 @@
-/** What operators and web pages see of real nodes: the metrics over UDP and in the dashboard, the log of slow requests, CORS. */
+/**
+ * What operators and web pages see of real nodes: the metrics over UDP and in the dashboard, the log of slow requests,
+ * CORS.
+ */
 import { createSocket } from 'node:dgram';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { projectFile } from '../tidy/source-text.ts';

@@ -1,4 +1,7 @@
-/** The secret of a closed cluster is replaced by the steps of docs/security.md. At each of them, whoever was served is served still. */
+/**
+ * The secret of a closed cluster is replaced by the steps of docs/security.md. At each of them, whoever was served is
+ * served still.
+ */
 import { writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { join } from 'node:path';

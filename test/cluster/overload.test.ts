@@ -6,7 +6,9 @@ import { type Answer, headerOf, jsonOf, send } from './http-request.ts';
 import { sharedCluster } from './shared-cluster.ts';
 
 const KEYS = 400;
-/** Each asks for all keys again and again, which keeps a node busy for milliseconds. Fewer would all be served in time. */
+/**
+ * Each asks for all keys again and again, which keeps a node busy for milliseconds. Fewer would all be served in time.
+ */
 const CLIENTS = 2000;
 /** A node at rest takes 100 MB. */
 const MEMORY_MAX = 600e6;
@@ -28,7 +30,8 @@ it('is refused in part with 429, costs no memory, and leaves nothing behind', as
   const isEnough = (): boolean => answers.has(200) && answers.has(429);
   const client = async (): Promise<void> => {
     while (!isEnough()) {
-      // A node that holds many answers cuts the connection of whoever has taken nothing for a while. This process may be too busy to take them.
+      // A node that holds many answers cuts the connection of whoever has taken nothing for a while. This process may
+      // be too busy to take them.
       const answer = await send(port, `/v1/kv/overload?values=true&limit=${KEYS}`, { agent }).catch(() => undefined);
       if (answer !== undefined) answers.set(answer.status, answer);
     }

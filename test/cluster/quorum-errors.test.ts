@@ -1,4 +1,7 @@
-/** What is said when too few replicas can answer: 503 before anything was stored, 504 when it is not known. On real processes. */
+/**
+ * What is said when too few replicas can answer: 503 before anything was stored, 504 when it is not known. On real
+ * processes.
+ */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { type Answer, eventually, headerOf, jsonOf, type Sent, send } from './http-request.ts';
 import { RealCluster } from './real-cluster.ts';
@@ -122,7 +125,8 @@ describe('with two nodes killed', () => {
     }
     expect((await put('n3', '/v1/kv/b/kept?w=1', 'restarted')).status).toBe(204);
     await cluster.kill(['n3']);
-    // Alone after a restart it has no grant: what it holds is read provisionally in the end, though it does not get ready.
+    // Alone after a restart it has no grant: what it holds is read provisionally in the end, though it does not get
+    // ready.
     cluster.launch('n3');
     const early = await eventually(() => ask('n3', '/v1/kv/b/kept?r=1').catch(() => undefined));
     expect(jsonOf(early)).toMatchObject({ status: 503, code: 'not-ready', retryable: true });

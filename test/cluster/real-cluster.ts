@@ -16,7 +16,10 @@ export interface ClusterOptions {
   /** As its data folders have it. Left out: `test`. */
   readonly name?: string;
   readonly nodes?: number;
-  /** So many of the nodes create the cluster; each of the others has a file of its own, and waits to be let in. Left out: all. */
+  /**
+   * So many of the nodes create the cluster; each of the others has a file of its own, and waits to be let in. Left
+   * out: all.
+   */
   readonly founders?: number;
   readonly n?: number;
   /** Lines added to cluster.yaml. */
@@ -25,9 +28,15 @@ export interface ClusterOptions {
   readonly timeouts?: Readonly<Record<string, string>>;
   /** The nodes reach each other through proxies that can be cut: see {@link RealCluster.network}. */
   readonly isProxied?: boolean;
-  /** The nodes share so many addresses of loopback, as if each were a machine, and are all in one zone. Left out: one, and three zones. */
+  /**
+   * The nodes share so many addresses of loopback, as if each were a machine, and are all in one zone. Left out: one,
+   * and three zones.
+   */
   readonly hosts?: number;
-  /** All nodes have one address and one zone, and the setting `machine` says on which of so many machines each is: m1, m2, ... in turn. */
+  /**
+   * All nodes have one address and one zone, and the setting `machine` says on which of so many machines each is: m1,
+   * m2, ... in turn.
+   */
   readonly machines?: number;
   /** How long a program may take to say something, such as that it is ready. Left out: a minute. */
   readonly patienceMs?: number;
@@ -130,8 +139,8 @@ export class RealCluster {
   }
 
   /**
-   * Starts nodes (all, when none is named) and waits until each is ready and sees every node that runs, and is seen by it.
-   * Rejects when one ends, or takes too long. `main`: another release's program.
+   * Starts nodes (all, when none is named) and waits until each is ready and sees every node that runs, and is seen by
+   * it. Rejects when one ends, or takes too long. `main`: another release's program.
    */
   async start(ids: readonly string[] = this.ids, main: string = MAIN): Promise<void> {
     const launched = (id: string) => this.launch(id, this.fileOf(id), main);
@@ -141,7 +150,10 @@ export class RealCluster {
     await inTime(settled, () => `${running} do not see each other`);
   }
 
-  /** Starts a node without waiting. `file`: another cluster.yaml than the cluster's own. `main`: another release's program. */
+  /**
+   * Starts a node without waiting. `file`: another cluster.yaml than the cluster's own. `main`: another release's
+   * program.
+   */
   launch(id: string, file: string = this.fileOf(id), main: string = MAIN): Program {
     const node = this.run(['start', '--config', file, '--node', id], main);
     this.lives.set(id, [...this.livesOf(id), node]);
@@ -232,7 +244,8 @@ export class RealCluster {
       const index = this.ids.indexOf(id);
       const place = machines === undefined ? '' : `, machine: m${1 + (index % machines)}`;
       const zone = this.hosts > 1 || machines !== undefined ? 'default' : `z${index % 3}`;
-      // Nodes look for each other first where the cluster has them on record. Nobody listens there, so they go through the proxies.
+      // Nodes look for each other first where the cluster has them on record. Nobody listens there, so they go through
+      // the proxies.
       const host = this.proxies !== undefined && reader === id ? '127.0.1.1, bind: 127.0.0.1' : this.host(id);
       return `  - { id: ${id}, zone: ${zone}, host: ${host}, http: ${this.httpPort(id)}, rpc: ${rpc}, data: ${id}${place} }`;
     });

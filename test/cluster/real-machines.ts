@@ -84,7 +84,10 @@ export class RealMachines {
   }
 }
 
-/** Clients of one address, each with a connection that it keeps. They write each key once, and again until that is acknowledged. */
+/**
+ * Clients of one address, each with a connection that it keeps. They write each key once, and again until that is
+ * acknowledged.
+ */
 export class Writers {
   readonly written: string[] = [];
   /** Requests without an answer. */

@@ -1,4 +1,7 @@
-/** `quorate recover`: two of three data folders are lost, and the third has what was written to all (E8). Real folders, real processes. */
+/**
+ * `quorate recover`: two of three data folders are lost, and the third has what was written to all (E8). Real folders,
+ * real processes.
+ */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

@@ -1,4 +1,7 @@
-/** Commands of Redis clients while the node that they talk to is killed: what was acknowledged is neither lost nor done twice. */
+/**
+ * Commands of Redis clients while the node that they talk to is killed: what was acknowledged is neither lost nor done
+ * twice.
+ */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { createClient } from '@redis/client';

@@ -1,4 +1,7 @@
-/** Every node in turn is told to stop and started again, as an upgrade does it. Clients that use all nodes notice nothing. */
+/**
+ * Every node in turn is told to stop and started again, as an upgrade does it. Clients that use all nodes notice
+ * nothing.
+ */
 import { Agent } from 'node:http';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
@@ -17,8 +20,8 @@ afterAll(() => cluster.remove());
 const LOOK_MS = 100;
 
 /**
- * A load balancer as they are by default: connections are kept, nodes whose `/readyz` is not 200 get no requests, and a request goes to
- * the next node only when its connection was refused. Whatever else happens is the client's to see.
+ * A load balancer as they are by default: connections are kept, nodes whose `/readyz` is not 200 get no requests, and a
+ * request goes to the next node only when its connection was refused. Whatever else happens is the client's to see.
  */
 class Balancer {
   private readonly agent = new Agent({ keepAlive: true });

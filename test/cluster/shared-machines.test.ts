@@ -72,7 +72,8 @@ describe('two nodes on each of three machines', () => {
     for (const id of cluster.ids) {
       await cluster.kill([id], 'SIGTERM');
       await isReady(id);
-      // The manual goes on when all is well. That a busy machine has slow disks, and nodes that are late, does not matter here.
+      // The manual goes on when all is well. That a busy machine has slow disks, and nodes that are late, does not
+      // matter here.
       await expect.poll(async () => (await Promise.all(cluster.ids.map(seesNoneDown))).every(Boolean)).toBe(true);
     }
   }

@@ -1,6 +1,6 @@
 /**
- * A process that is to be killed: opens the store in the folder given, checks that what is in it is exactly the first so many of
- * the changes that {@link change} lists, and goes on with the next ones for ever.
+ * A process that is to be killed: opens the store in the folder given, checks that what is in it is exactly the first
+ * so many of the changes that {@link change} lists, and goes on with the next ones for ever.
  *
  * Says `found <n>` when it has checked, and `durable <n>` when it knows that change n is durable.
  */

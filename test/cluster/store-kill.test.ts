@@ -11,7 +11,10 @@ import { times } from '../support/times.ts';
 
 const child = fileURLToPath(new URL('../../dist/test/cluster/store-kill-child.js', import.meta.url));
 const KILLS = times({ quick: 15, all: 15, long: 50 });
-/** Long enough that checkpoints and several log segments go by in many of the lives, short enough to hit the start as well. */
+/**
+ * Long enough that checkpoints and several log segments go by in many of the lives, short enough to hit the start as
+ * well.
+ */
 const LIFE_MS_MAX = 300;
 
 interface Life {
@@ -23,7 +26,10 @@ interface Life {
   readonly signal: NodeJS.Signals | null;
 }
 
-/** Starts a process on the folder, kills it some time after it began to write (sometimes before), and tells what it said. */
+/**
+ * Starts a process on the folder, kills it some time after it began to write (sometimes before), and tells what it
+ * said.
+ */
 async function oneLife(folder: string): Promise<Life> {
   const node = spawn(process.execPath, [child, folder], { stdio: ['ignore', 'pipe', 'pipe'] });
   let found: number | undefined;

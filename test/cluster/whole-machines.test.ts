@@ -1,6 +1,7 @@
 /**
- * Two nodes on each of three machines, which the setting `machine` names. Nodes join, leave and are replaced, and a machine is lost with its disks, while
- * clients read and write. No machine ever has two copies of a partition, so that clients notice nothing, and nothing is lost. Real processes.
+ * Two nodes on each of three machines, which the setting `machine` names. Nodes join, leave and are replaced, and a
+ * machine is lost with its disks, while clients read and write. No machine ever has two copies of a partition, so that
+ * clients notice nothing, and nothing is lost. Real processes.
  */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { QuorateClient } from '../../src/client/quorate-client.ts';

@@ -63,7 +63,8 @@ function decided(
  */
 const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] = [
   [
-    // Repairs have brought x to b and c. Before, c has promised ballot 7, whose coordinator has not seen x and may have proposed something else.
+    // Repairs have brought x to b and c. Before, c has promised ballot 7, whose coordinator has not seen x and may have
+    // proposed something else.
     'a read was answered from a version that another attempt has not seen',
     () => {
       const x = versionBy(create('x'), ballot(5));
@@ -121,7 +122,8 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
     },
   ],
   [
-    // It was carried out elsewhere while this request waited, and so many writes have followed that no receipt tells of it.
+    // It was carried out elsewhere while this request waited, and so many writes have followed that no receipt tells of
+    // it.
     'a write was carried out that its client has sent before all that is known of the key',
     () => {
       let present = versionBy(create('0'), ballot(101, 2));
@@ -142,7 +144,8 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
     },
   ],
   [
-    // The coordinator of x may propose the next version at once, as it has the votes of a majority. Only ballots after that are free for others.
+    // The coordinator of x may propose the next version at once, as it has the votes of a majority. Only ballots after
+    // that are free for others.
     'an owner that has accepted a version has promised an earlier ballot than the next one',
     () => {
       const x = versionBy(create('x'), ballot(5));
@@ -159,7 +162,8 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
     () => prepareNack(acceptor(9 as Timestamp), ballot(8)) === undefined,
   ],
   [
-    // Before the loss it may have promised any ballot that the other owners know of. Their clocks may be a second ahead.
+    // Before the loss it may have promised any ballot that the other owners know of. Their clocks may be a second
+    // ahead.
     'an owner that has lost its data votes for ballots from before the loss',
     () => acceptNack(acceptor(floorAfterLoss(NO_TIMESTAMP, 5000)), ballot(timestampAt(6000))) === undefined,
   ],
@@ -179,7 +183,8 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
     },
   ],
   [
-    // The second attempt has met another value, and came to nothing. Another coordinator has agreed on the version of the first one.
+    // The second attempt has met another value, and came to nothing. Another coordinator has agreed on the version of
+    // the first one.
     'an update has the answer of an attempt that came to nothing',
     () => {
       const x = versionBy(create('x'), ballot(5));

@@ -60,7 +60,10 @@ export class Clients {
     private readonly areBrief: boolean,
   ) {}
 
-  /** What was asked of the key and told. A write that is known not to have been carried out is left out, so that the check fails if it was. */
+  /**
+   * What was asked of the key and told. A write that is known not to have been carried out is left out, so that the
+   * check fails if it was.
+   */
   historyOf(key: ObjectKey): readonly Operation<RegisterInput, RegisterOutput>[] {
     const asked = this.all.filter((one) => one.key === key && (one.record.returned !== undefined || one.mayHaveBegun));
     return [...asked, ...this.ends.filter((one) => one.key === key)].map(({ record }) => record);

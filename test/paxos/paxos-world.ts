@@ -51,9 +51,9 @@ export interface WorldOptions {
 }
 
 /**
- * Two keys of a partition and its owners, with the rules of the product and everything else made up: messages that are lost, late or doubled, links that
- * break, owners that are cut off and go on writing, crashes that lose what was not flushed, clocks that differ, repairs, forgotten deletes, lost disks, and
- * other owners.
+ * Two keys of a partition and its owners, with the rules of the product and everything else made up: messages that are
+ * lost, late or doubled, links that break, owners that are cut off and go on writing, crashes that lose what was not
+ * flushed, clocks that differ, repairs, forgotten deletes, lost disks, and other owners.
  */
 export class PaxosWorld {
   readonly reached = {
@@ -202,7 +202,10 @@ export class PaxosWorld {
     this.serveAtOnce(other, this.clients.writing(key));
   }
 
-  /** While the round of a write waits for answers, others delete the value. The owners forget that as soon as they may, and the round goes on. */
+  /**
+   * While the round of a write waits for answers, others delete the value. The owners forget that as soon as they may,
+   * and the round goes on.
+   */
   private deleteMeanwhile(): void {
     const { dice } = this;
     const [owner, other] = this.someVoters;
@@ -221,8 +224,8 @@ export class PaxosWorld {
   }
 
   /**
-   * Two coordinators that do not reach each other write the same key. The third owner, whose votes decide, crashes meanwhile, or writes the other key while
-   * its answers are on their way.
+   * Two coordinators that do not reach each other write the same key. The third owner, whose votes decide, crashes
+   * meanwhile, or writes the other key while its answers are on their way.
    */
   private compete(): void {
     const { dice } = this;
@@ -478,7 +481,10 @@ export class PaxosWorld {
     return new Electorate(SIDES[stage] ?? [], { total: 'quorum', owners: 0 }, () => 'a', 'a');
   }
 
-  /** Asks each owner of the stage, this one first. `heard` is called with what `act` has returned, once that is durable; undefined: it does not vote. */
+  /**
+   * Asks each owner of the stage, this one first. `heard` is called with what `act` has returned, once that is durable;
+   * undefined: it does not vote.
+   */
   ask<T>(
     from: Owner,
     stage: number,

@@ -1,4 +1,7 @@
-/** A benchmark's cluster of one node in the folder of the first argument, and a way to end: `waits` until somebody ends it, or `throws`. */
+/**
+ * A benchmark's cluster of one node in the folder of the first argument, and a way to end: `waits` until somebody ends
+ * it, or `throws`.
+ */
 import { LocalCluster } from '../../bench/cluster/local-cluster.ts';
 
 const [folder = '', end] = process.argv.slice(2);

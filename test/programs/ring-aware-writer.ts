@@ -1,4 +1,7 @@
-/** Imports the client as users do. Writes each key of stdin (JSON) to the nodes of the arguments, and says which node was asked for it. */
+/**
+ * Imports the client as users do. Writes each key of stdin (JSON) to the nodes of the arguments, and says which node
+ * was asked for it.
+ */
 import { json } from 'node:stream/consumers';
 import { QuorateClient } from 'quorate';
 import { ClientError } from 'quorate/client-error';

@@ -1,6 +1,6 @@
 /**
- * The whole command line with nodes that do nothing but behave: STUB_NODES maps a node's id to how. The supervisor starts this same
- * program for its children, so the tests see real processes, signals and exit codes.
+ * The whole command line with nodes that do nothing but behave: STUB_NODES maps a node's id to how. The supervisor
+ * starts this same program for its children, so the tests see real processes, signals and exit codes.
  */
 
 import { setSignalDefaults } from '../../src/cli/process-signals.ts';
@@ -12,8 +12,8 @@ import { FatalError } from '../../src/errors.ts';
 import type { ProcessMessage } from '../../src/serving/machine-process.ts';
 
 /**
- * `fatal`, `fails`, `broken`, `rejects` fail at once; `stuck` never finishes stopping; `serves` has its supervisor open the address of the machine; the default
- * drains when told to.
+ * `fatal`, `fails`, `broken`, `rejects` fail at once; `stuck` never finishes stopping; `serves` has its supervisor open
+ * the address of the machine; the default drains when told to.
  */
 export type StubBehaviour = 'drains' | 'fatal' | 'fails' | 'broken' | 'rejects' | 'stuck' | 'serves';
 

@@ -14,7 +14,9 @@ import {
 import { bytes, raftConfig, stored, text, write } from './raft-network.ts';
 import { RaftSafety } from './raft-safety.ts';
 
-/** One thing that happens: `choice` picks what (see {@link RaftChaos.act}), `a` and `b` to whom. All are taken modulo. */
+/**
+ * One thing that happens: `choice` picks what (see {@link RaftChaos.act}), `a` and `b` to whom. All are taken modulo.
+ */
 export interface ChaosStep {
   readonly choice: number;
   readonly a: number;
@@ -34,8 +36,9 @@ interface ChaosHost {
 }
 
 /**
- * Machines under a random schedule: messages are delivered in any order, twice or never, groups are cut off, nodes crash
- * between any two steps of a Ready, losing what was not flushed, and come back. After each step the promises are checked.
+ * Machines under a random schedule: messages are delivered in any order, twice or never, groups are cut off, nodes
+ * crash between any two steps of a Ready, losing what was not flushed, and come back. After each step the promises are
+ * checked.
  */
 export class RaftChaos {
   readonly safety = new RaftSafety();
@@ -50,8 +53,8 @@ export class RaftChaos {
   private readonly known: Set<number>;
 
   /**
-   * The last of `count` machines is a learner that joins with nothing if there are more than three. With `newcomers`, so
-   * many more machines take part later, all come and go, and leaders hand over.
+   * The last of `count` machines is a learner that joins with nothing if there are more than three. With `newcomers`,
+   * so many more machines take part later, all come and go, and leaders hand over.
    */
   constructor(
     count: number,

@@ -30,7 +30,10 @@ export function raftConfig(id: number, overrides: Partial<RaftConfig> = {}): Raf
   };
 }
 
-/** Entries from `first` on with these terms; their data names them. Term and index as the reader would write them: `t1i11`. */
+/**
+ * Entries from `first` on with these terms; their data names them. Term and index as the reader would write them:
+ * `t1i11`.
+ */
 export function entriesOf(first: number, terms: readonly number[]): readonly Entry[] {
   return terms.map((each, position) => ({
     index: logIndex(first + position),
@@ -46,7 +49,9 @@ interface StoredShape {
   readonly commit: number;
 }
 
-/** A disk on which the group's snapshot stands at `index` (term 1, or 0 at index 0) and after it entries of these terms. */
+/**
+ * A disk on which the group's snapshot stands at `index` (term 1, or 0 at index 0) and after it entries of these terms.
+ */
 export function stored(
   configuration: Configuration,
   { index = 10, terms = [], term: current = 0, commit = index }: Partial<StoredShape> = {},
@@ -207,7 +212,10 @@ export class RaftNetwork {
     return [...this.hosts.values()].map(({ node }) => node.status().role);
   }
 
-  /** A machine that has heard of no leader for so long that it would help another to become one. Its own campaign is lost. */
+  /**
+   * A machine that has heard of no leader for so long that it would help another to become one. Its own campaign is
+   * lost.
+   */
   private forgetLeader(id: number): void {
     const node = this.node(id);
     for (let tick = 0; tick < 10 && node.status().leader !== undefined; tick++) node.tick();

@@ -23,7 +23,8 @@ class SafetyViolation extends Error {
  * 1. Election safety: at most one leader in a term.
  * 2. Log matching: logs that agree on an entry's index and term agree on it and on all before it.
  * 3. Leader completeness: an entry committed in a term is in the logs of the leaders of all later terms.
- * 4. State machine safety: no two nodes apply different entries at one index; each applies them in order, without a gap.
+ * 4. State machine safety: no two nodes apply different entries at one index; each applies them in order, without a
+ *    gap.
  * 5. Reads: a confirmed read's index covers everything that any node had applied when the read was asked for.
  */
 export class RaftSafety {
@@ -55,7 +56,9 @@ export class RaftSafety {
     }
   }
 
-  /** `node` has this log on disk. Every pair (entry, predecessor) is the same wherever it appears: that is log matching. */
+  /**
+   * `node` has this log on disk. Every pair (entry, predecessor) is the same wherever it appears: that is log matching.
+   */
   holds(node: number, log: LogView): void {
     let previous: EntryId = log.snapshot;
     for (const entry of log.entries) {

@@ -76,7 +76,10 @@ export function drawLinearizableOperations(
   return dice.chance(0.5) ? [...drawn, ...drawRush(dice, drawn.length, nodes, healMs)] : drawn;
 }
 
-/** For a fraction of a second everybody reads and overwrites one key, which is never missing, however soon its writers give up. */
+/**
+ * For a fraction of a second everybody reads and overwrites one key, which is never missing, however soon its writers
+ * give up.
+ */
 function drawRush(dice: Dice, firstId: number, nodes: number, healMs: number): readonly LinearizableOperation[] {
   const startMs = dice.next() * healMs * 0.9;
   return Array.from({ length: 150 }, (_, i) => {
@@ -332,8 +335,9 @@ export class LinearizableKeys {
 }
 
 /**
- * The values that no answer and no condition names are all the same one: what matters of them is that something is there. Most of them are of writes that
- * nobody knows the outcome of, and told apart, these would make the search for an order endless.
+ * The values that no answer and no condition names are all the same one: what matters of them is that something is
+ * there. Most of them are of writes that nobody knows the outcome of, and told apart, these would make the search for
+ * an order endless.
  */
 function withoutNames<T extends Operation<RegisterInput, RegisterOutput>>(history: readonly T[]): readonly T[] {
   const named = new Set<Held | undefined>(history.flatMap(namesIn));

@@ -63,7 +63,10 @@ export function fiftyNodes(): Plan {
   return centres(size, plan(50, 13_000, requests(0, 13_000, 13, ask), faults));
 }
 
-/** Both centres are written to for the ten minutes, each with the quorum that it has by itself, the same keys and others. */
+/**
+ * Both centres are written to for the ten minutes, each with the quorum that it has by itself, the same keys and
+ * others.
+ */
 export function twoCentres(): Plan {
   const size = { zones: 2, nodes: 6, n: 6, partitions: 4 };
   const ask = (i: number): Ask => ({

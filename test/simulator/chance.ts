@@ -1,8 +1,8 @@
 /**
  * Chance that is no accident: everything is a function of the seed.
  *
- * {@link Dice} is a sequence, for drawing a plan in a fixed order. {@link roll} is a hash of names, for the small decisions while a
- * world runs: the fate of message 17 stays what it was when something else is taken out of the plan.
+ * {@link Dice} is a sequence, for drawing a plan in a fixed order. {@link roll} is a hash of names, for the small
+ * decisions while a world runs: the fate of message 17 stays what it was when something else is taken out of the plan.
  */
 export class Dice {
   private a: number;

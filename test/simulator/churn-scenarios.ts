@@ -8,8 +8,8 @@ const DECADE_MS = 3650 * 86_400_000;
 type Ask = Partial<Wave> & Pick<Wave, 'atMs'>;
 
 /**
- * Of a hundred keys half are replaced and half deleted, before their time, and some of these are written again; a hundred others end all at once, while a
- * node is away.
+ * Of a hundred keys half are replaced and half deleted, before their time, and some of these are written again; a
+ * hundred others end all at once, while a node is away.
  */
 const ASKS: readonly Ask[] = [
   { atMs: 1000, keys: 100, ttlMs: DECADE_MS },

@@ -75,7 +75,8 @@ export class Clients {
   /** `others` are requests that go with it, as a batch. */
   run(operation: Operation, others: readonly Operation[] = []): void {
     const machine = this.simulation.machine(operation.node);
-    // A process that does not run, or has never been ready, refuses the connection or says 503: nothing is sent to the store.
+    // A process that does not run, or has never been ready, refuses the connection or says 503: nothing is sent to the
+    // store.
     if (machine.node?.membership.view === undefined) return this.simulation.tally.note('asked a node that is down');
     if (operation.kind === 'configure') this.configure(machine, operation);
     else if (operation.kind === 'inspect') this.inspect(machine, operation);

@@ -26,8 +26,8 @@ function change(atMs: number, node: number, type: CrdtType, key: number, steps: 
 }
 
 /**
- * A node, which has each counter's first increment on its disk, loses the power with the next one. It goes on with them one after the other: with one
- * as soon as it has a new grant, before it has heard of what it has lost.
+ * A node, which has each counter's first increment on its disk, loses the power with the next one. It goes on with them
+ * one after the other: with one as soon as it has a new grant, before it has heard of what it has lost.
  */
 function incrementedAndRestarted(): Plan {
   const [count, everyMs, grantedMs, counters] = [4, 2500, 1200, 20];
@@ -63,8 +63,8 @@ function incrementedEverywhere(): Plan {
 }
 
 /**
- * The first owner misses what a map is given. It is asked to remove fields of which the client has read elsewhere, and in every second round to
- * delete the key, while nobody hears of either.
+ * The first owner misses what a map is given. It is asked to remove fields of which the client has read elsewhere, and
+ * in every second round to delete the key, while nobody hears of either.
  */
 function removedUnseen(): Plan {
   return typed(
@@ -113,8 +113,8 @@ function removedUnseen(): Plan {
 }
 
 /**
- * A client reads a counter in a map, and removes it after another one has added to it: with the context of that read, or without one at an owner that has
- * yet to hear of the addition. In every third round it deletes the whole key there.
+ * A client reads a counter in a map, and removes it after another one has added to it: with the context of that read,
+ * or without one at an owner that has yet to hear of the addition. In every third round it deletes the whole key there.
  */
 function removedAndGrown(): Plan {
   const visits = (digit: number): readonly Step[] => [{ kind: 'increment', field: 'visits', by: incrementOf(digit) }];
@@ -146,8 +146,8 @@ function removedAndGrown(): Plan {
 }
 
 /**
- * The other owners miss the second of three increments. They hear of the third, but their answers are lost. Meanwhile they are read without the first
- * owner, which has all three in one sum.
+ * The other owners miss the second of three increments. They hear of the third, but their answers are lost. Meanwhile
+ * they are read without the first owner, which has all three in one sum.
  */
 function incrementedUnheard(): Plan {
   return typed(

@@ -4,8 +4,8 @@ import type { Fault, Plan } from './plan.ts';
 const SPARES = 2;
 
 /**
- * The plan with nodes that join, leave and take the place of lost ones. These are cut off and end now and then, and clients ask them too.
- * The last spare is kept for a replacement.
+ * The plan with nodes that join, leave and take the place of lost ones. These are cut off and end now and then, and
+ * clients ask them too. The last spare is kept for a replacement.
  */
 export function withMemberChanges(plan: Plan): Plan {
   const { seed, shape, healMs } = plan;
@@ -42,7 +42,8 @@ export function withMemberChanges(plan: Plan): Plan {
     operations: plan.operations.map((operation) =>
       chance(18, operation.id) < 0.2 ? { ...operation, node: nodes + (operation.id % SPARES) } : operation,
     ),
-    // A metadata group is not founded anew from a folder that may not know of a member yet: that one would be refused for good.
+    // A metadata group is not founded anew from a folder that may not know of a member yet: that one would be refused
+    // for good.
     faults: [...plan.faults.filter(({ kind }) => kind !== 'recover'), ...changes, ...interruptions].sort(
       (a, b) => a.atMs - b.atMs,
     ),

@@ -23,9 +23,9 @@ function weather(atMs: number, forMs: number, change: Partial<NetworkWeather>): 
 }
 
 /**
- * The second owner, cut off, overwrites what it has never seen: all that it holds of the key is what its context covers. Then it
- * forgets which keys its dots were of, and the others must find out by comparing. Each key is in a partition of its own, where no
- * later comparison mends what this one has missed.
+ * The second owner, cut off, overwrites what it has never seen: all that it holds of the key is what its context
+ * covers. Then it forgets which keys its dots were of, and the others must find out by comparing. Each key is in a
+ * partition of its own, where no later comparison mends what this one has missed.
  */
 function residuesCompared(): Plan {
   const everyMs = 5000;
@@ -46,10 +46,10 @@ function residuesCompared(): Plan {
 const PASSED_KEYS = 100;
 
 /**
- * The second owner hears late of values that have long been deleted, while it compares the partition with the third one, key by key:
- * where it was told of the deletion, it must be by that one's clock. It stands still until they are deleted and the third one knows,
- * so that it has heard of none before, and is kept from the first one, which could name each of them, until the comparison is under way.
- * Then the network brings what the first one had sent to it.
+ * The second owner hears late of values that have long been deleted, while it compares the partition with the third
+ * one, key by key: where it was told of the deletion, it must be by that one's clock. It stands still until they are
+ * deleted and the third one knows, so that it has heard of none before, and is kept from the first one, which could
+ * name each of them, until the comparison is under way. Then the network brings what the first one had sent to it.
  */
 function lateWhileComparing(): Plan {
   const odd = Array.from({ length: PASSED_KEYS / 2 }, (_, i) => 2 * i + 1);
@@ -70,7 +70,9 @@ function lateWhileComparing(): Plan {
   return byExchangesAlone(late, { exchange: { keys: 1, bytes: 1000, dots: 10 } });
 }
 
-/** New keys are written before the place that a comparison has reached, where the comparing owner hears of none of them. */
+/**
+ * New keys are written before the place that a comparison has reached, where the comparing owner hears of none of them.
+ */
 function writtenWhileComparing(): Plan {
   const put = { kind: 'put', level: 1, sloppy: false, context: 'none', timeoutMs: 100 } as const;
   const operations = [
@@ -91,10 +93,11 @@ function writtenWhileComparing(): Plan {
 const TOLD_KEYS = 20;
 
 /**
- * The first owner has forgotten which key its last write was to, so that the others, which missed it, compare with it key by key. When
- * they have come to that write it deletes the keys behind it, and loses power before that is on its disk. If it tells of it meanwhile,
- * the others drop values that it has when it is back; its clock is theirs, and nothing makes them look again. The second owner stands
- * still before, so that the first has a grant, and can write, while they compare.
+ * The first owner has forgotten which key its last write was to, so that the others, which missed it, compare with it
+ * key by key. When they have come to that write it deletes the keys behind it, and loses power before that is on its
+ * disk. If it tells of it meanwhile, the others drop values that it has when it is back; its clock is theirs, and
+ * nothing makes them look again. The second owner stands still before, so that the first has a grant, and can write,
+ * while they compare.
  */
 function toldBeforeFlush(): Plan {
   const everyMs = 12_000;
@@ -123,10 +126,11 @@ function toldBeforeFlush(): Plan {
 const COMPARED_KEYS = 60;
 
 /**
- * The second of the owners (the first, the second and the fifth node) compares the partition with the first one, key by key, and stands
- * still in the middle of it. Meanwhile the first one loses its folder, and begins anew with an empty one: what it goes on to tell is
- * the end of a partition in which there is nothing. The second, kept from the fifth, has the rest of the keys from nobody; if it takes
- * in the clock that it was told at the beginning, it believes that they were deleted.
+ * The second of the owners (the first, the second and the fifth node) compares the partition with the first one, key by
+ * key, and stands still in the middle of it. Meanwhile the first one loses its folder, and begins anew with an empty
+ * one: what it goes on to tell is the end of a partition in which there is nothing. The second, kept from the fifth,
+ * has the rest of the keys from nobody; if it takes in the clock that it was told at the beginning, it believes that
+ * they were deleted.
  */
 function folderLostWhileComparing(): Plan {
   const operations = requests(2500, 2500 + 10 * COMPARED_KEYS, 10, (i) => ({
@@ -146,9 +150,10 @@ function folderLostWhileComparing(): Plan {
 }
 
 /**
- * The first owner, alone, overwrites a value that the second has too, and forgets which key that was. The third one, which was away,
- * has just been told the new value when the first goes down: it has the old one from the second, with all else that it missed. It must
- * know by then that the old one was overwritten, since from now on nobody has anything to tell it.
+ * The first owner, alone, overwrites a value that the second has too, and forgets which key that was. The third one,
+ * which was away, has just been told the new value when the first goes down: it has the old one from the second, with
+ * all else that it missed. It must know by then that the old one was overwritten, since from now on nobody has anything
+ * to tell it.
  */
 function comparedInPart(): Plan {
   const first = 10;
@@ -170,9 +175,9 @@ function comparedInPart(): Plan {
 }
 
 /**
- * The first owner, alone, deletes every other of the keys that all have, and forgets which these were. The third compares the partition
- * with it for seconds, key by key, and has dropped some of them while its clock is still that of the second, which is cut off from the
- * first and has them all.
+ * The first owner, alone, deletes every other of the keys that all have, and forgets which these were. The third
+ * compares the partition with it for seconds, key by key, and has dropped some of them while its clock is still that of
+ * the second, which is cut off from the first and has them all.
  */
 function deletedInPart(): Plan {
   const first = 10;

@@ -27,7 +27,10 @@ const NOTICED_MS = 500;
 
 type Crash = Pick<Extract<Fault, { kind: 'crash' }>, 'power' | 'silent' | 'forMs' | 'moment'>;
 
-/** Strikes with the faults of the plan, and ends them. What would destroy the last counted copy of something is left out. */
+/**
+ * Strikes with the faults of the plan, and ends them. What would destroy the last counted copy of something is left
+ * out.
+ */
 export class Faults {
   readonly rotting: Rotting;
   readonly guests: Guests;
@@ -251,7 +254,8 @@ export class Faults {
     const forsworn = new Set(machine.forsworn);
     const putBack = () => {
       image();
-      // It may have been readmitted under another id since, as every other voter knows: what it says under the former counts no more.
+      // It may have been readmitted under another id since, as every other voter knows: what it says under the former
+      // counts no more.
       for (const voice of machine.forsworn) if (!forsworn.has(voice)) machine.forsworn.delete(voice);
     };
     machine.start();
@@ -341,7 +345,9 @@ export class Faults {
   }
 }
 
-/** Its siblings have their dots, but other bytes: lesser ones, so that owners who must choose choose what was written. */
+/**
+ * Its siblings have their dots, but other bytes: lesser ones, so that owners who must choose choose what was written.
+ */
 function altered(object: Uint8Array): Uint8Array {
   const { siblings, context } = decodeContainer(object);
   const others = siblings.map(({ dot, version }) => ({ dot, version: version.with(-1, 0) }));

@@ -37,8 +37,9 @@ interface Guest {
 }
 
 /**
- * Processes that somebody has started by mistake (H7): a node on the data folder of another cluster, and a node that runs already
- * somewhere else. Whatever they hold and say, the cluster goes on as if they were not there, and they end by themselves.
+ * Processes that somebody has started by mistake (H7): a node on the data folder of another cluster, and a node that
+ * runs already somewhere else. Whatever they hold and say, the cluster goes on as if they were not there, and they end
+ * by themselves.
  */
 export class Guests {
   private guest: Guest | undefined;
@@ -88,7 +89,8 @@ export class Guests {
   /** The node is started a second time elsewhere, on an empty folder or on a copy of its own. */
   double({ node, isCopied }: Extract<Fault, { kind: 'double' }>): void {
     const first = this.simulation.machine(node);
-    // While the first one has no grant yet, the copy may get it: then that is the latest folder, and the other one an older copy.
+    // While the first one has no grant yet, the copy may get it: then that is the latest folder, and the other one an
+    // older copy.
     const isThere = isCopied ? first.sees(first) : first.isRunning;
     if (this.guest !== undefined || !isThere) return;
     const second = this.enter(first, undefined);
@@ -100,7 +102,8 @@ export class Guests {
   misplace({ node }: Extract<Fault, { kind: 'foreign' }>): void {
     const host = this.simulation.machine(node);
     const foreigner = this.foreigners[node];
-    // The metadata group has to do without it: else nobody can say which folder is the wrong one. A member that was given up may still be a voter.
+    // The metadata group has to do without it: else nobody can say which folder is the wrong one. A member that was
+    // given up may still be a voter.
     const { members, machines } = this.simulation;
     const isThere = (machine: Machine): boolean => machine.isRunning && !machine.isLost;
     const voters = settledVoters(machines);
@@ -115,8 +118,8 @@ export class Guests {
   }
 
   /**
-   * While the links of a node are bad, a second process of it may be the one that the others know. Then the first one ends, and says where the other
-   * runs. Its operator stops that one. True if this was the reason.
+   * While the links of a node are bad, a second process of it may be the one that the others know. Then the first one
+   * ends, and says where the other runs. Its operator stops that one. True if this was the reason.
    */
   makesWay(id: NodeId, error: Error): boolean {
     if (!error.message.includes('runs already') || !this.stopSecond(id)) return false;

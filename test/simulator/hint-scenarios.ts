@@ -7,7 +7,10 @@ export type Scenarios = readonly (readonly [name: string, plan: Plan])[];
 /** Of five nodes and one partition, which the ring gives to these three: both ways between them and the others. */
 const OWNERS_AND_OTHERS = bothWays([0, 1, 4], [2, 3]);
 
-/** Ten times those who own nothing are cut off, write, and are let in again. In between nobody writes: what is lost stays lost. */
+/**
+ * Ten times those who own nothing are cut off, write, and are let in again. In between nobody writes: what is lost
+ * stays lost.
+ */
 export function whileCutOff(keys: number): Plan {
   const ask = (i: number): Ask => ({
     ...{ kind: isCutOff(i * 40) && i % 4 < 3 ? 'put' : 'get', key: i % keys, node: 2 + (i % 2) },
@@ -45,7 +48,10 @@ function writtenOnAndOn(): Plan {
   return plan(7, 72_000, requests(0, 72_000, 40, ask), faults);
 }
 
-/** The first owner, cut off from the other two, writes with those that stand in for them, and the power fails when a write was answered. */
+/**
+ * The first owner, cut off from the other two, writes with those that stand in for them, and the power fails when a
+ * write was answered.
+ */
 function withStandInsOnly(): Plan {
   const ask = (i: number): Ask => ({ kind: 'put', key: i, node: 0, timeoutMs: 1000, level: 2, context: 'none' });
   return plan(10, 42_000, requests(0, 42_000, 60, ask), [

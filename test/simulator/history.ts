@@ -98,7 +98,10 @@ export class History {
   private readonly lost = new Set<string>();
   private readonly ownerless = new Set<string>();
 
-  /** The write was lost together with its actor: it has overwritten nothing, unless it was itself overwritten, and what did that is there. */
+  /**
+   * The write was lost together with its actor: it has overwritten nothing, unless it was itself overwritten, and what
+   * did that is there.
+   */
   lose({ partition, dot, key }: WriteEvent): void {
     this.coverable.delete(key);
     this.lost.add(dotName(partition, dot));
@@ -109,8 +112,8 @@ export class History {
   }
 
   /**
-   * No owner holds the write any more: a lost folder had the last copy but for a hint. It is not lost, but until the hint is delivered
-   * no read of owners can know of it, nor of what it covered.
+   * No owner holds the write any more: a lost folder had the last copy but for a hint. It is not lost, but until the
+   * hint is delivered no read of owners can know of it, nor of what it covered.
    */
   losesItsOwners({ partition, dot }: WriteEvent): void {
     this.ownerless.add(dotName(partition, dot));
@@ -160,9 +163,9 @@ export class History {
   }
 
   /**
-   * For each dot of the key the moment from which it may rightly be covered: when a write event replaced it where it was minted, or a
-   * client sent a context that covers it. A context is honest if all that it covers was coverable when it was given out: without the
-   * time a dishonest one would make itself true by being used.
+   * For each dot of the key the moment from which it may rightly be covered: when a write event replaced it where it
+   * was minted, or a client sent a context that covers it. A context is honest if all that it covers was coverable when
+   * it was given out: without the time a dishonest one would make itself true by being used.
    */
   coverableSince(key: ObjectKey): ReadonlyMap<string, number> {
     const known = this.coverable.get(key);
@@ -172,7 +175,10 @@ export class History {
     return since;
   }
 
-  /** Again and again, as long as lost writes turn out to have been overwritten: what did that has overwritten what they had. */
+  /**
+   * Again and again, as long as lost writes turn out to have been overwritten: what did that has overwritten what they
+   * had.
+   */
   private findCoverable(key: ObjectKey): ReadonlyMap<string, number> {
     let since: ReadonlyMap<string, number> = new Map();
     for (let size = -1; since.size > size; ) {
@@ -205,8 +211,8 @@ export class History {
   }
 
   /**
-   * Whether the event covers the dot of its key: it replaced that where it was minted, or its client's context covers it. Of a delete with a
-   * context only the former is known: deletes do not name their requests.
+   * Whether the event covers the dot of its key: it replaced that where it was minted, or its client's context covers
+   * it. Of a delete with a context only the former is known: deletes do not name their requests.
    */
   covers(event: WriteEvent, dot: Dot): boolean {
     const request = event.operation === undefined ? undefined : this.byOperation.get(event.operation);

@@ -68,11 +68,12 @@ const LISTS = ['faults', 'operations', 'bucketOperations', 'typedOperations', 'a
 type List = (typeof LISTS)[number];
 
 /**
- * Makes a failing plan smaller by delta debugging (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", 2002):
- * leaves out ever smaller stretches of its faults, then of its requests, makes what is left shorter and milder, and begins again,
- * until nothing helps or the limits are reached.
+ * Makes a failing plan smaller by delta debugging (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing
+ * Input", 2002): leaves out ever smaller stretches of its faults, then of its requests, makes what is left shorter and
+ * milder, and begins again, until nothing helps or the limits are reached.
  *
- * Every plan that is returned has failed, the given one aside. What is left out reshuffles nothing else: see `chance.ts`.
+ * Every plan that is returned has failed, the given one aside. What is left out reshuffles nothing else: see
+ * `chance.ts`.
  */
 export async function shrink(plan: Plan, fails: Fails, limits: ShrinkLimits): Promise<Shrunk> {
   const search = new Search(plan, fails, limits);

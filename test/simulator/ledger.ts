@@ -6,8 +6,8 @@ import type { Rotting } from './rotting.ts';
 import type { Simulation } from './simulation.ts';
 
 /**
- * Which disks hold what was acknowledged. Without it the injector would sooner or later destroy the last copy of something, and the
- * loss that follows would prove nothing.
+ * Which disks hold what was acknowledged. Without it the injector would sooner or later destroy the last copy of
+ * something, and the loss that follows would prove nothing.
  */
 export class Ledger {
   constructor(
@@ -16,8 +16,8 @@ export class Ledger {
   ) {}
 
   /**
-   * Whether these machines' folders may be lost together: a majority of the voters keeps theirs, every partition keeps a quorum of owners, and
-   * every write that counts is on the disk of another machine that is kept.
+   * Whether these machines' folders may be lost together: a majority of the voters keeps theirs, every partition keeps
+   * a quorum of owners, and every write that counts is on the disk of another machine that is kept.
    */
   canLose(...lost: readonly Machine[]): boolean {
     const { machines, members, plan } = this.simulation;
@@ -31,8 +31,9 @@ export class Ledger {
   }
 
   /**
-   * Whether the machine's folder may go back to what it was before. Unlike an emptied one it votes again before it is recognised, and
-   * has forgotten what it had promised: Raft stays safe only if every other one is at least as far, on its disk.
+   * Whether the machine's folder may go back to what it was before. Unlike an emptied one it votes again before it is
+   * recognised, and has forgotten what it had promised: Raft stays safe only if every other one is at least as far, on
+   * its disk.
    */
   canGoBack(machine: Machine): boolean {
     const { machines, raft } = this.simulation;
@@ -71,8 +72,9 @@ export class Ledger {
   }
 
   /**
-   * A client's put that was neither acknowledged nor shown, and cannot be any more. Nor may the context of a read of another sibling cover what the put
-   * has replaced. Nor may a record of the key be damaged: the clock of its owner would keep the dot of a put that nobody can restore.
+   * A client's put that was neither acknowledged nor shown, and cannot be any more. Nor may the context of a read of
+   * another sibling cover what the put has replaced. Nor may a record of the key be damaged: the clock of its owner
+   * would keep the dot of a put that nobody can restore.
    */
   private mayVanish(key: ObjectKey, { operation, atMs }: WriteEvent): boolean {
     const { history } = this.simulation;

@@ -103,15 +103,18 @@ export class Machine {
     return this.current?.store;
   }
 
-  /** Its folder was emptied or an older copy put back, and it has yet to get all data, or the metadata group enough voters. */
+  /**
+   * Its folder was emptied or an older copy put back, and it has yet to get all data, or the metadata group enough
+   * voters.
+   */
   get isLost(): boolean {
     if (this.lostFolder && this.isRestored) this.lostFolder = false;
     return this.lostFolder;
   }
 
   /**
-   * What a client is answered by the process that runs now. A request to a paused one waits in its socket. Never settles if the process ends
-   * before it answers.
+   * What a client is answered by the process that runs now. A request to a paused one waits in its socket. Never
+   * settles if the process ends before it answers.
    */
   ask<Answer>(request: (node: Node, leftOf: LeftOf) => Promise<Answer>): Promise<Answer> {
     const { life, node } = this;
@@ -162,7 +165,10 @@ export class Machine {
     return this.lives;
   }
 
-  /** At the moment when a pause ends, a node goes by heartbeats that have waited for it: its time may lag until it has read the later ones. */
+  /**
+   * At the moment when a pause ends, a node goes by heartbeats that have waited for it: its time may lag until it has
+   * read the later ones.
+   */
   knowsPast(wallMs: number): boolean {
     const membership = this.node?.membership;
     if (membership === undefined || wallMs > membership.peerClocks.nowMs()) return false;
@@ -292,7 +298,9 @@ export class Machine {
   }
 }
 
-/** What the machine keeps of a key for others. None while its disk gives errors: what cannot be read is not relied upon. */
+/**
+ * What the machine keeps of a key for others. None while its disk gives errors: what cannot be read is not relied upon.
+ */
 export function hintsOf({ node }: Machine, key: ObjectKey): readonly StoredHint[] {
   try {
     return node?.hints.hintsOf(key) ?? [];
@@ -302,7 +310,10 @@ export function hintsOf({ node }: Machine, key: ObjectKey): readonly StoredHint[
   }
 }
 
-/** The machines that vote in the metadata group, as the one knows it that has applied most of the log. None while others are to vote. */
+/**
+ * The machines that vote in the metadata group, as the one knows it that has applied most of the log. None while others
+ * are to vote.
+ */
 export function settledVoters(machines: readonly Machine[]): readonly Machine[] {
   const applied = ({ node }: Machine): number => node?.membership.raftMetrics?.applied ?? 0;
   const [latest] = machines.toSorted((a, b) => applied(b) - applied(a));

@@ -1,6 +1,6 @@
 /**
- * Runs the whole cluster on virtual time, seed after seed, and judges every run. Ends with 1 when one of them fails, with 2 when the
- * options make no sense. See {@link USAGE}.
+ * Runs the whole cluster on virtual time, seed after seed, and judges every run. Ends with 1 when one of them fails,
+ * with 2 when the options make no sense. See {@link USAGE}.
  */
 import { randomInt } from 'node:crypto';
 import { availableParallelism } from 'node:os';

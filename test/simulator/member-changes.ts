@@ -15,7 +15,9 @@ const ATTEMPTS_MAX = 8;
 const LOSS_RETRY_MS = 97;
 const LOSS_RETRIES = 30;
 
-/** An operator who lets nodes in, sends members away and replaces lost ones. What fails is tried again at another node. */
+/**
+ * An operator who lets nodes in, sends members away and replaces lost ones. What fails is tried again at another node.
+ */
 export class MemberChanges {
   /** Lost nodes whose replacement has yet to be committed. */
   private replacing = 0;
@@ -138,8 +140,8 @@ export class MemberChanges {
 const STEP_MS = 1000;
 
 /**
- * An operator who has lost a member has one copy fewer of everything. The plan is judged by what its node sees at that moment: no partition may have
- * fewer owners that serve than before, as far as N allows (H30).
+ * An operator who has lost a member has one copy fewer of everything. The plan is judged by what its node sees at that
+ * moment: no partition may have fewer owners that serve than before, as far as N allows (H30).
  */
 export async function haveFewerCopies(simulation: Simulation, asked: Machine): Promise<void> {
   const { tally } = simulation;

@@ -14,8 +14,8 @@ const WAIT_MS = 1500;
 const BARELY_MS = 0.02;
 
 /**
- * The moments at which a fault does most harm, which no time drawn beforehand would hit: flushes take less than a millisecond, and
- * it is in between that a node may have promised what it does not have.
+ * The moments at which a fault does most harm, which no time drawn beforehand would hit: flushes take less than a
+ * millisecond, and it is in between that a node may have promised what it does not have.
  */
 export class Moments {
   private readonly watches = new Set<(happening: Happening) => void>();
@@ -44,7 +44,10 @@ export class Moments {
     });
   }
 
-  /** The metadata group has granted the node's present start, and the node has just heard of it. `before` is the grant of the last one. */
+  /**
+   * The metadata group has granted the node's present start, and the node has just heard of it. `before` is the grant
+   * of the last one.
+   */
   whenGranted(machine: Machine, before: number, task: () => void): void {
     this.watch(task, (happening, strike) => {
       if (happening.kind === 'event' && incarnationOf(machine) > before)

@@ -22,7 +22,9 @@ export interface Minted {
   readonly asFallback: boolean;
 }
 
-/** What the write has changed there. One on a data type may add several siblings, with dots that follow the write's own. */
+/**
+ * What the write has changed there. One on a data type may add several siblings, with dots that follow the write's own.
+ */
 export interface MintedChange {
   readonly before: readonly Sibling[];
   readonly added: readonly Sibling[];

@@ -11,7 +11,10 @@ import type { NetworkWeather } from './simulated-network.ts';
 import { type BucketOperation, drawBucketOperations } from './special-buckets.ts';
 import { drawTypedOperations, type TypedOperation } from './typed-operations.ts';
 
-/** Everything a run does, drawn from the seed beforehand: arrays, so that a failing run can be made smaller by leaving things out. */
+/**
+ * Everything a run does, drawn from the seed beforehand: arrays, so that a failing run can be made smaller by leaving
+ * things out.
+ */
 export interface Plan {
   readonly seed: number;
   readonly shape: ClusterShape;
@@ -27,7 +30,10 @@ export interface Plan {
   readonly waves?: readonly Wave[];
   /** When the faults end, in ms after the cluster was first ready. */
   readonly healMs: number;
-  /** Some connections outlive a split, and deliver what was sent meanwhile. Left out: that is lost, as schedules made by hand expect. */
+  /**
+   * Some connections outlive a split, and deliver what was sent meanwhile. Left out: that is lost, as schedules made by
+   * hand expect.
+   */
   readonly hasLastingLinks?: boolean;
 }
 
@@ -49,17 +55,32 @@ export interface ClusterShape {
   readonly hintBytes?: number;
   /** When the metadata log becomes a snapshot; left out: as in production, too late for a short run. */
   readonly metadataLog?: MetadataLogLimits;
-  /** How large an answer of anti-entropy may be; left out: as in production, where one answer holds all keys of a short run. */
+  /**
+   * How large an answer of anti-entropy may be; left out: as in production, where one answer holds all keys of a short
+   * run.
+   */
   readonly exchange?: SyncLimits;
-  /** Owners find together by hints and read repair alone: for schedules made by hand, as exchanges mend what hints have lost. */
+  /**
+   * Owners find together by hints and read repair alone: for schedules made by hand, as exchanges mend what hints have
+   * lost.
+   */
   readonly antiEntropy?: false;
-  /** What is larger is answered by its dots alone, to who asks for no more; left out: as in production, more than any value here. */
+  /**
+   * What is larger is answered by its dots alone, to who asks for no more; left out: as in production, more than any
+   * value here.
+   */
   readonly digestBytes?: number;
   /** Of so few writes the nodes remember the keys for each other. */
   readonly dotLogMax?: number;
-  /** A process knows the keys of the writes that its log still has from the one before. Left out: not, as schedules made by hand expect. */
+  /**
+   * A process knows the keys of the writes that its log still has from the one before. Left out: not, as schedules made
+   * by hand expect.
+   */
   readonly remembersWrites?: true;
-  /** From which size of an object on the log has only what changes; left out: as in production, more than most objects here. */
+  /**
+   * From which size of an object on the log has only what changes; left out: as in production, more than most objects
+   * here.
+   */
   readonly splicedBytes?: number;
   /** How often ended actors are looked for; left out: as in production, too seldom for a short run. */
   readonly retirementMs?: number;
@@ -89,7 +110,10 @@ export type Fault =
       readonly kind: 'crash';
       readonly atMs: number;
       readonly node: number;
-      /** `sending`: when next it sends with something unflushed; `granted`: at once, and again when its next start is granted. */
+      /**
+       * `sending`: when next it sends with something unflushed; `granted`: at once, and again when its next start is
+       * granted.
+       */
       readonly moment: 'now' | 'sending' | 'granted';
       readonly power: boolean;
       readonly silent: boolean;
@@ -125,7 +149,10 @@ export type Fault =
     }
   | { readonly kind: 'clock'; readonly atMs: number; readonly node: number; readonly jumpMs: number }
   | { readonly kind: 'wipe'; readonly atMs: number; readonly node: number }
-  /** All nodes of a host end at once, and are started again together: `isEmptied`, with empty folders, if nothing is on theirs alone. */
+  /**
+   * All nodes of a host end at once, and are started again together: `isEmptied`, with empty folders, if nothing is on
+   * theirs alone.
+   */
   | {
       readonly kind: 'host';
       readonly atMs: number;
@@ -134,17 +161,31 @@ export type Fault =
       readonly isEmptied: boolean;
       readonly forMs: number;
     }
-  /** The disk loses an object, or (`isAltered`) keeps another value in its place, and the process ends and is started again. */
+  /**
+   * The disk loses an object, or (`isAltered`) keeps another value in its place, and the process ends and is started
+   * again.
+   */
   | { readonly kind: 'damage'; readonly atMs: number; readonly node: number; readonly isAltered: boolean }
-  /** The disk changes a byte of an object where it lies; `place`, from 0 to below 1, chooses which. The process finds out when it looks. */
+  /**
+   * The disk changes a byte of an object where it lies; `place`, from 0 to below 1, chooses which. The process finds
+   * out when it looks.
+   */
   | { readonly kind: 'rot'; readonly atMs: number; readonly node: number; readonly place: number }
   /** The process ends, the disk loses an object, chosen like one that rots, and the process is started again. */
   | { readonly kind: 'vanish'; readonly atMs: number; readonly node: number; readonly place: number }
-  /** The process ends, and the next one is given a data folder of another cluster of the same name, until it has ended too. */
+  /**
+   * The process ends, and the next one is given a data folder of another cluster of the same name, until it has ended
+   * too.
+   */
   | { readonly kind: 'foreign'; readonly atMs: number; readonly node: number }
-  /** A second process of the node is started elsewhere: on a copy of its data folder as it is then, or on an empty one. */
+  /**
+   * A second process of the node is started elsewhere: on a copy of its data folder as it is then, or on an empty one.
+   */
   | { readonly kind: 'double'; readonly atMs: number; readonly node: number; readonly isCopied: boolean }
-  /** All processes end, and the metadata group is founded anew from the node's folder; others are lost, if nothing is on them alone. */
+  /**
+   * All processes end, and the metadata group is founded anew from the node's folder; others are lost, if nothing is on
+   * them alone.
+   */
   | { readonly kind: 'recover'; readonly atMs: number; readonly node: number }
   /** Every partition is to have other owners, drawn by `draw`, and maybe another number of them; `node` proposes it. */
   | {
@@ -178,7 +219,9 @@ const FIRST_LISTING = 500_000;
 
 type Draw = (dice: Dice, shape: ClusterShape, atMs: number) => Fault;
 
-/** Swarm testing (Groce et al. 2012): each run draws which faults exist for it, how many, and how the clients behave. */
+/**
+ * Swarm testing (Groce et al. 2012): each run draws which faults exist for it, how many, and how the clients behave.
+ */
 export function drawPlan(seed: number): Plan {
   const dice = new Dice(seed);
   const drawnShape = drawShape(dice);

@@ -8,9 +8,9 @@ import { type Job, type Report, reportOf } from './run-seed.ts';
 const RUN_MAX_MS = 300_000;
 const LOOK_MS = 1000;
 /**
- * One process per core has no core to spare for the threads that V8 compiles and collects with; and a refusal's stack tells nothing. Most of the
- * first seeds' time goes into optimising: with a later start the first ten take 28 % less. Only Node 20 has that flag, and later ones
- * refuse to start with it.
+ * One process per core has no core to spare for the threads that V8 compiles and collects with; and a refusal's stack
+ * tells nothing. Most of the first seeds' time goes into optimising: with a later start the first ten take 28 % less.
+ * Only Node 20 has that flag, and later ones refuse to start with it.
  */
 const WORKER_FLAGS = [
   ...['--single-threaded', '--max-semi-space-size=64', '--stack-trace-limit=3'],

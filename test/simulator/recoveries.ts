@@ -11,8 +11,9 @@ const RESTART_MS = 3000;
 const RETRY_MS = 500;
 
 /**
- * All processes end, and an operator founds the metadata group anew from one data folder (E8). A majority of the others is lost, when
- * nothing is on those disks alone. Else they come back, some before the recovered node: what the old group does until it is shut out counts.
+ * All processes end, and an operator founds the metadata group anew from one data folder (E8). A majority of the others
+ * is lost, when nothing is on those disks alone. Else they come back, some before the recovered node: what the old
+ * group does until it is shut out counts.
  */
 export class Recoveries {
   constructor(

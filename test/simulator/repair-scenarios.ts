@@ -3,13 +3,18 @@ import type { Fault, Operation, Plan } from './plan.ts';
 import { type Ask, crash, disk, loneWrite, onFive, plan, read, requests, rounds, tenTimes } from './schedules.ts';
 import { CALM } from './simulated-network.ts';
 
-/** Nobody asks for anything meanwhile: who reads at quorum from an owner that has lost a value makes the others lose it. */
+/**
+ * Nobody asks for anything meanwhile: who reads at quorum from an owner that has lost a value makes the others lose it.
+ */
 function damaged(isAltered: boolean): Plan {
   const ask = (i: number): Ask => ({ kind: i % 5 === 4 ? 'delete' : 'put', level: 'all' });
   return plan(7, 16_000, requests(0, 3000, 20, ask), [{ kind: 'damage', atMs: 6000, node: 1, isAltered }]);
 }
 
-/** One of those who are cut off ends meanwhile: when it is let in again its actor has ended, and its hints are on their way. */
+/**
+ * One of those who are cut off ends meanwhile: when it is let in again its actor has ended, and its hints are on their
+ * way.
+ */
 function endingWhileCutOff(): Plan {
   const whole = onFive(whileCutOff(4));
   const ends = tenTimes(7000, (atMs) => ({ ...crash(atMs + 1800, 2), forMs: 50 }));
@@ -22,8 +27,9 @@ function withRetirements({ shape, ...rest }: Plan): Plan {
 }
 
 /**
- * All have written and have started again since, and their earlier actors are retired, when one of them loses its folder: as it comes
- * back it hears of the retirement first, and of the writes that it is about later. Each in its turn, since only some have coordinated.
+ * All have written and have started again since, and their earlier actors are retired, when one of them loses its
+ * folder: as it comes back it hears of the retirement first, and of the writes that it is about later. Each in its
+ * turn, since only some have coordinated.
  */
 function retiredBeforeCaughtUp(): Plan {
   const nodes = [0, 1, 2];
@@ -34,9 +40,9 @@ function retiredBeforeCaughtUp(): Plan {
 }
 
 /**
- * The first node overwrites what all have acknowledged, cut off and known to nobody; then its folder is lost. Once the actor that wrote
- * there is retired, and the others remember no more which writes came since, the folder as it was when it was lost is put back. The
- * others' disks are slow then, and its grant takes its time.
+ * The first node overwrites what all have acknowledged, cut off and known to nobody; then its folder is lost. Once the
+ * actor that wrote there is retired, and the others remember no more which writes came since, the folder as it was when
+ * it was lost is put back. The others' disks are slow then, and its grant takes its time.
  */
 function putBackAfterRetirement(): Plan {
   const keys = Array.from({ length: 10 }, (_, key) => key);
@@ -64,8 +70,8 @@ function putBackAfterRetirement(): Plan {
 }
 
 /**
- * Some objects of the first owner are damaged that the third one has never seen, and the first looks through its disk while the second,
- * which has them, cannot be asked, or cannot tell yet: what the third holds is not all that there is.
+ * Some objects of the first owner are damaged that the third one has never seen, and the first looks through its disk
+ * while the second, which has them, cannot be asked, or cannot tell yet: what the third holds is not all that there is.
  */
 function damagedAmongFew(meanwhile: readonly Fault[], forMs = 20_000): Plan {
   const writes = requests(1100, 1500, 20, (i) => ({ kind: 'put', key: i, node: 0, sloppy: false, context: 'none' }));
@@ -76,8 +82,8 @@ function damagedAmongFew(meanwhile: readonly Fault[], forMs = 20_000): Plan {
 }
 
 /**
- * Two of the owners (the fifth, the first and the second node) are away while the fifth writes with those who stand in for them.
- * Then its objects are damaged, and the two are back; but those who stood in for them do not reach them yet.
+ * Two of the owners (the fifth, the first and the second node) are away while the fifth writes with those who stand in
+ * for them. Then its objects are damaged, and the two are back; but those who stood in for them do not reach them yet.
  */
 function damagedBesideHints(): Plan {
   const writes = requests(2400, 2800, 20, (i) => ({ kind: 'put', key: i, node: 4, level: 2, context: 'none' }));
@@ -134,7 +140,10 @@ const KEYS = 400;
 
 const all = Array.from({ length: NODES }, (_, node) => node);
 
-/** All partitions get other owners in every round. Of each key one write is read soon after, at another node, so that nothing mends a loss. */
+/**
+ * All partitions get other owners in every round. Of each key one write is read soon after, at another node, so that
+ * nothing mends a loss.
+ */
 function moving(
   seed: number,
   count: number,

@@ -11,7 +11,10 @@ import type { Dice } from './chance.ts';
  */
 type BucketKind = 'siblings' | 'last' | 'brief' | 'once' | 'types' | 'refuse';
 
-/** The parameters and headers of one request. What depends on earlier answers is named here, and filled in when it is sent. */
+/**
+ * The parameters and headers of one request. What depends on earlier answers is named here, and filled in when it is
+ * sent.
+ */
 export interface Asks {
   readonly timeoutMs: number;
   /** `r` of a read, `w` of a write. Left out: the default. */
@@ -27,11 +30,14 @@ export interface Asks {
   readonly variant?: 'sibling' | 'returnvalue';
   readonly explain?: true;
   /**
-   * `seen`: of the client's last answer about the key; `stale`: of an earlier one; `first`: of its first one; `others`: of another client's last one;
-   * `foreign`: of another key; `forged`: made up.
+   * `seen`: of the client's last answer about the key; `stale`: of an earlier one; `first`: of its first one; `others`:
+   * of another client's last one; `foreign`: of another key; `forged`: made up.
    */
   readonly context?: 'none' | 'seen' | 'stale' | 'first' | 'others' | 'foreign' | 'forged';
-  /** What must hold for the write: the key has no value, has one, or still has the one that a read showed last, or earlier, or that was written last. */
+  /**
+   * What must hold for the write: the key has no value, has one, or still has the one that a read showed last, or
+   * earlier, or that was written last.
+   */
   readonly condition?: 'absent' | 'present' | 'seen' | 'stale' | 'written';
   /** With a content type and metadata, which tell the request's number. */
   readonly isDescribed?: true;
@@ -43,7 +49,10 @@ export interface Asks {
   readonly againAfterMs?: number;
 }
 
-/** How the clients of one run behave: some runs have only patient ones, in others most give up at once (swarm testing, Groce et al. 2012). */
+/**
+ * How the clients of one run behave: some runs have only patient ones, in others most give up at once (swarm testing,
+ * Groce et al. 2012).
+ */
 export interface Manners {
   /** The share of requests that are given some milliseconds only. */
   readonly impatience: number;
@@ -98,7 +107,10 @@ const DECADE_MS = 3650 * 86_400_000;
 /** No run lasts so long, but clocks jump further. */
 const LONG_TTL_MS = 1_800_000;
 
-/** What the clients of a run send, for each parameter and header of `docs/http.md`. Every request is drawn from this table. */
+/**
+ * What the clients of a run send, for each parameter and header of `docs/http.md`. Every request is drawn from this
+ * table.
+ */
 export const REQUEST_PARAMETERS: Readonly<Record<string, Parameter>> = {
   r: {
     drawn: 'left out, every number and word; now and then 0, or more than there are nodes, which must be refused',
@@ -263,8 +275,8 @@ interface Earlier {
 }
 
 /**
- * When the next request is sent, and for which key: at any time, or a moment after the last one, since only requests that meet can disturb each
- * other, or when a value that an earlier one has written is about to expire.
+ * When the next request is sent, and for which key: at any time, or a moment after the last one, since only requests
+ * that meet can disturb each other, or when a value that an earlier one has written is about to expire.
  */
 export function drawMoment(
   dice: Dice,

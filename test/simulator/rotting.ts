@@ -19,9 +19,9 @@ interface Rotten {
 }
 
 /**
- * Objects that change where they lie, and which of them are not mended yet. Of a key at most one owner's record is damaged at a time,
- * and only when the other owners, and those that keep hints for some of them, can restore it: else what it held is lost, and nothing
- * that follows proves anything.
+ * Objects that change where they lie, and which of them are not mended yet. Of a key at most one owner's record is
+ * damaged at a time, and only when the other owners, and those that keep hints for some of them, can restore it: else
+ * what it held is lost, and nothing that follows proves anything.
  */
 export class Rotting {
   private readonly rotten: Rotten[] = [];
@@ -67,12 +67,18 @@ export class Rotting {
     return one === undefined ? undefined : `${one.machine.id} ${one.key}: a damaged record has not been mended`;
   }
 
-  /** Those whose place has not been written to since, but for machines that have left. An older folder may bring one back. */
+  /**
+   * Those whose place has not been written to since, but for machines that have left. An older folder may bring one
+   * back.
+   */
   private left(): readonly Rotten[] {
     return this.rotten.filter(({ machine, record }) => !machine.hasLeft && machine.disk.holds(record));
   }
 
-  /** Every write that the machine's clock has of the key is on the disk of another owner as well, or of who stands in for one. */
+  /**
+   * Every write that the machine's clock has of the key is on the disk of another owner as well, or of who stands in
+   * for one.
+   */
   private mayRot(machine: Machine, partition: Partition, key: ObjectKey): boolean {
     const { history, machines, plan } = this.simulation;
     const causalClock = machine.store?.causalClock(partition);

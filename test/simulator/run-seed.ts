@@ -191,8 +191,8 @@ function difference(first: RunResult, second: RunResult): readonly Violation[] {
 }
 
 /**
- * While a world runs, the real machine's time, chance and timers are out of reach: whoever asks for them instead of its ports makes
- * the run depend on the moment, and gets an error.
+ * While a world runs, the real machine's time, chance and timers are out of reach: whoever asks for them instead of its
+ * ports makes the run depend on the moment, and gets an error.
  */
 const TRAPPED = ['setTimeout', 'setInterval', 'setImmediate', 'fetch'] as const;
 

@@ -131,8 +131,8 @@ const SCENARIOS: ReadonlyMap<string, Plan> = new Map([
   [
     'disks are slow, log segments are used up, and the power fails',
     plan(1, 26_000, requests(0, 26_000, 8, writes), [
-      // A checkpoint comes ten seconds after the start, and takes so long that segments fill up meanwhile. The power fails during the
-      // first one, and after the second.
+      // A checkpoint comes ten seconds after the start, and takes so long that segments fill up meanwhile. The power
+      // fails during the first one, and after the second.
       ...[0, 1, 2].map((node) => disk(node, 500)),
       ...[10_600, 23_500].flatMap((atMs) => [0, 1, 2].map((node) => powerCut(atMs, node))),
     ]),

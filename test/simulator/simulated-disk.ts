@@ -34,8 +34,8 @@ const OPERATION_MS: Readonly<Record<DeviceOperation, number>> = {
 };
 
 /**
- * A machine's disk: what a process sees of it, and what is left of that after a crash. It outlives processes; a folder can be
- * emptied, and an older image of it put back.
+ * A machine's disk: what a process sees of it, and what is left of that after a crash. It outlives processes; a folder
+ * can be emptied, and an older image of it put back.
  */
 export class SimulatedDisk {
   weather: DiskWeather = HEALTHY;

@@ -33,7 +33,9 @@ export const CALM: NetworkWeather = {
 const CONNECT_MS = 2;
 /** TCP tries ever more rarely to get through: what it kept during a split arrives within this time after it. */
 const RETRANSMITTED_MS = 1500;
-/** How many connections outlive a split, and deliver what was sent meanwhile. The others lose it, and nobody is told. */
+/**
+ * How many connections outlive a split, and deliver what was sent meanwhile. The others lose it, and nobody is told.
+ */
 const OUTLIVING = 0.6;
 /** Whoever has to wait for another process of its node to answer asks again after so long. */
 const AGAIN_MS = 1000;
@@ -116,7 +118,10 @@ export class SimulatedNetwork {
     for (const transport of this.running.values()) transport.connectAll();
   }
 
-  /** The process at the address has ended; peers learn of it, or only by TCP keep-alive (`silently`: the machine is gone, and nothing answers). */
+  /**
+   * The process at the address has ended; peers learn of it, or only by TCP keep-alive (`silently`: the machine is
+   * gone, and nothing answers).
+   */
   ended(address: PeerAddress, silently: boolean): void {
     const transport = this.at(address);
     if (transport === undefined) return;
@@ -313,7 +318,10 @@ export class SimulatedTransport implements Transport {
     link.from.loseLink(this.node, this, 'corrupted frame');
   }
 
-  /** The link to one process of the peer. It may have been followed by another since: that one has nothing to do with it. */
+  /**
+   * The link to one process of the peer. It may have been followed by another since: that one has nothing to do with
+   * it.
+   */
   loseLink(peer: NodeId, target: SimulatedTransport, reason: string): void {
     if (this.links.get(peer)?.target === target) this.lose(peer, reason);
   }
@@ -381,7 +389,10 @@ export class SimulatedTransport implements Transport {
     return false;
   }
 
-  /** Another process of this node is connected to the target, which asks who answers at the node's address, and keeps that one. */
+  /**
+   * Another process of this node is connected to the target, which asks who answers at the node's address, and keeps
+   * that one.
+   */
   private refusalBeside(target: SimulatedTransport): Rejected | undefined {
     const other = this.network.otherProcess(this, target);
     if (other === undefined) return undefined;

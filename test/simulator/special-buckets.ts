@@ -26,7 +26,10 @@ import { batchesOf, type Send, sendAlone, sendTogether } from './sending.ts';
 import type { Simulation } from './simulation.ts';
 import { LABEL } from './world.ts';
 
-/** `last`: the last write wins; `brief`: values expire; `once`: every write comes with an `Idempotency-Key`, and comes again. */
+/**
+ * `last`: the last write wins; `brief`: values expire; `once`: every write comes with an `Idempotency-Key`, and comes
+ * again.
+ */
 const BUCKETS = ['last', 'brief', 'once'] as const;
 const KEYS = 3;
 const TIMEOUT_MS = 2000;
@@ -202,7 +205,10 @@ export class SpecialBuckets {
       this.simulation.violated('last write', `${id} shows ${siblings.length} siblings of k${key}`);
   }
 
-  /** Where the last write wins, deletes are remembered until no older write can come. A node looks for that ever more rarely. */
+  /**
+   * Where the last write wins, deletes are remembered until no older write can come. A node looks for that ever more
+   * rarely.
+   */
   get areDeletesForgotten(): boolean {
     const events = new Map(this.events.map((event) => [event.key, event]));
     return ![...events.values()].some(
@@ -248,7 +254,8 @@ export class SpecialBuckets {
 
   private checkOnce(key: ObjectKey, copies: readonly Container[]): void {
     for (const { siblings } of copies) {
-      // The second write of a blind one has no name of its own. A copy that has lost may leave its receipts, without a value.
+      // The second write of a blind one has no name of its own. A copy that has lost may leave its receipts, without a
+      // value.
       const names = visible(siblings, NO_TIMESTAMP, 0).flatMap(
         ({ dot, version }) => ownReceipt(decodeVersion(version), dot)?.idempotencyKey ?? [],
       );

@@ -4,7 +4,10 @@ import { METHOD } from '../../src/protocol.ts';
 import { ENVELOPE } from '../../src/rpc/envelope.ts';
 import type { Fate } from './simulated-network.ts';
 
-/** What happened, readable: the last lines before a failure. Kept only where somebody asks, since it costs most of the time. */
+/**
+ * What happened, readable: the last lines before a failure. Kept only where somebody asks, since it costs most of the
+ * time.
+ */
 export class Trace {
   private readonly lines: string[] = [];
 

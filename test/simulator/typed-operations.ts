@@ -27,7 +27,10 @@ const MEMBERS = ['a', 'b', 'c'] as const;
 /** Sums are written with base 4, one digit for each increment: so a sum tells how often it contains each of them. */
 const BASE = 4;
 const DIGITS = 26;
-/** In sets and in this field of maps, every operation adds a member of its own, which nobody removes: it tells what has taken effect. */
+/**
+ * In sets and in this field of maps, every operation adds a member of its own, which nobody removes: it tells what has
+ * taken effect.
+ */
 export const LOG_FIELD = 'log';
 export const MAP_FIELDS = { tags: 'tags', listener: 'visits', name: 'name' } as const;
 

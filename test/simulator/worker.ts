@@ -2,7 +2,8 @@
 import { messageOf } from '../../src/errors.ts';
 import { type Job, type Report, runJob } from './run-seed.ts';
 
-// Errors are part of many answers, and their stacks cost 3 % of the time. Who looks into a failure runs it with its trace.
+// Errors are part of many answers, and their stacks cost 3 % of the time. Who looks into a failure runs it with its
+// trace.
 Error.stackTraceLimit = 0;
 
 async function run(job: Job): Promise<Report> {

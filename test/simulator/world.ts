@@ -13,8 +13,9 @@ interface Event {
 }
 
 /**
- * Virtual time: one heap of events. The earliest runs, then every promise continuation that it set free, then time moves on.
- * Nothing else drives the cluster, so that the same plan gives the same run; {@link World.hash} says whether it did.
+ * Virtual time: one heap of events. The earliest runs, then every promise continuation that it set free, then time
+ * moves on. Nothing else drives the cluster, so that the same plan gives the same run; {@link World.hash} says whether
+ * it did.
  */
 export class World {
   private readonly heap: Event[] = [];
@@ -124,8 +125,9 @@ const later = setImmediate;
 const BATCH = 256;
 
 /**
- * Turns of the real event loop. Each comes when every promise continuation that can run has run, and every rejection that nobody
- * took has been told of: Node does both between any two immediates, also of those that were queued together.
+ * Turns of the real event loop. Each comes when every promise continuation that can run has run, and every rejection
+ * that nobody took has been told of: Node does both between any two immediates, also of those that were queued
+ * together.
  */
 class Turns {
   private left = 0;
@@ -153,8 +155,8 @@ class Turns {
 }
 
 /**
- * One life of a simulated process: from its start to its crash. What was under way when it ends never happens; while it is paused,
- * what is due waits, as behind SIGSTOP.
+ * One life of a simulated process: from its start to its crash. What was under way when it ends never happens; while it
+ * is paused, what is due waits, as behind SIGSTOP.
  */
 export class NodeLife {
   private state: 'running' | 'paused' | 'over' = 'running';
@@ -206,7 +208,10 @@ const START_WALL_MS = 1_767_225_600_000;
 export const wallMsOf = (world: World, { rate, offsetMs }: ClockError): number =>
   START_WALL_MS + world.nowMs * rate + offsetMs;
 
-/** A machine's clock as one life of its process sees it. Its monotonic time runs fast or slow, but never back, whatever people's time does. */
+/**
+ * A machine's clock as one life of its process sees it. Its monotonic time runs fast or slow, but never back, whatever
+ * people's time does.
+ */
 export function simulatedClock(world: World, error: ClockError, life: NodeLife): Clock {
   return {
     wallMs: () => Math.floor(wallMsOf(world, error)),

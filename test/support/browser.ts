@@ -1,4 +1,7 @@
-/** The browsers that are installed: `chromium` and `firefox-esr` on the path. Without one, the tests that need it say so, and are skipped. */
+/**
+ * The browsers that are installed: `chromium` and `firefox-esr` on the path. Without one, the tests that need it say
+ * so, and are skipped.
+ */
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { accessSync, constants, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -30,16 +30,17 @@ import { logIndex, partition } from '../../src/core/ids.ts';
 import { actor, bytesOf } from './causality.ts';
 
 /**
- * A model of the owners of one partition and a few keys, under any schedule of writes, reads, repairs, lost, late and repeated messages, full
- * comparisons, restarts, power cuts, wiped disks and retirements. A ledger of all writes says what a replica must hold at every moment. For a write d
- * of the key:
+ * A model of the owners of one partition and a few keys, under any schedule of writes, reads, repairs, lost, late and
+ * repeated messages, full comparisons, restarts, power cuts, wiped disks and retirements. A ledger of all writes says
+ * what a replica must hold at every moment. For a write d of the key:
  *
  *   sibling d             =>  d was put, is in the context, and no write in the clock covers d     (no phantom, no resurrection)
  *   d put, in the context =>  sibling d, or a write in the context covers d                        (nothing lost)
  *
- * The first line says clock and not context: a blind write's answer covers what it replaced, not what that had replaced before, so a context that a
- * client hands on may name a write and not what it covers. Once the clocks are equal the lines meet. A write that nobody has when its actor is
- * retired is lost (rule C9): it is not a sibling, and what it covered is there, unless something that is there covered the lost write.
+ * The first line says clock and not context: a blind write's answer covers what it replaced, not what that had replaced
+ * before, so a context that a client hands on may name a write and not what it covers. Once the clocks are equal the
+ * lines meet. A write that nobody has when its actor is retired is lost (rule C9): it is not a sibling, and what it
+ * covered is there, unless something that is there covered the lost write.
  */
 interface Write {
   readonly key: string;
@@ -151,7 +152,10 @@ export class World {
     return replica;
   }
 
-  /** Returns the context that the writer is told: the dots that the write covers, and its own. `cut`: the power fails before the write is flushed. */
+  /**
+   * Returns the context that the writer is told: the dots that the write covers, and its own. `cut`: the power fails
+   * before the write is flushed.
+   */
   write(at: Replica, key: string, deletes: boolean, context: DotSet | undefined, cut = false): DotSet {
     const restore = at.memory();
     const value = deletes ? undefined : `value ${this.writes.length}`;
@@ -212,8 +216,9 @@ export class World {
   }
 
   /**
-   * Wipes the disk of a replica, one at a time. Writes that it alone had are lost. Repairs of reads that it had answered are dropped: they name no
-   * write, so if one arrived after all clocks are equal, only a comparison of contents would notice it (rule C10).
+   * Wipes the disk of a replica, one at a time. Writes that it alone had are lost. Repairs of reads that it had
+   * answered are dropped: they name no write, so if one arrived after all clocks are equal, only a comparison of
+   * contents would notice it (rule C10).
    */
   wipe(replica: Replica): void {
     const others = this.replicas.filter((other) => other !== replica);
@@ -319,7 +324,10 @@ export class World {
     expect([...held.keys()], 'a phantom').toEqual([]);
   }
 
-  /** Whether a write in the context covers this one and has had its effect. A lost write has, if it was overwritten or deleted where it was made. */
+  /**
+   * Whether a write in the context covers this one and has had its effect. A lost write has, if it was overwritten or
+   * deleted where it was made.
+   */
   private isCovered(key: string, dot: Dot, context: DotSet): boolean {
     return this.writes.some((other) => {
       if (other.key !== key || !hasDot(other.covered, dot) || !hasDot(context, other.dot)) return false;

@@ -101,7 +101,9 @@ const anyCounter = fc.oneof(
   { weight: 1, arbitrary: fc.integer({ min: Number.MAX_SAFE_INTEGER - 5, max: Number.MAX_SAFE_INTEGER }) },
 );
 
-/** Few actors and small counters, so that sets overlap, touch and leave gaps; occasionally the largest possible ones. */
+/**
+ * Few actors and small counters, so that sets overlap, touch and leave gaps; occasionally the largest possible ones.
+ */
 export const anyDot: fc.Arbitrary<Dot> = fc.record({ actor: anyActor, counter: anyCounter });
 export const anyDots: fc.Arbitrary<Dot[]> = fc.array(anyDot, { maxLength: 24, size: 'max' });
 export const anyDotSet: fc.Arbitrary<DotSet> = anyDots.map(dotSetOf);
@@ -123,7 +125,10 @@ export const anyContainer: fc.Arbitrary<Container> = fc
   .tuple(fc.array(anyDot, { maxLength: 6, size: 'max' }), anyDotSet)
   .map(([siblings, context]) => containerOf(siblings, context));
 
-/** Corrupted encodings: one byte changed, removed, inserted or made an overlong varint; truncated input; or random bytes. */
+/**
+ * Corrupted encodings: one byte changed, removed, inserted or made an overlong varint; truncated input; or random
+ * bytes.
+ */
 export function damaged(encodings: fc.Arbitrary<Uint8Array>): fc.Arbitrary<Uint8Array> {
   const near = fc
     .tuple(encodings, fc.nat(), fc.nat({ max: 255 }), fc.nat({ max: 4 }))

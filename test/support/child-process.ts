@@ -14,7 +14,10 @@ export interface Finished {
 /** Less than a test may take, so that a failure shows what the program has said. */
 const PATIENCE_MS = 100_000;
 
-/** A compiled program of this repository (`src/main.js`) as a real process. `npm test` compiles before it runs the tests. */
+/**
+ * A compiled program of this repository (`src/main.js`) as a real process. `npm test` compiles before it runs the
+ * tests.
+ */
 export class Program {
   readonly child: ChildProcess;
   private readonly out: Buffer[] = [];
@@ -24,8 +27,8 @@ export class Program {
   private hasEnded = false;
 
   /**
-   * A `script` with an absolute path is run as it is. `folder`: the one it runs in, the test's own when left out. `withChannel`: it can exchange
-   * messages with this process, as with `fork`.
+   * A `script` with an absolute path is run as it is. `folder`: the one it runs in, the test's own when left out.
+   * `withChannel`: it can exchange messages with this process, as with `fork`.
    */
   constructor(
     script: string,
@@ -56,7 +59,10 @@ export class Program {
     return this.child.exitCode === null && this.child.signalCode === null;
   }
 
-  /** Resolves once stdout and stderr together match. Rejects if the program ends without that, or is silent about it for too long. */
+  /**
+   * Resolves once stdout and stderr together match. Rejects if the program ends without that, or is silent about it for
+   * too long.
+   */
   async until(pattern: RegExp): Promise<RegExpExecArray> {
     let isLate = false;
     const limit = setTimeout(() => {

@@ -6,8 +6,8 @@ import type { Finished } from './child-process.ts';
 let last: Promise<unknown> = Promise.resolve();
 
 /**
- * Runs one command line of `quorate` in this process, which takes a hundredth of the time of a new one. Only `start` needs a process of its own:
- * see {@link Program}.
+ * Runs one command line of `quorate` in this process, which takes a hundredth of the time of a new one. Only `start`
+ * needs a process of its own: see {@link Program}.
  */
 export function quorate(args: readonly string[], input: string | Uint8Array = ''): Promise<Finished> {
   const finished = last.then(() => run(args, input));

@@ -18,7 +18,10 @@ export interface InProcessOptions {
   readonly partitions?: number;
   /** How often ended actors are looked for. Left out: as in production. */
   readonly retirementMs?: number;
-  /** After a crash, nodes know the keys of the writes that their logs still have. Left out: then partitions are compared in full. */
+  /**
+   * After a crash, nodes know the keys of the writes that their logs still have. Left out: then partitions are compared
+   * in full.
+   */
   readonly remembersWrites?: boolean;
   /** Another cluster on the same network, with the same nodes at other ports. */
   readonly beside?: InProcessCluster;

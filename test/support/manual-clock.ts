@@ -9,7 +9,8 @@ interface Pending {
 /**
  * A fake clock for tests, which only moves when told to.
  *
- * 1. Tasks run in order of their time, with the clock at exactly that time. Those of the same time run in the order in which they were scheduled.
+ * 1. Tasks run in order of their time, with the clock at exactly that time. Those of the same time run in the order in
+ *    which they were scheduled.
  * 2. A task that is scheduled during `advance` runs in the same call if it is due.
  * 3. Tasks run only within `advance`.
  */

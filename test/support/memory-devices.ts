@@ -1,4 +1,7 @@
-/** The store's devices in memory: they simulate power cuts, and a test or simulator controls when operations take effect. */
+/**
+ * The store's devices in memory: they simulate power cuts, and a test or simulator controls when operations take
+ * effect.
+ */
 import type {
   LogDevice,
   LogSegment,
@@ -11,8 +14,8 @@ import type {
 /**
  * A log in memory that knows which of its bytes would survive a power cut.
  *
- * Every operation awaits `settle` before it takes effect, so that a test or a simulator controls their time and order; if it rejects, the operation
- * fails.
+ * Every operation awaits `settle` before it takes effect, so that a test or a simulator controls their time and order;
+ * if it rejects, the operation fails.
  */
 export class MemoryLogDevice implements LogDevice {
   private readonly segments = new Map<number, MemorySegment>();
@@ -40,8 +43,8 @@ export class MemoryLogDevice implements LogDevice {
   async close(): Promise<void> {}
 
   /**
-   * The device after a power cut at this moment. For each write that was not flushed, complete or not, `kept` returns how many of its bytes have
-   * reached the disk. The new device is independent of this one.
+   * The device after a power cut at this moment. For each write that was not flushed, complete or not, `kept` returns
+   * how many of its bytes have reached the disk. The new device is independent of this one.
    */
   afterPowerCut(kept: (writeBytes: number) => number, settle?: Settle): MemoryLogDevice {
     const device = new MemoryLogDevice(this.segmentBytes, settle);
@@ -49,7 +52,10 @@ export class MemoryLogDevice implements LogDevice {
     return device;
   }
 
-  /** The device after a crash of the process: it shows everything that was written, flushed or not, and a power cut may still lose it. */
+  /**
+   * The device after a crash of the process: it shows everything that was written, flushed or not, and a power cut may
+   * still lose it.
+   */
   afterProcessCrash(settle?: Settle): MemoryLogDevice {
     const device = new MemoryLogDevice(this.segmentBytes, settle);
     for (const [number, segment] of this.segments)
@@ -62,7 +68,10 @@ export class MemoryLogDevice implements LogDevice {
     return device;
   }
 
-  /** The device after a failed flush and a crash of the process: the operating system shows what was written, and considers it flushed. */
+  /**
+   * The device after a failed flush and a crash of the process: the operating system shows what was written, and
+   * considers it flushed.
+   */
   afterFailedFlush(settle?: Settle): MemoryLogDevice {
     const device = this.afterProcessCrash(settle);
     for (const segment of device.segments.values()) segment.forgetUnflushed();

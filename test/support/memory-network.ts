@@ -175,7 +175,10 @@ export class MemoryTransport implements Transport {
     }
   }
 
-  /** @internal Dials a node that has dialed this one: it may not be a peer, or have another address than this node knows. */
+  /**
+   * @internal Dials a node that has dialed this one: it may not be a peer, or have another address than this node
+   * knows.
+   */
   linkBack(running: readonly MemoryTransport[]): void {
     for (const dialer of running) {
       const link = dialer.links.get(this.node);

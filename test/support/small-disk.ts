@@ -1,4 +1,6 @@
-/** Real disks that are small enough to be filled: a file system in memory, or btrfs in a file. Only root can mount them. */
+/**
+ * Real disks that are small enough to be filled: a file system in memory, or btrfs in a file. Only root can mount them.
+ */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,7 +1,10 @@
 import { createServer as createHttpServer, type RequestListener } from 'node:http';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 
-/** A node that stands still, as after SIGSTOP: its system accepts connections and keeps what arrives. It serves all that once it goes on. */
+/**
+ * A node that stands still, as after SIGSTOP: its system accepts connections and keeps what arrives. It serves all that
+ * once it goes on.
+ */
 export class StoppedNode {
   private readonly http: ReturnType<typeof createHttpServer>;
   private readonly sockets: Socket[] = [];

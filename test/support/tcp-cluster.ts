@@ -46,7 +46,10 @@ export const silent: TransportReceiver = {
   rejected: () => {},
 };
 
-/** A free port, below the range from which the system takes ports for outgoing connections: so it is still free when a test's node comes back to it. */
+/**
+ * A free port, below the range from which the system takes ports for outgoing connections: so it is still free when a
+ * test's node comes back to it.
+ */
 export async function freePort(): Promise<number> {
   for (;;) {
     const port = 20_000 + Math.floor(Math.random() * 12_000);

@@ -2,7 +2,10 @@ import { inject } from 'vitest';
 
 declare module 'vitest' {
   export interface ProvidedContext {
-    /** `quick`: `npm test`, which goes with every change. `all`: `npm run test:all`. `long`: `npm run test:long`, before a release. */
+    /**
+     * `quick`: `npm test`, which goes with every change. `all`: `npm run test:all`. `long`: `npm run test:long`, before
+     * a release.
+     */
     readonly run: Run;
   }
 }
@@ -12,7 +15,10 @@ export type Run = 'quick' | 'all' | 'long';
 /** Equal code gets equal answers, unless the run looks for new cases. */
 export const looksForNewCases = (): boolean => inject('run') === 'long';
 
-/** How many cases a property test draws. Those of shorter runs are the first of the longer ones, and prove nearly as much. */
+/**
+ * How many cases a property test draws. Those of shorter runs are the first of the longer ones, and prove nearly as
+ * much.
+ */
 export function runs(long: number): number {
   return times({ quick: Math.ceil(long / 12), all: Math.ceil(long / 3), long });
 }

@@ -2,7 +2,10 @@ import { posix } from 'node:path';
 import { formatSetting, type NumberSetting } from '../../src/config/settings.ts';
 import type { Finding, SourceFile } from './source-text.ts';
 
-/** Those of `names` that no inline code of the page says: `` `name` ``, also followed by a value (`name=1`, `Name: value`). */
+/**
+ * Those of `names` that no inline code of the page says: `` `name` ``, also followed by a value (`name=1`,
+ * `Name: value`).
+ */
 export function undocumented(page: SourceFile, kind: string, names: readonly string[]): Finding[] {
   const spans = [...page.text.matchAll(/`([^`\n]+)`/g)].map(([, span]) => span ?? '');
   return names
@@ -35,7 +38,10 @@ export function wrongDefaults(
     .map((row) => `${page.path}: no row that begins with ${row}`);
 }
 
-/** Links of documents to files, or to headings of documents, that are not there. `exists` is told paths from the root folder. */
+/**
+ * Links of documents to files, or to headings of documents, that are not there. `exists` is told paths from the root
+ * folder.
+ */
 export function brokenLinks(documents: readonly SourceFile[], exists: (path: string) => boolean): Finding[] {
   const anchors = new Map(documents.map(({ path, text }) => [path, anchorsOf(text)]));
   return documents.flatMap(({ path, text }) =>
@@ -74,7 +80,10 @@ export function describedRules({ text }: SourceFile): readonly string[] {
   return [...text.matchAll(/^\| `(\w+)` \|/gm)].map(([, name]) => name ?? '').sort();
 }
 
-/** Places in the code that pages name, `` `src/a.ts` `` or `` `src/a.ts#name` ``, and that are not there. `textOf` a missing file is empty. */
+/**
+ * Places in the code that pages name, `` `src/a.ts` `` or `` `src/a.ts#name` ``, and that are not there. `textOf` a
+ * missing file is empty.
+ */
 export function lostPlaces(pages: readonly SourceFile[], textOf: (path: string) => string): Finding[] {
   return pages.flatMap(({ path, text }) =>
     [...text.matchAll(/`((?:src|test|bench)\/[\w./-]+\.ts)(?:#(\w+))?`/g)]

@@ -6,7 +6,10 @@ import { type Finding, findInCode, importsOf, isTest, lineAt, type SourceFile } 
 /** A file may be as long as its one idea. One that is longer than this has more than one. */
 const LINES_MAX = 600;
 
-/** Where time, chance, sockets and files come from. Everything else gets them through its ports, so that the simulator can hand it others. */
+/**
+ * Where time, chance, sockets and files come from. Everything else gets them through its ports, so that the simulator
+ * can hand it others.
+ */
 const EDGE_AREAS: ReadonlySet<string> = new Set([
   'storage',
   'rpc',
@@ -157,7 +160,9 @@ export function floorFindings(files: readonly SourceFile[]): Finding[] {
   });
 }
 
-/** One finding per cycle that a walk along the imports meets. Types count too: they show that two files are one idea. */
+/**
+ * One finding per cycle that a walk along the imports meets. Types count too: they show that two files are one idea.
+ */
 export function cycleFindings(files: readonly SourceFile[]): Finding[] {
   const imports = new Map(files.map(({ path, text }) => [path, relativeImports(path, text)]));
   const finished = new Set<string>();

@@ -1,4 +1,7 @@
-/** The project's files, and just enough of a reading of TypeScript to look for words in code without being misled by comments and strings. */
+/**
+ * The project's files, and just enough of a reading of TypeScript to look for words in code without being misled by
+ * comments and strings.
+ */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -9,9 +12,8 @@ export interface SourceFile {
   readonly text: string;
 }
 
-/** Code that only tests use: tests, the contract suites that implementations share, builders. */
 export function isTest(path: string): boolean {
-  return path.startsWith('test/') || /(?:(?:\.test|\.contract|-builders)\.ts|\/test-[^/]*\.ts)$/.test(path);
+  return path.startsWith('test/') || path.endsWith('.test.ts');
 }
 
 /** A place and what is wrong there: `src/core/ids.ts:12: Date is ...`. */
@@ -22,8 +24,8 @@ const VALUE_END = /[\w$)\]}]$/;
 const OPERATOR_WORD = /\b(?:return|typeof|case|in|of|do|else|void|throw|new|delete|yield|await)$/;
 
 /**
- * The text with comments and the insides of strings and regular expressions blanked, delimiters and positions kept. What stands in
- * a template's `${}` is code.
+ * The text with comments and the insides of strings and regular expressions blanked, delimiters and positions kept.
+ * What stands in a template's `${}` is code.
  */
 export function blankOut(source: string): string {
   const scanner = new Scanner(source);
@@ -170,7 +172,9 @@ export function documents(): readonly SourceFile[] {
   return ['README.md', 'CHANGELOG.md', 'deploy/README.md', ...pages.map((name) => `docs/${name}`)].map(projectFile);
 }
 
-/** A file that is named from the root folder. A file that is missing is empty: what it should say is then found missing. */
+/**
+ * A file that is named from the root folder. A file that is missing is empty: what it should say is then found missing.
+ */
 export function projectFile(path: string): SourceFile {
   const full = join(ROOT, path);
   return { path, text: existsSync(full) ? readFileSync(full, 'utf8') : '' };

@@ -5,7 +5,10 @@ import { startHttp, type TestServer } from '../../../test/support/http-server.ts
 let http: TestServer | undefined;
 afterEach(() => http?.server.close());
 
-/** Runs `quorate bucket sessions` with each of these options on one node. Returns the output of the last one, and the bucket's own properties. */
+/**
+ * Runs `quorate bucket sessions` with each of these options on one node. Returns the output of the last one, and the
+ * bucket's own properties.
+ */
 async function bucket(...commands: readonly string[]) {
   http = await startHttp();
   let last = { code: -1, text: '', stderr: '' };

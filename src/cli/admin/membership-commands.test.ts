@@ -31,7 +31,10 @@ type Responses = Readonly<Record<string, object | CannedAnswer | readonly object
 let server: CannedServer | undefined;
 afterEach(() => server?.stop());
 
-/** Runs the command against a node with these responses, by method and path. Those of a list are sent one by one, and its last item repeatedly. */
+/**
+ * Runs the command against a node with these responses, by method and path. Those of a list are sent one by one, and
+ * its last item repeatedly.
+ */
 async function against(args: readonly string[], responses: Responses = {}) {
   const turns = new Map<string, number>();
   const canned = await CannedServer.start(({ method, target }) => {

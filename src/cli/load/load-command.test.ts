@@ -11,7 +11,9 @@ import type { WriteRequest, WriteResult } from '../../coordinator/api.ts';
 import { StoreError } from '../../errors.ts';
 import { MemoryStore } from '../../serving/memory-store.ts';
 
-/** A store that temporarily refuses some keys: `busy-...` once, and `unsure-...` three times with an unknown outcome. */
+/**
+ * A store that temporarily refuses some keys: `busy-...` once, and `unsure-...` three times with an unknown outcome.
+ */
 class BusyStore extends MemoryStore {
   private readonly failures = new Map<string, number>();
 

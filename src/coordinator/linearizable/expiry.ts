@@ -46,7 +46,7 @@ export class LinearizableExpiry {
     const { self, plans, currentView, peerClocks } = this.deps;
     const view = currentView();
     const accepted = this.expiredVersion(partition, key);
-    if (view === undefined || accepted === undefined || consistencyOf(view.state, bucketOf(key)) !== 'conflicts')
+    if (view === undefined || accepted === undefined || consistencyOf(view.state, bucketOf(key)) !== 'linearizable')
       return false;
     if (!view.owns(self, partition)) return false;
     const write = { partition, key, change: DELETE, context: undefined, sloppy: false };

@@ -66,7 +66,7 @@ export class PromiseResolver {
   private readFromAll(key: ObjectKey): void {
     const bucket = bucketOf(key);
     const view = this.deps.currentView();
-    if (view === undefined || consistencyOf(view.state, bucket) !== 'conflicts') return;
+    if (view === undefined || consistencyOf(view.state, bucket) !== 'linearizable') return;
     readLinearizable(this.deps, { bucket, key: keyOf(key), timeoutMs: READ_MS, r: 'all' }).catch((error: unknown) => {
       // The next poll retries it.
       if (!(error instanceof StoreError)) throw error;

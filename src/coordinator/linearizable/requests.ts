@@ -39,7 +39,7 @@ export interface LinearizableDeps extends PaxosRoundDeps {
 
 /** Errors: not-ready. A converting bucket serves nothing, so that eventual and linearizable writes never mix. */
 function requireNotConverting(deps: LinearizableDeps, bucket: string): void {
-  if (consistencyOf(requireView(deps).state, bucket) !== 'closed') return;
+  if (consistencyOf(requireView(deps).state, bucket) !== 'converting') return;
   const detail = `${bucket} is becoming linearizable: if that change was interrupted, repeat it`;
   throw new StoreError('not-ready', detail, { outcome: 'not_applied', retryable: true });
 }

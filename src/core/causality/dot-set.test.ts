@@ -33,7 +33,9 @@ import {
 } from './dot-set.ts';
 import { isAll } from './runs.ts';
 
-/** The dots of the universe that the set has, as the naive set of their texts. Small counters only: the runs are walked. */
+/**
+ * The dots of the universe that the set has, as the naive set of their texts. Small counters only: the runs are walked.
+ */
 function walk(set: DotSet): Set<string> {
   const texts = new Set<string>();
   for (const { actor: of, runs } of set)

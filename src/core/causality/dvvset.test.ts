@@ -8,8 +8,9 @@ import { type Actor, compareDots } from './dot.ts';
 import { addDot, type DotSet, EMPTY_DOTS, equalDotSets, isSubset, union } from './dot-set.ts';
 
 /**
- * The cases of the reference implementation of dotted version vector sets. It keeps one clock per key, so each key has a partition of its own here.
- * Its put without a context keeps the present values: it corresponds to a write with an empty context here, not to a blind one.
+ * The cases of the reference implementation of dotted version vector sets. It keeps one clock per key, so each key has
+ * a partition of its own here. Its put without a context keeps the present values: it corresponds to a write with an
+ * empty context here, not to a blind one.
  */
 type Vector = readonly (readonly [id: string, counter: number])[];
 /** `values` newest first: they carry the last counters of their id. */

@@ -29,14 +29,13 @@ export function propertiesIn({ lastWonUntil: _, isClosed: __, ...properties }: B
   return properties;
 }
 
-/** Whether the bucket is eventual (`none`), converting (`closed`) or linearizable (`conflicts`). */
 export function consistencyOf(
   { buckets }: { readonly buckets: ReadonlyMap<string, BucketRecord> },
   bucket: string,
-): 'none' | 'closed' | 'conflicts' {
+): 'eventual' | 'converting' | 'linearizable' {
   const record = buckets.size === 0 ? undefined : buckets.get(bucket);
-  if (record?.conflict !== 'refuse') return 'none';
-  return record.isClosed === undefined ? 'conflicts' : 'closed';
+  if (record?.conflict !== 'refuse') return 'eventual';
+  return record.isClosed === undefined ? 'linearizable' : 'converting';
 }
 
 /** The timestamp up to which the key's bucket is LWW. */

@@ -1,4 +1,6 @@
-/** The transcripts of etcd-io/raft about changes of one voter at a time. Those about joint configurations do not apply. */
+/**
+ * The transcripts of etcd-io/raft about changes of one voter at a time. Those about joint configurations do not apply.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';

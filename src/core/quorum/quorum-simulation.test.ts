@@ -15,8 +15,9 @@ interface WarsLatencies {
 }
 
 /**
- * The WARS model of the paper that {@link QuorumSimulation} cites, section 4.1: a read asks all owners and takes the first answers, and every message
- * has a latency of its own. Its published tables check the simulation. This store asks fewer owners: see `store-model.ts`.
+ * The WARS model of the paper that {@link QuorumSimulation} cites, section 4.1: a read asks all owners and takes the
+ * first answers, and every message has a latency of its own. Its published tables check the simulation. This store asks
+ * fewer owners: see `store-model.ts`.
  */
 class WarsModel implements LatencyModel {
   constructor(
@@ -69,8 +70,9 @@ function simulated(model: LatencyModel, runs: number): QuorumSimulation {
 }
 
 /**
- * The published figures of Bailis et al., "Probabilistically Bounded Staleness for Practical Partial Quorums" (VLDB 2012), from the paper's own
- * source: github.com/pbailis/pbs-vldb-historical-paper-material, writeup/ernst.tex. Latencies in ms.
+ * The published figures of Bailis et al., "Probabilistically Bounded Staleness for Practical Partial Quorums" (VLDB
+ * 2012), from the paper's own source: github.com/pbailis/pbs-vldb-historical-paper-material, writeup/ernst.tex.
+ * Latencies in ms.
  */
 describe('the simulation, beside the tables of the paper', () => {
   const lnkdSsd = mixed(0.9122, 0.235, 10, 1.66);
@@ -82,8 +84,8 @@ describe('the simulation, beside the tables of the paper', () => {
     YMMR: latencies(mixed(0.939, 3, 3.35, 0.0028), mixed(0.982, 1.5, 3.8, 0.0217)),
   };
   /**
-   * Table "t-visibility for p = .001, and 99.9 % read and write latency", n = 3. Each row: r, w, latency of reads, of writes, and how long after a write
-   * 99.9 % of reads show it.
+   * Table "t-visibility for p = .001, and 99.9 % read and write latency", n = 3. Each row: r, w, latency of reads, of
+   * writes, and how long after a write 99.9 % of reads show it.
    */
   const published = {
     'LNKD-SSD': [

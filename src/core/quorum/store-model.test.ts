@@ -26,7 +26,8 @@ function simulated(latencies: readonly NodeLatencies[], ownerships: readonly (re
 describe('the model of this store', () => {
   it('has stale reads at nodes that the write has yet to reach', () => {
     const simulation = simulated(nodes(10), [[0, 1, 2]]);
-    // The first owner has flushed after 1 ms, and the write is in flight for 5. It is acknowledged 5 ms later if the client has asked another node.
+    // The first owner has flushed after 1 ms, and the write is in flight for 5. It is acknowledged 5 ms later if the
+    // client has asked another node.
     expect(simulation.readsAfter(1, 1, 0).stale).toBeCloseTo((1 / 3) * (2 / 3), 1);
     expect(simulation.readsAfter(1, 1, 4).stale).toBe(0);
     expect(simulation.readsAfter(2, 2, 0).stale).toBe(0);

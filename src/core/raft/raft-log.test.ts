@@ -68,7 +68,8 @@ describe('appending', () => {
     log.appendAfter(at(10, 1), entriesOf(11, [1, 1, 1]));
     log.takeReady();
     log.appendAfter(at(11, 1), entriesOf(12, [2, 2, 2]));
-    // `persisted` falls back to what is being flushed. An entry may be written again, but never counts as written too early.
+    // `persisted` falls back to what is being flushed. An entry may be written again, but never counts as written too
+    // early.
     log.appendAfter(at(11, 1), entriesOf(12, [1]));
     log.advance();
     expect(log.persisted).toBe(11);

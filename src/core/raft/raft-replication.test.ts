@@ -3,7 +3,10 @@ import { bytes, RaftNetwork, stored, text, voters } from '../../../test/raft/raf
 import { logIndex } from '../ids.ts';
 import { joiningState, raftId } from './types.ts';
 
-/** The transcripts of etcd-io/raft on replication. Ids, indexes and limits are theirs; terms begin at 1 with the snapshot. */
+/**
+ * The transcripts of etcd-io/raft on replication. Ids, indexes and limits are theirs; terms begin at 1 with the
+ * snapshot.
+ */
 
 describe('probe and replicate', () => {
   // Figure 7 of the Raft paper, ten indexes further on; commit is what the transcript shows.

@@ -110,7 +110,8 @@ describe('planOwnership', () => {
   });
 
   it('on a join or a leave among several zones or machines copies at most 1 % more than shares grow, over all (law 3)', () => {
-    // The minimum is not always possible: a member may lack the partitions that law 1 would let it have. Measured: 0.1 %.
+    // The minimum is not always possible: a member may lack the partitions that law 1 would let it have. Measured: 0.1
+    // %.
     const all = [{ zones: 2 }, { zones: 5 }, { zones: 2, machines: 3 }].flatMap(joinsAndLeaves);
     const sum = (numbers: readonly number[]): number => numbers.reduce((total, number) => total + number, 0);
     expect(sum(all.map(({ copied }) => copied))).toBeLessThanOrEqual(1.01 * sum(all.map(({ least }) => least)));
@@ -280,7 +281,10 @@ function expectRules(request: PlanRequest, table: OwnershipTable): void {
   expectEvenOrder(request, table);
 }
 
-/** Clusters of up to 12 members, the same in every run: one member joins, then leaves again. Each has a machine of its own unless some share them. */
+/**
+ * Clusters of up to 12 members, the same in every run: one member joins, then leaves again. Each has a machine of its
+ * own unless some share them.
+ */
 function joinsAndLeaves({ zones, machines = 0 }: { readonly zones: number; readonly machines?: number }) {
   const drawnMember = fc.record({ zone: fc.nat(zones - 1), weight: fc.integer({ min: 1, max: 4 }) });
   const shape = fc.record({
@@ -306,7 +310,9 @@ function joinsAndLeaves({ zones, machines = 0 }: { readonly zones: number; reado
   });
 }
 
-/** What members lack of their shares, rounded as favourably as their sum allows: copies that any fair table must make. */
+/**
+ * What members lack of their shares, rounded as favourably as their sum allows: copies that any fair table must make.
+ */
 function leastGrowth(all: readonly PlanMember[], partitions: number, n: number, before: OwnershipTable): number {
   const held = holdings(before);
   const { members: own } = sharesOf({ members: all, partitions, n });

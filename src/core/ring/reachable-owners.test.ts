@@ -58,7 +58,8 @@ describe('a plan while owners are away', () => {
         const [plan, even] = [planOwnership({ ...request, unreachable: away }), planOwnership(request)];
         for (const [partition, owners] of plan.entries()) {
           const current = before[partition] ?? [];
-          // A newcomer, which has yet to fetch its copy, counts only if the partition needs more owners, or has lost none.
+          // A newcomer, which has yet to fetch its copy, counts only if the partition needs more owners, or has lost
+          // none.
           const hasEnough = owners.length < current.length && current.some((one) => away.has(one));
           const serves = (one: MemberNumber) => !away.has(one) && (!hasEnough || current.includes(one));
           const kept = current.filter((one) => serves(one) && staying.some((m) => m.number === one));

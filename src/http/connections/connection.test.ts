@@ -26,7 +26,10 @@ afterEach(async () => {
   await Promise.all(edges.splice(0).map((http) => http.server.close()));
 });
 
-/** The value of each key has as many bytes as the key says: slices of one buffer, so that responses need no memory of their own. */
+/**
+ * The value of each key has as many bytes as the key says: slices of one buffer, so that responses need no memory of
+ * their own.
+ */
 class SizedStore extends MemoryStore {
   gets = 0;
   /** Reads wait for this promise. */

@@ -92,7 +92,7 @@ it('a feed is over as soon as its reader has left, although there is nothing to 
 it('a reader that has left before its turn to get all keys takes no time of others', async () => {
   const clock = new ManualClock();
   let copies = 0;
-  const begin = (): FeedStep => ({ ...STEP, positions: [{ kind: 'anew' }] });
+  const begin = (): FeedStep => ({ ...STEP, positions: [{ kind: 'snapshot' }] });
   const next = (): Promise<never> => {
     copies++;
     return new Promise(() => {});

@@ -129,7 +129,7 @@ class Feed implements ResponseStream {
    */
   async next(): Promise<ResponseChunk> {
     this.releasePermit();
-    const isSnapshot = this.first === undefined && this.position.positions.some(({ kind }) => kind === 'anew');
+    const isSnapshot = this.first === undefined && this.position.positions.some(({ kind }) => kind === 'snapshot');
     if (!isSnapshot) return this.nextChunk();
     this.permit ??= this.acquire();
     const end = await Promise.race([this.permit, sleep(this.http.options.clock, HEARTBEAT_MS)]);

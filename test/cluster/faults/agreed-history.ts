@@ -9,7 +9,10 @@ export interface Shown {
   readonly fence?: number | undefined;
 }
 
-/** What became of one request: `unanswered` if the client gave up or its connection broke, `unmet` if the condition does not hold. */
+/**
+ * What became of one request: `unanswered` if the client gave up or its connection broke, `unmet` if the condition does
+ * not hold.
+ */
 export type Outcome = 'acknowledged' | 'unmet' | 'unknown' | 'unanswered' | 'refused';
 
 /** A write is sent again, under the same `Idempotency-Key`, until its outcome is known or its client gives up. */
@@ -77,7 +80,10 @@ export function mayBegin({ attempts }: LinearizableWrite, nowMs: number): boolea
   );
 }
 
-/** The keys that clients choose from. Histories are checked whole, so a place begins a new key after some hundred requests. */
+/**
+ * The keys that clients choose from. Histories are checked whole, so a place begins a new key after some hundred
+ * requests.
+ */
 export class LinearizableKeys {
   readonly histories: LinearizableHistory[] = [];
   /** `kind outcome` of each request that has ended: how many. */

@@ -8,16 +8,16 @@ const POLL_MS = 50;
 const IN_FLIGHT = 16;
 const READ_MS = 5000;
 /**
- * Who hears of a retirement writes contexts in another way at once; the others within a round of exchanges, which may take half a
- * minute where the machine has other work.
+ * Who hears of a retirement writes contexts in another way at once; the others within a round of exchanges, which may
+ * take half a minute where the machine has other work.
  */
 const RETIREMENT_MS = 60_000;
 /** Between two looks at copies that differ. Without it, the reads take the processor from the node that is behind. */
 const AGAIN_MS = 250;
 
 /**
- * Waits until every node reaches all others, says that it agrees with all other owners, and keeps no write for another one. Rejects
- * with what is left after `withinMs`.
+ * Waits until every node reaches all others, says that it agrees with all other owners, and keeps no write for another
+ * one. Rejects with what is left after `withinMs`.
  */
 export async function agreement(cluster: Serving, withinMs: number): Promise<void> {
   const endMs = performance.now() + withinMs;
@@ -31,7 +31,10 @@ export async function agreement(cluster: Serving, withinMs: number): Promise<voi
 
 const DEBTS_MS = 60_000;
 
-/** Waits until no node keeps a write for another one, and none has to catch up: each write has then as many copies as were promised. */
+/**
+ * Waits until no node keeps a write for another one, and none has to catch up: each write has then as many copies as
+ * were promised.
+ */
 export async function withoutDebts(cluster: Serving): Promise<void> {
   const endMs = performance.now() + DEBTS_MS;
   for (;;) {
@@ -80,7 +83,10 @@ export class Inspection {
     });
   }
 
-  /** What nodes read from all owners, which repairs copies that differ. Keys that many wrote are read through every node, others through one. */
+  /**
+   * What nodes read from all owners, which repairs copies that differ. Keys that many wrote are read through every
+   * node, others through one.
+   */
   throughNodes(keys: readonly string[]): Promise<ReadonlyMap<string, readonly Showing[]>> {
     const query = 'r=all&pr=all&sloppy=false&timeout=5s';
     const through = async (id: string, key: string): Promise<Showing> =>

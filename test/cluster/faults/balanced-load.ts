@@ -11,7 +11,10 @@ const CLIENTS = 4;
 /** How often the balancer asks each node whether it is ready. */
 const LOOK_MS = 250;
 const AGREEMENT_MS = 60_000;
-/** Nothing stands still here: a write whose outcome is unknown is carried out soon after its time, even on a busy machine. */
+/**
+ * Nothing stands still here: a write whose outcome is unknown is carried out soon after its time, even on a busy
+ * machine.
+ */
 const LATE_MS = RETRY_MS_MAX + 10_000;
 
 interface LoadOptions {
@@ -22,7 +25,10 @@ interface LoadOptions {
   readonly w?: Quorum;
 }
 
-/** Clients behind a load balancer, which send once more what fails. They must not notice what happens to single nodes or machines. */
+/**
+ * Clients behind a load balancer, which send once more what fails. They must not notice what happens to single nodes or
+ * machines.
+ */
 export class BalancedLoad implements Serving {
   /** The nodes that the balancer has found ready. */
   ids: readonly string[];
@@ -64,7 +70,10 @@ export class BalancedLoad implements Serving {
     await this.working;
   }
 
-  /** Judges the ready nodes by what clients were told, once all owners agree. `copies`: of all keys that clients wrote and that are there. */
+  /**
+   * Judges the ready nodes by what clients were told, once all owners agree. `copies`: of all keys that clients wrote
+   * and that are there.
+   */
   async judge(): Promise<{ readonly violations: readonly Violation[]; readonly copies: number }> {
     await agreement(this, AGREEMENT_MS);
     const histories = this.ledger.histories();

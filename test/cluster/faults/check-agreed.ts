@@ -96,8 +96,8 @@ function shownTo(
 }
 
 /**
- * All attempts of a write are one operation, because the key remembers it. It was not carried out if all were refused, or if the last one found that
- * its condition did not hold: the answer to a repetition is that of the write.
+ * All attempts of a write are one operation, because the key remembers it. It was not carried out if all were refused,
+ * or if the last one found that its condition did not hold: the answer to a repetition is that of the write.
  */
 function writeOperations(write: LinearizableWrite, names: Names): readonly RegisterOperation[] {
   const { id, client, isDelete, condition, attempts, ttlMs } = write;
@@ -105,7 +105,8 @@ function writeOperations(write: LinearizableWrite, names: Names): readonly Regis
   const [first, last] = [sent[0], sent.at(-1)];
   if (first === undefined || last === undefined) return [];
   const process = `${client} at ${sent.map(({ node }) => node).join(', ')}`;
-  // What `If-Match: *` has found is not asked: it might be any write that nobody heard of, and there would be too many orders to try.
+  // What `If-Match: *` has found is not asked: it might be any write that nobody heard of, and there would be too many
+  // orders to try.
   const required = condition === 'present' ? 'always' : condition;
   const input = { kind: 'write', to: isDelete ? null : id, when: required, fence: names.fenceOf(id) } as const;
   const unanswered = { process, input, calledAt: first.startMs, returned: undefined };
@@ -137,8 +138,9 @@ function ending(process: string, of: string, earliestMs: number, latestMs: numbe
 const STEPS_MAX = 50_000;
 
 /**
- * The same violation with as few operations as it takes. An answer that plays no part is forgotten: then a read is left out, and a write may have
- * happened or not. What is left is still wrong whatever else was asked, so it explains the violation. Those without an answer are of no help, and left out.
+ * The same violation with as few operations as it takes. An answer that plays no part is forgotten: then a read is left
+ * out, and a write may have happened or not. What is left is still wrong whatever else was asked, so it explains the
+ * violation. Those without an answer are of no help, and left out.
  */
 function shortestViolation<S extends Defined, I, O extends Defined>(
   model: Model<S, I, O>,

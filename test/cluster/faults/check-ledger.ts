@@ -1,25 +1,28 @@
 /**
  * Judges what a cluster shows by what its clients were told.
  *
- * A write replaces values in one step, at its coordinator, between its start and its *end*: when it was acknowledged or, where its
- * outcome is unknown, `lateMs` after its start. Replication, hints and repair spread later what was done then, and nothing more.
+ * A write replaces values in one step, at its coordinator, between its start and its *end*: when it was acknowledged
+ * or, where its outcome is unknown, `lateMs` after its start. Replication, hints and repair spread later what was done
+ * then, and nothing more.
  *
- * What it has *replaced* is known by the context that its client sent or, when it was blind, by the one in its answer. An unknown write
- * has no answer, and contexts call it by a name that nobody was told. So where one of the two is unknown, a blind write *may* have
- * replaced another one, unless it had ended before that one began.
+ * What it has *replaced* is known by the context that its client sent or, when it was blind, by the one in its answer.
+ * An unknown write has no answer, and contexts call it by a name that nobody was told. So where one of the two is
+ * unknown, a blind write *may* have replaced another one, unless it had ended before that one began.
  *
- * A write *counts* among some values when it is one of them, when a delete has or may have replaced it, or when a put that has or may
- * have replaced it counts. Of the writes of one key that were not refused:
+ * A write *counts* among some values when it is one of them, when a delete has or may have replaced it, or when a put
+ * that has or may have replaced it counts. Of the writes of one key that were not refused:
  *
  * 1. lost: in the end every acknowledged put counts among the values that are there.
  * 2. back: in the end no value is there that an acknowledged write has replaced.
- * 3. kept: nor one that an acknowledged blind write had to replace, since that began after the value was acknowledged, and an owner had
- *    acknowledged both. Otherwise all of them may have missed the value, which stays as a sibling: no promise is broken then, and
- *    {@link survivors} counts them.
+ * 3. kept: nor one that an acknowledged blind write had to replace, since that began after the value was acknowledged,
+ *    and an owner had acknowledged both. Otherwise all of them may have missed the value, which stays as a sibling: no
+ *    promise is broken then, and {@link survivors} counts them.
  * 4. invented: no value is ever shown that nobody wrote, or whose write was refused.
- * 5. stale: a strict read shows no less than (1) of the writes acknowledged before it, and nothing that (2) or (3) forbids by then.
- * 6. disagreement: in the end every copy and every node shows the same values under the same dots, and at each look the same context.
- *    From one look to the next ended actors may be retired: that is the same context, written in another way.
+ * 5. stale: a strict read shows no less than (1) of the writes acknowledged before it, and nothing that (2) or (3)
+ *    forbids by then.
+ * 6. disagreement: in the end every copy and every node shows the same values under the same dots, and at each look the
+ *    same context. From one look to the next ended actors may be retired: that is the same context, written in another
+ *    way.
  */
 import type { KeyHistory, Read, Write } from './ledger.ts';
 
@@ -41,7 +44,9 @@ export interface Violation {
   readonly text: string;
 }
 
-/** `showings`: at least one for each key that was written. `lateMs`: when a write whose outcome is unknown has ended. */
+/**
+ * `showings`: at least one for each key that was written. `lateMs`: when a write whose outcome is unknown has ended.
+ */
 export function checkKey(history: KeyHistory, showings: readonly Showing[], lateMs: number): readonly Violation[] {
   const judge = new KeyJudge(history, lateMs);
   const shown = valuesIn(showings);
@@ -56,7 +61,10 @@ export function checkKey(history: KeyHistory, showings: readonly Showing[], late
   return texts.flatMap(([kind, found]) => found.map((text) => ({ kind, key: history.key, text })));
 }
 
-/** The values that are there although a blind write was acknowledged that began after they were: those that took it may have missed them. */
+/**
+ * The values that are there although a blind write was acknowledged that began after they were: those that took it may
+ * have missed them.
+ */
 export function survivors({ writes }: KeyHistory, showings: readonly Showing[]): readonly string[] {
   const shown = valuesIn(showings);
   const values = writes.filter(({ id }) => shown.includes(id));
@@ -116,7 +124,10 @@ class KeyJudge {
     this.standing = this.standings(taken.filter(isAcknowledged).sort((a, b) => a.endMs - b.endMs));
   }
 
-  /** Judged by each showing of its own: a value that one node has and another has not is lost to the clients of that other one. */
+  /**
+   * Judged by each showing of its own: a value that one node has and another has not is lost to the clients of that
+   * other one.
+   */
   lost(showings: readonly Showing[]): readonly string[] {
     const contents = new Map(showings.map((showing) => [[...showing.ids].sort().join(), showing]));
     return [...contents.values()].flatMap(({ by, ids }) =>
@@ -160,7 +171,10 @@ class KeyJudge {
     ];
   }
 
-  /** Of the puts acknowledged before `ackedMs`: those that do not count among the shown, by what had begun before `begunMs`. */
+  /**
+   * Of the puts acknowledged before `ackedMs`: those that do not count among the shown, by what had begun before
+   * `begunMs`.
+   */
   private missing(shown: readonly string[], ackedMs: number, begunMs: number): readonly Write[] {
     const there = new Set(shown);
     const { puts = [] } = this.standing.findLast(({ sinceMs }) => sinceMs < ackedMs) ?? {};
@@ -168,8 +182,8 @@ class KeyJudge {
   }
 
   /**
-   * After each acknowledgement the puts that do not count by one acknowledged later, or by a delete: who misses none of these misses
-   * none at all.
+   * After each acknowledgement the puts that do not count by one acknowledged later, or by a delete: who misses none of
+   * these misses none at all.
    */
   private standings(acknowledged: readonly Acknowledged[]): readonly Standing[] {
     let puts: readonly Write[] = [];

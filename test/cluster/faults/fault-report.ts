@@ -7,7 +7,10 @@ export interface FaultReport {
   readonly operations: Readonly<Record<string, number>>;
   readonly faults: Readonly<Record<string, number>>;
   readonly keys: number;
-  /** From the last heal of a round and the last answer to a client until all nodes say that they agree: the longest time. */
+  /**
+   * From the last heal of a round and the last answer to a client until all nodes say that they agree: the longest
+   * time.
+   */
   readonly agreementS: number;
   readonly violations: readonly Violation[];
   /** Values that a later blind write has left beside it, as one may if no owner has acknowledged both. */
@@ -19,7 +22,10 @@ export interface FaultReport {
 /** Clients of one kind, and what they were told. */
 export interface Workload {
   readonly clients: readonly { run(isOver: () => boolean): Promise<void> }[];
-  /** Compares the cluster, and the answers, with what was promised. `linearizableMs`: when all copies must be equal at the latest. */
+  /**
+   * Compares the cluster, and the answers, with what was promised. `linearizableMs`: when all copies must be equal at
+   * the latest.
+   */
   judge(isLast: boolean, linearizableMs: number): Promise<void>;
   /** What they have asked, as the report has it. */
   readonly figures: Pick<FaultReport, 'operations' | 'keys' | 'survivors'>;

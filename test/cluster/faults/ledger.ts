@@ -4,7 +4,10 @@
  * Every write has an id, which its value carries. Times are of one clock, in ms.
  */
 
-/** `refused`: certainly not applied. `unknown`: may have been applied, or may yet be. A write that is under way is unknown. */
+/**
+ * `refused`: certainly not applied. `unknown`: may have been applied, or may yet be. A write that is under way is
+ * unknown.
+ */
 export type Outcome = 'acknowledged' | 'unknown' | 'refused';
 
 export interface Write {
@@ -13,8 +16,9 @@ export interface Write {
   /** Sent without a context: it replaces whatever its coordinator holds. */
   readonly isBlind: boolean;
   /**
-   * The writes that it replaces: those that its client had been shown, by the context that it sent. Of a blind one, those that its
-   * answer names; an unknown one has none, and a write whose own name was never told, being unknown, is in none.
+   * The writes that it replaces: those that its client had been shown, by the context that it sent. Of a blind one,
+   * those that its answer names; an unknown one has none, and a write whose own name was never told, being unknown, is
+   * in none.
    */
   readonly replaced: readonly string[];
   readonly startMs: number;
@@ -46,7 +50,10 @@ export interface Read {
 
 export interface KeyHistory {
   readonly key: string;
-  /** Every request of this key asked for a quorum of owners and no stand-ins: reads see what was acknowledged before them. */
+  /**
+   * Every request of this key asked for a quorum of owners and no stand-ins: reads see what was acknowledged before
+   * them.
+   */
   readonly isStrict: boolean;
   readonly writes: readonly Write[];
   readonly reads: readonly Read[];
@@ -140,9 +147,10 @@ function completed(write: Write, told: ReadonlyMap<string, Told>, idOf: Readonly
 }
 
 /**
- * The names of the keys that several clients write. Each place (`blind-strict-3`) has one after the other: a blind write whose outcome is
- * unknown may have replaced anything that was there, and would excuse the loss of all that was written before and soon after it. So from
- * then on the place has another key, and the one before is left as it is until it is judged.
+ * The names of the keys that several clients write. Each place (`blind-strict-3`) has one after the other: a blind
+ * write whose outcome is unknown may have replaced anything that was there, and would excuse the loss of all that was
+ * written before and soon after it. So from then on the place has another key, and the one before is left as it is
+ * until it is judged.
  */
 export class SharedKeys {
   private readonly generations = new Map<string, number>();

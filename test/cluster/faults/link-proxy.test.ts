@@ -1,4 +1,7 @@
-/** The proxy does to a connection what its faults are named for: otherwise a cluster that survives them has survived nothing. */
+/**
+ * The proxy does to a connection what its faults are named for: otherwise a cluster that survives them has survived
+ * nothing.
+ */
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';

@@ -4,8 +4,8 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 /**
  * What becomes of the bytes that go one way.
  *
- * `open`: they arrive. `held`: they wait and arrive, late, once it is open again: TCP has sent them again. `lost`: they are gone, and
- * once it is open again the connection breaks, as neither side could go on with it.
+ * `open`: they arrive. `held`: they wait and arrive, late, once it is open again: TCP has sent them again. `lost`: they
+ * are gone, and once it is open again the connection breaks, as neither side could go on with it.
  */
 type Passage = 'open' | 'held' | 'lost';
 

@@ -82,7 +82,10 @@ export class Nemesis {
     }
   }
 
-  /** Node by node from the release before, whose program is `released`, to this one. Before the last node is upgraded, another one returns for a while. */
+  /**
+   * Node by node from the release before, whose program is `released`, to this one. Before the last node is upgraded,
+   * another one returns for a while.
+   */
   async upgrade(released: string): Promise<void> {
     const [last = 'n1', ...others] = this.some(this.cluster.ids.length);
     const [first = 'n2'] = others;

@@ -11,9 +11,10 @@ const CLIENTS = 12;
 /** How much later than they should things may happen on a machine that has other work. */
 const DELAY_MS = 10_000;
 /**
- * So long after its start a write whose outcome is unknown may still be carried out: the node that was asked stands still for as long as
- * a fault lasts; then it looks for a coordinator during the time that the request was given; and what it sends the last one arrives when
- * the next fault is over, since the time on the way does not count. What comes still later, as a hint or from a log, was done by then.
+ * So long after its start a write whose outcome is unknown may still be carried out: the node that was asked stands
+ * still for as long as a fault lasts; then it looks for a coordinator during the time that the request was given; and
+ * what it sends the last one arrives when the next fault is over, since the time on the way does not count. What comes
+ * still later, as a hint or from a log, was done by then.
  */
 const LATE_MS = FAULT_MS_MAX + REQUEST_MS_MAX + FAULT_MS_MAX + DELAY_MS;
 

@@ -41,7 +41,9 @@ export const REQUEST_MS_MAX = 2000;
 const RETRY_MS = 100;
 /** A busy machine may take longer than the time above. What fails twice then has another reason. */
 export const RETRY_MS_MAX = 20_000;
-/** A client gives up so much later than a request's deadline: what it asked a node that stands still remains unknown. */
+/**
+ * A client gives up so much later than a request's deadline: what it asked a node that stands still remains unknown.
+ */
 const GIVE_UP_MS = 1000;
 const REMEMBERED = 50;
 const LARGE_BYTES = 20_000;
@@ -51,9 +53,10 @@ export const BUCKET = 'faults';
 /**
  * One client, which sends one request after another to nodes drawn at random.
  *
- * Shared keys have roles: `rmw` keys are read and then written with what was read, `blind` keys written and deleted without a context,
- * `mixed` keys both. Half of each are strict: owners alone count. Their writes ask how they were served, so that the ledger knows what
- * the blind ones replaced. `once` keys are written a single time, and some of them deleted.
+ * Shared keys have roles: `rmw` keys are read and then written with what was read, `blind` keys written and deleted
+ * without a context, `mixed` keys both. Half of each are strict: owners alone count. Their writes ask how they were
+ * served, so that the ledger knows what the blind ones replaced. `once` keys are written a single time, and some of
+ * them deleted.
  */
 export class StoreClient {
   private readonly agent = new Agent({ keepAlive: true });
@@ -169,7 +172,10 @@ export class StoreClient {
     return failedTwice !== undefined && !isRetry;
   }
 
-  /** A retry goes to another node, and is given all the time that there is. Like a load balancer, it passes over nodes that have ended. */
+  /**
+   * A retry goes to another node, and is given all the time that there is. Like a load balancer, it passes over nodes
+   * that have ended.
+   */
   private async ask(key: string, query: string, sent: Sent, isRetry: boolean): Promise<Answer> {
     const { cluster, dice } = this.deps;
     // The other nodes may not have noticed yet that one has died.
@@ -222,7 +228,10 @@ function idOf(value: string): string {
   return id ?? `something else: ${value.slice(0, 100)}`;
 }
 
-/** What a write's answer, or the error instead of one, says of it; undefined when it should not have been such an answer. */
+/**
+ * What a write's answer, or the error instead of one, says of it; undefined when it should not have been such an
+ * answer.
+ */
 function outcomeOf(answer: unknown): Outcome | undefined {
   if (!isAnswer(answer)) return isRefusal(answer) ? 'refused' : 'unknown';
   if (answer.status === 204 || answer.status === 200) return 'acknowledged';

@@ -70,8 +70,8 @@ export function checkLinearizableKeys(simulation: Simulation): void {
 }
 
 /**
- * A read of a value, or of none, after another write has certainly followed every write that may have left that. The search for an order would find it
- * too, but may take too long where the outcome of many writes is unknown.
+ * A read of a value, or of none, after another write has certainly followed every write that may have left that. The
+ * search for an order would find it too, but may take too long where the outcome of many writes is unknown.
  */
 export function staleRead(history: readonly Asked[]): string | undefined {
   for (const read of history) {

@@ -15,12 +15,13 @@ interface AnsweredRead {
 }
 
 /**
- * H11: strict quorum reads are monotonic. A read of `r2` owners that begins after a read of `r1` owners was answered, with `r1 + r2 > n`,
+ * H11: strict quorum reads are monotonic. A read of `r2` owners that begins after a read of `r1` owners was answered,
+ * with `r1 + r2 > n`,
  * 1. shows or covers every value that the first one showed, whether or not the write of it was ever acknowledged;
- * 2. shows no value that the first one's context covered and that it did not show, unless an owner's process has started since the
- *    value was written, or may have had to forget: owners know their late deletions from memory.
- * Of a read that was met with fallbacks, `r1` is its `pr`. If one of several owners was enough while the partition changes its owners, `r1` is 0:
- * such a read tells the other side nothing.
+ * 2. shows no value that the first one's context covered and that it did not show, unless an owner's process has
+ *    started since the value was written, or may have had to forget: owners know their late deletions from memory.
+ * Of a read that was met with fallbacks, `r1` is its `pr`. If one of several owners was enough while the partition
+ * changes its owners, `r1` is 0: such a read tells the other side nothing.
  */
 export function checkMonotonicReads(simulation: Simulation): void {
   for (const key of simulation.history.keys()) checkKey(simulation, key);
@@ -110,8 +111,8 @@ function checkGone(simulation: Simulation, { request, answer }: AnsweredRead, go
 }
 
 /**
- * Visible means durable (C7): what a read has shown, acknowledged to its writer or not, is on some owner's disk, or kept for one, for good, until a
- * write covers it. A crash must not take back what somebody has seen.
+ * Visible means durable (C7): what a read has shown, acknowledged to its writer or not, is on some owner's disk, or
+ * kept for one, for good, until a write covers it. A crash must not take back what somebody has seen.
  */
 export function checkShownValues(simulation: Simulation): void {
   const { history } = simulation;
@@ -180,9 +181,9 @@ function report(simulation: Simulation, { operation, key, node }: Request, what:
 type Granted = Extract<Answer, { kind: 'read' | 'written' }>;
 
 /**
- * H9, H13: an answer proves what was asked for, and nothing is lowered silently: the quorum is the one of the request against N, so
- * many owners and fallbacks answered (a strict request: owners alone), and those that a write names are distinct, the owners among
- * them owners of the key.
+ * H9, H13: an answer proves what was asked for, and nothing is lowered silently: the quorum is the one of the request
+ * against N, so many owners and fallbacks answered (a strict request: owners alone), and those that a write names are
+ * distinct, the owners among them owners of the key.
  */
 export function checkQuorums(simulation: Simulation): void {
   for (const request of simulation.history.requests) {
@@ -231,14 +232,17 @@ function shortcomings(simulation: Simulation, { operation, key }: Request, answe
   return found;
 }
 
-/** Clocks that go wrong by 5 % each way measure a deadline, what is left of it at the next node, and how long a process stood still. */
+/**
+ * Clocks that go wrong by 5 % each way measure a deadline, what is left of it at the next node, and how long a process
+ * stood still.
+ */
 const CLOCK_SLACK = 0.2;
 /** A standstill shorter than this is none, since a busy process looks the same. */
 const PAUSE_MS = 500;
 
 /**
- * H33: no write is begun after its request's deadline, however long the request was under way or waited at a node that stood still. Its
- * client has long repeated it elsewhere, and others have written since.
+ * H33: no write is begun after its request's deadline, however long the request was under way or waited at a node that
+ * stood still. Its client has long repeated it elsewhere, and others have written since.
  */
 export function checkDeadlines(simulation: Simulation): void {
   const { history, dataTypes } = simulation;
@@ -258,7 +262,10 @@ export function checkDeadlines(simulation: Simulation): void {
   }
 }
 
-/** A write without a value, a delete or the second one of a blind put, does not name its request, and a repeated request has several times: one that fits is enough. */
+/**
+ * A write without a value, a delete or the second one of a blind put, does not name its request, and a repeated request
+ * has several times: one that fits is enough.
+ */
 function judge(simulation: Simulation, event: WriteEvent, asked: readonly Asked[]): void {
   const lateMs = asked
     .filter(({ atMs }) => atMs <= event.atMs)

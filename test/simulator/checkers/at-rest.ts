@@ -15,8 +15,8 @@ const CLOCK_SLACK = 1.2;
 const GRACE_MS = 500;
 
 /**
- * Every request ends by its deadline, as far as the process it was sent to lived on and ran; and once all faults are over, every key
- * whose partition kept a quorum of owners is read and written at every node.
+ * Every request ends by its deadline, as far as the process it was sent to lived on and ran; and once all faults are
+ * over, every key whose partition kept a quorum of owners is read and written at every node.
  */
 export function checkLiveness(simulation: Simulation): void {
   const { machines, clients, clusterState } = simulation;
@@ -61,8 +61,9 @@ function checkDeadlines(simulation: Simulation): void {
 }
 
 /**
- * H14-H19, once all faults are over and there was time enough: every hint has reached its owner and is gone, but for owners that never
- * come back; and what was acknowledged is then known to as many owners as were promised, whoever stood in for them.
+ * H14-H19, once all faults are over and there was time enough: every hint has reached its owner and is gone, but for
+ * owners that never come back; and what was acknowledged is then known to as many owners as were promised, whoever
+ * stood in for them.
  */
 export function checkHints(simulation: Simulation): void {
   for (const text of undelivered(simulation)) simulation.violated('hints', text);
@@ -110,11 +111,12 @@ function checkPromises(simulation: Simulation): void {
 export const REST_MS = 7000;
 
 /**
- * H27: at rest, repairs go to zero and stay there. All owners are equal by now: from here on every key is read once more, from all
- * of its owners, and whoever repairs anything, or pulls anything from another owner, goes round in circles.
+ * H27: at rest, repairs go to zero and stay there. All owners are equal by now: from here on every key is read once
+ * more, from all of its owners, and whoever repairs anything, or pulls anything from another owner, goes round in
+ * circles.
  *
- * Except for what nodes write of their own accord: they end promises of interrupted requests by another round for the key. An owner that has promised
- * a higher ballot refuses the version, and pulls it once the others have agreed on it.
+ * Except for what nodes write of their own accord: they end promises of interrupted requests by another round for the
+ * key. An owner that has promised a higher ballot refuses the version, and pulls it once the others have agreed on it.
  */
 export class RepairsAtRest {
   private readonly before: ReadonlyMap<Machine, string>;
@@ -136,8 +138,8 @@ export class RepairsAtRest {
 }
 
 /**
- * A store moves its changes to the state sooner or later, however many came at once: what was there when the rest began is in the state by its end.
- * What nodes write of their own accord meanwhile may still be on its way.
+ * A store moves its changes to the state sooner or later, however many came at once: what was there when the rest began
+ * is in the state by its end. What nodes write of their own accord meanwhile may still be on its way.
  */
 export class CheckpointsAtRest {
   private readonly before: ReadonlyMap<Machine, { readonly life: number; readonly last: Sequence }>;
@@ -175,8 +177,8 @@ function repairsOf({ node }: Machine, ignored = 0): string {
 const FOLD_MS = 6000;
 
 /**
- * Rule C9, when all is over: a write that was lost with its actor had been acknowledged to nobody and shown to nobody; and where
- * actors were retired every owner has folded them.
+ * Rule C9, when all is over: a write that was lost with its actor had been acknowledged to nobody and shown to nobody;
+ * and where actors were retired every owner has folded them.
  */
 export function checkRetirements(simulation: Simulation): void {
   const { history } = simulation;
@@ -219,7 +221,10 @@ export function checkResources(simulation: Simulation): void {
 /** Calls that nodes make of their own accord. */
 const MAINTENANCE_CALLS = 0;
 
-/** H1, H24: a machine whose folder was emptied, or put back from before its latest start, is what it was before: with all data and its vote. */
+/**
+ * H1, H24: a machine whose folder was emptied, or put back from before its latest start, is what it was before: with
+ * all data and its vote.
+ */
 export function checkLostFolders(simulation: Simulation): void {
   for (const machine of simulation.members) {
     if (machine.losses === 0) continue;
@@ -229,8 +234,8 @@ export function checkLostFolders(simulation: Simulation): void {
 }
 
 /**
- * R3, to be called while the cluster runs: what was promised under a Raft id and forgotten is not promised again under it; and no
- * folder is given up that was never lost.
+ * R3, to be called while the cluster runs: what was promised under a Raft id and forgotten is not promised again under
+ * it; and no folder is given up that was never lost.
  */
 export function watchLostFolders(simulation: Simulation): void {
   for (const { id, node, forsworn, losses } of simulation.machines) {
@@ -246,7 +251,10 @@ export function watchLostFolders(simulation: Simulation): void {
   }
 }
 
-/** H26: every partition has N distinct owners in min(N, zones) distinct zones and on min(N, machines) distinct machines; and all nodes hold the same cluster state for an epoch. */
+/**
+ * H26: every partition has N distinct owners in min(N, zones) distinct zones and on min(N, machines) distinct machines;
+ * and all nodes hold the same cluster state for an epoch.
+ */
 export function checkPlacement(simulation: Simulation): void {
   const { clusterState, plan, machines } = simulation;
   if (clusterState === undefined) return;

@@ -13,7 +13,10 @@ import { ALL, partitionsOf } from './remains.ts';
 interface ChurnedKey {
   readonly key: ObjectKey;
   readonly owners: readonly Machine[];
-  /** The living siblings that each of them has. Each drops expired ones by itself, and not while its clock is wrong: `remembered` judges those. */
+  /**
+   * The living siblings that each of them has. Each drops expired ones by itself, and not while its clock is wrong:
+   * `remembered` judges those.
+   */
   readonly held: readonly (readonly Sibling[])[];
   readonly writes: readonly ChurnedWrite[];
   readonly events: readonly WriteEvent[];
@@ -25,8 +28,9 @@ interface ChurnedKey {
  * Keys that come and go by the thousand, once all owners have exchanged everything and forgotten what they may.
  *
  * 1. Owners have the same, and only what was written.
- * 2. A key has the value of its last write, if that was acknowledged and nothing was under way beside it; and none if that was a delete, or if the value
- *    has expired. Siblings that its context does not cover may stay. Where the last write wins, the clocks of the nodes say which one it was.
+ * 2. A key has the value of its last write, if that was acknowledged and nothing was under way beside it; and none if
+ *    that was a delete, or if the value has expired. Siblings that its context does not cover may stay. Where the last
+ *    write wins, the clocks of the nodes say which one it was.
  */
 export function checkChurnedKeys(simulation: Simulation): void {
   const { churn, machines } = simulation;

@@ -23,7 +23,8 @@ interface Copy {
 }
 
 /**
- * Counters, sets and maps, once all owners have exchanged everything: they show what the writes come to that have taken effect.
+ * Counters, sets and maps, once all owners have exchanged everything: they show what the writes come to that have taken
+ * effect.
  *
  * 1. What was acknowledged or shown has taken effect.
  * 2. A member, register or increment is there unless a write that had seen it has removed or replaced it.
@@ -41,7 +42,10 @@ export function checkDataTypes(simulation: Simulation): void {
     simulation.violated(CHECKER, 'a removal is still remembered, or an expired value stored');
 }
 
-/** No owner waits any more for what a removal had seen, or has anything that has expired. A removal stays with a sum that has grown since. */
+/**
+ * No owner waits any more for what a removal had seen, or has anything that has expired. A removal stays with a sum
+ * that has grown since.
+ */
 export function arePartsForgotten(simulation: Simulation): boolean {
   const events = new Map(simulation.dataTypes.events.map((event) => [event.key, event]));
   return [...events.values()].every((event) =>
@@ -67,7 +71,8 @@ function checkKey(simulation: Simulation, key: ObjectKey): void {
   // After a power cut at its coordinator, clocks may have only those dots of a write that later ones had not replaced.
   const isInClock = (dot: Dot): boolean => copies.some(({ causalClock }) => hasDot(causalClock, dot));
   const events = all.filter((event) => !history.isLost(event) && event.dots.some(isInClock));
-  // A write that a power cut has taken may have had its effect all the same, by a later one that has seen it and was kept elsewhere.
+  // A write that a power cut has taken may have had its effect all the same, by a later one that has seen it and was
+  // kept elsewhere.
   if (all.some((event) => history.isLost(event))) return simulation.tally.note('a data type has lost an operation');
   for (const id of dataTypes.known) {
     const isLost = all.some(({ request }) => request === id) && !events.some(({ request }) => request === id);
@@ -152,8 +157,9 @@ class Expected {
   }
 
   /**
-   * Which increments of the counter the event has taken away: those that its client had seen. Of a delete, those that were shown before it and not after
-   * it: its second write may cover one of several sums that have the same increment, which then has gone from all.
+   * Which increments of the counter the event has taken away: those that its client had seen. Of a delete, those that
+   * were shown before it and not after it: its second write may cover one of several sums that have the same increment,
+   * which then has gone from all.
    */
   private removedFrom(field: string, { request, shown, left, isDelete }: TypedEvent): readonly number[] {
     const { dataTypes } = this.simulation;

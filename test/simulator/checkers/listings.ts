@@ -13,8 +13,8 @@ import { livingKeys } from './remains.ts';
  * 1. Every page is answered, as long as the process lives that was asked.
  * 2. The keys ascend by their bytes, so none comes twice; they lie within the bounds, and no page is over its limit.
  * 3. No key is shown that nobody has written.
- * 4. A listing that came to the end without a gap has every key with a value that all owners had on disk when it began, unless that may
- *    have been overwritten or deleted by then.
+ * 4. A listing that came to the end without a gap has every key with a value that all owners had on disk when it began,
+ *    unless that may have been overwritten or deleted by then.
  *
  * What is shown under the keys counts as reads: see `checkReads`.
  */
@@ -109,7 +109,10 @@ async function contents(simulation: Simulation): Promise<ReadonlyMap<string, str
 
 const hasValues = ([, values]: readonly [string, string]): boolean => values !== '';
 
-/** Listings of each bucket have exactly the keys that are alive. Returns the first difference. To be called when no store changes any more. */
+/**
+ * Listings of each bucket have exactly the keys that are alive. Returns the first difference. To be called when no
+ * store changes any more.
+ */
 export async function unlisted(simulation: Simulation): Promise<string | undefined> {
   const nowMs = simulation.members[0]?.node?.membership.peerClocks.nowMs();
   const alive = livingKeys(simulation, nowMs ?? 0);

@@ -24,11 +24,11 @@ interface Due {
  * What reads show.
  *
  * 1. No phantoms: every value that is shown, also by a write's answer, was written, to that key, under that dot.
- * 2. Honest contexts: what a read's or a write's context covers and its siblings do not show had been overwritten or deleted by
- *    then (rule C5: a context is what was seen, not what came before).
+ * 2. Honest contexts: what a read's or a write's context covers and its siblings do not show had been overwritten or
+ *    deleted by then (rule C5: a context is what was seen, not what came before).
  * 3. Siblings are concurrent: none of them is covered by a write that another one stands for.
- * 4. Invariant 6, strict quorums: a read that begins after a write was acknowledged, with `r + w > n`, shows it or what covered it,
- *    unless all owners that had it have lost their folders before a fallback could give it back.
+ * 4. Invariant 6, strict quorums: a read that begins after a write was acknowledged, with `r + w > n`, shows it or what
+ *    covered it, unless all owners that had it have lost their folders before a fallback could give it back.
  * 5. Nothing that an acknowledged write covered is shown by such a read (no resurrection), unless it is as in 4.
  */
 export function checkReads(simulation: Simulation): void {
@@ -86,7 +86,10 @@ class ReadsOfKey {
     }
   }
 
-  /** What was sent, or replaced, and the write itself. A write without a value may be covered at any time: nobody can miss it. */
+  /**
+   * What was sent, or replaced, and the write itself. A write without a value may be covered at any time: nobody can
+   * miss it.
+   */
   private checkWrittenContext(request: Request, { context }: Written): void {
     for (const event of this.events) {
       const { dot, name, operation, version } = event;
@@ -124,7 +127,10 @@ class ReadsOfKey {
     }
   }
 
-  /** Writes by the time of their acknowledgement, reads by the time of their beginning, merged; per number of owners what is due. */
+  /**
+   * Writes by the time of their acknowledgement, reads by the time of their beginning, merged; per number of owners
+   * what is due.
+   */
   private checkFreshness(): void {
     const writes = this.requests
       .flatMap((request) => (request.answer?.kind === 'written' ? [request] : []))

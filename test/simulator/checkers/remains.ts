@@ -29,11 +29,11 @@ const GRACE_MS = 5000;
 const AGAIN_MS = 3_600_000;
 
 /**
- * Invariant 5, its second half: once all owners agree, a deleted key costs zero bytes. A store holds the keys that have a value, each
- * without a context, and nothing else; and nothing of partitions that its node does not own.
+ * Invariant 5, its second half: once all owners agree, a deleted key costs zero bytes. A store holds the keys that have
+ * a value, each without a context, and nothing else; and nothing of partitions that its node does not own.
  *
- * What a context covers and no clock of an owner has was lost with the power of the node that minted it, and nobody can tell any
- * more: such a residue stays. What is left over otherwise, for a person; undefined when nothing is.
+ * What a context covers and no clock of an owner has was lost with the power of the node that minted it, and nobody can
+ * tell any more: such a residue stays. What is left over otherwise, for a person; undefined when nothing is.
  */
 export function remains(simulation: Simulation): string | undefined {
   for (const partition of partitionsOf(simulation)) {
@@ -55,8 +55,9 @@ export function remains(simulation: Simulation): string | undefined {
 }
 
 /**
- * As {@link remains}, once nothing has to be remembered any more: each store has the keys that are alive, and the times at which these end; no delete,
- * expired value or promise. What it has beyond that, for a person; undefined when nothing is.
+ * As {@link remains}, once nothing has to be remembered any more: each store has the keys that are alive, and the times
+ * at which these end; no delete, expired value or promise. What it has beyond that, for a person; undefined when
+ * nothing is.
  */
 export function remembered(simulation: Simulation): string | undefined {
   for (const { id, store, node, isLost } of simulation.machines) {
@@ -71,7 +72,10 @@ export function remembered(simulation: Simulation): string | undefined {
   return droppedBySome(simulation);
 }
 
-/** If the time of most nodes has gone back, what one owner has dropped as expired seems alive at another, until it expires again. */
+/**
+ * If the time of most nodes has gone back, what one owner has dropped as expired seems alive at another, until it
+ * expires again.
+ */
 function droppedBySome(simulation: Simulation): string | undefined {
   for (const partition of partitionsOf(simulation)) {
     const counts = storesOf(simulation, partition).owners.map(
@@ -98,7 +102,10 @@ function rememberedBy(simulation: Simulation, id: NodeId, store: Store, nowMs: n
   return left && `${named(left.key)} is due in ${Math.round(left.dueMs - nowMs)} ms, and has no value that ends then`;
 }
 
-/** A node that drops or restores such a record cannot know when it would have expired. Its entry in the expiry index stays until then. */
+/**
+ * A node that drops or restores such a record cannot know when it would have expired. Its entry in the expiry index
+ * stays until then.
+ */
 function hadUnreadableRecords(simulation: Simulation, id: NodeId): boolean {
   return simulation.plan.faults.some((fault) => {
     const isDamage = fault.kind === 'rot' || fault.kind === 'vanish' || (fault.kind === 'disk' && fault.readErrors > 0);
@@ -106,7 +113,9 @@ function hadUnreadableRecords(simulation: Simulation, id: NodeId): boolean {
   });
 }
 
-/** All objects of the partitions that the node owns. Of counters, sets and maps no siblings: see `arePartsForgotten`. */
+/**
+ * All objects of the partitions that the node owns. Of counters, sets and maps no siblings: see `arePartsForgotten`.
+ */
 function objectsAt(
   simulation: Simulation,
   id: NodeId,
@@ -125,7 +134,10 @@ const isDeleted = ({ version }: Sibling): boolean => headOf(version).isTombstone
 const endOf = ({ version }: Sibling): number => headOf(version).expiresMs ?? Number.POSITIVE_INFINITY;
 const named = (key: ObjectKey): string => `${bucketOf(key)} ${keyOf(key)}`;
 
-/** By bucket, the keys that owners have a value of. Parts of counters, sets and maps may stay for a while after they have expired. */
+/**
+ * By bucket, the keys that owners have a value of. Parts of counters, sets and maps may stay for a while after they
+ * have expired.
+ */
 export function livingKeys(simulation: Simulation, nowMs: number): ReadonlyMap<string, ReadonlySet<string>> {
   const keys = new Map<string, Set<string>>();
   for (const partition of partitionsOf(simulation)) {
@@ -139,7 +151,10 @@ export function livingKeys(simulation: Simulation, nowMs: number): ReadonlyMap<s
   return keys;
 }
 
-/** The store's entries are then the model's: a key of which nobody wrote a value has none, and a hint that went has no record. */
+/**
+ * The store's entries are then the model's: a key of which nobody wrote a value has none, and a hint that went has no
+ * record.
+ */
 export function checkRemains(simulation: Simulation): void {
   for (const { id, node, store } of simulation.machines) {
     const records = store?.metaWithPrefix(HINTS).length ?? 0;

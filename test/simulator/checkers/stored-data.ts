@@ -47,9 +47,9 @@ function partitionOfKey(simulation: Simulation, key: ObjectKey): Partition | und
 /**
  * Invariant 3: a dot in a clock means that its effect is incorporated; objects and clock are atomic on disk.
  *
- * At every owner, for every write event of the key whose dot the clock has: the sibling is there, or something rightly covers it;
- * and nothing is there that the event covers (invariant 5). And the clock has the dots of all that is stored. A write that was lost
- * with its actor has no effect to be incorporated (rule C9).
+ * At every owner, for every write event of the key whose dot the clock has: the sibling is there, or something rightly
+ * covers it; and nothing is there that the event covers (invariant 5). And the clock has the dots of all that is
+ * stored. A write that was lost with its actor has no effect to be incorporated (rule C9).
  */
 export function checkClocks(simulation: Simulation): void {
   const { history } = simulation;
@@ -88,8 +88,8 @@ export function checkClocks(simulation: Simulation): void {
 const ALARMS: readonly string[] = [CONTENT_DIFFERS, CONTENT_CORRUPT, CONTENT_MISMATCH];
 
 /**
- * C10: an alarm about contents means damage. Where the plan does none, owners with equal clocks have equal contents, whatever else
- * happens, and a store has what was written to it. To be called with everything that nodes log.
+ * C10: an alarm about contents means damage. Where the plan does none, owners with equal clocks have equal contents,
+ * whatever else happens, and a store has what was written to it. To be called with everything that nodes log.
  */
 export function watchContents(simulation: Simulation, id: NodeId, message: string, fields: object): void {
   if (!ALARMS.includes(message) || simulation.plan.faults.some(({ kind }) => kind === 'damage')) return;
@@ -109,8 +109,8 @@ export function checkContents(simulation: Simulation): void {
 }
 
 /**
- * Invariant 4: once all owners have exchanged, their clocks and contents are equal. What still differs, for a person; undefined when
- * all owners that have a folder of their own agree on every key.
+ * Invariant 4: once all owners have exchanged, their clocks and contents are equal. What still differs, for a person;
+ * undefined when all owners that have a folder of their own agree on every key.
  */
 export function divergence(simulation: Simulation): string | undefined {
   for (const key of simulation.history.keys()) {
@@ -140,7 +140,10 @@ function siblings({ stored }: OwnedContainer): string {
     .join(', ');
 }
 
-/** Invariant 2: a dot is minted once, ever, and names one value. H3: a request has one coordinator, so a write has one dot. */
+/**
+ * Invariant 2: a dot is minted once, ever, and names one value. H3: a request has one coordinator, so a write has one
+ * dot.
+ */
 export function checkMinting(simulation: Simulation): void {
   for (const { dot, key, partition } of simulation.history.mintedTwice) {
     simulation.violated(

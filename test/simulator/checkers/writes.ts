@@ -11,8 +11,9 @@ import { storedDots } from './stored-data.ts';
 /**
  * I1: an acknowledged write is, at every later time, present or covered by the context of another write.
  *
- * Judged by the sets: every acknowledged dot is a sibling on some owner's disk or in a hint, or some write event rightly covers it. An owner that
- * knows nothing of it is not a loss while another one has it; that all of them have it is convergence.
+ * Judged by the sets: every acknowledged dot is a sibling on some owner's disk or in a hint, or some write event
+ * rightly covers it. An owner that knows nothing of it is not a loss while another one has it; that all of them have it
+ * is convergence.
  */
 export function checkAcknowledgedWrites(simulation: Simulation): void {
   const { history } = simulation;
@@ -48,9 +49,9 @@ export function checkAcknowledgedWrites(simulation: Simulation): void {
 }
 
 /**
- * What an owner has acknowledged it has for good: at each owner that an answer names, clock and stored context together still cover
- * the write and all that it covered, and nothing of that is a sibling there. Invariants 1, 3 and 5, one owner at a time: where a
- * quorum still hides the damage, this does not.
+ * What an owner has acknowledged it has for good: at each owner that an answer names, clock and stored context together
+ * still cover the write and all that it covered, and nothing of that is a sibling there. Invariants 1, 3 and 5, one
+ * owner at a time: where a quorum still hides the damage, this does not.
  */
 export function checkAcknowledgements(simulation: Simulation): void {
   const { history, machines } = simulation;
@@ -83,9 +84,10 @@ export function checkAcknowledgements(simulation: Simulation): void {
 }
 
 /**
- * Invariant 1, by what clients asked for: an acknowledged put is there, or some request has replaced it that might: a delete, or a put that is there
- * or was replaced itself. A request may replace what its client had seen and, without a context, what had begun before it ended. Two writes that
- * erase each other are lost, though each is covered by the other.
+ * Invariant 1, by what clients asked for: an acknowledged put is there, or some request has replaced it that might: a
+ * delete, or a put that is there or was replaced itself. A request may replace what its client had seen and, without a
+ * context, what had begun before it ended. Two writes that erase each other are lost, though each is covered by the
+ * other.
  */
 export function checkReplacements(simulation: Simulation): void {
   const { history } = simulation;
@@ -144,9 +146,10 @@ interface Acknowledged {
 }
 
 /**
- * C13: a write without a context replaces what was acknowledged before it began. A read that begins after a blind delete was acknowledged shows
- * nothing older, and after a blind put only what has a greater stamp, since clocks differ. Judged where owners alone make each two of the three
- * quorums meet, in reads during the run and in those of all owners at its end.
+ * C13: a write without a context replaces what was acknowledged before it began. A read that begins after a blind
+ * delete was acknowledged shows nothing older, and after a blind put only what has a greater stamp, since clocks
+ * differ. Judged where owners alone make each two of the three quorums meet, in reads during the run and in those of
+ * all owners at its end.
  */
 export function checkBlindWrites(simulation: Simulation): void {
   for (const key of simulation.history.keys()) {
@@ -185,8 +188,8 @@ const isBefore = (one: Request, other: Request): boolean =>
   one.completedMs !== undefined && one.completedMs < other.invokedMs;
 
 /**
- * Whether an owner that has acknowledged the write is among those that have answered the other request. One that has lost its data does not count: it
- * stores a blind write, and cannot tell what that has yet to replace.
+ * Whether an owner that has acknowledged the write is among those that have answered the other request. One that has
+ * lost its data does not count: it stores a blind write, and cannot tell what that has yet to replace.
  */
 const meets = ({ answer: { due } }: Acknowledged, other: Written | Read): boolean =>
   due + (other.kind === 'read' ? other.owners : other.whole) > other.n;
@@ -206,8 +209,8 @@ function acknowledged({ history }: Simulation, key: ObjectKey): readonly Acknowl
 const BEFORE_WRITING: ReadonlySet<string> = new Set(['bad-context', 'bad-parameter', 'not-ready']);
 
 /**
- * H10: `not_applied` is a proof. No write that was answered so was ever minted; and H4: no token that this cluster did not give out for
- * the key was ever accepted.
+ * H10: `not_applied` is a proof. No write that was answered so was ever minted; and H4: no token that this cluster did
+ * not give out for the key was ever accepted.
  */
 export function checkRefusals(simulation: Simulation): void {
   const { history } = simulation;

@@ -30,8 +30,8 @@ interface RegisterState {
 export type RegisterOperation = Operation<RegisterInput, RegisterOutput>;
 
 /**
- * One key of a bucket that refuses conflicts, as its clients see it. The fences grow from write to write: that is promised too, and leaves few orders to
- * try.
+ * One key of a bucket that refuses conflicts, as its clients see it. The fences grow from write to write: that is
+ * promised too, and leaves few orders to try.
  */
 export const linearizableRegister: Model<RegisterState, RegisterInput, RegisterOutput> = {
   initial: { value: null, fence: 0 },

@@ -11,7 +11,9 @@ export interface Limits {
 }
 
 export type Verdict<S extends Defined, I, O extends Defined> =
-  /** One order per part that explains every answer. Operations without an answer stand in it only where one was needed. */
+  /**
+   * One order per part that explains every answer. Operations without an answer stand in it only where one was needed.
+   */
   | { readonly kind: 'linearizable'; readonly orders: readonly (readonly Operation<I, O>[])[] }
   | Violation<S, I, O>
   /** The limit was reached in some part, and no other part has a violation. */
@@ -19,25 +21,35 @@ export type Verdict<S extends Defined, I, O extends Defined> =
 
 /**
  * Why there is no order. What was called after `blocked` returned plays no part: without it the history is as wrong.
- * Earlier operations are not thinned out any further: without its write the read of a value would look wrong, and mislead.
+ * Earlier operations are not thinned out any further: without its write the read of a value would look wrong, and
+ * mislead.
  */
 export interface Violation<S extends Defined, I, O extends Defined> {
   readonly kind: 'violation';
-  /** The operation at whose return every order has failed; up to then there is one. The same whatever order the search takes. */
+  /**
+   * The operation at whose return every order has failed; up to then there is one. The same whatever order the search
+   * takes.
+   */
   readonly blocked: Operation<I, O>;
-  /** An order of all that had returned by then and of as many answers as possible besides, with as few unanswered ones as it takes. */
+  /**
+   * An order of all that had returned by then and of as many answers as possible besides, with as few unanswered ones
+   * as it takes.
+   */
   readonly prefix: readonly Operation<I, O>[];
   /** Where it leads. */
   readonly state: S;
-  /** The answered operations under way at that moment that are not in it, `blocked` among them: `state` allows none of their answers. */
+  /**
+   * The answered operations under way at that moment that are not in it, `blocked` among them: `state` allows none of
+   * their answers.
+   */
   readonly unplaced: readonly Operation<I, O>[];
   /** The unanswered operations called by then that might matter and are not in it: none of them helps. */
   readonly unanswered: readonly Operation<I, O>[];
 }
 
 /**
- * Whether there is an order of the operations that the model allows and that keeps every operation between its call and its return
- * (Herlihy and Wing 1990). An operation without a return may stand anywhere after its call, or nowhere.
+ * Whether there is an order of the operations that the model allows and that keeps every operation between its call and
+ * its return (Herlihy and Wing 1990). An operation without a return may stand anywhere after its call, or nowhere.
  *
  * The search is Wing and Gong's (1993) with Lowe's memory of configurations (2017), part by part, as in Porcupine.
  */
@@ -65,15 +77,15 @@ interface Placed<S, I, O extends Defined> {
 }
 
 /**
- * Depth first over the orders of one part. What may come next are the operations called before the first return in the list, the
- * deadline: there the operation that returns is due, and the search goes back.
+ * Depth first over the orders of one part. What may come next are the operations called before the first return in the
+ * list, the deadline: there the operation that returns is due, and the search goes back.
  *
  * Unanswered operations are what makes this explode. They are tried after the answered ones, and not
  * 1. where the same answers led to the same state with fewer of them ({@link ConfigurationCache}),
  * 2. right after another one that makes no difference there,
  * 3. while an earlier one of equal input is left.
- * No verdict changes: take an order with the fewest of them, those of equal input in the order of their calls. Where it broke a rule
- * there would be one with fewer.
+ * No verdict changes: take an order with the fewest of them, those of equal input in the order of their calls. Where it
+ * broke a rule there would be one with fewer.
  */
 class Search<S extends Defined, I, O extends Defined> {
   private readonly equal: (a: S, b: S) => boolean;
@@ -86,7 +98,10 @@ class Search<S extends Defined, I, O extends Defined> {
   private readonly visited: ConfigurationCache<S>;
   private readonly placed: Placed<S, I, O>[] = [];
   private state: S;
-  /** The return that the latest walk ended at. Going back over an unanswered operation leaves it right: the returns are the same. */
+  /**
+   * The return that the latest walk ended at. Going back over an unanswered operation leaves it right: the returns are
+   * the same.
+   */
   private deadline: HistoryEvent<I, O> | undefined;
   private steps = 0;
   /** How many answered operations are not yet placed. */

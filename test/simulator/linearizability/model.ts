@@ -7,8 +7,8 @@ export interface Operation<I, O extends Defined> {
   readonly input: I;
   readonly calledAt: number;
   /**
-   * Undefined: the operation took effect at some moment after its call, or never. An operation that is known to have had no effect and
-   * whose answer shows nothing (a refused write) is left out of the history.
+   * Undefined: the operation took effect at some moment after its call, or never. An operation that is known to have
+   * had no effect and whose answer shows nothing (a refused write) is left out of the history.
    */
   readonly returned: { readonly at: number; readonly output: O } | undefined;
 }
@@ -17,17 +17,21 @@ export interface Operation<I, O extends Defined> {
 export interface Model<S extends Defined, I, O extends Defined> {
   readonly initial: S;
   /**
-   * The state after the operation, or undefined when it cannot give this output here. `output` is undefined when nobody knows it: then
-   * the operation does here what it would do.
+   * The state after the operation, or undefined when it cannot give this output here. `output` is undefined when nobody
+   * knows it: then the operation does here what it would do.
    */
   step(state: S, input: I, output: O | undefined): S | undefined;
   /** Whether the object behaves the same in both from here on. `Object.is` if left out. */
   equal?(a: S, b: S): boolean;
-  /** Parts that do not affect each other (keys, say): a history is linearizable when each of them is (Herlihy and Wing, theorem 1). */
+  /**
+   * Parts that do not affect each other (keys, say): a history is linearizable when each of them is (Herlihy and Wing,
+   * theorem 1).
+   */
   partition?(history: readonly Operation<I, O>[]): readonly (readonly Operation<I, O>[])[];
   /**
-   * Whether an operation that had this input and was not answered may explain any answer of its part of the history; if left out, always.
-   * A write of what nobody was shown may not: most operations that timed out are set aside by this, and the search is short.
+   * Whether an operation that had this input and was not answered may explain any answer of its part of the history; if
+   * left out, always. A write of what nobody was shown may not: most operations that timed out are set aside by this,
+   * and the search is short.
    */
   canMatter?(input: I, part: readonly Operation<I, O>[]): boolean;
   /** One operation in a few words, for people. */
@@ -103,8 +107,8 @@ export type SettingsOutput<V> = { readonly kind: 'value'; readonly value: V } | 
 /**
  * Settings under names, as metadata commands change them and fresh reads show them: each name is a register of its own.
  *
- * A command that was refused is left out of the history; one that timed out has no answer. Values that are objects need `equal`: those
- * that went through a log come back as other objects.
+ * A command that was refused is left out of the history; one that timed out has no answer. Values that are objects need
+ * `equal`: those that went through a log come back as other objects.
  */
 export function settingsRegister<V extends Defined>(
   initial: V,

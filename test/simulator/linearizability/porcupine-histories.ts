@@ -12,8 +12,8 @@ const KEY_VALUE_LINE =
 /**
  * A log of Jepsen's etcd test. Line numbers serve as times; lines that are not about operations are passed over.
  *
- * `:fail` of a cas is an answer, that it compared unequal: Porcupine's verdicts hold it to that. Other failures (reads that timed out) and `:info`
- * leave the operation open.
+ * `:fail` of a cas is an answer, that it compared unequal: Porcupine's verdicts hold it to that. Other failures (reads
+ * that timed out) and `:info` leave the operation open.
  */
 export function parseEtcdLog(text: string): readonly Operation<CasInput<EtcdValue>, CasOutput<EtcdValue>>[] {
   const calls = new OpenCalls<CasInput<EtcdValue>, CasOutput<EtcdValue>>();
@@ -28,7 +28,9 @@ export function parseEtcdLog(text: string): readonly Operation<CasInput<EtcdValu
   return calls.operations();
 }
 
-/** A log of Porcupine's key-value test. Line numbers serve as times. Every line is one of the format, empty ones apart. */
+/**
+ * A log of Porcupine's key-value test. Line numbers serve as times. Every line is one of the format, empty ones apart.
+ */
 export function parseKeyValueLog(text: string): readonly Operation<KeyValueInput, KeyValueOutput>[] {
   const calls = new OpenCalls<KeyValueInput, KeyValueOutput>();
   for (const [at, line] of text.split('\n').entries()) {

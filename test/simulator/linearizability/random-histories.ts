@@ -14,8 +14,9 @@ const input: fc.Arbitrary<CasInput<number>> = fc.oneof(
 );
 
 /**
- * What clients of a true register may see: each operation takes effect at a moment of its own, is called some time before and answered
- * some time after, so that up to a dozen overlap. Some never hear of theirs; some of those took no effect.
+ * What clients of a true register may see: each operation takes effect at a moment of its own, is called some time
+ * before and answered some time after, so that up to a dozen overlap. Some never hear of theirs; some of those took no
+ * effect.
  */
 export function executions(operationsMax: number): fc.Arbitrary<readonly CasOperation[]> {
   const fate = fc.constantFrom('answered', 'answered', 'answered', 'answered', 'unheard', 'lost');
@@ -64,8 +65,8 @@ function heldAfter(input: CasInput<number>, held: number): number {
 }
 
 /**
- * The definition, word for word: is there a selection of the operations, all answered ones among them, and an order of it that is legal
- * and keeps to real time? For a handful of operations; the parts of the model are not used.
+ * The definition, word for word: is there a selection of the operations, all answered ones among them, and an order of
+ * it that is legal and keeps to real time? For a handful of operations; the parts of the model are not used.
  */
 export function hasOrder<S extends Defined, I, O extends Defined>(
   model: Model<S, I, O>,

@@ -23,8 +23,8 @@ interface Link<I, O extends Defined> {
 }
 
 /**
- * Events in the order of time, from which an operation can be lifted and put back at no cost: a doubly linked list whose removed members
- * keep their links (Wing and Gong 1993, figure 6). What was lifted last must be put back first.
+ * Events in the order of time, from which an operation can be lifted and put back at no cost: a doubly linked list
+ * whose removed members keep their links (Wing and Gong 1993, figure 6). What was lifted last must be put back first.
  */
 export class EventList<I, O extends Defined> {
   private readonly head: Link<I, O> = { next: undefined };
@@ -113,9 +113,10 @@ interface Visited<S> {
 }
 
 /**
- * The configurations that the search has visited: which operations were placed, and the state they led to. What can follow depends on
- * these alone, so none is worth a second visit (Lowe 2017, section 3: this is what makes the search finish). Nor is one that differs
- * from a visited one only in having used up more of the unanswered operations: whatever follows it follows the other.
+ * The configurations that the search has visited: which operations were placed, and the state they led to. What can
+ * follow depends on these alone, so none is worth a second visit (Lowe 2017, section 3: this is what makes the search
+ * finish). Nor is one that differs from a visited one only in having used up more of the unanswered operations:
+ * whatever follows it follows the other.
  *
  * The hash is that of the answered operations. Equality is exact: a collision costs time, not truth.
  */

@@ -118,7 +118,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     file: 'repair/hinted-handoff.js',
     find: 'if ((await Promise.all(sent)).some((failure) => failure !== undefined))',
     replace: 'if ((await Promise.all(sent)).length === 0)',
-    checkers: ['hints', 'acknowledged writes', 'convergence'],
+    checkers: ['copies', 'hints', 'acknowledged writes', 'convergence'],
     seedsMax: 1,
     scenario: HINTS_ALONE,
   },

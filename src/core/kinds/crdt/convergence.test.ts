@@ -45,7 +45,9 @@ const anyRemoval: fc.Arbitrary<Event> = fc.oneof(
   fc.record({ kind: fc.constant('remove' as const), at, pick }),
 );
 
-/** Three owners of one key, under any schedule of operations, retries, lost and late messages, comparisons and restarts. */
+/**
+ * Three owners of one key, under any schedule of operations, retries, lost and late messages, comparisons and restarts.
+ */
 class Owners {
   readonly copies = Array.from({ length: OWNERS }, (_, i) => new TypedCopy(actor(i + 1, 1)));
   readonly messages: { readonly to: TypedCopy; readonly sent: Sent }[] = [];
