@@ -147,11 +147,11 @@ export interface MetaChange {
  * and the last leaves some to deletes.
  *
  * - `growing`: it adds data, and may use none of the reserve.
- * - `awaited`: it adds data that other owners already have, and a request waits for it.
+ * - `catchUp`: it adds data that other owners already have, and a request waits for it.
  * - `replacing`: the data keeps its size, but its bookkeeping grows, for example by an expiry time.
  * - `shrinking`: it removes data, or the key as a whole does not grow.
  */
-export type SpaceClaim = 'growing' | 'awaited' | 'replacing' | 'shrinking';
+export type SpaceClaim = 'growing' | 'catchUp' | 'replacing' | 'shrinking';
 
 /**
  * The storage engine of a node: the objects and the clock of every partition, and small records of the node itself

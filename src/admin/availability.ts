@@ -90,7 +90,7 @@ export class Availability {
   ): boolean {
     const { view, zone } = this;
     const readers = view.readersOf(group.partitionId);
-    const others = view.otherSideOf(group.partitionId);
+    const others = view.transitionOwnersOf(group.partitionId);
     const can = (member: Member, what: 'isThere' | 'stores' | 'coordinates'): boolean =>
       member !== lost && this.can(member, what);
     const reads = (member: Member): boolean => {

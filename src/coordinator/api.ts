@@ -20,7 +20,7 @@ export interface KeyApi {
   /** Errors: bad-parameter (the cursor), not-ready, quorum-impossible, deadline-exceeded. */
   list(request: ListKeysRequest): Promise<ListKeysResult>;
   /** Buckets with keys, but without properties. Errors: not-ready, quorum-impossible, deadline-exceeded. */
-  otherBuckets(timeoutMs: number): Promise<OtherBuckets>;
+  unconfiguredBuckets(timeoutMs: number): Promise<UnconfiguredBuckets>;
 }
 
 export interface GetRequest {
@@ -78,7 +78,7 @@ export interface ListedEntry {
   readonly found?: Pick<GetResult, 'siblings' | 'context'>;
 }
 
-export interface OtherBuckets {
+export interface UnconfiguredBuckets {
   /** Ascending. */
   readonly names: readonly string[];
   /** False if there may be more. */

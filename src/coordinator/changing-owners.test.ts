@@ -39,7 +39,7 @@ it.each(CASES)('while $what, a read shows nothing that the next owner lacks (H11
   await cluster.settle(api.changes.stage(one.change, 5000));
   await cluster.settle(api.changes.apply(api.cluster().epoch, 5000));
   const nextOwners = (key: string): readonly NodeId[] =>
-    membership.view?.otherSideOf(partitionOf(key)).map(({ id }) => id) ?? [];
+    membership.view?.transitionOwnersOf(partitionOf(key)).map(({ id }) => id) ?? [];
   const isMoving = (key: string): boolean => nextOwners(key).length > 0 && !nextOwners(key).includes(nodeId('n2'));
   await cluster.until(() => owned.some(isMoving), 'the change to begin');
   const key = owned.find(isMoving) ?? '';

@@ -81,7 +81,7 @@ export interface WrittenReplica {
   readonly fallback?: true;
   /** When it acknowledged, in ms since the coordinator started. */
   readonly durableMs?: number;
-  /** It has the write, but others have blocked the request: errors have no times. */
+  /** Set instead of `durableMs` if the node acknowledged a write that missed its quorum. */
   readonly acked?: true;
   readonly failed?: string;
 }
@@ -89,10 +89,10 @@ export interface WrittenReplica {
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
 function stopwatch(clock: Clock, startedMs: number): () => number {
-  return () => toMicroseconds(clock.monotonicMs() - startedMs);
+  return () => roundedMs(clock.monotonicMs() - startedMs);
 }
 
-function toMicroseconds(ms: number): number {
+function roundedMs(ms: number): number {
   return Math.round(ms * 1000) / 1000;
 }
 
@@ -117,7 +117,7 @@ export class ReadTimeline {
   }
 
   replied(node: NodeId, container: Container, ms = this.ms()): void {
-    const replied = { answeredMs: toMicroseconds(ms), siblings: dotsOf(container) };
+    const replied = { answeredMs: roundedMs(ms), siblings: dotsOf(container) };
     this.note(node, omittedDot(container) === undefined ? replied : { ...replied, digest: true });
   }
 
@@ -202,7 +202,7 @@ export class WriteTimeline {
       replicas.set(node, replica);
       return replica;
     };
-    for (const { node, ms } of timings) replicaOf(node).durableMs = toMicroseconds(ms);
+    for (const { node, ms } of timings) replicaOf(node).durableMs = roundedMs(ms);
     for (const node of acked) replicaOf(node).acked = true;
     for (const { node, reason } of failed) replicaOf(node).failed = reason;
     const report = { ...this.head, coordinators: this.coordinators, replicas: [...replicas.values()] };

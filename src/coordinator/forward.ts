@@ -10,7 +10,7 @@ import type { GetRequest, OutcomeListener, WriteRequest } from './api.ts';
 import { type ClusterDeps, type RpcDeps, requireView } from './coordinator-deps.ts';
 import type { WriteExplanation, WriteFacts } from './explanation.ts';
 import { writeForwardedError } from './forwarded-messages.ts';
-import type { PlannedWrite, RequestPlan } from './request-plan.ts';
+import type { PlannedRequest, RequestPlan } from './request-plan.ts';
 
 /** A node that does not coordinate the request, and has not begun it. */
 export interface Decline {
@@ -38,7 +38,7 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
   protected declines = NO_DECLINES;
   /** The node that was tried last. */
   protected candidate: NodeId | undefined;
-  protected abstract readonly planned: PlannedWrite;
+  protected abstract readonly planned: PlannedRequest;
 
   constructor(
     protected readonly deps: ClusterDeps & RpcDeps,
@@ -72,7 +72,7 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
   }
 
   protected abstract coordinateLocally(plan: RequestPlan, timeoutMs: number): void;
-  protected abstract writeRequest(out: ByteWriter): void;
+  protected abstract encodeRequest(out: ByteWriter): void;
   /** Errors: the StoreError that the coordinator has sent; DecodeError. */
   protected abstract readOutcome(reply: ByteReader): Outcome;
   /** The candidate may have begun the request. It starts nothing after `untilMs`. */
@@ -110,7 +110,7 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
   }
 
   private forward(to: Member, nowMs: number, timeoutMs: number): void {
-    this.writeRequest(message.reset());
+    this.encodeRequest(message.reset());
     const untilMs = nowMs + timeoutMs;
     const call = this.isBatched ? 'call' : 'callAlone';
     this.calls[call](to.id, message.view(), timeoutMs, (reply) => {

@@ -5,14 +5,14 @@ import type {
   KeyApi,
   ListKeysRequest,
   ListKeysResult,
-  OtherBuckets,
+  UnconfiguredBuckets,
   WriteRequest,
   WriteResult,
 } from './api.ts';
 import { type EventualDeps, writeEventual } from './eventual/eventual-writes.ts';
 import { readEventual } from './eventual/read-operation.ts';
 import { type LinearizableDeps, readLinearizable, writeLinearizable } from './linearizable/requests.ts';
-import { listKeys, otherBuckets } from './listing.ts';
+import { listKeys, unconfiguredBuckets } from './listing.ts';
 
 /** Serves keys to this node's clients, whichever nodes own them. A bucket's `conflict` selects the protocol. */
 export class Keys implements KeyApi {
@@ -45,8 +45,8 @@ export class Keys implements KeyApi {
     return listKeys(this.eventual, this, request);
   }
 
-  otherBuckets(timeoutMs: number): Promise<OtherBuckets> {
-    return otherBuckets(this.eventual, timeoutMs);
+  unconfiguredBuckets(timeoutMs: number): Promise<UnconfiguredBuckets> {
+    return unconfiguredBuckets(this.eventual, timeoutMs);
   }
 
   /** Also true for a converting bucket. */

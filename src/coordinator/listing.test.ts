@@ -181,7 +181,7 @@ describe('the names of buckets', () => {
     await write('gone', ['k']);
     await cluster.settle(api('n1').keys.write(remove('k', { bucket: 'gone', w: 'all' })));
     await cluster.settle(api('n1').putBucket('a', { r: 1 }, 2000));
-    expect(await cluster.settle(api('n1').keys.otherBuckets(2000))).toEqual({
+    expect(await cluster.settle(api('n1').keys.unconfiguredBuckets(2000))).toEqual({
       names: ['b', 'b.c', 'zoo'],
       isAll: true,
     });

@@ -28,7 +28,7 @@ import {
   readOwnedPage,
   writeListRequest,
 } from '../replica/key-listing.ts';
-import type { KeyApi, ListedEntry, ListKeysRequest, ListKeysResult, OtherBuckets } from './api.ts';
+import type { KeyApi, ListedEntry, ListKeysRequest, ListKeysResult, UnconfiguredBuckets } from './api.ts';
 import { fetchChanges } from './change-queries.ts';
 import { type ClusterDeps, type CoordinatorDeps, requireView, type StorageDeps } from './coordinator-deps.ts';
 import { openListCursor, sealListCursor } from './cursors.ts';
@@ -110,7 +110,7 @@ export function listedEntry(deps: CoordinatorDeps, view: MembershipView, { key, 
   return { key: keyOf(key), found: { context: token, siblings } };
 }
 
-export async function otherBuckets(deps: CoordinatorDeps, timeoutMs: number): Promise<OtherBuckets> {
+export async function unconfiguredBuckets(deps: CoordinatorDeps, timeoutMs: number): Promise<UnconfiguredBuckets> {
   const view = requireView(deps);
   const { buckets } = view.state;
   const search = new KeySearch(deps, 'buckets', timeoutMs, 1, partitionsOf(view, undefined));

@@ -24,7 +24,7 @@ export const NO_SPACE = 'no space left on the disk';
 export const MALFORMED = 'malformed answer';
 
 /** The properties of a request on which the choice of its coordinator depends. */
-export interface PlannedWrite extends Pick<ForwardedWrite, 'partition' | 'key' | 'change' | 'context' | 'sloppy'> {}
+export interface PlannedRequest extends Pick<ForwardedWrite, 'partition' | 'key' | 'change' | 'context' | 'sloppy'> {}
 
 /** A node in its role for one request: an owner, or a fallback for one. */
 export interface Contact {
@@ -126,7 +126,7 @@ export class RequestPlan {
     private readonly view: MembershipView,
     private readonly partition: Partition,
     private readonly isSloppy: boolean,
-    write: PlannedWrite | undefined,
+    write: PlannedRequest | undefined,
   ) {
     const readers = view.readersOf(partition);
     this.readers = readers;
@@ -152,7 +152,7 @@ export class RequestPlan {
     const fallbacks = inOrder(this.assignFallbacks(all.filter(({ status }) => status !== 'up')));
     this.contacts = [...eligibleInOrder, ...fallbacks, ...without(reachable, eligible)];
     this.local = this.contacts.find(({ node }) => node.id === deps.self);
-    const others = write === undefined ? view.otherSideOf(partition) : [];
+    const others = write === undefined ? view.transitionOwnersOf(partition) : [];
     const onBothSides = eligibleInOrder.filter((contact) => steady.includes(contact) && others.includes(contact.owner));
     this.quorumContacts =
       onBothSides.length === 0 ? this.contacts : [...onBothSides, ...without(this.contacts, onBothSides)];
@@ -173,7 +173,7 @@ export class RequestPlan {
   }
 
   /** If so, this plan is valid for any request. `partition` may be another one with the same owners. */
-  isAllHealthy(write: PlannedWrite | undefined, partition = this.partition): boolean {
+  isAllHealthy(write: PlannedRequest | undefined, partition = this.partition): boolean {
     const nowMs = this.deps.clock.monotonicMs();
     for (const owner of this.owners)
       if (!this.isSteady(owner, write, nowMs) || !this.mayServe(owner, write, nowMs, partition)) return false;
@@ -231,7 +231,7 @@ export class RequestPlan {
     return Array.from(inOrder, (number) => view.withNumber(number));
   }
 
-  private statusOf({ id, state }: Member, write: PlannedWrite | undefined, nowMs: number): Contact['status'] {
+  private statusOf({ id, state }: Member, write: PlannedRequest | undefined, nowMs: number): Contact['status'] {
     const { self, store, detector } = this.deps;
     // A read does not wait for this node's disk.
     if (id === self) return write !== undefined && store.stalled ? 'stalled' : 'up';
@@ -243,7 +243,7 @@ export class RequestPlan {
       : status;
   }
 
-  private isSteady(owner: Member, write: PlannedWrite | undefined, nowMs: number): boolean {
+  private isSteady(owner: Member, write: PlannedRequest | undefined, nowMs: number): boolean {
     const { self, detector } = this.deps;
     return this.statusOf(owner, write, nowMs) === 'up' && (owner.id === self || !detector.isFlapping(owner.id, nowMs));
   }
@@ -251,7 +251,7 @@ export class RequestPlan {
   /** Whether the node has an incarnation, and is not resyncing. */
   private mayServe(
     { id }: Member,
-    write: PlannedWrite | undefined,
+    write: PlannedRequest | undefined,
     nowMs: number,
     partition = this.partition,
   ): boolean {
@@ -279,7 +279,7 @@ export class RequestPlans {
   }
 
   /** `write` is undefined for a read. */
-  plan(view: MembershipView, partition: Partition, isSloppy: boolean, write?: PlannedWrite): RequestPlan {
+  plan(view: MembershipView, partition: Partition, isSloppy: boolean, write?: PlannedRequest): RequestPlan {
     if (view !== this.view) {
       this.view = view;
       this.healthyPlans = [];
@@ -287,7 +287,7 @@ export class RequestPlans {
     }
     const index =
       this.cacheSlotOf(view, partition) * 8 +
-      Number(write !== undefined && view.otherSideOf(partition).length > 0) * 4 +
+      Number(write !== undefined && view.transitionOwnersOf(partition).length > 0) * 4 +
       Number(isSloppy) * 2 +
       Number(isLocalFirst(this.deps, view, write));
     const cached = this.healthyPlans[index];
@@ -300,14 +300,14 @@ export class RequestPlans {
   /** If all nodes are owners, there are no fallbacks. Then a plan depends only on the owners and their order. */
   private cacheSlotOf(view: MembershipView, partition: Partition): Partition {
     const owners = view.readersOf(partition);
-    if (owners.length < view.state.members.length || view.otherSideOf(partition).length > 0) return partition;
+    if (owners.length < view.state.members.length || view.transitionOwnersOf(partition).length > 0) return partition;
     const slot = this.firstPartitions.get(owners) ?? partition;
     if (slot === partition) this.firstPartitions.set(owners, partition);
     return slot;
   }
 }
 
-function isLocalFirst({ store }: PlanDeps, { state }: MembershipView, write: PlannedWrite | undefined): boolean {
+function isLocalFirst({ store }: PlanDeps, { state }: MembershipView, write: PlannedRequest | undefined): boolean {
   if (write === undefined) return true;
   const { change } = write;
   const isCounted = change.kind === 'operate' && change.operation.type === 'counter';

@@ -53,13 +53,13 @@ export class MembershipView {
   }
 
   /** During an ownership change, the next or previous owners, of which writes need a quorum too. Else empty. */
-  otherSideOf(partition: Partition): readonly Member[] {
+  transitionOwnersOf(partition: Partition): readonly Member[] {
     return this.otherSides.get(partition) ?? NOBODY;
   }
 
   /** The owners of both sides, each once. Writes go to all of them. */
   allOwnersOf(partition: Partition): readonly Member[] {
-    const [readers, otherSide] = [this.readersOf(partition), this.otherSideOf(partition)];
+    const [readers, otherSide] = [this.readersOf(partition), this.transitionOwnersOf(partition)];
     return otherSide.length === 0 ? readers : [...new Set([...readers, ...otherSide])];
   }
 
@@ -71,7 +71,7 @@ export class MembershipView {
   }
 
   preferenceOf(partition: Partition): PreferenceList {
-    const otherSide = this.otherSideOf(partition).map(({ number }) => number);
+    const otherSide = this.transitionOwnersOf(partition).map(({ number }) => number);
     const list = this.preferences[partition] ?? preferenceList(this.ring, partition, otherSide);
     this.preferences[partition] = list;
     return list;
@@ -79,7 +79,7 @@ export class MembershipView {
 
   /** Considers only machines: nodes in different zones may still share a disk. */
   fallbackPlacementOf(partition: Partition): FallbackPlacement<Member> {
-    const sides = [this.readersOf(partition), this.otherSideOf(partition)];
+    const sides = [this.readersOf(partition), this.transitionOwnersOf(partition)];
     return new FallbackPlacement(sides, (member) => this.machines.get(member) ?? member.id);
   }
 
@@ -94,7 +94,7 @@ export class MembershipView {
   owns(node: NodeId, partition: Partition): boolean {
     return (
       this.readersOf(partition).some(({ id }) => id === node) ||
-      this.otherSideOf(partition).some(({ id }) => id === node)
+      this.transitionOwnersOf(partition).some(({ id }) => id === node)
     );
   }
 

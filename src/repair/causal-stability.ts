@@ -58,7 +58,7 @@ export class CausalStability {
     const isComplete = ({ completedSync: sync }: PeerReplica): boolean =>
       sync !== undefined && sync.startedMs > sinceMs && (known === undefined || hasDot(sync.causalClock, known));
     return (
-      view.otherSideOf(partition).length === 0 &&
+      view.transitionOwnersOf(partition).length === 0 &&
       view.holdersOf(partition).every(({ id }) => id === self || isComplete(replica.peer(id)))
     );
   }

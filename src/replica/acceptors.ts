@@ -133,10 +133,10 @@ export class Acceptors {
    * An owner that has missed a version may have to store more than it had, even for a read or a write that shrinks the
    * value. If it rejected, a key whose last write only a minority had space for could be neither read nor shrunk.
    */
-  private spaceClaimOf({ siblings: [accepted] }: Container, version: Sibling): 'growing' | 'awaited' {
+  private spaceClaimOf({ siblings: [accepted] }: Container, version: Sibling): 'growing' | 'catchUp' {
     return this.deps.store.hasSpaceFor(version.version.length) || isSuccessorOf(version, accepted)
       ? 'growing'
-      : 'awaited';
+      : 'catchUp';
   }
 
   /** Rejects all ballots up to the floor from now on, and returns the causal clock. Errors: conflict, not-ready. */
@@ -226,7 +226,7 @@ export function floorHandler(acceptors: Acceptors, store: Pick<Store, 'durable' 
 const out = new ByteWriter();
 const ACCEPTED = new Uint8Array(0);
 
-/** Flushes whatever the cluster's durability: an owner that forgets its vote could vote twice. */
+/** Flushes regardless of the cluster's durability: an owner that forgets its vote could vote twice. */
 function durable(store: Pick<Store, 'durable'>, sequence: Sequence): Promise<void> | undefined {
   return sequence === 0 ? undefined : store.durable(sequence, 'flush');
 }

@@ -62,14 +62,14 @@ export function admission({ ownership, permissions, store, checkIncarnation, cur
     if (readiness !== undefined && !isReady[readiness](address.partition))
       throw new StoreError('not-ready', NO_INCARNATION);
     if (isWrite !== true) return;
-    rejectEventualWrite(currentView(), address as ReplicateRequest);
+    checkEventualAllowed(currentView(), address as ReplicateRequest);
     checkIncarnation(address as ReplicateRequest);
     checkBackpressure(store);
   };
 }
 
 /** Rejects an eventual write to a linearizable or converting bucket (rule L9). Errors: conflict. */
-export function rejectEventualWrite(
+export function checkEventualAllowed(
   view: MembershipView | undefined,
   { key, container }: Pick<ReplicateRequest, 'key' | 'container'>,
 ): void {

@@ -7,14 +7,14 @@ import type { BlindWrite } from '../core/kinds/missed-writes.ts';
 import type { ForwardedWrite } from '../protocol.ts';
 
 /** A write as its coordinator stores it. */
-export interface LocalRequest extends ForwardedWrite {
+export interface WriteToStore extends ForwardedWrite {
   /** Default: the HLC's next. The follow-up of a blind write (rule C13) gets its own from `followUpTimestamp`. */
   readonly timestamp?: Timestamp | undefined;
 }
 
 /** The fields of a client's write that versions are made of. */
 export type ClientWrite = Pick<
-  LocalRequest,
+  WriteToStore,
   'key' | 'context' | 'change' | 'ttlMs' | 'idempotencyKey' | 'receipts' | 'sums' | 'timestamp'
 >;
 

@@ -26,7 +26,7 @@ export interface ExpiryDeps {
 
 const POLL_MS = 500;
 const NEXT_BATCH_MS = 5;
-/** Keys per ms since the last batch, a fifth of the time. Fixed batches would fall behind when timers fire late. */
+/** Batches grow with the time since the last one, as timers may fire late. This rate takes a fifth of a core. */
 const KEYS_PER_MS = 13;
 /** A batch of this size takes 4 ms. */
 const BATCH_KEYS_MAX = 256;

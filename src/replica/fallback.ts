@@ -20,7 +20,7 @@ import {
 } from '../protocol.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import type { Admit } from './admission.ts';
-import type { LocalRequest, MayContinue } from './client-write.ts';
+import type { MayContinue, WriteToStore } from './client-write.ts';
 import type { HintChanged, HintStore } from './hint-store.ts';
 import type { NewVersions } from './new-versions.ts';
 import type { LocalWrite, Replicas } from './replicas.ts';
@@ -84,7 +84,7 @@ export class Fallback {
    * already has (rule C6). Errors: sibling-limit, idempotency-mismatch, overloaded (no space), disk-full,
    * storage-failed; nothing was stored.
    */
-  coordinate(write: LocalRequest, target: MemberNumber, actor: Actor): LocalWrite {
+  coordinate(write: WriteToStore, target: MemberNumber, actor: Actor): LocalWrite {
     const { hints, replicas, versions } = this.deps;
     const { partition, key, context } = write;
     const hint = hints.mergedHint(key);
@@ -115,7 +115,7 @@ export class Fallback {
     const last = dots.at(-1) ?? dot;
     const counter = { key: counterKey(partition), value: encodeCounter(last) };
     const sequence = versions.reserveTimestamps(this.addHint(target, write, filled, dots, [counter]));
-    replicas.of(partition).ownDots.lastAsFallback = last;
+    replicas.of(partition).ownDots.lastOutsideClock = last;
     if (write.change.kind === 'operate') this.remember(key, { last, firstCounter });
     return { dot, dots: newWrite.visibleDots, sums: newWrite.sums, filled, delta: undefined, blind, covered, sequence };
   }
@@ -150,7 +150,7 @@ export class Fallback {
 
   private nextDot(partition: Partition, actor: Actor): Dot {
     const replica = this.deps.replicas.of(partition);
-    replica.ownDots.lastAsFallback ??= this.storedCounter(partition);
+    replica.ownDots.lastOutsideClock ??= this.storedCounter(partition);
     return { actor, counter: replica.lastOwnCounter(actor) + 1 };
   }
 

@@ -56,7 +56,7 @@ const CONTEXT_PIN_MS = 10_000;
 
 /** Dots that this process has issued in a partition, beyond what the causal clock shows. They outlive the replica. */
 export interface OwnDots {
-  lastAsFallback: Dot | undefined;
+  lastOutsideClock: Dot | undefined;
   /** The counter of the last CRDT operation that it coordinated as an owner. */
   lastOperationAsOwner: number;
 }
@@ -152,8 +152,8 @@ export class PartitionReplica {
   /** The last counter that this process has issued as `actor`. The clock may lack those issued as a fallback. */
   lastOwnCounter(actor: Actor): number {
     const inClock = lastCounter(this.causalClock, actor);
-    const { lastAsFallback } = this.ownDots;
-    return lastAsFallback?.actor === actor ? Math.max(inClock, lastAsFallback.counter) : inClock;
+    const { lastOutsideClock } = this.ownDots;
+    return lastOutsideClock?.actor === actor ? Math.max(inClock, lastOutsideClock.counter) : inClock;
   }
 
   /** Errors: storage-failed. */
@@ -220,7 +220,7 @@ export class PartitionReplica {
     mine: Container,
     remote: Container,
     dots: readonly Dot[],
-    claim: 'growing' | 'awaited' | 'unlimited' = 'growing',
+    claim: 'growing' | 'catchUp' | 'unlimited' = 'growing',
   ): Sequence {
     for (const dot of dots) this.checkOwnDot(dot);
     for (const { dot } of remote.siblings) this.checkOwnDot(dot);

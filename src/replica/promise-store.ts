@@ -149,7 +149,7 @@ export class PromiseStore {
     return found.map(([record]) => parse(record));
   }
 
-  /** Drops a promise once this node is no longer an acceptor of the key. */
+  /** Drops a promise that is fulfilled, or of a key of which this node is no longer an acceptor. */
   discard(partition: Partition, key: ObjectKey): void {
     this.remove(recordOf(partition, key));
   }

@@ -22,7 +22,7 @@ import type { MembershipView } from '../membership/membership-view.ts';
 import type { Clock, Sequence, Store } from '../ports.ts';
 import type { KeyAddress, ReplicateRequest } from '../protocol.ts';
 import { CapacityGuard, isGrowth, type ObjectLimits } from './capacity-guard.ts';
-import type { LocalRequest } from './client-write.ts';
+import type { WriteToStore } from './client-write.ts';
 import { DamageTotals } from './damaged-records.ts';
 import { type DotLog, DotLogs, restoreDotLog, storeDotLogs } from './dot-log.ts';
 import { ExpiryIndex } from './expiry-index.ts';
@@ -126,7 +126,7 @@ export class Replicas {
    * Coordinates a client's write. A retry of an applied one only gets its result. Errors: sibling-limit, wrong-type,
    * value-too-large, idempotency-mismatch, disk-full, storage-failed (the record is damaged); nothing was stored.
    */
-  coordinate(write: LocalRequest, actor: Actor): LocalWrite {
+  coordinate(write: WriteToStore, actor: Actor): LocalWrite {
     const { partition, key, context } = write;
     const { versions, store } = this.deps;
     const replica = this.of(partition);
@@ -155,7 +155,7 @@ export class Replicas {
   }
 
   /** Whether the write would add data to this node's replica of the key. Stores nothing. Errors: as `coordinate`. */
-  wouldGrow(write: LocalRequest, actor: Actor): boolean {
+  wouldGrow(write: WriteToStore, actor: Actor): boolean {
     const { versions } = this.deps;
     const { partition, key } = write;
     const replica = this.of(partition);
@@ -180,7 +180,7 @@ export class Replicas {
     const mine = replica.container(key);
     const theirs = restoreVersions(request.container, mine, replica.causalClock);
     const missed = blind && missedWrites(request, mine, replica, this.deps.versions.latestTimestamp);
-    const sequence = replica.merge(key, mine, theirs, dots, writeBack ? 'awaited' : 'growing');
+    const sequence = replica.merge(key, mine, theirs, dots, writeBack ? 'catchUp' : 'growing');
     if (missed !== undefined) reportMissed?.(missed);
     return sequence;
   }
@@ -210,7 +210,7 @@ export class Replicas {
     const replica = this.of(partition);
     const actor = this.deps.ownActor();
     if (replica.causalClock.length === 0) return;
-    if (actor !== undefined) replica.ownDots.lastAsFallback = { actor, counter: replica.lastOwnCounter(actor) };
+    if (actor !== undefined) replica.ownDots.lastOutsideClock = { actor, counter: replica.lastOwnCounter(actor) };
     this.deps.store.replaceClock(partition, EMPTY_DOTS);
     this.recreate(partition);
   }
@@ -249,7 +249,7 @@ export class Replicas {
     const before = this.byPartition.get(partition);
     if (before !== undefined) this.partitionDeps.dotLogs.remove(before.dotLog);
     before?.damaged.clear();
-    const ownDots = before?.ownDots ?? { lastAsFallback: undefined, lastOperationAsOwner: 0 };
+    const ownDots = before?.ownDots ?? { lastOutsideClock: undefined, lastOperationAsOwner: 0 };
     const replica = new PartitionReplica(partition, this.partitionDeps, ownDots);
     if (before === undefined) restoreDotLog(this.deps.store, partition, replica.dotLog);
     this.byPartition.set(partition, replica);

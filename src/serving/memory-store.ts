@@ -154,7 +154,7 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
     return { entries, cursor: rest.length > limit ? entries.at(-1)?.key : undefined, isComplete: true };
   }
 
-  async otherBuckets(): Promise<api.OtherBuckets> {
+  async unconfiguredBuckets(): Promise<api.UnconfiguredBuckets> {
     const names = [...new Set([...this.entries.keys()].map(bucketOf))].filter((name) => !this.properties.has(name));
     return { names: names.sort(), isAll: true };
   }

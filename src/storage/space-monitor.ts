@@ -92,7 +92,7 @@ export class SpaceMonitor {
     const least = Math.min(reserve, defaultReserve(disk.total));
     this.storedBytesMax = {
       growing: contents.storedBytes + added,
-      awaited: leaving(reserve / 2),
+      catchUp: leaving(reserve / 2),
       replacing: leaving(least / 4),
       shrinking: leaving(least / 16),
     };
@@ -115,7 +115,7 @@ export interface WatchedStore {
 
 const POLL_MS = 1000;
 const END_ABOVE = 1.25;
-const NO_LIMITS = { growing: Infinity, awaited: Infinity, replacing: Infinity, shrinking: Infinity };
+const NO_LIMITS = { growing: Infinity, catchUp: Infinity, replacing: Infinity, shrinking: Infinity };
 
 export interface SpaceFigures {
   readonly disk: DiskSpace;

@@ -107,7 +107,7 @@ class EventualForwarding extends Forwarding<AppliedWrite> {
     beginWrite(deps, { view, write, plan, timeoutMs, zone: localZone(deps, view) }, this);
   }
 
-  protected writeRequest(out: ByteWriter): void {
+  protected encodeRequest(out: ByteWriter): void {
     writeForwardedWrite(out, this.planned);
   }
 

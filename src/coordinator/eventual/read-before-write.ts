@@ -22,7 +22,7 @@ import { type QuorumLevel, requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { messageOf, StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { type ForwardedWrite, readForwardedWrite, writeForwardedWrite } from '../../protocol.ts';
-import { rejectEventualWrite } from '../../replica/admission.ts';
+import { checkEventualAllowed } from '../../replica/admission.ts';
 import { acceptsReducingWrites } from '../../replica/legacy-full-disk.ts';
 import { notApplied, Rejection } from '../../rpc/rejection.ts';
 import type { OutcomeListener } from '../api.ts';
@@ -114,7 +114,7 @@ async function findFirstAttempt(deps: Deps, task: WriteTask): Promise<void> {
   if (!hasReceiptOf(container, write)) return;
   const found = { epoch: view.epoch, partition, key, dots: [], container };
   orNotApplied(() => {
-    rejectEventualWrite(deps.currentView(), found);
+    checkEventualAllowed(deps.currentView(), found);
     deps.replicas.ownership.check(found);
     deps.replicas.merge(found);
   });

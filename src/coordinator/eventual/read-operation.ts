@@ -290,7 +290,7 @@ class ReadOperation implements ReadListener {
    */
   private otherSideWriteBack(stale: readonly Contact[]): Omit<WriteBackTask, 'writeTo'> | undefined {
     const { partition } = this.address;
-    const others = this.view.otherSideOf(partition);
+    const others = this.view.transitionOwnersOf(partition);
     const { container, keyDots } = this.replies;
     if (others.length === 0 || (container.siblings.length === 0 && keyDots.length === 0)) return undefined;
     if (this.ownersRequired < 2 && this.view.readersOf(partition).length > 1) return undefined;

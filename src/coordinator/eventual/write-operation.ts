@@ -23,8 +23,8 @@ import {
   writeHintRequest,
   writeReplicateRequest,
 } from '../../protocol.ts';
-import { checkBackpressure, rejectEventualWrite } from '../../replica/admission.ts';
-import type { LocalRequest } from '../../replica/client-write.ts';
+import { checkBackpressure, checkEventualAllowed } from '../../replica/admission.ts';
+import type { WriteToStore } from '../../replica/client-write.ts';
 import type { Fallback } from '../../replica/fallback.ts';
 import type { LocalWrite } from '../../replica/replicas.ts';
 import type { CallOutcome } from '../../rpc/calls.ts';
@@ -50,7 +50,7 @@ export interface WriteDeps extends CoordinatorDeps {
 
 export interface WriteTask {
   readonly view: MembershipView;
-  readonly write: LocalRequest;
+  readonly write: WriteToStore;
   readonly plan: RequestPlan;
   readonly timeoutMs: number;
   /** The zone of the node that received the client's request. */
@@ -113,7 +113,7 @@ export class WriteOperation {
     const readers = view.readersOf(write.partition);
     const requirements = plan.requirementsOf(quorum, zone);
     this.required = requiredBy(requirements);
-    const others = view.otherSideOf(write.partition);
+    const others = view.transitionOwnersOf(write.partition);
     const all = others.length === 0 ? requirements : [...requirements, ...requirementsOf(quorum, others, zone)];
     this.tally = new ReplyTally(plan.owners, all, 'queried', readers.length);
     for (const contact of plan.contacts) if (!isOwner(contact)) this.tally.addFallback(contact.node, contact.owner);
@@ -159,7 +159,7 @@ export class WriteOperation {
     const before = store.lastSequence;
     try {
       // Since the request began, the partition may have moved, or its bucket may have become linearizable.
-      rejectEventualWrite(this.deps.currentView(), { key: write.key, container: EMPTY_CONTAINER });
+      checkEventualAllowed(this.deps.currentView(), { key: write.key, container: EMPTY_CONTAINER });
       if (isOwner(local)) replicas.ownership.check(this.address);
       else fallback.check(this.address);
       return isOwner(local) ? replicas.coordinate(write, actor) : fallback.coordinate(write, local.owner.number, actor);
@@ -312,7 +312,7 @@ export class WriteOperation {
   private replaceMissed(first: AppliedWrite, { dots, container }: MissedWrites): void {
     const { deps, task, address, listener } = this;
     const blind = this.written?.blind;
-    invariant(blind !== undefined, 'nobody else is told of what it has missed');
+    invariant(blind !== undefined, 'only a blind write learns of missed writes');
     deps.counts.missed++;
     const sinceMs = deps.clock.monotonicMs() - this.startedMs;
     const done = (second: AppliedWrite): void => {

@@ -127,7 +127,7 @@ export abstract class PaxosOperation {
 
   /** How many other owners to query first: all of them while the partition changes its owners. */
   protected get othersNeeded(): number {
-    const isChanging = this.view.otherSideOf(this.key.partition).length > 0;
+    const isChanging = this.view.transitionOwnersOf(this.key.partition).length > 0;
     return isChanging ? this.electorate.owners.length : this.electorate.required - 1;
   }
 
@@ -259,7 +259,7 @@ export class Electorates {
   }
 
   private create(view: MembershipView, partition: Partition, level: QuorumLevel): Electorate<NodeId> {
-    const sides = [view.readersOf(partition), view.otherSideOf(partition)].filter((side) => side.length > 0);
+    const sides = [view.readersOf(partition), view.transitionOwnersOf(partition)].filter((side) => side.length > 0);
     const names = sides.map((side) => side.map(({ id }) => id));
     const zoneOf = (owner: NodeId): string => view.member(owner)?.zone ?? '';
     return new Electorate(names, { total: level, owners: 0 }, zoneOf, zoneOf(this.self));

@@ -40,7 +40,8 @@ export function withUnknownOutcome(error: StoreError): StoreError {
   const unknown = { ...others, outcome: 'unknown' } as const;
   // Of the errors that such a write can get, only `noQuorumError` has both. It may come from another node.
   const saysUnchanged = details.outcome === 'not_applied' && details.required !== undefined;
-  const detail = saysUnchanged ? message.slice(0, -UNCHANGED.length) + MAYBE_CHANGED : message;
+  const detail =
+    saysUnchanged && message.endsWith(UNCHANGED) ? message.slice(0, -UNCHANGED.length) + MAYBE_CHANGED : message;
   return new StoreError(impliesNotApplied ? 'quorum-not-met' : code, detail, unknown, { cause: error });
 }
 

@@ -100,7 +100,7 @@ class AcceptorRecovery {
     if (![...view.state.buckets.values()].some(({ conflict }) => conflict === 'refuse')) return;
     const { self, hlc, permissions } = this.deps;
     for (const [partition, inDoubtUntil] of this.promises.partitionsInDoubt()) {
-      const isStable = view.owns(self, partition) && view.otherSideOf(partition).length === 0;
+      const isStable = view.owns(self, partition) && view.transitionOwnersOf(partition).length === 0;
       // The others would reject all ballots until their clocks have passed the floor.
       if (!isStable || permissions.actorOf(partition) === undefined || inDoubtUntil >= hlc.last) continue;
       const others = view.readersOf(partition).filter(({ id }) => id !== self);

@@ -24,7 +24,7 @@ import {
   writeForwardedTask,
   writeLinearizableOutcome,
 } from '../forwarded-messages.ts';
-import { type PlannedWrite, type RequestPlan, requireKnownQuorum, requireQuorum } from '../request-plan.ts';
+import { type PlannedRequest, type RequestPlan, requireKnownQuorum, requireQuorum } from '../request-plan.ts';
 import { siblingView } from '../visible-siblings.ts';
 import { FastRead } from './fast-read.ts';
 import { type KeyQueues, type LinearizableOutcome, type LinearizableTask, QueuedRequest } from './key-queues.ts';
@@ -166,7 +166,7 @@ const ANY_PUT: Put = { kind: 'put', ...NO_CONTENT };
 /** The key's first live owner coordinates, and so serializes all requests. Any owner may serve a fast read. */
 class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
   declare protected readonly deps: LinearizableDeps;
-  protected readonly planned: PlannedWrite;
+  protected readonly planned: PlannedRequest;
   private readonly task: Omit<LinearizableTask, 'timeoutMs' | 'mayHaveBegun'>;
   private readonly withValue: boolean;
   private mayHaveBegun = false;
@@ -222,7 +222,7 @@ class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
     enqueueRequest(deps, { ...task, mayHaveBegun, timeoutMs }, this);
   }
 
-  protected writeRequest(out: ByteWriter): void {
+  protected encodeRequest(out: ByteWriter): void {
     const { withValue, mayHaveBegun } = this;
     const { partition, key, write, level, sent } = this.task;
     const { epoch } = this.view;

@@ -239,7 +239,7 @@ function routes(http: HttpContext): Readonly<Record<string, Methods>> {
 async function allBuckets(api: StoreApi, timeoutMs: number): Promise<object> {
   const buckets = api.buckets();
   try {
-    const { names, isAll } = await api.keys.otherBuckets(timeoutMs);
+    const { names, isAll } = await api.keys.unconfiguredBuckets(timeoutMs);
     return { buckets, others: names, complete: isAll };
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;

@@ -158,7 +158,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     file: 'replica/fallback.js',
     find: 'const dot = this.nextDot(partition, actor);',
     replace: `this.storedCounter = () => undefined;
-        if (hints.mergedHint(key) === undefined) replicas.of(partition).ownDots.lastAsFallback = undefined;
+        if (hints.mergedHint(key) === undefined) replicas.of(partition).ownDots.lastOutsideClock = undefined;
         const dot = this.nextDot(partition, actor);`,
     checkers: ['minting', 'crash', 'clocks', 'acknowledged writes'],
     seedsMax: 1,

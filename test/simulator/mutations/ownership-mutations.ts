@@ -59,7 +59,7 @@ export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
     name: 'a new owner forgets what it has written as a fallback',
     rule: 'H1',
     file: 'replica/partition-replica.js',
-    find: 'return lastAsFallback?.actor === actor ? Math.max(inClock, lastAsFallback.counter) : inClock;',
+    find: 'return lastOutsideClock?.actor === actor ? Math.max(inClock, lastOutsideClock.counter) : inClock;',
     replace: 'return inClock;',
     checkers: ['minting', 'lost folders', ...LOSSES],
     seedsMax: 1,
