@@ -212,7 +212,7 @@ export class Outbound {
     this.reported = undefined;
     this.reasons = [];
     const runId = Buffer.from(remote.runId).toString('hex');
-    const fields = { peer: this.peer, ...this.dialed, version: remote.version, runId };
+    const fields = { peer: this.peer, ...this.dialed, version: remote.version, incarnation: runId };
     const encrypted = this.context.keys.length === 0 ? {} : { encrypted: this.dialKey !== undefined };
     this.context.logger.info({ ...fields, ...encrypted }, 'connected');
     this.context.receiver?.connected(this.peer);
