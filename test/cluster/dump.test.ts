@@ -109,7 +109,7 @@ it('gives the same counters, sets and maps, whatever was under the keys', async 
   }
   expect(await hits.increment()).toBe(10);
   expect(await client.map('copy', 'ada').get()).toEqual({
-    ...{ name: 'Ada', listener: -2, tags: ['x'] },
+    ...{ name: 'Ada', visits: -2, tags: ['x'] },
     address: { city: 'London' },
   });
 });

@@ -32,7 +32,7 @@ const DIGITS = 26;
  * taken effect.
  */
 export const LOG_FIELD = 'log';
-export const MAP_FIELDS = { tags: 'tags', listener: 'visits', name: 'name' } as const;
+export const MAP_FIELDS = { tags: 'tags', visits: 'visits', name: 'name' } as const;
 
 /** In some runs, of a chance of their own. */
 export function drawTypedOperations(
@@ -90,7 +90,7 @@ function drawSteps(
       ...(which > 0.5 ? [addStep('', added)] : []),
       markerOf(type, id),
     ];
-  const { tags, listener: visits, name } = MAP_FIELDS;
+  const { tags, visits, name } = MAP_FIELDS;
   const field = dice.pick([tags, visits, name]);
   const removals = which < 0.2 ? [removeStep(field, undefined)] : which < 0.35 ? [removeStep(tags, removed)] : [];
   const changes = dice.next();
