@@ -28,8 +28,8 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     find: `            this.rejected++;
             return undefined;`,
     replace: `            for (const [other, { entries }] of [...this.targets])
-                for (const [old, { sequence }] of [...entries].slice(0, 2)) this.delivered({ target: other, key: old, sequence });`,
-    checkers: ['hints', 'acknowledged writes', 'shown values', 'invariant', 'crash'],
+                for (const [old, { sequence }] of [...entries].slice(0, 2)) this.delivered({ target: other, key: old, sequence, partition: 0, container: EMPTY_CONTAINER });`,
+    checkers: ['copies', 'hints', 'acknowledged writes', 'shown values', 'invariant', 'crash'],
     seedsMax: 1,
     scenario: LITTLE_ROOM,
   },
@@ -42,7 +42,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     replace: `    totals() {
         for (const [target, { entries }] of [...this.targets])
             for (const [key, { createdMs, sequence }] of [...entries])
-                if (this.clock.wallMs() - createdMs > 1000) this.delivered({ target, key, sequence });
+                if (this.clock.wallMs() - createdMs > 1000) this.delivered({ target, key, sequence, partition: 0, container: EMPTY_CONTAINER });
 `,
     checkers: ['retirement', 'hints', 'acknowledged writes', 'shown values'],
     seedsMax: 30,
@@ -53,7 +53,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     file: 'replica/hint-store.js',
     find: 'before === undefined ? writes : mergeHinted(before, writes)',
     replace: 'writes',
-    checkers: ['retirement', 'hints', 'acknowledged writes', 'shown values'],
+    checkers: ['copies', 'retirement', 'hints', 'acknowledged writes', 'shown values'],
     seedsMax: 60,
   },
   {
@@ -62,7 +62,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     file: 'core/causality/hinted-writes.js',
     find: 'dots: union(a.dots, b.dots), container',
     replace: 'dots: b.dots, container',
-    checkers: ['retirement', 'hints', 'acknowledgements'],
+    checkers: ['copies', 'retirement', 'hints', 'acknowledgements'],
     seedsMax: 60,
   },
   {
@@ -128,7 +128,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     file: 'repair/hinted-handoff.js',
     find: 'if ((await Promise.all(sent)).some((failure) => failure !== undefined))',
     replace: 'if (hints.delivered(hint) && (await Promise.all(sent)).some((failure) => failure !== undefined))',
-    checkers: ['hints', 'acknowledged writes', 'convergence'],
+    checkers: ['copies', 'hints', 'acknowledged writes', 'convergence'],
     seedsMax: 1,
     scenario: HINTS_ALONE,
   },
@@ -148,7 +148,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     file: 'repair/hinted-handoff.js',
     find: 'const dots of piecesOf(hint.dots)',
     replace: 'const dots of [[]]',
-    checkers: ['hints', 'convergence'],
+    checkers: ['copies', 'hints', 'convergence'],
     seedsMax: 1,
     scenario: HINTS_ALONE,
   },
@@ -170,7 +170,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     file: 'replica/fallback.js',
     find: 'const flush = sequence === 0 ? undefined : store.durable(sequence, replicas.ownership.durability(hint.epoch));',
     replace: 'const flush = undefined;',
-    checkers: ['acknowledged writes', 'hints'],
+    checkers: ['copies', 'acknowledged writes', 'hints'],
     seedsMax: 1,
     scenario: STAND_INS_ONLY,
   },

@@ -35,7 +35,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     rule: 'I6',
     file: 'coordinator/eventual/write-operation.js',
     find: "this.tally.failed(contact.node, reason) === 'failed'",
-    replace: "this.tally.onAck(contact.node) === 'met' ? this.finish() : false",
+    replace: "this.tally.acked(contact.node) === 'met' ? this.finish() : false",
     checkers: ['quorums', 'strict quorum', 'convergence'],
     seedsMax: 60,
   },
@@ -55,6 +55,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     find: 'return flush.then(() => this.reply(body));',
     replace: 'return this.reply(body);',
     checkers: [
+      'copies',
       'agreement',
       'acknowledgements',
       'strict quorum',

@@ -19,6 +19,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
     find: "if (level === 'os')",
     replace: 'if (true)',
     checkers: [
+      'copies',
       'acknowledgements',
       'strict quorum',
       'acknowledged writes',
@@ -38,6 +39,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
     find: 'if (sequence <= this.target) {',
     replace: 'if (this.current !== undefined || sequence <= this.target) {',
     checkers: [
+      'copies',
       'acknowledgements',
       'strict quorum',
       'acknowledged writes',
@@ -54,7 +56,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
     file: 'storage/engine.js',
     find: 'this.log.append(logged);',
     replace: "this.log.append(logged.kind === 'object' ? { ...logged, dots: [] } : logged);",
-    checkers: ['acknowledgements', 'clocks', 'strict quorum', 'minting', 'convergence'],
+    checkers: ['copies', 'acknowledgements', 'clocks', 'strict quorum', 'minting', 'convergence'],
     seedsMax: 5,
   },
   {
@@ -81,7 +83,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
     file: 'storage/checkpoint.js',
     find: '...clocks.map(',
     replace: '...[].map(',
-    checkers: ['acknowledgements', 'clocks', 'strict quorum', 'minting', 'convergence'],
+    checkers: ['copies', 'acknowledgements', 'clocks', 'strict quorum', 'minting', 'convergence'],
     seedsMax: 5,
   },
   {
