@@ -1,0 +1,23 @@
+import type { ByteReader, ByteWriter } from '../../core/bytes.ts';
+import type { NodeId } from '../../core/ids.ts';
+import type { HedgeDelay } from '../../core/quorum/hedge-delay.ts';
+import type { CallDone } from '../../rpc/calls.ts';
+import type { OutcomeListener } from '../api.ts';
+
+/** How one kind of message reaches a node, and how its reply comes back. */
+export interface Channel<Message, Reply> {
+  /** Learns from the replies of other nodes how long to wait before a hedge. */
+  readonly hedge?: HedgeDelay;
+  /**
+   * Handles a message to this node. It calls `listener` once, possibly before it returns, or throws instead. A
+   * `Rejection` means that the message had no effect, and that another node may succeed.
+   */
+  local(message: Message, timeoutMs: number, listener: OutcomeListener<Reply>): void;
+  encode(out: ByteWriter, message: Message): void;
+  /** Sends the encoded message to another node, as `Calls.call` does. */
+  call(to: NodeId, body: Uint8Array, timeoutMs: number, done: CallDone, message: Message): void;
+  /** `body` is valid during the call only. Errors: DecodeError; the StoreError that the node has sent. */
+  decode(body: ByteReader, message: Message): Reply;
+}
+
+export type Channels<Message, Reply> = (message: Message) => Channel<Message, Reply>;

@@ -1,0 +1,58 @@
+/**
+ * A request as a pure state machine: events in, effects out. It has no clock, socket or disk, so a test can play any
+ * order of events to it. `./driver.ts` carries out the effects, and turns what happens into events.
+ */
+import type { NodeId } from '../../core/ids.ts';
+import type { ErrorCode, StoreError } from '../../errors.ts';
+
+export interface Machine<Message, Reply, Result> {
+  /** Returns the effects of the event, in the order in which they must happen. */
+  step(event: RequestEvent<Message, Reply>): readonly Effect<Message, Result>[];
+}
+
+/**
+ * 1. `start` comes first.
+ * 2. Each message gets one `reply` or one `failure`, even after the request has ended.
+ * 3. `timer` and `deadline` come only until then, and the machine must end the request at its `deadline`.
+ */
+export type RequestEvent<Message, Reply> =
+  | { readonly kind: 'start' }
+  | Replied<Message, Reply>
+  | Failed<Message>
+  | { readonly kind: 'timer' }
+  | { readonly kind: 'deadline' };
+
+export interface Replied<Message, Reply> {
+  readonly kind: 'reply';
+  readonly from: NodeId;
+  readonly message: Message;
+  readonly reply: Reply;
+  /** Since the start of the request. */
+  readonly ms: number;
+}
+
+export interface Failed<Message> {
+  readonly kind: 'failure';
+  readonly from: NodeId;
+  readonly message: Message;
+  /** As clients see it. */
+  readonly reason: string;
+  /** Undefined if the node did not respond. */
+  readonly code: ErrorCode | undefined;
+  /** False proves that the message had no effect, and never will. */
+  readonly mayHaveBegun: boolean;
+  /** Set if the node has decided the request with this error, instead of leaving it to another one. */
+  readonly error: StoreError | undefined;
+  readonly ms: number;
+}
+
+/** A request has one timer: `hedge` and `wait` replace what was set before. `respond` and `fail` end the request. */
+export type Effect<Message, Result> =
+  | { readonly kind: 'send'; readonly to: NodeId; readonly message: Message }
+  /** Sets the timer to the hedge delay of such messages, doubled for each `earlier` hedge. */
+  | { readonly kind: 'hedge'; readonly message: Message; readonly earlier: number }
+  | { readonly kind: 'wait'; readonly ms: number }
+  | { readonly kind: 'respond'; readonly result: Result }
+  | { readonly kind: 'fail'; readonly error: StoreError };
+
+export const NO_EFFECTS: readonly never[] = [];
