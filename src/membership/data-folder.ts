@@ -19,7 +19,7 @@ interface FolderFormat {
 /** The format of new folders. The previous release reads it too. */
 const FORMAT: FolderFormat = { format: 4, readFrom: '0.5.0', protocol: 16 };
 /** The latest format that this release reads. A folder gets it once all members read it. */
-const LATEST_FORMAT: FolderFormat = FORMAT;
+const LATEST_FORMAT: FolderFormat = { format: 5, readFrom: '0.6.0', protocol: 17 };
 /** Legacy: earlier formats store tombstones with values. Can go when folders before format 4 need not open. */
 const FIRST_WITH_TOMBSTONES_APART = 4;
 
@@ -134,7 +134,11 @@ export class DataFolder {
 
   /** The first release, and its protocol version, whose nodes can read what this node stores and sends. */
   get oldestReader(): Omit<FolderFormat, 'format'> {
-    return this.identity?.format === LATEST_FORMAT.format ? LATEST_FORMAT : FORMAT;
+    return this.hasLatestFormat ? LATEST_FORMAT : FORMAT;
+  }
+
+  get hasLatestFormat(): boolean {
+    return this.identity?.format === LATEST_FORMAT.format;
   }
 
   /**

@@ -281,6 +281,10 @@ export class GroupMembership {
     onState(state);
   }
 
+  get isUpgraded(): boolean {
+    return this.folder.hasLatestFormat;
+  }
+
   get oldestRelease(): string {
     return this.folder.oldestReader.readFrom;
   }

@@ -86,6 +86,11 @@ export class Membership {
     return this.options.logger;
   }
 
+  /** Whether every member has run this release, so that none can return to the previous one. */
+  get isUpgraded(): boolean {
+    return this.groupMembership.isUpgraded;
+  }
+
   get view(): MembershipView | undefined {
     return this.current;
   }

@@ -31,6 +31,7 @@ export function createMembershipLayer(config: ClusterConfig, self: NodeId, ports
   });
   const { permissions, detector, catchUp, peerClocks } = membership;
   const currentView = () => membership.view;
-  const common = { self, clock, random, store, logger, currentView, permissions, detector, catchUp };
+  const isUpgraded = () => membership.isUpgraded;
+  const common = { self, clock, random, store, logger, currentView, isUpgraded, permissions, detector, catchUp };
   return { config, ports, membership, common, nowMs: () => peerClocks.nowMs() };
 }
