@@ -18,15 +18,15 @@ import { isRejection, type NoReply, notApplied } from '../../rpc/rejection.ts';
 import type { GetRequest, GetResult, OutcomeListener, SiblingView, WriteRequest, WriteResult } from '../api.ts';
 import { requireView, ttlMsOf } from '../coordinator-deps.ts';
 import { coordinatorHandler, Forwarding } from '../forward.ts';
+import { type PlannedRequest, type RequestPlan, requireKnownQuorum, requireQuorum } from '../request-plan.ts';
+import { siblingView } from '../visible-siblings.ts';
+import { FastRead } from './fast-read.ts';
 import {
   readForwardedTask,
   readLinearizableOutcome,
   writeForwardedTask,
   writeLinearizableOutcome,
-} from '../forwarded-messages.ts';
-import { type PlannedRequest, type RequestPlan, requireKnownQuorum, requireQuorum } from '../request-plan.ts';
-import { siblingView } from '../visible-siblings.ts';
-import { FastRead } from './fast-read.ts';
+} from './forwarded-tasks.ts';
 import { type KeyQueues, type LinearizableOutcome, type LinearizableTask, QueuedRequest } from './key-queues.ts';
 import { PaxosRound, type PaxosRoundDeps, withUnknownOutcome } from './paxos-round.ts';
 
