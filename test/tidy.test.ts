@@ -22,6 +22,7 @@ import {
   lengthFindings,
   machineFindings,
   nameFindings,
+  requestMachineFindings,
 } from './tidy/source-rules.ts';
 import {
   blankOut,
@@ -76,6 +77,10 @@ describe('this repository', () => {
 
   it('has a synchronous core', () => {
     expect(asynchronyFindings(sources)).toEqual([]);
+  });
+
+  it('has requests whose state machines are pure', () => {
+    expect(requestMachineFindings(sources)).toEqual([]);
   });
 
   it('has named exports only, and no barrels', () => {
@@ -256,6 +261,22 @@ describe('the rule of ports', () => {
   it('keeps promises out of the core, and lets them be elsewhere', () => {
     expect(asynchronyFindings([file('src/core/a.ts', 'async () => await x')])).toHaveLength(2);
     expect(asynchronyFindings([file('src/replica/a.ts', 'async () => await x')])).toEqual([]);
+  });
+
+  it.each([
+    "import { x } from '../../ports.ts';",
+    "import { type X, x } from '../../rpc/calls.ts';",
+    "import { x } from '../../replica/replicas.ts';",
+    "import { drive } from '../driver/driver.ts';",
+    'Promise.resolve();',
+  ])('keeps %s out of the state machine of a request', (code) => {
+    expect(requestMachineFindings([file('src/coordinator/a/b-machine.ts', code)])).toHaveLength(1);
+    expect(requestMachineFindings([file('src/coordinator/a/b-channels.ts', code)])).toEqual([]);
+  });
+
+  it('lets a state machine import any type', () => {
+    const code = "import type {\n  X,\n} from '../../rpc/calls.ts';\nimport { x } from '../driver/machine.ts';";
+    expect(requestMachineFindings([file('src/coordinator/a/b-machine.ts', code)])).toEqual([]);
   });
 });
 

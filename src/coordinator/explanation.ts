@@ -1,7 +1,5 @@
 /** The `explain=true` report. Times are in ms since the request began. Dots have the format of a 300 response. */
-import type { Container } from '../core/causality/container.ts';
 import { type Dot, formatDot } from '../core/causality/dot.ts';
-import { omittedDot } from '../core/causality/partial-container.ts';
 import type { Epoch, NodeId } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { Clock } from '../ports.ts';
@@ -92,75 +90,8 @@ function stopwatch(clock: Clock, startedMs: number): () => number {
   return () => roundedMs(clock.monotonicMs() - startedMs);
 }
 
-function roundedMs(ms: number): number {
+export function roundedMs(ms: number): number {
   return Math.round(ms * 1000) / 1000;
-}
-
-export class ReadTimeline {
-  private readonly ms: () => number;
-  private readonly replicas: Writable<AskedReplica>[] = [];
-  private readonly writtenBack: Writable<WriteBackStep>[] = [];
-  private readonly report: Writable<ReadExplanation>;
-
-  constructor(clock: Clock, startedMs: number, head: Pick<ReadExplanation, 'coordinator' | 'epoch' | 'required'>) {
-    this.ms = stopwatch(clock, startedMs);
-    this.report = { kind: 'read', ...head, replicas: this.replicas, writtenBack: this.writtenBack, repaired: [] };
-  }
-
-  skipped(node: NodeId, failed: string): void {
-    this.replicas.push({ node, askedAs: 'owner', failed });
-  }
-
-  queried(node: NodeId, askedAs: AskedAs, standsInFor?: NodeId, askedMs = this.ms()): void {
-    const queried = { node, askedAs, askedMs };
-    this.replicas.push(standsInFor === undefined ? queried : { ...queried, standsInFor });
-  }
-
-  replied(node: NodeId, container: Container, ms = this.ms()): void {
-    const replied = { answeredMs: roundedMs(ms), siblings: dotsOf(container) };
-    this.note(node, omittedDot(container) === undefined ? replied : { ...replied, digest: true });
-  }
-
-  /** The node may have a newer value by now than its digest said. */
-  fetched(node: NodeId, container: Container): void {
-    this.note(node, { fetchedMs: this.ms(), siblings: dotsOf(container) });
-  }
-
-  failed(node: NodeId, failed: string): void {
-    this.note(node, { failed });
-  }
-
-  met(): void {
-    this.report.quorumMs = this.ms();
-  }
-
-  decided(container: Container): void {
-    this.report.merged = dotsOf(container);
-  }
-
-  writesBack(node: NodeId): void {
-    this.writtenBack.push({ node, askedMs: this.ms() });
-  }
-
-  wroteBack(node: NodeId, failed: string | undefined): void {
-    const step = this.writtenBack.find((each) => each.node === node);
-    if (step !== undefined) Object.assign(step, failed === undefined ? { durableMs: this.ms() } : { failed });
-  }
-
-  repairs(nodes: readonly NodeId[]): void {
-    this.report.repaired = nodes;
-  }
-
-  /** Returns a copy, which later steps do not change. */
-  explanation(): ReadExplanation {
-    const { writtenBack, repaired, ...before } = this.report;
-    return structuredClone({ ...before, writtenBack, repaired });
-  }
-
-  private note(node: NodeId, what: Partial<AskedReplica>): void {
-    const replica = this.replicas.find((each) => each.node === node);
-    if (replica !== undefined) Object.assign(replica, what);
-  }
 }
 
 export interface WriteFacts {
@@ -214,8 +145,4 @@ export class WriteTimeline {
 export function explained(error: unknown, explain: ReadExplanation | WriteExplanation): unknown {
   if (!(error instanceof StoreError)) return error;
   return new StoreError(error.code, error.message, { ...error.details, explain }, { cause: error });
-}
-
-function dotsOf({ siblings }: Container): readonly string[] {
-  return siblings.map(({ dot }) => formatDot(dot));
 }

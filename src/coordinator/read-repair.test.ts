@@ -3,10 +3,9 @@ import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { requestMethod } from '../../test/support/messages.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../test/support/requests.ts';
 import { decodeContainer } from '../core/causality/container.ts';
-import { epoch, type NodeId, nodeId, objectKey } from '../core/ids.ts';
+import { epoch, nodeId, objectKey } from '../core/ids.ts';
 import { METHOD } from '../protocol.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult } from './api.ts';
-import { type WriteBackTask, writeBack } from './eventual/read-repairs.ts';
 
 const SECOND = nodeId('n2');
 
@@ -60,7 +59,21 @@ describe('a read that finds replicas differing', () => {
     cluster.disk('n3').release();
     expect(valuesOf(await cluster.settle(open))).toEqual(['v']);
     expect(Math.max(siblingsAt('n2'), siblingsAt('n3'))).toBe(1);
-    expect(stats('n1')).toEqual({ ...idle, writtenBack: 1 });
+    expect(stats('n1')).toEqual({ ...idle, writtenBack: 2 });
+  });
+
+  it('gives it to the third owner when the disk of the one behind hangs', async () => {
+    keepWritesFrom('n2', 'n3');
+    await write('n1', put(key, 'v', { w: 1 }));
+    mend();
+    const [, behind = '', third] = api('n1').ringOf('b', key).owners;
+    cluster.disk(behind).hold();
+    const result = await read('n1', { explain: true });
+    expect(valuesOf(result)).toEqual(['v']);
+    expect(result.explanation?.writtenBack).toEqual([
+      { node: behind, askedMs: expect.any(Number) },
+      { node: third, askedMs: expect.any(Number), durableMs: expect.any(Number) },
+    ]);
   });
 
   it('merges it at its own node too, and waits for the flush there (H12)', async () => {
@@ -68,6 +81,7 @@ describe('a read that finds replicas differing', () => {
     await write('n1', put(key, 'v', { w: 1 }));
     mend();
     cluster.disk('n2').hold();
+    keepWritesFrom('n3');
     const open = api('n2').keys.get(get(key, { timeoutMs: 300 }));
     expect(await errorOf(cluster.settle(open))).toMatchObject({ code: 'deadline-exceeded' });
     cluster.disk('n2').release();
@@ -206,62 +220,4 @@ describe('a read that finds replicas differing', () => {
     await cluster.pass(50);
     expect(others).toEqual(idle);
   }
-});
-
-const [a, b, c, d] = ['a', 'b', 'c', 'd'].map(nodeId) as [NodeId, NodeId, NodeId, NodeId];
-
-/** Starts a write-back, and records the recipients, their callbacks and the outcomes. */
-function begin(task: Omit<WriteBackTask, 'writeTo'>, atOnce: ReadonlyMap<NodeId, string | undefined> = new Map()) {
-  const reports = new Map<NodeId, (failure: string | undefined) => void>();
-  const outcomes: boolean[] = [];
-  const bring = (owner: NodeId, done: (failure: string | undefined) => void): void => {
-    reports.set(owner, done);
-    if (atOnce.has(owner)) done(atOnce.get(owner));
-  };
-  writeBack({ ...task, writeTo: bring }, (isEnough) => outcomes.push(isEnough));
-  return {
-    outcomes,
-    sent: () => [...reports.keys()],
-    report: (owner: NodeId, why?: string) => reports.get(owner)?.(why),
-  };
-}
-
-describe('a write-back', () => {
-  it('goes to all that are behind, and is done when enough have it', () => {
-    const { outcomes, sent, report } = begin({ needed: 1, stale: [a, b], spare: [c] });
-    expect(sent()).toEqual([a, b]);
-    expect(outcomes).toEqual([]);
-    report(b);
-    expect(outcomes).toEqual([true]);
-    report(a, 'lost');
-    expect(sent()).toEqual([a, b]);
-    expect(outcomes).toEqual([true]);
-  });
-
-  it('turns to another owner for each that fails', () => {
-    const { outcomes, sent, report } = begin({ needed: 2, stale: [a, b], spare: [c, d] });
-    report(a, 'lost');
-    report(b);
-    expect(sent()).toEqual([a, b, c]);
-    report(c, 'lost');
-    expect(sent()).toEqual([a, b, c, d]);
-    report(d);
-    expect(outcomes).toEqual([true]);
-  });
-
-  it('has failed as soon as too few are left', () => {
-    const { outcomes, report } = begin({ needed: 2, stale: [a, b], spare: [] });
-    report(b, 'lost');
-    expect(outcomes).toEqual([false]);
-    report(a);
-    expect(outcomes).toEqual([false]);
-  });
-
-  it('may hear of an owner at once', () => {
-    expect(begin({ needed: 2, stale: [a, b], spare: [] }, new Map([[a, undefined]])).outcomes).toEqual([]);
-    expect(begin({ needed: 1, stale: [a, b], spare: [] }, new Map([[a, undefined]])).outcomes).toEqual([true]);
-    expect(begin({ needed: 1, stale: [a], spare: [] }, new Map([[a, 'full']])).outcomes).toEqual([false]);
-    const { outcomes, sent } = begin({ needed: 1, stale: [a], spare: [b] }, new Map([[a, 'full']]));
-    expect([outcomes, sent()]).toEqual([[], [a, b]]);
-  });
 });

@@ -49,6 +49,9 @@ const AMBIENT = [
 
 const AMBIENT_USE = new RegExp(`(?<![.\\w$])(?:${AMBIENT.join('|')})\\b(?!\\s*[?]?:(?!:))`);
 const ASYNCHRONY = /(?<![.\w$])(?:Promise|async|await)\b/;
+const REQUEST_MACHINE = /^src\/coordinator\/.*-machine\.ts$/;
+const TYPE_IMPORT = /^import type [^;]*;/gm;
+const EFFECTFUL = /^src\/(?:ports\.ts$|rpc\/|replica\/|coordinator\/driver\/driver\.ts$)/;
 const DEFAULT_EXPORT = /\bexport\s+default\b|\bexport\s*\{[^}]*\bas\s+default\b/;
 const RE_EXPORT = /\bexport\s+(?:type\s+)?(?:\*|\{[^}]*\})(?:\s+as\s+\w+)?\s*from\b/;
 /** The one file that gathers exports: it is what the package offers. */
@@ -74,6 +77,18 @@ export function asynchronyFindings(files: readonly SourceFile[]): Finding[] {
   return files
     .filter(({ path }) => areaOf(path) === 'core')
     .flatMap((file) => findInCode(file, ASYNCHRONY, (word) => `${word} in the core`));
+}
+
+/** A request's state machine only decides: the driver does all that needs a port, a peer or a replica. */
+export function requestMachineFindings(files: readonly SourceFile[]): Finding[] {
+  return files
+    .filter(({ path }) => REQUEST_MACHINE.test(path))
+    .flatMap((file) => [
+      ...findInCode(file, ASYNCHRONY, (word) => `${word} in a state machine`),
+      ...relativeImports(file.path, file.text.replace(TYPE_IMPORT, ''))
+        .filter((target) => EFFECTFUL.test(target))
+        .map((target) => `${file.path}: a state machine imports ${target}: return an effect instead`),
+    ]);
 }
 
 export function exportFindings(files: readonly SourceFile[]): Finding[] {

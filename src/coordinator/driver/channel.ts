@@ -12,12 +12,26 @@ export interface Channel<Message, Reply> {
    * Handles a message to this node. It calls `listener` once, possibly before it returns, or throws instead. A
    * `Rejection` means that the message had no effect, and that another node may succeed.
    */
-  local(message: Message, timeoutMs: number, listener: OutcomeListener<Reply>): void;
+  local(message: Message, timeoutMs: number, listener: LocalListener<Reply>): void;
   encode(out: ByteWriter, message: Message): void;
   /** Sends the encoded message to another node, as `Calls.call` does. */
   call(to: NodeId, body: Uint8Array, timeoutMs: number, done: CallDone, message: Message): void;
   /** `body` is valid during the call only. Errors: DecodeError; the StoreError that the node has sent. */
   decode(body: ByteReader, message: Message): Reply;
+  /** Is told how long each reply took, this node's too. */
+  measured?(message: Message, tookMs: number, nowMs: number): void;
 }
 
-export type Channels<Message, Reply> = (message: Message) => Channel<Message, Reply>;
+/** For messages that a request sends only to this node. */
+export type LocalChannel<Message, Reply> = Pick<Channel<Message, Reply>, 'local' | 'hedge'>;
+
+export type Channels<Message, Reply> = (message: Message) => Channel<Message, Reply> | LocalChannel<Message, Reply>;
+
+/** Its methods are not bound. */
+export interface LocalListener<Reply> extends OutcomeListener<Reply> {
+  /**
+   * For a message that waits in a queue: `cancel` is called if the request ends first. If it returns true, the message
+   * was still waiting, and the channel will not call the listener.
+   */
+  cancelAtEnd(cancel: () => boolean): void;
+}

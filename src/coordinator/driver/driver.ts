@@ -1,3 +1,4 @@
+import { appended } from '../../core/appended.ts';
 import { ByteWriter, DecodeError } from '../../core/bytes.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { InvariantViolation, invariant } from '../../core/invariant.ts';
@@ -5,11 +6,11 @@ import { type ErrorCode, StoreError } from '../../errors.ts';
 import type { Clock, Timer } from '../../ports.ts';
 import type { CallOutcome } from '../../rpc/calls.ts';
 import { mayHaveBegun, Rejection } from '../../rpc/rejection.ts';
-import type { GetRequest, OutcomeListener, WriteRequest } from '../api.ts';
+import type { GetRequest, WriteRequest } from '../api.ts';
 import { explained, type ReadExplanation, type WriteExplanation } from '../explanation.ts';
 import { MALFORMED } from '../request-plan.ts';
 import type { SlowLog } from '../slow-log.ts';
-import type { Channel, Channels } from './channel.ts';
+import type { Channel, Channels, LocalChannel, LocalListener } from './channel.ts';
 import type { Effect, Failed, Machine, Replied, RequestEvent } from './machine.ts';
 
 export interface DriverDeps {
@@ -37,6 +38,7 @@ export interface DrivenRequest<Message, Reply, Result, Explained extends Explana
   readonly request?: GetRequest | WriteRequest;
   /** Called only if the request was slow, or has asked for it. */
   explain?(exchanges: readonly Exchange<Message, Reply>[], outcome: Result | StoreError): Explained;
+  /** If it throws, `failed` gets the error. */
   done(result: Result, explanation: Explained | undefined): void;
   failed(error: unknown): void;
 }
@@ -55,19 +57,25 @@ const DEADLINE = { kind: 'deadline' } as const;
 /** A request that keeps hedging looks again at least this often. */
 const HEDGE_DOUBLINGS_MAX = 4;
 
+const NONE: readonly never[] = [];
 const encoded = new ByteWriter();
 
-/** Owns all that a machine must not touch: its timer, its messages, and the record of both. */
+/**
+ * Owns all that a machine must not touch: its timer, its messages, and the record of both.
+ *
+ * 1. The machine gets one event at a time. The next one waits until all effects of the last were carried out.
+ * 2. `done` or `failed` is called once, at the latest at the deadline. No timer is left after that.
+ * 3. An error that is not a `StoreError` is a bug. It fails the request, and the machine gets no more events.
+ */
 class Driver<Message, Reply, Result, Explained extends Explanation> {
   private readonly startedMs: number;
-  private readonly exchanges: Exchange<Message, Reply>[] = [];
-  /** Events that came while effects were carried out, such as this node's own replies. */
-  private queued: RequestEvent<Message, Reply>[] | undefined;
-  private isStepping = false;
+  private state: 'running' | 'ended' | 'aborted' = 'running';
+  private exchanges: readonly OpenExchange<Message, Reply>[] = NONE;
+  /** Events that came while effects were carried out, such as this node's own replies. Undefined between events. */
+  private queued: readonly RequestEvent<Message, Reply>[] | undefined;
   private timer: Timer | undefined;
   /** The time until the machine wants its `timer` event, if it has just said so. */
   private wakeInMs: number | undefined;
-  private hasEnded = false;
 
   constructor(
     private readonly deps: DriverDeps,
@@ -77,32 +85,63 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
   }
 
   dispatch(first: RequestEvent<Message, Reply>): void {
-    if (this.isStepping) {
-      this.queued ??= [];
-      this.queued.push(first);
+    if (this.queued !== undefined) {
+      this.queued = appended(this.queued, first);
       return;
     }
-    this.isStepping = true;
+    this.queued = NONE;
     try {
-      for (let event: typeof first | undefined = first; event !== undefined; event = this.queued?.shift()) {
-        if (event.kind === 'failure' && event.reason === 'timeout' && !this.hasEnded) this.step(DEADLINE);
-        this.step(event);
+      for (let next = 0, event: typeof first | undefined = first; event !== undefined; event = this.queued[next++]) {
+        // A call gets all of the remaining time, so the request has timed out as well.
+        if (isTimeout(event) && this.state === 'running') this.step(DEADLINE);
+        if (this.state !== 'aborted') this.step(event);
       }
     } catch (error) {
       this.abort(error);
     } finally {
-      this.isStepping = false;
+      this.queued = undefined;
     }
-    if (!this.hasEnded) this.setTimer();
+    if (this.state === 'running') this.setTimer();
+  }
+
+  /** A broken invariant stops the process, and so does a bug that has no request left to fail. */
+  abort(error: unknown): void {
+    if (error instanceof InvariantViolation || this.state !== 'running') throw error;
+    this.stop('aborted');
+    this.driven.failed(error);
+  }
+
+  replied(exchange: OpenExchange<Message, Reply>, reply: Reply): void {
+    const { to: from, message, channel } = exchange;
+    const nowMs = this.deps.clock.monotonicMs();
+    const ms = nowMs - this.startedMs;
+    if ('call' in channel) {
+      if (from !== this.deps.self) channel.hedge?.record(ms - exchange.sentMs);
+      channel.measured?.(message, ms - exchange.sentMs, nowMs);
+    }
+    exchange.outcome = { kind: 'reply', from, message, reply, ms };
+    this.dispatch(exchange.outcome);
+  }
+
+  failed(exchange: OpenExchange<Message, Reply>, failure: Failure): void {
+    exchange.outcome = {
+      kind: 'failure',
+      from: exchange.to,
+      message: exchange.message,
+      ...failure,
+      ms: this.elapsedMs,
+    };
+    this.dispatch(exchange.outcome);
   }
 
   private step(event: RequestEvent<Message, Reply>): void {
     let previous: Effect<Message, Result> | undefined;
     for (const effect of this.driven.machine.step(event)) {
+      if (this.state === 'aborted') return;
       this.carryOut(effect, previous);
       previous = effect;
     }
-    invariant(event !== DEADLINE || this.hasEnded, 'a request ends at its deadline');
+    invariant(event !== DEADLINE || this.state !== 'running', 'a request ends at its deadline');
   }
 
   private carryOut(effect: Effect<Message, Result>, previous: Effect<Message, Result> | undefined): void {
@@ -121,74 +160,21 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
         this.wakeInMs = effect.ms;
         return;
       case 'respond':
-        return this.driven.done(effect.result, this.end(effect.result, undefined));
-      case 'fail': {
-        const explanation = this.end(effect.error, effect.error.code);
-        return this.driven.failed(explanation === undefined ? effect.error : explained(effect.error, explanation));
-      }
+        return this.respond(effect.result);
+      case 'fail':
+        return this.fail(effect.error);
     }
   }
 
   private send(to: NodeId, message: Message, isEncoded: boolean): void {
     const channel = this.driven.channels(message);
-    const exchange: Exchange<Message, Reply> = { to, message, sentMs: this.elapsedMs, outcome: undefined };
+    const exchange = new OpenExchange(this, channel, to, message, this.elapsedMs);
     const leftMs = this.driven.timeoutMs - exchange.sentMs;
-    this.exchanges.push(exchange);
-    if (to === this.deps.self) return this.sendToSelf(channel, exchange, leftMs);
+    this.exchanges = appended(this.exchanges, exchange);
+    if (to === this.deps.self) return exchange.handleLocally(leftMs);
+    invariant('call' in channel, 'a local message is sent to this node');
     if (!isEncoded) channel.encode(encoded.reset(), message);
-    channel.call(to, encoded.view(), leftMs, (outcome) => this.onOutcome(channel, exchange, outcome), message);
-  }
-
-  private sendToSelf(channel: Channel<Message, Reply>, exchange: Exchange<Message, Reply>, leftMs: number): void {
-    const listener: OutcomeListener<Reply> = {
-      done: (reply) => this.replied(exchange, reply, this.elapsedMs),
-      failed: (error) => this.onError(exchange, error),
-    };
-    try {
-      channel.local(exchange.message, leftMs, listener);
-    } catch (error) {
-      listener.failed(error);
-    }
-  }
-
-  private onOutcome(channel: Channel<Message, Reply>, exchange: Exchange<Message, Reply>, outcome: CallOutcome): void {
-    if (outcome.kind === 'refused') return this.failed(exchange, outcome.message, outcome.code, mayHaveBegun(outcome));
-    if (outcome.kind === 'failed') return this.failed(exchange, outcome.reason, undefined, mayHaveBegun(outcome));
-    const ms = this.elapsedMs;
-    channel.hedge?.record(ms - exchange.sentMs);
-    let reply: Reply;
-    try {
-      reply = channel.decode(outcome.body, exchange.message);
-    } catch (error) {
-      return this.onError(exchange, error);
-    }
-    this.replied(exchange, reply, ms);
-  }
-
-  private onError(exchange: Exchange<Message, Reply>, error: unknown): void {
-    if (error instanceof DecodeError) this.failed(exchange, MALFORMED, undefined, true);
-    else if (!(error instanceof StoreError)) this.abort(error);
-    else {
-      const decision = error instanceof Rejection ? undefined : error;
-      this.failed(exchange, error.message, error.code, error.details.outcome !== 'not_applied', decision);
-    }
-  }
-
-  private replied(exchange: Exchange<Message, Reply>, reply: Reply, ms: number): void {
-    exchange.outcome = { kind: 'reply', from: exchange.to, message: exchange.message, reply, ms };
-    this.dispatch(exchange.outcome);
-  }
-
-  private failed(
-    exchange: Exchange<Message, Reply>,
-    reason: string,
-    code: ErrorCode | undefined,
-    mayHaveBegun: boolean,
-    error?: StoreError,
-  ): void {
-    const { to: from, message } = exchange;
-    exchange.outcome = { kind: 'failure', from, message, reason, code, mayHaveBegun, error, ms: this.elapsedMs };
-    this.dispatch(exchange.outcome);
+    channel.call(to, encoded.view(), leftMs, (outcome) => exchange.onOutcome(channel, outcome), message);
   }
 
   /** One timer serves the machine and then the deadline. A request that ends in its first step never sets it. */
@@ -199,43 +185,136 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
     const leftMs = this.driven.timeoutMs - this.elapsedMs;
     this.wakeInMs = undefined;
     this.timer?.cancel();
-    if (wakeInMs === undefined || wakeInMs >= leftMs) this.timer = clock.after(Math.ceil(leftMs), () => this.fire());
-    // A busy process runs its timers before it reads its sockets, so the reply may have arrived already.
-    else
-      this.timer = clock.after(wakeInMs, () => {
-        this.timer = clock.after(0, () => this.fire(TIMER));
-      });
+    this.timer =
+      wakeInMs === undefined || wakeInMs >= leftMs
+        ? clock.after(Math.ceil(leftMs), () => this.dispatch(DEADLINE))
+        : clock.after(wakeInMs, () => this.wakeAfterInput());
   }
 
-  private fire(event: typeof TIMER | typeof DEADLINE = DEADLINE): void {
-    this.timer = undefined;
-    this.dispatch(this.elapsedMs < this.driven.timeoutMs ? event : DEADLINE);
+  /** A busy process runs its timers before it reads its sockets, so the reply may have arrived already. */
+  private wakeAfterInput(): void {
+    this.timer = this.deps.clock.after(0, () => {
+      this.timer = undefined;
+      this.dispatch(this.elapsedMs < this.driven.timeoutMs ? TIMER : DEADLINE);
+    });
+  }
+
+  private respond(result: Result): void {
+    const explanation = this.end(result, undefined);
+    try {
+      this.driven.done(result, explanation);
+    } catch (error) {
+      // A value that cannot be decoded must fail this request, not the handling of the last reply.
+      if (error instanceof InvariantViolation) throw error;
+      this.driven.failed(error);
+    }
+  }
+
+  private fail(error: StoreError): void {
+    const explanation = this.end(error, error.code);
+    this.driven.failed(explanation === undefined ? error : explained(error, explanation));
   }
 
   /** Returns the explanation, if the client has asked for one. */
   private end(outcome: Result | StoreError, code: ErrorCode | undefined): Explained | undefined {
-    invariant(!this.hasEnded, 'a request ends once');
-    this.hasEnded = true;
-    this.timer?.cancel();
-    const { driven, exchanges } = this;
-    const { request } = driven;
-    if (request === undefined) return undefined;
-    const { clock, slowLog } = this.deps;
-    const nowMs = clock.monotonicMs();
-    const tookMs = nowMs - this.startedMs;
-    if (slowLog.isSlow(tookMs, nowMs)) slowLog.write(request, tookMs, code, () => driven.explain?.(exchanges, outcome));
-    return request.explain === true ? driven.explain?.(exchanges, outcome) : undefined;
+    invariant(this.state === 'running', 'a request ends once');
+    const explanation = this.report(outcome, code);
+    this.stop('ended');
+    return explanation;
   }
 
-  /** A bug fails its request. A broken invariant stops the process, and so does an error that has no request left. */
-  private abort(error: unknown): void {
-    if (error instanceof InvariantViolation || this.hasEnded) throw error;
-    this.hasEnded = true;
+  private report(outcome: Result | StoreError, code: ErrorCode | undefined): Explained | undefined {
+    const { request } = this.driven;
+    if (request === undefined) return undefined;
+    const nowMs = this.deps.clock.monotonicMs();
+    const tookMs = nowMs - this.startedMs;
+    if (this.deps.slowLog.isSlow(tookMs, nowMs)) this.logSlow(request, tookMs, code, outcome);
+    return request.explain === true ? this.driven.explain?.(this.exchanges, outcome) : undefined;
+  }
+
+  private logSlow(
+    request: GetRequest | WriteRequest,
+    tookMs: number,
+    code: ErrorCode | undefined,
+    outcome: Result | StoreError,
+  ): void {
+    const { driven, exchanges } = this;
+    this.deps.slowLog.write(request, tookMs, code, () => driven.explain?.(exchanges, outcome));
+  }
+
+  private stop(state: 'ended' | 'aborted'): void {
+    this.state = state;
     this.timer?.cancel();
-    this.driven.failed(error);
+    for (const exchange of this.exchanges)
+      if (exchange.outcome === undefined && exchange.cancel?.() === true) this.failed(exchange, CANCELLED);
   }
 
   private get elapsedMs(): number {
     return this.deps.clock.monotonicMs() - this.startedMs;
+  }
+}
+
+type Failure = Pick<Failed<unknown>, 'reason' | 'code' | 'mayHaveBegun' | 'error'>;
+
+const CANCELLED: Failure = { reason: 'cancelled', code: undefined, mayHaveBegun: false, error: undefined };
+const UNDECODABLE: Failure = { reason: MALFORMED, code: undefined, mayHaveBegun: true, error: undefined };
+
+function isTimeout(event: RequestEvent<unknown, unknown>): boolean {
+  return event.kind === 'failure' && event.code === undefined && event.reason === 'timeout';
+}
+
+/** Turns what a channel reports of one message into its outcome. */
+class OpenExchange<Message, Reply> implements Exchange<Message, Reply>, LocalListener<Reply> {
+  outcome: Exchange<Message, Reply>['outcome'];
+  cancel: (() => boolean) | undefined;
+
+  constructor(
+    private readonly driver: Pick<Driver<Message, Reply, unknown, never>, 'replied' | 'failed' | 'abort'>,
+    readonly channel: Channel<Message, Reply> | LocalChannel<Message, Reply>,
+    readonly to: NodeId,
+    readonly message: Message,
+    readonly sentMs: number,
+  ) {}
+
+  handleLocally(timeoutMs: number): void {
+    try {
+      this.channel.local(this.message, timeoutMs, this);
+    } catch (error) {
+      if (this.outcome !== undefined) throw error;
+      this.failed(error);
+    }
+  }
+
+  onOutcome(channel: Channel<Message, Reply>, outcome: CallOutcome): void {
+    if (outcome.kind !== 'reply') {
+      const [reason, code] = outcome.kind === 'refused' ? [outcome.message, outcome.code] : [outcome.reason];
+      return this.driver.failed(this, { reason, code, mayHaveBegun: mayHaveBegun(outcome), error: undefined });
+    }
+    let reply: Reply;
+    try {
+      reply = channel.decode(outcome.body, this.message);
+    } catch (error) {
+      return this.failed(error);
+    }
+    this.done(reply);
+  }
+
+  done(reply: Reply): void {
+    this.driver.replied(this, reply);
+  }
+
+  failed(error: unknown): void {
+    if (error instanceof DecodeError) return this.driver.failed(this, UNDECODABLE);
+    if (!(error instanceof StoreError)) return this.driver.abort(error);
+    this.driver.failed(this, {
+      reason: error.message,
+      code: error.code,
+      mayHaveBegun: error.details.outcome !== 'not_applied',
+      error: error instanceof Rejection ? undefined : error,
+    });
+  }
+
+  cancelAtEnd(cancel: () => boolean): void {
+    this.cancel = cancel;
   }
 }

@@ -1,7 +1,8 @@
 import type { NodeId } from '../../core/ids.ts';
 import type { Clock } from '../../ports.ts';
-import type { ReplicateRequest } from '../../protocol.ts';
+import { METHOD, type ReplicateRequest } from '../../protocol.ts';
 import { type ReplicateCallback, type ReplicateDeps, replicate } from '../../replica/replicate.ts';
+import type { CallDone } from '../../rpc/calls.ts';
 
 export interface ReadRepairsDeps extends ReplicateDeps {
   readonly clock: Clock;
@@ -52,61 +53,19 @@ export class ReadRepairs {
     });
   }
 
-  /** Repairs an owner before the response (H11). For this node, `done` may be called synchronously. */
-  writeBack(owner: NodeId, update: ReplicateRequest, timeoutMs: number, done: ReplicateCallback): void {
+  /** Repairs this node before the response (H11). `done` may be called synchronously. */
+  writeBackLocally(update: ReplicateRequest, timeoutMs: number, done: ReplicateCallback): void {
     this.counts.writtenBack++;
-    replicate(this.deps, owner, { ...update, writeBack: true }, timeoutMs, done);
+    replicate(this.deps, this.deps.self, update, timeoutMs, done);
+  }
+
+  /** Repairs another owner before the response (H11). `update` is an encoded `ReplicateRequest`. */
+  writeBackTo(owner: NodeId, update: Uint8Array, timeoutMs: number, done: CallDone): void {
+    this.counts.writtenBack++;
+    this.deps.calls.call(owner, METHOD.replicate, update, timeoutMs, done);
   }
 
   stats(): Readonly<ReadRepairs['counts']> {
     return { ...this.counts };
   }
-}
-
-export interface WriteBackTask {
-  /** How many more owners must have the result. */
-  readonly needed: number;
-  /** The owners that lack the result. All of them are sent it. */
-  readonly stale: readonly NodeId[];
-  /** Owners that were not queried. Each can replace one that fails. */
-  readonly spare: readonly NodeId[];
-  /** Calls back once: with undefined if the owner has the result durably, otherwise with the reason. */
-  readonly writeTo: (owner: NodeId, done: (failure: string | undefined) => void) => void;
-}
-
-/**
- * Sends a read's result to enough owners for every later quorum to include one of them (H11).
- *
- * Calls `done` once: with true when enough owners have it, with false as soon as that has become impossible.
- */
-export function writeBack({ needed, stale, spare, writeTo }: WriteBackTask, done: (isEnough: boolean) => void): void {
-  const next = spare.values();
-  let missing = needed;
-  let running = 0;
-  let isDone = false;
-  const settle = (): void => {
-    if (isDone || (missing > 0 && running >= missing)) return;
-    isDone = true;
-    done(missing <= 0);
-  };
-  const send = (owner: NodeId): void => {
-    running++;
-    writeTo(owner, (failure) => {
-      running--;
-      if (failure === undefined) missing--;
-      else if (!isDone) replace();
-      settle();
-    });
-  };
-  const replace = (): void => {
-    const { value } = next.next();
-    if (value !== undefined) send(value);
-  };
-  // This node may be among them and call back synchronously, so all count as in flight from the start.
-  running = stale.length;
-  for (const owner of stale) {
-    running--;
-    send(owner);
-  }
-  settle();
 }

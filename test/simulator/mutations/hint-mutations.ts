@@ -197,7 +197,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a fallback that coordinates a read takes its own hints before their flush',
     rule: 'C7',
-    file: 'coordinator/eventual/replica-read.js',
+    file: 'coordinator/eventual/read-channels.js',
     find: 'if (sequence === 0)',
     replace: 'if (true)',
     checkers: ['shown values', 'acknowledged writes'],

@@ -15,9 +15,9 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     name: 'a read is answered by r - 1 owners',
     rule: 'I6',
     file: 'coordinator/eventual/read-operation.js',
-    find: 'this.requirements = this.plan.requirementsOf(this.quorum, localZone(deps, view));',
+    find: 'const requirements = plan.requirementsOf(quorum, zone);',
     replace:
-      'this.requirements = this.plan.requirementsOf(this.quorum, localZone(deps, view)).map(({ of, total }) => ({ of, total: Math.max(1, total - 1), owners: 0 }));',
+      'const requirements = plan.requirementsOf(quorum, zone).map(({ of, total }) => ({ of, total: Math.max(1, total - 1), owners: 0 }));',
     checkers: ['quorums', 'strict quorum', 'convergence'],
     seedsMax: 5,
   },
@@ -102,7 +102,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a read takes what the replicas hold without what their clocks say',
     rule: 'I5',
-    file: 'coordinator/eventual/replica-read.js',
+    file: 'coordinator/eventual/read-channels.js',
     find: 'fill(stored ?? EMPTY_CONTAINER, causalClock)',
     replace: '(stored ?? EMPTY_CONTAINER)',
     checkers: ['resurrection', 'siblings', 'strict quorum', 'convergence'],
@@ -111,8 +111,8 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a read shows what is on fewer owners than must answer',
     rule: 'H11',
-    file: 'coordinator/eventual/read-operation.js',
-    find: 'if (needed <= 0 && others === undefined)',
+    file: 'coordinator/eventual/read-machine.js',
+    find: "if (owners.tally.outcome === 'met')",
     replace: 'if (true)',
     checkers: ['monotonic reads', 'convergence'],
     seedsMax: 1,
@@ -121,9 +121,9 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a read is answered while its result is still being written back',
     rule: 'H11',
-    file: 'coordinator/eventual/read-repairs.js',
-    find: 'let missing = needed;',
-    replace: 'let missing = 0;',
+    file: 'coordinator/eventual/read-machine.js',
+    find: 'return [...sendAll(owners.begin(), message), this.hedge(message)];',
+    replace: 'return [...sendAll(owners.begin(), message), ...this.respond(replies.container)];',
     checkers: ['monotonic reads', 'convergence'],
     seedsMax: 1,
     scenario: 'a write reaches one owner, is read there, and then cannot be read there any more',
@@ -160,7 +160,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a repair names every write that its context covers',
     rule: 'I3',
-    file: 'coordinator/eventual/read-operation.js',
+    file: 'coordinator/eventual/read-machine.js',
     find: 'dots: keyDots,',
     replace:
       'dots: container.context.filter(({ runs }) => runs[0] > 0).flatMap(({ actor, runs }) => Array.from({ length: runs[1] - runs[0] + 1 }, (_, i) => ({ actor, counter: runs[0] + i }))),',
