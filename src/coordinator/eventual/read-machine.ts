@@ -139,9 +139,9 @@ export class ReadMachine implements Machine<ReadMessage, ReadReply, ReadOutcome>
     if (quorum.tally.outcome === 'failed') return this.fail(quorum.impossible('too few owners are reachable'));
     const first = quorum.next('owner');
     invariant(first !== undefined, 'a read needs a reply');
-    const effects: Effect<ReadMessage, ReadOutcome>[] = [this.send(first), this.hedge(first)];
+    let effects: Effects = [this.send(first), this.hedge(first)];
     for (let query = quorum.next('owner'); query !== undefined; query = quorum.next('owner'))
-      effects.push(this.send(query));
+      effects = appended(effects, this.send(query));
     return effects;
   }
 

@@ -68,13 +68,13 @@ export class WriteBack {
     return failure === undefined ? this.tally.acked(owner) : this.tally.failed(owner, failure);
   }
 
-  /** One more recipient, for a hedge. */
+  /** One more recipient, for a hedge: if possible from the zone or side in which too few have the result. */
   spare(): Member | undefined {
-    return this.take('spare');
+    return this.take('spare', this.tally.unmet?.of) ?? this.take('spare');
   }
 
-  private take(benefit: 'slot' | 'spare'): Member | undefined {
-    const owner = this.candidates.find((candidate) => this.tally.benefitOf(candidate) === benefit);
+  private take(benefit: 'slot' | 'spare', among = this.candidates): Member | undefined {
+    const owner = this.candidates.find((each) => among.includes(each) && this.tally.benefitOf(each) === benefit);
     if (owner !== undefined) this.tally.markQueried(owner);
     return owner;
   }
