@@ -3,6 +3,7 @@ import { randomInt } from 'node:crypto';
 import { afterAll, describe, expect, inject, it } from 'vitest';
 import { readPlan } from './simulator/plan-file.ts';
 import { Pool } from './simulator/pool.ts';
+import { RACE_SCENARIOS } from './simulator/race-scenarios.ts';
 import { replayCommand } from './simulator/report.ts';
 import { NAMED_RUNS, PLANS } from './simulator/seeds.ts';
 import { looksForNewCases, times } from './support/times.ts';
@@ -16,6 +17,7 @@ const drawn = Array.from({ length: times({ quick: 5, all: 50, long: 100 }) }, (_
   // Now and then, to see that it does the same again.
   twice: i % 10 === 0,
 }));
+const dense = Array.from({ length: times({ quick: 20, all: 300, long: 2000 }) }, (_, i) => (first + i) % 2 ** 32);
 /** Together they take a minute, which `npm test` does not have. */
 const saved = inject('run') === 'quick' ? [] : NAMED_RUNS;
 
@@ -25,6 +27,17 @@ describe('simulated', () => {
 
   it.each(drawn)('$name (seed $seed)', { timeout: 600_000 }, async ({ seed, twice }) => {
     expect(await pool.run({ seed, twice }), replayCommand(seed)).toMatchObject({ violations: [], wasRepeated: twice });
+  });
+
+  it('racing writes keep their promises', { timeout: 600_000 }, async () => {
+    for (const seed of dense) {
+      const report = await pool.run({ seed, dense: true, twice: seed % 10 === 0 });
+      expect(report, replayCommand(seed, true)).toMatchObject({ violations: [] });
+    }
+  });
+
+  it.each([...RACE_SCENARIOS])('%s', { timeout: 600_000 }, async (_, plan) => {
+    expect(await pool.run({ seed: plan.seed, plan, twice: false })).toMatchObject({ violations: [] });
   });
 
   it.each(saved)('$name ($file)', { timeout: 600_000 }, async ({ file }) => {

@@ -25,6 +25,7 @@ describe('the options of simulate', () => {
   it('have defaults', () => {
     expect(options()).toEqual({
       ...{ seed: undefined, runs: 1000, minutes: undefined, trace: false, repeat: 100, plan: undefined, jobs: 2 },
+      dense: false,
     });
     expect(options('--minutes', '1.5')).toMatchObject({ runs: undefined, minutes: 1.5 });
     expect(options('--trace')).toMatchObject({ runs: 1, trace: true });
@@ -44,6 +45,7 @@ describe('the options of simulate', () => {
     [['--trace', '--runs', '2']],
     [['--plan', 'a.json', '--seed', '1']],
     [['--report', 'a.jsonl', '--trace']],
+    [['--plan', 'a.json', '--dense']],
     [['--unknown']],
     [['17']],
   ])('are refused when they make no sense: %j', (args) => {
@@ -70,13 +72,16 @@ describe('the command', () => {
     expect(plan.lines.at(-1)).toBe(seed.lines.at(-1));
   });
 
-  it('appends what came of its seeds to a file', async () => {
+  it.each([
+    ['npm run simulate', []],
+    ['npm run simulate -- --dense', ['--dense']],
+  ])('appends what came of its seeds to a file, as %s', async (command, args) => {
     const folder = mkdtempSync(join(tmpdir(), 'quorate-report-'));
     onTestFinished(() => rmSync(folder, { recursive: true }));
     const file = join(folder, 'runs.jsonl');
-    expect((await simulate('--seed', '18', '--runs', '1', '--report', file)).code).toBe(0);
+    expect((await simulate(...args, '--seed', '18', '--runs', '1', '--report', file)).code).toBe(0);
     const [run] = readLongRuns(file);
-    expect(run).toMatchObject({ command: 'npm run simulate', seeds: 1, failures: [] });
+    expect(run).toMatchObject({ command, seeds: 1, failures: [] });
     expect(Math.min(run?.operations ?? 0, run?.faults ?? 0)).toBeGreaterThan(0);
   });
 
@@ -95,7 +100,7 @@ describe('a long run', () => {
     const [first = '', ...others] = REQUIRED_STATES;
     const tally = new Tally();
     for (const state of others) tally.note(state);
-    expect(missingStates({ runs: REQUIRED_FROM_RUNS, tally })).toEqual([first]);
-    expect(missingStates({ runs: REQUIRED_FROM_RUNS - 1, tally })).toEqual([]);
+    expect(missingStates({ runs: REQUIRED_FROM_RUNS, tally, dense: false })).toEqual([first]);
+    expect(missingStates({ runs: REQUIRED_FROM_RUNS - 1, tally, dense: false })).toEqual([]);
   });
 });

@@ -67,6 +67,8 @@ export class Faults {
         return this.pause(fault);
       case 'cut':
         return this.cut(fault);
+      case 'lag':
+        return this.lag(fault);
       case 'weather':
         this.simulation.network.weather = fault.weather;
         return this.later(fault.forMs, () => {
@@ -113,7 +115,7 @@ export class Faults {
   /** No fault lasts. Processes that are down are the caller's to start. */
   end(): void {
     const { network, machines } = this.simulation;
-    network.weather = CALM;
+    network.calm();
     network.heal();
     for (const machine of machines) machine.disk.weather = HEALTHY;
   }
@@ -192,6 +194,14 @@ export class Faults {
       this.later(atMs, () => ((atMs / flapMs) % 2 === 1 ? network.heal() : apply()));
     }
     this.later(forMs, () => network.heal());
+  }
+
+  private lag({ links, delayMs, forMs }: Extract<Fault, { kind: 'lag' }>): void {
+    const set = (ms: number): void => {
+      for (const [from, to] of links) this.simulation.network.lag(this.machine(from).id, this.machine(to).id, ms);
+    };
+    set(delayMs);
+    this.later(forMs, () => set(0));
   }
 
   private trouble({ node, slowness, isFull, readErrors, forMs }: Extract<Fault, { kind: 'disk' }>): void {

@@ -18,6 +18,7 @@ const GUEST_INDEX = 100;
 const FOREIGN_INDEX = 200;
 
 const UNOBSERVED: MachineObserver = {
+  stored: () => {},
   minted: () => {},
   unreadable: () => {},
   log: () => {},

@@ -1,8 +1,8 @@
-import { drawPlan, type Fault, type Plan } from './plan.ts';
+import type { Fault, Plan } from './plan.ts';
 import { planText } from './plan-file.ts';
 import type { Pool } from './pool.ts';
 import { replayCommand } from './report.ts';
-import { type Report, type RunResult, runPlan } from './run-seed.ts';
+import { planOf, type Report, type RunResult, runPlan } from './run-seed.ts';
 import { CALM } from './simulated-network.ts';
 import { Trace } from './trace.ts';
 
@@ -12,11 +12,11 @@ const SHRINK_MS_MAX = 90_000;
 const TRACE_LINES_MAX = 250;
 
 /** What the first failure of a run comes down to: a smaller schedule, and what happens in it. */
-export async function investigate({ seed, violations }: Report, pool: Pool): Promise<string> {
+export async function investigate({ seed, dense, violations }: Report, pool: Pool): Promise<string> {
   const checker = violations[0]?.checker ?? '';
-  const plan = drawPlan(seed);
+  const plan = planOf({ seed, dense });
   // Nothing to be smaller about: a run that differs from itself or never ends cannot be judged by running it once.
-  if (checker === 'determinism' || checker === 'process') return `replay: ${replayCommand(seed)}`;
+  if (checker === 'determinism' || checker === 'process') return `replay: ${replayCommand(seed, dense)}`;
   const endsMs = performance.now() + SHRINK_MS_MAX;
   const fails = async (smaller: Plan): Promise<boolean> => {
     const report = await pool.run({ seed, plan: smaller, twice: false });
@@ -38,7 +38,7 @@ export async function investigate({ seed, violations }: Report, pool: Pool): Pro
     'the shrunk schedule, for npm run simulate -- --plan FILE --trace:',
     planText(shrunk.plan),
     '',
-    `replay: ${replayCommand(seed)}`,
+    `replay: ${replayCommand(seed, dense)}`,
   ].join('\n');
 }
 
@@ -46,8 +46,8 @@ export function violationLines({ violations }: Pick<RunResult, 'violations'>): r
   return violations.map(({ checker, what }) => `VIOLATION ${checker}: ${what}`);
 }
 
-function sizeOf({ faults, operations }: Plan): string {
-  return `faults: ${faults.length}, operations: ${operations.length}`;
+function sizeOf({ faults, operations, racingOperations = [] }: Plan): string {
+  return `faults: ${faults.length}, operations: ${operations.length + racingOperations.length}`;
 }
 
 export interface ShrinkLimits {
@@ -64,7 +64,15 @@ export interface Shrunk {
 }
 
 type Fails = (plan: Plan) => Promise<boolean>;
-const LISTS = ['faults', 'operations', 'bucketOperations', 'typedOperations', 'agreedOperations', 'waves'] as const;
+const LISTS = [
+  'faults',
+  'operations',
+  'bucketOperations',
+  'typedOperations',
+  'agreedOperations',
+  'racingOperations',
+  'waves',
+] as const;
 type List = (typeof LISTS)[number];
 
 /**
@@ -149,7 +157,10 @@ function simpler(plan: Plan): readonly Plan[] {
 }
 
 function earlierEnd(plan: Plan): readonly Plan[] {
-  const last = Math.max(0, ...[...plan.operations, ...plan.faults].map(({ atMs }) => atMs));
+  const last = Math.max(
+    0,
+    ...[...plan.operations, ...(plan.racingOperations ?? []), ...plan.faults].map(({ atMs }) => atMs),
+  );
   const ends = [last + 1, (last + plan.healMs) / 2].map(Math.ceil);
   return ends.filter((healMs) => healMs < plan.healMs).map((healMs) => ({ ...plan, healMs }));
 }

@@ -32,6 +32,8 @@ export interface MintedChange {
 
 export interface StoreObserver {
   minted(event: Minted, change: MintedChange): void;
+  /** The key is about to change, by a write or by a merge. */
+  stored(key: ObjectKey): void;
   /** A write was minted over a record that cannot be read. */
   unreadable(error: unknown): void;
 }
@@ -84,6 +86,7 @@ export class ObservedStore implements Store {
   }
 
   apply(partition: Partition, key: ObjectKey, object: Uint8Array | undefined, dots: readonly Dot[]): Sequence {
+    this.observer.stored(key);
     const own = dots.filter((dot) => dot.actor === this.actor() && !this.isBack(partition, key, dot, object));
     if (own.length === 0) return this.inner.apply(partition, key, object, dots);
     const before = this.readable(() => siblingsOf(this.inner.read(partition, key)));

@@ -4,6 +4,8 @@ import { messageOf } from '../../src/errors.ts';
 export interface SimulateOptions {
   /** The first seed; the others follow it. */
   readonly seed: number | undefined;
+  /** Seeds draw dense plans. */
+  readonly dense: boolean;
   /** So many seeds; undefined: as many as fit in the time. */
   readonly runs: number | undefined;
   readonly minutes: number | undefined;
@@ -21,6 +23,7 @@ export interface SimulateOptions {
 
 export const USAGE = `usage: npm run simulate -- [options]
   --seed N      the first seed, 0 to 4294967295 (default: drawn at random, and printed)
+  --dense       draw short runs of racing writes and retries, in place of long ones with every kind of fault
   --runs K      how many seeds to run (default: 1000, or no limit with --minutes)
   --minutes M   stop after so many minutes
   --repeat R    run one seed in R twice, and fail when the two differ; 0 for none (default: 100; 1 where CI is set)
@@ -38,10 +41,10 @@ const REPEAT_DEFAULT = 100;
 export function parseOptions(args: readonly string[], cores: number, isCi: boolean): SimulateOptions | string {
   try {
     const { values } = parseArgs({ args: [...args], options: OPTIONS, allowPositionals: false });
-    const { trace = false, plan, report } = values;
+    const { trace = false, dense = false, plan, report } = values;
     const number = (name: keyof typeof NUMBERS): number | undefined => numberOf(name, values[name]);
     const options = {
-      ...{ trace, plan, report, seed: number('seed'), minutes: number('minutes') },
+      ...{ trace, dense, plan, report, seed: number('seed'), minutes: number('minutes') },
       runs: number('runs') ?? defaultRuns(trace, values.minutes !== undefined),
       repeat: number('repeat') ?? (isCi ? 1 : REPEAT_DEFAULT),
       jobs: number('jobs') ?? cores,
@@ -63,6 +66,7 @@ const NUMBERS = {
 const OPTIONS = {
   ...{ seed: text, runs: text, minutes: text, repeat: text, jobs: text, plan: text, report: text },
   trace: { type: 'boolean' },
+  dense: { type: 'boolean' },
 } as const;
 
 function numberOf(name: keyof typeof NUMBERS, value: string | undefined): number | undefined {
@@ -78,8 +82,9 @@ function defaultRuns(trace: boolean, isTimed: boolean): number | undefined {
   return isTimed ? undefined : RUNS_DEFAULT;
 }
 
-function conflict({ trace, plan, runs, seed, report }: SimulateOptions): string | undefined {
+function conflict({ trace, dense, plan, runs, seed, report }: SimulateOptions): string | undefined {
   if (plan !== undefined && seed !== undefined) return '--plan and --seed exclude each other: a plan has its seed';
+  if (plan !== undefined && dense) return '--plan and --dense exclude each other: a plan is not drawn';
   if (trace && plan === undefined && runs !== 1) return '--trace prints one run: it goes with --runs 1';
   if (report !== undefined && (trace || plan !== undefined))
     return '--report is about seeds: it goes without --trace and --plan';

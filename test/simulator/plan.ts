@@ -6,6 +6,7 @@ import { Dice, mix, roll } from './chance.ts';
 import { drawWaves, type Wave, withSteadyClocks } from './churn.ts';
 import { withHosts } from './draw-hosts.ts';
 import { withMemberChanges } from './draw-member-changes.ts';
+import type { RacingOperation } from './racing-clients.ts';
 import { type Asks, drawAsks, drawManners, drawMoment } from './request-parameters.ts';
 import type { NetworkWeather } from './simulated-network.ts';
 import { type BucketOperation, drawBucketOperations } from './special-buckets.ts';
@@ -26,6 +27,10 @@ export interface Plan {
   readonly typedOperations?: readonly TypedOperation[];
   /** Requests for a bucket that refuses conflicts. Left out: none. */
   readonly agreedOperations?: readonly LinearizableOperation[];
+  /** Writes and retries that race each other. Left out: none. */
+  readonly racingOperations?: readonly RacingOperation[];
+  /** The run ends as soon as the owners agree, without probes and without a time of rest. */
+  readonly isDense?: true;
   /** Requests for keys that come and go by the thousand. Left out: none. */
   readonly waves?: readonly Wave[];
   /** When the faults end, in ms after the cluster was first ready. */
@@ -135,6 +140,14 @@ export type Fault =
       readonly links: readonly (readonly [from: number, to: number])[];
       readonly forMs: number;
       readonly flapMs: number;
+    }
+  | {
+      /** Messages on these links take so much longer. */
+      readonly kind: 'lag';
+      readonly atMs: number;
+      readonly links: readonly (readonly [from: number, to: number])[];
+      readonly delayMs: number;
+      readonly forMs: number;
     }
   | { readonly kind: 'weather'; readonly atMs: number; readonly weather: NetworkWeather; readonly forMs: number }
   | { readonly kind: 'reset'; readonly atMs: number; readonly from: number; readonly to: number }
@@ -510,6 +523,7 @@ const DRAWS = {
   Exclude<
     Fault['kind'],
     | 'host'
+    | 'lag'
     | 'damage'
     | 'rot'
     | 'vanish'

@@ -3,14 +3,16 @@ import { missingStates, type Totals } from './totals.ts';
 
 const FAILURES_MAX = 10;
 
+export const commandOf = (dense: boolean): string => (dense ? 'npm run simulate -- --dense' : 'npm run simulate');
+
 /** The command that runs one seed again, and tells what happens in it. */
-export function replayCommand(seed: number): string {
-  return `npm run simulate -- --seed ${seed} --runs 1 --trace`;
+export function replayCommand(seed: number, dense = false): string {
+  return `npm run simulate -- ${dense ? '--dense ' : ''}--seed ${seed} --runs 1 --trace`;
 }
 
 /** In one line. */
-export function failureText({ seed, violations }: Report): string {
-  return `seed ${seed}: ${violations[0]?.checker}; ${replayCommand(seed)}`;
+export function failureText({ seed, dense, violations }: Report): string {
+  return `seed ${seed}: ${violations[0]?.checker}; ${replayCommand(seed, dense)}`;
 }
 
 /** Everything that is to be said at the end of a run of many seeds. */

@@ -18,6 +18,7 @@ import {
 import { checkChurnedKeys } from './checkers/churned-keys.ts';
 import { checkDataTypes } from './checkers/data-types.ts';
 import { checkListings } from './checkers/listings.ts';
+import { checkRaces } from './checkers/races.ts';
 import { checkReads } from './checkers/reads.ts';
 import { checkRemains } from './checkers/remains.ts';
 import { checkClocks, checkContents, checkMinting } from './checkers/stored-data.ts';
@@ -28,6 +29,7 @@ import {
   checkRefusals,
   checkReplacements,
 } from './checkers/writes.ts';
+import { drawDensePlan } from './dense-plan.ts';
 import { drawPlan, type Plan } from './plan.ts';
 import { Simulation, textOf, type Violation } from './simulation.ts';
 import { Tally } from './totals.ts';
@@ -56,6 +58,7 @@ const STATE_CHECKERS = [
 
 const CHECKERS = [
   checkLinearizableKeys,
+  checkRaces,
   checkMinting,
   checkDeadlines,
   checkQuorums,
@@ -104,11 +107,14 @@ export async function runPlan(plan: Plan, trace?: Trace): Promise<RunResult> {
     hash: simulation.world.hash,
     events: simulation.world.events,
     virtualMs: simulation.world.nowMs,
-    operations: simulation.history.requests.length,
+    operations: plan.isDense ? requestsIn(plan) : simulation.history.requests.length,
     faults: plan.faults.length,
     tally,
   };
 }
+
+const requestsIn = ({ racingOperations = [], agreedOperations = [] }: Plan): number =>
+  racingOperations.length + agreedOperations.length;
 
 function runCheckers(checkers: readonly ((simulation: Simulation) => void)[], simulation: Simulation): void {
   for (const check of checkers) {
@@ -123,6 +129,8 @@ function runCheckers(checkers: readonly ((simulation: Simulation) => void)[], si
 /** A run to make: of a seed, or of a plan that differs from its seed's. */
 export interface Job {
   readonly seed: number;
+  /** The seed draws a dense plan. */
+  readonly dense?: boolean;
   readonly plan?: Plan;
   /** Twice, to see whether both runs are the same. */
   readonly twice: boolean;
@@ -132,9 +140,13 @@ export interface Job {
   readonly among?: 'raft schedules' | 'paxos schedules';
 }
 
+export const planOf = ({ seed, dense }: Pick<Job, 'seed' | 'dense'>): Plan =>
+  dense ? drawDensePlan(seed) : drawPlan(seed);
+
 /** What came of it, fit to be sent between processes. */
 export interface Report {
   readonly seed: number;
+  readonly dense: boolean;
   readonly violations: readonly Violation[];
   readonly hash: string;
   /** Of all runs of the job together. */
@@ -152,7 +164,7 @@ export interface Report {
 const VIOLATIONS_MAX = 20;
 
 /** Runs the job. The same plan must give the same events: if not, something in it asks the real world. */
-export async function runJob({ seed, plan = drawPlan(seed), twice }: Job): Promise<Report> {
+export async function runJob({ seed, dense = false, plan = planOf({ seed, dense }), twice }: Job): Promise<Report> {
   const before = process.cpuUsage();
   const first = await runPlan(plan);
   const runs = twice ? [first, await runPlan(plan)] : [first];
@@ -160,6 +172,7 @@ export async function runJob({ seed, plan = drawPlan(seed), twice }: Job): Promi
   const sum = (of: (run: RunResult) => number): number => runs.reduce((total, run) => total + of(run), 0);
   return {
     seed,
+    dense,
     violations: [...first.violations, ...runs.slice(1).flatMap((second) => difference(first, second))].slice(
       0,
       VIOLATIONS_MAX,
@@ -176,9 +189,9 @@ export async function runJob({ seed, plan = drawPlan(seed), twice }: Job): Promi
 }
 
 /** Violations that no run of a cluster tells more of. */
-export function reportOf({ seed, twice }: Job, violations: readonly Violation[]): Report {
+export function reportOf({ seed, dense = false, twice }: Job, violations: readonly Violation[]): Report {
   return {
-    ...{ seed, violations, hash: '', tally: [], wasRepeated: twice },
+    ...{ seed, dense, violations, hash: '', tally: [], wasRepeated: twice },
     ...{ events: 0, virtualMs: 0, operations: 0, faults: 0, processorMs: 0 },
   };
 }

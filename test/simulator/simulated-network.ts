@@ -21,6 +21,8 @@ export interface NetworkWeather {
   readonly loss: number;
   /** The frame arrives damaged: the receiver ends the connection. */
   readonly corruption: number;
+  /** The message, and all behind it, waits for up to {@link STALL_MS_MAX}. Left out: 0. */
+  readonly stalls?: number;
 }
 
 export const CALM: NetworkWeather = {
@@ -30,6 +32,7 @@ export const CALM: NetworkWeather = {
   corruption: 0,
 };
 
+const STALL_MS_MAX = 120;
 const CONNECT_MS = 2;
 /** TCP tries ever more rarely to get through: what it kept during a split arrives within this time after it. */
 const RETRANSMITTED_MS = 1500;
@@ -70,6 +73,7 @@ export class SimulatedNetwork {
   private readonly running = new Map<string, SimulatedTransport>();
   private lives = 0;
   private readonly cuts = new Set<string>();
+  private readonly lags = new Map<string, number>();
   private messages = 0;
   private readonly heldUp = new Set<Link>();
   private heals = 0;
@@ -90,6 +94,17 @@ export class SimulatedNetwork {
   /** Nothing gets from one to the other any more. Connections stay: that is for the nodes to find out. */
   cut(from: NodeId, to: NodeId): void {
     this.cuts.add(`${from}>${to}`);
+  }
+
+  /** Messages from one to the other take so much longer from now on. */
+  lag(from: NodeId, to: NodeId, delayMs: number): void {
+    this.lags.set(`${from}>${to}`, delayMs);
+  }
+
+  /** Ends the weather and all lags. */
+  calm(): void {
+    this.weather = CALM;
+    this.lags.clear();
   }
 
   heal(): void {
@@ -148,13 +163,21 @@ export class SimulatedNetwork {
     const { weather } = this;
     const [from, to] = [link.from.node, link.target.node];
     const fate = this.fateOf(id, from, to);
-    const delayMs = weather.latencyMs + weather.jitterMs * roll(this.world.seed, id, 1) ** 2;
+    const delayMs =
+      weather.latencyMs + weather.jitterMs * roll(this.world.seed, id, 1) ** 2 + this.lateMs(id, from, to);
     this.observer.message(from, to, bytes, fate, delayMs);
     if (fate === 'lost') return;
     // A copy: sender and receiver may do with theirs what they like.
     link.underWay.push({ bytes: Buffer.from(bytes), isDamaged: fate === 'corrupted' });
     if (fate === 'cut') this.holdUp(link);
     else this.post(link, delayMs);
+  }
+
+  private lateMs(id: number, from: NodeId, to: NodeId): number {
+    const { seed } = this.world;
+    const { stalls = 0 } = this.weather;
+    const stallMs = stalls > 0 && roll(seed, id, 3) < stalls ? STALL_MS_MAX * roll(seed, id, 4) ** 2 : 0;
+    return this.lags.size === 0 ? stallMs : stallMs + (this.lags.get(`${from}>${to}`) ?? 0);
   }
 
   /** The next message arrives in `delayMs`, or right behind the one before it. */

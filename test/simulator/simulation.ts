@@ -31,6 +31,7 @@ import { Machine } from './machine.ts';
 import { Moments } from './moments.ts';
 import type { Minted, MintedChange } from './observed-store.ts';
 import type { Plan } from './plan.ts';
+import { isRacing, RacingClients } from './racing-clients.ts';
 import { RetirementWatch } from './retirement-watch.ts';
 import { batchesOf } from './sending.ts';
 import { type Fate, type NetworkObserver, SimulatedNetwork } from './simulated-network.ts';
@@ -56,6 +57,8 @@ const SETTLE_MS = 5000;
 const REQUEST_MS_MAX = 3500;
 /** Hints have reached owners that are back by then: back-offs are shorter. */
 const DELIVERY_MS = 20_000;
+/** No lag of a dense plan holds a message for longer. */
+const LAG_MS_MAX = 300;
 const RESTART_MS = 300;
 /** Several rounds of exchanges between all owners. */
 const CONVERGENCE_MS = 20_000;
@@ -91,6 +94,7 @@ export class Simulation {
   readonly buckets: SpecialBuckets;
   readonly dataTypes: DataTypes;
   readonly linearizable: LinearizableKeys;
+  readonly racing: RacingClients;
   readonly churn: Churn;
   readonly feeds: FeedReaders;
   readonly moments: Moments;
@@ -150,6 +154,7 @@ export class Simulation {
           clock: { ...(plan.shape.clocks[index] ?? { rate: 1, offsetMs: 0 }) },
           observer: {
             minted: (event, change) => this.minted(event, change),
+            stored: (key) => this.racing.majorities.stored(this.machine(index), key),
             unreadable: (error) => this.unreadable(error),
             log: (id, level, message, fields) => this.logged(id, level, message, fields),
             died: (id, error) => this.died(id, error),
@@ -162,6 +167,7 @@ export class Simulation {
     this.buckets = new SpecialBuckets(this, plan.bucketOperations ?? []);
     this.dataTypes = new DataTypes(this, plan.typedOperations ?? []);
     this.linearizable = new LinearizableKeys(this, plan.agreedOperations ?? []);
+    this.racing = new RacingClients(this, plan.racingOperations ?? []);
     this.churn = new Churn(this, plan.waves ?? []);
     this.feeds = new FeedReaders(this);
     this.world.afterEvent = () => {
@@ -169,6 +175,7 @@ export class Simulation {
       watchLostFolders(this);
       this.retirements.look(this);
       this.copies.poll();
+      this.racing.majorities.poll();
       this.moments.happened(EVENT);
     };
   }
@@ -290,8 +297,9 @@ export class Simulation {
     this.buckets.begin();
     this.dataTypes.begin();
     this.linearizable.begin();
+    this.racing.begin();
     this.churn.begin();
-    this.feeds.begin();
+    if (!this.plan.isDense) this.feeds.begin();
     for (const fault of this.plan.faults) this.world.schedule(fault.atMs, LABEL.fault, () => this.faults.strike(fault));
     await this.until(this.plan.healMs, () => false);
     this.heal();
@@ -303,6 +311,16 @@ export class Simulation {
       this.violated('liveness', `not ready ${RECOVERY_MS} ms after healing: ${this.missing()}`);
     if (!(await this.until(MOVING_MS, () => this.isInPlace)))
       this.violated('moves', `${MOVING_MS} ms after healing: ${this.moving()}`);
+    await (this.plan.isDense ? this.settle() : this.probeAndRest(atRest));
+  }
+
+  private async settle(): Promise<void> {
+    await this.until(Math.max(LAG_MS_MAX, this.network.lateUntilMs - this.world.nowMs), () => false);
+    await this.until(REQUEST_MS_MAX, () => this.racing.isIdle);
+    await this.converge();
+  }
+
+  private async probeAndRest(atRest: () => void): Promise<void> {
     await this.until(REQUEST_MS_MAX, () => false);
     await this.converge();
     if (this.violations.length === 0) atRest();
@@ -545,6 +563,7 @@ export class Simulation {
     if (isTyped(event.key)) return this.dataTypes.minted(event, change);
     if (isSpecial(event.key)) return this.buckets.minted(event);
     if (isOfLinearizableBucket(event.key)) return this.linearizable.minted(event, change);
+    if (isRacing(event.key)) return this.racing.minted(event, change);
     if (isChurned(event.key)) return this.churn.minted(event);
     if (event.asFallback) this.tally.note('a fallback coordinated a write');
     if (event.replaced.length > 1) this.tally.note('a write replaced several siblings');

@@ -14,6 +14,8 @@ export class Totals {
   private readonly operations: number[] = [];
   private readonly faults: number[] = [];
 
+  constructor(readonly dense = false) {}
+
   add(report: Report): void {
     this.runs++;
     if (report.wasRepeated) this.repeated++;
@@ -167,7 +169,20 @@ export const REQUIRED_STATES: readonly string[] = [
   'log: the new owners have all of the partition: its copy here is dropped',
 ];
 
+const REQUIRED_DENSE_STATES: readonly string[] = [
+  'a racing write was acknowledged',
+  'a racing write began before the upgrade',
+  'a retry was stored again',
+  'a hedged write was stored twice',
+  'a write was agreed on',
+  'a swap was agreed on',
+  'crash: power cut',
+  'a folder was emptied',
+  'a move began',
+];
+
 /** The required states that a run which is long enough never reached. */
-export function missingStates({ runs, tally }: Pick<Totals, 'runs' | 'tally'>): readonly string[] {
-  return runs < REQUIRED_FROM_RUNS ? [] : REQUIRED_STATES.filter((what) => tally.count(what) === 0);
+export function missingStates({ runs, tally, dense }: Pick<Totals, 'runs' | 'tally' | 'dense'>): readonly string[] {
+  const required = dense ? REQUIRED_DENSE_STATES : REQUIRED_STATES;
+  return runs < REQUIRED_FROM_RUNS ? [] : required.filter((what) => tally.count(what) === 0);
 }

@@ -210,6 +210,7 @@ function checkFolded(simulation: Simulation, key: Parameters<typeof ownedContain
 
 /** Nothing waits for ever: with no request under way, no call between nodes is. */
 export function checkResources(simulation: Simulation): void {
+  if (simulation.plan.isDense) return;
   for (const { id, node, isLost } of simulation.machines) {
     if (node === undefined || isLost) continue;
     const { pending } = node.calls.stats();

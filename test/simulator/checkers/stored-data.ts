@@ -6,6 +6,7 @@ import { CONTENT_CORRUPT, CONTENT_DIFFERS } from '../../../src/repair/content-re
 import { CONTENT_MISMATCH } from '../../../src/repair/content-scan.ts';
 import { dotName } from '../history.ts';
 import type { Machine } from '../machine.ts';
+import { isRacing } from '../racing-clients.ts';
 import type { Simulation } from '../simulation.ts';
 
 interface OwnedContainer {
@@ -18,8 +19,7 @@ interface OwnedContainer {
 
 /** A key at each of its owners that runs. */
 export function ownedContainers(simulation: Simulation, key: ObjectKey): readonly OwnedContainer[] {
-  const partition = partitionOfKey(simulation, key);
-  if (partition === undefined) return [];
+  const partition = simulation.partitionOf(key);
   const owners = simulation.clusterState?.ownership[partition]?.owners ?? [];
   const numbers = new Map(simulation.clusterState?.members.map(({ id, number }) => [id, number]));
   return simulation.machines.flatMap((machine) => {
@@ -37,11 +37,6 @@ export function keptContainers(simulation: Simulation, key: ObjectKey): readonly
   return simulation.machines.flatMap(({ node, isLost }) =>
     node === undefined || isLost ? [] : node.hints.hintsOf(key).map(({ container }) => container),
   );
-}
-
-/** As a write event tells, since every key that is stored has one. */
-function partitionOfKey(simulation: Simulation, key: ObjectKey): Partition | undefined {
-  return simulation.history.eventsOf(key)[0]?.partition;
 }
 
 /**
@@ -113,7 +108,7 @@ export function checkContents(simulation: Simulation): void {
  * undefined when all owners that have a folder of their own agree on every key.
  */
 export function divergence(simulation: Simulation): string | undefined {
-  for (const key of simulation.history.keys()) {
+  for (const key of [...simulation.history.keys(), ...simulation.racing.races.keys()]) {
     const [first, ...others] = ownedContainers(simulation, key);
     if (first === undefined) continue;
     for (const other of others) {
@@ -130,6 +125,8 @@ function differenceOf(key: ObjectKey, a: OwnedContainer, b: OwnedContainer): str
     const missing = (x: OwnedContainer, y: OwnedContainer) => JSON.stringify(subtract(x.causalClock, y.causalClock));
     return `${where}: the clocks differ by ${missing(a, b)} and ${missing(b, a)}`;
   }
+  // Each owner drops their tombstones and expired values in its own time. `checkRaces` compares the rest.
+  if (isRacing(key)) return undefined;
   const [mine, theirs] = [siblings(a), siblings(b)];
   return mine === theirs ? undefined : `${where}: the siblings are [${mine}] and [${theirs}]`;
 }

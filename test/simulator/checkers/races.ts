@@ -1,0 +1,197 @@
+import { formatDot } from '../../../src/core/causality/dot.ts';
+import { hasDot } from '../../../src/core/causality/dot-set.ts';
+import { decodeVersion } from '../../../src/core/kinds/version.ts';
+import type { Fault } from '../plan.ts';
+import { NEVER, type Race, type RacingRead, type RacingWrite } from '../race.ts';
+import { describeWrite, isInFlight } from '../racing-clients.ts';
+import type { Simulation } from '../simulation.ts';
+import { wallMsOf } from '../world.ts';
+import { ownedContainers } from './stored-data.ts';
+
+/** Timestamps count whole milliseconds. */
+const RESOLUTION_MS = 2;
+
+/**
+ * The promises about racing writes, judged only by what clients did and saw, and by when a majority of the owners had a
+ * write: it is *complete* from then on. They hold for every read of a majority, and for what the owners store in the end.
+ *
+ * - `differ`: Owners that have exchanged everything store the same values.
+ * - `lost`: An acknowledged put is there, unless a write had it in its context, or a blind or LWW write was not
+ *   complete when the put began.
+ * - `empty`: The key has a value if an acknowledged put began after every delete, and every put that expires, was
+ *   complete.
+ * - `back`: A value is gone if a write had it in its context, or if a blind write with a majority to read began after a
+ *   majority had acknowledged it.
+ * - `twice`: No read shows a write twice.
+ * - `racing puts`: No read shows two blind puts that each had a majority to read, unless one of them was retried.
+ * - `flips`: A put without an `Idempotency-Key` that was shown, and then not shown, is never shown again.
+ */
+export function checkRaces(simulation: Simulation): void {
+  for (const race of simulation.racing.races.values()) new RaceChecker(simulation, race).check();
+}
+
+class RaceChecker {
+  constructor(
+    private readonly simulation: Simulation,
+    private readonly race: Race,
+  ) {}
+
+  check(): void {
+    const reads = [...this.race.reads, this.finalState()];
+    for (const read of reads) this.checkSiblings(read);
+    const ofMajority = reads.filter(({ isOfMajority }) => isOfMajority);
+    for (const read of ofMajority) {
+      this.checkLost(read);
+      this.checkEmpty(read);
+      this.checkBack(read);
+    }
+    for (const write of this.race.writes) {
+      this.checkOutcome(write);
+      if (!isKeyed(write) && isLastingPut(write) && !write.isLegacy) this.checkFlips(write, ofMajority);
+    }
+  }
+
+  /** What the owners store, as a read after all others. Each drops expired values in its own time. */
+  private finalState(): RacingRead {
+    const stored = ownedContainers(this.simulation, this.race.key).map(({ stored: { siblings } }) =>
+      siblings.flatMap(({ dot, version }) => {
+        const { value, isTombstone, expiresMs } = decodeVersion(version);
+        return isTombstone || expiresMs !== undefined ? [] : [{ dot, id: Number(Buffer.from(value).toString()) }];
+      }),
+    );
+    const texts = stored.map((values) => values.map(({ dot, id }) => `#${id} as ${formatDot(dot)}`).join(', '));
+    if (new Set(texts).size > 1) this.report('differ', `the owners store [${texts.join('], [')}]`);
+    const shown = (stored[0] ?? []).flatMap(({ id }) =>
+      this.race.writes.filter(({ operation }) => operation.id === id),
+    );
+    return { name: 'the final state', beganMs: NEVER, endedMs: NEVER, shown, isOfMajority: true };
+  }
+
+  private checkSiblings({ name, shown }: RacingRead): void {
+    const what = `${name} shows ${shown.map(describeWrite).join(' and ')}`;
+    if (new Set(shown).size < shown.length) return this.report('twice', what);
+    const checked = shown.filter((put) => !put.token && put.attempts.length === 1 && this.readsMajority(put));
+    if ((this.race.isLww ? shown : checked).length > 1) this.report('racing puts', what);
+  }
+
+  private checkLost(read: RacingRead): void {
+    const applied = this.appliedBy(read);
+    for (const put of this.dueIn(read).filter(isLastingPut)) {
+      if (read.shown.includes(put) || applied.some((other) => other !== put && this.mayReplace(other, put))) continue;
+      this.report('lost', `${read.name} misses ${describeWrite(put)}, which no write may have replaced`);
+    }
+  }
+
+  private checkEmpty(read: RacingRead): void {
+    if (read.shown.length > 0) return;
+    const removals = this.appliedBy(read).filter((write) => !isLastingPut(write));
+    const isAfter = (put: RacingWrite, removal: RacingWrite): boolean =>
+      this.settledMs(removal) < put.beganMs && !hasSeen(removal, put);
+    const last = this.dueIn(read).find((put) => isLastingPut(put) && removals.every((one) => isAfter(put, one)));
+    if (last !== undefined)
+      this.report('empty', `${read.name} has no value, although ${describeWrite(last)} began after all deletes`);
+  }
+
+  private checkBack(read: RacingRead): void {
+    for (const put of read.shown) {
+      const later = this.dueIn(read).find((write) => this.mustReplace(write, put));
+      if (later !== undefined)
+        this.report('back', `${read.name} shows ${describeWrite(put)}, which ${describeWrite(later)} has replaced`);
+    }
+  }
+
+  private checkFlips(put: RacingWrite, reads: readonly RacingRead[]): void {
+    const firstEnd = (afterMs: number, isShown: boolean): number =>
+      Math.min(
+        ...reads
+          .filter(({ beganMs, shown }) => beganMs > afterMs && shown.includes(put) === isShown)
+          .map(({ endedMs }) => endedMs),
+      );
+    const goneMs = firstEnd(firstEnd(0, true), false);
+    const again = reads.find(({ beganMs, shown }) => beganMs > goneMs && shown.includes(put));
+    if (again !== undefined)
+      this.report('flips', `${again.name} shows ${describeWrite(put)} again, which was gone at ${goneMs.toFixed(2)}`);
+  }
+
+  private checkOutcome(write: RacingWrite): void {
+    if (write.attempts.some(isInFlight)) this.report('liveness', `${describeWrite(write)} was never answered`);
+    if (!mayBeApplied(write) && write.copies.length > 0)
+      this.report('refusals', `${describeWrite(write)} was said not to be applied, but was stored`);
+  }
+
+  /** The writes that may have had an effect when the read ended. */
+  private appliedBy({ endedMs }: RacingRead): readonly RacingWrite[] {
+    return this.race.writes.filter((write) => write.beganMs < endedMs && mayBeApplied(write));
+  }
+
+  /** The writes that the read must reflect. */
+  private dueIn({ beganMs }: RacingRead): readonly RacingWrite[] {
+    return this.race.writes.filter(
+      (write) => (beganMs === NEVER ? write.acknowledgedMs : write.majorityAcknowledgedMs) < beganMs,
+    );
+  }
+
+  private mayReplace(write: RacingWrite, put: RacingWrite): boolean {
+    if (hasSeen(write, put)) return true;
+    return (this.race.isLww || write.token === undefined) && put.beganMs <= this.settledMs(write);
+  }
+
+  private mustReplace(write: RacingWrite, put: RacingWrite): boolean {
+    if (this.mayCountAsNew(put)) return false;
+    const { token } = write;
+    if (token === undefined) {
+      const skewMs = this.race.isLww ? this.skewMs : 0;
+      return put.majorityAcknowledgedMs + skewMs < write.beganMs && this.readsMajority(write);
+    }
+    // A retry that has missed the first attempt gets a new timestamp, which may be later than that of the write.
+    const keepsRank = put.attempts.length === 1 || (put.token !== undefined && !this.race.isLww);
+    return token.shown.includes(put) && (token.isOfMajority || keepsRank);
+  }
+
+  /** From when on the write cannot affect a put that has yet to begin. */
+  private settledMs(write: RacingWrite): number {
+    const mayActAgain = write.isLegacy || this.mayCountAsNew(write);
+    const lastMs = mayActAgain ? Math.max(...write.attempts.map(({ endedMs }) => endedMs)) : 0;
+    return Math.max(write.completeMs, lastMs) + (this.race.isLww ? this.skewMs : 0);
+  }
+
+  /** A retry that needs no majority may find no receipt. Only a put that adds a sibling is harmless then. */
+  private mayCountAsNew(write: RacingWrite): boolean {
+    const { kind, level } = write.operation;
+    if (write.attempts.length < 2 || (write.token !== undefined && !this.race.isLww)) return false;
+    return level === 'local_quorum' || ((kind === 'delete' || this.race.isLww) && !this.readsMajority(write));
+  }
+
+  /** Whether no attempt can have been stored without reading a majority of all owners. */
+  private readsMajority(write: RacingWrite): boolean {
+    const { level, sloppy } = write.operation;
+    const { nodes, n } = this.simulation.plan.shape;
+    if (write.isLegacy || level === 'local_quorum' || (level === 'one' && !isKeyed(write))) return false;
+    if (level === 'quorum' && (!sloppy || nodes === n)) return true;
+    return !this.simulation.plan.faults.some(isOutage);
+  }
+
+  /** The most that two clocks have differed. Under LWW, they decide between writes that are closer than that. */
+  private get skewMs(): number {
+    const { world, plan } = this.simulation;
+    const spread = (values: readonly number[]): number => Math.max(...values) - Math.min(...values);
+    const { clocks } = plan.shape;
+    const atEnd = spread(clocks.map((clock) => wallMsOf(world, clock)));
+    return RESOLUTION_MS + Math.max(spread(clocks.map(({ offsetMs }) => offsetMs)), atEnd);
+  }
+
+  private report(checker: string, what: string): void {
+    this.simulation.violated(checker, `${this.race.key}: ${what}`);
+  }
+}
+
+/** Whether a node may take a majority of the owners for unreachable after the fault. */
+const isOutage = (fault: Fault): boolean =>
+  fault.kind === 'weather' ? fault.weather.loss > 0 : !['lag', 'disk', 'pause'].includes(fault.kind);
+
+const isKeyed = ({ operation }: RacingWrite): boolean => operation.retries !== undefined;
+const isLastingPut = ({ operation }: RacingWrite): boolean => operation.kind === 'put' && operation.ttlMs === undefined;
+const mayBeApplied = ({ attempts }: RacingWrite): boolean => attempts.some(({ isNotApplied }) => !isNotApplied);
+
+const hasSeen = ({ token }: RacingWrite, put: RacingWrite): boolean =>
+  token !== undefined && (token.shown.includes(put) || put.copies.some((dot) => hasDot(token.context, dot)));
