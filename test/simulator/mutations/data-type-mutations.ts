@@ -22,8 +22,8 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an increment that came again at another owner counts twice',
     rule: 'H32',
-    file: 'core/kinds/crdt/sums.js',
-    find: 'return counted.length === ofField.length ? counted.slice(1) : counted;',
+    file: 'core/kinds/crdt/duplicate-increments.js',
+    find: 'return counted.length === attempts.length ? counted.slice(1) : counted;',
     replace: 'return [];',
     checkers: ['data types'],
     seedsMax: 1,

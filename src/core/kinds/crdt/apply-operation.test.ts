@@ -3,12 +3,15 @@ import { actor, floor } from '../../../../test/support/causality.ts';
 import { add, increment, remove, TypedCopy } from '../../../../test/support/crdts.ts';
 import { repairSiblings } from '../../causality/anti-entropy.ts';
 import { dotSetOf } from '../../causality/dot-set.ts';
+import { isReceiptPage } from '../encoded-version.ts';
+import { openCrdtEntry } from '../version.ts';
 import { mergedValues } from './merged-value.ts';
 import type { Step } from './operation.ts';
 import { fieldHash } from './receipt-list.ts';
 import { withoutSupersededSums } from './sums.ts';
 
 const MAX = Number.MAX_SAFE_INTEGER;
+const KEYED = { receipt: { fingerprint: 1, digest: 0, expiresMs: 1000 }, isUpgraded: true };
 
 describe('an increment', () => {
   it('begins at 0 where the same operation removes the counter', () => {
@@ -62,11 +65,60 @@ describe('two counters of a map whose names have the same hash', () => {
     expect([one.value, two.value]).toEqual([left, left]);
   });
 
+  it.each([
+    ['one', [increment(1, 'liquid')], { costarring: 5, liquid: 8 }],
+    ['the other', [increment(1, 'costarring')], { costarring: 6, liquid: 7 }],
+    ['both', both.steps, { costarring: 10, liquid: 14 }],
+  ])('count an increment of %s once, if two owners apply it', (_, steps, value) => {
+    const [one, two] = [new TypedCopy(actor(1, 1)), new TypedCopy(actor(2, 1))];
+    one.take(two.operate(both));
+    const sent = one.operate({ type: 'map', steps }, KEYED);
+    one.take(two.operate({ type: 'map', steps }, KEYED));
+    two.take(sent);
+    expect([one.value, two.value]).toEqual([value, value]);
+  });
+
+  it('are removed one by one at an owner that has yet to hear of them', () => {
+    const [one, two] = [new TypedCopy(actor(1, 1)), new TypedCopy(actor(2, 1))];
+    const sent = one.operate(both);
+    const read = one.read();
+    const grown = one.operate(both);
+    one.take(two.operate({ type: 'map', steps: [remove(undefined, 'liquid')] }, read));
+    for (const late of [sent, grown]) two.take(late);
+    const left = { costarring: 10, liquid: 7 };
+    expect([one.value, two.value]).toEqual([left, left]);
+  });
+
   it('both survive a repair of damage (C10)', () => {
     const copy = new TypedCopy(actor(1, 1));
     copy.operate(both);
     copy.operate(both);
     expect(withoutSupersededSums(copy.siblings)).toEqual(copy.siblings);
+  });
+});
+
+describe('receipts of 0.5.0', () => {
+  const count = { type: 'counter', steps: [increment(5)] } as const;
+  const pagesOf = (copy: TypedCopy) =>
+    copy.siblings
+      .filter(({ version }) => isReceiptPage(version))
+      .map(({ version }) => openCrdtEntry(version).value.rest());
+
+  it('are written until the cluster is upgraded', () => {
+    const copy = new TypedCopy(actor(1, 1));
+    copy.operate(count, { ...KEYED, isUpgraded: false });
+    // Fingerprint 1, counter 1, amount 5, digest 0, the hash of '', and one dot.
+    const released = ['000000000000f03f', '000000000000f03f', '0000000000001440', '00000000', 'c59d1c81', '01000000'];
+    expect(pagesOf(copy).map((page) => Buffer.from(page).toString('hex'))).toEqual([released.join('')]);
+  });
+
+  it.each([false, true])('reveal a duplicate (applied after the upgrade: %s)', (isUpgraded) => {
+    const [one, two] = [new TypedCopy(actor(1, 1)), new TypedCopy(actor(2, 1))];
+    one.operate(count, { ...KEYED, isUpgraded: false });
+    one.take(two.operate(count, { ...KEYED, isUpgraded }));
+    expect(one.value).toBe(5);
+    one.operate(count, { ...KEYED, receipt: { ...KEYED.receipt, fingerprint: 2 } });
+    expect([one.value, one.receiptOf(1)?.counter, one.receiptOf(2)?.counter]).toEqual([10, 1, 3]);
   });
 });
 

@@ -9,6 +9,7 @@ import {
   type DecodedEntry,
   decodeEntries,
   encodeEntry,
+  entryName,
   expiryOf,
   isValueEntry,
   isValueExpired,
@@ -30,6 +31,8 @@ export interface OperationContext extends RemovalContext {
   readonly expiresMs: number | undefined;
   /** Undefined if the client does not retry the operation. */
   readonly receipt: NewReceipt | undefined;
+  /** Whether all members read receipts that name their sums. Otherwise they get the form of 0.5.0. */
+  readonly isUpgraded?: boolean;
 }
 
 export interface NewReceipt extends Pick<OperationReceipt, 'fingerprint' | 'digest'> {
@@ -86,14 +89,15 @@ class DeltaBuilder {
   readonly counted: SumState[] = [];
   /** Sums that the client has added to without having seen all of them. */
   readonly unseen: Dot[] = [];
-  private readonly removedStates: SumState[] = [];
+  /** By `RemovedSums.field`. */
+  private readonly removedStates = new Map<string, SumState[]>();
   /** The entries that the key has and that have not expired, by field. */
   private readonly fields = new Map<string, FieldEntries>();
   private readonly expiries: DecodedEntry[] = [];
   private readonly expiresMs: number | undefined;
   /** When the current value began. Undefined if none of its entries expires: then it does not matter. */
   private readonly sinceMs: number | undefined;
-  private readonly increments: { readonly by: number; readonly field: number }[] = [];
+  private readonly increments: { readonly by: number; readonly field: number; readonly since: number }[] = [];
   private readonly hashes = new Set<number>();
 
   constructor(
@@ -155,18 +159,22 @@ class DeltaBuilder {
 
   /** Call it after all entries are added. An operation rewrites one page of receipts; each page expires as a whole. */
   noteReceipts(): void {
-    const { dot, timestamp, receipt } = this.ctx;
+    const { dot, timestamp, receipt, isUpgraded } = this.ctx;
     if (receipt === undefined) return;
-    const open = this.before.receipts.find(({ sibling, list }) => sibling.dot.actor === dot.actor && !list.isFull);
+    const empty = isUpgraded ? ReceiptList.EMPTY : ReceiptList.EMPTY_LEGACY;
+    const open = this.before.receipts.find(
+      ({ sibling, list }) => sibling.dot.actor === dot.actor && !list.isFull && list.namesSums === empty.namesSums,
+    );
     if (open !== undefined) this.covered.push(open.sibling.dot);
-    const list = (open?.list ?? NO_RECEIPTS).plus(this.newReceipts(receipt));
+    const list = (open?.list ?? empty).plus(this.newReceipts(receipt));
     this.addVersion(receiptsVersion(list, timestamp, Math.max(receipt.expiresMs, open?.expiresMs ?? 0)));
   }
 
-  private newReceipts({ fingerprint, digest }: NewReceipt): readonly OperationReceipt[] {
+  private newReceipts({ fingerprint, digest }: NewReceipt): Parameters<ReceiptList['plus']>[0] {
     const { counter } = this.ctx.dot;
-    const increments = this.increments.length === 0 ? [{ by: 0, field: 0 }] : this.increments;
-    return increments.map(({ by, field }) => ({ fingerprint, digest, counter, dots: this.added.length, by, field }));
+    const dots = this.added.length;
+    const increments = this.increments.length === 0 ? [{ by: 0, field: 0, since: 0 }] : this.increments;
+    return increments.map(({ by, field, since }) => ({ fingerprint, digest, counter, dots, by, field, since }));
   }
 
   private remove(field: string, member: string | undefined): void {
@@ -181,15 +189,23 @@ class DeltaBuilder {
 
   private noteStates(field: string, entries: readonly DecodedEntry[]): void {
     const hash = fieldHash(field);
-    this.removedStates.push(...statesRemoved(entries, this.ctx, (state) => state.field === hash));
+    const held = new LatestStates(entries.flatMap(({ state = [] }) => state));
+    for (const state of statesRemoved(entries, this.ctx, (one) => one.field === hash)) {
+      const name = held.of(state) === undefined ? entryName(field, undefined) : '';
+      const states = this.removedStates.get(name);
+      if (states === undefined) this.removedStates.set(name, [state]);
+      else states.push(state);
+    }
   }
 
-  /** Call it last: the entry that it adds must not be among those that the client's context covers. */
+  /** Call it last: the entries that it adds must not be among those that the client's context covers. */
   noteRemovedSums(entries: readonly DecodedEntry[]): void {
-    if (this.removedStates.length === 0) return;
-    const { entry, replaced } = removedSums(entries, this.removedStates);
-    this.covered.push(...replaced);
-    this.add(entry);
+    const earlier = entries.filter(({ entry }) => entry.kind === 'removed sums');
+    for (const [field, states] of this.removedStates) {
+      const { entry, replaced } = removedSums(earlier, states, field);
+      this.covered.push(...replaced);
+      this.add(entry);
+    }
   }
 
   /** Continues this actor's last sum, and takes over its other sums and those of its previous incarnations. */
@@ -205,8 +221,8 @@ class DeltaBuilder {
     // Hash and first dot name a sum. If two fields' hashes collide, the second sum begins with its own entry's dot.
     const first = this.hashes.has(hash) ? { ...dot, counter: dot.counter + this.added.length } : dot;
     this.hashes.add(hash);
-    this.increments.push({ by, field: hash });
     const entry = incrementedSum(mine, { field, by, dot: first }, this.before.receipts);
+    this.increments.push({ by, field: hash, since: entry.since });
     const sibling = this.add(entry);
     if (context === undefined || mine.every((one) => hasDot(context, one.sibling.dot)))
       this.counted.push(ownState(sibling.dot, entry), ...entry.others);
@@ -255,7 +271,6 @@ class DeltaBuilder {
 
 /** A value that has expired stays for this long, because another owner may have prolonged it. */
 const EXPIRY_GRACE_MS = 60_000;
-const NO_RECEIPTS = new ReceiptList(new Uint8Array(0));
 
 const NAMES: Readonly<Record<CrdtEntry['kind'], string>> = {
   sum: 'counter',

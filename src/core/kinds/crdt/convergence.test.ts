@@ -131,7 +131,9 @@ class Counting {
     const [one, copy] = [this.increments[fingerprint], this.owners.copy(at)];
     if (one === undefined || copy.receiptOf(fingerprint) !== undefined) return;
     const receipt = fingerprint % 2 === 1 ? { fingerprint, digest: 0, expiresMs: 1000 } : undefined;
-    one.dots = [...one.dots, ...this.operate(copy, increment(one.by, this.field), { receipt })];
+    // Owners switch to the new receipts one after the other.
+    const isUpgraded = this.increments.length > 5 * (at + 1);
+    one.dots = [...one.dots, ...this.operate(copy, increment(one.by, this.field), { receipt, isUpgraded })];
   }
 
   /** `read`: what the client had seen. Undefined: what the owner holds. */
@@ -170,7 +172,113 @@ class Counting {
   }
 }
 
+/** Two of the names have the same hash. */
+const FIELDS = ['costarring', 'liquid', 'milk'];
+/** An amount is a power of this, so that a total shows how often it has each increment. */
+const BASE = 4;
+const HEDGED_MAX = 20;
+
+/** Clients of a map whose operations are each applied by up to three owners, at once or much later. */
+class Hedging {
+  readonly owners = new Owners();
+  private readonly operations: { readonly fields: readonly string[]; readonly sentMs: number; dots: readonly Dot[] }[] =
+    [];
+  private readonly removals: (Removed & { readonly field: string })[] = [];
+  private readonly reads: ReturnType<TypedCopy['read']>[] = [];
+  private nowMs = 0;
+
+  happen(event: Event): void {
+    const { owners, operations } = this;
+    if (event.kind === 'read') this.reads.push(owners.copy(event.at).read());
+    else if (event.kind === 'remove') this.remove(owners.copy(event.at), event.pick);
+    else if (event.kind === 'repeat') this.apply(event.pick % Math.max(1, operations.length), event.at);
+    else if (event.kind !== 'operate') owners.happen(event);
+    else if (operations.length < HEDGED_MAX) {
+      const fields = FIELDS.filter((_, i) => ((1 + (event.what % 7)) >> i) & 1);
+      const number = operations.push({ fields, sentMs: this.nowMs, dots: [] }) - 1;
+      for (let i = 0; i <= event.seen % OWNERS; i++) this.apply(number, event.at + i);
+    }
+    for (const copy of owners.copies) this.checkRead(copy);
+  }
+
+  /** A client retries only while its receipts live. */
+  private apply(fingerprint: number, at: number): void {
+    const [one, copy] = [this.operations[fingerprint], this.owners.copy(at)];
+    if (one?.sentMs !== this.nowMs || copy.receiptOf(fingerprint) !== undefined) return;
+    const steps = one.fields.map((field) => increment(BASE ** fingerprint, field));
+    const receipt = { fingerprint, digest: 0, expiresMs: this.nowMs + 1000 };
+    one.dots = [...one.dots, ...this.operate(copy, steps, { receipt, isUpgraded: true }).slice(0, 1)];
+  }
+
+  private remove(copy: TypedCopy, pick: number): void {
+    const field = FIELDS[pick % FIELDS.length] ?? '';
+    const read = this.reads[(pick >> 2) % (this.reads.length + 1)];
+    const seen = read?.context ?? copy.copy.filled().context;
+    this.removals.push({ field, seen, dots: this.operate(copy, [remove(undefined, field)], read) });
+  }
+
+  private operate(copy: TypedCopy, steps: readonly Step[], more?: Partial<OperationContext>): readonly Dot[] {
+    const sent = copy.operate({ type: 'map', steps }, more);
+    this.owners.send(copy, sent);
+    return sent.dots;
+  }
+
+  private checkRead(copy: TypedCopy): void {
+    for (const total of Object.values(copy.value ?? {}))
+      if (!/^[01]+$/.test(total.toString(BASE)))
+        throw new Error(`a read shows ${total.toString(BASE)} in base ${BASE}`);
+  }
+
+  /** Lets the owners agree and all receipts expire. They drop them one after the other. */
+  check(): void {
+    const { owners } = this;
+    owners.settle();
+    const { causalClock } = owners.copy(0).copy;
+    for (const one of [...this.operations, ...this.removals])
+      one.dots = one.dots.filter((dot) => hasDot(causalClock, dot));
+    const totals = FIELDS.map((field) => this.totalOf(field));
+    const totalsAt = ({ value = {} }: TypedCopy) =>
+      FIELDS.map((field) => (value as Record<string, number>)[field] ?? 0);
+    this.nowMs += 2000;
+    for (const copy of owners.copies) {
+      expect(totalsAt(copy)).toEqual(totals);
+      copy.nowMs = this.nowMs;
+      copy.dropExpired();
+      expect(totalsAt(copy)).toEqual(totals);
+      owners.settle();
+    }
+  }
+
+  private totalOf(field: string): number {
+    const removals = this.removals.filter((one) => one.field === field && one.dots.length > 0);
+    const isLeft = (dots: readonly Dot[]): boolean =>
+      dots.length > 0 && !removals.some(({ seen }) => dots.some((dot) => hasDot(seen, dot)));
+    return this.operations.reduce(
+      (sum, one, i) => sum + (one.fields.includes(field) && isLeft(one.dots) ? BASE ** i : 0),
+      0,
+    );
+  }
+}
+
 describe('counter', () => {
+  it('counts an increment once in every read, if most are applied by several owners and names share a hash', () => {
+    const events = fc.array(fc.oneof({ weight: 9, arbitrary: anyEvent }, { weight: 2, arbitrary: anyRemoval }), {
+      maxLength: 30,
+      size: 'max',
+    });
+    fc.assert(
+      fc.property(fc.array(events, { minLength: 3, maxLength: 3 }), (rounds) => {
+        const hedging = new Hedging();
+        for (const round of rounds) {
+          for (const event of round) hedging.happen(event);
+          hedging.check();
+          hedging.owners.retire();
+        }
+      }),
+      { numRuns: runs(150) },
+    );
+  });
+
   it('is the sum of what was counted and not seen by a removal, whatever is repeated, lost, late or restarted', () => {
     const events = fc.array(fc.oneof({ weight: 9, arbitrary: anyEvent }, { weight: 2, arbitrary: anyRemoval }), {
       maxLength: 60,

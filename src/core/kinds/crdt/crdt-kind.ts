@@ -6,6 +6,7 @@ import { timestampAt, timestampMs } from '../../causality/timestamp.ts';
 import { isReceiptPage, isRemoval } from '../encoded-version.ts';
 import type { ExpiryResult, IsStable, SiblingKind } from '../kind.ts';
 import { statsOf } from '../sibling-stats.ts';
+import { duplicateIncrements } from './duplicate-increments.ts';
 import {
   type DecodedEntries,
   decodeEntries,
@@ -19,7 +20,6 @@ import {
   removalsFrom,
   valuesOf,
 } from './entries.ts';
-import { duplicateIncrements } from './sums.ts';
 
 /** No CRDT entry is the whole value, so LWW does not apply. */
 export const crdtKind: SiblingKind = {
@@ -128,9 +128,9 @@ function expiredPages(decoded: DecodedEntries, nowMs: number): readonly ExpiredP
   const expiredReceipts = decoded.receipts.flatMap((one) =>
     one.expiresMs !== undefined && one.expiresMs <= nowMs ? { ...one, expiredMs: one.expiresMs } : [],
   );
-  const duplicates =
-    expiredReceipts.length === 0 ? [] : duplicateIncrements(decoded).map(({ receipt }) => receipt.fingerprint);
-  return expiredReceipts.filter(({ list }) => !duplicates.some((fingerprint) => list.with(fingerprint).length > 0));
+  if (expiredReceipts.length === 0) return expiredReceipts;
+  const duplicates = new Set(duplicateIncrements(decoded).map(({ receipt }) => receipt.fingerprint));
+  return expiredReceipts.filter(({ list }) => !list.hasAny(duplicates));
 }
 
 /**

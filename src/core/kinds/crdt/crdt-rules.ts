@@ -1,7 +1,7 @@
 import type { CrdtType } from '../version.ts';
+import { type AppliedIncrement, totalOf } from './duplicate-increments.ts';
 import { type DecodedEntry, latestOf } from './entries.ts';
 import { counterSteps, type Fields, mapSteps, type ParseSteps, setSteps } from './parse-operation.ts';
-import { type DuplicateIncrement, totalOf } from './sums.ts';
 
 /** What differs between the CRDTs. */
 export interface CrdtRules {
@@ -13,7 +13,7 @@ export interface CrdtRules {
   readonly render: (
     entries: readonly DecodedEntry[],
     latest: DecodedEntry,
-    duplicates: readonly DuplicateIncrement[],
+    duplicates: readonly AppliedIncrement[],
   ) => Rendered;
   /** An operation that atomically replaces the `current` value by what `operation` would create from nothing. */
   readonly replace: (operation: Fields, current: unknown) => object;
@@ -32,7 +32,7 @@ export const CRDT_RULES: Readonly<Record<CrdtType, CrdtRules>> = {
 function renderField(
   entries: readonly DecodedEntry[],
   { entry }: DecodedEntry,
-  duplicates: readonly DuplicateIncrement[],
+  duplicates: readonly AppliedIncrement[],
   field = '',
 ): Rendered {
   if (entry.kind === 'register') return [entry.json, `{"assign":${entry.json}}`];
@@ -48,7 +48,7 @@ function renderField(
 function renderFields(
   all: readonly DecodedEntry[],
   latest: DecodedEntry,
-  duplicates: readonly DuplicateIncrement[],
+  duplicates: readonly AppliedIncrement[],
 ): Rendered {
   const fields = new Map<string, DecodedEntry[]>();
   for (const one of all) {

@@ -31,8 +31,18 @@ export type CrdtEntry =
   /** Says when the value expires, after a write that has only removed something. */
   | { readonly kind: 'expiry'; readonly field: '' }
   | Removal
-  /** States of sums that removals have taken away, in all fields. */
-  | { readonly kind: 'removed sums'; readonly field: ''; readonly states: readonly SumState[] };
+  | RemovedSums;
+
+/** States of sums that removals have taken away. */
+export interface RemovedSums {
+  readonly kind: 'removed sums';
+  /**
+   * Empty if they apply to whichever fields the sums are in. Otherwise the {@link entryName} of the one field that was
+   * removed: its owner knew these sums only by a hash, which another field may share. Release 0.5.0 ignores it.
+   */
+  readonly field: string;
+  readonly states: readonly SumState[];
+}
 
 export interface SumEntry {
   readonly kind: 'sum';
@@ -87,7 +97,7 @@ export interface DecodedEntries {
 export function decodeEntries(siblings: readonly Sibling[]): DecodedEntries {
   const entries: DecodedEntry[] = [];
   const receipts: ReceiptPage[] = [];
-  const removed: SumState[] = [];
+  const removed: RemovedSums[] = [];
   for (const sibling of siblings) {
     if (!isCrdtEntry(sibling.version)) continue;
     const { head, value } = openCrdtEntry(sibling.version);
@@ -104,10 +114,10 @@ export function decodeEntries(siblings: readonly Sibling[]): DecodedEntries {
         for (const state of entry.others)
           entries.push({ sibling, type: crdtTag, timestamp, expiresMs, sinceMs, entry, state });
       }
-      if (entry.kind === 'removed sums') removed.push(...entry.states);
+      if (entry.kind === 'removed sums') removed.push(entry);
     }
   }
-  return { entries: removed.length === 0 ? entries : withRemovedStates(entries, new LatestStates(removed)), receipts };
+  return { entries: removed.length === 0 ? entries : withRemovedStates(entries, removed), receipts };
 }
 
 /** The state of the entry's own sum, without those that it has taken over. */
@@ -115,15 +125,37 @@ export function ownState({ actor, counter }: Dot, { field, since, sum }: SumEntr
   return { field: fieldHash(field), actor, since, upTo: counter, total: sum };
 }
 
-const withRemovedStates = (entries: readonly DecodedEntry[], removed: LatestStates): readonly DecodedEntry[] =>
-  entries.map((one) => (one.state === undefined ? one : { ...one, removed: removed.of(one.state) }));
+function withRemovedStates(
+  entries: readonly DecodedEntry[],
+  removals: readonly RemovedSums[],
+): readonly DecodedEntry[] {
+  const removed = statesByField(removals.map(({ field, states }) => [field, states]));
+  return entries.map((one) => {
+    if (one.state === undefined) return one;
+    const inAny = removed.get('')?.of(one.state);
+    const inField = removed.get(entryName(one.entry.field, undefined))?.of(one.state);
+    return { ...one, removed: (inField?.upTo ?? 0) > (inAny?.upTo ?? 0) ? inField : inAny };
+  });
+}
+
+function statesByField(lists: readonly (readonly [string, readonly SumState[]])[]): ReadonlyMap<string, LatestStates> {
+  const byField = new Map<string, LatestStates>();
+  for (const [field, states] of lists) byField.set(field, (byField.get(field) ?? new LatestStates([])).add(states));
+  return byField;
+}
 
 /** The removals without which one of the sums would be too great. */
 export function removalsFrom(sums: readonly DecodedEntry[], entries: readonly DecodedEntry[]): readonly DecodedEntry[] {
   const removals = entries.filter(({ entry }) => entry.kind === 'removed sums');
   if (removals.length === 0) return removals;
-  const states = new LatestStates(sums.flatMap(({ state = [] }) => state));
-  return removals.filter(({ entry }) => entry.kind === 'removed sums' && entry.states.some((one) => states.of(one)));
+  const held = statesByField(
+    sums.flatMap(({ entry, state }) =>
+      state === undefined ? [] : ['', entryName(entry.field, undefined)].map((field) => [field, [state]] as const),
+    ),
+  );
+  return removals.filter(
+    ({ entry }) => entry.kind === 'removed sums' && entry.states.some((one) => held.get(entry.field)?.of(one)),
+  );
 }
 
 export function isRemovedSum({ state, removed }: DecodedEntry): boolean {
@@ -329,7 +361,7 @@ function readRest(kind: (typeof KINDS)[number] | undefined, field: string, sourc
     case 'expiry':
       return { kind, field: '' };
     case 'removed sums':
-      return { kind, field: '', states: readSumStates(source) };
+      return { kind, field, states: readSumStates(source) };
     default:
       throw new DecodeError('a part of an unknown kind');
   }

@@ -2,6 +2,7 @@ import type { Dot } from '../../causality/dot.ts';
 import type { Sibling } from '../../causality/sibling-list.ts';
 import { CRDT_TYPES, type CrdtType } from '../version.ts';
 import { CRDT_RULES } from './crdt-rules.ts';
+import { duplicateIncrements } from './duplicate-increments.ts';
 import {
   type DecodedEntries,
   type DecodedEntry,
@@ -11,7 +12,6 @@ import {
   removalsFrom,
 } from './entries.ts';
 import type { SumState } from './sum-states.ts';
-import { duplicateIncrements } from './sums.ts';
 
 export interface MergedValue {
   readonly type: CrdtType;

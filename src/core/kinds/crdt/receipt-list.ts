@@ -2,10 +2,11 @@
  * Receipts that one actor has given for operations on a key, each with the `Idempotency-Key` of its operation.
  *
  * A client may retry an increment at an owner that does not know of the first attempt yet. Then both are in the sums,
- * and the receipts reveal it ({@link ./sums.ts}).
+ * and the receipts reveal it ({@link ./duplicate-increments.ts}).
  *
  * A busy counter has tens of thousands of them, on many pages, and every operation looks for one. So they stay encoded,
- * as records of fixed size, ascending by fingerprint, for binary search.
+ * as records of fixed size, ascending by fingerprint, for binary search. One byte precedes the records, and makes
+ * the length odd. That tells a page from one of 0.5.0, which has no such byte, and whose records lack `since`.
  */
 import { bufferOf, DecodeError } from '../../bytes.ts';
 
@@ -22,37 +23,61 @@ export interface OperationReceipt {
   readonly by: number;
   /** Hash of the field whose sum that is: 32 bits. */
   readonly field: number;
+  /** The counter of that sum's first write. With actor and hash, it names the sum. Undefined on pages of 0.5.0. */
+  readonly since: number | undefined;
 }
 
 const PAGE_RECEIPTS = 128;
-const BYTES = 36;
+const BYTES = 44;
+const LEGACY_BYTES = 36;
+/** The first byte of a page. */
+const FORMAT = 1;
 const COUNTER = 8;
 const BY = 16;
 const DIGEST = 24;
 const FIELD = 28;
 const DOTS = 32;
+const SINCE = 36;
 
 export class ReceiptList {
+  static readonly EMPTY = new ReceiptList(Uint8Array.of(FORMAT));
+  /** Legacy: begins a page that 0.5.0 can read. Such pages stay readable for as long as their data is. */
+  static readonly EMPTY_LEGACY = new ReceiptList(new Uint8Array(0));
+
   private readonly bytes: Buffer;
+  private readonly headBytes: number;
+  private readonly recordBytes: number;
   readonly length: number;
 
   /** Errors: DecodeError. */
   constructor(bytes: Uint8Array) {
-    if (bytes.length % BYTES !== 0) throw new DecodeError('half a receipt');
+    this.headBytes = bytes.length % 2;
+    this.recordBytes = this.namesSums ? BYTES : LEGACY_BYTES;
+    if (this.namesSums && bytes[0] !== FORMAT) throw new DecodeError(`receipts of the unknown format ${bytes[0]}`);
     this.bytes = bufferOf(bytes);
-    this.length = bytes.length / BYTES;
+    this.length = (bytes.length - this.headBytes) / this.recordBytes;
+    if (!Number.isInteger(this.length)) throw new DecodeError('half a receipt');
+  }
+
+  /** Whether its receipts have `since`. */
+  get namesSums(): boolean {
+    return this.headBytes > 0;
   }
 
   fingerprintAt(index: number): number {
-    return this.bytes.readDoubleLE(index * BYTES);
+    return this.bytes.readDoubleLE(this.startOf(index));
   }
 
   get isFull(): boolean {
     return this.length >= PAGE_RECEIPTS;
   }
 
-  private at(index: number): OperationReceipt {
-    const [{ bytes }, start] = [this, index * BYTES];
+  private startOf(index: number): number {
+    return this.headBytes + index * this.recordBytes;
+  }
+
+  at(index: number): OperationReceipt {
+    const [{ bytes }, start] = [this, this.startOf(index)];
     return {
       fingerprint: bytes.readDoubleLE(start),
       counter: bytes.readDoubleLE(start + COUNTER),
@@ -60,6 +85,7 @@ export class ReceiptList {
       digest: bytes.readUInt32LE(start + DIGEST),
       field: bytes.readUInt32LE(start + FIELD),
       dots: bytes.readUInt32LE(start + DOTS),
+      since: this.namesSums ? bytes.readDoubleLE(start + SINCE) : undefined,
     };
   }
 
@@ -71,13 +97,22 @@ export class ReceiptList {
     return found;
   }
 
+  hasAny(fingerprints: ReadonlySet<number>): boolean {
+    for (let at = 0; at < this.length; at++) if (fingerprints.has(this.fingerprintAt(at))) return true;
+    return false;
+  }
+
   /** The encoded list with the receipts of one more operation. */
-  plus(receipts: readonly OperationReceipt[]): Uint8Array {
-    const at = this.firstFrom(receipts[0]?.fingerprint ?? 0) * BYTES;
-    const end = at + receipts.length * BYTES;
+  plus(receipts: readonly (OperationReceipt & { readonly since: number })[]): Uint8Array {
+    const at = this.startOf(this.firstFrom(receipts[0]?.fingerprint ?? 0));
+    const end = at + receipts.length * this.recordBytes;
     const longer = Buffer.allocUnsafe(this.bytes.length + end - at);
     this.bytes.copy(longer, 0, 0, at);
-    for (const [i, receipt] of receipts.entries()) write(longer, at + i * BYTES, receipt);
+    for (const [i, receipt] of receipts.entries()) {
+      const start = at + i * this.recordBytes;
+      write(longer, start, receipt);
+      if (this.namesSums) longer.writeDoubleLE(receipt.since, start + SINCE);
+    }
     this.bytes.copy(longer, end, at);
     return longer;
   }
@@ -107,7 +142,7 @@ function write(
 }
 
 /** Fingerprints in several lists. Hot path of counter reads: sorting 50,000 takes 7 ms, a map 26 ms. */
-export function sharedFingerprints(lists: readonly ReceiptList[]): readonly number[] {
+export function sharedFingerprints(lists: readonly ReceiptList[]): ReadonlySet<number> {
   const all = new Float64Array(lists.reduce((length, list) => length + list.length, 0));
   let count = 0;
   for (const list of lists) {
@@ -119,7 +154,7 @@ export function sharedFingerprints(lists: readonly ReceiptList[]): readonly numb
     }
   }
   const sorted = all.subarray(0, count).sort();
-  return [...new Set(sorted.filter((fingerprint, i) => fingerprint === sorted[i - 1]))];
+  return new Set(sorted.filter((fingerprint, i) => fingerprint === sorted[i - 1]));
 }
 
 /** FNV-1a hash. */

@@ -37,7 +37,12 @@ export class LatestStates {
   private readonly byName = new Map<string, SumState>();
 
   constructor(states: readonly SumState[]) {
+    this.add(states);
+  }
+
+  add(states: readonly SumState[]): this {
     for (const one of states) if (!this.has(one)) this.byName.set(nameOf(one), one);
+    return this;
   }
 
   get all(): readonly SumState[] {

@@ -2,24 +2,14 @@ import { actorIncarnation, actorMember, compareDots, type Dot, sameMember } from
 import { contiguousUpTo, type DotSet, floorIncarnation, hasDot } from '../../causality/dot-set.ts';
 import type { Sibling } from '../../causality/sibling-list.ts';
 import {
-  type CrdtEntry,
-  type DecodedEntries,
   type DecodedEntry,
   decodeEntries,
   isRemovedSum,
   type ReceiptPage,
+  type RemovedSums,
   type SumEntry,
 } from './entries.ts';
-import { fieldHash, type OperationReceipt, sharedFingerprints } from './receipt-list.ts';
 import { LatestStates, type SumState } from './sum-states.ts';
-
-/** A duplicate increment: it is in a sum, although another actor has added the same one. */
-export interface DuplicateIncrement {
-  readonly page: ReceiptPage;
-  readonly receipt: OperationReceipt;
-}
-
-const NONE: readonly never[] = [];
 
 /**
  * Whether the writer of the second dot may continue the sum of an `earlier` write. For a sum of its own, the clock must
@@ -92,59 +82,6 @@ export function sumOf(entries: readonly DecodedEntry[], field: string): number {
   return Number(numbers.reduce((sum, one) => sum + BigInt(one), 0n));
 }
 
-/** The total of the field's sums, with each repeated increment counted once. `repeated` has those of the whole key. */
-export function totalOf(
-  entries: readonly DecodedEntry[],
-  field: string,
-  duplicates: readonly DuplicateIncrement[],
-): number {
-  const hash = fieldHash(field);
-  return duplicates.reduce(
-    (sum, { receipt }) => (receipt.field === hash ? sum - receipt.by : sum),
-    sumOf(entries, field),
-  );
-}
-
-/**
- * Increments that a client has retried at a node that did not know of the first attempt: all attempts but one, or all
- * others if one has been removed meanwhile.
- */
-export function duplicateIncrements(decoded: DecodedEntries): readonly DuplicateIncrement[] {
-  if (decoded.receipts.length < 2 || !decoded.entries.some(({ entry }) => entry.kind === 'sum')) return NONE;
-  const shared = sharedFingerprints(decoded.receipts.map(({ list }) => list));
-  return shared.length === 0 ? NONE : shared.flatMap((fingerprint) => duplicatesOf(decoded, fingerprint));
-}
-
-function duplicatesOf(decoded: DecodedEntries, fingerprint: number): readonly DuplicateIncrement[] {
-  const all = decoded.receipts.flatMap((one) => one.list.with(fingerprint).map((receipt) => ({ page: one, receipt })));
-  // A repair of damage may have brought back an earlier state of a page.
-  const attempts = all.filter((one, i) => all.findIndex((other) => isSame(one, other)) === i);
-  const fields = new Set(attempts.map(({ receipt }) => receipt.field));
-  return [...fields].flatMap((field) => {
-    const ofField = attempts.filter(({ receipt }) => receipt.field === field);
-    const counted = ofField.filter((one) => isInSum(decoded, one));
-    return counted.length === ofField.length ? counted.slice(1) : counted;
-  });
-}
-
-function isSame(one: DuplicateIncrement, other: DuplicateIncrement): boolean {
-  const [a, b] = [one.receipt, other.receipt];
-  return one.page.sibling.dot.actor === other.page.sibling.dot.actor && a.counter === b.counter && a.field === b.field;
-}
-
-function isInSum({ entries }: DecodedEntries, { page, receipt }: DuplicateIncrement): boolean {
-  const { actor } = page.sibling.dot;
-  const { counter, field } = receipt;
-  return entries.some(
-    ({ state, removed }) =>
-      state?.actor === actor &&
-      state.field === field &&
-      state.since <= counter &&
-      counter <= state.upTo &&
-      counter > (removed?.upTo ?? 0),
-  );
-}
-
 export interface RemovalContext {
   readonly causalClock: DotSet;
   /** The context that the client had seen. Undefined: it removes all that is there. */
@@ -186,13 +123,17 @@ export function statesRemoved(
 export function removedSums(
   entries: readonly DecodedEntry[],
   states: readonly SumState[],
-): { readonly entry: CrdtEntry; readonly replaced: readonly Dot[] } {
+  field = '',
+): { readonly entry: RemovedSums; readonly replaced: readonly Dot[] } {
   const latest = new LatestStates(states);
   const replaced = entries.filter(
-    ({ entry }) => entry.kind === 'removed sums' && entry.states.every((one) => latest.has(one)),
+    ({ entry }) =>
+      entry.kind === 'removed sums' &&
+      (field === '' || entry.field === field) &&
+      entry.states.every((one) => latest.has(one)),
   );
   return {
-    entry: { kind: 'removed sums', field: '', states: latest.all },
+    entry: { kind: 'removed sums', field, states: latest.all },
     replaced: replaced.map(({ sibling }) => sibling.dot),
   };
 }
