@@ -50,7 +50,7 @@ describe('the identity of a data folder', () => {
 
   it('keeps a node from starting with a folder of a later format, and says which release it needs', async () => {
     const disk = await openTestStore();
-    const identity = { ...expected, format: 5, readFrom: '0.9.0', store: 's' };
+    const identity = { ...expected, format: 6, readFrom: '0.9.0', store: 's' };
     disk.store.applyMeta([{ key: 'identity', value: pack(identity) }]);
     const message = expect.stringContaining('install release 0.9.0 or a later one');
     await expect(claimed(disk)).rejects.toMatchObject({ exitCode: 2, message });
@@ -72,12 +72,27 @@ describe('the format of a data folder', () => {
     return folder;
   }
 
-  it('is that of the previous release, during an upgrade and after it', async () => {
+  it('is that of the previous release until the last member is upgraded', async () => {
     const disk = await openTestStore();
     const folder = await joined(disk);
-    for (const state of [stateOf(now, now, before), stateOf(now, now, now)])
-      expect([folder.raiseFormat(state), formatOn(disk)]).toEqual([false, 4]);
+    expect([folder.raiseFormat(stateOf(now, now, before)), formatOn(disk), folder.hasLatestFormat]).toEqual([
+      false,
+      4,
+      false,
+    ]);
     expect(folder.oldestReader).toMatchObject({ readFrom: '0.5.0', protocol: before });
+  });
+
+  it.each([2, 3, 4])('goes from %i to 5 once all members are upgraded, and never back', async (format) => {
+    const disk = await openTestStore();
+    disk.store.applyMeta([{ key: 'identity', value: pack({ ...expected, format, store: 's' }) }]);
+    const folder = await joined(disk);
+    expect([folder.raiseFormat(stateOf(now, now, now)), formatOn(disk)]).toEqual([true, 5]);
+    expect([folder.raiseFormat(stateOf(now, now, before)), formatOn(disk)]).toEqual([false, 5]);
+    disk.store.applyMeta(folder.renew());
+    const restarted = await claimed(disk);
+    expect(restarted.hasLatestFormat).toBe(true);
+    expect(restarted.oldestReader).toMatchObject({ readFrom: '0.6.0', protocol: now });
   });
 
   it.each([2, 3])('stays %i until this release may write: before, the node can return', async (format) => {

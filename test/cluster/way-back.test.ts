@@ -1,4 +1,4 @@
-/** Each node can return to the previous release, with its data and what was written since. */
+/** Until the last node is upgraded, each can return to the previous release, with its data and all later writes. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { releasedProgram } from '../support/releases.ts';
 import { eventually, headerOf, jsonOf, type Sent, send } from './http-request.ts';
@@ -94,19 +94,23 @@ describe('a node that returns to the release before', { timeout: 400_000 }, () =
     expect(await contents('n1')).toEqual(await contents('n3'));
   });
 
-  it('can still do so after the last upgrade, because both releases have the same format', async () => {
-    await restart('n3');
-    await write('new');
-    const before = await contents('n1');
-    await restart('n1', released);
-    expect(await contents('n1')).toEqual(before);
-  });
-
   it('fetches its data from upgraded nodes if it has lost its folder', async () => {
     const before = await contents('n1');
     await cluster.kill(['n1'], 'SIGTERM');
     cluster.wipe('n1');
     await launch('n1', released);
     await expect.poll(() => contents('n1'), { timeout: 60_000 }).toEqual(before);
+  });
+
+  it('is told which release it needs after the last upgrade, and its folder stays whole', async () => {
+    await restart('n1');
+    await restart('n3');
+    await write('new');
+    const before = await contents('n1');
+    await cluster.kill(['n1'], 'SIGTERM');
+    const { code, stderr } = await cluster.end(cluster.launch('n1', cluster.file, released));
+    expect([code, stderr]).toEqual([2, expect.stringContaining('has format 5: install release 0.6.0 or a later one')]);
+    await cluster.start(['n1']);
+    expect(await contents('n1')).toEqual(before);
   });
 });
