@@ -190,8 +190,18 @@ export function registerNodeMetrics(
   );
   total(
     'writes_missed',
-    'Writes without a context that had to replace a value which their coordinator had missed',
+    'Writes without a context that needed a second write, which happens only while a member runs 0.5.0',
     () => node.writes.missed,
+  );
+  total(
+    'writes_unchecked',
+    'Writes that had to read first, and went on without a majority of the owners',
+    () => node.writes.unchecked,
+  );
+  total(
+    'writes_hedged',
+    'Times that a write was forwarded to one more owner, because the others were slow',
+    () => node.writes.hedged,
   );
   gauge(
     'read_hedge_delay_ms',

@@ -27,7 +27,7 @@ import { DELETE, type KeyChange, type Operate, type Put } from './core/key-chang
 import { NO_FACTS, readFacts, writeFacts } from './core/kinds/context-facts.ts';
 import { decodeOperation, encodeOperation } from './core/kinds/crdt/operation.ts';
 import type { SumState } from './core/kinds/crdt/sum-states.ts';
-import type { BlindWrite, MissedWrites } from './core/kinds/missed-writes.ts';
+import type { BlindWrite } from './core/kinds/legacy-missed-writes.ts';
 import type { Receipt } from './core/kinds/receipt.ts';
 import { CRDT_TYPES, type CrdtType } from './core/kinds/version.ts';
 import { LEVEL_WORDS, type QuorumLevel } from './core/quorum/quorum-spec.ts';
@@ -47,11 +47,18 @@ export const METHOD = {
   latestStart: 18,
   read: 4,
   replicate: 5,
+  /** Forwards a write to its coordinator. */
+  store: 38,
+  storeAll: 39,
+  /** Legacy: the same in the protocol of release 0.5.0. */
   write: 6,
   /** Batches of requests of one kind, see {@link BATCH_METHODS}. */
   replicateAll: 7,
   writeAll: 8,
   hintAll: 9,
+  /** The read before a write: all that is known of a key, except its values. */
+  summary: 36,
+  summaryAll: 37,
   /** Paxos phase 1 (prepare). */
   promise: 10,
   accept: 11,
@@ -86,9 +93,11 @@ export const METHOD = {
 
 /** Requests that can be batched, and the method of the batch. */
 export const BATCH_METHODS = {
+  [METHOD.store]: METHOD.storeAll,
   [METHOD.write]: METHOD.writeAll,
   [METHOD.replicate]: METHOD.replicateAll,
   [METHOD.hint]: METHOD.hintAll,
+  [METHOD.summary]: METHOD.summaryAll,
   [METHOD.promise]: METHOD.promiseAll,
   [METHOD.accept]: METHOD.acceptAll,
   [METHOD.agree]: METHOD.agreeAll,
@@ -208,7 +217,7 @@ export interface ReplicateRequest extends KeyAddress {
   readonly isHintDelivery?: boolean;
   /** A read waits for this repair, so even a full disk accepts it. Otherwise the key could not be read. */
   readonly writeBack?: boolean;
-  /** Set in the first message of a blind write, whose reply may have {@link MissedWrites}. */
+  /** Legacy: set by release 0.5.0 in the first message of a blind write. See `replica/legacy-missed-writes.ts`. */
   readonly blind?: BlindWrite | undefined;
   readonly dots: readonly Dot[];
   readonly container: Container;
@@ -277,22 +286,6 @@ export function readLackingWrites(source: ByteReader): DotSet {
   return dots;
 }
 
-/** The reply to a blind write that is durable, but still has to replace these siblings. */
-export function ackWithMissed({ dots, container, isComplete }: MissedWrites): Uint8Array {
-  const out = new ByteWriter().u8(isComplete ? 1 : 0);
-  writeDotSet(out, dots);
-  writeContainer(out, container);
-  return out.view();
-}
-
-export function readMissedWrites(source: ByteReader): MissedWrites {
-  const isComplete = source.u8() === 1;
-  const dots = readDotSet(source);
-  const container = readContainer(source);
-  source.end();
-  return { dots, container, isComplete };
-}
-
 /** Hinted handoff: a write that a fallback keeps for an unreachable owner. The reply is that of a replicate request. */
 export interface HintRequest extends ReplicateRequest {
   /** The unreachable owner. */
@@ -322,7 +315,7 @@ export function readHintReply(source: ByteReader): HintedWrites | undefined {
   return hint;
 }
 
-/** A client's write, forwarded to the node that coordinates it. It is never forwarded again (H3). */
+/** A client's write, forwarded to the node that coordinates it. It is never forwarded again. */
 export interface ForwardedWrite extends KeyAddress {
   /** The coordinator resolves levels such as `quorum`, because its view of the owners may be newer. */
   readonly w: QuorumLevel;

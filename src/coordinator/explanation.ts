@@ -1,8 +1,5 @@
-/** The `explain=true` report. Times are in ms since the request began. Dots have the format of a 300 response. */
-import { type Dot, formatDot } from '../core/causality/dot.ts';
 import type { Epoch, NodeId } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
-import type { Clock } from '../ports.ts';
 
 /**
  * `owner`: asked from the beginning; `hedge`: asked because the others were slow; `replacement`: asked in place of one
@@ -56,13 +53,17 @@ export interface WriteExplanation {
   readonly kind: 'write';
   readonly epoch: Epoch;
   readonly required: number;
-  /** The nodes that were asked to coordinate the write, in order. The last one applied it, or failed to. */
+  /** The nodes that were asked what the write must replace, in order. Empty if it had no need to read. */
+  readonly read: readonly AskedForSummary[];
+  /** The nodes that were asked to coordinate the write, in order. One without `endedMs` was silent. */
   readonly coordinators: readonly AskedCoordinator[];
   /** The write's own dot, once it was acknowledged. */
   readonly dot?: string;
   /** The owners, then the fallbacks that have kept the write or failed to. */
   readonly replicas: readonly WrittenReplica[];
 }
+
+export type AskedForSummary = Pick<AskedReplica, 'node' | 'askedMs' | 'answeredMs' | 'failed'>;
 
 export interface AskedCoordinator {
   readonly node: NodeId;
@@ -84,61 +85,8 @@ export interface WrittenReplica {
   readonly failed?: string;
 }
 
-type Writable<T> = { -readonly [K in keyof T]: T[K] };
-
-function stopwatch(clock: Clock, startedMs: number): () => number {
-  return () => roundedMs(clock.monotonicMs() - startedMs);
-}
-
 export function roundedMs(ms: number): number {
   return Math.round(ms * 1000) / 1000;
-}
-
-export interface WriteFacts {
-  readonly dot?: Dot;
-  readonly timings?: readonly { readonly node: string; readonly ms: number }[];
-  readonly acked?: readonly string[];
-  readonly failed?: readonly { readonly node: string; readonly reason: string }[];
-}
-
-export class WriteTimeline {
-  private readonly ms: () => number;
-  private readonly coordinators: Writable<AskedCoordinator>[] = [];
-
-  constructor(
-    clock: Clock,
-    startedMs: number,
-    private readonly head: Pick<WriteExplanation, 'epoch' | 'required'>,
-    private readonly owners: readonly string[],
-  ) {
-    this.ms = stopwatch(clock, startedMs);
-  }
-
-  onCandidate(node: NodeId, askedMs = this.ms()): void {
-    this.coordinators.push({ node, askedMs });
-  }
-
-  /** Ends the last candidate's attempt. `reason` is set if it declined or was lost. */
-  ended(reason?: string): void {
-    const last = this.coordinators.at(-1);
-    if (last === undefined || last.endedMs !== undefined) return;
-    last.endedMs = this.ms();
-    if (reason !== undefined) last.refused = reason;
-  }
-
-  explanation({ dot, timings = [], acked = [], failed = [] }: WriteFacts): WriteExplanation {
-    const replicas = new Map<string, Writable<WrittenReplica>>(this.owners.map((node) => [node, { node }]));
-    const replicaOf = (node: string): Writable<WrittenReplica> => {
-      const replica = replicas.get(node) ?? { node, fallback: true };
-      replicas.set(node, replica);
-      return replica;
-    };
-    for (const { node, ms } of timings) replicaOf(node).durableMs = roundedMs(ms);
-    for (const node of acked) replicaOf(node).acked = true;
-    for (const { node, reason } of failed) replicaOf(node).failed = reason;
-    const report = { ...this.head, coordinators: this.coordinators, replicas: [...replicas.values()] };
-    return { kind: 'write', ...report, ...(dot !== undefined && { dot: formatDot(dot) }) };
-  }
 }
 
 /** Adds the explanation to the details of a StoreError. Returns any other error unchanged. */

@@ -8,7 +8,6 @@ import type { RequestHandler } from '../rpc/incoming.ts';
 import { mayHaveBegun, type NoReply, Rejection } from '../rpc/rejection.ts';
 import type { GetRequest, OutcomeListener, WriteRequest } from './api.ts';
 import { type ClusterDeps, type RpcDeps, requireView } from './coordinator-deps.ts';
-import type { WriteExplanation, WriteFacts } from './explanation.ts';
 import { writeForwardedError } from './forwarded-messages.ts';
 import type { PlannedRequest, RequestPlan } from './request-plan.ts';
 
@@ -56,7 +55,10 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
     const { deps, view, planned } = this;
     const nowMs = deps.clock.monotonicMs();
     const leftMs = this.deadlineMs - nowMs;
-    const plan = deps.plans.plan(view, planned.partition, planned.sloppy, planned);
+    const plan = deps.plans.plan(view, planned.partition, planned.sloppy, {
+      change: planned.change,
+      viaFirstOwner: true,
+    });
     const node = this.candidateOf(plan);
     if (node === undefined || leftMs < 1) return this.onFinalError(this.noCoordinatorError(plan));
     this.onCandidate(node.id);
@@ -98,15 +100,11 @@ export abstract class Forwarding<Outcome> implements OutcomeListener<Outcome> {
     return leftMs;
   }
 
-  protected log(code: ErrorCode | undefined, facts: WriteFacts): void {
+  protected log(code: ErrorCode | undefined, _facts: object): void {
     const { clock, slowLog } = this.deps;
     const nowMs = clock.monotonicMs();
     const tookMs = nowMs - this.startedMs;
-    if (slowLog.isSlow(tookMs, nowMs)) slowLog.write(this.request, tookMs, code, () => this.explanation(facts));
-  }
-
-  protected explanation(_facts: WriteFacts): WriteExplanation | undefined {
-    return undefined;
+    if (slowLog.isSlow(tookMs, nowMs)) slowLog.write(this.request, tookMs, code, () => undefined);
   }
 
   private forward(to: Member, nowMs: number, timeoutMs: number): void {

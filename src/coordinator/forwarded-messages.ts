@@ -1,51 +1,14 @@
-/** Codecs for forwarded requests and their outcomes. `ForwardedWrite` is in `protocol.ts`. */
+/** The parts of a coordinator's reply that are the same in all buckets. */
 import { pack } from 'msgpackr';
 import { type ByteReader, type ByteWriter, DecodeError } from '../core/bytes.ts';
-import { EMPTY_CONTAINER, readContainer, writeContainer } from '../core/causality/container.ts';
-import { readDot, writeDot } from '../core/causality/dot.ts';
-import { readDotSet, writeDotSet } from '../core/causality/dot-set.ts';
 import { epoch, memberNumber, type NodeId } from '../core/ids.ts';
-import { NO_STATES, readSumStates, writeSumStates } from '../core/kinds/crdt/sum-states.ts';
 import { ERROR_CODES, type ErrorDetails, StoreError } from '../errors.ts';
 import { unpackOrFail } from '../membership/command-codec.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { QuorumReport } from './api.ts';
-import type { AppliedWrite } from './eventual/write-operation.ts';
 
-const DONE = 0;
-const FAILED = 1;
-const DONE_WITH_SUMS = 2;
-
-export function writeForwardedOutcome(
-  out: ByteWriter,
-  view: MembershipView,
-  outcome: AppliedWrite,
-  withValue: boolean,
-): void {
-  const hasSums = outcome.sums.length > 0;
-  out.u8(hasSums ? DONE_WITH_SUMS : DONE).u8(outcome.durable === 'flush' ? 1 : 0);
-  const { required, owners, fallbacks } = outcome.quorum;
-  writeTimings(out.varint(required).varint(owners).varint(fallbacks), view, outcome.quorum);
-  writeDot(out, outcome.dot);
-  writeDotSet(out, outcome.context);
-  if (hasSums) writeSumStates(out, outcome.sums);
-  if (withValue) writeContainer(out, outcome.container);
-}
-
-/** The container is empty unless the value was requested. */
-export function readForwardedOutcome(source: ByteReader, view: MembershipView): AppliedWrite {
-  const status = source.u8();
-  if (status === FAILED) throw readForwardedError(source.rest());
-  if (status !== DONE && status !== DONE_WITH_SUMS) throw new DecodeError(`a write outcome of kind ${status}`);
-  const durable = source.u8() === 1 ? 'flush' : 'os';
-  const [required, owners, fallbacks] = [source.varint(), source.varint(), source.varint()];
-  const quorum = { required, owners, fallbacks, hedged: 0, ...readTimings(source, view) };
-  const dot = readDot(source);
-  const context = readDotSet(source);
-  const sums = status === DONE_WITH_SUMS ? readSumStates(source) : NO_STATES;
-  const container = source.remaining === 0 ? EMPTY_CONTAINER : readContainer(source);
-  return { dot, context, sums, container, durable, quorum };
-}
+/** The first byte of a coordinator's reply, if an error follows. */
+export const FAILED = 1;
 
 export function writeForwardedError(out: ByteWriter, { code, message, details }: StoreError): void {
   out.u8(FAILED).raw(pack({ code, message, details }));

@@ -11,6 +11,7 @@ import type {
 } from './api.ts';
 import { type EventualDeps, writeEventual } from './eventual/eventual-writes.ts';
 import { readEventual } from './eventual/read-operation.ts';
+import { writeViaFirstOwner } from './legacy/first-owner-write.ts';
 import { type LinearizableDeps, readLinearizable, writeLinearizable } from './linearizable/requests.ts';
 import { listKeys, unconfiguredBuckets } from './listing.ts';
 
@@ -28,14 +29,14 @@ export class Keys implements KeyApi {
   }
 
   write(request: WriteRequest, isInBatch = false): Promise<WriteResult> {
-    return this.isLinearizable(request.bucket)
-      ? writeLinearizable(this.linearizable, request, isInBatch)
-      : writeEventual(this.eventual, request, isInBatch);
+    if (this.isLinearizable(request.bucket)) return writeLinearizable(this.linearizable, request, isInBatch);
+    return (this.eventual.isUpgraded() ? writeEventual : writeViaFirstOwner)(this.eventual, request, isInBatch);
   }
 
   /** Each write has its own outcome, but all of them share messages between nodes, flushes and acknowledgements. */
   writeAll(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[] {
     const results = requests.map((request) => this.write(request, true));
+    this.eventual.batched.store.sendAll();
     this.eventual.batched.write.sendAll();
     this.linearizable.batched.linearizableWrite.sendAll();
     return results;

@@ -1,7 +1,5 @@
-import { lwwUntil } from '../core/cluster/bucket-properties.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
 import type { MemberNumber, NodeId, Partition } from '../core/ids.ts';
-import { LWW_FOREVER } from '../core/kinds/kind.ts';
 import {
   type Quorum,
   type QuorumLevel,
@@ -25,6 +23,11 @@ export const MALFORMED = 'malformed answer';
 
 /** The properties of a request on which the choice of its coordinator depends. */
 export interface PlannedRequest extends Pick<ForwardedWrite, 'partition' | 'key' | 'change' | 'context' | 'sloppy'> {}
+
+export interface PlannedWrite extends Pick<ForwardedWrite, 'change'> {
+  /** All nodes take the owners in the order of the ring, so that they choose the same coordinator. */
+  readonly viaFirstOwner?: boolean;
+}
 
 /** A node in its role for one request: an owner, or a fallback for one. */
 export interface Contact {
@@ -90,9 +93,7 @@ export interface PlanDeps {
 /**
  * The preference list of one request, as this node sees it. A read takes nodes in order, a write goes to all at once:
  *
- * 1. steady owners. For reads and writes with a context, this node comes first, then its zone, then near nodes. Blind
- *    writes go through the key's first owner, because two coordinators would leave siblings. That does not matter for
- *    LWW and counters;
+ * 1. steady owners. This node comes first, then its zone, then near nodes;
  * 2. owners that are stalled or flapping;
  * 3. fallbacks, one for each owner that is unreachable, stalled or full (Dynamo 4.6, only with a sloppy quorum), and
  *    none that would put the replicas on fewer machines (H34);
@@ -126,7 +127,7 @@ export class RequestPlan {
     private readonly view: MembershipView,
     private readonly partition: Partition,
     private readonly isSloppy: boolean,
-    write: PlannedRequest | undefined,
+    write: PlannedWrite | undefined,
   ) {
     const readers = view.readersOf(partition);
     this.readers = readers;
@@ -141,7 +142,7 @@ export class RequestPlan {
     );
     const steady = eligible.filter(({ owner }) => this.isSteady(owner, write, nowMs));
     const zone = view.member(deps.self)?.zone;
-    const prefersLocal = isLocalFirst(deps, view, write);
+    const prefersLocal = isLocalFirst(deps, write);
     const inOrder = (contacts: readonly Contact[]): readonly Contact[] => {
       const local = prefersLocal ? contacts.filter(({ node }) => node.id === deps.self) : [];
       return [...local, ...without(contacts, local)];
@@ -173,7 +174,7 @@ export class RequestPlan {
   }
 
   /** If so, this plan is valid for any request. `partition` may be another one with the same owners. */
-  isAllHealthy(write: PlannedRequest | undefined, partition = this.partition): boolean {
+  isAllHealthy(write: PlannedWrite | undefined, partition = this.partition): boolean {
     const nowMs = this.deps.clock.monotonicMs();
     for (const owner of this.owners)
       if (!this.isSteady(owner, write, nowMs) || !this.mayServe(owner, write, nowMs, partition)) return false;
@@ -231,7 +232,7 @@ export class RequestPlan {
     return Array.from(inOrder, (number) => view.withNumber(number));
   }
 
-  private statusOf({ id, state }: Member, write: PlannedRequest | undefined, nowMs: number): Contact['status'] {
+  private statusOf({ id, state }: Member, write: PlannedWrite | undefined, nowMs: number): Contact['status'] {
     const { self, store, detector } = this.deps;
     // A read does not wait for this node's disk.
     if (id === self) return write !== undefined && store.stalled ? 'stalled' : 'up';
@@ -243,7 +244,7 @@ export class RequestPlan {
       : status;
   }
 
-  private isSteady(owner: Member, write: PlannedRequest | undefined, nowMs: number): boolean {
+  private isSteady(owner: Member, write: PlannedWrite | undefined, nowMs: number): boolean {
     const { self, detector } = this.deps;
     return this.statusOf(owner, write, nowMs) === 'up' && (owner.id === self || !detector.isFlapping(owner.id, nowMs));
   }
@@ -251,7 +252,7 @@ export class RequestPlan {
   /** Whether the node has an incarnation, and is not resyncing. */
   private mayServe(
     { id }: Member,
-    write: PlannedRequest | undefined,
+    write: PlannedWrite | undefined,
     nowMs: number,
     partition = this.partition,
   ): boolean {
@@ -279,7 +280,7 @@ export class RequestPlans {
   }
 
   /** `write` is undefined for a read. */
-  plan(view: MembershipView, partition: Partition, isSloppy: boolean, write?: PlannedRequest): RequestPlan {
+  plan(view: MembershipView, partition: Partition, isSloppy: boolean, write?: PlannedWrite): RequestPlan {
     if (view !== this.view) {
       this.view = view;
       this.healthyPlans = [];
@@ -289,7 +290,7 @@ export class RequestPlans {
       this.cacheSlotOf(view, partition) * 8 +
       Number(write !== undefined && view.transitionOwnersOf(partition).length > 0) * 4 +
       Number(isSloppy) * 2 +
-      Number(isLocalFirst(this.deps, view, write));
+      Number(isLocalFirst(this.deps, write));
     const cached = this.healthyPlans[index];
     if (cached?.isAllHealthy(write, partition)) return cached;
     const plan = new RequestPlan(this.deps, view, partition, isSloppy, write);
@@ -307,13 +308,8 @@ export class RequestPlans {
   }
 }
 
-function isLocalFirst({ store }: PlanDeps, { state }: MembershipView, write: PlannedRequest | undefined): boolean {
-  if (write === undefined) return true;
-  const { change } = write;
-  const isCounted = change.kind === 'operate' && change.operation.type === 'counter';
-  const isAnyOrder = isCounted || lwwUntil(state, write.key) === LWW_FOREVER;
-  return !store.stalled && (write.context !== undefined || isAnyOrder);
-}
+const isLocalFirst = ({ store }: PlanDeps, write: PlannedWrite | undefined): boolean =>
+  write === undefined || !(store.stalled || write.viaFirstOwner === true);
 
 function without(contacts: readonly Contact[], others: readonly Contact[]): readonly Contact[] {
   return contacts.filter((contact) => !others.includes(contact));

@@ -12,7 +12,6 @@ import { hintedWrites } from '../core/causality/hinted-writes.ts';
 import { type MemberNumber, memberNumber, type NodeId, nodeId, objectKey, partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import { MembershipView } from '../membership/membership-view.ts';
-import { Permissions } from '../membership/permissions.ts';
 import { METHOD } from '../protocol.ts';
 import { HintStore } from '../replica/hint-store.ts';
 import { Replicas } from '../replica/replicas.ts';
@@ -78,11 +77,10 @@ async function nodeOf(self: NodeId, network: MemoryNetwork, view: MembershipView
     ...{ self, store, limits: { siblings: 10, objectBytes: 1000, valueBytes: 1000 }, currentView: () => view },
     ...{ hashOf: () => 0, ownActor: () => undefined, onOwnWriteLost: () => {} },
   });
-  const permissions = new Permissions({ isPending: () => false, isDone: true });
   const transport = network.transport(self);
   transport.setPeers(peersInMemory(...names.filter((id) => id !== self)));
-  const ingest = writeIngester({ replicas, store, admit: () => {}, permissions });
-  const replicate = replicateHandler(ingest, store);
+  const ingest = writeIngester({ replicas, store, admit: () => {} });
+  const replicate = replicateHandler(ingest, store, { atOwner: () => new Uint8Array(0) });
   const calls = new Calls({
     ...{ transport, clock, random: seededRandom(1), logger: memoryLogger(), notices: new Map(), pendingMax: 10 },
     ...{ onConnected: () => {}, onDisconnected: () => {} },

@@ -64,11 +64,12 @@ export class CapacityGuard {
   private checkSiblings(before: Siblings, siblings: Siblings): void {
     const { siblings: siblingsMax, objectBytes } = this.limits;
     const bytes = versionBytes(siblings);
-    const areTooMany = siblings.length > Math.max(siblingsMax, before.length);
+    const count = valueCount(siblings);
+    const areTooMany = count > Math.max(siblingsMax, valueCount(before));
     if (!areTooMany && (bytes <= objectBytes || !isGrowth(before, siblings))) return;
     throw new StoreError(
       'sibling-limit',
-      `the key would have ${siblings.length} siblings of ${bytes} bytes together, the limits are ${siblingsMax} and ${objectBytes}: read it, merge, and write with the read's Causal-Context`,
+      `the key would have ${count} siblings of ${bytes} bytes together, the limits are ${siblingsMax} and ${objectBytes}: read it, merge, and write with the read's Causal-Context`,
       { outcome: 'not_applied', retryable: false },
     );
   }
@@ -92,6 +93,9 @@ export class CapacityGuard {
     throw new StoreError('overloaded', detail, { outcome: 'not_applied', retryable: true, retryAfterS: 60 });
   }
 }
+
+/** No client sees tombstones, so none could merge them. */
+const valueCount = (siblings: Siblings): number => siblings.filter(({ version }) => !isTombstone(version)).length;
 
 export const isGrowth = (before: Siblings, after: Siblings): boolean => reducingClaim(before, after) === undefined;
 

@@ -3,20 +3,22 @@ import type { Dot } from '../core/causality/dot.ts';
 import type { DotSet } from '../core/causality/dot-set.ts';
 import type { Timestamp } from '../core/causality/timestamp.ts';
 import type { SumState } from '../core/kinds/crdt/sum-states.ts';
-import type { BlindWrite } from '../core/kinds/missed-writes.ts';
 import type { ForwardedWrite } from '../protocol.ts';
 
-/** A write as its coordinator stores it. */
+/** A write as its coordinator stores it. The node that received it may have fixed its place among the key's writes. */
 export interface WriteToStore extends ForwardedWrite {
-  /** Default: the HLC's next. The follow-up of a blind write (rule C13) gets its own from `followUpTimestamp`. */
+  /** Default: a new one, later than all siblings. A CRDT operation always gets a new one, later than this. */
   readonly timestamp?: Timestamp | undefined;
+  /** Default: the timestamp. */
+  readonly rank?: Timestamp | undefined;
+  /** For a blind put that has read a majority: the zone of that majority, or `ALL_ZONES`. */
+  readonly checkedIn?: string | undefined;
+  /** The context is what the node has read for the write: the client has sent none. */
+  readonly isBlind?: boolean | undefined;
 }
 
 /** The fields of a client's write that versions are made of. */
-export type ClientWrite = Pick<
-  WriteToStore,
-  'key' | 'context' | 'change' | 'ttlMs' | 'idempotencyKey' | 'receipts' | 'sums' | 'timestamp'
->;
+export type ClientWrite = Omit<WriteToStore, 'epoch' | 'partition' | 'w' | 'pw' | 'sloppy' | 'returnValue'>;
 
 /** CRDT counters: whether the writer of `next` may add to the sum that an earlier write has left. */
 export type MayContinue = (causalClock: DotSet, next: Dot, earlier: Dot) => boolean;
@@ -30,5 +32,5 @@ export interface NewWrite extends CoordinatedWrite {
   readonly sums: readonly SumState[];
   /** The delta of a CRDT operation: its new siblings and, as context, their dots and those that it has replaced. */
   readonly delta?: Container | undefined;
-  readonly blind?: BlindWrite | undefined;
+  readonly timestamp: Timestamp;
 }

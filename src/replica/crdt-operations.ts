@@ -18,7 +18,7 @@ import {
 } from '../core/kinds/crdt/entries.ts';
 import { affectedBy } from '../core/kinds/crdt/entry-index.ts';
 import type { Operation } from '../core/kinds/crdt/operation.ts';
-import { NO_STATES } from '../core/kinds/crdt/sum-states.ts';
+import { LatestStates, NO_STATES, type SumState } from '../core/kinds/crdt/sum-states.ts';
 import { removedSums, statesRemoved } from '../core/kinds/crdt/sums.ts';
 import { hasCrdtEntries } from '../core/kinds/encoded-version.ts';
 import { lastTimestamp, visible } from '../core/kinds/reduction.ts';
@@ -36,6 +36,7 @@ export interface CrdtOperationsDeps {
   readonly lwwUntil: (key: ObjectKey) => Timestamp;
   /** How long an operation is recognised by its `Idempotency-Key`. */
   readonly receiptMs: number;
+  readonly isUpgraded: () => boolean;
 }
 
 interface KeyBefore {
@@ -69,7 +70,8 @@ export class CrdtOperations {
     const nowMs = Math.floor(this.deps.nowMs());
     const affected = affectedBy(container.siblings, operation, nowMs, ttlMs !== undefined);
     if (affected === undefined) this.checkType(key, container, type);
-    const timestamp = hlc.next(affected?.lastTimestamp ?? lastTimestamp(container.siblings));
+    const latest = affected?.lastTimestamp ?? lastTimestamp(container.siblings);
+    const timestamp = hlc.next(Math.max(latest, write.timestamp ?? latest) as Timestamp);
     const { covered, added, sums, unseen } = applyOrReject(affected?.siblings ?? container.siblings, operation, {
       dot,
       causalClock,
@@ -77,6 +79,7 @@ export class CrdtOperations {
       nowMs,
       timestamp,
       sums: seen,
+      isUpgraded: this.deps.isUpgraded(),
       expiresMs: ttlMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs, ttlMs),
       continues: (earlier) => mayContinue(causalClock, dot, earlier),
       receipt:
@@ -94,10 +97,12 @@ export class CrdtOperations {
     const isCoverable = (one: Sibling): boolean => !outlivesValue(one) && !hasDot(unseen, one.dot);
     return {
       stored: replaceCovered(container, causalClock, covered, added),
-      covered: context ?? coverable(covered, replaced),
+      // The client has not seen what was read for a blind operation.
+      covered: context === undefined || write.isBlind ? coverable(covered, replaced) : context,
       dots,
       visibleDots: added.length === 0 ? dots : added.filter(isCoverable).map((sibling) => sibling.dot),
-      sums,
+      sums: write.isBlind && seen.length > 0 ? withoutStates(sums, seen) : sums,
+      timestamp,
       delta: { siblings: added, context: addDots(covered, dots) },
     };
   }
@@ -128,7 +133,7 @@ export class CrdtOperations {
    * What a plain write covers of a key with CRDT entries. Receipts stay for retries, and removals for entries that have
    * yet to arrive. Errors: wrong-type, unless it deletes or the entries have expired.
    */
-  coveredByValue({ key, context, change }: ClientWrite, container: Container): DotSet | undefined {
+  coveredByValue({ key, change }: ClientWrite, context: DotSet | undefined, container: Container): DotSet {
     const types = this.typesIn(key, container);
     if (change.kind === 'put' && types.some((type) => type !== 'value')) throw wrongType(types, 'value');
     const staying = container.siblings.filter(outlivesValue);
@@ -165,6 +170,11 @@ export class CrdtOperations {
   private fingerprint(idempotencyKey: string): number {
     return Number(this.deps.hash64(idempotencyKey) >> FINGERPRINT_SHIFT);
   }
+}
+
+function withoutStates(states: readonly SumState[], others: readonly SumState[]): readonly SumState[] {
+  const known = new LatestStates(others);
+  return states.filter((state) => !known.has(state));
 }
 
 function applyOrReject(

@@ -14,6 +14,11 @@ interface ActorKeys {
 const SLOTS_MAX = 262_144;
 /** A dot that is further ahead drops the others: that costs less than the empty slots in between. */
 const GAP_MAX = 1024;
+/**
+ * A busy key loses thousands of racing puts a second. An actor's later deletion travels with the effect of its earlier
+ * ones, so readers are told only of those within this many dots of its latest.
+ */
+const DELETIONS_WINDOW = 64;
 
 /** The logs of all partitions of a node, which share one limit. */
 export class DotLogs {
@@ -76,7 +81,8 @@ export class DotLog {
     this.all.size += known.keys.length;
     if (isDeletion) {
       this.deletions ??= new Map();
-      this.deletions.set(key, addDot(this.deletionsOf(key), dot));
+      const older = counter > DELETIONS_WINDOW ? [{ actor, runs: [1, counter - DELETIONS_WINDOW] }] : EMPTY_DOTS;
+      this.deletions.set(key, addDot(subtract(this.deletionsOf(key), older), dot));
     }
     this.all.keepWithinLimit();
   }

@@ -1,17 +1,14 @@
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
-import { type Container, dotsOf, EMPTY_CONTAINER, fill, merge } from '../core/causality/container.ts';
+import { type Container, EMPTY_CONTAINER, fill, merge } from '../core/causality/container.ts';
 import { type Actor, type Dot, readDot, writeDot } from '../core/causality/dot.ts';
-import { dotSetOf, EMPTY_DOTS, hasDot, subtract } from '../core/causality/dot-set.ts';
+import { dotSetOf, EMPTY_DOTS, hasDot } from '../core/causality/dot-set.ts';
 import { hintedWrites } from '../core/causality/hinted-writes.ts';
 import type { MemberNumber, ObjectKey, Partition } from '../core/ids.ts';
-import { NO_STATES } from '../core/kinds/crdt/sum-states.ts';
-import { findMissedWrites, type MissedWrites } from '../core/kinds/missed-writes.ts';
 import { statsOf } from '../core/kinds/sibling-stats.ts';
 import { StoreError } from '../errors.ts';
 import type { MetaChange, Sequence, Store } from '../ports.ts';
 import {
   ACK,
-  ackWithMissed,
   type HintRequest,
   type KeyAddress,
   readHintRequest,
@@ -22,8 +19,9 @@ import type { RequestHandler } from '../rpc/incoming.ts';
 import type { Admit } from './admission.ts';
 import type { MayContinue, WriteToStore } from './client-write.ts';
 import type { HintChanged, HintStore } from './hint-store.ts';
+import type { LegacyMissedWrites } from './legacy-missed-writes.ts';
 import type { NewVersions } from './new-versions.ts';
-import type { LocalWrite, Replicas } from './replicas.ts';
+import { type LocalWrite, type Replicas, repeatedWrite } from './replicas.ts';
 
 export interface FallbackDeps {
   readonly store: Store;
@@ -69,13 +67,11 @@ export class Fallback {
     return this.addHint(target, request, container, dots);
   }
 
-  /** The hinted writes that a blind write has yet to replace (rule C13). Call it first. Errors: storage-failed. */
-  missedWrites({ key, dots: [dot], blind, container }: HintRequest): MissedWrites | undefined {
-    const { hints, versions } = this.deps;
-    const hint = blind === undefined ? undefined : hints.mergedHint(key);
-    if (blind === undefined || dot === undefined || hint === undefined) return undefined;
-    const replaced = subtract(subtract(hint.dots, container.context), dotsOf(hint.container));
-    return findMissedWrites({ dot, blind, container }, hint.container, replaced, versions.latestTimestamp);
+  /** The result of a write that the hints have the receipt of. Errors: idempotency-mismatch, storage-failed. */
+  repeat(write: WriteToStore): LocalWrite | undefined {
+    const hint = write.idempotencyKey === undefined ? undefined : this.deps.hints.mergedHint(write.key);
+    const dots = hint && this.deps.versions.dotsOfFirstAttempt(write, hint.container);
+    return hint && dots && repeatedWrite(write, dots, hint.container, hint.sequence);
   }
 
   /**
@@ -85,22 +81,12 @@ export class Fallback {
    * storage-failed; nothing was stored.
    */
   coordinate(write: WriteToStore, target: MemberNumber, actor: Actor): LocalWrite {
+    const repeated = this.repeat(write);
+    if (repeated !== undefined) return repeated;
     const { hints, replicas, versions } = this.deps;
-    const { partition, key, context } = write;
+    const { partition, key } = write;
     const hint = hints.mergedHint(key);
     const before: Container = hint?.container ?? EMPTY_CONTAINER;
-    const firstDots = versions.dotsOfFirstAttempt(write, before);
-    if (firstDots?.[0] !== undefined)
-      return {
-        dot: firstDots[0],
-        dots: firstDots,
-        sums: write.sums ?? NO_STATES,
-        covered: context ?? EMPTY_DOTS,
-        filled: before,
-        delta: undefined,
-        blind: versions.blindOfRetry(write, firstDots[0], before),
-        sequence: hint?.sequence ?? 0,
-      };
     const dot = this.nextDot(partition, actor);
     const series = this.series.get(key);
     const isLatest = series !== undefined && series.last.counter > replicas.of(partition).ownDots.lastOperationAsOwner;
@@ -109,7 +95,7 @@ export class Fallback {
     const firstCounter = continuesSeries ? series.firstCounter : dot.counter;
     const mayContinue: MayContinue = (_, next, sum) => sum.actor === next.actor && sum.counter >= firstCounter;
     const newWrite = versions.make(write, dot, before, EMPTY_DOTS, mayContinue);
-    const { covered, dots, blind } = newWrite;
+    const { covered, dots, visibleDots, sums, timestamp } = newWrite;
     const filled = fill(newWrite.stored, dotSetOf(dots));
     if (write.change.kind !== 'delete') replicas.capacity.checkWrite(key, before, filled);
     const last = dots.at(-1) ?? dot;
@@ -117,7 +103,17 @@ export class Fallback {
     const sequence = versions.reserveTimestamps(this.addHint(target, write, filled, dots, [counter]));
     replicas.of(partition).ownDots.lastOutsideClock = last;
     if (write.change.kind === 'operate') this.remember(key, { last, firstCounter });
-    return { dot, dots: newWrite.visibleDots, sums: newWrite.sums, filled, delta: undefined, blind, covered, sequence };
+    return {
+      dot,
+      dots: visibleDots,
+      sentDots: visibleDots,
+      sums,
+      filled,
+      delta: undefined,
+      covered,
+      timestamp,
+      sequence,
+    };
   }
 
   /** Call it with every change of a hint, so that the expiry index keeps no entries of delivered values for years. */
@@ -208,14 +204,17 @@ export interface HintHandlerDeps extends FallbackDeps {
   readonly admit: Admit;
 }
 
-export function hintHandler({ fallback, store, admit, replicas }: HintHandlerDeps): RequestHandler {
+export function hintHandler(
+  { fallback, store, admit, replicas }: HintHandlerDeps,
+  missed: Pick<LegacyMissedWrites, 'atFallback'>,
+): RequestHandler {
   return (body, request) => {
     const hint = readHintRequest(body);
     admit('hint', hint);
-    const missed = fallback.missedWrites(hint);
+    const reply = hint.blind === undefined ? ACK : missed.atFallback(hint, hint.blind);
     const hintSequence = fallback.storeHint(hint);
     // The reply also shows what else the hints hold, which must be durable too.
-    const [reply, sequence] = missed === undefined ? [ACK, hintSequence] : [ackWithMissed(missed), store.lastSequence];
+    const sequence = reply === ACK ? hintSequence : store.lastSequence;
     const flush = sequence === 0 ? undefined : store.durable(sequence, replicas.ownership.durability(hint.epoch));
     return request.replyAfter(flush, reply);
   };

@@ -1,5 +1,5 @@
 import { ByteWriter } from '../core/bytes.ts';
-import { type Container, coordinateWrite, dotsOf, versionOf } from '../core/causality/container.ts';
+import { type Container, coordinateWrite, dotsOf } from '../core/causality/container.ts';
 import type { Dot } from '../core/causality/dot.ts';
 import { type DotSet, hasDot } from '../core/causality/dot-set.ts';
 import type { Sibling } from '../core/causality/sibling-list.ts';
@@ -8,10 +8,10 @@ import { encodeOperation } from '../core/kinds/crdt/operation.ts';
 import { NO_STATES } from '../core/kinds/crdt/sum-states.ts';
 import { hasCrdtEntries } from '../core/kinds/encoded-version.ts';
 import { LWW_FOREVER } from '../core/kinds/kind.ts';
-import type { BlindWrite } from '../core/kinds/missed-writes.ts';
 import type { Receipt } from '../core/kinds/receipt.ts';
-import { RECEIPTS_MS, receiptsOf, receiptWith } from '../core/kinds/receipts.ts';
+import { isForwardedName, receiptsLifeMs, receiptsOf, receiptWith } from '../core/kinds/receipts.ts';
 import { lastTimestamp } from '../core/kinds/reduction.ts';
+import { valuesIn } from '../core/kinds/sibling-stats.ts';
 import { encodeVersion, headOf, NO_CONTENT } from '../core/kinds/version.ts';
 import { StoreError } from '../errors.ts';
 import type { Sequence } from '../ports.ts';
@@ -20,7 +20,7 @@ import { CrdtOperations, type CrdtOperationsDeps } from './crdt-operations.ts';
 import type { HybridClock } from './hybrid-clock.ts';
 
 export interface NewVersionsDeps extends CrdtOperationsDeps {
-  readonly hlc: Pick<HybridClock, 'next' | 'reserve' | 'last'>;
+  readonly hlc: Pick<HybridClock, 'next' | 'reserve'>;
   readonly checksum32: (bytes: Uint8Array) => number;
 }
 
@@ -40,43 +40,16 @@ export class NewVersions {
     const { change } = write;
     if (change.kind === 'operate')
       return this.operations.make(write, change.operation, dot, { container, causalClock, mayContinue });
-    const context = hasCrdtEntries(container.siblings)
-      ? this.operations.coveredByValue(write, container)
-      : write.context;
     // Later than all siblings, replaced or not: under LWW, the write must not lose to an earlier one.
-    const timestamp = write.timestamp ?? this.deps.hlc.next(lastTimestamp(container.siblings));
+    const latest = Math.max(write.rank ?? NO_TIMESTAMP, lastTimestamp(container.siblings)) as Timestamp;
+    const timestamp = write.timestamp ?? this.deps.hlc.next(latest);
+    const seen = write.context ?? (timestamp > latest ? undefined : earlierThan(timestamp, container));
+    const context = hasCrdtEntries(container.siblings) ? this.operations.coveredByValue(write, seen, container) : seen;
     const version = this.encode(write, dot, container, context ?? dotsOf(container), timestamp);
     const { stored, covered } = coordinateWrite(container, causalClock, dot, version, context);
-    const written = {
-      stored,
-      covered,
-      dots: [dot],
-      visibleDots: [dot],
-      sums: NO_STATES,
-      blind: this.blindWriteOf(write, timestamp, false),
-    };
+    const written = { stored, covered, dots: [dot], visibleDots: [dot], sums: NO_STATES, timestamp };
     if (change.kind === 'put') return written;
     return this.operations.withRemovedSums(written, write, { container, causalClock, mayContinue });
-  }
-
-  /**
-   * Lets other nodes report what a blind write (one without a context) has yet to replace, or whether a write with an
-   * `Idempotency-Key` is a duplicate. Undefined if its context or LWW alone decides.
-   */
-  private blindWriteOf(write: ClientWrite, timestamp: Timestamp, isRetry: boolean): BlindWrite | undefined {
-    const { key, context, change, idempotencyKey } = write;
-    const isLww = this.deps.lwwUntil(key) === LWW_FOREVER;
-    if (context !== undefined && idempotencyKey !== undefined && !isLww)
-      return { timestamp: NO_TIMESTAMP, keepsLater: true };
-    // A delete also removes CRDTs, to which LWW does not apply.
-    if (context !== undefined || (isLww && change.kind !== 'delete')) return undefined;
-    return { timestamp, keepsLater: isRetry || isLww };
-  }
-
-  /** The same for a retry of the write that was applied as `dot`. Undefined if that has been replaced since. */
-  blindOfRetry(write: ClientWrite, dot: Dot, container: Container): BlindWrite | undefined {
-    const version = write.change.kind === 'operate' ? undefined : versionOf(container, dot);
-    return version === undefined ? undefined : this.blindWriteOf(write, headOf(version).timestamp, true);
   }
 
   /** `covered` has the dots of the siblings that it replaces. Undefined for a delete that needs no tombstone. */
@@ -88,27 +61,25 @@ export class NewVersions {
     timestamp: Timestamp,
   ): Uint8Array | undefined {
     const { nowMs, lwwUntil } = this.deps;
-    const { key, change, ttlMs } = write;
+    const { key, change, ttlMs, rank, checkedIn } = write;
     const isLww = lwwUntil(key) === LWW_FOREVER;
     const replaced = before.siblings.filter((sibling) => isLww || hasDot(covered, sibling.dot));
     const receipts = this.receipts(write, dot, replaced, covered, timestamp);
     const isTombstone = change.kind === 'delete';
     if (isTombstone && receipts.length === 0 && timestamp > lwwUntil(key)) return undefined;
-    const lifeMs = isTombstone && receipts.length > 0 ? RECEIPTS_MS : ttlMs;
+    const lifeMs = isTombstone && receipts.length > 0 ? receiptsLifeMs(receipts) : ttlMs;
     const { value, contentType, meta } = change.kind === 'put' ? change : NO_CONTENT;
     return encodeVersion({
       timestamp,
       expiresMs: lifeMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs(), lifeMs),
       isTombstone,
+      rank,
+      checkedIn,
       receipts,
       value,
       contentType,
       meta,
     });
-  }
-
-  get latestTimestamp(): Timestamp {
-    return this.deps.hlc.last;
   }
 
   reserveTimestamps(sequence: Sequence): Sequence {
@@ -117,15 +88,21 @@ export class NewVersions {
 
   /** The dots of an earlier attempt with the same `Idempotency-Key`. Errors: idempotency-mismatch. */
   dotsOfFirstAttempt(write: ClientWrite, { siblings }: Container): readonly Dot[] | undefined {
-    const { idempotencyKey, change } = write;
-    if (idempotencyKey === undefined) return undefined;
-    const receipt =
-      change.kind === 'operate'
-        ? this.operations.receiptWith(siblings, idempotencyKey)
-        : receiptOf(receiptWith(siblings, idempotencyKey));
+    const receipt = this.receiptOf(write.idempotencyKey, write.change.kind === 'operate', siblings);
     if (receipt === undefined || receipt.digest === this.digest(write)) return receipt?.dots;
     const detail = 'Idempotency-Key: expected a new one, since another write to this key came with it';
     throw new StoreError('idempotency-mismatch', detail, { field: 'Idempotency-Key', retryable: false });
+  }
+
+  receiptOf(
+    name: string | undefined,
+    isOperation: boolean,
+    siblings: readonly Sibling[],
+  ): { readonly dots: readonly Dot[]; readonly digest: number } | undefined {
+    if (name === undefined) return undefined;
+    if (isOperation) return this.operations.receiptWith(siblings, name);
+    const receipt = receiptWith(valuesIn(siblings), name);
+    return receipt && { dots: [receipt.dot], digest: receipt.digest };
   }
 
   /** The write's own receipt, if it has one, and those that it inherits. */
@@ -148,7 +125,9 @@ export class NewVersions {
   }
 
   /** The hash for receipts, which must stay stable. It omits the TTL: a bucket's may change before a retry. */
-  digest({ change }: Pick<ClientWrite, 'change'>): number {
+  digest({ change, idempotencyKey = '' }: Pick<ClientWrite, 'change' | 'idempotencyKey'>): number {
+    // No other write has this name.
+    if (isForwardedName(idempotencyKey)) return 0;
     const { checksum32 } = this.deps;
     const out = this.scratch.reset();
     if (change.kind === 'put') {
@@ -160,4 +139,6 @@ export class NewVersions {
   }
 }
 
-const receiptOf = (receipt: Receipt | undefined) => receipt && { dots: [receipt.dot], digest: receipt.digest };
+/** What a forwarded LWW put without a context replaces, if later writes have overtaken it. */
+const earlierThan = (timestamp: Timestamp, { siblings }: Container): DotSet =>
+  dotsOf({ siblings: siblings.filter(({ version }) => headOf(version).timestamp < timestamp) });

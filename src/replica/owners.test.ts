@@ -64,6 +64,7 @@ class Owner {
         nowMs: () => nowMs,
         lwwUntil: () => until,
         receiptMs: 600_000,
+        isUpgraded: () => true,
       },
       ...hashes,
     };

@@ -5,18 +5,22 @@ import {
   EMPTY_CONTAINER,
   fill,
   hasSibling,
+  type MergedWrite,
   mergeRemote,
+  replaceCovered,
   strip,
 } from '../core/causality/container.ts';
 import type { Actor, Dot } from '../core/causality/dot.ts';
-import { type DotSet, hasDot, isSubset, lastCounter, subtract, union } from '../core/causality/dot-set.ts';
+import { type DotSet, dotSetOf, hasDot, isSubset, lastCounter, subtract, union } from '../core/causality/dot-set.ts';
 import { areSame, difference } from '../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../core/causality/timestamp.ts';
 import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
 import { moveIndex } from '../core/kinds/crdt/entry-index.ts';
 import { withoutSupersededSums } from '../core/kinds/crdt/sums.ts';
 import type { IsStable } from '../core/kinds/kind.ts';
-import { masksOlder, reduce, withoutExpired } from '../core/kinds/reduction.ts';
+import { withoutDuplicates } from '../core/kinds/legacy-duplicates.ts';
+import { deleteOfLosers } from '../core/kinds/rank.ts';
+import { hasLosers, masksOlder, rankedValuesIn, reduce, withoutExpired } from '../core/kinds/reduction.ts';
 import { floorAfterDrop } from '../core/paxos/acceptor.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
@@ -29,6 +33,7 @@ import type { ExpiryIndex } from './expiry-index.ts';
 import { salvageContainer } from './legacy-damaged-records.ts';
 import { PeerReplica } from './peer-replica.ts';
 import type { StoredContainers } from './stored-containers.ts';
+import { UnsentDeletes } from './unsent-deletes.ts';
 
 export interface PartitionReplicaDeps {
   readonly store: Store;
@@ -44,6 +49,11 @@ export interface PartitionReplicaDeps {
   /** Later versions stay even if they lose under LWW: the bucket may keep siblings again, unknown to this node. */
   readonly settingsKnownUntil: () => Timestamp;
   readonly ownActor: () => Actor | undefined;
+  /** The actor, if this node owns the partition and may write to it. */
+  readonly writingActor: (partition: Partition) => Actor | undefined;
+  readonly isUpgraded: () => boolean;
+  /** The wall clock that most nodes agree on. */
+  readonly nowMs: () => number;
   /** Called before the tombstone of a linearizable key is dropped. */
   readonly beforeTombstoneDrop?: ((partition: Partition, timestamp: Timestamp) => void) | undefined;
   readonly onKeyChanged?: ((key: ObjectKey) => void) | undefined;
@@ -86,6 +96,7 @@ export class PartitionReplica {
   readonly content: ContentHash;
   readonly dotLog: DotLog;
   readonly damaged: DamagedKeys;
+  readonly unsentDeletes = new UnsentDeletes();
   /** Whether every stored record has been read since the start. */
   scan: 'due' | 'begun' | 'done' = 'due';
   pull: Pull | undefined;
@@ -101,7 +112,10 @@ export class PartitionReplica {
   /** Until then contexts do not shrink: see {@link PartitionReplica.pinContexts}. */
   private pinnedUntilMs = Number.NEGATIVE_INFINITY;
   private shrunkContexts = 0;
-  /** Keys with siblings that lose under LWW, but are newer than {@link PartitionReplicaDeps.settingsKnownUntil}. */
+  /**
+   * Keys with siblings that lose, but cannot go yet: under LWW they are newer than
+   * {@link PartitionReplicaDeps.settingsKnownUntil}, or they need a delete that this node may not write.
+   */
   private undecided: Set<ObjectKey> | undefined;
 
   constructor(
@@ -169,9 +183,29 @@ export class PartitionReplica {
   /** Drops siblings that lose under LWW or to a higher ballot. Their dots must be in the clock after this change. */
   reduced(key: ObjectKey, container: Container): Container {
     if (container.siblings.length < 2) return container;
-    const { lwwUntil, settingsKnownUntil } = this.deps;
-    const siblings = reduce(container.siblings, Math.min(lwwUntil(key), settingsKnownUntil()) as Timestamp);
+    const { lwwUntil, settingsKnownUntil, isUpgraded } = this.deps;
+    const distinct = isUpgraded() ? container.siblings : withoutDuplicates(container.siblings);
+    const siblings = reduce(distinct, Math.min(lwwUntil(key), settingsKnownUntil()) as Timestamp);
     return siblings === container.siblings ? container : { ...container, siblings };
+  }
+
+  /**
+   * Reduces a changed container, and deletes the values that lose by their rank (rule C14), if this node may write.
+   * `added` are the dots of the change, and the result has those of the delete after them. Stores nothing.
+   */
+  settled(key: ObjectKey, container: Container, added: readonly Dot[]): MergedWrite {
+    const stored = this.reduced(key, container);
+    if (stored.siblings.length < 2) return { stored, added };
+    const { writingActor, isUpgraded, lwwUntil, nowMs } = this.deps;
+    const actor = isUpgraded() ? writingActor(this.partition) : undefined;
+    const deleted = deleteOfLosers(rankedValuesIn(stored.siblings), lwwUntil(key), nowMs());
+    if (actor === undefined || deleted === undefined) return { stored, added };
+    const counter = Math.max(this.lastOwnCounter(actor), lastCounter(dotSetOf(added), actor)) + 1;
+    const tombstones = deleted.tombstones.map((version, i) => ({ dot: { actor, counter: counter + i }, version }));
+    const dots = tombstones.length === 0 ? [{ actor, counter }] : tombstones.map(({ dot }) => dot);
+    // The losers' dots are in the clock after this change, so the context need not name them.
+    const { siblings } = replaceCovered(stored, this.causalClock, dotSetOf(deleted.covered), tombstones);
+    return { stored: { siblings, context: stored.context }, added: [...added, ...dots] };
   }
 
   /**
@@ -229,9 +263,10 @@ export class PartitionReplica {
     const arriving = wasCompared ? withoutReplaced(remote, mine, comparison.startClock) : remote;
     const merged = mergeRemote(this.reduced(key, mine), this.causalClock, arriving, dots);
     if (merged === undefined) return this.deps.store.unflushed(this.partition, key);
-    const stored = this.reduced(key, merged.stored);
+    const { stored, added } = this.settled(key, merged.stored, merged.added);
     if (claim !== 'unlimited') this.deps.capacity.checkDisk(mine, stored, claim);
-    return this.apply(key, mine, stored, merged.added);
+    if (added !== merged.added) this.unsentDeletes.add(key, added.slice(merged.added.length));
+    return this.apply(key, mine, stored, added);
   }
 
   /**
@@ -411,13 +446,13 @@ export class PartitionReplica {
     }
   }
 
-  /** Drops losing siblings once the settings are certain. False if they are not, or the record is unreadable. */
+  /** Drops or deletes losing siblings. False if that is not possible yet, or the record is unreadable. */
   private resolveUndecided(key: ObjectKey): boolean {
     try {
-      const stored = this.container(key);
-      const reduced = this.reduced(key, stored);
-      if (reduced !== stored) this.apply(key, stored, reduced, []);
-      else this.noteUndecided(key, stored);
+      const before = this.container(key);
+      const { stored, added } = this.settled(key, before, []);
+      if (stored !== before) this.apply(key, before, stored, added);
+      else this.noteUndecided(key, before);
       return this.undecided?.has(key) !== true;
     } catch (error) {
       if (error instanceof StoreError) return false;
@@ -435,7 +470,8 @@ export class PartitionReplica {
 
   private noteUndecided(key: ObjectKey, { siblings }: Container): void {
     const until = siblings.length < 2 ? NO_TIMESTAMP : this.deps.lwwUntil(key);
-    if (until === NO_TIMESTAMP || reduce(siblings, until) === siblings) this.undecided?.delete(key);
+    const isReduced = until === NO_TIMESTAMP || reduce(siblings, until) === siblings;
+    if (isReduced && !(this.deps.isUpgraded() && hasLosers(siblings))) this.undecided?.delete(key);
     else {
       this.undecided ??= new Set();
       this.undecided.add(key);

@@ -1,22 +1,12 @@
-import { type Container, type CoordinatedWrite, dotsOf, fill, hasSibling } from '../core/causality/container.ts';
+import { type Container, type CoordinatedWrite, fill } from '../core/causality/container.ts';
 import type { Actor, Dot } from '../core/causality/dot.ts';
-import {
-  type DotSet,
-  dotCount,
-  dotSetOf,
-  dotsIn,
-  EMPTY_DOTS,
-  hasDot,
-  isSubset,
-  subtract,
-  withoutFloors,
-} from '../core/causality/dot-set.ts';
+import { type DotSet, dotCount, dotsIn, EMPTY_DOTS, withoutFloors } from '../core/causality/dot-set.ts';
 import { checkReplaced, restoreVersions } from '../core/causality/partial-container.ts';
-import { NO_TIMESTAMP, type Timestamp } from '../core/causality/timestamp.ts';
+import type { Timestamp } from '../core/causality/timestamp.ts';
 import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
+import { invariant } from '../core/invariant.ts';
 import { NO_STATES, type SumState } from '../core/kinds/crdt/sum-states.ts';
 import { mayContinue } from '../core/kinds/crdt/sums.ts';
-import { type BlindWrite, findMissedWrites, type MissedWrites } from '../core/kinds/missed-writes.ts';
 import { visible } from '../core/kinds/reduction.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { Clock, Sequence, Store } from '../ports.ts';
@@ -24,7 +14,7 @@ import type { KeyAddress, ReplicateRequest } from '../protocol.ts';
 import { CapacityGuard, isGrowth, type ObjectLimits } from './capacity-guard.ts';
 import type { WriteToStore } from './client-write.ts';
 import { DamageTotals } from './damaged-records.ts';
-import { type DotLog, DotLogs, restoreDotLog, storeDotLogs } from './dot-log.ts';
+import { DotLogs, restoreDotLog, storeDotLogs } from './dot-log.ts';
 import { ExpiryIndex } from './expiry-index.ts';
 import type { NewVersions } from './new-versions.ts';
 import { Ownership } from './ownership.ts';
@@ -52,8 +42,10 @@ export interface LocalWrite extends Pick<CoordinatedWrite, 'covered'> {
   readonly filled: Container;
   /** Enough for owners that have applied every earlier write to the key. Undefined: they need the container. */
   readonly delta: Container | undefined;
-  /** Set if the other nodes must report what the write has yet to replace (rule C13). */
-  readonly blind: BlindWrite | undefined;
+  /** The dots that the other owners' clocks gain: those above, and those with which this owner has deleted losers. */
+  readonly sentDots: readonly Dot[];
+  /** Undefined if the write was applied before, and nothing new is stored. */
+  readonly timestamp: Timestamp | undefined;
   readonly sequence: Sequence;
 }
 
@@ -65,6 +57,9 @@ export interface ReplicasDeps
     | 'lwwUntil'
     | 'settingsKnownUntil'
     | 'ownActor'
+    | 'writingActor'
+    | 'isUpgraded'
+    | 'nowMs'
     | 'onOwnWriteLost'
     | 'beforeTombstoneDrop'
     | 'onKeyChanged'
@@ -75,14 +70,12 @@ export interface ReplicasDeps
   readonly limits: ObjectLimits;
   readonly currentView: () => MembershipView | undefined;
   readonly versions: NewVersions;
-  /** The wall clock that most nodes agree on. */
-  readonly nowMs: () => number;
   /** The number of recent writes whose keys the node remembers, for the other owners. */
   readonly dotLogMax?: number | undefined;
 }
 
 /** Above this many missing writes, their keys are not looked up: a full comparison may leave thousands. */
-const DOTS_LOOKED_UP_MAX = 1000;
+export const DOTS_LOOKED_UP_MAX = 1000;
 
 /** Serves requests about keys from this node's replicas of partitions. Each change is one synchronous step. */
 export class Replicas {
@@ -122,36 +115,42 @@ export class Replicas {
     };
   }
 
+  /** The result of a write that was applied before; undefined if the key lacks its receipt. Errors: as `coordinate`. */
+  repeat(write: WriteToStore): LocalWrite | undefined {
+    if (write.idempotencyKey === undefined) return undefined;
+    const { partition, key } = write;
+    const replica = this.of(partition);
+    const current = replica.reduced(key, replica.container(key));
+    const dots = this.deps.versions.dotsOfFirstAttempt(write, current);
+    const sequence = this.deps.store.unflushed(partition, key);
+    return dots && repeatedWrite(write, dots, fill(current, replica.causalClock), sequence);
+  }
+
   /**
    * Coordinates a client's write. A retry of an applied one only gets its result. Errors: sibling-limit, wrong-type,
    * value-too-large, idempotency-mismatch, disk-full, storage-failed (the record is damaged); nothing was stored.
    */
   coordinate(write: WriteToStore, actor: Actor): LocalWrite {
-    const { partition, key, context } = write;
-    const { versions, store } = this.deps;
+    const repeated = this.repeat(write);
+    if (repeated !== undefined) return repeated;
+    const { partition, key } = write;
+    const { versions } = this.deps;
     const replica = this.of(partition);
-    const { causalClock } = replica;
     const before = replica.container(key);
-    // No client has seen the losing siblings, so its context need not cover them.
-    const current = replica.reduced(key, before);
-    const firstDots = versions.dotsOfFirstAttempt(write, current);
-    if (firstDots?.[0] !== undefined) {
-      const sequence = store.unflushed(partition, key);
-      const filled = fill(current, causalClock);
-      const sums = write.sums ?? NO_STATES;
-      const blind = versions.blindOfRetry(write, firstDots[0], current);
-      const covered = context ?? EMPTY_DOTS;
-      return { dot: firstDots[0], dots: firstDots, sums, filled, delta: undefined, blind, covered, sequence };
-    }
     const dot = nextDot(replica, actor);
-    const newWrite = versions.make(write, dot, current, causalClock, mayContinue);
-    const { covered, dots, blind, delta } = newWrite;
-    const stored = replica.reduced(key, newWrite.stored);
+    // No client has seen the losing siblings, so its context need not cover them.
+    const made = versions.make(write, dot, replica.reduced(key, before), replica.causalClock, mayContinue);
+    const { stored, added } = replica.settled(key, made.stored, made.dots);
     if (write.change.kind !== 'delete') this.capacity.checkWrite(key, before, stored);
-    const sequence = versions.reserveTimestamps(replica.apply(key, before, stored, dots));
+    const sequence = versions.reserveTimestamps(replica.apply(key, before, stored, added));
     if (write.change.kind === 'operate') replica.ownDots.lastOperationAsOwner = dot.counter;
     const filled = fill(stored, replica.causalClock);
-    return { dot, dots: newWrite.visibleDots, sums: newWrite.sums, filled, delta, blind, covered, sequence };
+    const { covered, visibleDots: dots, sums, timestamp } = made;
+    // A delta lacks the deletes of losers.
+    const delta = added === made.dots ? made.delta : undefined;
+    const deletes = delta === undefined ? [...added.slice(made.dots.length), ...replica.unsentDeletes.take(key)] : [];
+    const sentDots = deletes.length === 0 ? dots : [...dots, ...deletes];
+    return { dot, dots, sentDots, sums, filled, delta, covered, timestamp, sequence };
   }
 
   /** Whether the write would add data to this node's replica of the key. Stores nothing. Errors: as `coordinate`. */
@@ -164,32 +163,20 @@ export class Replicas {
     if (versions.dotsOfFirstAttempt(write, current) !== undefined) return false;
     const dot = nextDot(replica, actor);
     const { stored } = versions.make(write, dot, current, replica.causalClock, mayContinue);
-    return isGrowth(before.siblings, replica.reduced(key, stored).siblings);
+    return isGrowth(before.siblings, replica.settled(key, stored, [dot]).stored.siblings);
   }
 
   /**
    * Merges what another replica sent. The returned sequence must be durable before this is acknowledged, even if
-   * nothing changed. `reportMissed` gets the key's older writes that a blind write has yet to replace, if this owner
-   * knows any (rule C13). Errors: disk-full, storage-failed (the record is damaged), MissingVersions; nothing was
-   * stored.
+   * nothing changed. Errors: disk-full, storage-failed (the record is damaged), MissingVersions; nothing was stored.
    */
-  merge(request: ReplicateRequest, reportMissed?: (missed: MissedWrites) => void): Sequence {
-    const { partition, key, dots, blind, writeBack } = request;
+  merge(request: ReplicateRequest): Sequence {
+    const { partition, key, dots, writeBack } = request;
     const replica = this.of(partition);
     if (request.deltaClock !== undefined) checkReplaced(request.container, dots, replica.causalClock);
     const mine = replica.container(key);
     const theirs = restoreVersions(request.container, mine, replica.causalClock);
-    const missed = blind && missedWrites(request, mine, replica, this.deps.versions.latestTimestamp);
-    const sequence = replica.merge(key, mine, theirs, dots, writeBack ? 'catchUp' : 'growing');
-    if (missed !== undefined) reportMissed?.(missed);
-    return sequence;
-  }
-
-  /** Needs no space, since a delete follows in the same step. Errors: conflict, storage-failed; nothing was stored. */
-  mergeBeforeDelete(address: KeyAddress, theirs: Container): void {
-    this.ownership.check(address);
-    const replica = this.of(address.partition);
-    replica.merge(address.key, replica.container(address.key), theirs, [], 'unlimited');
+    return replica.merge(key, mine, theirs, dots, writeBack ? 'catchUp' : 'growing');
   }
 
   /** Whether one of these writes may be to the key. */
@@ -257,48 +244,20 @@ export class Replicas {
   }
 }
 
+/** A retry covers only what its client has seen. `dots` are those of the first attempt. */
+export function repeatedWrite(
+  { context = EMPTY_DOTS, sums = NO_STATES, isBlind }: WriteToStore,
+  dots: readonly Dot[],
+  filled: Container,
+  sequence: Sequence,
+): LocalWrite {
+  const [dot] = dots;
+  invariant(dot !== undefined, 'a receipt names a dot');
+  const seen = isBlind ? { covered: EMPTY_DOTS, sums: NO_STATES } : { covered: context, sums };
+  return { ...seen, dot, dots, sentDots: dots, filled, delta: undefined, timestamp: undefined, sequence };
+}
+
 const nextDot = (replica: PartitionReplica, actor: Actor): Dot => ({
   actor,
   counter: replica.lastOwnCounter(actor) + 1,
 });
-
-/**
- * Returns the older writes to the key that this owner knows and a blind write has yet to replace. Must be called before
- * the write is merged. `stored` is the key's container here, `latestTimestamp` the latest timestamp that this node
- * knows.
- */
-function missedWrites(
-  { key, dots: [dot], blind, container }: ReplicateRequest,
-  stored: Container,
-  { causalClock, dotLog }: PartitionReplica,
-  latestTimestamp: Timestamp,
-): MissedWrites | undefined {
-  if (blind === undefined || dot === undefined) return undefined;
-  const { context } = container;
-  const replaced =
-    blind.timestamp === NO_TIMESTAMP || isSubset(causalClock, context)
-      ? EMPTY_DOTS
-      : replacedWrites(key, stored, context, causalClock, dotLog);
-  // Fast path for most writes: the clocks differ only by writes in flight to other keys.
-  if (replaced.length === 0 && stored.siblings.every((sibling) => hasDot(context, sibling.dot))) return undefined;
-  return findMissedWrites({ dot, blind, container }, fill(stored, causalClock), replaced, latestTimestamp);
-}
-
-/**
- * Returns the writes that may be to this key, have no value here any more, and are not in the coordinator's `context`:
- * another node may still have the value. If the coordinator lacks too many writes to look up their keys, these are all
- * writes without a value here. Covering more is harmless, and they take a few runs. Floors are omitted: they stand for
- * writes that all owners have.
- */
-function replacedWrites(
-  key: ObjectKey,
-  stored: Container,
-  context: DotSet,
-  causalClock: DotSet,
-  dotLog: DotLog,
-): DotSet {
-  const unseen = withoutFloors(subtract(causalClock, context));
-  if (dotCount(unseen) > DOTS_LOOKED_UP_MAX) return withoutFloors(subtract(causalClock, dotsOf(stored)));
-  const replaced = dotLog.dotsOf(key, unseen).filter((dot) => !hasSibling(stored, dot));
-  return replaced.length === 0 ? EMPTY_DOTS : dotSetOf(replaced);
-}

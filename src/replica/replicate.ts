@@ -1,15 +1,11 @@
 import { ByteWriter, DecodeError } from '../core/bytes.ts';
 import { type DotSet, subtract } from '../core/causality/dot-set.ts';
 import { MissingVersions } from '../core/causality/partial-container.ts';
-import { NO_TIMESTAMP } from '../core/causality/timestamp.ts';
 import type { NodeId } from '../core/ids.ts';
-import { MAYBE_MISSED, type MissedWrites } from '../core/kinds/missed-writes.ts';
 import { messageOf, StoreError } from '../errors.ts';
-import type { Permissions } from '../membership/permissions.ts';
 import type { Store } from '../ports.ts';
 import {
   ACK,
-  ackWithMissed,
   lackingWritesReply,
   METHOD,
   type ReplicateRequest,
@@ -19,36 +15,26 @@ import {
 import type { Calls } from '../rpc/calls.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import type { Admit } from './admission.ts';
+import type { LegacyMissedWrites } from './legacy-missed-writes.ts';
 import type { Replicas } from './replicas.ts';
 
 export interface IngestDeps {
   readonly replicas: Replicas;
   readonly store: Store;
   readonly admit: Admit;
-  readonly permissions: Pick<Permissions, 'isCatchingUp'>;
 }
 
 /**
  * Accepts a write from its coordinator, a read repair or a hint. Resolves when it is durable; undefined if it already
- * is. Calls `reportMissed` first if a blind write may have more to replace. Errors: conflict, not-ready, overloaded,
- * disk-full, storage-failed, MissingVersions; nothing was stored.
+ * is. Errors: conflict, not-ready, overloaded, disk-full, storage-failed, MissingVersions; nothing was stored.
  */
-export type IngestWrite = (
-  write: ReplicateRequest,
-  reportMissed?: (missed: MissedWrites) => void,
-) => Promise<void> | undefined;
+export type IngestWrite = (write: ReplicateRequest) => Promise<void> | undefined;
 
 /** The entry point for replicated writes, including those that this node sends to itself. */
-export function writeIngester({ replicas, store, admit, permissions }: IngestDeps): IngestWrite {
-  return (write, reportMissed) => {
+export function writeIngester({ replicas, store, admit }: IngestDeps): IngestWrite {
+  return (write) => {
     admit('replicate', write);
-    const mustReportMissed = reportMissed !== undefined && write.blind?.timestamp !== NO_TIMESTAMP;
-    const hasAllData = !mustReportMissed || !permissions.isCatchingUp(write.partition);
-    if (!hasAllData) reportMissed?.(MAYBE_MISSED);
-    const sequence = replicas.merge(
-      write,
-      hasAllData ? reportMissed : (missed) => reportMissed?.({ ...missed, isComplete: false }),
-    );
+    const sequence = replicas.merge(write);
     if (sequence === 0) return undefined;
     // The sender then deletes its hint, so the write must be on disk, whatever the durability setting (H17).
     return store.durable(
@@ -58,16 +44,16 @@ export function writeIngester({ replicas, store, admit, permissions }: IngestDep
   };
 }
 
-export function replicateHandler(ingest: IngestWrite, store: Pick<Store, 'causalClock'>): RequestHandler {
+export function replicateHandler(
+  ingest: IngestWrite,
+  store: Pick<Store, 'causalClock'>,
+  missed: Pick<LegacyMissedWrites, 'atOwner'>,
+): RequestHandler {
   return (body, request) => {
     try {
       const write = readReplicateRequest(body);
-      let reply = ACK;
-      // Encodes the reply now: what this node holds may have changed once all of it is durable.
-      const reportMissed = (missed: MissedWrites): void => {
-        reply = ackWithMissed(missed);
-      };
-      const flush = ingest(write, write.blind && reportMissed);
+      let reply = write.blind === undefined ? ACK : missed.atOwner(write, write.blind);
+      const flush = ingest(write);
       if (write.deltaClock !== undefined) reply = lackingReply(write.deltaClock, store.causalClock(write.partition));
       return request.replyAfter(flush, reply);
     } catch (error) {
@@ -96,7 +82,7 @@ const message = new ByteWriter();
 
 /**
  * Sends a hint, or the result of a read (read repair), to one of the key's owners. A client's write is sent by
- * `WriteOperation` instead. Calls `done` once, which may be before this returns if the owner is this node.
+ * its replication machine instead. Calls `done` once, which may be before this returns if the owner is this node.
  */
 export function replicate(
   { self, calls, ingest }: ReplicateDeps,

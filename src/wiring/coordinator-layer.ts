@@ -1,11 +1,15 @@
 import { type ClusterDeps, type CoordinatorDeps, requireView } from '../coordinator/coordinator-deps.ts';
-import { type EventualDeps, writeHandler } from '../coordinator/eventual/eventual-writes.ts';
+import type { EventualDeps } from '../coordinator/eventual/eventual-writes.ts';
 import { ReadRepairs } from '../coordinator/eventual/read-repairs.ts';
+import { storeHandler } from '../coordinator/eventual/store-handler.ts';
+import { writeChannels } from '../coordinator/eventual/write-channels.ts';
+import { firstOwnerHandler } from '../coordinator/legacy/first-owner-write.ts';
 import { NodeDistances } from '../coordinator/node-distances.ts';
 import { RequestLatencies } from '../coordinator/request-latencies.ts';
 import { RequestPlans } from '../coordinator/request-plan.ts';
 import { SlowLog } from '../coordinator/slow-log.ts';
 import type { TokenMac } from '../core/kinds/context-token.ts';
+import { idempotencyKeyGenerator } from '../core/paxos/linearizable-write.ts';
 import { HedgeDelay } from '../core/quorum/hedge-delay.ts';
 import { partitioner } from '../core/ring/partitioner.ts';
 import { callBatchers } from '../rpc/call-batcher.ts';
@@ -19,17 +23,26 @@ export type CoordinatorLayer = ReturnType<typeof createCoordinatorLayer>;
 
 /** The components that coordinate the requests of clients. */
 export function createCoordinatorLayer(base: NodeBase, replica: ReplicaLayer, calls: Calls) {
-  const { self, clock } = base.common;
-  const { fallback, versions, ingest } = replica;
+  const { self, clock, random } = base.common;
+  const { fallback, versions, summaries, ingest } = replica;
   const readRepairs = new ReadRepairs({ self, calls, clock, ingest });
   const { deps, distances } = createSharedDeps(base, replica, calls);
-  const eventual: EventualDeps = { ...deps, fallback, readRepairs, versions, counts: { missed: 0 } };
+  const storing = { ...deps, fallback, summaries };
+  const eventual: EventualDeps = {
+    ...storing,
+    readRepairs,
+    versions,
+    writeChannels: writeChannels(storing),
+    unique: idempotencyKeyGenerator(() => random.bytes(6)),
+    counts: { unchecked: 0, hedged: 0, missed: 0 },
+  };
   return {
     deps,
     eventual,
     readRepairs,
     distances,
-    handleWrite: writeHandler(eventual),
+    handleStore: storeHandler(storing, eventual.writeChannels),
+    handleLegacyWrite: firstOwnerHandler(eventual),
     ...createLinearizableCoordinator(deps, replica),
   };
 }

@@ -10,6 +10,7 @@ import { Fallback } from '../replica/fallback.ts';
 import { HintStore } from '../replica/hint-store.ts';
 import { HybridClock } from '../replica/hybrid-clock.ts';
 import { KeyHistories } from '../replica/key-histories.ts';
+import { KeySummaries } from '../replica/key-summaries.ts';
 import { NewVersions } from '../replica/new-versions.ts';
 import { PromiseStore } from '../replica/promise-store.ts';
 import { Replicas } from '../replica/replicas.ts';
@@ -57,14 +58,15 @@ export function createReplicaLayer(base: NodeBase, { notifyChanged, isStopped }:
   const histories = new KeyHistories();
   const acceptors = new Acceptors({ ...common, replicas, promises, histories, hlc, admit });
   const ingest = writeIngester({ ...common, replicas, admit });
-  return { ...data, followed, changeWatch, hints, fallback, recovery, admit, histories, acceptors, ingest };
+  const summaries = new KeySummaries({ ...common, ...data, hints, admit, peerClocks: membership.peerClocks });
+  return { ...data, summaries, followed, changeWatch, hints, fallback, recovery, admit, histories, acceptors, ingest };
 }
 
 function createReplicas(
   { config, ports, membership, common, nowMs }: NodeBase,
   onKeyChanged: (key: ObjectKey) => void,
 ) {
-  const { store, currentView, permissions } = common;
+  const { self, store, currentView, permissions } = common;
   const hlc = new HybridClock(store, nowMs);
   const lwwUntilOf = (key: ObjectKey): Timestamp => {
     const view = currentView();
@@ -78,6 +80,7 @@ function createReplicas(
     hash64: ports.hash64,
     lwwUntil: lwwUntilOf,
     receiptMs: config.timeouts.idempotencyMs,
+    isUpgraded: common.isUpgraded,
   });
   const replicas = new Replicas({
     ...common,
@@ -88,6 +91,7 @@ function createReplicas(
     lwwUntil: lwwUntilOf,
     settingsKnownUntil: () => timestampAt(membership.settingsKnownMs),
     ownActor: () => permissions.actor,
+    writingActor: (partition) => (currentView()?.owns(self, partition) ? permissions.actorOf(partition) : undefined),
     onOwnWriteLost: (partition) => membership.onLostWrite(partition),
     dotLogMax: ports.dotLogMax,
     beforeTombstoneDrop: (partition, timestamp) => promises.raiseFloor(partition, timestamp),

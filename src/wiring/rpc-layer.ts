@@ -10,6 +10,8 @@ import { changesHandler } from '../replica/changed-keys.ts';
 import { emptyBucketHandler } from '../replica/empty-bucket.ts';
 import { hintHandler, readHintHandler } from '../replica/fallback.ts';
 import { listHandler } from '../replica/key-listing.ts';
+import { summaryHandler } from '../replica/key-summaries.ts';
+import { LegacyMissedWrites } from '../replica/legacy-missed-writes.ts';
 import { readHandler } from '../replica/read-handler.ts';
 import { replicateHandler } from '../replica/replicate.ts';
 import { Calls } from '../rpc/calls.ts';
@@ -58,7 +60,7 @@ export function createCalls(base: NodeBase, replica: ReplicaLayer, sync: SyncSta
       [METHOD.watch, (from, body) => changeWatch.watch(from, body.string())],
       [METHOD.changed, (_, body) => followed.wake(body.string())],
     ]),
-    deadlineMethods: [METHOD.write, METHOD.agree],
+    deadlineMethods: [METHOD.store, METHOD.write, METHOD.agree],
     onConnected: (peer) => {
       membership.connected(peer);
       if (hasAntiEntropy) upper.repair().antiEntropy.connected(peer);
@@ -77,19 +79,22 @@ export function createCalls(base: NodeBase, replica: ReplicaLayer, sync: SyncSta
 /** The handlers that must not run before this node has the epoch of the request. */
 function dataHandlers(
   { ports, membership, common }: NodeBase,
-  { replicas, admit, ingest, fallback, hints, versions, acceptors }: ReplicaLayer,
+  { replicas, admit, ingest, fallback, hints, versions, acceptors, summaries, hlc }: ReplicaLayer,
   sync: SyncState,
   upper: UpperLayers,
 ): (readonly [number, RequestHandler])[] {
   const { store, clock, permissions, currentView } = common;
   const { digestBytes } = ports;
+  const missed = new LegacyMissedWrites({ replicas, hints, admit, permissions, hlc });
   return [
-    [METHOD.write, (body, request) => upper.coordinator().handleWrite(body, request)],
+    [METHOD.store, (body, request) => upper.coordinator().handleStore(body, request)],
+    [METHOD.write, (body, request) => upper.coordinator().handleLegacyWrite(body, request)],
     [METHOD.read, readHandler({ replicas, store, clock, admit, permissions, digestBytes })],
     [METHOD.list, listHandler({ replicas, store, clock, admit, permissions })],
     [METHOD.changes, changesHandler({ replicas, store, admit, permissions, currentView })],
-    [METHOD.replicate, replicateHandler(ingest, store)],
-    [METHOD.hint, hintHandler({ fallback, hints, replicas, versions, store, admit })],
+    [METHOD.replicate, replicateHandler(ingest, store, missed)],
+    [METHOD.summary, summaryHandler({ summaries, permissions, clock })],
+    [METHOD.hint, hintHandler({ fallback, hints, replicas, versions, store, admit }, missed)],
     [METHOD.promise, prepareHandler(acceptors, store)],
     [METHOD.accept, acceptHandler(acceptors, store)],
     [METHOD.floor, floorHandler(acceptors, store)],

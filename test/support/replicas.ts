@@ -12,13 +12,10 @@ import { openTestStore } from './storage.ts';
 export function plainVersions(
   until: Timestamp = NO_TIMESTAMP,
   nowMs = () => 0,
-): Pick<ReplicasDeps, 'versions' | 'lwwUntil' | 'settingsKnownUntil' | 'nowMs'> {
+): Pick<ReplicasDeps, 'versions' | 'lwwUntil' | 'settingsKnownUntil' | 'nowMs' | 'isUpgraded' | 'writingActor'> {
   const lwwUntil = () => until;
   let last = NO_TIMESTAMP;
   const hlc = {
-    get last() {
-      return last;
-    },
     next: () => {
       last = timestampAfter(last, nowMs());
       return last;
@@ -27,12 +24,14 @@ export function plainVersions(
   };
   return {
     versions: new NewVersions({
-      ...{ hlc, nowMs, lwwUntil, receiptMs: 600_000 },
+      ...{ hlc, nowMs, lwwUntil, receiptMs: 600_000, isUpgraded: () => true },
       ...{ checksum32: () => 0, hash64: () => 0n },
     }),
     lwwUntil,
     settingsKnownUntil: () => until,
     nowMs,
+    isUpgraded: () => true,
+    writingActor: () => undefined,
   };
 }
 

@@ -1,241 +1,147 @@
-/** Forwards writes to eventual buckets (siblings or LWW) from the client's node to the coordinator. */
-import type { ByteReader, ByteWriter } from '../../core/bytes.ts';
+/** A client's write to an eventual bucket (siblings or LWW): checks the request, runs its machine, makes the result. */
+import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
 import { olderMember } from '../../core/cluster/member-status.ts';
-import { type NodeId, type ObjectKey, objectKey } from '../../core/ids.ts';
+import { type ObjectKey, objectKey } from '../../core/ids.ts';
 import { NO_FACTS } from '../../core/kinds/context-facts.ts';
 import { type OpenedContext, openContext, sealContext } from '../../core/kinds/context-token.ts';
 import { CRDT_RULES } from '../../core/kinds/crdt/crdt-rules.ts';
+import { LWW_FOREVER } from '../../core/kinds/kind.ts';
 import type { Receipt } from '../../core/kinds/receipt.ts';
 import { requiredBy } from '../../core/quorum/quorum-spec.ts';
-import { type ErrorDetails, StoreError } from '../../errors.ts';
-import { type ForwardedWrite, readForwardedWrite, writeForwardedWrite } from '../../protocol.ts';
+import { StoreError } from '../../errors.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
+import type { WriteToStore } from '../../replica/client-write.ts';
 import type { NewVersions } from '../../replica/new-versions.ts';
-import type { RequestHandler } from '../../rpc/incoming.ts';
-import type { NoReply } from '../../rpc/rejection.ts';
 import type { WriteRequest, WriteResult } from '../api.ts';
 import { localZone, requireView, ttlMsOf } from '../coordinator-deps.ts';
-import { explained, type WriteExplanation, type WriteFacts, WriteTimeline } from '../explanation.ts';
-import { coordinatorHandler, type Decline, Forwarding } from '../forward.ts';
-import { readForwardedOutcome, writeForwardedOutcome } from '../forwarded-messages.ts';
-import {
-  failureReason,
-  isOwner,
-  type RequestPlan,
-  requireKnownQuorum,
-  requirementsOf,
-  requireQuorum,
-} from '../request-plan.ts';
+import { drive } from '../driver/driver.ts';
+import type { WriteExplanation } from '../explanation.ts';
+import { requirementsOf, requireQuorum } from '../request-plan.ts';
 import { visibleSiblings } from '../visible-siblings.ts';
-import { beginWrite } from './read-before-write.ts';
+import { explainWrite } from './explain-write.ts';
+import { rankOf } from './fixed-write.ts';
 import type { ReadDeps } from './read-operation.ts';
-import type { AppliedWrite, WriteDeps } from './write-operation.ts';
+import type { StoreDeps } from './store-here.ts';
+import type { WriteChannels } from './write-channels.ts';
+import { WriteMachine, type WriteTask } from './write-machine.ts';
+import type { AppliedWrite } from './write-messages.ts';
 
-export interface EventualDeps extends ReadDeps, WriteDeps {
+export interface EventualDeps extends ReadDeps, StoreDeps {
   readonly versions: Pick<NewVersions, 'digest'>;
+  readonly writeChannels: WriteChannels;
+  readonly unique: () => string;
+  readonly counts: WriteCounts;
+}
+
+export interface WriteCounts {
+  /** Writes that went on without the summaries of a majority. */
+  unchecked: number;
+  /** Forwards to a further coordinator, because the others were slow. */
+  hedged: number;
+  /** Legacy: blind writes that needed a second write, as those of release 0.5.0 do. */
+  missed: number;
 }
 
 export function writeEventual(deps: EventualDeps, request: WriteRequest, isInBatch: boolean): Promise<WriteResult> {
-  return new Promise((resolve, reject) => new EventualForwarding(deps, request, isInBatch, resolve, reject).tryNext());
-}
-
-class EventualForwarding extends Forwarding<AppliedWrite> {
-  declare protected readonly deps: EventualDeps;
-  declare protected readonly request: WriteRequest;
-  protected readonly planned: ForwardedWrite;
-  /** Set for writes that are slow or need an explanation. */
-  private timeline: WriteTimeline | undefined;
-
-  constructor(
-    deps: EventualDeps,
-    request: WriteRequest,
-    isInBatch: boolean,
-    private readonly resolve: (result: WriteResult) => void,
-    private readonly reject: (error: unknown) => void,
-  ) {
-    // Returned values may be large: each has a message of its own.
-    super(deps, requireView(deps), request, deps.batched.write, isInBatch && !request.returnValue);
-    const { view } = this;
-    const { change } = request;
-    if (change.kind === 'update') {
-      const detail = `${request.bucket} is not linearizable: set its property conflict to refuse before its first use`;
-      throw new StoreError('wrong-type', detail, { outcome: 'not_applied', retryable: false });
-    }
-    const older = change.kind === 'operate' && olderMember(view.state, CRDT_RULES[change.operation.type].since);
-    if (older) {
-      const detail = `${older.id} has yet to be upgraded: it does not know the type ${change.operation.type}`;
-      throw new StoreError('not-supported', detail, { outcome: 'not_applied' });
-    }
-    const key = objectKey(request.bucket, request.key);
-    const quorum = requireQuorum(view, 'w', request.bucket, request.w, request.pw);
-    const partition = deps.partitionOf(key);
-    const opened = request.context === undefined ? undefined : this.openToken(key, request.context);
-    this.planned = {
-      epoch: view.epoch,
-      partition,
-      key,
-      w: quorum.total,
-      pw: quorum.owners,
-      sloppy: request.sloppy ?? true,
-      returnValue: request.returnValue,
-      context: opened?.context,
-      change,
-      ttlMs: ttlMsOf(view, request),
-      idempotencyKey: request.idempotencyKey,
-      receipts: opened?.receipts,
-      sums: opened?.sums,
-    };
-    if (request.explain === true) this.ensureTimeline();
-  }
-
-  done(outcome: AppliedWrite): void {
-    this.log(undefined, { dot: outcome.dot, timings: outcome.quorum.timings });
-    try {
-      this.resolve(this.resultOf(outcome));
-    } catch (error) {
-      this.reject(error);
-    }
-  }
-
-  protected onFinalError(error: unknown): void {
-    const { code, details = {} }: Partial<StoreError> = error instanceof StoreError ? error : {};
-    this.log(code, details);
-    this.reject(this.request.explain === true ? explained(error, this.explanation(details)) : error);
-  }
-
-  protected coordinateLocally(plan: RequestPlan, timeoutMs: number): void {
-    const { deps, view, planned: write } = this;
-    beginWrite(deps, { view, write, plan, timeoutMs, zone: localZone(deps, view) }, this);
-  }
-
-  protected encodeRequest(out: ByteWriter): void {
-    writeForwardedWrite(out, this.planned);
-  }
-
-  protected readOutcome(reply: ByteReader): AppliedWrite {
-    return readForwardedOutcome(reply, this.view);
-  }
-
-  /** There is never a second coordinator (H3): it would make another write, and the client would find both. */
-  protected onCoordinatorLost(reply: NoReply): void {
-    const { candidate: node = '' } = this;
-    const isLost = reply.kind === 'failed' && reply.reason !== 'timeout';
-    const detail = isLost
-      ? `the coordinating node ${node} was lost`
-      : `no response from the coordinating node ${node} in time`;
-    const [failed, pending] = isLost ? [[{ node, reason: reply.reason }], []] : [[], [node]];
-    this.ensureTimeline().ended(reply.kind === 'failed' ? reply.reason : reply.message);
-    this.onFinalError(new StoreError('quorum-not-met', detail, this.details('unknown', failed, pending)));
-  }
-
-  protected override onCandidate(node: NodeId): void {
-    super.onCandidate(node);
-    this.timeline?.onCandidate(node);
-  }
-
-  protected override declined(reason: string, code?: StoreError['code']): void {
-    this.ensureTimeline().ended(reason);
-    super.declined(reason, code);
-  }
-
-  /** Starts recording candidates. Until now there was at most one, from the very start. */
-  private ensureTimeline(): WriteTimeline {
-    if (this.timeline !== undefined) return this.timeline;
-    const { deps, view, candidate, required } = this;
-    const owners = view.allOwnersOf(this.planned.partition).map(({ id }) => id);
-    this.timeline = new WriteTimeline(deps.clock, this.startedMs, { epoch: view.epoch, required }, owners);
-    if (candidate !== undefined) this.timeline.onCandidate(candidate, 0);
-    return this.timeline;
-  }
-
-  protected override explanation(facts: WriteFacts): WriteExplanation {
-    const timeline = this.ensureTimeline();
-    timeline.ended();
-    return timeline.explanation(facts);
-  }
-
-  private resultOf(outcome: AppliedWrite): WriteResult {
-    const { view, planned: write, request } = this;
-    const { context, durable, quorum, container, sums } = outcome;
-    const { hlc, tokenMac } = this.deps;
-    const facts = { receipts: this.receiptsAfter(outcome), sums };
-    const result: WriteResult = {
-      context: sealContext(write.key, context, hlc.last, [outcome], tokenMac(view), facts),
-      durable,
-      quorum,
-    };
-    if (request.explain === true)
-      return { ...result, explanation: this.explanation({ dot: outcome.dot, timings: quorum.timings }) };
-    if (!write.returnValue) return result;
-    return { ...result, siblings: visibleSiblings(this.deps, write.key, container.siblings) };
-  }
-
-  /** The client's receipts plus this write's, in case the next coordinator has not received it yet. */
-  private receiptsAfter({ dot }: AppliedWrite): readonly Receipt[] {
-    const { idempotencyKey, change, receipts = NO_FACTS.receipts } = this.planned;
-    if (idempotencyKey === undefined || change.kind === 'operate') return receipts;
-    const digest = this.deps.versions.digest(this.planned);
-    const others = receipts.filter((one) => one.idempotencyKey !== idempotencyKey);
-    return [{ idempotencyKey, digest, dot, timestamp: this.deps.hlc.last }, ...others];
-  }
-
-  private openToken(key: ObjectKey, token: string): OpenedContext {
-    const opened = openContext(key, token, this.deps.tokenMac(this.view));
-    if (opened !== undefined) {
-      this.deps.hlc.observe(opened.timestamp);
-      return opened;
-    }
-    const detail = 'Causal-Context: expected an unchanged token that this cluster issued for this key';
-    throw new StoreError('bad-context', detail, { field: 'Causal-Context' });
-  }
-
-  /** Reports a full disk, overload or clock skew if a node gave that reason: a retry may succeed soon. */
-  protected noCoordinatorError({ contacts, skipped }: RequestPlan): StoreError {
-    const untried = [...skipped, ...contacts].filter((contact) => isOwner(contact) && !this.hasDeclined(contact.node));
-    const declines: readonly Decline[] = [
-      ...this.declines,
-      ...untried.map(({ node, status }) => ({
-        node: node.id,
-        reason: status === 'up' || status === 'stalled' ? 'no grant' : failureReason(status),
-        code: status === 'full' ? ('disk-full' as const) : undefined,
-      })),
-    ];
-    const full = declines.find(({ code }) => code === 'overloaded' || code === 'disk-full' || code === 'clock-skew');
-    const failed = declines.map(({ node, reason }) => ({ node, reason }));
-    return new StoreError(
-      full?.code ?? 'quorum-impossible',
-      `${full?.reason ?? 'no node can coordinate the write'}; nothing was stored`,
-      this.details('not_applied', failed, []),
-    );
-  }
-
-  private get required(): number {
-    const { deps, view, planned: write } = this;
-    const quorum = { total: write.w, owners: write.pw };
-    return requiredBy(requirementsOf(quorum, view.readersOf(write.partition), localZone(deps, view)));
-  }
-
-  private details(
-    outcome: 'not_applied' | 'unknown',
-    failed: NonNullable<ErrorDetails['failed']>,
-    pending: readonly string[],
-  ): ErrorDetails {
-    const { epoch } = this.view;
-    return { required: this.required, acked: [], failed, pending, outcome, retryable: true, epoch };
-  }
-}
-
-/** Coordinates writes that other nodes have forwarded. */
-export function writeHandler(deps: EventualDeps): RequestHandler {
-  return coordinatorHandler<AppliedWrite>(deps, (body, view, from) => {
-    const write = readForwardedWrite(body);
-    if (write.sloppy && !view.owns(deps.self, write.partition)) deps.fallback.check(write);
-    else deps.replicas.ownership.check(write);
-    requireKnownQuorum(view, { total: write.w, owners: write.pw });
-    const plan = deps.plans.plan(view, write.partition, write.sloppy, write);
-    const zone = view.member(from)?.zone ?? '';
-    return {
-      begin: (timeoutMs, listener) => beginWrite(deps, { view, write, plan, timeoutMs, zone }, listener),
-      writeOutcome: (out, outcome) => writeForwardedOutcome(out, view, outcome, write.returnValue),
-    };
+  return new Promise((resolve, reject) => {
+    const task = taskOf(deps, request, isInBatch);
+    const machine = new WriteMachine(deps, task);
+    drive(deps, {
+      machine,
+      channels: deps.writeChannels,
+      timeoutMs: request.timeoutMs,
+      request,
+      explain: (exchanges, outcome) => explainWrite(...explanationHead(task), exchanges, outcome),
+      done(applied, explanation) {
+        deps.counts.unchecked += Number(machine.isUnchecked);
+        deps.counts.hedged += machine.hedges;
+        resolve(resultOf(deps, task.view, machine.write, applied, explanation));
+      },
+      failed: reject,
+    });
   });
+}
+
+/** Errors: not-ready, wrong-type, not-supported, bad-parameter, bad-context. */
+export function taskOf(deps: EventualDeps, request: WriteRequest, isInBatch: boolean): WriteTask {
+  const view = requireView(deps);
+  const { bucket, change, returnValue, timeoutMs } = request;
+  if (change.kind === 'update') {
+    const detail = `${bucket} is not linearizable: set its property conflict to refuse before its first use`;
+    throw new StoreError('wrong-type', detail, { outcome: 'not_applied', retryable: false });
+  }
+  const older = change.kind === 'operate' && olderMember(view.state, CRDT_RULES[change.operation.type].since);
+  if (older) {
+    const detail = `${older.id} has yet to be upgraded: it does not know the type ${change.operation.type}`;
+    throw new StoreError('not-supported', detail, { outcome: 'not_applied' });
+  }
+  const key = objectKey(bucket, request.key);
+  const quorum = requireQuorum(view, 'w', bucket, request.w, request.pw);
+  const opened = request.context === undefined ? undefined : openToken(deps, view, key, request.context);
+  const isLww = lwwUntil(view.state, key) === LWW_FOREVER;
+  const write: WriteToStore = {
+    epoch: view.epoch,
+    partition: deps.partitionOf(key),
+    key,
+    w: quorum.total,
+    pw: quorum.owners,
+    sloppy: request.sloppy ?? true,
+    returnValue,
+    context: opened?.context,
+    change,
+    ttlMs: ttlMsOf(view, request),
+    idempotencyKey: request.idempotencyKey,
+    receipts: opened?.receipts,
+    sums: opened?.sums,
+    timestamp: undefined,
+    rank: opened && rankOf(request, opened.timestamp, isLww),
+    checkedIn: undefined,
+    isBlind: false,
+  };
+  // Returned values may be large: each has a message of its own.
+  const isBatched = isInBatch && !returnValue;
+  return { write, view, zone: localZone(deps, view), isBatched, isLww, readAt: opened?.timestamp, timeoutMs };
+}
+
+function openToken(deps: EventualDeps, view: MembershipView, key: ObjectKey, token: string): OpenedContext {
+  const opened = openContext(key, token, deps.tokenMac(view));
+  if (opened !== undefined) {
+    deps.hlc.observe(opened.timestamp);
+    return opened;
+  }
+  const detail = 'Causal-Context: expected an unchanged token that this cluster issued for this key';
+  throw new StoreError('bad-context', detail, { field: 'Causal-Context' });
+}
+
+export function resultOf(
+  deps: EventualDeps,
+  view: MembershipView,
+  write: WriteToStore,
+  applied: AppliedWrite,
+  explanation: WriteExplanation | undefined,
+): WriteResult {
+  const { durable, quorum, container, sums } = applied;
+  const facts = { receipts: receiptsAfter(deps, write, applied), sums };
+  const context = sealContext(write.key, applied.context, deps.hlc.last, [applied], deps.tokenMac(view), facts);
+  if (explanation !== undefined) return { context, durable, quorum, explanation };
+  if (!write.returnValue) return { context, durable, quorum };
+  return { context, durable, quorum, siblings: visibleSiblings(deps, write.key, container.siblings) };
+}
+
+/** The receipts of this write and of those that it has replaced, in case the next coordinator has yet to get them. */
+function receiptsAfter(
+  { versions, hlc }: EventualDeps,
+  write: WriteToStore,
+  { dot }: AppliedWrite,
+): readonly Receipt[] {
+  const { idempotencyKey, change, receipts = NO_FACTS.receipts, timestamp = hlc.last } = write;
+  if (idempotencyKey === undefined || change.kind === 'operate') return receipts;
+  const others = receipts.filter((one) => one.idempotencyKey !== idempotencyKey);
+  return [{ idempotencyKey, digest: versions.digest(write), dot, timestamp }, ...others];
+}
+
+export function explanationHead({ write, view, zone }: WriteTask) {
+  const requirements = requirementsOf({ total: write.w, owners: write.pw }, view.readersOf(write.partition), zone);
+  const owners = view.allOwnersOf(write.partition).map(({ id }) => id);
+  return [{ epoch: view.epoch, required: requiredBy(requirements) }, owners] as const;
 }

@@ -36,7 +36,7 @@ const FORMAT_1 = 1;
 const BODY_BYTES_MAX = (TOKEN_CHARACTERS_MAX / 4) * 3 - TOKEN_MAC_BYTES;
 
 /** Each takes some 70 characters of every response. An owner rarely lacks more writes, and then reads them first. */
-const RECEIPTS_MAX = 2;
+export const TOKEN_RECEIPTS_MAX = 2;
 /** The timestamp with the longest encoding. */
 const TIMESTAMP_MAX = Number.MAX_SAFE_INTEGER as Timestamp;
 
@@ -48,14 +48,16 @@ const scratch = new ByteWriter();
 export function sealContext(
   key: ObjectKey,
   context: DotSet,
-  timestamp: Timestamp,
+  latestKnown: Timestamp,
   siblings: readonly MaybeVersion[],
   macOf: TokenMac,
   facts = NO_FACTS,
 ): string {
   const covered = coverable(context, siblings);
   const { receipts, sums } = facts;
-  encodeBody(covered, timestamp, { receipts: receipts.slice(0, RECEIPTS_MAX), sums });
+  // A node's clock ignores timestamps that are far ahead of it.
+  const timestamp = Math.max(latestKnown, receipts[0]?.timestamp ?? NO_TIMESTAMP) as Timestamp;
+  encodeBody(covered, timestamp, { receipts: receipts.slice(0, TOKEN_RECEIPTS_MAX), sums });
   if (scratch.length > BODY_BYTES_MAX) encodeBody(covered, timestamp, { ...NO_FACTS, sums: fewerSums(covered, sums) });
   if (scratch.length > BODY_BYTES_MAX) encodeBody(narrow(covered, siblings), timestamp);
   const mac = macOf(key, scratch.view());

@@ -14,18 +14,21 @@ export const IS_CRDT_ENTRY = 8;
 export const IS_LINEARIZABLE = 16;
 /** Legacy: unset before 0.4.0, and in linearizable versions before 0.5.0. See ./legacy-receipts.ts. */
 export const HAS_TIMESTAMPS = 32;
+/** The put has read a majority. Without `HAS_RANK`, that was one of all owners. */
+export const IS_CHECKED = 64;
+/** The rank and the zone of the check come last in the head. */
+export const HAS_RANK = 128;
 /** In a linearizable version, the write's timestamp comes next. Then follows the expiry time, if any. */
 const TIMESTAMP_AT = 2;
 /** Varint continuation bit. */
 const CONTINUED = 0x80;
-export const FLAGS_ALL = EXPIRES | IS_TOMBSTONE | HAS_RECEIPTS | IS_CRDT_ENTRY | IS_LINEARIZABLE | HAS_TIMESTAMPS;
 
 /** The CRDT tag of a page of receipts. */
 export const RECEIPTS = 0;
 
 /** Whether the version is a value without expiry or receipts, as most are. Alone in its key, it needs no decision. */
 export function isPlain(version: Uint8Array): boolean {
-  return version[0] === FORMAT_1 || version[1] === 0;
+  return version[0] === FORMAT_1 || version[1] === 0 || version[1] === IS_CHECKED;
 }
 
 /** Whether the version is a plain value that never expires. As the only sibling, it is visible at every owner. */

@@ -5,7 +5,10 @@
  * Each sibling has its own receipt, and of the writes that it has replaced, directly or through others, the latest
  * {@link RECEIPTS_KEPT}. So a key remembers the writes whose value is still there, and the latest 8 others.
  *
- * Laws, with `r(H)` the latest 8 receipts of the writes `H`, one for each `Idempotency-Key`:
+ * A node that forwards a put may send it to several owners, so it names a put that has no `Idempotency-Key`
+ * ({@link forwardedName}). These receipts are counted apart: they never push out a client's.
+ *
+ * Laws, for either sort, with `r(H)` the latest 8 receipts of the writes `H`, one for each `Idempotency-Key`:
  * 1. `r(A ∪ B) = r(r(A) ∪ r(B))`. So it does not matter in which order siblings are joined, or at which owner.
  * 2. If the sibling `b` replaces `a`, `b` has every receipt of `a`, or 8 that are later.
  *
@@ -27,6 +30,22 @@ const RECEIPTS_KEPT = 8;
 /** How long receipts outlive a deleted or expired value: clients may still retry the writes. */
 export const RECEIPTS_MS = 600_000;
 
+/** No client can send this character. */
+const FORWARDED = '\0';
+
+/** The name of a forwarded put. No copy of it is stored after its timeout, so it is needed only for that long. */
+export const forwardedName = (unique: string, timeoutMs: number): string =>
+  `${FORWARDED}${Math.ceil(timeoutMs / 1000)} ${unique}`;
+
+export const isForwardedName = (name: string): boolean => name.startsWith(FORWARDED);
+
+/** How long a tombstone must keep these receipts. */
+export function receiptsLifeMs(receipts: readonly Receipt[]): number {
+  const lifeMs = ({ idempotencyKey: name }: Receipt): number =>
+    isForwardedName(name) ? 1000 * Number.parseInt(name.slice(FORWARDED.length), 10) : RECEIPTS_MS;
+  return Math.max(0, ...receipts.map(lifeMs));
+}
+
 export interface ReceiptHolder extends Pick<HeadWithReceipts, 'timestamp' | 'receipts'> {
   readonly sibling: Pick<Sibling, 'dot'>;
 }
@@ -37,19 +56,28 @@ export function receiptsOf(siblings: readonly Sibling[], seen: readonly Receipt[
   const heads = siblings.map((sibling) => ({ sibling, ...headWithReceipts(sibling.version) }));
   const missing = seen.filter((one) => !heads.some((head) => hasReceipt(head, one)));
   const [first, ...others] = heads;
-  if (first !== undefined && others.length + missing.length === 0) return timestamped(first).slice(0, RECEIPTS_KEPT);
-  return latest([...heads.map(timestamped), missing]);
+  if (first !== undefined && others.length + missing.length === 0) return firstOfEachSort(timestamped(first));
+  return latestReceipts([...heads.map(timestamped), missing]);
 }
 
-function latest(lists: readonly (readonly Receipt[])[]): readonly Receipt[] {
-  const ranked = lists.flatMap((list) => list.map((receipt, rank) => ({ receipt, rank })));
-  ranked.sort((a, b) => compareReceipts(b.receipt, a.receipt) || a.rank - b.rank);
-  const byKey = new Map<string, Receipt>();
-  for (const { receipt } of ranked) {
-    if (!byKey.has(receipt.idempotencyKey)) byKey.set(receipt.idempotencyKey, receipt);
-    if (byKey.size === RECEIPTS_KEPT) break;
-  }
-  return [...byKey.values()];
+/** The latest `count` receipts of either sort, one for each name. Each list has its latest one first. */
+export function latestReceipts(lists: readonly (readonly Receipt[])[], count = RECEIPTS_KEPT): readonly Receipt[] {
+  const placed = lists.flatMap((list) => list.map((receipt, place) => ({ receipt, place })));
+  placed.sort((a, b) => compareReceipts(b.receipt, a.receipt) || a.place - b.place);
+  const byName = new Map<string, Receipt>();
+  for (const { receipt } of placed)
+    if (!byName.has(receipt.idempotencyKey)) byName.set(receipt.idempotencyKey, receipt);
+  return firstOfEachSort([...byName.values()], count);
+}
+
+/** The receipts that a key must not lose: those of its latest write, and of the 8 before. */
+export const receiptsStillDue = (holders: readonly ReceiptHolder[]): readonly Receipt[] =>
+  latestReceipts(holders.map(timestamped), RECEIPTS_KEPT + 1);
+
+function firstOfEachSort(receipts: readonly Receipt[], count = RECEIPTS_KEPT): readonly Receipt[] {
+  if (receipts.length <= count) return receipts;
+  let [clients, forwarded] = [0, 0];
+  return receipts.filter(({ idempotencyKey }) => (isForwardedName(idempotencyKey) ? forwarded++ : clients++) < count);
 }
 
 /** Whether later siblings have the receipts of one that goes (law 2). Otherwise they must stay without it. */
@@ -68,9 +96,12 @@ export function receiptWith(siblings: readonly Sibling[], idempotencyKey: string
     .find((receipt) => receipt.idempotencyKey === idempotencyKey);
 }
 
-/** Whether the sibling has replaced 8 writes that are later. */
+/** Whether the sibling has replaced 8 later writes of the receipt's sort. */
 function isEvicted(receipt: Receipt, one: ReceiptHolder): boolean {
-  const others = timestamped(one).filter(({ dot }) => !sameDot(dot, one.sibling.dot));
+  const isForwarded = isForwardedName(receipt.idempotencyKey);
+  const others = timestamped(one).filter(
+    ({ dot, idempotencyKey }) => !sameDot(dot, one.sibling.dot) && isForwardedName(idempotencyKey) === isForwarded,
+  );
   const last = others[RECEIPTS_KEPT - 1];
   return last !== undefined && compareReceipts(last, receipt) >= 0;
 }

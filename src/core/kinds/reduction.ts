@@ -26,6 +26,7 @@ import { crdtKind, onlyReceiptsExpire } from './crdt/crdt-kind.ts';
 import { expiryIn, isCollectable, isLinearizable, isPermanent, isTombstone, mayExpire } from './encoded-version.ts';
 import type { ExpiryResult, IsStable, SiblingKind } from './kind.ts';
 import { linearizableKind } from './linearizable.ts';
+import { losersAmong } from './rank.ts';
 import { crdtEntriesIn, valuesIn } from './sibling-stats.ts';
 import { valueKind } from './value.ts';
 import { headOf } from './version.ts';
@@ -35,6 +36,15 @@ export function reduce(siblings: Siblings, lwwUntil: Timestamp): Siblings {
   const kept = joined(byKind(siblings).map(([kind, own]) => kind.reduce(own, lwwUntil)));
   return areSame(siblings, kept) ? siblings : kept;
 }
+
+/** The siblings to which the order of {@link ./rank.ts} applies. */
+export function rankedValuesIn(siblings: Siblings): Siblings {
+  const values = valuesIn(siblings);
+  return values.some(({ version }) => isLinearizable(version)) ? [] : values;
+}
+
+export const hasLosers = (siblings: Siblings): boolean =>
+  siblings.length > 1 && losersAmong(rankedValuesIn(siblings)).length > 0;
 
 export function visible(siblings: Siblings, lwwUntil: Timestamp, nowMs: number): Siblings {
   if (arePermanent(siblings)) return siblings;

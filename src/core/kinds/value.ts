@@ -2,7 +2,8 @@ import { compareDots } from '../causality/dot.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt, timestampMs } from '../causality/timestamp.ts';
 import { type ExpiryResult, type IsStable, LWW_FOREVER, type SiblingKind } from './kind.ts';
-import { areReceiptsInherited, hasReceipt, RECEIPTS_MS } from './receipts.ts';
+import { losersAmong } from './rank.ts';
+import { areReceiptsInherited, receiptsLifeMs } from './receipts.ts';
 import {
   encodeVersion,
   type HeadWithReceipts,
@@ -10,11 +11,10 @@ import {
   headWithReceipts,
   isExpired,
   NO_CONTENT,
-  ownReceipt,
   type VersionHead,
 } from './version.ts';
 
-/** Plain values and tombstones. Each is a sibling until a write covers it, or it loses under LWW. */
+/** Plain values and tombstones. Each is a sibling until a write covers it, or it loses to another one. */
 export const valueKind: SiblingKind = { reduce, visible, permanent, withoutExpired, masksOlder };
 
 interface Candidate extends VersionHead {
@@ -23,28 +23,39 @@ interface Candidate extends VersionHead {
 
 type CandidateWithReceipts = Candidate & HeadWithReceipts;
 
-/** Drops siblings that lose to a later one: under LWW, or because that has seen another attempt of the write (H31). */
+/** Drops siblings that lose to a later one under LWW. A late duplicate that loses by its rank replaces nothing. */
 function reduce(siblings: Siblings, lwwUntil: Timestamp): Siblings {
-  if (siblings.length < 2) return siblings;
+  if (siblings.length < 2 || lwwUntil === NO_TIMESTAMP) return siblings;
+  const losers = losersAmong(siblings);
+  return dropReplaced(siblings, (_, later) => later.timestamp <= lwwUntil && !losers.includes(later.sibling));
+}
+
+/** Drops each sibling that `isReplaced` by one with a later timestamp. */
+export function dropReplaced(
+  siblings: Siblings,
+  isReplaced: (one: CandidateWithReceipts, later: CandidateWithReceipts) => boolean,
+): Siblings {
   const all = siblings.map((sibling) => ({ sibling, ...headWithReceipts(sibling.version) }));
   return all.flatMap((one) => {
-    const later = all.filter((other) => isReplaced(one, other, lwwUntil));
+    const later = all.filter((other) => isEarlier(one, other) && isReplaced(one, other));
     return later.length === 0 ? [one.sibling] : tombstoneOfLoser(one, later);
   });
 }
 
 /** Keeps a losing write's receipts, unless later versions have them. Otherwise a retry would win as a new write. */
 function tombstoneOfLoser(lost: CandidateWithReceipts, later: readonly CandidateWithReceipts[]): Siblings {
-  const { sibling, timestamp, isTombstone } = lost;
+  const { sibling, timestamp, isTombstone, receipts } = lost;
   if (areReceiptsInherited(lost, later)) return [];
-  return [
-    isTombstone ? sibling : { ...sibling, version: tombstoneOf(sibling.version, timestampMs(timestamp) + RECEIPTS_MS) },
-  ];
+  const expiresMs = timestampMs(timestamp) + receiptsLifeMs(receipts);
+  return [isTombstone ? sibling : { ...sibling, version: tombstoneOf(sibling.version, expiresMs) }];
 }
 
 /** At most one sibling if the last write wins. */
 function visible(siblings: Siblings, lwwUntil: Timestamp, nowMs: number): Siblings {
-  const kept = reduce(siblings, lwwUntil).map(candidate);
+  const losers = losersAmong(siblings);
+  const kept = reduce(siblings, lwwUntil)
+    .filter((sibling) => !losers.includes(sibling))
+    .map(candidate);
   const last = lwwUntil === LWW_FOREVER ? kept.toSorted(compareTimestamps).slice(-1) : kept;
   return last.filter((one) => !one.isTombstone && !isExpired(one, nowMs)).map(({ sibling }) => sibling);
 }
@@ -67,11 +78,8 @@ function candidate(sibling: Sibling): Candidate {
   return { sibling, ...headOf(sibling.version) };
 }
 
-function isReplaced(one: CandidateWithReceipts, other: CandidateWithReceipts, lwwUntil: Timestamp): boolean {
-  if (!one.isOrdered || !other.isOrdered || compareTimestamps(one, other) >= 0) return false;
-  const own = ownReceipt(one, one.sibling.dot);
-  return other.timestamp <= lwwUntil || (own !== undefined && hasReceipt(other, own));
-}
+const isEarlier = (one: Candidate, other: Candidate): boolean =>
+  one.isOrdered && other.isOrdered && compareTimestamps(one, other) < 0;
 
 function compareTimestamps(a: Candidate, b: Candidate): number {
   return a.timestamp - b.timestamp || compareDots(a.sibling.dot, b.sibling.dot);
@@ -79,7 +87,7 @@ function compareTimestamps(a: Candidate, b: Candidate): number {
 
 /**
  * Drops expired values, and tombstones that are no longer needed.
- * - The receipts of a value stay for {@link RECEIPTS_MS}, and until no owner can bring another attempt of a write that
+ * - The receipts of a value stay for their time, and until no owner can bring another attempt of a write that
  *   they name. It would be a value again.
  * - If the last write wins, a tombstone stays until no older write can arrive (`isStable`), which would pass for the
  *   last one.
@@ -97,7 +105,7 @@ function withoutExpired(siblings: Siblings, lwwUntil: Timestamp, nowMs: number, 
     const isDead = head.expiresMs === undefined ? head.isTombstone : isExpired(head, nowMs);
     if (!isDead) return [sibling];
     if (head.expiresMs !== undefined && !head.isTombstone && head.receipts.length > 0)
-      return [{ ...sibling, version: tombstoneOf(sibling.version, head.expiresMs + RECEIPTS_MS) }];
+      return [{ ...sibling, version: tombstoneOf(sibling.version, head.expiresMs + receiptsLifeMs(head.receipts)) }];
     if (sibling !== masking && canDrop(head, lwwUntil, isStable)) return [];
     if (sibling !== masking || willBeAlone) {
       blockedSinceMs = Math.min(blockedSinceMs ?? nowMs, head.expiresMs ?? timestampMs(head.timestamp));
@@ -114,7 +122,7 @@ function canDrop(
   isStable: IsStable,
 ): boolean {
   if (expiresMs !== undefined && receipts.length > 0) return isStable(timestampAt(expiresMs));
-  // The delete that takes a duplicate back: no write is older.
+  // Legacy: the delete with which 0.5.0 takes a duplicate back. No write is older.
   if (timestamp === NO_TIMESTAMP) return true;
   return timestamp > lwwUntil || isStable(timestamp);
 }

@@ -5,7 +5,7 @@ import { DecodeError } from '../bytes.ts';
 import type { Timestamp } from '../causality/timestamp.ts';
 import { expiryIn, isReceiptPage, mayExpire } from './encoded-version.ts';
 import type { Receipt } from './receipt.ts';
-import { CRDT_TYPES, decodeVersion, encodeVersion, type Version } from './version.ts';
+import { ALL_ZONES, CRDT_TYPES, decodeVersion, encodeVersion, type Version } from './version.ts';
 
 const anyTimestamp = fc.maxSafeNat().map((timestamp) => timestamp as Timestamp);
 const anyReceipt: fc.Arbitrary<Receipt> = fc.record({
@@ -25,7 +25,14 @@ const anyVersion: fc.Arbitrary<Version> = fc
     crdtTag: fc.constantFrom(undefined, 'receipts' as const, ...CRDT_TYPES),
     receipts: fc.array(anyReceipt, { maxLength: 3 }),
     roundSize: fc.nat(),
+    rank: fc.option(anyTimestamp, { nil: undefined }),
+    checkedIn: fc.constantFrom(undefined, ALL_ZONES, 'rome'),
   })
+  .map(({ rank, checkedIn, ...version }) =>
+    version.written === undefined
+      ? { ...version, rank: rank ?? version.timestamp, checkedIn }
+      : { ...version, rank: version.timestamp, checkedIn: undefined },
+  )
   .map((version) =>
     version.written === undefined || version.receipts.length === 0 ? { ...version, roundSize: 1 } : version,
   );

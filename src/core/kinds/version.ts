@@ -3,11 +3,12 @@ import { type Dot, sameDot } from '../causality/dot.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../causality/timestamp.ts';
 import {
   EXPIRES,
-  FLAGS_ALL,
   FORMAT,
   FORMAT_1,
+  HAS_RANK,
   HAS_RECEIPTS,
   HAS_TIMESTAMPS,
+  IS_CHECKED,
   IS_CRDT_ENTRY,
   IS_LINEARIZABLE,
   IS_TOMBSTONE,
@@ -40,7 +41,14 @@ export interface VersionHead {
   readonly isTombstone: boolean;
   /** Undefined for a plain value. */
   readonly crdtTag: CrdtTag | undefined;
+  /** Its place in the order that decides between racing writes ({@link ./rank.ts}). Mostly the timestamp. */
+  readonly rank: Timestamp;
+  /** For a blind put that has read a majority: the zone of that majority, or {@link ALL_ZONES}. */
+  readonly checkedIn: string | undefined;
 }
+
+/** No zone has this name. */
+export const ALL_ZONES = '*';
 
 export function isExpired({ expiresMs }: Pick<VersionHead, 'expiresMs'>, nowMs: number): boolean {
   return expiresMs !== undefined && expiresMs <= nowMs;
@@ -72,7 +80,9 @@ export const NO_CONTENT: Pick<Version, 'value' | 'contentType' | 'meta'> = {
 const scratch = new ByteWriter();
 
 /** A version to be encoded: always ordered, and a CRDT entry only where it says so. */
-export type NewVersion = Omit<Version, 'isOrdered' | 'crdtTag' | 'receipts' | 'roundSize'> & {
+export type NewVersion = Omit<Version, 'isOrdered' | 'crdtTag' | 'receipts' | 'roundSize' | 'rank' | 'checkedIn'> & {
+  readonly rank?: Timestamp | undefined;
+  readonly checkedIn?: string | undefined;
   readonly crdtTag?: CrdtTag | undefined;
   readonly roundSize?: number;
   readonly receipts: readonly Receipt[] | ReceiptBytes;
@@ -88,23 +98,29 @@ export function encodeVersion(version: NewVersion): Uint8Array {
     crdtTag,
     receipts,
     roundSize = 1,
+    rank = timestamp,
+    checkedIn,
     contentType,
     meta,
     value,
   } = version;
+  const hasRank = written === undefined && (rank !== timestamp || (checkedIn ?? ALL_ZONES) !== ALL_ZONES);
   const out = scratch.reset().u8(FORMAT);
   out.u8(
     (expiresMs === undefined ? 0 : EXPIRES) |
       (isTombstone ? IS_TOMBSTONE : 0) |
       (receipts.length === 0 ? 0 : HAS_RECEIPTS | HAS_TIMESTAMPS) |
       (crdtTag === undefined ? 0 : IS_CRDT_ENTRY) |
-      (written === undefined ? 0 : IS_LINEARIZABLE),
+      (written === undefined ? 0 : IS_LINEARIZABLE) |
+      (checkedIn === undefined ? 0 : IS_CHECKED) |
+      (hasRank ? HAS_RANK : 0),
   );
   out.varint(timestamp);
   if (written !== undefined) out.varint(written);
   if (expiresMs !== undefined) out.varint(expiresMs);
   if (receipts.length > 0) writeReceipts(written === undefined ? out : out.varint(roundSize), receipts);
   if (crdtTag !== undefined) out.u8(CRDT_TAGS.indexOf(crdtTag));
+  if (hasRank) out.varint(rank).string(checkedIn ?? '');
   out.string(contentType).varint(meta.length);
   for (const [name, text] of meta) out.string(name).string(text);
   return out.raw(value).copy();
@@ -118,7 +134,7 @@ export function decodeVersion(bytes: Uint8Array, receiptsMax = Number.POSITIVE_I
   const count = source.varint();
   if (count > source.remaining) throw new DecodeError('more metadata than bytes');
   const meta = count === 0 ? NO_META : Array.from({ length: count }, () => [source.string(), source.string()] as const);
-  const { timestamp, written, isOrdered, expiresMs, isTombstone, crdtTag, receipts, roundSize } = head;
+  const { timestamp, written, isOrdered, expiresMs, isTombstone, crdtTag, receipts, roundSize, rank, checkedIn } = head;
   return {
     timestamp,
     written,
@@ -128,6 +144,8 @@ export function decodeVersion(bytes: Uint8Array, receiptsMax = Number.POSITIVE_I
     crdtTag,
     receipts,
     roundSize,
+    rank,
+    checkedIn,
     contentType,
     meta,
     value: source.rest(),
@@ -180,11 +198,11 @@ function readHead(source: ByteReader, receiptsMax = Number.POSITIVE_INFINITY): H
   const format = source.u8();
   if (format === FORMAT_1) {
     const timestamp = timestampAt(source.varint());
-    return { ...UNKNOWN_HEAD, timestamp };
+    return { ...UNKNOWN_HEAD, timestamp, rank: timestamp };
   }
   if (format !== FORMAT) throw new DecodeError(`version format ${format}`);
   const flags = source.u8();
-  if (flags > FLAGS_ALL || (flags & (HAS_RECEIPTS | HAS_TIMESTAMPS)) === HAS_TIMESTAMPS)
+  if ((flags & (HAS_RECEIPTS | HAS_TIMESTAMPS)) === HAS_TIMESTAMPS)
     throw new DecodeError(`a version with the flags ${flags}`);
   const timestamp = source.varint() as Timestamp;
   const written = (flags & IS_LINEARIZABLE) === 0 ? undefined : (source.varint() as Timestamp);
@@ -197,7 +215,11 @@ function readHead(source: ByteReader, receiptsMax = Number.POSITIVE_INFINITY): H
   if (isLegacy) ({ receipts, roundSize } = withTimestamps(receipts, written, receiptsMax));
   const crdtTag = (flags & IS_CRDT_ENTRY) === 0 ? undefined : readCrdtTag(source);
   const isTombstone = (flags & IS_TOMBSTONE) !== 0;
-  return { timestamp, written, isOrdered: true, expiresMs, isTombstone, crdtTag, receipts, roundSize };
+  const hasRank = (flags & HAS_RANK) !== 0;
+  const rank = hasRank ? (source.varint() as Timestamp) : timestamp;
+  const zone = hasRank ? source.string() : ALL_ZONES;
+  const checkedIn = (flags & IS_CHECKED) === 0 ? undefined : zone;
+  return { timestamp, written, isOrdered: true, expiresMs, isTombstone, crdtTag, receipts, roundSize, rank, checkedIn };
 }
 
 function readCrdtTag(source: ByteReader): CrdtTag {
@@ -218,4 +240,6 @@ const UNKNOWN_HEAD: HeadWithReceipts = {
   crdtTag: undefined,
   receipts: NO_RECEIPTS,
   roundSize: 1,
+  rank: NO_TIMESTAMP,
+  checkedIn: undefined,
 };

@@ -10,7 +10,14 @@ const READ: ReadExplanation = {
   ...{ kind: 'read', coordinator: nodeId('n1'), epoch: epoch(1), required: 1 },
   ...{ replicas: [], quorumMs: 1.5, merged: [], writtenBack: [], repaired: [] },
 };
-const WRITE: WriteExplanation = { kind: 'write', epoch: epoch(1), required: 1, coordinators: [], replicas: [] };
+const WRITE: WriteExplanation = {
+  kind: 'write',
+  epoch: epoch(1),
+  required: 1,
+  read: [],
+  coordinators: [],
+  replicas: [],
+};
 
 /** Explains requests that ask for it, and fails for the key `failing`. */
 class ExplainingStore extends MemoryStore {

@@ -5,17 +5,27 @@ import { createCommand, History } from '../../test/support/cluster-states.ts';
 import { clientWrite, plainVersions } from '../../test/support/replicas.ts';
 import { openTestStore } from '../../test/support/storage.ts';
 import { runs } from '../../test/support/times.ts';
+import { ByteReader } from '../core/bytes.ts';
 import { fill } from '../core/causality/container.ts';
 import { sameDot } from '../core/causality/dot.ts';
 import { type DotSet, hasDot } from '../core/causality/dot-set.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../core/causality/timestamp.ts';
 import { epoch, nodeId, objectKey, partition } from '../core/ids.ts';
 import { LWW_FOREVER } from '../core/kinds/kind.ts';
-import { addMissed, followUpTimestamp, type MissedWrites } from '../core/kinds/missed-writes.ts';
+import type { BlindWrite } from '../core/kinds/legacy-missed-writes.ts';
+import {
+  addMissed,
+  followUpTimestamp,
+  type MissedWrites,
+  readMissedWrites,
+} from '../core/kinds/legacy-missed-writes.ts';
 import { decodeVersion } from '../core/kinds/version.ts';
 import { MembershipView } from '../membership/membership-view.ts';
+import { blindWriteOf, LegacyMissedWrites } from './legacy-missed-writes.ts';
 import { NewVersions } from './new-versions.ts';
-import { type LocalWrite, Replicas } from './replicas.ts';
+import { Replicas, type LocalWrite as StoredWrite } from './replicas.ts';
+
+type LocalWrite = StoredWrite & { readonly blind?: BlindWrite | undefined };
 
 const address = { epoch: epoch(1), partition: partition(0), key: objectKey('b', 'k') };
 const view = new MembershipView(new History(createCommand()).present);
@@ -38,8 +48,8 @@ class Owner {
       return timestamp;
     };
     const versions = new NewVersions({
-      ...{ hlc: { next, reserve: (sequence: number) => sequence, last: NO_TIMESTAMP }, nowMs: () => 0 },
-      ...{ lwwUntil: () => until, receiptMs: 600_000 },
+      ...{ hlc: { next, reserve: (sequence: number) => sequence }, nowMs: () => 0 },
+      ...{ lwwUntil: () => until, receiptMs: 600_000, isUpgraded: () => false },
       ...{ checksum32: () => 0, hash64: () => 0n },
     });
     const { store, clock } = await openTestStore();
@@ -47,14 +57,15 @@ class Owner {
     const replicas = new Replicas({
       ...{ self: nodeId(`n${number}`), store, limits, clock, currentView: () => view },
       ...{ ...plainVersions(), versions, hashOf: () => 0, ownActor: () => undefined, onOwnWriteLost: () => {} },
-      ...{ lwwUntil: () => until, settingsKnownUntil: () => timestamp },
+      ...{ lwwUntil: () => until, settingsKnownUntil: () => timestamp, isUpgraded: () => false },
     });
     return new Owner(number, versions, replicas);
   }
 
   write(idempotencyKey: string | undefined, value: string | undefined, context?: DotSet): LocalWrite {
     const write = { ...clientWrite(address, value, context), idempotencyKey };
-    return this.replicas.coordinate(write, actor(this.number));
+    const written = this.replicas.coordinate(write, actor(this.number));
+    return { ...written, blind: blindWriteOf(write, written, until === LWW_FOREVER) };
   }
 
   take({ dots, filled }: LocalWrite): void {
@@ -63,17 +74,24 @@ class Owner {
 
   /** Takes the write from its coordinator, and adds what it names to what others have named (C13). */
   acknowledge({ dot, dots, filled, blind }: LocalWrite, before?: MissedWrites): MissedWrites | undefined {
-    let all = before;
-    this.replicas.merge({ ...address, dots, container: filled, blind }, (named) => {
-      all = addMissed(all, named, dot);
+    const { replicas } = this;
+    const missed = new LegacyMissedWrites({
+      replicas,
+      hints: { mergedHint: () => undefined },
+      admit: () => {},
+      permissions: { isCatchingUp: () => false },
+      hlc: { last: NO_TIMESTAMP },
     });
-    return all;
+    const write = { ...address, dots, container: filled };
+    const reply = blind && missed.atOwner(write, blind);
+    replicas.merge(write);
+    return reply?.length ? addMissed(before, readMissedWrites(new ByteReader(reply)), dot) : before;
   }
 
   /** The second write of a blind one. */
   cover({ dot, blind }: LocalWrite, missed: MissedWrites | undefined): LocalWrite[] {
     if (blind === undefined || missed === undefined || missed.dots.length === 0) return [];
-    this.replicas.mergeBeforeDelete(address, missed.container);
+    this.replicas.merge({ ...address, dots: [], container: missed.container });
     const timestamp = followUpTimestamp(blind, hasDot(missed.dots, dot));
     return [
       this.replicas.coordinate({ ...clientWrite(address, undefined, missed.dots), timestamp }, actor(this.number)),

@@ -1,36 +1,37 @@
 import { appended } from '../../core/appended.ts';
 import { ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
 import { type Container, EMPTY_CONTAINER } from '../../core/causality/container.ts';
-import type { Actor, Dot } from '../../core/causality/dot.ts';
-import { addDots, type DotSet, dotSetOf, hasDot, union } from '../../core/causality/dot-set.ts';
+import type { Actor } from '../../core/causality/dot.ts';
+import { addDots, dotSetOf, hasDot, union } from '../../core/causality/dot-set.ts';
 import { hintedWrites } from '../../core/causality/hinted-writes.ts';
 import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import { invariant } from '../../core/invariant.ts';
 import { DELETE } from '../../core/key-change.ts';
-import type { SumState } from '../../core/kinds/crdt/sum-states.ts';
 import { LWW_FOREVER } from '../../core/kinds/kind.ts';
-import { addMissed, followUpTimestamp, type MissedWrites } from '../../core/kinds/missed-writes.ts';
+import {
+  addMissed,
+  type BlindWrite,
+  followUpTimestamp,
+  type MissedWrites,
+  readMissedWrites,
+} from '../../core/kinds/legacy-missed-writes.ts';
 import { requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { ReplyTally } from '../../core/quorum/reply-tally.ts';
 import { type ErrorCode, type ErrorDetails, messageOf, StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
-import type { Durability, Timer } from '../../ports.ts';
-import {
-  type KeyAddress,
-  readLackingWrites,
-  readMissedWrites,
-  writeHintRequest,
-  writeReplicateRequest,
-} from '../../protocol.ts';
+import type { Timer } from '../../ports.ts';
+import { type KeyAddress, readLackingWrites, writeHintRequest, writeReplicateRequest } from '../../protocol.ts';
 import { checkBackpressure, checkEventualAllowed } from '../../replica/admission.ts';
 import type { WriteToStore } from '../../replica/client-write.ts';
 import type { Fallback } from '../../replica/fallback.ts';
-import type { LocalWrite } from '../../replica/replicas.ts';
+import { blindWriteOf } from '../../replica/legacy-missed-writes.ts';
+import type { LocalWrite, Replicas } from '../../replica/replicas.ts';
 import type { CallOutcome } from '../../rpc/calls.ts';
 import { notApplied, Rejection } from '../../rpc/rejection.ts';
 import type { OutcomeListener, QuorumReport } from '../api.ts';
 import type { CoordinatorDeps } from '../coordinator-deps.ts';
+import type { AppliedWrite } from '../eventual/write-messages.ts';
 import {
   type Contact,
   describeShortfall,
@@ -57,23 +58,11 @@ export interface WriteTask {
   readonly zone: string;
 }
 
-export interface AppliedWrite {
-  readonly dot: Dot;
-  /** The dots that the write's context covered, and its own: the `Causal-Context` of the response. */
-  readonly context: DotSet;
-  /** The states of sums that the client has seen. */
-  readonly sums: readonly SumState[];
-  /** The siblings that the coordinator held after the write. */
-  readonly container: Container;
-  readonly durable: Durability;
-  readonly quorum: QuorumReport;
-}
-
 const NOBODY: Member[] = [];
 const request = new ByteWriter();
 
 /**
- * Coordinates one write:
+ * Legacy: coordinates one write as release 0.5.0 does.
  *
  * 1. Stores it on this node, atomically.
  * 2. Sends it to all others in the plan during the local flush. Hinted handoff: a fallback keeps it for each owner that
@@ -99,6 +88,8 @@ export class WriteOperation {
   private isDone = false;
   private isDurableLocally = false;
   private written: LocalWrite | undefined;
+  /** Set if the other nodes must report what the write has yet to replace. */
+  private blind: BlindWrite | undefined;
   private missed: MissedWrites | undefined;
 
   constructor(
@@ -142,6 +133,7 @@ export class WriteOperation {
     if (this.tally.outcome === 'failed') return this.failNotApplied();
     if (local === undefined) throw new Rejection('conflict', 'no owner is away for whom this node would stand in');
     this.written = this.storeLocally(local, actor);
+    this.blind = blindWriteOf(write, this.written, lwwUntil(view.state, write.key) === LWW_FOREVER);
     const { sequence } = this.written;
     this.servedOwners = [local.owner];
     this.timer = clock.after(timeoutMs, () => this.failUnknown('deadline'));
@@ -186,7 +178,8 @@ export class WriteOperation {
       if (!isEncoded) {
         const { epoch, partition, key } = this.address;
         // A spread with further properties after it takes 1.7 us, this 10 ns.
-        const { dots, delta, blind } = written;
+        const { sentDots: dots, delta } = written;
+        const { blind } = this;
         const container = delta ?? written.filled;
         const deltaClock = delta && written.filled.context;
         writeReplicateRequest(request.reset(), { epoch, partition, key, dots, container, blind, deltaClock });
@@ -206,7 +199,8 @@ export class WriteOperation {
 
   private sendHint(contact: Contact): void {
     if (this.written === undefined) return;
-    const { dots, filled, blind } = this.written;
+    const { sentDots: dots, filled } = this.written;
+    const { blind } = this;
     const target = contact.owner.number;
     writeHintRequest(request.reset(), { ...this.address, target, dots, container: filled, blind });
     this.sendRequest(contact, 'hint');
@@ -236,7 +230,7 @@ export class WriteOperation {
     if (reply.remaining > 0) {
       // More than an `ACK`: the owner lacks writes before a delta, or has siblings that a blind write missed.
       const { written } = this;
-      if (written?.blind === undefined) {
+      if (written === undefined || this.blind === undefined) {
         const lacking = tryDecode(() => readLackingWrites(reply));
         if (lacking === undefined) return this.onFailure(contact, MALFORMED);
         if (this.deps.replicas.mayTouchKey(this.address, lacking)) return this.sendFullContainer(contact);
@@ -311,7 +305,7 @@ export class WriteOperation {
    */
   private replaceMissed(first: AppliedWrite, { dots, container }: MissedWrites): void {
     const { deps, task, address, listener } = this;
-    const blind = this.written?.blind;
+    const { blind } = this;
     invariant(blind !== undefined, 'only a blind write learns of missed writes');
     deps.counts.missed++;
     const sinceMs = deps.clock.monotonicMs() - this.startedMs;
@@ -341,7 +335,7 @@ export class WriteOperation {
       // After a process pause, responses may be handled before the timer (H33).
       if (timeoutMs <= 0) throw new StoreError('deadline-exceeded', 'the write timed out');
       const { local } = task.plan;
-      if (local === undefined || isOwner(local)) deps.replicas.mergeBeforeDelete(address, container);
+      if (local === undefined || isOwner(local)) mergeBeforeDelete(deps.replicas, address, container);
       else deps.fallback.storeHint({ ...address, dots: [], container, target: local.owner.number });
       new WriteOperation(deps, { ...task, write, timeoutMs }, { done, failed }).start();
     } catch (error) {
@@ -377,4 +371,11 @@ export class WriteOperation {
     const silent = outcome === 'unknown' ? pending : [];
     this.listener.failed(new StoreError(code, message, { ...details, pending: silent, outcome, retryable: true }));
   }
+}
+
+/** Needs no space, since a delete follows in the same step. Errors: conflict, storage-failed; nothing was stored. */
+function mergeBeforeDelete(replicas: Replicas, address: KeyAddress, theirs: Container): void {
+  replicas.ownership.check(address);
+  const replica = replicas.of(address.partition);
+  replica.merge(address.key, replica.container(address.key), theirs, [], 'unlimited');
 }

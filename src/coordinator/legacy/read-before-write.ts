@@ -1,5 +1,5 @@
 /**
- * The read that precedes a write if its coordinator may have missed something that the write could undo (H31).
+ * Legacy: the read that precedes a write if its coordinator may have missed something that the write could undo (H31).
  *
  * A blind or LWW write replaces what its coordinator holds, but a retry must replace nothing. Other owners would
  * recognize it too late: they can take the duplicate back, but cannot restore what it has replaced.
@@ -13,7 +13,6 @@ import { hasDot, isSubset } from '../../core/causality/dot-set.ts';
 import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import { bucketOf, keyOf, type Partition } from '../../core/ids.ts';
-import { DELETE } from '../../core/key-change.ts';
 import { NO_FACTS } from '../../core/kinds/context-facts.ts';
 import { LWW_FOREVER } from '../../core/kinds/kind.ts';
 import { receiptWith } from '../../core/kinds/receipts.ts';
@@ -23,13 +22,14 @@ import { messageOf, StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { type ForwardedWrite, readForwardedWrite, writeForwardedWrite } from '../../protocol.ts';
 import { checkEventualAllowed } from '../../replica/admission.ts';
-import { acceptsReducingWrites } from '../../replica/legacy-full-disk.ts';
 import { notApplied, Rejection } from '../../rpc/rejection.ts';
 import type { OutcomeListener } from '../api.ts';
 import { localZone } from '../coordinator-deps.ts';
-import { isOwner, NO_SPACE, requirementsOf } from '../request-plan.ts';
-import { type ReadDeps, readEventual, readInternal } from './read-operation.ts';
-import { type AppliedWrite, type WriteDeps, WriteOperation, type WriteTask } from './write-operation.ts';
+import { type ReadDeps, readEventual, readInternal } from '../eventual/read-operation.ts';
+import { planWrite } from '../eventual/store-here.ts';
+import type { AppliedWrite } from '../eventual/write-messages.ts';
+import { requirementsOf } from '../request-plan.ts';
+import { type WriteDeps, WriteOperation, type WriteTask } from './write-operation.ts';
 
 type Deps = ReadDeps & WriteDeps;
 
@@ -67,26 +67,8 @@ async function readThenWrite(deps: Deps, task: WriteTask, listener: OutcomeListe
   new WriteOperation(deps, withFullOwners(deps, replan()), listener).start();
 }
 
-/**
- * Plans a write like a delete if it adds no data to the local replica, so that it also goes to full owners. Errors:
- * Rejection if it adds data and this node is full too (another owner may have more of the key); those of
- * `Replicas.coordinate`.
- */
-function withFullOwners({ permissions, replicas, store, plans }: WriteDeps, task: WriteTask): WriteTask {
-  const { view, write, plan } = task;
-  if (!plan.skipped.some(({ status }) => status === 'full')) return task;
-  const actor = permissions.actorOf(write.partition);
-  if (plan.local === undefined || !isOwner(plan.local) || actor === undefined) return task;
-  const wouldAccept = plan.skipped.every(({ status, owner }) => status !== 'full' || acceptsReducingWrites(owner));
-  try {
-    replicas.ownership.check({ epoch: view.epoch, partition: write.partition });
-    if (wouldAccept && !replicas.wouldGrow(write, actor))
-      return { ...task, plan: plans.plan(view, write.partition, write.sloppy, { ...write, change: DELETE }) };
-  } catch (error) {
-    throw error instanceof StoreError ? notApplied(error) : error;
-  }
-  if (store.hasSpaceFor(1)) return task;
-  throw new Rejection('disk-full', NO_SPACE);
+function withFullOwners(deps: WriteDeps, task: WriteTask): WriteTask {
+  return { ...task, plan: planWrite(deps, task.view, task.write, task.plan) };
 }
 
 /** Whether the write replaces unread values, and may be a retry that only a majority can recognize. */

@@ -1,14 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { createCommand, History } from '../../test/support/cluster-states.ts';
-import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
-import { EMPTY_CONTAINER } from '../core/causality/container.ts';
-import { actorOf } from '../core/causality/dot.ts';
-import { dotSetOf } from '../core/causality/dot-set.ts';
-import { logIndex, memberNumber, nodeId } from '../core/ids.ts';
-import { StoreError } from '../errors.ts';
-import { MembershipView } from '../membership/membership-view.ts';
-import type { AppliedWrite } from './eventual/write-operation.ts';
-import { readForwardedOutcome, writeForwardedError, writeForwardedOutcome } from './forwarded-messages.ts';
+import { createCommand, History } from '../../../test/support/cluster-states.ts';
+import { ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
+import { EMPTY_CONTAINER } from '../../core/causality/container.ts';
+import { actorOf } from '../../core/causality/dot.ts';
+import { dotSetOf } from '../../core/causality/dot-set.ts';
+import { logIndex, memberNumber, nodeId } from '../../core/ids.ts';
+import { StoreError } from '../../errors.ts';
+import { MembershipView } from '../../membership/membership-view.ts';
+import { writeForwardedError } from '../forwarded-messages.ts';
+import { readStoreReply, writeApplied } from './store-codec.ts';
+import type { AppliedWrite } from './write-messages.ts';
 
 const view = new MembershipView(new History(createCommand()).present);
 const dot = { actor: actorOf(memberNumber(1), logIndex(5)), counter: 2 };
@@ -28,9 +29,13 @@ const written = (write: (out: ByteWriter) => void): ByteReader => {
   write(out);
   return new ByteReader(out.copy());
 };
+function readApplied(source: ByteReader, known: MembershipView): AppliedWrite | undefined {
+  const reply = readStoreReply(source, known);
+  return reply.kind === 'applied' ? reply.applied : undefined;
+}
 const failureOf = (source: ByteReader): unknown => {
   try {
-    return readForwardedOutcome(source, view);
+    return readApplied(source, view);
   } catch (error) {
     return error;
   }
@@ -40,10 +45,10 @@ const counted = { ...outcome, sums: [{ field: 7, actor: dot.actor, since: 1, upT
 
 describe('the outcome of a forwarded write', () => {
   it.each([outcome, counted])('comes back as it was, with the value only when it was asked for', (sent) => {
-    const withValue = written((out) => writeForwardedOutcome(out, view, sent, true));
-    expect(readForwardedOutcome(withValue, view)).toEqual(sent);
-    const without = written((out) => writeForwardedOutcome(out, view, sent, false));
-    expect(readForwardedOutcome(without, view)).toEqual({ ...sent, container: EMPTY_CONTAINER });
+    const withValue = written((out) => writeApplied(out, view, sent, true));
+    expect(readApplied(withValue, view)).toEqual(sent);
+    const without = written((out) => writeApplied(out, view, sent, false));
+    expect(readApplied(without, view)).toEqual({ ...sent, container: EMPTY_CONTAINER });
   });
 
   it('comes back as the error that the owner reported, with all its facts', () => {
@@ -61,7 +66,7 @@ describe('the outcome of a forwarded write', () => {
       written((out) => out.u8(1)),
       written((out) => out.u8(1).u8(0xc0)),
       written((out) => out.u8(1).u8(0xdb)),
-      written((out) => writeForwardedOutcome(out, view, stranger, false)),
+      written((out) => writeApplied(out, view, stranger, false)),
     ]) {
       expect(failureOf(source)).toBeInstanceOf(DecodeError);
     }

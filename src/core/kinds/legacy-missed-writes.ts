@@ -1,5 +1,6 @@
 /**
- * The older writes that a write without a context, a *blind* one, has yet to replace (rule C13).
+ * Legacy: how release 0.5.0 finds the older writes that a write without a context, a *blind* one, has yet to replace.
+ * This file can go once no member can run that release.
  *
  * A blind write replaces all that was acknowledged before it began. Its coordinator can only replace what it holds, and
  * it may have missed writes while it was down. So each node that stores the write names the key's other writes that it
@@ -33,9 +34,28 @@
  *   the delete, keeps the value.
  */
 
-import { type Container, EMPTY_CONTAINER, hasSibling, merge, versionOf } from '../causality/container.ts';
+import { type ByteReader, ByteWriter } from '../bytes.ts';
+import {
+  type Container,
+  EMPTY_CONTAINER,
+  hasSibling,
+  merge,
+  readContainer,
+  versionOf,
+  writeContainer,
+} from '../causality/container.ts';
 import { compareDots, type Dot, sameDot } from '../causality/dot.ts';
-import { addDots, type DotSet, dotSetOf, EMPTY_DOTS, hasDot, subtract, union } from '../causality/dot-set.ts';
+import {
+  addDots,
+  type DotSet,
+  dotSetOf,
+  EMPTY_DOTS,
+  hasDot,
+  readDotSet,
+  subtract,
+  union,
+  writeDotSet,
+} from '../causality/dot-set.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import { outlivesValue } from './crdt/entries.ts';
@@ -167,4 +187,20 @@ export function addMissed(all: MissedWrites | undefined, reported: MissedWrites,
  */
 export function followUpTimestamp(blind: BlindWrite, undoesDuplicate: boolean): Timestamp {
   return undoesDuplicate ? NO_TIMESTAMP : (Math.max(NO_TIMESTAMP, blind.timestamp - 1) as Timestamp);
+}
+
+/** The reply to a blind write that is durable, but still has to replace these siblings. */
+export function ackWithMissed({ dots, container, isComplete }: MissedWrites): Uint8Array {
+  const out = new ByteWriter().u8(isComplete ? 1 : 0);
+  writeDotSet(out, dots);
+  writeContainer(out, container);
+  return out.view();
+}
+
+export function readMissedWrites(source: ByteReader): MissedWrites {
+  const isComplete = source.u8() === 1;
+  const dots = readDotSet(source);
+  const container = readContainer(source);
+  source.end();
+  return { dots, container, isComplete };
 }
