@@ -62,6 +62,56 @@ function incrementedEverywhere(): Plan {
   );
 }
 
+/** Two names with the same 32-bit hash. */
+const TWINS = ['costarring', 'liquid'] as const;
+
+/** Two counters whose names have the same hash are incremented in turn, each time at all owners at once. */
+function twinsIncrementedEverywhere(): Plan {
+  return typed(
+    37,
+    6000,
+    rounds(10, 300, (atMs, i): readonly Ask[] => [
+      { ...change(atMs - 50, i % 3, 'map', 0, []), kind: 'get' },
+      ...TWINS.map(
+        (field, at): Ask => ({
+          ...change(atMs + 100 * at, i % 3, 'map', 0, [{ kind: 'increment', field, by: incrementOf(2 * i + at) }]),
+          context: 'seen',
+          again: [(i + 1) % 3, (i + 2) % 3],
+          isAgainAtOnce: true,
+        }),
+      ),
+    ]),
+    [],
+  );
+}
+
+/** A client reads two counters whose names have the same hash, and removes one at an owner that has missed both. */
+function twinRemovedUnseen(): Plan {
+  return typed(
+    38,
+    2000 + ROUNDS * 1000,
+    rounds(ROUNDS, 1000, (atMs, round): readonly Ask[] => {
+      const ask = (afterMs: number, node: number, steps: readonly Step[]): Ask => ({
+        ...change(atMs + afterMs, node, 'map', 2 * round, steps),
+        context: 'seen',
+      });
+      return [
+        { ...ask(-80, 1, []), kind: 'get' },
+        ask(
+          -50,
+          1,
+          TWINS.map((field, digit) => ({ kind: 'increment', field, by: incrementOf(digit) })),
+        ),
+        { ...ask(-30, 1, []), kind: 'get' },
+        ask(1, 0, [{ kind: 'remove', field: TWINS[0], member: undefined }]),
+      ];
+    }),
+    rounds(ROUNDS, 1000, (atMs): readonly Fault[] => [
+      { kind: 'cut', atMs: atMs - 55, forMs: 55, flapMs: 0, links: [1, 2].map((other) => [other, 0]) },
+    ]),
+  );
+}
+
 /**
  * The first owner misses what a map is given. It is asked to remove fields of which the client has read elsewhere, and
  * in every second round to delete the key, while nobody hears of either.
@@ -190,6 +240,8 @@ function expiring(): Plan {
 export const DATA_TYPE_SCENARIOS: Scenarios = [
   ['a counter is incremented at a node that loses power and starts again', incrementedAndRestarted()],
   ['every increment comes to all owners at once', incrementedEverywhere()],
+  ['counters whose names have one hash are incremented at all owners at once', twinsIncrementedEverywhere()],
+  ['one of two counters whose names have one hash is removed unseen', twinRemovedUnseen()],
   ['fields of a map are removed at an owner that has missed them', removedUnseen()],
   ['counters, sets and maps expire', expiring()],
   ['a counter in a map is removed while others add to it', removedAndGrown()],

@@ -2,6 +2,8 @@ import type { Mutation } from './mutation.ts';
 
 const RESTARTED = 'a counter is incremented at a node that loses power and starts again';
 const EVERYWHERE = 'every increment comes to all owners at once';
+const TWINS = 'counters whose names have one hash are incremented at all owners at once';
+const TWIN_UNSEEN = 'one of two counters whose names have one hash is removed unseen';
 const UNSEEN = 'fields of a map are removed at an owner that has missed them';
 const EXPIRING = 'counters, sets and maps expire';
 const GROWN = 'a counter in a map is removed while others add to it';
@@ -28,6 +30,26 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
     checkers: ['data types'],
     seedsMax: 1,
     scenario: EVERYWHERE,
+  },
+  {
+    name: 'a receipt names its counter only by a hash',
+    rule: 'H32',
+    file: 'core/kinds/crdt/receipt-list.js',
+    find: 'this.namesSums ? bytes.readDoubleLE(start + SINCE) : undefined',
+    replace: 'undefined',
+    checkers: ['data types'],
+    seedsMax: 1,
+    scenario: TWINS,
+  },
+  {
+    name: 'a removal names an unseen counter only by a hash',
+    rule: 'H32',
+    file: 'core/kinds/crdt/apply-operation.js',
+    find: "held.of(state) === undefined ? entryName(field, undefined) : ''",
+    replace: "''",
+    checkers: ['data types'],
+    seedsMax: 1,
+    scenario: TWIN_UNSEEN,
   },
   {
     name: 'an owner takes in what an operation adds, though it lacks what that has replaced',
@@ -94,7 +116,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
     rule: 'H32',
     file: 'replica/crdt-operations.js',
     find: 'container.siblings.filter(outlivesValue)',
-    replace: "container.siblings.filter((one) => outlivesValue(one) && headOf(one.version).crdtTag === 'receipts')",
+    replace: 'container.siblings.filter((one) => receiptPagesIn([one]).length > 0)',
     checkers: ['data types', 'contents'],
     seedsMax: 1,
     scenario: UNSEEN,
