@@ -7,6 +7,8 @@ import { METHOD } from '../protocol.ts';
 import type { GetRequest, WriteRequest } from './api.ts';
 
 const inNames = { bucket: 'names' };
+const isAcceptOrHedge = (message: Uint8Array): boolean =>
+  requestMethod(message) === METHOD.accept || requestMethod(message) === METHOD.agree;
 const absent = { kind: 'absent' } as const;
 
 describe('a bucket that refuses conflicts', () => {
@@ -128,14 +130,14 @@ describe('a bucket that refuses conflicts', () => {
   it('shows the value that the others have while this node has not flushed the next one', async () => {
     const [coordinator = 'n1', ...others] = api('n1').ringOf('names', 'unflushed').owners;
     await write(create('unflushed', 'first'), coordinator);
-    cluster.loses = (_from, _to, message) => requestMethod(message) === METHOD.accept;
+    cluster.loses = (_from, _to, message) => isAcceptOrHedge(message);
     cluster.disk(coordinator).hold();
     const next = errorOf(api(coordinator).keys.write(put('unflushed', 'next', { ...inNames, timeoutMs: 100 })));
     for (const r of ['quorum', 1] as const)
       expect(valuesOf(await read(get('unflushed', { ...inNames, r }), coordinator))).toEqual(['first']);
-    cluster.loses = () => false;
     cluster.disk(coordinator).release();
     expect(await cluster.settle(next)).toMatchObject({ details: { outcome: 'unknown' } });
+    cluster.loses = () => false;
     for (const node of others) expect(await values('unflushed', node)).toHaveLength(1);
   });
 
@@ -156,7 +158,7 @@ describe('a bucket that refuses conflicts', () => {
   it('lists a key while its delete is not agreed on', async () => {
     await write(create('undecided', 'value'));
     const [coordinator = 'n1'] = api('n1').ringOf('names', 'undecided').owners;
-    cluster.loses = (_from, _to, message) => requestMethod(message) === METHOD.accept;
+    cluster.loses = (_from, _to, message) => isAcceptOrHedge(message);
     const deleted = errorOf(api(coordinator).keys.write(remove('undecided', { ...inNames, timeoutMs: 500 })));
     await cluster.pass(5);
     const request = { ...inNames, prefix: 'undecided', limit: 10, values: false, timeoutMs: 200 } as const;
@@ -229,10 +231,10 @@ describe('a bucket that refuses conflicts', () => {
     expect(await values('restarted')).toEqual(['new']);
   });
 
-  it('says that nobody knows, if a coordinator was lost that may still carry out the write', async () => {
+  it('says that nobody knows, if no owner replies that may still carry out the write', async () => {
     await write(create('taken', 'first'));
-    const [coordinator, , asked = 'n3'] = api('n1').ringOf('names', 'taken').owners;
-    cluster.loses = (from, to, message) => from === coordinator && to === asked && isReply(message);
+    const [, , asked = 'n3'] = api('n1').ringOf('names', 'taken').owners;
+    cluster.loses = (_from, to, message) => to === asked && isReply(message);
     expect(await failure(create('taken', 'late'), asked)).toMatchObject({
       ...{ code: 'quorum-not-met', details: { outcome: 'unknown' } },
     });

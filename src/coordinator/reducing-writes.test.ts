@@ -1,9 +1,11 @@
 /** No limit refuses a write that adds no data, whichever node receives it. */
 import { describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
+import { requestMethod } from '../../test/support/messages.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../test/support/requests.ts';
 import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
 import type { Step } from '../core/kinds/crdt/operation.ts';
+import { METHOD } from '../protocol.ts';
 import { COMMANDS_ON_KEYS } from '../redis/commands/table.ts';
 import { encodeReply } from '../redis/reply.ts';
 import { decodeReplies, updateOf } from '../redis/update.ts';
@@ -140,7 +142,10 @@ describe('on full disks', () => {
       await leave(freeBytes, [second, third]);
     }
     const large = 'x'.repeat(900_000);
+    // Otherwise the next owner would find the write, and complete it.
+    cluster.loses = (_from, _to, message) => requestMethod(message) === METHOD.agree;
     expect(await errorOf(write(put('k', large), first))).toMatchObject({ details: { outcome: 'unknown' } });
+    cluster.loses = () => false;
     expect(valuesOf(await read(2)).map(({ length }) => length)).toEqual([large.length]);
   });
 });

@@ -18,6 +18,7 @@ import { Electorate } from '../../src/core/paxos/electorate.ts';
 import { KeyHistory } from '../../src/core/paxos/key-history.ts';
 import { type PlainWrite, versionAfterWrite } from '../../src/core/paxos/linearizable-write.ts';
 import { type ProposedRequest, Proposer, type Step } from '../../src/core/paxos/proposer.ts';
+import { knowing } from '../support/paxos.ts';
 import { swapFor } from './paxos-request.ts';
 
 const OWNERS = ['a', 'b', 'c'] as const;
@@ -39,7 +40,10 @@ function versionBy(write: PlainWrite, by: Ballot, present?: Sibling): Sibling {
 }
 
 const request = (write: PlainWrite | undefined): ProposedRequest => ({
-  ...{ write, sent: timestampAt(MINUTE_MS), mayHaveBegun: false },
+  write,
+  sent: timestampAt(MINUTE_MS),
+  fence: undefined,
+  isHedge: false,
 });
 const isUnknown = (step: Step): boolean => step.kind === 'done' && step.results[0]?.verdict === 'unknown';
 const told = (held?: Sibling, promised = NO_BALLOT): PromiseReply => ({ accepted: held, promised });
@@ -51,7 +55,7 @@ function decided(
   answers: readonly (readonly [string, PromiseReply])[],
   nowMs = 0,
 ): Step {
-  const proposer = new Proposer<string>('a', [request(write)]);
+  const proposer = new Proposer<string>('a', [request(write)], knowing());
   proposer.prepare(ballot(100), electorate);
   let step: Step = { kind: 'wait' };
   for (const [owner, state] of answers) step = proposer.onPromise(owner, state, nowMs);
@@ -80,7 +84,7 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
     // b has voted, and lost its disk since.
     'a write was acknowledged without the vote of its coordinator',
     () => {
-      const proposer = new Proposer<string>('a', [request(create('x'))]);
+      const proposer = new Proposer<string>('a', [request(create('x'))], knowing());
       proposer.prepare(ballot(100), electorate);
       for (const owner of ['a', 'b']) proposer.onPromise(owner, told(), 0);
       proposer.propose(dotOf(ballot(100)));
@@ -109,7 +113,7 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
     // So many writes have followed that the receipts do not reach back to it.
     'a write of which nothing is known any more was carried out again',
     () => {
-      const proposer = new Proposer<string>('a', [request(create('x'))]);
+      const proposer = new Proposer<string>('a', [request(create('x'))], knowing());
       proposer.prepare(ballot(100), electorate);
       for (const owner of ['a', 'b']) proposer.onPromise(owner, told(), 0);
       proposer.propose(dotOf(ballot(100)));
@@ -130,7 +134,7 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
       for (let i = 1; i < 10; i++)
         present = versionBy({ ...create(`${i}`), condition: undefined }, ballot(101 + i, 2), present);
       const late = { ...request({ ...create('x'), condition: undefined }), sent: timestampAt(1) };
-      return new Proposer<string>('a', [late]).evaluate(present, 0)[0]?.verdict !== 'unknown';
+      return new Proposer<string>('a', [late], knowing()).evaluate(present, 0)[0]?.verdict !== 'unknown';
     },
   ],
   [
@@ -139,7 +143,11 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
     () => {
       const before = versionBy(create('0'), ballot(5));
       const history = new KeyHistory().advanceTo(before).advanceTo(versionBy(create('x'), ballot(7), before));
-      const proposer = new Proposer<string>('a', [request(create('x'))], (present) => history.advanceTo(present));
+      const proposer = new Proposer<string>(
+        'a',
+        [request(create('x'))],
+        knowing({ historyOf: (present) => history.advanceTo(present) }),
+      );
       return proposer.evaluate(versionBy(create('y'), ballot(8, 2), before), 0)[0]?.verdict === 'repeated';
     },
   ],
@@ -189,7 +197,7 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
     () => {
       const x = versionBy(create('x'), ballot(5));
       const write = { ...create('y'), change: swapFor('y'), condition: undefined };
-      const proposer = new Proposer<string>('a', [{ ...request(undefined), write }]);
+      const proposer = new Proposer<string>('a', [{ ...request(undefined), write }], knowing());
       const begin = (timestamp: number, present: Sibling): Step => {
         proposer.prepare(ballot(timestamp), electorate);
         proposer.onPromise('a', told(present), 0);
@@ -208,7 +216,7 @@ const SITUATIONS: readonly (readonly [what: string, isWrong: () => boolean])[] =
     'a version that is agreed on again has another name',
     () => {
       const x = versionBy(create('x'), ballot(5));
-      const proposer = new Proposer<string>('a', [request(undefined)]);
+      const proposer = new Proposer<string>('a', [request(undefined)], knowing());
       proposer.prepare(ballot(100), electorate);
       proposer.onPromise('a', told(x), 0);
       proposer.onPromise('b', told(), 0);

@@ -4,12 +4,15 @@ import { type Timestamp, timestampAt } from '../../src/core/causality/timestamp.
 import type { ObjectKey } from '../../src/core/ids.ts';
 import { DELETE, type Delete, type Put } from '../../src/core/key-change.ts';
 import { decodeVersion, headOf } from '../../src/core/kinds/version.ts';
+import { receiptsIn } from '../../src/core/paxos/linearizable-receipts.ts';
 import {
   GENERATED_PREFIX,
+  hasClientKey,
   type LinearizableWrite,
   REQUEST_MS_MAX,
   writeDotOf,
 } from '../../src/core/paxos/linearizable-write.ts';
+import type { RequestResult } from '../../src/core/paxos/proposer.ts';
 import type { Dice } from '../simulator/chance.ts';
 import type { Held, RegisterInput, RegisterOutput } from '../simulator/linearizability/agreed-register.ts';
 import type { Operation } from '../simulator/linearizability/model.ts';
@@ -27,6 +30,10 @@ export interface Client {
   readonly record: Record;
   /** A request of it may have been carried out, or may still be. */
   mayHaveBegun: boolean;
+  /** Undefined in a cluster that is not upgraded yet. */
+  readonly fence: Timestamp | undefined;
+  /** Takes the results in place of the client, if a node has handed the write to several owners. */
+  readonly sender?: (result: RequestResult, hasProposed: boolean, nextFence: Timestamp) => void;
   /** How often it is under way. */
   open: number;
   /** When it sent its request for the first time, by the clock of the node that got it. */
@@ -47,6 +54,8 @@ export class Clients {
   /** Values that clients were shown, with the write that they name in a condition. */
   private shown: { readonly key: ObjectKey; readonly value: string; readonly dot: Dot }[] = [];
   private unknown: Client[] = [];
+  /** The dots of each write, by its idempotency key. */
+  private readonly applied = new Map<string, readonly Dot[]>();
   private time = 0;
   private writes = 0;
   answered = 0;
@@ -58,6 +67,7 @@ export class Clients {
     private readonly sentMs: () => number,
     /** Writes have no `Idempotency-Key`, and half of them are deletes. */
     private readonly areBrief: boolean,
+    private readonly areFenced: boolean,
   ) {}
 
   /**
@@ -152,13 +162,15 @@ export class Clients {
     const record: Record = { process: this.all.length, input, calledAt: this.time++, returned: undefined };
     const isNamed = write?.idempotencyKey.startsWith(GENERATED_PREFIX) === false;
     const endMs = this.nowMs() + (isNamed ? 8 * MINUTE_MS : REQUEST_MS_MAX);
+    const sent = timestampAt(this.sentMs());
     const client = {
       key,
       write,
       record,
       mayHaveBegun: false,
       open: 0,
-      sent: timestampAt(this.sentMs()),
+      sent,
+      fence: this.areFenced && write !== undefined ? sent : undefined,
       endMs,
       isFollowed,
     };
@@ -178,6 +190,26 @@ export class Clients {
       if (outcome === 'unknown') client.mayHaveBegun = true;
       if (!client.isFollowed) this.unknown.push(client);
     }
+  }
+
+  /** The receipts of a chosen version are of writes that were applied. */
+  chosen(version: Sibling): void {
+    for (const { idempotencyKey, dot } of receiptsIn(version)) {
+      const dots = this.applied.get(idempotencyKey) ?? [];
+      if (!dots.some((one) => sameDot(one, dot))) this.applied.set(idempotencyKey, [...dots, dot]);
+    }
+  }
+
+  /** Reads may not show that a write was applied twice, or although its client was told the opposite. */
+  get wronglyApplied(): string | undefined {
+    for (const { write, record, mayHaveBegun, open } of this.all) {
+      if (write === undefined || hasClientKey(write)) continue;
+      const count = this.applied.get(write.idempotencyKey)?.length ?? 0;
+      const { returned } = record;
+      const isDenied = returned === undefined ? !mayHaveBegun && open === 0 : returned.output.kind === 'unmet';
+      if (count > (isDenied ? 0 : 1)) return `${write.idempotencyKey.slice(1)} was applied ${count} times`;
+    }
+    return undefined;
   }
 
   learned(key: ObjectKey, present: Sibling | undefined): Held {

@@ -1,14 +1,16 @@
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
+import { NO_TIMESTAMP } from '../../src/core/causality/timestamp.ts';
 import { epoch, type ObjectKey } from '../../src/core/ids.ts';
 import type { Update } from '../../src/core/key-change.ts';
 import type { PromiseReply } from '../../src/core/paxos/acceptor.ts';
 import { baselineVersion, compareToBaseline, expandReply } from '../../src/core/paxos/acceptor.ts';
 import { type Ballot, ballotOf, isNack, NO_BALLOT, nextBallot } from '../../src/core/paxos/ballot.ts';
 import { hasExpired } from '../../src/core/paxos/linearizable-write.ts';
-import { Proposer, type Step } from '../../src/core/paxos/proposer.ts';
+import { Proposer, type RequestResult, type Step } from '../../src/core/paxos/proposer.ts';
 import type { RegisterOutput } from '../simulator/linearizability/agreed-register.ts';
+import { accept, promise } from './paxos-acceptor.ts';
 import type { Client } from './paxos-clients.ts';
-import type { Owner } from './paxos-owner.ts';
+import { type Owner, PARTITION } from './paxos-owner.ts';
 import type { PaxosWorld } from './paxos-world.ts';
 
 const ATTEMPTS_MAX = 6;
@@ -29,7 +31,13 @@ export class Request {
   ) {
     const [{ key }] = clients;
     this.key = key;
-    this.proposer = new Proposer(at.id, clients, (present) => at.histories.historyOf(key, present));
+    const requests = clients.map((client) => ({ ...client, isHedge: client.mayHaveBegun }));
+    this.proposer = new Proposer(at.id, requests, {
+      isUpgraded: world.isUpgraded,
+      historyOf: (present) => at.histories.historyOf(key, present),
+      floor: () => at.promises.floorOf(PARTITION),
+      latest: () => at.timestamps.last,
+    });
     this.open = new Set(clients);
     for (const client of clients) world.begun(this, client);
   }
@@ -49,13 +57,12 @@ export class Request {
     const { at, key } = this;
     const [first] = this.clients;
     const isRead = this.clients.length === 1 && first.write === undefined;
-    const mayHaveBegun = this.clients.some((client) => client.mayHaveBegun);
     const [held] = at.store.container(key).siblings;
     const isOwn = held?.dot.actor === at.actor && at.ownVersions.has(key, held.dot, epoch(at.stage));
     if (isRead && this.world.dice.chance(0.7)) this.askWithoutBallot();
-    else if (held && isOwn && !mayHaveBegun) {
+    else if (held && isOwn) {
       const answers = this.proposer.evaluate(held, at.wallMs());
-      if (answers.some(({ verdict }) => verdict === 'change')) this.proposeNext(held);
+      if (this.proposer.needsVersion(answers)) this.proposeNext(held);
       else this.askForPromises(NO_BALLOT);
     } else this.askForPromises(NO_BALLOT);
   }
@@ -115,11 +122,11 @@ export class Request {
     world.ask(
       at,
       stage,
-      (owner) => world.promise(owner, this.key, ballot),
+      (owner) => promise(owner, this.key, ballot),
       (by, answer) => {
         if (phase !== this.phase || this.isOver) return;
         if (answer === undefined) this.follow(proposer.onUnreachable(by), stage, ballot);
-        else if (isNack(answer)) this.follow(proposer.onNack(by, answer), stage, ballot);
+        else if (isNack(answer)) this.follow(proposer.onNack(answer), stage, ballot);
         else this.follow(proposer.onPromise(by, answer, at.wallMs()), stage, ballot);
       },
     );
@@ -146,38 +153,62 @@ export class Request {
     world.ask(
       at,
       stage,
-      (owner) => world.accept(owner, this.key, version),
+      (owner) => accept(owner, this.key, version),
       (by, answer) => {
         if (phase !== this.phase || this.isOver) return;
         if (answer === undefined) return this.follow(proposer.onUnreachable(by), stage, ballot);
-        const step = answer === 'accepted' ? proposer.onAccepted(by) : proposer.onNack(by, answer);
-        if (step.kind === 'done') at.ownVersions.onChosen(this.key, version.dot, epoch(stage));
+        const step = answer === 'accepted' ? proposer.onAccepted(by) : proposer.onNack(answer);
+        if (step.kind === 'done') {
+          at.ownVersions.onChosen(this.key, version.dot, epoch(stage));
+          world.clients.chosen(version);
+        }
         this.follow(step, stage, ballot);
       },
     );
   }
 
-  private answer({ results: answers }: Extract<Step, { kind: 'done' }>): void {
-    const { world, proposer } = this;
+  private answer({ results }: Extract<Step, { kind: 'done' }>): void {
+    const { world, proposer, at } = this;
     this.clients.forEach((client, index) => {
-      const { verdict, current: present, reply: answer } = answers[index] ?? { verdict: 'unknown', current: undefined };
-      const value = world.clients.learned(this.key, present);
-      if (verdict === 'unknown') world.reached.undecided++;
-      if (verdict === 'repeated') world.reached.repeated++;
-      if (verdict === 'unknown') this.end(client, proposer.hasProposed(index) ? 'unknown' : 'not applied');
-      else if (verdict === 'read') this.end(client, { kind: 'value', value });
-      else if (answer !== undefined) {
-        if (verdict === 'repeated') world.reached.swaps++;
-        this.end(client, { kind: 'value', value: answer.length === 0 ? null : Buffer.from(answer).toString() });
-      } else this.end(client, { kind: verdict === 'unmet' ? 'unmet' : 'written' });
+      const result = results[index] ?? UNKNOWN;
+      const hasProposed = proposer.hasProposed(index);
+      const output = outputOf(world, client, result);
+      if (client.sender === undefined) this.end(client, output ?? (hasProposed ? 'unknown' : 'not applied'));
+      else if (this.close(client)) client.sender(result, hasProposed, at.timestamps.next(proposer.latestKnown));
     });
   }
 
   private end(client: Client, outcome: RegisterOutput | 'unknown' | 'not applied'): void {
-    if (!this.open.delete(client)) return;
-    if (this.open.size === 0) this.world.ended(this);
-    this.world.clients.ended(client, outcome);
+    if (!this.close(client)) return;
+    if (client.sender === undefined) this.world.clients.ended(client, outcome);
+    else client.sender(UNKNOWN, outcome === 'unknown', NO_TIMESTAMP);
   }
+
+  private close(client: Client): boolean {
+    if (!this.open.delete(client)) return false;
+    if (this.open.size === 0) this.world.ended(this);
+    return true;
+  }
+}
+
+const UNKNOWN: RequestResult = { verdict: 'unknown', current: undefined };
+
+/** What the client is told. Undefined if the result decides nothing. */
+export function outputOf(
+  { clients, reached }: PaxosWorld,
+  { key }: Client,
+  { verdict, current, reply }: RequestResult,
+): RegisterOutput | undefined {
+  if (verdict === 'unknown' || verdict === 'fenced' || verdict === 'cancelled') {
+    reached.undecided++;
+    return undefined;
+  }
+  const value = clients.learned(key, current);
+  if (verdict === 'repeated') reached.repeated++;
+  if (verdict === 'read') return { kind: 'value', value };
+  if (reply === undefined) return { kind: verdict === 'unmet' ? 'unmet' : 'written' };
+  if (verdict === 'repeated') reached.swaps++;
+  return { kind: 'value', value: reply.length === 0 ? null : Buffer.from(reply).toString() };
 }
 
 /** An update whose answer is the value before. */

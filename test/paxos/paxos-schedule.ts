@@ -12,6 +12,10 @@ const WORLDS: readonly WorldOptions[] = [
   { isBusy: true, losesDisks: true },
   { isSlow: true },
   { competes: true },
+  { hedges: true },
+  { hedges: true },
+  { isSlow: true, isLegacy: true },
+  { isBusy: true, isLegacy: true },
 ];
 
 export interface PaxosRun {
@@ -26,6 +30,6 @@ export function runPaxos(seed: number): PaxosRun {
   world.run(12);
   const verdicts = KEYS.map((key) => checkLinearizable(linearizableRegister, world.clients.historyOf(key)));
   const found = verdicts.find((verdict) => verdict.kind === 'violation');
-  const violation = found && describeViolation(linearizableRegister, found);
+  const violation = found === undefined ? world.clients.wronglyApplied : describeViolation(linearizableRegister, found);
   return { reached: { ...world.reached, answered: world.clients.answered }, violation };
 }

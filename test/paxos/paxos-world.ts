@@ -1,26 +1,12 @@
 import { fill, mergeRemote } from '../../src/core/causality/container.ts';
 import type { Dot } from '../../src/core/causality/dot.ts';
-import {
-  addDots,
-  type DotSet,
-  dotSetOf,
-  EMPTY_DOTS,
-  hasDot,
-  isSubset,
-  union,
-} from '../../src/core/causality/dot-set.ts';
+import { type DotSet, EMPTY_DOTS, hasDot, isSubset, union } from '../../src/core/causality/dot-set.ts';
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP } from '../../src/core/causality/timestamp.ts';
 import type { ObjectKey } from '../../src/core/ids.ts';
 import { reduce, withoutExpired } from '../../src/core/kinds/reduction.ts';
-import {
-  acceptNack,
-  floorAfterLoss,
-  type PromiseReply,
-  prepareNack,
-  sameVersion,
-} from '../../src/core/paxos/acceptor.ts';
-import { type Ballot, ballotOf, isNack } from '../../src/core/paxos/ballot.ts';
+import { floorAfterLoss } from '../../src/core/paxos/acceptor.ts';
+import { isNack } from '../../src/core/paxos/ballot.ts';
 import { Electorate } from '../../src/core/paxos/electorate.ts';
 import type { Sequence } from '../../src/ports.ts';
 import type { ReplyAfterFlush } from '../../src/replica/acceptors.ts';
@@ -28,6 +14,7 @@ import type { Dice } from '../simulator/chance.ts';
 import { type Client, Clients } from './paxos-clients.ts';
 import { KEYS, Owner, type OwnerStore, PARTITION } from './paxos-owner.ts';
 import { Request } from './paxos-request.ts';
+import { Sender } from './paxos-sender.ts';
 
 const OLD = [0, 1, 2];
 const NEW = [1, 2, 3];
@@ -48,6 +35,10 @@ export interface WorldOptions {
   readonly isSlow?: boolean;
   /** Owners crash, or go on with another key, while others compete for one. */
   readonly competes?: boolean;
+  /** Writes go to several owners, at any moment. Clocks run at different rates. */
+  readonly hedges?: boolean;
+  /** Writes have no fence, as during a rolling upgrade. */
+  readonly isLegacy?: boolean;
 }
 
 /**
@@ -72,6 +63,9 @@ export class PaxosWorld {
     bursts: 0,
     undecided: 0,
     swaps: 0,
+    hedges: 0,
+    cancelled: 0,
+    fenced: 0,
   };
   readonly clients: Clients;
   private readonly owners: readonly Owner[];
@@ -82,7 +76,10 @@ export class PaxosWorld {
   /** All that is sent to them comes late. */
   private waiting: readonly Owner[] = [];
   private underWay = new Set<Request>();
+  private readonly senders: Sender[] = [];
   private stage = 0;
+  /** The part of the time that has passed in small steps. The rates of clocks apply to it. */
+  private tickedMs = 0;
   nowMs = MINUTE_MS;
   private restarts = 0;
 
@@ -92,10 +89,21 @@ export class PaxosWorld {
   ) {
     this.owners = ALL.map((id) => {
       const skewMs = dice.whole(0, 400);
-      return new Owner(id, ++this.restarts, () => this.nowMs + skewMs);
+      const drift = options.hedges === true ? dice.pick([0, 0.3, 0.9, 1, 1, 1.1, 3]) - 1 : 0;
+      return new Owner(id, ++this.restarts, () => this.nowMs + skewMs + drift * this.tickedMs);
     });
     const sentMs = () => dice.pick(this.owners).wallMs();
-    this.clients = new Clients(dice, () => this.nowMs, sentMs, options.isSlow === true);
+    this.clients = new Clients(
+      dice,
+      () => this.nowMs,
+      sentMs,
+      options.isSlow === true || options.hedges === true,
+      this.isUpgraded,
+    );
+  }
+
+  get isUpgraded(): boolean {
+    return this.options.isLegacy !== true;
   }
 
   run(requests: number): void {
@@ -112,6 +120,7 @@ export class PaxosWorld {
       else this.deliver();
     }
     for (const request of this.underWay) request.abandon();
+    for (const sender of this.senders) sender.fire('deadline');
     this.cut.clear();
     this.alone = undefined;
     for (const key of KEYS) for (const owner of this.voters) this.serveAtOnce(owner, this.clients.reading(key));
@@ -119,8 +128,10 @@ export class PaxosWorld {
 
   private pass(): void {
     const { dice, alone } = this;
-    if (this.options.isSlow === true) this.nowMs += dice.chance(0.04) ? dice.whole(0, 20_000) : 1;
+    if (this.options.hedges === true) this.nowMs++;
+    else if (this.options.isSlow === true) this.nowMs += dice.chance(0.04) ? dice.whole(0, 20_000) : 1;
     else this.nowMs += dice.chance(0.005) ? dice.whole(0, 5000) : dice.whole(0, 3);
+    this.tickedMs++;
     if (alone === undefined || --alone.steps > 0) return;
     this.alone = undefined;
     alone.goOn();
@@ -140,6 +151,8 @@ export class PaxosWorld {
     else if (x < 0.4) this.exchange(this.inNeed ?? dice.pick(this.owners), dice.pick(this.owners));
     else if (x < 0.5) this.forget(dice.pick(this.owners));
     else if (x < 0.52) this.wait();
+    else if (x < 0.7 && options.hedges === true) this.overtake();
+    else if (x < 0.95 && this.senders.length > 0) dice.pick(this.senders.slice(-3)).fire('timer');
     else if (x < 0.57 && options.isBusy === true) this.burst();
     else if (x < 0.6 && options.isSlow === true) this.repairAll();
     else if (x < 0.75 && options.isSlow === true) this.deleteMeanwhile();
@@ -241,6 +254,35 @@ export class PaxosWorld {
     this.waiting = [];
     if (crashes) this.crash(third);
     else this.serveAtOnce(third, this.clients.writing(otherKey));
+  }
+
+  /**
+   * The first owner of a write hears nothing while a hedge overtakes it. Then the key changes, so often that no version
+   * has the receipt, or it is deleted and purged.
+   */
+  private overtake(): void {
+    const { dice, clients } = this;
+    const owners = this.someVoters;
+    const [slow, other] = owners;
+    if (slow === undefined || other === undefined) return;
+    const key = this.anyKey;
+    this.waiting = [slow];
+    const sender = new Sender(
+      this,
+      dice.chance(0.5) ? clients.writing(key) : clients.writing(key, [undefined]),
+      owners,
+    );
+    this.senders.push(sender);
+    sender.fire('timer');
+    if (dice.chance(0.7)) for (let left = 8; left > 0; left--) this.deliverInTime();
+    const deletes = dice.chance(0.6);
+    if (deletes) this.serveAtOnce(other, clients.deleting(key, foundAt(other, key)));
+    else for (let i = 0; i < BURST; i++) this.serveAtOnce(other, clients.writing(key));
+    this.waiting = [];
+    if (!deletes || dice.chance(0.5)) return;
+    this.nowMs += 11 * MINUTE_MS;
+    this.repairAll();
+    if (dice.chance(0.5)) this.serveAtOnce(other, clients.writing(key));
   }
 
   private get someVoters(): readonly Owner[] {
@@ -416,6 +458,10 @@ export class PaxosWorld {
 
   private request(): void {
     const { dice } = this;
+    if (this.options.hedges === true) {
+      this.senders.push(new Sender(this, this.clients.drawn(this.anyKey), this.someVoters));
+      return;
+    }
     const client = this.clients.retried() ?? this.clients.drawn(this.anyKey);
     const views = this.owners.filter(
       ({ stage, id, fetched }) => fetched === undefined && (SIDES[stage] ?? []).flat().includes(id),
@@ -431,7 +477,7 @@ export class PaxosWorld {
   }
 
   /** Others may have waited for the same turn, before or behind it. */
-  private roundWith(client: Client): readonly [Client, ...Client[]] {
+  roundWith(client: Client): readonly [Client, ...Client[]] {
     const { dice } = this;
     const others = dice.chance(0.3)
       ? Array.from({ length: dice.whole(1, 4) }, () => this.clients.drawn(client.key))
@@ -467,6 +513,12 @@ export class PaxosWorld {
   }
 
   // What requests need.
+
+  /** A message between a sender and a proposer. `to` is undefined for a reply. */
+  carry(to: Owner | undefined, received: () => void): void {
+    const isLate = (to !== undefined && this.waiting.includes(to)) || this.dice.chance(0.12);
+    if (!this.dice.chance(0.04)) this.messages.push({ to: received, isLate });
+  }
 
   begun(request: Request, client: Client): void {
     this.underWay.add(request);
@@ -515,36 +567,6 @@ export class PaxosWorld {
   private isInTime({ promises, timestamps }: Owner): boolean {
     const floor = promises.floorOf(PARTITION);
     return floor <= timestamps.last || floor <= timestamps.next(NO_TIMESTAMP);
-  }
-
-  // As `src/replica/acceptors.ts` does.
-
-  promise(owner: Owner, key: ObjectKey, ballot: Ballot): ReplyAfterFlush<PromiseReply | Ballot> | undefined {
-    const { promises, timestamps, store } = owner;
-    if (ballot.timestamp > timestamps.last) return undefined;
-    const answer = owner.acceptorOf(key);
-    const sequence = store.unflushed(key);
-    const obstacle = prepareNack(answer, ballot);
-    if (obstacle !== undefined) return { reply: obstacle, sequence };
-    return { reply: answer, sequence: Math.max(sequence, promises.add(PARTITION, key, ballot)) };
-  }
-
-  accept(owner: Owner, key: ObjectKey, version: Sibling): ReplyAfterFlush<'accepted' | Ballot> | undefined {
-    const { promises, histories, timestamps, store } = owner;
-    const ballot = ballotOf(version);
-    if (ballot.timestamp > timestamps.last) return undefined;
-    const obstacle = acceptNack(owner.acceptorOf(key), ballot);
-    if (obstacle !== undefined) return { reply: obstacle, sequence: store.unflushed(key) };
-    const { causalClock } = store.memory;
-    const stored = store.container(key);
-    const dots = [version.dot];
-    const merged = mergeRemote(stored, causalClock, { siblings: [version], context: dotSetOf(dots) }, dots);
-    const siblings = reduce((merged?.stored ?? stored).siblings, NO_TIMESTAMP);
-    const sequence = owner.put(key, { siblings, context: EMPTY_DOTS }, addDots(causalClock, merged?.added ?? []));
-    const [held] = siblings;
-    promises.onAccepted(PARTITION, key, ballot);
-    histories.onAccepted(key, held);
-    return { reply: sameVersion(held, version) ? 'accepted' : ballotOf(held), sequence: timestamps.reserve(sequence) };
   }
 }
 

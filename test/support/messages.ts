@@ -1,6 +1,6 @@
 /** What travels between nodes, as far as tests tell it apart. */
 import { unpack } from 'msgpackr';
-import { ByteReader } from '../../src/core/bytes.ts';
+import { ByteReader, ByteWriter } from '../../src/core/bytes.ts';
 import { METHOD } from '../../src/protocol.ts';
 import { ENVELOPE } from '../../src/rpc/envelope.ts';
 
@@ -28,6 +28,12 @@ function withoutTimestamp(message: Uint8Array): Uint8Array {
   due.u8();
   due.varint();
   return due.rest();
+}
+
+/** The request as its receiver sees it if its clock has stood still: with all of its time left. */
+export function withoutDeadline(message: Uint8Array): Uint8Array {
+  const timestamp = new ByteReader(message).varint();
+  return new ByteWriter().varint(timestamp).raw(withoutTimestamp(message)).copy();
 }
 
 export const isReply = (message: Uint8Array): boolean => withoutTimestamp(message)[0] === ENVELOPE.reply;

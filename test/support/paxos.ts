@@ -1,10 +1,11 @@
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
-import { type Timestamp, timestampAt } from '../../src/core/causality/timestamp.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../src/core/causality/timestamp.ts';
 import type { Ballot } from '../../src/core/paxos/ballot.ts';
 import { Electorate } from '../../src/core/paxos/electorate.ts';
+import { KeyHistory } from '../../src/core/paxos/key-history.ts';
 import type { LinearizableWrite, PlainWrite } from '../../src/core/paxos/linearizable-write.ts';
 import { versionAfterWrite } from '../../src/core/paxos/linearizable-write.ts';
-import type { ProposedRequest } from '../../src/core/paxos/proposer.ts';
+import type { LocalKnowledge, ProposedRequest } from '../../src/core/paxos/proposer.ts';
 import { actor } from './causality.ts';
 
 /** Values for tests, written short. */
@@ -22,7 +23,19 @@ export const remove = (name: string): PlainWrite => put(name, { change: { kind: 
 
 /** The request of a client that has sent its write just now, and only once. */
 export const request = (write: LinearizableWrite | undefined): ProposedRequest => ({
-  ...{ write, sent: timestampAt(3_600_000), mayHaveBegun: false },
+  write,
+  sent: timestampAt(3_600_000),
+  fence: undefined,
+  isHedge: false,
+});
+
+/** A node that has purged nothing, and knows of a key only what its version says. */
+export const knowing = (more: Partial<LocalKnowledge> = {}): LocalKnowledge => ({
+  isUpgraded: false,
+  historyOf: (current) => new KeyHistory().advanceTo(current),
+  floor: () => NO_TIMESTAMP,
+  latest: () => NO_TIMESTAMP,
+  ...more,
 });
 
 /** The version that the write leaves if it is agreed on under this ballot. Its dot has the same number. */

@@ -2,11 +2,10 @@ import type { Sibling } from '../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
 import { bucketOf, type ObjectKey, type Partition } from '../../core/ids.ts';
-import { DELETE } from '../../core/key-change.ts';
 import { areLinearizable } from '../../core/kinds/linearizable.ts';
 import { hasExpired } from '../../core/paxos/linearizable-write.ts';
 import type { Timer } from '../../ports.ts';
-import { enqueueRequest, type LinearizableDeps } from './requests.ts';
+import { enqueueRequest, type ProposerDeps } from './proposers.ts';
 
 /** Maximum number of rounds in a batch, which shares messages and flushes. */
 const ROUNDS_MAX = 64;
@@ -29,7 +28,7 @@ export class LinearizableExpiry {
   private timer: Timer | undefined;
   private readonly listener = { done: () => this.roundEnded(), failed: () => this.roundEnded() };
 
-  constructor(private readonly deps: LinearizableDeps) {}
+  constructor(private readonly deps: ProposerDeps) {}
 
   stop(): void {
     this.waiting.clear();
@@ -43,15 +42,15 @@ export class LinearizableExpiry {
   }
 
   private shouldDelete(partition: Partition, key: ObjectKey): boolean {
-    const { self, plans, currentView, peerClocks } = this.deps;
+    const { self, proposers, currentView, peerClocks } = this.deps;
     const view = currentView();
     const accepted = this.expiredVersion(partition, key);
     if (view === undefined || accepted === undefined || consistencyOf(view.state, bucketOf(key)) !== 'linearizable')
       return false;
     if (!view.owns(self, partition)) return false;
-    const write = { partition, key, change: DELETE, context: undefined, sloppy: false };
-    const [coordinator] = plans.plan(view, partition, false, write).coordinators;
-    return coordinator?.node.id === self || hasExpired(accepted, peerClocks.nowMs() - TAKEOVER_MS);
+    return (
+      proposers.inOrder(view, partition, false)[0] === self || hasExpired(accepted, peerClocks.nowMs() - TAKEOVER_MS)
+    );
   }
 
   private expiredVersion(partition: Partition, key: ObjectKey): Sibling | undefined {
@@ -75,7 +74,7 @@ export class LinearizableExpiry {
 
   /** A read of an expired value writes its tombstone. After a failure, a later scan finds the value again. */
   private startRound(partition: Partition, key: ObjectKey): void {
-    const read = { write: undefined, level: 'quorum', sent: NO_TIMESTAMP, mayHaveBegun: false } as const;
+    const read = { write: undefined, level: 'quorum', sent: NO_TIMESTAMP, fence: undefined, isHedge: false } as const;
     enqueueRequest(this.deps, { partition, key, ...read, timeoutMs: ROUND_MS }, this.listener);
   }
 

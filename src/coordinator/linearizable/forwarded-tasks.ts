@@ -10,20 +10,25 @@ import { LEVEL_WORDS, parseLevel } from '../../core/quorum/quorum-spec.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { readAddress, writeAddress } from '../../protocol.ts';
 import { readForwardedError, readTimings, writeTimings } from '../forwarded-messages.ts';
-import type { LinearizableOutcome, LinearizableTask } from './key-queues.ts';
+import type { LinearizableTask, ProposerReply } from './key-queues.ts';
 
 const DONE = 0;
 const FAILED = 1;
 const DONE_WITH_REPLY = 3;
+const FENCE_REJECTED = 4;
+
+const IS_FLUSHED = 1;
+const IS_CANCELLED = 2;
 
 const IS_WRITE = 1;
 const IS_DELETE = 2;
 const HAS_TTL = 4;
-const MAY_HAVE_BEGUN = 8;
+const IS_HEDGE = 8;
 const WITH_VALUE = 16;
 /** Every task has the time at which its client sent it. */
 const HAS_TIME = 32;
 const IS_UPDATE = 64;
+const HAS_FENCE = 128;
 /** A condition is encoded as the index of its kind. */
 const CONDITIONS = ['none', 'absent', 'present', 'written-by', 'unchanged'] as const;
 
@@ -33,18 +38,20 @@ export interface ForwardedTask extends Omit<LinearizableTask, 'timeoutMs'> {
 }
 
 export function writeForwardedTask(out: ByteWriter, task: ForwardedTask): void {
-  const { write, level, sent, mayHaveBegun, withValue } = task;
+  const { write, level, sent, fence, isHedge, withValue } = task;
   writeAddress(out, task);
   out.u8(
     (write === undefined ? 0 : IS_WRITE) |
       (write?.change.kind === 'delete' ? IS_DELETE : 0) |
       (write?.change.kind === 'update' ? IS_UPDATE : 0) |
       (write?.ttlMs === undefined ? 0 : HAS_TTL) |
-      (mayHaveBegun ? MAY_HAVE_BEGUN : 0) |
+      (isHedge ? IS_HEDGE : 0) |
       (withValue ? WITH_VALUE : 0) |
+      (fence === undefined ? 0 : HAS_FENCE) |
       HAS_TIME,
   );
   out.string(String(level)).varint(sent);
+  if (fence !== undefined) out.varint(fence);
   if (write !== undefined) writeWrite(out, write);
 }
 
@@ -56,10 +63,11 @@ export function readForwardedTask(source: ByteReader, readUpdate: DecodeUpdate):
   if (level === undefined) throw new DecodeError(`no quorum level, one of ${LEVEL_WORDS.join(', ')}`);
   if ((flags & HAS_TIME) === 0) throw new DecodeError('a request without its time');
   const sent = source.varint() as Timestamp;
+  const fence = (flags & HAS_FENCE) === 0 ? undefined : (source.varint() as Timestamp);
   const write = (flags & IS_WRITE) === 0 ? undefined : readWrite(source, flags, (input) => readUpdate(input, key));
   source.end();
-  const [mayHaveBegun, withValue] = [(flags & MAY_HAVE_BEGUN) !== 0, (flags & WITH_VALUE) !== 0];
-  return { epoch, partition, key, write, level, sent, mayHaveBegun, withValue };
+  const [isHedge, withValue] = [(flags & IS_HEDGE) !== 0, (flags & WITH_VALUE) !== 0];
+  return { epoch, partition, key, write, level, sent, fence, isHedge, withValue };
 }
 
 function writeWrite(out: ByteWriter, { change, condition, ttlMs, idempotencyKey, digest }: LinearizableWrite): void {
@@ -126,16 +134,22 @@ function countIn(source: ByteReader): number {
   return count;
 }
 
-export function writeLinearizableOutcome(
+export function writeProposerReply(
   out: ByteWriter,
   view: MembershipView,
-  { verdict, current, durable, quorum, reply }: LinearizableOutcome,
+  outcome: ProposerReply,
   withValue: boolean,
 ): void {
+  const cancelled = outcome.isCancelled === true ? IS_CANCELLED : 0;
+  if ('nextFence' in outcome) {
+    out.u8(FENCE_REJECTED).u8(cancelled).varint(outcome.nextFence);
+    return;
+  }
+  const { verdict, current, durable, quorum, reply } = outcome;
   out
     .u8(reply === undefined ? DONE : DONE_WITH_REPLY)
     .u8(VERDICTS.indexOf(verdict))
-    .u8(durable === 'flush' ? 1 : 0);
+    .u8((durable === 'flush' ? IS_FLUSHED : 0) | cancelled);
   writeTimings(out.varint(quorum.required).varint(quorum.owners), view, quorum);
   // An update's reply makes the version unnecessary.
   if (reply !== undefined) out.raw(reply);
@@ -147,16 +161,20 @@ export function writeLinearizableOutcome(
 }
 
 /** Errors: the StoreError that the coordinator has sent; DecodeError. */
-export function readLinearizableOutcome(source: ByteReader, view: MembershipView): LinearizableOutcome {
+export function readProposerReply(source: ByteReader, view: MembershipView): ProposerReply {
   const kind = source.u8();
   if (kind === FAILED) throw readForwardedError(source.rest());
+  if (kind === FENCE_REJECTED)
+    return { isCancelled: source.u8() === IS_CANCELLED, nextFence: source.varint() as Timestamp };
   const verdict = VERDICTS[source.u8()];
   if ((kind !== DONE && kind !== DONE_WITH_REPLY) || verdict === undefined) throw new DecodeError('an unknown outcome');
-  const durable = source.u8() === 1 ? 'flush' : 'os';
+  const flags = source.u8();
+  const durable = (flags & IS_FLUSHED) === 0 ? 'os' : 'flush';
+  const isCancelled = (flags & IS_CANCELLED) !== 0;
   const [required, owners] = [source.varint(), source.varint()];
   const quorum = { required, owners, fallbacks: 0, hedged: 0, ...readTimings(source, view) };
   if (kind === DONE_WITH_REPLY)
-    return { verdict, current: undefined, durable, quorum, reply: Uint8Array.from(source.rest()) };
+    return { verdict, current: undefined, durable, quorum, isCancelled, reply: Uint8Array.from(source.rest()) };
   const current = source.remaining === 0 ? undefined : { dot: readDot(source), version: Buffer.from(source.rest()) };
-  return { verdict, current, durable, quorum };
+  return { verdict, current, durable, quorum, isCancelled };
 }

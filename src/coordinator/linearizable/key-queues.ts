@@ -1,4 +1,5 @@
 import type { Sibling } from '../../core/causality/sibling-list.ts';
+import type { Timestamp } from '../../core/causality/timestamp.ts';
 import type { ObjectKey } from '../../core/ids.ts';
 import type { Verdict } from '../../core/paxos/linearizable-write.ts';
 import type { ProposedRequest } from '../../core/paxos/proposer.ts';
@@ -85,6 +86,8 @@ export interface LinearizableKey extends Omit<KeyAddress, 'epoch'> {
   readonly level: QuorumLevel;
 }
 
+export const acceptsOneOwner = ({ level }: LinearizableKey): boolean => level === 1 || level === 'one';
+
 export interface LinearizableTask extends LinearizableKey, ProposedRequest {
   readonly timeoutMs: number;
 }
@@ -96,8 +99,20 @@ export interface LinearizableOutcome {
   readonly durable: Durability;
   /** The reply to an update. Undefined if no node has it any more. */
   readonly reply?: Uint8Array | undefined;
+  /** The write has changed nothing, and no other attempt with its fence will. */
+  readonly isCancelled?: boolean | undefined;
   readonly quorum: QuorumReport;
 }
+
+/** This attempt has not applied the write, because of its fence. */
+export interface FenceRejection {
+  /** A fence that this proposer would take. */
+  readonly nextFence: Timestamp;
+  /** No other attempt with the fence has applied the write, and none will. */
+  readonly isCancelled: boolean;
+}
+
+export type ProposerReply = LinearizableOutcome | FenceRejection;
 
 /** A request at its coordinator, from its arrival to its response. */
 export class QueuedRequest {
@@ -110,18 +125,23 @@ export class QueuedRequest {
   constructor(
     clock: Clock,
     readonly task: LinearizableTask,
-    private readonly listener: OutcomeListener<LinearizableOutcome>,
+    private readonly listener: OutcomeListener<ProposerReply>,
   ) {
     this.deadlineMs = clock.monotonicMs() + task.timeoutMs;
     this.timer = clock.after(task.timeoutMs, () => this.expire());
   }
 
-  done(outcome: LinearizableOutcome): void {
+  done(outcome: ProposerReply): void {
     if (this.end()) this.listener.done(outcome);
   }
 
   failed(error: StoreError): void {
     if (this.end()) this.listener.failed(error);
+  }
+
+  /** Withdraws the request, unless its round has begun. Returns whether it was withdrawn. */
+  cancel(): boolean {
+    return this.round === undefined && this.end();
   }
 
   expire(): void {
@@ -130,9 +150,8 @@ export class QueuedRequest {
   }
 
   private queueTimeoutError(): StoreError {
-    const outcome = this.task.mayHaveBegun ? 'unknown' : 'not_applied';
     const detail = 'timed out waiting for other requests for this key';
-    return new StoreError('quorum-impossible', detail, { outcome, retryable: true });
+    return new StoreError('quorum-impossible', detail, { outcome: 'not_applied', retryable: true });
   }
 
   private end(): boolean {

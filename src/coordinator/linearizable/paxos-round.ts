@@ -1,230 +1,272 @@
-import type { ByteWriter } from '../../core/bytes.ts';
 import { EMPTY_CONTAINER } from '../../core/causality/container.ts';
 import { type Actor, type Dot, sameDot } from '../../core/causality/dot.ts';
 import type { Sibling } from '../../core/causality/sibling-list.ts';
 import type { Epoch, NodeId, ObjectKey } from '../../core/ids.ts';
 import { isAbsent } from '../../core/kinds/linearizable.ts';
-import { type Ballot, ballotOf, isNack, NO_BALLOT, nextBallot } from '../../core/paxos/ballot.ts';
+import { type Ballot, isNack, NO_BALLOT, nextBallot } from '../../core/paxos/ballot.ts';
+import type { Electorate } from '../../core/paxos/electorate.ts';
 import { hasExpired } from '../../core/paxos/linearizable-write.ts';
 import { Proposer, type RequestResult, type Step } from '../../core/paxos/proposer.ts';
-import { type ErrorDetails, StoreError } from '../../errors.ts';
-import type { ReplyAfterFlush } from '../../replica/acceptors.ts';
+import { StoreError } from '../../errors.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
+import type { KeyAddress } from '../../protocol.ts';
+import type { Acceptors, ReplyAfterFlush } from '../../replica/acceptors.ts';
 import { checkBackpressure } from '../../replica/admission.ts';
 import { isGrowth } from '../../replica/capacity-guard.ts';
 import type { KeyHistories } from '../../replica/key-histories.ts';
 import { acceptsReducingWrites } from '../../replica/legacy-full-disk.ts';
-import {
-  readAcceptReply,
-  readPromiseReply,
-  writeAcceptRequest,
-  writePrepareRequest,
-} from '../../replica/paxos-messages.ts';
-import { isRejection, notApplied, Rejection } from '../../rpc/rejection.ts';
-import { FastRead } from './fast-read.ts';
-import type { QueuedRequest } from './key-queues.ts';
-import { NOBODY, PaxosOperation, type PaxosOperationDeps, type QuorumCallListener } from './paxos-operation.ts';
+import type { PromiseStore } from '../../replica/promise-store.ts';
+import { notApplied, Rejection } from '../../rpc/rejection.ts';
+import type { QuorumReport } from '../api.ts';
+import { type CoordinatorDeps, requireView } from '../coordinator-deps.ts';
+import { drive } from '../driver/driver.ts';
+import { type Effect, type Machine, NO_EFFECTS, type RequestEvent } from '../driver/machine.ts';
+import { NO_SPACE } from '../request-plan.ts';
+import type { AcceptorCalls } from './acceptor-calls.ts';
+import type { FastReadMachine } from './fast-read-machine.ts';
+import { acceptsOneOwner, type LinearizableKey, type QueuedRequest } from './key-queues.ts';
+import { type AcceptorMessage, type AcceptorReply, Phase, type Voters } from './phase.ts';
+import { MAYBE_CHANGED, UNCHANGED, withUnknownOutcome } from './unknown-outcome.ts';
 
-export interface PaxosRoundDeps extends PaxosOperationDeps {
+export interface PaxosRoundDeps extends CoordinatorDeps {
+  readonly acceptors: Acceptors;
+  readonly acceptorCalls: AcceptorCalls;
+  readonly promises: Pick<PromiseStore, 'floorOf'>;
   readonly histories: KeyHistories;
   readonly ownVersions: OwnVersions;
 }
 
-const UNCHANGED = 'nothing was changed';
-const MAYBE_CHANGED = 'the write may have been applied';
+type State =
+  | { readonly kind: 'new' }
+  | { readonly kind: 'reading'; readonly read: FastReadMachine }
+  | { readonly kind: 'preparing' | 'accepting'; readonly phase: Phase; readonly ballot: Ballot }
+  /** A higher ballot has preempted this one. */
+  | { readonly kind: 'backing-off'; readonly after: Ballot }
+  | { readonly kind: 'ended' };
 
-/** For a write that may have been applied. Replaces codes (status 429 and 503) and texts that promise the opposite. */
-export function withUnknownOutcome(error: StoreError): StoreError {
-  const { code, message, details } = error;
-  const impliesNotApplied = code === 'quorum-impossible' || isRejection(code);
-  const { retryAfterS: _, ...others } = details;
-  const unknown = { ...others, outcome: 'unknown' } as const;
-  // Of the errors that such a write can get, only `noQuorumError` has both. It may come from another node.
-  const saysUnchanged = details.outcome === 'not_applied' && details.required !== undefined;
-  const detail =
-    saysUnchanged && message.endsWith(UNCHANGED) ? message.slice(0, -UNCHANGED.length) + MAYBE_CHANGED : message;
-  return new StoreError(impliesNotApplied ? 'quorum-not-met' : code, detail, unknown, { cause: error });
-}
+type Voting = Extract<State, { kind: 'preparing' | 'accepting' }>;
+type Event = RequestEvent<AcceptorMessage, AcceptorReply>;
+type Effects = readonly Effect<AcceptorMessage, undefined>[];
+
+const NEW = { kind: 'new' } as const;
+const ENDED = { kind: 'ended' } as const;
+/** Each request has had its own response. */
+const END: Effects = [{ kind: 'respond', result: undefined }];
+const NOBODY: readonly NodeId[] = [];
 
 /** Exponential backoff with jitter after a nack, so that competing proposers can finish. */
 const BACKOFF_MS = 4;
 const BACKOFF_MS_MAX = 250;
 
 /**
- * Runs Paxos for a batch of requests to one key: the I/O around a {@link Proposer}.
+ * Runs Paxos for a batch of requests to one key. A {@link Proposer} decides each step, and the driver exchanges the
+ * messages. The round itself calls only this node's acceptor, which must act before any other one hears of a ballot.
  *
  * It starts with the first case that applies:
- * 1. All requests are reads, and the value has not expired, or one owner is enough: {@link tryFastRead}.
- * 2. Another coordinator may have begun one of the writes: {@link prepare}.
- * 3. This node has not seen all writes to the key since these were sent: it rejects them. Another owner may know.
- * 4. Nothing would change, as far as this node knows: {@link tryFastRead}.
- * 5. This node proposed the current version, and so holds the next ballot: {@link proposeWithoutPrepare}.
- * 6. {@link prepare}. The other cases also lead there if the owners do not agree.
+ * 1. As far as this node knows, no new version is needed: {@link tryFastRead}.
+ * 2. This node proposed the current version, and so holds the next ballot: {@link proposeWithoutPrepare}.
+ * 3. {@link prepare}. The other cases also lead there if the owners do not agree.
  */
-export class PaxosRound extends PaxosOperation {
-  declare protected readonly deps: PaxosRoundDeps;
+export class PaxosRound implements Machine<AcceptorMessage, AcceptorReply, undefined> {
+  private state: State = NEW;
+  private view: MembershipView;
+  private readonly key: LinearizableKey;
   private readonly proposer: Proposer<NodeId>;
+  /** The latest one, for reports. */
+  private phase: Phase | undefined;
   private prepareCount = 0;
-  private fullOwners = NOBODY;
-  private read: FastRead | undefined;
+  private isDriven = true;
 
-  /** `onEnd` is called once, before the requests get their responses. */
+  /** `onEnd` is called once, before the requests get their responses. Errors: not-ready. */
   constructor(
-    deps: PaxosRoundDeps,
+    private readonly deps: PaxosRoundDeps,
     private readonly requests: readonly QueuedRequest[],
     private readonly onEnd: (retryAlone: readonly QueuedRequest[]) => void,
   ) {
     const [{ task }] = requests as readonly [QueuedRequest];
-    super(deps, task, Math.max(...requests.map(({ deadlineMs }) => deadlineMs)));
-    const historyOf = (current: Sibling | undefined) => deps.histories.historyOf(task.key, current);
+    this.key = task;
+    this.view = requireView(deps);
     this.proposer = new Proposer(
       deps.self,
       requests.map((request) => request.task),
-      historyOf,
+      {
+        isUpgraded: deps.isUpgraded(),
+        historyOf: (current) => deps.histories.historyOf(task.key, current),
+        floor: () => deps.promises.floorOf(task.partition),
+        latest: () => deps.hlc.last,
+      },
     );
   }
 
   start(): void {
-    this.guarded(() => {
-      const isRead = this.requests.every(({ task }) => task.write === undefined);
-      if (isRead) return this.startReads();
-      if (this.requests.some(({ task }) => task.mayHaveBegun)) return this.prepare(NO_BALLOT);
-      const { accepted } = this.deps.acceptors.read(this.address).reply;
-      const results = this.proposer.evaluate(accepted, this.nowMs);
-      if (results.every(({ verdict }) => verdict === 'unknown')) this.finish(results);
-      else if (!results.some(isChange)) this.tryFastRead(false);
-      else if (accepted !== undefined && this.isOwnProposal(accepted)) this.proposeWithoutPrepare(accepted);
-      else this.prepare(NO_BALLOT);
-    });
+    const { deps, requests } = this;
+    const timeoutMs = Math.max(...requests.map(({ deadlineMs }) => deadlineMs)) - deps.clock.monotonicMs();
+    drive(deps, { machine: this, channels: deps.acceptorCalls.channelOf, timeoutMs, done: ignore, failed: rethrow });
+  }
+
+  step(event: Event): Effects {
+    if (!this.isDriven) return NO_EFFECTS;
+    let effects: Effects = NO_EFFECTS;
+    try {
+      effects = this.handle(event);
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      this.fail(error);
+    }
+    this.isDriven = this.state.kind !== 'ended';
+    return this.isDriven ? effects : END;
+  }
+
+  private handle(event: Event): Effects {
+    const { state } = this;
+    if (event.kind === 'deadline') {
+      for (const request of this.requests) request.expire();
+      return NO_EFFECTS;
+    }
+    if (event.kind === 'start') return this.begin();
+    // Late replies to an earlier phase are dropped.
+    if (event.kind !== 'timer' && event.message !== this.phase?.message) return NO_EFFECTS;
+    switch (state.kind) {
+      case 'reading':
+        return this.afterRead(state.read, event.kind === 'timer' ? state.read.onTimer() : state.read.onOutcome(event));
+      case 'preparing':
+      case 'accepting':
+        return event.kind === 'timer' ? state.phase.askRest() : this.onVote(state, event);
+      case 'backing-off':
+        return event.kind === 'timer' ? this.prepare(state.after) : NO_EFFECTS;
+      default:
+        return NO_EFFECTS;
+    }
+  }
+
+  /** The expiry of a value is a write, which always needs a ballot (rule L8). */
+  private begin(): Effects {
+    const { proposer, nowMs } = this;
+    const areReads = this.requests.every(({ task }) => task.write === undefined);
+    if (areReads && acceptsOneOwner(this.key)) return this.tryFastRead(true);
+    const { accepted } = this.deps.acceptors.read(this.address).reply;
+    const needsVersion = hasExpired(accepted, nowMs) || proposer.needsVersion(proposer.evaluate(accepted, nowMs));
+    if (!needsVersion) return this.tryFastRead(false);
+    return accepted !== undefined && this.isOwnProposal(accepted)
+      ? this.proposeWithoutPrepare(accepted)
+      : this.prepare(NO_BALLOT);
+  }
+
+  private tryFastRead(isOneEnough: boolean): Effects {
+    const read = this.deps.acceptorCalls.fastRead(this.view, this.key, isOneEnough);
+    this.state = { kind: 'reading', read };
+    this.phase = read.phase;
+    return read.start();
+  }
+
+  private afterRead({ state }: FastReadMachine, effects: Effects): Effects {
+    if (state.kind === 'undecided') return this.prepare(NO_BALLOT);
+    if (state.kind !== 'chosen') return effects;
+    const results = this.proposer.evaluate(state.current, this.nowMs);
+    return this.proposer.needsVersion(results) ? this.prepare(NO_BALLOT) : this.finish(results, state.quorum);
   }
 
   /** Whether this node got the version chosen, so that a quorum has promised it the next ballot. */
   private isOwnProposal({ dot }: Sibling): boolean {
-    const { key, epoch } = this.address;
-    return dot.actor === this.actor && this.deps.ownVersions.has(key, dot, epoch);
+    return dot.actor === this.actor && this.deps.ownVersions.has(this.key.key, dot, this.view.epoch);
   }
 
-  private proposeWithoutPrepare(accepted: Sibling): void {
-    const { store, hlc } = this.deps;
+  private proposeWithoutPrepare(accepted: Sibling): Effects {
+    const { store, hlc, acceptorCalls } = this.deps;
     checkBackpressure(store);
     const ballot = nextBallot(accepted);
     hlc.observe(ballot.timestamp);
-    this.proposer.skipPrepare(ballot, this.electorate, accepted, this.nowMs);
-    this.propose(ballot);
-  }
-
-  /** The expiry of a value is a write, which always needs a ballot (rule L8). */
-  private startReads(): void {
-    const { accepted } = this.deps.acceptors.read(this.address).reply;
-    if (this.isOneEnough || !hasExpired(accepted, this.nowMs)) return this.tryFastRead(true);
-    if (accepted !== undefined && this.isOwnProposal(accepted)) this.proposeWithoutPrepare(accepted);
-    else this.prepare(NO_BALLOT);
-  }
-
-  private get isOneEnough(): boolean {
-    return this.key.level === 1 || this.key.level === 'one';
-  }
-
-  private tryFastRead(areReads: boolean): void {
-    const { deps, key, deadlineMs } = this;
-    const isOneEnough = areReads && this.isOneEnough;
-    this.read = new FastRead(deps, key, deadlineMs, isOneEnough, {
-      onChosen: (current, quorum) => {
-        const results = this.proposer.evaluate(current, this.nowMs);
-        if (results.some(isChange)) this.guarded(() => this.prepare(NO_BALLOT));
-        else this.finish(results, quorum);
-      },
-      onUndecided: () => this.guarded(() => this.prepare(NO_BALLOT)),
-      failed: (error) => this.failed(error),
-    });
-    this.read.start();
+    const voters = acceptorCalls.votersOf(this.view, this.key, 'accept');
+    this.proposer.skipPrepare(ballot, voters.electorate, accepted, this.nowMs);
+    return this.propose(ballot, voters);
   }
 
   /** Phase 1, with a ballot higher than `after`. */
-  private prepare(after: Ballot): void {
-    if (this.expireOverdue()) return;
-    const { acceptors } = this.deps;
-    this.refreshView();
-    const { address, proposer } = this;
+  private prepare(after: Ballot): Effects {
+    if (this.expireOverdue()) return NO_EFFECTS;
+    const { acceptors, acceptorCalls, hlc } = this.deps;
+    // The owners may have changed since the last ballot.
+    this.view = requireView(this.deps);
+    const { address } = this;
     this.prepareCount++;
-    const ballot: Ballot = { timestamp: this.deps.hlc.next(after.timestamp), actor: this.actor };
-    const own = acceptors.prepare(address, ballot);
-    if (isNack(own.reply)) return this.prepare(own.reply);
-    // `accepted` may not be flushed yet. That is harmless: every quorum has the local promise, which awaits the flush.
-    const { accepted } = own.reply;
-    const baseline = ballotOf(accepted);
-    proposer.prepare(ballot, this.electorate);
-    const call = this.newCall(this.deps.batched.prepare, (out) => writePrepareRequest(out, address, ballot, baseline), {
-      onReply: (by, body) => {
-        const reply = readPromiseReply(body, accepted);
-        if (isNack(reply)) call.sendToRest();
-        const step = isNack(reply) ? proposer.onNack(by, reply) : proposer.onPromise(by, reply, this.nowMs);
-        this.takeStep(step, ballot);
-      },
-      onFailure: (by) => {
-        call.sendToRest();
-        this.takeStep(proposer.onUnreachable(by), ballot);
-      },
-    });
-    call.send(this.othersNeeded);
-    this.awaitLocalReply({ reply: own.reply, sequence: own.sequence }, (promise) =>
-      this.takeStep(proposer.onPromise(this.deps.self, promise, this.nowMs), ballot),
-    );
+    const ballot: Ballot = { timestamp: hlc.next(after.timestamp), actor: this.actor };
+    const { reply, sequence } = acceptors.prepare(address, ballot);
+    if (isNack(reply)) return this.prepare(reply);
+    const voters = acceptorCalls.votersOf(this.view, this.key, 'prepare');
+    this.proposer.prepare(ballot, voters.electorate);
+    // The baseline may not be flushed yet. That is harmless: every quorum has the local promise, which awaits the flush.
+    const own = { reply, sequence };
+    this.phase = new Phase({ kind: 'prepare', address, ballot, baseline: reply.accepted, own }, voters);
+    this.state = { kind: 'preparing', phase: this.phase, ballot };
+    return this.phase.start(voters.othersNeeded);
   }
 
-  private takeStep(step: Step, ballot: Ballot): void {
+  private onVote(voting: Voting, event: Extract<Event, { from: NodeId }>): Effects {
+    const { proposer, deps } = this;
+    const { phase } = voting;
+    phase.record(event);
+    if (event.kind === 'failure') {
+      if (proposer.onUnreachable(event.from).kind === 'wait') return phase.askRest();
+      return this.failWithoutQuorum(
+        event.from === deps.self ? `because ${event.reason}` : 'since too few of them can be reached',
+      );
+    }
+    const { from, reply, message } = event;
+    if (reply !== undefined)
+      return this.take(isNack(reply) ? proposer.onNack(reply) : proposer.onPromise(from, reply, this.nowMs), voting);
+    const step = proposer.onAccepted(from);
+    if (step.kind === 'done' && message.kind === 'accept')
+      deps.ownVersions.onChosen(message.address.key, message.version.dot, message.address.epoch);
+    return this.take(step, voting);
+  }
+
+  private take(step: Step, { phase, ballot }: Voting): Effects {
     switch (step.kind) {
       case 'propose':
-        return this.propose(ballot);
+        return this.propose(ballot, phase.voters);
       case 'done':
-        return this.finish(step.results);
+        return this.finish(step.results, phase.report());
       case 'retry':
-        return this.prepareAfterBackoff(step.after);
-      case 'fail':
-        return this.onNoQuorum('since too few of them can be reached');
-      case 'wait':
+        return this.backOff(step.after);
+      default:
+        // In some zones, the owners that were asked may not be the ones that the quorum needs.
+        return phase.pending === 0 ? phase.askRest() : NO_EFFECTS;
     }
   }
 
-  private propose(ballot: Ballot): void {
-    // If this node was paused, others may have applied the writes since.
-    if (this.expireOverdue()) return;
-    const { address, proposer, deps } = this;
-    const skippedPrepare = this.prepareCount === 0;
-    const own = this.acceptLocally(ballot);
-    if (isNack(own.reply)) return skippedPrepare ? this.prepare(own.reply) : this.prepareAfterBackoff(own.reply);
-    const version = own.reply;
-    const accepted = (by: NodeId): void => {
-      const step = proposer.onAccepted(by);
-      if (step.kind === 'done') deps.ownVersions.onChosen(address.key, version.dot, address.epoch);
-      this.takeStep(step, ballot);
-    };
-    const listener: QuorumCallListener = {
-      onReply: (by, body) => {
-        const nack = readAcceptReply(body);
-        if (nack === undefined) accepted(by);
-        // The ballot may only be below an acceptor's floor, which a new one is not.
-        else if (skippedPrepare) this.prepareAfterBackoff(nack);
-        else this.takeStep(proposer.onNack(by, nack), ballot);
-      },
-      onFailure: (by) => this.takeStep(proposer.onUnreachable(by), ballot),
-    };
-    const write = (out: ByteWriter): void => writeAcceptRequest(out, address, version);
-    const call = this.newCall(deps.batched.accept, write, listener, this.fullOwners);
-    this.awaitLocalReply(own, () => accepted(deps.self));
-    call.sendToRest();
+  /** Phase 2. Owners that have no space for the version are not asked. */
+  private propose(ballot: Ballot, voters: Voters): Effects {
+    if (this.expireOverdue()) return NO_EFFECTS;
+    const { address, proposer } = this;
+    const [{ reply: version, sequence }, full] = this.acceptLocally(ballot, voters.electorate);
+    if (isNack(version)) return this.prepareCount === 0 ? this.prepare(version) : this.backOff(version);
+    const asked =
+      full.length === 0 ? voters : { ...voters, others: voters.others.filter((one) => !full.includes(one)) };
+    this.phase = new Phase({ kind: 'accept', address, version, own: { reply: undefined, sequence } }, asked);
+    this.state = { kind: 'accepting', phase: this.phase, ballot };
+    for (const owner of full) {
+      this.phase.recordFailure(owner, NO_SPACE);
+      proposer.onUnreachable(owner);
+    }
+    return this.phase.start(asked.others.length);
   }
 
-  /** Phase 2 at this node. Errors: as {@link Acceptors.acceptOwn}; nothing was proposed. */
-  private acceptLocally(ballot: Ballot): ReplyAfterFlush<Sibling | Ballot> {
+  /** Errors: as {@link Acceptors.acceptOwn}; nothing was proposed. */
+  private acceptLocally(
+    ballot: Ballot,
+    electorate: Electorate<NodeId>,
+  ): readonly [own: ReplyAfterFlush<Sibling | Ballot>, fullOwners: readonly NodeId[]] {
     const { address, proposer, deps } = this;
     let isProposed = false;
+    let fullOwners = NOBODY;
     try {
-      return deps.acceptors.acceptOwn(address, ballot, (counter) => {
+      const own = deps.acceptors.acceptOwn(address, ballot, (counter) => {
         isProposed = true;
         const proposed = proposer.propose({ actor: ballot.actor, counter });
-        this.fullOwners = this.ownersWithoutSpace(proposed);
+        fullOwners = this.ownersWithoutSpace(proposed, electorate);
         return proposed;
       });
+      return [own, fullOwners];
     } catch (error) {
       if (isProposed) proposer.withdraw();
       throw error;
@@ -235,9 +277,9 @@ export class PaxosRound extends PaxosOperation {
    * The other owners that are known to have no space for the version. Only the proposer can tell whether it adds data:
    * the others may have missed its predecessor. Errors: disk-full, unless this node and a quorum have space.
    */
-  private ownersWithoutSpace(proposed: Sibling): readonly NodeId[] {
+  private ownersWithoutSpace(proposed: Sibling, electorate: Electorate<NodeId>): readonly NodeId[] {
     const { self, detector, store, replicas } = this.deps;
-    const { owners } = this.electorate;
+    const { owners } = electorate;
     let fullOwners = owners.filter((owner) => owner !== self && detector.isFull(owner));
     if (isAbsent(proposed) || (fullOwners.length === 0 && store.hasSpaceFor(proposed.version.length))) return NOBODY;
     const { current } = this.proposer;
@@ -248,23 +290,21 @@ export class PaxosRound extends PaxosOperation {
       fullOwners = fullOwners.filter(
         (id) => !this.view.state.members.some((one) => one.id === id && acceptsReducingWrites(one)),
       );
-    if (this.electorate.isQuorum(owners.filter((owner) => !fullOwners.includes(owner)))) return fullOwners;
+    if (electorate.isQuorum(owners.filter((owner) => !fullOwners.includes(owner)))) return fullOwners;
     throw new StoreError('disk-full', 'too few owners have free disk space', { retryable: true });
   }
 
-  private prepareAfterBackoff(after: Ballot): void {
-    const isOutdated = this.newPhase();
-    const backoffMs = Math.min(BACKOFF_MS_MAX, BACKOFF_MS * 2 ** this.prepareCount) * this.deps.random.next();
-    this.deps.clock.after(backoffMs, () => {
-      if (!isOutdated()) this.guarded(() => this.prepare(after));
-    });
+  private backOff(after: Ballot): Effects {
+    this.state = { kind: 'backing-off', after };
+    const ms = Math.min(BACKOFF_MS_MAX, BACKOFF_MS * 2 ** this.prepareCount) * this.deps.random.next();
+    return [{ kind: 'wait', ms }];
   }
 
-  /** Enforces deadlines (H33), even if their timers are late. Returns whether the round is done. */
+  /** Enforces deadlines (H33), even if their timers are late. Returns whether the round has ended. */
   private expireOverdue(): boolean {
     const nowMs = this.deps.clock.monotonicMs();
     for (const request of this.requests) if (!request.isDone && request.deadlineMs < nowMs) request.expire();
-    return this.isDone;
+    return this.state.kind === 'ended';
   }
 
   /** Returns the error of a request that has timed out. The others continue. */
@@ -272,18 +312,21 @@ export class PaxosRound extends PaxosOperation {
     const index = this.requests.indexOf(request);
     const error = this.noQuorumError(index, 'in time');
     this.proposer.exclude(index);
-    if (this.requests.every((one) => one === request || one.isDone)) this.endRound();
+    if (this.requests.every((one) => one === request || one.isDone)) this.end();
     return error;
   }
 
-  private finish(results: readonly RequestResult[], quorum = this.report()): void {
-    if (this.isDone) return;
-    this.endRound();
+  private finish(results: readonly RequestResult[], quorum: QuorumReport): Effects {
+    const { proposer } = this;
+    this.end();
     this.requests.forEach((request, index) => {
-      const { verdict, current, reply } = results[index] ?? { verdict: 'unknown', current: undefined };
-      if (verdict !== 'unknown') request.done({ verdict, current, reply, durable: 'flush', quorum });
-      else request.failed(this.unknownOutcomeError(index));
+      const { verdict, current, reply, isCancelled } = results[index] ?? { verdict: 'unknown', current: undefined };
+      if (verdict === 'cancelled' || (verdict === 'fenced' && !proposer.hasProposed(index)))
+        request.done({ nextFence: this.deps.hlc.next(proposer.latestKnown), isCancelled: verdict === 'cancelled' });
+      else if (verdict === 'unknown' || verdict === 'fenced') request.failed(this.unknownOutcomeError(index));
+      else request.done({ verdict, current, reply, isCancelled, durable: 'flush', quorum });
     });
+    return NO_EFFECTS;
   }
 
   /** Another owner may have seen more of the key's writes. */
@@ -295,22 +338,23 @@ export class PaxosRound extends PaxosOperation {
   }
 
   /** Fails the whole round. Before anything was proposed, another owner may take over. */
-  protected failed(error: StoreError): void {
+  private fail(error: StoreError): void {
     const pending = this.requests.filter(({ isDone }) => !isDone);
     const hasProposed = this.requests.some((_, index) => this.proposer.hasProposed(index));
     // A single request may be the cause: a full disk still accepts writes that add no data.
-    if (pending.length > 1 && !hasProposed) return this.endRound(pending);
-    this.endRound();
+    if (pending.length > 1 && !hasProposed) return this.end(pending);
+    this.end();
     this.requests.forEach((request, index) => {
       request.failed(this.proposer.hasProposed(index) ? withUnknownOutcome(error) : notApplied(error));
     });
   }
 
-  protected onNoQuorum(reason: string): void {
-    this.endRound();
+  private failWithoutQuorum(reason: string): Effects {
+    this.end();
     this.requests.forEach((request, index) => {
       request.failed(this.noQuorumError(index, reason));
     });
+    return NO_EFFECTS;
   }
 
   private noQuorumError(index: number, reason: string): StoreError {
@@ -318,15 +362,27 @@ export class PaxosRound extends PaxosOperation {
     const rest = outcome === 'unknown' ? MAYBE_CHANGED : UNCHANGED;
     const code = outcome === 'unknown' ? 'quorum-not-met' : 'quorum-impossible';
     const isRead = this.requests[index]?.task.write === undefined;
-    const details: ErrorDetails = isRead ? this.details : { ...this.details, outcome };
-    return new StoreError(code, `the owners have not agreed ${reason}; ${rest}`, details);
+    const details = this.phase?.details ?? { retryable: true };
+    return new StoreError(
+      code,
+      `the owners have not agreed ${reason}; ${rest}`,
+      isRead ? details : { ...details, outcome },
+    );
   }
 
-  private endRound(retryAlone: readonly QueuedRequest[] = []): void {
-    if (this.isDone) return;
-    this.end();
-    this.read?.stop();
+  private end(retryAlone: readonly QueuedRequest[] = []): void {
+    if (this.state.kind === 'ended') return;
+    this.state = ENDED;
     this.onEnd(retryAlone);
+  }
+
+  private get address(): KeyAddress {
+    const { partition, key } = this.key;
+    return { epoch: this.view.epoch, partition, key };
+  }
+
+  private get nowMs(): number {
+    return this.deps.peerClocks.nowMs();
   }
 
   /** Errors: not-ready. */
@@ -338,7 +394,12 @@ export class PaxosRound extends PaxosOperation {
   }
 }
 
-const isChange = ({ verdict }: RequestResult): boolean => verdict === 'change';
+function ignore(): void {}
+
+/** Only a bug gets here, after which the state of the key's queue is unknown. */
+function rethrow(error: unknown): never {
+  throw error;
+}
 
 const KEYS_MAX = 65_536;
 const KEYS_EVICTED = KEYS_MAX / 16;

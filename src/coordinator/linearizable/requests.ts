@@ -1,40 +1,31 @@
-/** Forwards requests for keys of linearizable buckets from the client's node to the coordinator. */
-import type { ByteReader, ByteWriter } from '../../core/bytes.ts';
+/** Requests for keys of linearizable buckets, at the node that receives them from clients. */
 import { sameDot } from '../../core/causality/dot.ts';
 import type { Sibling } from '../../core/causality/sibling-list.ts';
-import { expiryTimeMs, timestampAt, timestampMs } from '../../core/causality/timestamp.ts';
+import { expiryTimeMs, NO_TIMESTAMP, timestampAt, timestampMs } from '../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
 import { objectKey } from '../../core/ids.ts';
-import { DELETE, type DecodeUpdate, type Delete, type Put } from '../../core/key-change.ts';
 import { isAbsent } from '../../core/kinds/linearizable.ts';
-import { NO_CONTENT } from '../../core/kinds/version.ts';
 import { mayBeChosenLater } from '../../core/paxos/acceptor.ts';
 import { type LinearizableWrite, lastWriteOf, receiptOf } from '../../core/paxos/linearizable-write.ts';
 import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { StoreError } from '../../errors.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
 import type { NewVersions } from '../../replica/new-versions.ts';
-import type { RequestHandler } from '../../rpc/incoming.ts';
-import { isRejection, type NoReply, notApplied } from '../../rpc/rejection.ts';
-import type { GetRequest, GetResult, OutcomeListener, SiblingView, WriteRequest, WriteResult } from '../api.ts';
+import { isRejection } from '../../rpc/rejection.ts';
+import type { GetRequest, GetResult, SiblingView, WriteRequest, WriteResult } from '../api.ts';
 import { requireView, ttlMsOf } from '../coordinator-deps.ts';
-import { coordinatorHandler, Forwarding } from '../forward.ts';
-import { type PlannedRequest, type RequestPlan, requireKnownQuorum, requireQuorum } from '../request-plan.ts';
+import { drive } from '../driver/driver.ts';
+import { requireQuorum } from '../request-plan.ts';
 import { siblingView } from '../visible-siblings.ts';
-import { FastRead } from './fast-read.ts';
-import {
-  readForwardedTask,
-  readLinearizableOutcome,
-  writeForwardedTask,
-  writeLinearizableOutcome,
-} from './forwarded-tasks.ts';
-import { type KeyQueues, type LinearizableOutcome, type LinearizableTask, QueuedRequest } from './key-queues.ts';
-import { PaxosRound, type PaxosRoundDeps, withUnknownOutcome } from './paxos-round.ts';
+import type { FastReadMachine } from './fast-read-machine.ts';
+import { acceptsOneOwner, type LinearizableKey, type LinearizableOutcome } from './key-queues.ts';
+import { withTimedTakeover } from './legacy-takeover.ts';
+import { AttemptChannel, type ProposerDeps } from './proposers.ts';
+import { RequestMachine, type RequestMessage, type RequestReply, type RequestResult } from './request-machine.ts';
 
-export interface LinearizableDeps extends PaxosRoundDeps {
-  readonly queues: KeyQueues;
+export interface LinearizableDeps extends ProposerDeps {
   readonly newIdempotencyKey: () => string;
   readonly versions: Pick<NewVersions, 'digest'>;
-  readonly readUpdate: DecodeUpdate;
 }
 
 /** Errors: not-ready. A converting bucket serves nothing, so that eventual and linearizable writes never mix. */
@@ -85,7 +76,7 @@ export async function writeLinearizable(
     change,
     condition: request.condition,
     ttlMs: ttlMsOf(view, request),
-    // The coordinator must also recognize this node's own retries.
+    // Proposers must also recognize this node's own hedges.
     idempotencyKey: request.idempotencyKey ?? deps.newIdempotencyKey(),
     // A generated key is never reused.
     digest: request.idempotencyKey === undefined || change.kind === 'update' ? 0 : deps.versions.digest({ change }),
@@ -110,6 +101,7 @@ export async function writeLinearizable(
   return returnValue ? { ...result, siblings: [returned] } : result;
 }
 
+/** Runs the request's machine. `write` is undefined for a read. */
 function coordinate(
   deps: LinearizableDeps,
   request: GetRequest | WriteRequest,
@@ -117,9 +109,49 @@ function coordinate(
   write?: LinearizableWrite,
   isInBatch = false,
 ): Promise<LinearizableOutcome> {
+  const { proposers, acceptorCalls } = deps;
+  const view = requireView(deps);
+  const key = objectKey(request.bucket, request.key);
+  const partition = deps.partitionOf(key);
+  const ageMs = ('ageMs' in request ? request.ageMs : undefined) ?? 0;
+  const task = { partition, key, write, level, sent: timestampAt(deps.peerClocks.nowMs() - ageMs) };
+  // A request keeps to one protocol, even if the last node is upgraded meanwhile.
+  const hedges = deps.isUpgraded();
+  const machine = new RequestMachine({
+    write,
+    fence: hedges && write !== undefined ? deps.hlc.next(NO_TIMESTAMP) : undefined,
+    isRetry: ageMs > 0,
+    hedges,
+    fastRead: write === undefined ? fastReadOf(deps, view, task) : undefined,
+    proposers: () => proposers.inOrder(view, partition, write !== undefined && write.change.kind !== 'delete'),
+  });
+  const withValue = !('change' in request) || request.returnValue;
+  const fenced = new AttemptChannel(deps, view, task, withValue, isInBatch && !withValue);
+  const attempts = hedges ? fenced : withTimedTakeover(fenced, deps.clock, write !== undefined);
   return new Promise((resolve, reject) =>
-    new LinearizableForwarding(deps, request, level, write, isInBatch, resolve, reject).start(),
+    drive<RequestMessage, RequestReply, RequestResult>(deps, {
+      machine,
+      channels: (message) => (message.kind === 'attempt' ? attempts : acceptorCalls.channelOf(message)),
+      timeoutMs: request.timeoutMs,
+      request,
+      done({ outcome, overtaken }) {
+        for (const owner of overtaken) proposers.demote(owner);
+        resolve(outcome);
+      },
+      failed: reject,
+    }),
   );
+}
+
+/** Undefined unless this node can vote on the key. */
+function fastReadOf(deps: LinearizableDeps, view: MembershipView, key: LinearizableKey): FastReadMachine | undefined {
+  if (!view.owns(deps.self, key.partition) || deps.permissions.actorOf(key.partition) === undefined) return undefined;
+  try {
+    return deps.acceptorCalls.fastRead(view, key, acceptsOneOwner(key));
+  } catch (error) {
+    if (error instanceof StoreError && isRejection(error.code)) return undefined;
+    throw error;
+  }
 }
 
 export class PreconditionFailed extends StoreError {
@@ -156,148 +188,4 @@ function valueWrittenBy(write: LinearizableWrite, current: Sibling | undefined):
 
 function valueIn(current: Sibling | undefined): readonly SiblingView[] {
   return current === undefined || isAbsent(current) ? [] : [siblingView(current)];
-}
-
-/** The choice of a coordinator only depends on whether the write needs disk space. */
-const plannedChange = (write: LinearizableWrite | undefined): Put | Delete =>
-  write?.change.kind === 'update' ? ANY_PUT : (write?.change ?? DELETE);
-const ANY_PUT: Put = { kind: 'put', ...NO_CONTENT };
-
-/** The key's first live owner coordinates, and so serializes all requests. Any owner may serve a fast read. */
-class LinearizableForwarding extends Forwarding<LinearizableOutcome> {
-  declare protected readonly deps: LinearizableDeps;
-  protected readonly planned: PlannedRequest;
-  private readonly task: Omit<LinearizableTask, 'timeoutMs' | 'mayHaveBegun'>;
-  private readonly withValue: boolean;
-  private mayHaveBegun = false;
-
-  constructor(
-    deps: LinearizableDeps,
-    request: GetRequest | WriteRequest,
-    level: QuorumLevel,
-    private readonly write: LinearizableWrite | undefined,
-    isInBatch: boolean,
-    private readonly resolve: (outcome: LinearizableOutcome) => void,
-    private readonly reject: (error: unknown) => void,
-  ) {
-    const withValue = !('change' in request) || request.returnValue;
-    super(deps, requireView(deps), request, deps.batched.linearizableWrite, isInBatch && !withValue);
-    this.withValue = withValue;
-    const key = objectKey(request.bucket, request.key);
-    const partition = deps.partitionOf(key);
-    const sent = timestampAt(deps.peerClocks.nowMs() - this.ageMs);
-    this.task = { partition, key, write, level, sent };
-    // Like a blind write, it goes to the key's first owner, whichever node receives it.
-    this.planned = { partition, key, change: plannedChange(write), context: undefined, sloppy: false };
-  }
-
-  start(): void {
-    const { deps, view, task } = this;
-    const isOwner = view.owns(deps.self, task.partition);
-    if (task.write !== undefined || !isOwner || deps.permissions.actorOf(task.partition) === undefined)
-      return this.tryNext();
-    const isOneEnough = task.level === 1 || task.level === 'one';
-    new FastRead(deps, task, this.deadlineMs, isOneEnough, {
-      onChosen: (current, quorum) => this.done({ verdict: 'read', current, durable: 'flush', quorum }),
-      onUndecided: () => this.tryNext(),
-      failed: (error) => this.failed(isRejection(error.code) ? notApplied(error) : error),
-    }).start();
-  }
-
-  /** A lost coordinator may still apply the write, so nobody can say that it was not applied. */
-  done(outcome: LinearizableOutcome): void {
-    const isApplied = outcome.verdict === 'change' || outcome.verdict === 'repeated';
-    if (this.mayHaveBegun && !isApplied) return this.onFinalError(this.noCoordinatorError());
-    this.log(undefined, {});
-    this.resolve(outcome);
-  }
-
-  protected onFinalError(error: unknown): void {
-    this.log(error instanceof StoreError ? error.code : undefined, {});
-    this.reject(this.mayHaveBegun && error instanceof StoreError ? withUnknownOutcome(error) : error);
-  }
-
-  protected coordinateLocally(_plan: RequestPlan, timeoutMs: number): void {
-    const { deps, task, mayHaveBegun } = this;
-    enqueueRequest(deps, { ...task, mayHaveBegun, timeoutMs }, this);
-  }
-
-  protected encodeRequest(out: ByteWriter): void {
-    const { withValue, mayHaveBegun } = this;
-    const { partition, key, write, level, sent } = this.task;
-    const { epoch } = this.view;
-    writeForwardedTask(out, { epoch, partition, key, write, level, sent, mayHaveBegun, withValue });
-  }
-
-  protected readOutcome(reply: ByteReader): LinearizableOutcome {
-    return readLinearizableOutcome(reply, this.view);
-  }
-
-  /** All but the last candidate get half of the remaining time, in case they hang. */
-  protected override attemptTimeoutMs(leftMs: number, isLast: boolean): number {
-    return isLast ? leftMs : leftMs / 2;
-  }
-
-  /**
-   * The next owner takes over, and recognizes an applied write by its receipt. But the write may still be queued at the
-   * lost node, so wait until it has timed out there: later, the receipt could be gone and the write applied twice.
-   */
-  protected onCoordinatorLost(reply: NoReply, untilMs: number): void {
-    const { clock } = this.deps;
-    const reason = reply.kind === 'failed' ? reply.reason : reply.message;
-    if (this.write === undefined) return this.declined(reason);
-    this.mayHaveBegun = true;
-    clock.after(Math.max(0, untilMs - clock.monotonicMs()), () => this.declined(reason));
-  }
-
-  protected noCoordinatorError(): StoreError {
-    const { declines, mayHaveBegun, write, ageMs } = this;
-    if (mayHaveBegun) {
-      const detail = 'the coordinating node has not responded in time; the write may have been applied';
-      return new StoreError('quorum-not-met', detail, { outcome: 'unknown', retryable: true });
-    }
-    const { code, reason = 'too few owners can be reached' } = declines.findLast((one) => one.code !== undefined) ?? {};
-    const outcome = write === undefined ? {} : ({ outcome: 'not_applied' } as const);
-    // A node that has just started lacks the history for an old write, but soon has it for a new one.
-    const isNew = write !== undefined && ageMs === 0;
-    const isReported = code === 'disk-full' || code === 'overloaded' || (isNew && code === 'not-ready');
-    return new StoreError(isReported ? code : 'quorum-impossible', reason, { ...outcome, retryable: true });
-  }
-
-  /** The time since the client first sent the write, by its own account. */
-  private get ageMs(): number {
-    return ('ageMs' in this.request ? this.request.ageMs : undefined) ?? 0;
-  }
-}
-
-/** Coordinates the request on this node, in the next round for its key. */
-export function enqueueRequest(
-  deps: LinearizableDeps,
-  task: LinearizableTask,
-  listener: OutcomeListener<LinearizableOutcome>,
-): void {
-  deps.queues.enqueue(new QueuedRequest(deps.clock, task, listener), (requests, onEnd) => {
-    try {
-      const round = new PaxosRound(deps, requests, onEnd);
-      for (const request of requests) request.round = round;
-      round.start();
-    } catch (error) {
-      if (!(error instanceof StoreError)) throw error;
-      onEnd([]);
-      for (const request of requests) request.failed(notApplied(error));
-    }
-  });
-}
-
-/** Coordinates requests that other nodes have forwarded. */
-export function linearizableHandler(deps: LinearizableDeps): RequestHandler {
-  return coordinatorHandler<LinearizableOutcome>(deps, (body, view) => {
-    const task = readForwardedTask(body, deps.readUpdate);
-    deps.replicas.ownership.check(task);
-    requireKnownQuorum(view, { total: task.level, owners: 0 });
-    return {
-      begin: (timeoutMs, listener) => enqueueRequest(deps, { ...task, timeoutMs }, listener),
-      writeOutcome: (out, outcome) => writeLinearizableOutcome(out, view, outcome, task.withValue),
-    };
-  });
 }

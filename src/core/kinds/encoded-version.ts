@@ -18,6 +18,8 @@ export const HAS_TIMESTAMPS = 32;
 export const IS_CHECKED = 64;
 /** The rank and the zone of the check come last in the head. */
 export const HAS_RANK = 128;
+/** Only in linearizable versions: their `Fences` come last in the head. */
+export const HAS_FENCES = 128;
 /** In a linearizable version, the write's timestamp comes next. Then follows the expiry time, if any. */
 const TIMESTAMP_AT = 2;
 /** Varint continuation bit. */

@@ -5,6 +5,7 @@ import {
   EXPIRES,
   FORMAT,
   FORMAT_1,
+  HAS_FENCES,
   HAS_RANK,
   HAS_RECEIPTS,
   HAS_TIMESTAMPS,
@@ -33,6 +34,8 @@ export interface VersionHead {
   readonly timestamp: Timestamp;
   /** When the coordinator accepted the client's write, in linearizable buckets. Undefined in all others. */
   readonly written?: Timestamp | undefined;
+  /** In linearizable buckets: encoded `Fences` (`src/core/paxos/fences.ts`), as a view into the version. */
+  readonly fences?: Uint8Array | undefined;
   /** Legacy: false in versions of `FORMAT_1`, whose timestamps are wall time and may contradict causality. */
   readonly isOrdered: boolean;
   /** From this time on, in ms since 1970, the version is not visible and may be dropped. Undefined: never. */
@@ -98,6 +101,7 @@ export function encodeVersion(version: NewVersion): Uint8Array {
     crdtTag,
     receipts,
     roundSize = 1,
+    fences,
     rank = timestamp,
     checkedIn,
     contentType,
@@ -111,6 +115,7 @@ export function encodeVersion(version: NewVersion): Uint8Array {
       (isTombstone ? IS_TOMBSTONE : 0) |
       (receipts.length === 0 ? 0 : HAS_RECEIPTS | HAS_TIMESTAMPS) |
       (crdtTag === undefined ? 0 : IS_CRDT_ENTRY) |
+      (fences === undefined ? 0 : HAS_FENCES) |
       (written === undefined ? 0 : IS_LINEARIZABLE) |
       (checkedIn === undefined ? 0 : IS_CHECKED) |
       (hasRank ? HAS_RANK : 0),
@@ -121,6 +126,7 @@ export function encodeVersion(version: NewVersion): Uint8Array {
   if (receipts.length > 0) writeReceipts(written === undefined ? out : out.varint(roundSize), receipts);
   if (crdtTag !== undefined) out.u8(CRDT_TAGS.indexOf(crdtTag));
   if (hasRank) out.varint(rank).string(checkedIn ?? '');
+  if (fences !== undefined) out.bytes(fences);
   out.string(contentType).varint(meta.length);
   for (const [name, text] of meta) out.string(name).string(text);
   return out.raw(value).copy();
@@ -144,6 +150,7 @@ export function decodeVersion(bytes: Uint8Array, receiptsMax = Number.POSITIVE_I
     crdtTag,
     receipts,
     roundSize,
+    fences: head.fences,
     rank,
     checkedIn,
     contentType,
@@ -215,11 +222,24 @@ function readHead(source: ByteReader, receiptsMax = Number.POSITIVE_INFINITY): H
   if (isLegacy) ({ receipts, roundSize } = withTimestamps(receipts, written, receiptsMax));
   const crdtTag = (flags & IS_CRDT_ENTRY) === 0 ? undefined : readCrdtTag(source);
   const isTombstone = (flags & IS_TOMBSTONE) !== 0;
-  const hasRank = (flags & HAS_RANK) !== 0;
+  const hasRank = written === undefined && (flags & HAS_RANK) !== 0;
   const rank = hasRank ? (source.varint() as Timestamp) : timestamp;
   const zone = hasRank ? source.string() : ALL_ZONES;
   const checkedIn = (flags & IS_CHECKED) === 0 ? undefined : zone;
-  return { timestamp, written, isOrdered: true, expiresMs, isTombstone, crdtTag, receipts, roundSize, rank, checkedIn };
+  const fences = written !== undefined && (flags & HAS_FENCES) !== 0 ? source.bytes() : undefined;
+  return {
+    timestamp,
+    written,
+    fences,
+    isOrdered: true,
+    expiresMs,
+    isTombstone,
+    crdtTag,
+    receipts,
+    roundSize,
+    rank,
+    checkedIn,
+  };
 }
 
 function readCrdtTag(source: ByteReader): CrdtTag {
@@ -234,6 +254,7 @@ const NO_RECEIPTS: readonly Receipt[] = [];
 const UNKNOWN_HEAD: HeadWithReceipts = {
   timestamp: NO_TIMESTAMP,
   written: undefined,
+  fences: undefined,
   isOrdered: false,
   expiresMs: undefined,
   isTombstone: false,

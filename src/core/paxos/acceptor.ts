@@ -4,6 +4,7 @@ import { NO_TIMESTAMP, type Timestamp, timestampAt, timestampMs } from '../causa
 import { isLinearizable, writtenTimestampOf } from '../kinds/encoded-version.ts';
 import { isAbsent } from '../kinds/linearizable.ts';
 import { type Ballot, ballotAt, ballotOf, compareBallots, maxBallot, NO_BALLOT, nextBallot } from './ballot.ts';
+import { Fences } from './fences.ts';
 
 /** An acceptor's reply in phase 1. */
 export interface PromiseReply {
@@ -34,11 +35,12 @@ export function acceptNack(acceptor: AcceptorState, ballot: Ballot): Ballot | un
   return isAllowed && ballot.timestamp > floor ? undefined : highestBallot(acceptor);
 }
 
-/** The floor after the version was purged, so that no later write has a lower timestamp or fencing token. */
+/** The floor after the version was purged, so that no later write has a lower timestamp, fencing token or horizon. */
 export function floorAfterDrop({ dot, version }: Sibling): Timestamp {
   if (!isLinearizable(version)) return NO_TIMESTAMP;
   const { timestamp } = nextBallot({ dot, version });
-  return Math.max(timestamp, writtenTimestampOf(version)) as Timestamp;
+  const horizon = Fences.storedIn({ version })?.horizonAfterPurge ?? NO_TIMESTAMP;
+  return Math.max(timestamp, writtenTimestampOf(version), horizon) as Timestamp;
 }
 
 /** The promise that must still be stored: accepting a version subsumes those up to its ballot. */

@@ -1,5 +1,5 @@
 import { ByteReader, bufferOf } from '../bytes.ts';
-import { type Actor, type Dot, sameDot } from '../causality/dot.ts';
+import { type Dot, sameDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../causality/timestamp.ts';
 import {
@@ -37,7 +37,7 @@ export class KeyHistory {
   /** The encoded receipts of the first version, from {@link roundOffset}. */
   private initial = '';
   private initialCount = 0;
-  /** The encoded receipts after {@link writes}, oldest first. All have the actor of {@link dot}. */
+  /** The encoded receipts after {@link writes}, oldest first. */
   private undecoded: string[] = [];
 
   /** The approximate number of known writes. */
@@ -70,7 +70,6 @@ export class KeyHistory {
     if (sameDot(dot, this.dot)) return true;
     const end = afterReceipts(version, own, 1);
     if (receiptCountIn(version) === 1 || !sameDot(dotInReceipt(version, end), this.dot)) return false;
-    if (dot.actor !== this.dot.actor && this.undecoded.length > 0) this.decode();
     this.undecoded.push(byteString(version, own, end));
     this.dot = dot;
     this.timestamp = timestampBefore(version, end);
@@ -116,14 +115,10 @@ export class KeyHistory {
     return this.writes.get(idempotencyKey);
   }
 
-  /**
-   * Like {@link receiptOf}, for a write that `own` has not proposed. It decodes nothing while `own` coordinates all
-   * writes. The key must be ASCII: then it appears verbatim in an encoded receipt, and a false match only costs a
-   * decode.
-   */
-  receiptByOther(key: string, own: Actor): Receipt | undefined {
-    const mayBeEncoded = this.initial.includes(key) || (this.undecoded.length > 0 && this.dot?.actor !== own);
-    return mayBeEncoded ? this.receiptOf(key) : this.writes.get(key);
+  /** All later writes are known, as far as they came after the key's first version. */
+  get horizon(): Timestamp {
+    this.decode();
+    return this.completeAfter;
   }
 
   /** Whether all writes after this version are known. */

@@ -42,9 +42,9 @@ it('are passed on from version to version, whatever has made the version before'
         const by = ballot(Math.max(timestampAt(nowMs + Math.min(0, ms)), timestamp));
         timestamp = by.timestamp + 100;
         const earlier = inheritedReceipts(receiptLogOf(current));
-        const chain = new VersionChain(current, by, { actor: by.actor, counter: by.timestamp }, nowMs);
+        const chain = new VersionChain(current, by, { actor: by.actor, counter: by.timestamp }, nowMs, undefined);
         const names = Array.from({ length: writes }, (_, i) => `${name}-${i}`);
-        for (const one of names) chain.write(put(one));
+        for (const one of names) chain.write(put(one), undefined);
         const next = chain.toProposal();
         const { receipts, roundSize } = receiptLogOf(next);
         expect(receipts.slice(0, writes).map(({ idempotencyKey }) => idempotencyKey)).toEqual(names.toReversed());

@@ -51,8 +51,12 @@ describe('the verdict', () => {
   it('counts an expired value as none, and finds nothing to delete there', () => {
     expect(judged({ kind: 'absent' }, short, 9)).toBe('unmet');
     expect(judged({ kind: 'absent' }, short, 10)).toBe('change');
-    expect(verdict(remove('x'), short, 10)).toBe('unneeded');
-    expect(verdict(remove('x'), short, 9)).toBe('change');
+    expect(verdict(remove(`${GENERATED_PREFIX}x`), short, 10)).toBe('unneeded');
+    expect(verdict(remove(`${GENERATED_PREFIX}x`), short, 9)).toBe('change');
+  });
+
+  it('stores a delete that its client may retry, even if there is nothing to delete', () => {
+    expect(verdict(remove('x'), short, 10)).toBe('change');
   });
 });
 

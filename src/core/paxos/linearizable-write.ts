@@ -56,6 +56,10 @@ export const REQUEST_MS_MAX = 60_000;
 /** Marks idempotency keys that a node has generated. No client can send it. */
 export const GENERATED_PREFIX = '\0';
 
+/** Whether a client has chosen the `Idempotency-Key`, and so may send the write again. */
+export const hasClientKey = ({ idempotencyKey }: Pick<LinearizableWrite, 'idempotencyKey'>): boolean =>
+  !idempotencyKey.startsWith(GENERATED_PREFIX);
+
 /** `start` must be unique among all nodes and their incarnations. */
 export function idempotencyKeyGenerator(start: () => Uint8Array): () => string {
   let prefix: string | undefined;
@@ -89,7 +93,9 @@ export function verdictOn(
   if (receipt !== undefined) return isSame ? 'repeated' : 'mismatch';
   const value = isLive(current, nowMs) ? current : undefined;
   if (!conditionHolds(write.condition, current, value, nowMs)) return 'unmet';
-  return write.change.kind === 'delete' && value === undefined ? 'unneeded' : 'change';
+  // A client may retry its delete after a later put. So it needs a receipt even if there is nothing to delete.
+  const isUnneeded = write.change.kind === 'delete' && value === undefined && !hasClientKey(write);
+  return isUnneeded ? 'unneeded' : 'change';
 }
 
 function conditionHolds(
@@ -124,35 +130,47 @@ export const writeDotOf = ({ dot, version }: Sibling): Dot => dotOfWrite(dot, he
 /** A tombstone that no client has written may have no receipt. */
 export const lastWriteOf = (current: Sibling | undefined): Dot | undefined => receiptsIn(current)[0]?.dot;
 
+/** No receipt in the history of the version is later. */
+export const lastWrittenOf = (current: Sibling | undefined): Timestamp =>
+  current === undefined ? NO_TIMESTAMP : writtenTimestampOf(current.version);
+
+/** `fence`: that of the write. `fences`: the encoded `Fences` that the version is to store. */
 export function versionAfterWrite(
   { change, ttlMs, idempotencyKey, digest }: PlainWrite,
   current: Sibling | undefined,
   { timestamp }: Ballot,
   dot: Dot,
   nowMs: number,
+  fence = NO_TIMESTAMP,
+  fences?: Uint8Array,
 ): Uint8Array {
   const isTombstone = change.kind === 'delete';
   const { value, contentType, meta } = isTombstone ? NO_CONTENT : change;
   const lifeMs = isTombstone ? tombstoneTtlMs(current, nowMs, idempotencyKey) : ttlMs;
-  const before = current === undefined ? NO_TIMESTAMP : writtenTimestampOf(current.version);
   // Ballots that skip phase 1 fall behind the clock.
-  const written = Math.max(timestamp, timestampAfter(before, nowMs)) as Timestamp;
+  const written = Math.max(timestamp, timestampAfter(lastWrittenOf(current), nowMs), fence + 1) as Timestamp;
   const own: Receipt = { idempotencyKey, digest, dot, timestamp: written };
   const expiresMs = lifeMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs, lifeMs);
   const receipts = nextReceipts(own, current);
-  return encodeVersion({ timestamp, written, isTombstone, expiresMs, receipts, value, contentType, meta });
+  return encodeVersion({ timestamp, written, isTombstone, expiresMs, receipts, fences, value, contentType, meta });
 }
 
 /**
  * The current version under a new ballot. An expired value becomes a tombstone, since other nodes' clocks may still
  * show it as live. So does a missing version, to void what a lower ballot may have left on a minority.
  */
-export function reproposedVersion(current: Sibling | undefined, { timestamp }: Ballot, nowMs: number): Uint8Array {
+export function reproposedVersion(
+  current: Sibling | undefined,
+  { timestamp }: Ballot,
+  nowMs: number,
+  fences?: Uint8Array,
+): Uint8Array {
   if (current !== undefined && !hasExpired(current, nowMs))
-    return encodeVersion({ ...decodeVersion(current.version), timestamp });
+    return encodeVersion({ ...decodeVersion(current.version), timestamp, fences });
   const expiresMs = expiryTimeMs(timestamp, nowMs, tombstoneTtlMs(current, nowMs));
   const receiptLog = receiptLogOf(current);
-  return encodeVersion({ ...receiptLog, ...NO_CONTENT, timestamp, written: timestamp, isTombstone: true, expiresMs });
+  const written = Math.max(timestamp, lastWrittenOf(current)) as Timestamp;
+  return encodeVersion({ ...receiptLog, ...NO_CONTENT, timestamp, written, isTombstone: true, expiresMs, fences });
 }
 
 /**
@@ -161,10 +179,7 @@ export function reproposedVersion(current: Sibling | undefined, { timestamp }: B
  */
 function tombstoneTtlMs(before: Sibling | undefined, nowMs: number, idempotencyKey = GENERATED_PREFIX): number {
   const { receipts, roundSize } = receiptLogOf(before);
-  const hasClientKey = [idempotencyKey, ...receipts.map((one) => one.idempotencyKey)].some(
-    (one) => !one.startsWith(GENERATED_PREFIX),
-  );
-  if (hasClientKey) return RECEIPTS_MS;
+  if (hasClientKey({ idempotencyKey }) || receipts.some(hasClientKey)) return RECEIPTS_MS;
   const earliest = receipts.length - roundSize < RECEIPTS_KEPT ? undefined : receipts.at(-1);
   if (earliest === undefined) return TOMBSTONE_MS_MIN;
   // Earlier writes are unknown, and may have had a client's key.

@@ -20,6 +20,9 @@ describe('writes that refuse conflicts, under random schedules', () => {
       doubts: 0,
       rounds: 0,
       swaps: 0,
+      hedges: 0,
+      cancelled: 0,
+      fenced: 0,
     };
     for (let seed = 1; seed <= SCHEDULES; seed++) {
       const { violation, reached } = runPaxos(seed);

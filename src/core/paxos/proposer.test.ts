@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { swapFor } from '../../../test/paxos/paxos-request.ts';
-import { ballot, electorate, put, request, versionBy } from '../../../test/support/paxos.ts';
+import { ballot, electorate, knowing, put, request, versionBy } from '../../../test/support/paxos.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { timestampAt } from '../causality/timestamp.ts';
 import { decodeVersion, headOf } from '../kinds/version.ts';
@@ -17,7 +17,7 @@ const told = (accepted?: Sibling, promised = NO_BALLOT) => ({ accepted, promised
 const reply = (verdict: Verdict, current: Sibling) => ({ kind: 'done', results: [{ verdict, current }] });
 
 function begun(write: LinearizableWrite | undefined): Proposer<string> {
-  const proposer = new Proposer('a', [request(write)]);
+  const proposer = new Proposer('a', [request(write)], knowing());
   proposer.prepare(ballot(10), owners);
   return proposer;
 }
@@ -35,7 +35,7 @@ describe('a round', () => {
 
   it('needs no promises after a version of its own that the same owners have accepted', () => {
     const accepted = versionBy(put('before'), ballot(5));
-    const proposer = new Proposer('a', [request(put('mine'))]);
+    const proposer = new Proposer('a', [request(put('mine'))], knowing());
     proposer.skipPrepare(nextBallot(accepted), owners, accepted, 0);
     const version = proposer.propose(dot(1));
     expect(headOf(version.version).timestamp).toBe(6);
@@ -106,7 +106,7 @@ describe('a round of several requests', () => {
 
   /** The answers to the requests, and the version that the owners accept. */
   function carriedOut(requests: readonly ProposedRequest[], accepted?: Sibling) {
-    const proposer = new Proposer('a', requests);
+    const proposer = new Proposer('a', requests, knowing());
     proposer.prepare(ballot(10), owners);
     for (const owner of ['a', 'b']) proposer.onPromise(owner, told(accepted), 0);
     const version = proposer.propose(dot(1));
@@ -137,16 +137,22 @@ describe('a round of several requests', () => {
 
   it('learns of a version that this node has missed, though nobody asks for earlier writes', () => {
     const learned: (Sibling | undefined)[] = [];
-    const proposer = new Proposer('a', [request(put(`${GENERATED_PREFIX}1`))], (current) => {
-      learned.push(current);
-      return new KeyHistory().advanceTo(current);
-    });
+    const proposer = new Proposer(
+      'a',
+      [request(put(`${GENERATED_PREFIX}1`))],
+      knowing({
+        historyOf(current) {
+          learned.push(current);
+          return new KeyHistory().advanceTo(current);
+        },
+      }),
+    );
     proposer.prepare(ballot(10), owners);
     const accepted = versionBy(put('x'), ballot(1));
     const missed = versionBy(put('y'), ballot(2), accepted);
     proposer.onPromise('a', told(accepted), 0);
     expect(proposer.onPromise('b', told(missed), 0).kind).toBe('propose');
-    expect(learned).toEqual([missed]);
+    expect(learned).toContain(missed);
   });
 
   // Each letter is the coordinator of one version. `L` has applied the late write, and `A` is this node.
@@ -160,7 +166,11 @@ describe('a round of several requests', () => {
         accepted = versionBy(by === 'L' ? late : put(`w${i}`), ballot(i + 1, by === 'A' ? 1 : 2), accepted);
         history.advanceTo(accepted);
       }
-      const proposer = new Proposer('a', [request(late)], (current) => history.advanceTo(current));
+      const proposer = new Proposer(
+        'a',
+        [request(late)],
+        knowing({ historyOf: (current) => history.advanceTo(current) }),
+      );
       proposer.prepare(ballot(100), owners);
       for (const owner of ['a', 'b']) proposer.onPromise(owner, told(accepted), 0);
       expect(receiptsIn(proposer.propose(dot(100)))).toEqual(receiptsIn(accepted));
@@ -183,7 +193,7 @@ describe('a round of several requests', () => {
 
   it('leaves all writes known, so that the next ones need not wait until nobody can have sent them before', () => {
     const { version } = carriedOut(Array.from({ length: 40 }, (_, i) => write(`w${i}`)));
-    const next = new Proposer('a', [{ ...write('next'), sent: timestampAt(1) }]);
+    const next = new Proposer('a', [{ ...write('next'), sent: timestampAt(1) }], knowing());
     expect(next.evaluate(version, 1)).toMatchObject([{ verdict: 'change' }]);
     const { version: later } = carriedOut([write('x'), write('y')], version);
     expect(next.evaluate(later, 1)).toMatchObject([{ verdict: 'unknown' }]);
@@ -198,8 +208,7 @@ describe('a round of several requests', () => {
 describe('refusals and losses', () => {
   it('begin another attempt after the ballot that was in the way, while a quorum can be reached', () => {
     const proposer = begun(create);
-    expect(proposer.onNack('b', ballot(12, 2)).kind).toBe('wait');
-    expect(proposer.onNack('c', ballot(11, 2))).toEqual({ kind: 'retry', after: ballot(12, 2) });
+    expect(proposer.onNack(ballot(12, 2))).toEqual({ kind: 'retry', after: ballot(12, 2) });
     proposer.prepare(ballot(13), owners);
     expect(proposer.onUnreachable('b').kind).toBe('wait');
     expect(proposer.onUnreachable('c').kind).toBe('fail');
@@ -244,7 +253,7 @@ describe('another attempt', () => {
   it('reads, however many writes there have been', () => {
     let current = versionBy(put('0'), ballot(1));
     for (let i = 2; i < 12; i++) current = versionBy(put(`${i}`), ballot(i), current);
-    const proposer = new Proposer('a', [request(undefined)]);
+    const proposer = new Proposer('a', [request(undefined)], knowing());
     proposer.prepare(ballot(40), owners);
     proposer.onPromise('a', told(current), 0);
     expect(proposer.onPromise('b', told(current), 0).kind).toBe('done');

@@ -16,24 +16,28 @@
  *   their disks and voted again.
  * - No result, not even a failed condition, rests on a version that only a minority has. The next read may not find it.
  * - A proposed version may be chosen at any later time. Only receipts can tell what became of its writes.
- * - A client may retry a write elsewhere while this request waits. So a write is evaluated only if all writes since it
- *   was first sent are known. Otherwise it could be applied twice.
+ * - Another proposer may have the same write. So a write is evaluated only if all writes since its fence are known
+ *   (./fences.ts), and for a client's retry all since it was first sent. Otherwise it could be applied twice.
+ * - One nack ends a ballot. The owners that have not replied may never do so.
  */
 
 import type { Dot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
-import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
+import { type Timestamp, timestampAt } from '../causality/timestamp.ts';
 import { invariant } from '../invariant.ts';
 import type { Receipt } from '../kinds/receipt.ts';
 import type { PromiseReply } from './acceptor.ts';
-import { type Ballot, maxBallot, NO_BALLOT } from './ballot.ts';
+import { type Ballot, NO_BALLOT } from './ballot.ts';
 import type { Electorate } from './electorate.ts';
-import { KeyHistory } from './key-history.ts';
+import { Fences } from './fences.ts';
+import type { KeyHistory } from './key-history.ts';
+import { isUnfencedRetry } from './legacy-attempts.ts';
 import {
-  GENERATED_PREFIX,
+  hasClientKey,
   hasExpired,
   isPlainWrite,
   type LinearizableWrite,
+  lastWrittenOf,
   type Verdict,
   verdictOn,
   withReceipt,
@@ -55,13 +59,23 @@ export type Step =
 
 const WAIT: Step = { kind: 'wait' };
 
+/** The timestamps of a key must not follow a sender whose clock is further ahead. */
+const FENCE_AHEAD = timestampAt(1000);
+
 export interface RequestResult {
-  /** `unknown`: nobody can tell whether the write was applied before. It is not applied now. */
-  readonly verdict: Verdict | 'unknown';
+  /**
+   * With the last three, the write is not applied now:
+   * - `unknown`: nobody can tell whether its client has had it applied before.
+   * - `fenced`: its fence is behind the horizon, or too far ahead. Another attempt may have applied it, or may still.
+   * - `cancelled`: it would change the key, but its fence is cancelled. No attempt has applied it, and none will.
+   */
+  readonly verdict: Verdict | 'unknown' | 'fenced' | 'cancelled';
   /** The version after the request, with the receipt of a write that was applied before. */
   readonly current: Sibling | undefined;
   /** The reply of an update. Undefined if another coordinator has applied it. */
   readonly reply?: Uint8Array | undefined;
+  /** The write changes nothing, and its fence is cancelled: no other attempt can come to another result. */
+  readonly isCancelled?: boolean | undefined;
 }
 
 interface BaseState {
@@ -69,13 +83,33 @@ interface BaseState {
   readonly nowMs: number;
 }
 
+/** The version that requests are evaluated against, and what is known of its past. Both are loaded on demand. */
+interface KnownPast {
+  readonly current: Sibling | undefined;
+  history: KeyHistory | undefined;
+  fences: Fences | undefined;
+}
+
 export interface ProposedRequest {
   /** Undefined for a read. */
   readonly write: LinearizableWrite | undefined;
   /** When the client first sent it, as far as that is known. */
   readonly sent: Timestamp;
-  /** Another node may have proposed the write. */
-  readonly mayHaveBegun: boolean;
+  /** Undefined for a read, and for a write from a node that is not upgraded yet. */
+  readonly fence: Timestamp | undefined;
+  /** Another proposer may have the write, with the same fence. */
+  readonly isHedge: boolean;
+}
+
+/** What the proposer's own node knows at present. */
+export interface LocalKnowledge {
+  /** Whether versions may have what the previous release cannot read. */
+  readonly isUpgraded: boolean;
+  historyOf(current: Sibling | undefined): KeyHistory;
+  /** The floor of its acceptor. It has had each tombstone that was purged, since that requires all owners (L6). */
+  floor(): Timestamp;
+  /** The latest timestamp of its hybrid logical clock. */
+  latest(): Timestamp;
 }
 
 export class Proposer<N> {
@@ -83,9 +117,7 @@ export class Proposer<N> {
   private electorate: Electorate<N> | undefined;
   private promises: Map<N, PromiseReply> | undefined;
   private acceptedBy: N[] = [];
-  private nackedBy: N[] = [];
   private unreachable: N[] = [];
-  private highestNack = NO_BALLOT;
   private baseState: BaseState | undefined;
   private results: readonly RequestResult[] = [];
   /** For each request that was proposed, the version that its latest proposal was to replace. */
@@ -93,13 +125,12 @@ export class Proposer<N> {
   private previousBases = this.proposalBases;
   private excluded: readonly number[] = [];
   private lazyUpdates: Updates | undefined;
-  /** The history of the version evaluated last. It is loaded lazily, since most writes are first attempts. */
-  private history: { readonly current: Sibling | undefined; loaded: KeyHistory | undefined } | undefined;
+  private past: KnownPast = { current: undefined, history: undefined, fences: undefined };
 
   constructor(
     private readonly self: N,
     private readonly requests: readonly ProposedRequest[],
-    private readonly historyOf = (current: Sibling | undefined) => new KeyHistory().advanceTo(current),
+    private readonly local: LocalKnowledge,
   ) {}
 
   /** If so, the request may take effect at any later time. */
@@ -119,24 +150,58 @@ export class Proposer<N> {
 
   /** What each request would do to the version if it were the first. */
   evaluate(current: Sibling | undefined, nowMs: number): readonly RequestResult[] {
-    this.history = { current, loaded: undefined };
+    this.past = { current, history: undefined, fences: undefined };
     return this.requests.map((_, index) => this.resultOf(index, current, nowMs));
   }
 
-  private get knownWrites(): KeyHistory {
-    const { history } = this;
-    invariant(history !== undefined, 'a version is judged');
-    history.loaded ??= this.historyOf(history.current);
-    return history.loaded;
+  /** Whether these results hold only once a new version is chosen. */
+  needsVersion(results: readonly RequestResult[]): boolean {
+    return results.some(
+      (result, index) => result.verdict === 'change' || this.fenceToCancel(index, result) !== undefined,
+    );
   }
 
-  private resultOf(index: number, current: Sibling | undefined, nowMs: number, knownReceipt?: Receipt): RequestResult {
-    const { write } = this.requests[index] ?? {};
-    if (this.excluded.includes(index)) return { verdict: 'unknown', current };
+  /** A later timestamp passes as a fence for the version that was evaluated last. */
+  get latestKnown(): Timestamp {
+    return Math.max(lastWrittenOf(this.past.current), this.fences.horizonAfterPurge, this.local.floor()) as Timestamp;
+  }
+
+  private get history(): KeyHistory {
+    this.past.history ??= this.local.historyOf(this.past.current);
+    return this.past.history;
+  }
+
+  private get fences(): Fences {
+    this.past.fences ??= Fences.of(this.past.current, this.local.floor());
+    return this.past.fences;
+  }
+
+  /** `chain`: what the earlier requests of the round have done. */
+  private resultOf(index: number, current: Sibling | undefined, nowMs: number, chain?: VersionChain): RequestResult {
+    const request = this.requests[index];
+    if (request === undefined || this.excluded.includes(index)) return { verdict: 'unknown', current };
+    const { write, fence } = request;
     if (write === undefined) return { verdict: 'read', current };
-    const receipt =
-      knownReceipt ?? (this.isFirstAttempt(index) ? undefined : this.knownWrites.receiptOf(write.idempotencyKey));
-    if (receipt === undefined && !this.isHistoryComplete(index, nowMs)) return { verdict: 'unknown', current };
+    const receipt = chain?.receiptOf(write.idempotencyKey) ?? this.earlierReceiptOf(write, fence);
+    if (receipt === undefined && !this.knowsAllRetries(index, write, request, nowMs))
+      return { verdict: 'unknown', current };
+    if (fence === undefined) return this.resultOfWrite(write, current, nowMs, receipt);
+    const fences = chain?.fences ?? this.fences;
+    const isFenced = this.isBehindHorizon(fence, fences) || this.isTooFarAhead(fence, nowMs);
+    if (receipt === undefined && isFenced) return { verdict: 'fenced', current };
+    const result = this.resultOfWrite(write, current, nowMs, receipt);
+    if (result.verdict === 'repeated') return result;
+    if (isFenced) return { verdict: 'fenced', current };
+    if (!fences.isCancelled(fence)) return result;
+    return result.verdict === 'change' ? { verdict: 'cancelled', current } : { ...result, isCancelled: true };
+  }
+
+  private resultOfWrite(
+    write: LinearizableWrite,
+    current: Sibling | undefined,
+    nowMs: number,
+    receipt: Receipt | undefined,
+  ): RequestResult {
     const verdict = verdictOn(write, current, nowMs, receipt);
     const { change } = write;
     if (receipt !== undefined && verdict === 'repeated') {
@@ -148,22 +213,41 @@ export class Proposer<N> {
     return { verdict: updated.change === undefined ? 'unneeded' : verdict, current, reply: updated.reply };
   }
 
-  /** Whether absence from the history proves that the write was not applied. */
-  private isHistoryComplete(index: number, nowMs: number): boolean {
-    const base = this.proposalBases[index];
-    // All that came before was known when the write was proposed.
-    if (base !== undefined) return this.knownWrites.isCompleteSince(base.current);
+  /** Most writes need no history: they have one fence, and nothing was written since. */
+  private earlierReceiptOf(write: LinearizableWrite, fence: Timestamp | undefined): Receipt | undefined {
+    const mayExist = fence === undefined || hasClientKey(write) || this.isWrittenSince(fence);
+    return mayExist ? this.history.receiptOf(write.idempotencyKey) : undefined;
+  }
+
+  private isWrittenSince(fence: Timestamp): boolean {
+    return lastWrittenOf(this.past.current) > fence;
+  }
+
+  private isBehindHorizon(fence: Timestamp, { horizon }: Fences): boolean {
     return (
-      this.isFirstAttempt(index) ||
-      this.knownWrites.isCompleteSinceTime(this.requests[index]?.sent ?? NO_TIMESTAMP, nowMs)
+      horizon > fence || this.local.floor() > fence || (this.isWrittenSince(fence) && this.history.horizon > fence)
     );
   }
 
-  /** True if no client can retry the write, and no other coordinator has had it. */
-  private isFirstAttempt(index: number): boolean {
-    const { write, mayHaveBegun } = this.requests[index] ?? {};
-    const hasGeneratedKey = write?.idempotencyKey.startsWith(GENERATED_PREFIX) === true;
-    return hasGeneratedKey && mayHaveBegun === false && !this.hasProposed(index);
+  private isTooFarAhead(fence: Timestamp, nowMs: number): boolean {
+    const earliest = fence - FENCE_AHEAD;
+    return earliest > timestampAt(nowMs) && earliest > this.local.latest() && earliest > this.latestKnown;
+  }
+
+  /** Each retry by a client has a fence of its own, so only its age tells how far back the history must reach. */
+  private knowsAllRetries(index: number, write: LinearizableWrite, request: ProposedRequest, nowMs: number): boolean {
+    const base = this.proposalBases[index];
+    if (!hasClientKey(write) && !isUnfencedRetry(request, base !== undefined)) return true;
+    // All that came before was known when the write was proposed.
+    if (base !== undefined) return this.history.isCompleteSince(base.current);
+    return this.history.isCompleteSinceTime(request.sent, nowMs);
+  }
+
+  /** The fence of a hedge that changes nothing, unless it is cancelled already. */
+  private fenceToCancel(index: number, { verdict, isCancelled }: RequestResult): Timestamp | undefined {
+    const request = this.requests[index];
+    const isUnchanged = verdict === 'unmet' || verdict === 'unneeded' || verdict === 'mismatch';
+    return request?.isHedge === true && isUnchanged && isCancelled !== true ? request.fence : undefined;
   }
 
   /**
@@ -176,7 +260,6 @@ export class Proposer<N> {
     this.electorate = electorate;
     this.promises = undefined;
     this.acceptedBy = [];
-    this.nackedBy = [];
     this.unreachable = [];
     this.baseState = undefined;
     this.results = [];
@@ -201,9 +284,9 @@ export class Proposer<N> {
     this.baseState = { current, nowMs };
     const results = this.evaluate(current, nowMs);
     // If this node missed the version, record it now: it links the known history to what follows.
-    if (current !== this.promises.get(this.self)?.accepted) this.historyOf(current);
+    if (current !== this.promises.get(this.self)?.accepted) this.local.historyOf(current);
     const canSkipAccept = isChosen && !hasExpired(current, nowMs);
-    const isDone = results.every(({ verdict }) => verdict === 'unknown' || (canSkipAccept && verdict !== 'change'));
+    const isDone = canSkipAccept ? !this.needsVersion(results) : results.every(isUndecided);
     return isDone ? { kind: 'done', results } : { kind: 'propose' };
   }
 
@@ -214,40 +297,38 @@ export class Proposer<N> {
   propose(first: Dot): Sibling {
     invariant(this.baseState !== undefined && this.results.length === 0, 'a version is proposed once for each ballot');
     const { current, nowMs } = this.baseState;
-    const chain = new VersionChain(current, this.ballot, first, nowMs);
+    if (this.past.current !== current) this.past = { current, history: undefined, fences: undefined };
+    const fences = this.storesFences ? this.fences.withoutOld(nowMs) : undefined;
+    const chain = new VersionChain(current, this.ballot, first, nowMs, fences);
     this.previousBases = this.proposalBases;
-    this.results = this.applyRequests(chain, this.baseState);
+    const proposalBases = [...this.proposalBases];
+    const results = this.requests.map(({ write, fence }, index): RequestResult => {
+      const result = this.resultOf(index, chain.current, nowMs, chain);
+      const cancelled = this.fenceToCancel(index, result);
+      if (cancelled !== undefined) {
+        chain.cancel(cancelled);
+        return { ...result, isCancelled: true };
+      }
+      if (write === undefined || result.verdict !== 'change') return result;
+      proposalBases[index] = { current };
+      const plain = isPlainWrite(write) ? write : this.updates.toPlainWrite(write, chain.current, chain.next, nowMs);
+      return { ...result, current: chain.write(plain, fence) };
+    });
+    this.proposalBases = proposalBases;
+    this.results = results;
     if (chain.length === 0) {
       chain.repropose();
-      this.results = this.applyRequests(chain, this.baseState);
+      // A reader compares ballots (`mayBeChosenLater`), so it must get the version that is chosen now.
+      this.results = results.map((one) => (one.verdict === 'read' ? { ...one, current: chain.current } : one));
     }
-    this.nackedBy = [];
     this.unreachable = [];
     return chain.toProposal();
   }
 
-  private applyRequests(chain: VersionChain, { current, nowMs }: BaseState): readonly RequestResult[] {
-    if (this.history === undefined || this.history.current !== current) this.history = { current, loaded: undefined };
-    const proposalBases = [...this.proposalBases];
-    const results = this.requests.map(({ write }, index) => {
-      const knownReceipt = write && (chain.receiptOf(write.idempotencyKey) ?? this.receiptIfTakenOver(index, write));
-      const result = this.resultOf(index, chain.current, nowMs, knownReceipt);
-      if (write === undefined || result.verdict !== 'change') return result;
-      proposalBases[index] = { current };
-      const plain = isPlainWrite(write) ? write : this.updates.toPlainWrite(write, chain.current, chain.next, nowMs);
-      return { ...result, current: chain.write(plain) };
-    });
-    this.proposalBases = proposalBases;
-    return results;
-  }
-
-  /**
-   * A first attempt may be delayed until another coordinator has taken the write over. Its deadline should stop it
-   * (H33), but is late if clock rates differ. That coordinator is never this node: no request is forwarded to a node
-   * twice.
-   */
-  private receiptIfTakenOver(index: number, { idempotencyKey }: LinearizableWrite): Receipt | undefined {
-    return this.isFirstAttempt(index) ? this.knownWrites.receiptByOther(idempotencyKey, this.ballot.actor) : undefined;
+  /** A fence, or a version that has some, proves that all nodes can read them. */
+  private get storesFences(): boolean {
+    if (this.local.isUpgraded || this.requests.some(({ fence }) => fence !== undefined)) return true;
+    return this.past.current !== undefined && Fences.storedIn(this.past.current) !== undefined;
   }
 
   private get updates(): Updates {
@@ -266,26 +347,21 @@ export class Proposer<N> {
     return { kind: 'done', results: this.results };
   }
 
-  onNack(by: N, nack: Ballot): Step {
-    this.highestNack = maxBallot(this.highestNack, nack);
-    this.nackedBy.push(by);
-    return this.stepAfterFailure();
+  onNack(nack: Ballot): Step {
+    return { kind: 'retry', after: nack };
   }
 
   /** Also for an owner that may not vote at present. */
   onUnreachable(by: N): Step {
     this.unreachable.push(by);
-    return this.stepAfterFailure();
-  }
-
-  private stepAfterFailure(): Step {
     const reachable = (this.electorate?.owners ?? []).filter((owner) => !this.unreachable.includes(owner));
-    if (!this.isQuorum(reachable)) return { kind: 'fail' };
-    const notNacked = reachable.filter((owner) => !this.nackedBy.includes(owner));
-    return this.isQuorum(notNacked) ? WAIT : { kind: 'retry', after: this.highestNack };
+    return this.isQuorum(reachable) ? WAIT : { kind: 'fail' };
   }
 
   private isQuorum(voters: readonly N[]): boolean {
     return voters.includes(this.self) && this.electorate?.isQuorum(voters) === true;
   }
 }
+
+/** Such a result says nothing about the key, so its version need not be chosen. */
+const isUndecided = ({ verdict }: RequestResult): boolean => verdict === 'unknown' || verdict === 'fenced';

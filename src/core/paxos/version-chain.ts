@@ -1,10 +1,12 @@
 import type { Dot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
+import type { Timestamp } from '../causality/timestamp.ts';
 import { invariant } from '../invariant.ts';
 import { writtenTimestampOf } from '../kinds/encoded-version.ts';
 import type { Receipt } from '../kinds/receipt.ts';
 import { decodeVersion, encodeVersion } from '../kinds/version.ts';
 import type { Ballot } from './ballot.ts';
+import type { Fences } from './fences.ts';
 import { inheritedReceipts, receiptLogOf } from './linearizable-receipts.ts';
 import { hasExpired, type PlainWrite, reproposedVersion, versionAfterWrite } from './linearizable-write.ts';
 
@@ -17,13 +19,18 @@ export class VersionChain {
   /** Of this round, latest first. */
   private receipts: readonly Receipt[] = [];
   private readonly before: Sibling | undefined;
+  private hasCancelled = false;
 
-  /** `first`: the dot of the first new version. The others have consecutive counters. */
+  /**
+   * `first`: the dot of the first new version. The others have consecutive counters. `fences`: undefined if the version
+   * must be readable by the previous release.
+   */
   constructor(
     public current: Sibling | undefined,
     private readonly ballot: Ballot,
     private readonly first: Dot,
     private readonly nowMs: number,
+    public fences: Fences | undefined,
   ) {
     this.before = current;
     if (hasExpired(current, nowMs)) this.repropose();
@@ -34,7 +41,8 @@ export class VersionChain {
   }
 
   repropose(): void {
-    this.current = { dot: this.first, version: reproposedVersion(this.current, this.ballot, this.nowMs) };
+    const version = reproposedVersion(this.current, this.ballot, this.nowMs, this.fences?.encode());
+    this.current = { dot: this.first, version };
   }
 
   receiptOf(idempotencyKey: string): Receipt | undefined {
@@ -45,23 +53,30 @@ export class VersionChain {
     return { actor: this.first.actor, counter: this.first.counter + this.length };
   }
 
-  write(write: PlainWrite): Sibling {
+  write(write: PlainWrite, fence: Timestamp | undefined): Sibling {
     const { current, ballot, nowMs, next: dot } = this;
     const { idempotencyKey, digest } = write;
-    const version = versionAfterWrite(write, current, ballot, dot, nowMs);
+    const version = versionAfterWrite(write, current, ballot, dot, nowMs, fence, this.fences?.encode());
     this.receipts = [{ idempotencyKey, digest, dot, timestamp: writtenTimestampOf(version) }, ...this.receipts];
     this.current = { dot, version };
     return this.current;
   }
 
+  /** The value, its `ETag` and its fencing token stay as they are. */
+  cancel(fence: Timestamp): void {
+    this.fences = this.fences?.withCancelled(fence);
+    this.hasCancelled = true;
+  }
+
   toProposal(): Sibling {
     const { current, length } = this;
     invariant(current !== undefined, 'there is a version of this ballot');
-    if (length < 2) return current;
+    if (length === 0 || (length === 1 && !this.hasCancelled)) return current;
     const receipts = [...this.receipts, ...inheritedReceipts(receiptLogOf(this.before))];
+    const fences = this.fences?.encode();
     return {
       ...current,
-      version: encodeVersion({ ...decodeVersion(current.version, 0), receipts, roundSize: length }),
+      version: encodeVersion({ ...decodeVersion(current.version, 0), receipts, roundSize: length, fences }),
     };
   }
 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { StoreError } from '../../errors.ts';
-import { withUnknownOutcome } from './paxos-round.ts';
+import { withUnknownOutcome } from './unknown-outcome.ts';
 
 test('an error about a missed quorum stops claiming that nothing was changed', () => {
   const message = 'the owners have not agreed in time; nothing was changed';

@@ -1,0 +1,125 @@
+import { describe, expect, it } from 'vitest';
+import { InProcessCluster } from '../../../test/support/in-process-cluster.ts';
+import { isReply, requestMethod, withoutDeadline } from '../../../test/support/messages.ts';
+import { errorOf, get, put, remove, valuesOf } from '../../../test/support/requests.ts';
+import { HEDGE_MS_MAX } from '../../core/quorum/hedge-delay.ts';
+import { METHOD } from '../../protocol.ts';
+import { COMMANDS_ON_KEYS } from '../../redis/commands/table.ts';
+import { encodeReply } from '../../redis/reply.ts';
+import { decodeReplies, updateOf } from '../../redis/update.ts';
+import type { WriteRequest } from '../api.ts';
+
+const inNames = { bucket: 'names' };
+const create = (value: string) => put('k', value, { ...inNames, condition: { kind: 'absent' } });
+const PAXOS: readonly (number | undefined)[] = [METHOD.agree, METHOD.promise, METHOD.accept];
+
+/** A cluster with a linearizable bucket, and the owners of its key `k` in order. */
+async function started() {
+  const cluster = new InProcessCluster({ partitions: 2 });
+  await cluster.start();
+  const api = (node: string) => cluster.node(node).api;
+  await cluster.settle(api('n1').putBucket('names', { conflict: 'refuse' }, 2000));
+  await cluster.pass(50);
+  const [first = '', second = '', third = ''] = api('n1').ringOf('names', 'k').owners;
+  const write = (request: WriteRequest) => cluster.settle(api(third).keys.write(request));
+  const values = async () => valuesOf(await cluster.settle(api(third).keys.get(get('k', inNames))));
+
+  /**
+   * The first owner hears nothing of the key until the returned function is called. Then it gets the first write that
+   * was forwarded to it, as if its clock had stood still meanwhile.
+   */
+  function suspendFirst(): () => Promise<void> {
+    let held: Uint8Array | undefined;
+    cluster.loses = (_from, to, message) => {
+      if (to === first && requestMethod(message) === METHOD.agree) held ??= withoutDeadline(message);
+      return to === first && PAXOS.includes(requestMethod(message));
+    };
+    return async () => {
+      cluster.loses = () => false;
+      if (held === undefined) throw new Error('no write was forwarded');
+      cluster.send(third, first, held);
+      await cluster.pass(200);
+    };
+  }
+  return { cluster, api, first, second, third, write, values, suspendFirst };
+}
+
+describe('a write that reaches its first owner late, by a clock that has stood still', () => {
+  it('is not applied again after more writes than a version has receipts', async () => {
+    const { write, values, suspendFirst } = await started();
+    const resume = suspendFirst();
+    await write(put('k', 'late', inNames));
+    for (let i = 0; i < 12; i++) await write(put('k', `later ${i}`, inNames));
+    await resume();
+    expect(await values()).toEqual(['later 11']);
+  });
+
+  it('is not applied after its client was told that its condition does not hold', async () => {
+    const { cluster, write, values, suspendFirst } = await started();
+    const { written } = await write(create('first'));
+    const resume = suspendFirst();
+    expect(await errorOf(write(create('late')))).toMatchObject({
+      code: 'precondition-failed',
+      current: { dot: written?.dot, fencingToken: written?.fencingToken },
+    });
+    await write(remove('k', inNames));
+    await cluster.pass(10);
+    await resume();
+    expect(await values()).toEqual([]);
+  });
+});
+
+describe('while the first owner of a key is frozen', () => {
+  it('one write waits for a hedge, and the next ones go to the second owner', async () => {
+    const { cluster, first, write, values } = await started();
+    await write(put('k', 'before', inNames));
+    cluster.pause(first);
+    const receivers: string[] = [];
+    cluster.loses = (_from, to, message) => {
+      if (requestMethod(message) === METHOD.agree) receivers.push(to === first ? 'first' : 'second');
+      return false;
+    };
+    for (const value of ['a', 'b', 'c']) await write(put('k', value, { ...inNames, timeoutMs: 4 * HEDGE_MS_MAX }));
+    expect(receivers.filter((one) => one === 'first')).toEqual(['first']);
+    cluster.resume(first);
+    await cluster.pass(100);
+    expect(await values()).toEqual(['c']);
+  });
+
+  it('a read gets a ballot if the other two have different versions', async () => {
+    const { cluster, api, first, second, third, write } = await started();
+    await write(put('k', 'old', inNames));
+    cluster.loses = (_from, to, message) => to === third && requestMethod(message) === METHOD.accept;
+    await write(put('k', 'new', inNames));
+    cluster.pause(first);
+    cluster.loses = () => false;
+    const read = api(second).keys.get(get('k', { ...inNames, timeoutMs: 8 * HEDGE_MS_MAX }));
+    expect(valuesOf(await cluster.settle(read))).toEqual(['new']);
+  });
+});
+
+it('a Redis command keeps its long reply if a hedge finds it applied', async () => {
+  const { cluster, api, first, third, write } = await started();
+  await write(put('k', 'before', inNames));
+  const held: Uint8Array[] = [];
+  cluster.loses = (from, to, message) =>
+    from === first && to === third && isReply(message) && held.push(Uint8Array.from(message)) > 0;
+  const command = COMMANDS_ON_KEYS.get('GETSET');
+  if (command === undefined) throw new Error('there is no GETSET');
+  const change = updateOf([{ name: 'GETSET', command, args: ['after'] }], { version: 2, seed: 0 }, 1024);
+  const swapped = api(third).keys.write(put('k', '', { ...inNames, change }));
+  await cluster.pass(4 * HEDGE_MS_MAX);
+  cluster.loses = () => false;
+  for (const message of held) cluster.send(first, third, message);
+  const { reply = new Uint8Array(0) } = (await cluster.settle(swapped)).updated ?? {};
+  expect(decodeReplies(reply).map((one) => encodeReply(one, 2))).toEqual(['$6\r\nbefore\r\n']);
+});
+
+it('a repeated delete of a key that had no value leaves a later value alone', async () => {
+  const { write, values } = await started();
+  const deletion = remove('k', { ...inNames, idempotencyKey: 'a' });
+  await write(deletion);
+  await write(put('k', 'later', inNames));
+  await write(deletion);
+  expect(await values()).toEqual(['later']);
+});

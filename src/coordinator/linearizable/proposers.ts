@@ -1,0 +1,152 @@
+/** How a request reaches a proposer: an owner of its key, on this node or another. */
+import type { ByteReader, ByteWriter } from '../../core/bytes.ts';
+import type { NodeId, Partition } from '../../core/ids.ts';
+import type { DecodeUpdate } from '../../core/key-change.ts';
+import { HedgeDelay, WRITES } from '../../core/quorum/hedge-delay.ts';
+import { StoreError } from '../../errors.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
+import type { CallDone } from '../../rpc/calls.ts';
+import type { RequestHandler } from '../../rpc/incoming.ts';
+import { notApplied } from '../../rpc/rejection.ts';
+import type { OutcomeListener } from '../api.ts';
+import type { CoordinatorDeps } from '../coordinator-deps.ts';
+import type { Channel, LocalListener } from '../driver/channel.ts';
+import { coordinatorHandler } from '../forward.ts';
+import { requireKnownQuorum } from '../request-plan.ts';
+import { readForwardedTask, readProposerReply, writeForwardedTask, writeProposerReply } from './forwarded-tasks.ts';
+import { type KeyQueues, type LinearizableTask, type ProposerReply, QueuedRequest } from './key-queues.ts';
+import { PaxosRound, type PaxosRoundDeps } from './paxos-round.ts';
+import type { Attempt } from './request-machine.ts';
+
+export interface ProposerDeps extends PaxosRoundDeps {
+  readonly proposers: Proposers;
+  readonly queues: KeyQueues;
+  readonly readUpdate: DecodeUpdate;
+}
+
+/** Long enough that a slow owner delays few requests, and short enough that all nodes soon agree on the order again. */
+const DEMOTED_MS = 1000;
+/** A local attempt ends this long before its request. Its error can tell whether the write was proposed. */
+const LOCAL_MARGIN_MS = 2;
+
+const RANK = { steady: 0, demoted: 1, unsteady: 2, full: 3, unable: 4 } as const;
+
+/**
+ * Chooses among the owners of a key. All nodes try them in the same order: one proposer can batch the writes to a key
+ * and skip phase 1, whereas two would preempt each other.
+ */
+export class Proposers {
+  /** These take very different times, so each has its own delay. */
+  readonly hedgeDelays = { read: new HedgeDelay(WRITES), write: new HedgeDelay(WRITES), batch: new HedgeDelay(WRITES) };
+  private readonly demotedUntilMs = new Map<NodeId, number>();
+
+  constructor(private readonly deps: Pick<CoordinatorDeps, 'self' | 'clock' | 'store' | 'detector' | 'permissions'>) {}
+
+  /** Owners with a full disk come last: only they can tell whether the write would add data there. */
+  inOrder(view: MembershipView, partition: Partition, needsSpace: boolean): readonly NodeId[] {
+    const nowMs = this.deps.clock.monotonicMs();
+    const rankOf = (owner: NodeId): number => this.rankOf(owner, partition, needsSpace, nowMs);
+    const owners = view.readersOf(partition).map(({ id }) => id);
+    if (owners.every((owner) => rankOf(owner) === RANK.steady)) return owners;
+    return owners.filter((owner) => rankOf(owner) !== RANK.unable).sort((one, other) => rankOf(one) - rankOf(other));
+  }
+
+  /** Call it for an owner that a hedge has overtaken. */
+  demote(owner: NodeId): void {
+    this.demotedUntilMs.set(owner, this.deps.clock.monotonicMs() + DEMOTED_MS);
+  }
+
+  private rankOf(owner: NodeId, partition: Partition, needsSpace: boolean, nowMs: number): number {
+    const { self, store, detector, permissions } = this.deps;
+    if (owner === self ? permissions.actorOf(partition) === undefined : !detector.mayCoordinate(owner, nowMs))
+      return RANK.unable;
+    if (needsSpace && owner !== self && detector.isFull(owner)) return RANK.full;
+    if (owner === self ? store.stalled : !detector.isSteady(owner, nowMs)) return RANK.unsteady;
+    return nowMs < (this.demotedUntilMs.get(owner) ?? 0) ? RANK.demoted : RANK.steady;
+  }
+}
+
+/** Carries the attempts of one request. */
+export class AttemptChannel implements Channel<Attempt, ProposerReply> {
+  readonly hedge: HedgeDelay;
+
+  /** `isBatched`: the request may share its messages with others of a batch. */
+  constructor(
+    private readonly deps: ProposerDeps,
+    private readonly view: MembershipView,
+    private readonly task: Omit<LinearizableTask, 'timeoutMs' | 'fence' | 'isHedge'>,
+    private readonly withValue: boolean,
+    private readonly isBatched: boolean,
+  ) {
+    const { read, write, batch } = deps.proposers.hedgeDelays;
+    this.hedge = task.write === undefined ? read : isBatched ? batch : write;
+  }
+
+  local({ fence, isHedge }: Attempt, leftMs: number, listener: LocalListener<ProposerReply>): void {
+    const { clock } = this.deps;
+    const { partition, key, write, level, sent } = this.task;
+    const timeoutMs = leftMs - Math.min(LOCAL_MARGIN_MS, leftMs / 10);
+    const sentMs = clock.monotonicMs();
+    const request = enqueueRequest(
+      this.deps,
+      { partition, key, write, level, sent, fence, isHedge, timeoutMs },
+      {
+        done: (reply) => {
+          // The driver measures only other nodes, but this one may be the proposer of all busy keys.
+          this.hedge.record(clock.monotonicMs() - sentMs);
+          listener.done(reply);
+        },
+        failed: (error) => listener.failed(error),
+      },
+    );
+    listener.cancelAtEnd(() => request.cancel());
+  }
+
+  encode(out: ByteWriter, { fence, isHedge }: Attempt): void {
+    const { withValue, view } = this;
+    const { partition, key, write, level, sent } = this.task;
+    writeForwardedTask(out, { epoch: view.epoch, partition, key, write, level, sent, fence, isHedge, withValue });
+  }
+
+  call(to: NodeId, body: Uint8Array, timeoutMs: number, done: CallDone): void {
+    this.deps.batched.linearizableWrite[this.isBatched ? 'call' : 'callAlone'](to, body, timeoutMs, done);
+  }
+
+  decode(body: ByteReader): ProposerReply {
+    return readProposerReply(body, this.view);
+  }
+}
+
+/** Coordinates the request on this node, in the next round for its key. */
+export function enqueueRequest(
+  deps: ProposerDeps,
+  task: LinearizableTask,
+  listener: OutcomeListener<ProposerReply>,
+): QueuedRequest {
+  const queued = new QueuedRequest(deps.clock, task, listener);
+  deps.queues.enqueue(queued, (requests, onEnd) => {
+    try {
+      const round = new PaxosRound(deps, requests, onEnd);
+      for (const request of requests) request.round = round;
+      round.start();
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      onEnd([]);
+      for (const request of requests) request.failed(notApplied(error));
+    }
+  });
+  return queued;
+}
+
+/** Coordinates requests that other nodes have forwarded. */
+export function linearizableHandler(deps: ProposerDeps): RequestHandler {
+  return coordinatorHandler<ProposerReply>(deps, (body, view) => {
+    const task = readForwardedTask(body, deps.readUpdate);
+    deps.replicas.ownership.check(task);
+    requireKnownQuorum(view, { total: task.level, owners: 0 });
+    return {
+      begin: (timeoutMs, listener) => enqueueRequest(deps, { ...task, timeoutMs }, listener),
+      writeOutcome: (out, outcome) => writeProposerReply(out, view, outcome, task.withValue),
+    };
+  });
+}
