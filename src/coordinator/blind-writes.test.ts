@@ -4,15 +4,20 @@ import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { isNotice, requestMethod } from '../../test/support/messages.ts';
 import { get, put, remove, valuesOf } from '../../test/support/requests.ts';
 import { objectKey, partition } from '../core/ids.ts';
-import { METHOD } from '../protocol.ts';
+import { METHOD, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../protocol.ts';
 import type { WriteRequest } from './api.ts';
 
 const EXCHANGES: readonly unknown[] = [METHOD.sync, METHOD.missing, METHOD.compare, METHOD.hint];
 
 const counted = { kind: 'operate', operation: { type: 'counter', steps: [increment(3)] } } as const;
 
-/** Three owners that converge only through requests. The key's first reachable owner coordinates blind writes. */
-describe('a write without a context (C13)', () => {
+const PREVIOUS = { least: PROTOCOL_VERSION_MIN, latest: PROTOCOL_VERSION_MIN, release: RELEASE_MIN };
+
+/** Three owners that converge only through requests. Beside the previous release, the first one coordinates. */
+describe.each([
+  ['', false],
+  [', while a member runs the previous release', true],
+])('a write without a context (C13)%s', (_, isLegacy) => {
   let cluster: InProcessCluster;
   let [first, second, third] = ['', '', ''];
   let empty: string;
@@ -40,6 +45,7 @@ describe('a write without a context (C13)', () => {
 
   beforeEach(async () => {
     cluster = new InProcessCluster({ partitions: 1 });
+    if (isLegacy) cluster.versions.set('n3', PREVIOUS);
     await cluster.start();
     [first = '', second = '', third = ''] = api('n1').ringOf('b', 'k').owners;
     empty = (await cluster.settle(api(first).keys.get(get('k')))).context;
@@ -101,6 +107,14 @@ describe('a write without a context (C13)', () => {
     expect(await readBy(first, second)).toEqual(['z']);
   });
 
+  it('with w=all replaces what one owner has acknowledged', async () => {
+    await only([...[first, second].map((one) => [third, one] as const)], () =>
+      write(third, put('k', 'x', { w: 1, context: empty })),
+    );
+    await write(first, remove('k', { w: 'all' }));
+    expect(await shownByAny()).toEqual([[], [], []]);
+  });
+
   it('is answered with a context that covers all of it', async () => {
     await writeBehindFirst('x');
     const { context } = await write(first, put('k', 'y', { w: 2 }));
@@ -143,7 +157,7 @@ describe('a write without a context (C13)', () => {
     cluster.loses = (from, to, message) => {
       if (from === first && requestMethod(message) === METHOD.replicate)
         kept.push([from, to, Uint8Array.from(message)]);
-      return from === first || losesBefore(from, to, message);
+      return (from === first && requestMethod(message) !== METHOD.summary) || losesBefore(from, to, message);
     };
     const deleted = write(first, remove('k', { w: 2, timeoutMs: 300 }));
     await expect(deleted).rejects.toMatchObject({ code: 'quorum-not-met' });
@@ -250,7 +264,8 @@ describe('a write without a context (C13)', () => {
       write(second, put('k', 'later', { context, w: 1 })),
     );
     await only([[first, third]], () => write(first, put('k', 'y', { w: 2 })));
-    expect(await readBy(first, third)).toEqual(['y', 'later']);
+    // The second write of the previous release goes by timestamps, and `later` has one from a fast clock.
+    expect(await readBy(first, third)).toEqual(isLegacy ? ['y', 'later'] : ['y']);
   });
 
   it('that deletes needs no room for what its coordinator had missed', async () => {
@@ -292,13 +307,14 @@ describe('a write without a context (C13)', () => {
     expect(await shownByAny()).toEqual([['y'], ['y'], ['y']]);
   });
 
-  it('that deletes a later write leaves the put that followed it, also once the last write wins', async () => {
+  it('that deletes, and is acknowledged late, leaves the put that followed it', async () => {
     const arrive = await begin(remove('k'));
     const { context } = await cluster.settle(api(first).keys.get(get('k', { r: 1 })));
     await only([[first, second]], () => write(first, put('k', 'y', { w: 2, context })));
     await cluster.pass(10);
     await writeBehindFirst('later', { idempotencyKey: 'later' });
     await arrive();
+    if (!isLegacy) return expect(await readBy(first, second)).toEqual(['y', 'later']);
     expect(await shownByAny()).toEqual([['y'], ['y'], ['y']]);
 
     await cluster.settle(api(first).putBucket('b', { conflict: 'lww' }, 2000));
@@ -308,12 +324,15 @@ describe('a write without a context (C13)', () => {
 
   it('takes nothing away after its deadline, when its coordinator has stood still', async () => {
     await writeBehindFirst('x');
-    const arrive = await begin(remove('k'), 1000);
+    const reply = api(first).keys.write(remove('k', { w: 2, timeoutMs: 1000 }));
+    reply.catch(() => {});
+    await Promise.resolve();
     cluster.pause(first);
-    const reply = arrive();
     await cluster.pass(2000);
     cluster.resume(first);
-    await expect(reply).rejects.toMatchObject({ code: 'quorum-not-met', details: { outcome: 'unknown' } });
+    await expect(cluster.settle(reply)).rejects.toMatchObject({
+      details: { outcome: isLegacy ? 'unknown' : 'not_applied' },
+    });
     await cluster.pass(100);
     expect(await shownByAny()).toEqual([['x'], ['x'], ['x']]);
   });
@@ -327,7 +346,7 @@ describe('a write without a context (C13)', () => {
   });
 });
 
-it('a blind write that a fallback coordinates replaces what the owners tell it of', async () => {
+it('a blind write that a fallback coordinates replaces what suspected owners tell it of', async () => {
   const cluster = new InProcessCluster({ nodes: 5, n: 3, partitions: 1 });
   await cluster.start();
   const { owners, preferenceList } = cluster.node('n1').api.ringOf('b', 'k');

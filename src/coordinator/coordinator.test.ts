@@ -52,7 +52,10 @@ describe('a coordinator', () => {
     await write('n3', remove('gone', { context, w: 'all' }));
     expect((await read('n4', get('gone', { r: 'all' }))).siblings).toEqual([]);
     const place = partition(cluster.node('n1').api.ringOf('b', 'gone').partition);
-    for (const id of cluster.ids) expect(cluster.store(id).read(place, objectKey('b', 'gone'))).toBeUndefined();
+    const left = () => cluster.ids.filter((id) => cluster.store(id).read(place, objectKey('b', 'gone')) !== undefined);
+    // The put was forwarded, so its receipt stays until no copy of it can arrive.
+    await cluster.until(() => left().length === 0, 'the tombstone to go', 30_000);
+    expect(left()).toEqual([]);
   });
 
   it('keeps what two writers wrote on the same context side by side, on every owner', async () => {

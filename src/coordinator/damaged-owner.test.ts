@@ -50,7 +50,7 @@ async function start(options: InProcessOptions, damaged: number): Promise<void> 
   isMendable = false;
   forwards = [];
   cluster.loses = (from, to, message) => {
-    if (requestMethod(message) === METHOD.write) forwards = [...forwards, to];
+    if (requestMethod(message) === METHOD.store) forwards = [...forwards, to];
     return owners.includes(from) && requestMethod(message) === METHOD.read && !isMendable;
   };
   for (const node of owners.slice(0, damaged)) await damage(node);
@@ -66,11 +66,11 @@ async function mend(node: string): Promise<void> {
 describe('a write of a key that its first owner cannot read', () => {
   beforeEach(() => start({}, 1));
 
-  it('is coordinated by the next owner when it is blind, wherever it was asked', async () => {
+  it('is coordinated by another owner when it is blind, wherever it was asked', async () => {
     for (const [place, node] of owners.entries()) {
       forwards = [];
       expect(counted(await write(node, `value ${place}`))).toEqual([2, 0]);
-      expect(forwards).toEqual([[owner(1)], [owner(0)], [owner(0), owner(1)]][place]);
+      expect(forwards).toEqual(place === 0 ? [owner(1)] : []);
     }
     isMendable = true;
     expect(valuesOf(await read(owner(1)))).toEqual(['value 2']);
@@ -123,16 +123,15 @@ describe('a write of a key that its first owner cannot read', () => {
 });
 
 describe('an owner whose disk is behind', () => {
-  it('refuses writes itself, and leaves them to no other: that would make siblings of them', async () => {
+  it('refuses writes itself, and leaves them to no other: it would get them back', async () => {
     await start({}, 0);
     Object.defineProperty(cluster.store(owner(0)), 'isBehind', { get: () => true });
-    for (const node of owners) {
-      expect(await errorOf(write(node, 'after'))).toMatchObject({
-        code: 'overloaded',
-        details: { outcome: 'not_applied' },
-      });
-    }
-    expect(new Set(forwards)).toEqual(new Set([owner(0)]));
+    expect(await errorOf(write(owner(0), 'after'))).toMatchObject({
+      code: 'overloaded',
+      details: { outcome: 'not_applied' },
+    });
+    expect(counted(await write(owner(1), 'after'))).toEqual([2, 0]);
+    expect(forwards).toEqual([]);
   });
 });
 
@@ -163,7 +162,10 @@ describe('a write of a key that no owner can read', () => {
         details: { outcome: 'not_applied', retryable: true, acked: [], pending: [] },
       });
       expect(error.details.failed).toEqual(
-        owners.map((id) => ({ node: id, reason: expect.stringContaining('damaged') })),
+        [node, ...owners.filter((id) => id !== node)].map((id) => ({
+          node: id,
+          reason: expect.stringContaining('damaged'),
+        })),
       );
     }
     expect(clocks()).toEqual(before);

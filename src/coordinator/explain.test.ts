@@ -98,7 +98,8 @@ describe('an explanation', () => {
     expect(siblings).toBeUndefined();
     expect(explanation).toEqual({
       ...{ kind: 'write', epoch: 1, required: 2, dot: expect.any(String) },
-      coordinators: [{ node: owner(0), askedMs: 0, endedMs: atMs }],
+      read: [0, 1].map((place) => ({ node: owner(place), askedMs: 0, answeredMs: atMs })),
+      coordinators: [{ node: owner(0), askedMs: atMs, endedMs: atMs }],
       replicas: [{ node: owner(0), durableMs: atMs }, { node: owner(1), durableMs: atMs }, { node: owner(2) }],
     });
     const shown = await cluster.settle(api(stranger).keys.get(get(key)));
@@ -114,7 +115,7 @@ describe('an explanation', () => {
     const error = await errorOf(write(first, explained(put(key, 'v', { sloppy: false }))));
     expect(error).toMatchObject({ code: 'quorum-impossible', details: { outcome: 'not_applied' } });
     const { coordinators, replicas } = error.details.explain as WriteExplanation;
-    expect(coordinators).toEqual([{ node: first, askedMs: 0, endedMs: atMs }]);
+    expect(coordinators).toEqual([]);
     expect(replicas).toEqual([{ node: first }, ...[second, third].map((node) => ({ node, failed: 'down' }))]);
   });
 
@@ -153,8 +154,9 @@ describe('an explanation', () => {
 
   it('of a write says which owners would not coordinate it', async () => {
     const [first, second] = [owner(0), owner(1)];
+    const { context } = await write(first, put(key, 'before'));
     await cluster.crash(first);
-    const { explanation } = await write(stranger, explained(put(key, 'v')));
+    const { explanation } = await write(stranger, explained(put(key, 'v', { context })));
     expect(explanation?.coordinators).toEqual([
       { node: first, askedMs: 0, endedMs: atMs, refused: 'unreachable' },
       { node: second, askedMs: atMs, endedMs: atMs },

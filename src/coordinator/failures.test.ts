@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { increment } from '../../test/support/crdts.ts';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { isRaft, requestMethod } from '../../test/support/messages.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../test/support/requests.ts';
@@ -79,8 +80,9 @@ describe('in a cluster of three', () => {
 
   it('a write fails as soon as its quorum has become impossible, not at its deadline', async () => {
     const key = keyFirstOwnedBy('n1');
+    const { context } = await cluster.settle(api('n1').keys.get(get(key)));
     cluster.pause('n3');
-    const failed = errorOf(api('n1').keys.write(put(key, 'v', { w: 'all' })));
+    const failed = errorOf(api('n1').keys.write(put(key, 'v', { context, w: 'all' })));
     await cluster.pass(20);
     await cluster.crash('n3');
     const { ms, value } = await elapsed(failed);
@@ -283,7 +285,7 @@ describe('a write that another owner has to coordinate', () => {
     asked = cluster.ids.find((id) => !ownersOf(key).includes(id)) ?? '';
     forwards = [];
     cluster.loses = (from, to, message) => {
-      if (requestMethod(message) === METHOD.write) forwards.push({ from, to });
+      if (requestMethod(message) === METHOD.store) forwards.push({ from, to });
       return false;
     };
   });
@@ -294,18 +296,31 @@ describe('a write that another owner has to coordinate', () => {
     expect(forwards).toEqual([{ from: asked, to: owner(0) }]);
   });
 
-  it('is so at another owner too when it is blind, and stays there when it has a context', async () => {
-    await write(owner(1), put(key, 'blind'));
-    expect(forwards).toEqual([{ from: owner(1), to: owner(0) }]);
-    const { context } = await cluster.settle(api(owner(1)).keys.get(get(key)));
-    await write(owner(1), put(key, 'with a context', { context }));
-    expect(forwards).toHaveLength(1);
+  it('stays at an owner that has received it', async () => {
+    const { context } = await write(owner(1), put(key, 'blind'));
+    await write(owner(2), put(key, 'with a context', { context }));
+    expect(forwards).toEqual([]);
   });
 
-  it('is unknown when the owner is lost after it was sent, and is not tried elsewhere', async () => {
+  it('goes to the next owner too when the first is silent, and is one value when both have stored it (H3)', async () => {
+    const { context } = await write(owner(1), put(key, 'before', { w: 'all' }));
     cluster.pause(owner(0));
-    const failed = errorOf(api(asked).keys.write(put(key, 'v')));
-    await cluster.pass(5);
+    await write(asked, put(key, 'v', { context }));
+    expect(forwards.map(({ to }) => to)).toEqual([owner(0), owner(1)]);
+    cluster.resume(owner(0));
+    await cluster.pass(50);
+    for (const id of ownersOf(key))
+      expect(valuesOf(await cluster.settle(api(id).keys.get(get(key, { r: 1 }))))).toEqual(['v']);
+  });
+
+  /** Neither a name nor a fixed context could make a second copy of it harmless. */
+  const counting = (more: Partial<WriteRequest> = {}): WriteRequest =>
+    put(key, '', { change: { kind: 'operate', operation: { type: 'counter', steps: [increment(1)] } }, ...more });
+
+  it('is unknown, and not tried elsewhere, when it is an increment without a key and its owner is lost', async () => {
+    cluster.pause(owner(0));
+    const failed = errorOf(api(asked).keys.write(counting()));
+    await cluster.pass(200);
     const first = owner(0);
     await cluster.crash(first);
     expect(await cluster.settle(failed)).toMatchObject({
@@ -315,11 +330,20 @@ describe('a write that another owner has to coordinate', () => {
     expect(forwards).toHaveLength(1);
   });
 
-  it('is unknown when the owner is silent until the deadline', async () => {
+  it('is unknown when it is such an increment, and its owner is silent until the deadline', async () => {
     cluster.pause(owner(0));
-    const { ms, value } = await elapsed(errorOf(api(asked).keys.write(put(key, 'v', { timeoutMs: 300 }))));
+    const { ms, value } = await elapsed(errorOf(api(asked).keys.write(counting({ timeoutMs: 300 }))));
     expect(ms).toBeLessThan(320);
     expect(value.details).toMatchObject({ outcome: 'unknown', acked: [], pending: [owner(0)] });
+  });
+
+  it('counts once when it is an increment with a key, and two owners have applied it', async () => {
+    cluster.pause(owner(0));
+    await write(asked, counting({ idempotencyKey: 'once' }));
+    cluster.resume(owner(0));
+    await cluster.pass(50);
+    expect(forwards).toHaveLength(2);
+    expect(valuesOf(await cluster.settle(api(asked).keys.get(get(key, { r: 'all' }))))).toEqual(['1']);
   });
 
   it('goes to the next owner when the first one is gone before it is sent', async () => {

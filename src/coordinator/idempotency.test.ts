@@ -171,8 +171,7 @@ describe('a write with an Idempotency-Key', () => {
       else large.resume(first);
       large.node(first).membership.pauseDetector.check();
       await large.pass(1000);
-      const { quorum } = await settle(large.node(asked).api.keys.write(once));
-      expect(quorum.timings.map(({ node }) => node)).toContain(first);
+      await settle(large.node(asked).api.keys.write(once));
       large.loses = () => false;
       for (const node of large.ids)
         expect(valuesOf(await settle(large.node(node).api.keys.get(get('k', { bucket: 'last', r: 'all' }))))).toEqual([

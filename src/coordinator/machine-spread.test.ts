@@ -63,8 +63,9 @@ describe('three machines with two nodes each', () => {
   it('take no fallback beside an owner when the other owners fail during the write', async () => {
     await start('aabbcc');
     const key = KEYS.find((one) => api().ringOf('b', one).owners[0] === 'n1') ?? '';
+    const { context } = await cluster.settle(api().keys.get(get(key)));
     for (const id of ['n3', 'n4', 'n5', 'n6']) cluster.pause(id);
-    const failed = errorOf(api().keys.write(put(key, 'v')));
+    const failed = errorOf(api().keys.write(put(key, 'v', { context })));
     await cluster.pass(20);
     await lose('b', 'c');
     expect(await cluster.settle(failed)).toMatchObject({ code: 'quorum-not-met', details: { acked: ['n1'] } });

@@ -10,10 +10,7 @@ import type { WriteRequest } from './api.ts';
 const EXCHANGES: readonly unknown[] = [METHOD.sync, METHOD.missing, METHOD.compare, METHOD.hint];
 const COPIES: readonly unknown[] = [METHOD.replicate, METHOD.replicateAll];
 
-/**
- * Owners that converge only through requests. The first one coordinates blind writes, and each one the writes with a
- * context that it receives.
- */
+/** Owners that converge only through requests. */
 async function start(n: number, conflict: 'siblings' | 'lww' = 'siblings', nodes = n) {
   const cluster = new InProcessCluster({ nodes, n, partitions: 1 });
   for (const id of cluster.ids)
@@ -39,7 +36,7 @@ async function start(n: number, conflict: 'siblings' | 'lww' = 'siblings', nodes
       const { context } = await cluster.settle(api(node).keys.write(request));
       await cluster.pass(5);
       missing = [];
-      return { context, reads: sent.filter((method) => method === METHOD.read).length };
+      return { context, reads: sent.filter((method) => method === METHOD.summary).length };
     },
   };
 }
@@ -107,17 +104,17 @@ describe('a retry without a context, whose coordinator has missed the first atte
   });
 });
 
-it('a write reads first only if it has an Idempotency-Key, no context, is not known yet, and waits for a majority', async () => {
+it('a write reads first only if it has no context, and is not known yet', async () => {
   const { owners, write } = await start(3);
   const [first] = owners;
   const readsOf = async (more: Partial<WriteRequest>) => (await write(first, put('k', 'v', more))).reads;
   expect(await readsOf({ idempotencyKey: 'twice' })).toBe(1);
   expect(await readsOf({ idempotencyKey: 'twice' })).toBe(0);
-  expect(await readsOf({ idempotencyKey: 'alone', w: 1 })).toBe(0);
+  expect(await readsOf({ idempotencyKey: 'alone', w: 1 })).toBe(1);
   // Each owner is in a zone of its own.
   expect(await readsOf({ idempotencyKey: 'in its zone', w: 'local_quorum' })).toBe(0);
   const { context, reads } = await write(first, put('k', 'v'));
-  expect(reads).toBe(0);
+  expect(reads).toBe(1);
   expect(await readsOf({ idempotencyKey: 'has seen', context })).toBe(0);
 });
 
@@ -142,7 +139,7 @@ it('a first attempt whose read fails late does not undo what followed its retry'
 
 it('a write is not applied if its coordinator stops during the read', async () => {
   const { cluster, owners, read } = await start(3);
-  cluster.loses = (_, __, message) => requestMethod(message) === METHOD.read;
+  cluster.loses = (_, __, message) => requestMethod(message) === METHOD.summary;
   const attempt = errorOf(cluster.node(owners[0]).api.keys.write(put('k', 'v', { idempotencyKey: 'a' })));
   await cluster.stop(owners[0]);
   expect(await cluster.settle(attempt)).toMatchObject({ details: { retryable: true } });
@@ -158,7 +155,7 @@ it("a fallback's hint does not count as an owner's response to the read", async 
   const once = put('k', 'once', { idempotencyKey: 'a' });
   await write(second, { ...once, context }, [first]);
   await cluster.crash(second);
-  const isSlow = (to: string, method: unknown) => to === third && method === METHOD.read;
+  const isSlow = (to: string, method: unknown) => to === third && method === METHOD.summary;
   cluster.loses = (_, to, message) => requestMethod(message) === METHOD.sync || isSlow(to, requestMethod(message));
   await cluster.pass(300);
   await write(first, put('k', 'other', { context }));

@@ -32,6 +32,7 @@ const blind: ForwardedWrite = {
   change: { kind: 'put', value: new Uint8Array(1), contentType: '', meta: [] },
 };
 const withContext = { ...blind, context: [] };
+const inRingOrder = { ...blind, viaFirstOwner: true };
 
 let nowMs: number;
 let detector: FailureDetector;
@@ -82,16 +83,19 @@ describe('the plan of a request', () => {
     expect(status(new MembershipView({ ...view.state, members: joining }))).toBe('stalled');
   });
 
-  it('names this node first, but for blind writes', () => {
+  it('names this node first, unless all nodes must choose the same coordinator', () => {
     expect([plan(), plan(withContext)].map(({ contacts }) => named(contacts))).toEqual(['n2, n1, n3', 'n2, n1, n3']);
-    expect([named(plan(blind).contacts), named(plan(blind).coordinators)]).toEqual(['n1, n2, n3', 'n1, n2, n3']);
+    expect([named(plan(inRingOrder).contacts), named(plan(inRingOrder).coordinators)]).toEqual([
+      'n1, n2, n3',
+      'n1, n2, n3',
+    ]);
   });
 
-  it('names near nodes before far ones, but for blind writes', () => {
+  it('names near nodes before far ones, unless all nodes must choose the same coordinator', () => {
     distances.set('n1', 2);
     plans.invalidate();
     expect([plan(), plan(withContext)].map(({ contacts }) => named(contacts))).toEqual(['n2, n3, n1', 'n2, n3, n1']);
-    expect(named(plan(blind).contacts)).toBe('n1, n2, n3');
+    expect(named(plan(inRingOrder).contacts)).toBe('n1, n2, n3');
   });
 
   it('has a read of several owners ask those first that stay while the partition changes its owners', () => {
@@ -137,7 +141,7 @@ describe('the plan of a request', () => {
   it('asks a full disk for no value, but for removals and reads', () => {
     hear('n1', { isFull: true });
     expect([named(plan(blind).contacts), named(plan(blind).skipped)]).toEqual(['n2, n3, n4 for n1', 'n1']);
-    expect([removal, undefined].map((write) => named(plan(write).contacts))).toEqual(['n1, n2, n3', 'n2, n1, n3']);
+    expect([removal, undefined].map((write) => named(plan(write).contacts))).toEqual(['n2, n1, n3', 'n2, n1, n3']);
   });
 
   it('leaves writes to others while the disk of this node hangs, and goes on reading here', () => {

@@ -162,6 +162,7 @@ describe('a strict write', () => {
   });
 
   it('leaves one for every owner that lacks it, also where a suspected one and its fallback both have it', async () => {
+    const { context } = await write(owner(0), { w: 'all' });
     cluster.pause(owner(1));
     await cluster.pass(1100);
     await crash(owner(2));
@@ -171,7 +172,7 @@ describe('a strict write', () => {
       'suspect',
     );
     cluster.loses = (_, to, message) => to === fallback(1) && requestMethod(message) === METHOD.hint;
-    await write(owner(0), { timeoutMs: 100 });
+    await write(owner(0), { context, timeoutMs: 100 });
     await cluster.pass(110);
     expect(keptAt(fallback(0))).toEqual([numberOf(owner(1))]);
     expect(keptAt(owner(0))).toEqual([numberOf(owner(2))]);

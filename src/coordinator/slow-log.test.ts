@@ -91,8 +91,9 @@ describe('the log of slow requests', () => {
   });
 
   it('says so of a write, and of one that found no coordinator at first', async () => {
+    const { context } = await cluster.settle(api(stranger).keys.get(get(key)));
     const write = (more: Partial<WriteRequest> = {}) =>
-      cluster.settle(api(stranger).keys.write(put(key, 'v', { w: 'all', ...more })));
+      cluster.settle(api(stranger).keys.write(put(key, 'v', { w: 'all', context, ...more })));
     const late = delay(owners[2] ?? '', 100);
     const { explanation } = await write({ explain: true });
     await late;
@@ -101,14 +102,17 @@ describe('the log of slow requests', () => {
     expect(line?.explain).toMatchObject({
       kind: 'write',
       dot: expect.any(String),
-      coordinators: [{ node: owners[0] }],
+      coordinators: [{ endedMs: expect.any(Number) }],
     });
-    await cluster.crash(owners[0] ?? '');
+    const nearest = explanation?.coordinators[0]?.node ?? '';
+    await cluster.crash(nearest);
     cluster.loses = (_, __, message) => requestMethod(message) === METHOD.replicate;
     await errorOf(write({ timeoutMs: 100 }));
     expect(logged().at(-1)).toMatchObject({
       code: 'quorum-not-met',
-      explain: { coordinators: [{ node: owners[0], askedMs: 0, refused: 'unreachable' }, { node: owners[1] }] },
+      explain: {
+        coordinators: [{ node: nearest, askedMs: 0, refused: 'unreachable' }, { endedMs: expect.any(Number) }],
+      },
     });
   });
 

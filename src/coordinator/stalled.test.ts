@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { requestMethod } from '../../test/support/messages.ts';
-import { errorOf, get, put, valuesOf } from '../../test/support/requests.ts';
+import { get, put, valuesOf } from '../../test/support/requests.ts';
 import { METHOD } from '../protocol.ts';
 import type { WriteRequest, WriteResult } from './api.ts';
 
@@ -25,14 +25,14 @@ const seenAs = (node: string, other: string) =>
     .members.find(({ id }) => id === other)?.seenAs;
 
 async function startWith(n: number): Promise<void> {
-  cluster = new InProcessCluster({ nodes: 5, n });
+  cluster = new InProcessCluster({ nodes: 5, n, zones: 1 });
   await cluster.start();
   const { preferenceList } = api('n1').ringOf('b', KEY);
   owners = preferenceList.slice(0, n);
   fallbacks = preferenceList.slice(n);
   forwards = [];
   cluster.loses = (_, to, message) => {
-    if (requestMethod(message) === METHOD.write) forwards.push(to);
+    if (requestMethod(message) === METHOD.store) forwards.push(to);
     return false;
   };
 }
@@ -57,7 +57,7 @@ describe('while the disk of an owner hangs', () => {
     cluster.disk(owner(0)).release();
     await cluster.pass(300);
     expect(seenAs(owner(1), owner(0))).toBe('up');
-    await write(owner(1));
+    await write(fallback(0));
     expect(forwards).toEqual([owner(0)]);
   });
 
@@ -139,22 +139,22 @@ describe('when an owner is heard of and leaves calls unanswered', () => {
     await startWith(3);
     const { loses } = cluster;
     cluster.loses = (from, to, message) =>
-      loses(from, to, message) || (to === owner(0) && requestMethod(message) === METHOD.write);
+      loses(from, to, message) || (to === owner(0) && requestMethod(message) === METHOD.store);
   });
 
-  it('one write is lost, and the next ones go to other owners', async () => {
-    const error = await errorOf(write(fallback(0), { timeoutMs: 1500 }));
-    expect(error.code).toBe('quorum-not-met');
+  it('no write is lost, and once a call has timed out, the next ones go straight to other owners', async () => {
+    await write(fallback(0), { timeoutMs: 1500 });
+    await cluster.pass(1500);
     expect(seenAs(fallback(0), owner(0))).toBe('suspect');
     for (let i = 0; i < 3; i++) await write(fallback(0), { timeoutMs: 100 });
-    expect(forwards).toEqual([owner(0), owner(1), owner(1), owner(1)]);
+    expect(forwards).toEqual([owner(0), owner(1), owner(1), owner(1), owner(1)]);
     expect(valuesOf(await cluster.settle(api(owner(0)).keys.get(get(KEY))))).toEqual(['v']);
   });
 
   it('requests that were in a hurry say nothing of it', async () => {
-    for (let i = 0; i < 3; i++) await errorOf(write(fallback(0), { timeoutMs: 500 }));
+    for (let i = 0; i < 3; i++) await write(fallback(0), { timeoutMs: 500 });
+    await cluster.pass(500);
     expect(seenAs(fallback(0), owner(0))).toBe('up');
-    expect(forwards).toEqual([owner(0), owner(0), owner(0)]);
   });
 });
 

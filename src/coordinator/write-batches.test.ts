@@ -26,21 +26,16 @@ describe('the writes of a batch', () => {
     sent = [];
     cluster.loses = (from, to, message) => {
       const name = nameOf(requestMethod(message));
-      if (/^(write|replicate|hint)/.test(name)) sent.push(`${from} ${name} ${to}`);
+      if (/^(summary|store|replicate|hint)/.test(name)) sent.push(`${from} ${name} ${to}`);
       return false;
     };
   });
 
-  it('take one message to each node that coordinates some, and one from there to each other owner', async () => {
+  it('take one message to each other owner for their reads, and one for their values', async () => {
     const requests = KEYS.map((key) => put(key, `of ${key}`, { w: 3 }));
     const results = await writeAll('n1', requests);
     expect(results.map(({ quorum }) => quorum.owners)).toEqual(KEYS.map(() => 3));
-    const expected = [
-      ...['n2', 'n3'].map((to) => `n1 writeAll ${to}`),
-      ...cluster.ids.flatMap((from) =>
-        cluster.ids.filter((to) => to !== from).map((to) => `${from} replicateAll ${to}`),
-      ),
-    ];
+    const expected = ['n2', 'n3'].flatMap((to) => [`n1 summaryAll ${to}`, `n1 replicateAll ${to}`]);
     expect(sent.toSorted()).toEqual(expected.toSorted());
     for (const key of KEYS)
       expect(valuesOf(await cluster.settle(api('n2').keys.get(get(key, { r: 1 }))))).toEqual([`of ${key}`]);

@@ -43,7 +43,8 @@ export class NewVersions {
     // Later than all siblings, replaced or not: under LWW, the write must not lose to an earlier one.
     const latest = Math.max(write.rank ?? NO_TIMESTAMP, lastTimestamp(container.siblings)) as Timestamp;
     const timestamp = write.timestamp ?? this.deps.hlc.next(latest);
-    const seen = write.context ?? (timestamp > latest ? undefined : earlierThan(timestamp, container));
+    const isOvertaken = write.timestamp !== undefined && timestamp <= latest;
+    const seen = write.context ?? (isOvertaken ? earlierThan(timestamp, container) : undefined);
     const context = hasCrdtEntries(container.siblings) ? this.operations.coveredByValue(write, seen, container) : seen;
     const version = this.encode(write, dot, container, context ?? dotsOf(container), timestamp);
     const { stored, covered } = coordinateWrite(container, causalClock, dot, version, context);

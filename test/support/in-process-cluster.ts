@@ -16,6 +16,8 @@ export interface InProcessOptions {
   readonly nodes?: number;
   readonly n?: number;
   readonly partitions?: number;
+  /** Nodes are in these zones in turn. Left out: 3. */
+  readonly zones?: number;
   /** How often ended actors are looked for. Left out: as in production. */
   readonly retirementMs?: number;
   /**
@@ -60,11 +62,11 @@ export class InProcessCluster {
   private seed: number;
 
   constructor(options: InProcessOptions = {}) {
-    const { nodes = 3, n = Math.min(3, nodes), partitions = 8, beside } = options;
+    const { nodes = 3, n = Math.min(3, nodes), partitions = 8, zones = 3, beside } = options;
     this.clock = beside?.clock ?? new ManualClock();
     this.seed = beside === undefined ? 1 : 1 + SEEDS_BETWEEN;
     this.network = beside?.network ?? new MemoryNetwork(this.clock);
-    this.config = configOf(nodes, n, partitions, beside === undefined ? 0 : PORTS_BETWEEN);
+    this.config = configOf(nodes, n, partitions, zones, beside === undefined ? 0 : PORTS_BETWEEN);
     this.retirementMs = options.retirementMs;
     this.remembersWrites = options.remembersWrites === true;
   }
@@ -237,10 +239,10 @@ export class InProcessCluster {
   }
 }
 
-function configOf(count: number, n: number, partitions: number, ports: number): ClusterConfig {
+function configOf(count: number, n: number, partitions: number, zones: number, ports: number): ClusterConfig {
   const nodes = Array.from({ length: count }, (_, i) => ({
     id: nodeId(`n${i + 1}`),
-    zone: `z${i % 3}`,
+    zone: `z${i % zones}`,
     weight: 1,
     host: '127.0.0.1',
     http: 8081 + ports + i,

@@ -1,7 +1,7 @@
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { type KeySummary, mergeSummaries } from '../../core/kinds/key-summary.ts';
-import type { QuorumRequirement } from '../../core/quorum/quorum-spec.ts';
+import { type QuorumRequirement, requiredBy } from '../../core/quorum/quorum-spec.ts';
 import type { ErrorDetails } from '../../errors.ts';
 import type { SummaryRequest } from '../../replica/key-summaries.ts';
 import { type Contact, isOwner, type RequestPlan } from '../request-plan.ts';
@@ -53,7 +53,8 @@ export class SummaryRead {
   next(plan: RequestPlan): WriteEffects {
     const { of, total } = this.spec.majority;
     const wantsMajority = this.wantsMajority(plan);
-    let wanted = wantsMajority ? total + this.hedges - this.count(of, 'complete', 'pending') : Number.POSITIVE_INFINITY;
+    const isEnough = wantsMajority && !this.exceedsMajority;
+    let wanted = isEnough ? total + this.hedges - this.count(of, 'complete', 'pending') : Number.POSITIVE_INFINITY;
     const sends = [];
     for (const contact of plan.contacts) {
       if (wanted <= 0) break;
@@ -83,10 +84,10 @@ export class SummaryRead {
 
   outcome(plan: RequestPlan): ReadOutcome {
     const { of, total } = this.spec.majority;
-    if (this.count(of, 'complete') >= total) return 'majority';
+    if (this.count(of, 'complete') >= total)
+      return this.exceedsMajority && this.awaitsQuorum(plan) ? 'pending' : 'majority';
     if (this.wantsMajority(plan)) return 'pending';
-    const replied = this.queried.filter(({ state }) => state === 'complete' || state === 'partial');
-    const contacts = replied.map(({ contact }) => contact);
+    const contacts = this.responders();
     if (this.meetsQuorum(contacts)) return 'minority';
     return this.meetsQuorum([...contacts, ...this.hopefuls(plan)]) ? 'pending' : 'failed';
   }
@@ -100,15 +101,32 @@ export class SummaryRead {
   shortfall(plan: RequestPlan): Pick<ErrorDetails, 'failed' | 'pending'> {
     const failed = this.queried.filter(({ state }) => state === 'failed');
     const lost = [...plan.skipped, ...plan.contacts].filter(
-      (contact) => isOwner(contact) && isLost(contact) && !failed.some((one) => one.contact.node === contact.node),
+      (contact) => this.isLost(contact) && (this.find(contact.node.id)?.state ?? 'pending') === 'pending',
     );
     return {
       failed: [
         ...lost.map(({ node, status }) => ({ node: node.id, reason: status })),
         ...failed.map(({ contact, reason }) => ({ node: contact.node.id, reason })),
       ],
-      pending: this.hopefuls(plan).map(({ node }) => node.id),
+      pending: this.hopefuls(plan).flatMap(({ node }) => (this.find(node.id) === undefined ? [] : node.id)),
     };
+  }
+
+  /** A write with `w=all` replaces even what one owner has acknowledged, so it reads as many as it writes to. */
+  private get exceedsMajority(): boolean {
+    return requiredBy(this.spec.quorum) > this.spec.majority.total || this.spec.quorum.length > 1;
+  }
+
+  private awaitsQuorum(plan: RequestPlan): boolean {
+    const responders = this.responders();
+    const healthy = this.hopefuls(plan).filter(({ status }) => status === 'up');
+    return !this.meetsQuorum(responders) && healthy.length > 0;
+  }
+
+  private responders(): readonly Contact[] {
+    return this.queried
+      .filter(({ state }) => state === 'complete' || state === 'partial')
+      .map(({ contact }) => contact);
   }
 
   private wantsMajority(plan: RequestPlan): boolean {
@@ -125,11 +143,16 @@ export class SummaryRead {
   }
 
   private isHopeful(contact: Contact): boolean {
-    return !isLost(contact) && (this.find(contact.node.id)?.state ?? 'pending') === 'pending';
+    return !this.isLost(contact) && (this.find(contact.node.id)?.state ?? 'pending') === 'pending';
   }
 
   private isUntried(contact: Contact): boolean {
-    return !isLost(contact) && this.find(contact.node.id) === undefined;
+    return !this.isLost(contact) && this.find(contact.node.id) === undefined;
+  }
+
+  /** On an overloaded machine, heartbeats may be late while replies are not. So a suspect gets one hedge delay. */
+  private isLost(contact: Contact): boolean {
+    return isOwner(contact) && (contact.status === 'down' || (contact.status === 'suspect' && this.hedges > 0));
   }
 
   private meetsQuorum(contacts: readonly Contact[]): boolean {
@@ -166,7 +189,3 @@ export class SummaryRead {
     return this.ofHints;
   }
 }
-
-/** A suspected owner counts as lost, as it does for the write. A fallback has the status of its owner. */
-const isLost = (contact: Contact): boolean =>
-  isOwner(contact) && (contact.status === 'suspect' || contact.status === 'down');

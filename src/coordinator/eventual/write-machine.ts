@@ -202,7 +202,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     this.coordinators.asked(to);
     const message: StoreMessage = { kind: 'store', write: this.write, mode, view, zone, isBatched };
     const send = { kind: 'send', to, message } as const;
-    return isForwarded ? [send, { kind: 'hedge', message, earlier: this.hedges }] : [send];
+    return isForwarded ? [send, { kind: 'hedge', message, earlier: this.hedges + patienceOf(this.write) }] : [send];
   }
 
   private nextCoordinator(): NodeId | undefined {
@@ -273,3 +273,10 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     return this.queries.plans.plan(view, write.partition, write.sloppy, write);
   }
 }
+
+/**
+ * In doublings of the hedge delay. An increment that two owners apply counts once, but its counter then keeps both
+ * receipts. So it is hedged only when its owner is far slower than usual.
+ */
+const patienceOf = ({ change }: WriteToStore): number =>
+  change.kind === 'operate' && change.operation.steps.some(({ kind }) => kind === 'increment') ? 4 : 0;

@@ -89,8 +89,8 @@ describe('a write that a client has sent twice', () => {
   const first = sibling('1.1.1', { timestamp: timestamp(1), receipts: [receipt('k', '1.1.1')] });
   const again = sibling('2.1.1', { timestamp: timestamp(5), receipts: [receipt('k', '2.1.1')] });
 
-  it('is one value in the end, be it that two owners have carried it out', () => {
-    expect(names(reduce([first, again], NO_TIMESTAMP))).toEqual(['2.1.1']);
+  it('is one value, be it that two owners have carried it out', () => {
+    expect(names(visible([first, again], NO_TIMESTAMP, 0))).toEqual(['2.1.1']);
   });
 
   it('does not come back after its delete, from an owner that was away for longer than receipts live', () => {
@@ -104,9 +104,9 @@ describe('a write that a client has sent twice', () => {
 
   it('does not come back beside a later write that has replaced it', () => {
     const later = sibling('3.1.1', { timestamp: timestamp(7), receipts: [receipt('k', '1.1.1')] });
-    expect(names(reduce([again, later], NO_TIMESTAMP))).toEqual(['3.1.1']);
+    expect(names(visible([again, later], NO_TIMESTAMP, 0))).toEqual(['3.1.1']);
     const other = sibling('3.1.2', { timestamp: timestamp(7), receipts: [receipt('other', '1.1.1')] });
-    expect(names(reduce([again, other], NO_TIMESTAMP))).toEqual(['2.1.1', '3.1.2']);
+    expect(names(visible([again, other], NO_TIMESTAMP, 0))).toEqual(['2.1.1', '3.1.2']);
   });
 });
 
