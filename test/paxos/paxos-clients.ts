@@ -13,6 +13,7 @@ import {
   writeDotOf,
 } from '../../src/core/paxos/linearizable-write.ts';
 import type { RequestResult } from '../../src/core/paxos/proposer.ts';
+import type { ProposedReply } from '../../src/core/paxos/updates.ts';
 import type { Dice } from '../simulator/chance.ts';
 import type { Held, RegisterInput, RegisterOutput } from '../simulator/linearizability/agreed-register.ts';
 import type { Operation } from '../simulator/linearizability/model.ts';
@@ -24,6 +25,13 @@ type Record = {
   -readonly [K in keyof Operation<RegisterInput, RegisterOutput>]: Operation<RegisterInput, RegisterOutput>[K];
 };
 
+export interface AttemptReport {
+  readonly result: RequestResult;
+  readonly hasProposed: boolean;
+  readonly nextFence: Timestamp;
+  readonly proposed?: ProposedReply | undefined;
+}
+
 export interface Client {
   readonly key: ObjectKey;
   readonly write: LinearizableWrite | undefined;
@@ -33,7 +41,7 @@ export interface Client {
   /** Undefined in a cluster that is not upgraded yet. */
   readonly fence: Timestamp | undefined;
   /** Takes the results in place of the client, if a node has handed the write to several owners. */
-  readonly sender?: (result: RequestResult, hasProposed: boolean, nextFence: Timestamp) => void;
+  readonly sender?: (report: AttemptReport) => void;
   /** How often it is under way. */
   open: number;
   /** When it sent its request for the first time, by the clock of the node that got it. */

@@ -174,14 +174,20 @@ export class Request {
       const hasProposed = proposer.hasProposed(index);
       const output = outputOf(world, client, result);
       if (client.sender === undefined) this.end(client, output ?? (hasProposed ? 'unknown' : 'not applied'));
-      else if (this.close(client)) client.sender(result, hasProposed, at.timestamps.next(proposer.latestKnown));
+      else if (this.close(client))
+        client.sender({
+          result,
+          hasProposed,
+          nextFence: at.timestamps.next(proposer.latestKnown),
+          proposed: proposer.proposedReplyOf(index),
+        });
     });
   }
 
   private end(client: Client, outcome: RegisterOutput | 'unknown' | 'not applied'): void {
     if (!this.close(client)) return;
     if (client.sender === undefined) this.world.clients.ended(client, outcome);
-    else client.sender(UNKNOWN, outcome === 'unknown', NO_TIMESTAMP);
+    else client.sender({ result: UNKNOWN, hasProposed: outcome === 'unknown', nextFence: NO_TIMESTAMP });
   }
 
   private close(client: Client): boolean {

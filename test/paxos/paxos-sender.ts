@@ -6,10 +6,9 @@ import {
   type RequestMessage,
   type RequestReply,
 } from '../../src/coordinator/linearizable/request-machine.ts';
-import { type Timestamp, timestampAt } from '../../src/core/causality/timestamp.ts';
+import { timestampAt } from '../../src/core/causality/timestamp.ts';
 import { epoch, nodeId } from '../../src/core/ids.ts';
-import type { RequestResult } from '../../src/core/paxos/proposer.ts';
-import type { Client } from './paxos-clients.ts';
+import type { AttemptReport, Client } from './paxos-clients.ts';
 import type { Owner } from './paxos-owner.ts';
 import { outputOf, Request } from './paxos-request.ts';
 import type { PaxosWorld } from './paxos-world.ts';
@@ -67,18 +66,19 @@ export class Sender {
     const at = this.owners.find((owner) => nameOf(owner) === attempt.to);
     if (at === undefined) throw new Error(`${attempt.to} is no owner`);
     if (attempt.isHedge) world.reached.hedges++;
-    const sender = (result: RequestResult, hasProposed: boolean, nextFence: Timestamp): void =>
-      world.carry(undefined, () => this.step(this.eventOf(attempt, result, hasProposed, nextFence)));
+    const sender = (report: AttemptReport): void =>
+      world.carry(undefined, () => this.step(this.eventOf(attempt, report)));
     const copy = { ...this.client, fence: attempt.fence, mayHaveBegun: attempt.isHedge, endMs: Infinity, sender };
     world.carry(at, () => new Request(world, at, world.roundWith(copy)).start());
   }
 
   /** As `src/coordinator/linearizable/paxos-round.ts` replies. */
-  private eventOf(message: Attempt, result: RequestResult, hasProposed: boolean, nextFence: Timestamp): Event {
+  private eventOf(message: Attempt, { result, hasProposed, nextFence, proposed }: AttemptReport): Event {
     const { verdict } = result;
     const common = { from: message.to, message, ms: 0 };
     const replied = (reply: ProposerReply): Event => ({ ...common, kind: 'reply', reply });
     if (result.isCancelled === true) this.world.reached.cancelled++;
+    if (verdict === 'fenced' && proposed !== undefined) return replied({ proposed });
     if (verdict === 'cancelled' || (verdict === 'fenced' && !hasProposed)) {
       this.world.reached.fenced++;
       return replied({ nextFence, isCancelled: verdict === 'cancelled' });

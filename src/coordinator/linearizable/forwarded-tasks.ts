@@ -16,6 +16,7 @@ const DONE = 0;
 const FAILED = 1;
 const DONE_WITH_REPLY = 3;
 const FENCE_REJECTED = 4;
+const UNDECIDED_UPDATE = 5;
 
 const IS_FLUSHED = 1;
 const IS_CANCELLED = 2;
@@ -140,6 +141,11 @@ export function writeProposerReply(
   outcome: ProposerReply,
   withValue: boolean,
 ): void {
+  if ('proposed' in outcome) {
+    writeDot(out.u8(UNDECIDED_UPDATE), outcome.proposed.dot);
+    out.raw(outcome.proposed.reply);
+    return;
+  }
   const cancelled = outcome.isCancelled === true ? IS_CANCELLED : 0;
   if ('nextFence' in outcome) {
     out.u8(FENCE_REJECTED).u8(cancelled).varint(outcome.nextFence);
@@ -164,6 +170,7 @@ export function writeProposerReply(
 export function readProposerReply(source: ByteReader, view: MembershipView): ProposerReply {
   const kind = source.u8();
   if (kind === FAILED) throw readForwardedError(source.rest());
+  if (kind === UNDECIDED_UPDATE) return { proposed: { dot: readDot(source), reply: Uint8Array.from(source.rest()) } };
   if (kind === FENCE_REJECTED)
     return { isCancelled: source.u8() === IS_CANCELLED, nextFence: source.varint() as Timestamp };
   const verdict = VERDICTS[source.u8()];

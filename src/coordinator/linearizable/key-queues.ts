@@ -3,6 +3,7 @@ import type { Timestamp } from '../../core/causality/timestamp.ts';
 import type { ObjectKey } from '../../core/ids.ts';
 import type { Verdict } from '../../core/paxos/linearizable-write.ts';
 import type { ProposedRequest } from '../../core/paxos/proposer.ts';
+import type { ProposedReply } from '../../core/paxos/updates.ts';
 import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { StoreError } from '../../errors.ts';
 import type { Clock, Durability, Timer } from '../../ports.ts';
@@ -112,7 +113,12 @@ export interface FenceRejection {
   readonly isCancelled: boolean;
 }
 
-export type ProposerReply = LinearizableOutcome | FenceRejection;
+/** This attempt has proposed the update, and cannot tell what has become of it. Another owner may have the receipt. */
+export interface UndecidedUpdate {
+  readonly proposed: ProposedReply;
+}
+
+export type ProposerReply = LinearizableOutcome | FenceRejection | UndecidedUpdate;
 
 /** A request at its coordinator, from its arrival to its response. */
 export class QueuedRequest {

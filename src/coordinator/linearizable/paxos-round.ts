@@ -321,7 +321,9 @@ export class PaxosRound implements Machine<AcceptorMessage, AcceptorReply, undef
     this.end();
     this.requests.forEach((request, index) => {
       const { verdict, current, reply, isCancelled } = results[index] ?? { verdict: 'unknown', current: undefined };
-      if (verdict === 'cancelled' || (verdict === 'fenced' && !proposer.hasProposed(index)))
+      const proposed = verdict === 'fenced' ? proposer.proposedReplyOf(index) : undefined;
+      if (proposed !== undefined) request.done({ proposed });
+      else if (verdict === 'cancelled' || (verdict === 'fenced' && !proposer.hasProposed(index)))
         request.done({ nextFence: this.deps.hlc.next(proposer.latestKnown), isCancelled: verdict === 'cancelled' });
       else if (verdict === 'unknown' || verdict === 'fenced') request.failed(this.unknownOutcomeError(index));
       else request.done({ verdict, current, reply, isCancelled, durable: 'flush', quorum });

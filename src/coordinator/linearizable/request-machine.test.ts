@@ -189,6 +189,19 @@ describe('an update that a hedge finds applied', () => {
     expect(play.result?.outcome.reply).toBe(reply);
   });
 
+  it('takes the reply of a proposer that cannot tell its outcome, if the receipt is of that proposal', () => {
+    const current = versionBy(put('x', { digest: 0 }), ballot(5));
+    const reply = Uint8Array.of(1);
+    const [[late], [other]] = [repeated(0), repeated(0)];
+    late.reply('a', { proposed: { dot: current.dot, reply } });
+    other.reply('a', { proposed: { dot: { ...current.dot, counter: 4 }, reply } });
+    const early = new Play({ write: { ...put('x'), change: swapFor('x') } });
+    early.on('start');
+    expect(early.reply('a', { proposed: { dot: current.dot, reply } })).toBe('hedge b 100');
+    early.reply('b', outcome('repeated', { current }));
+    expect([late, early, other].map(({ result }) => result?.outcome.reply)).toEqual([reply, reply, undefined]);
+  });
+
   it('succeeds without the reply if that proposer is lost or stays silent', () => {
     expect([repeated(0)[0].lose('a'), repeated(0)[0].on('deadline')]).toEqual(['repeated', 'repeated']);
   });

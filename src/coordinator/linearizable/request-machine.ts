@@ -9,9 +9,11 @@
  * 5. The write gets a new fence only if no attempt with the old one has applied it, and none can.
  */
 import { appended } from '../../core/appended.ts';
+import { sameDot } from '../../core/causality/dot.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { type LinearizableWrite, receiptOf } from '../../core/paxos/linearizable-write.ts';
+import type { ProposedReply } from '../../core/paxos/updates.ts';
 import { type ErrorCode, StoreError } from '../../errors.ts';
 import { type Effect, type Failed, type Machine, NO_EFFECTS, type RequestEvent } from '../driver/machine.ts';
 import type { FastReadMachine } from './fast-read-machine.ts';
@@ -79,6 +81,8 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
   private isInDoubt = false;
   /** An answer that holds unless another attempt applies the write. */
   private unconfirmed: LinearizableOutcome | undefined;
+  /** From attempts that could not tell whether their update was applied. */
+  private proposedReplies: readonly ProposedReply[] = NOTHING;
   private nextFence: Timestamp | undefined;
   private decidedError: StoreError | undefined;
   private rejection: { readonly code: ErrorCode; readonly reason: string } | undefined;
@@ -129,16 +133,22 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     this.inFlight = this.inFlight.length === 1 ? NOTHING : this.inFlight.toSpliced(position, 1);
     if (event.kind === 'failure') return this.onFailure(event);
     const { reply, message } = event;
-    return 'nextFence' in reply ? this.onFenceRejected(reply) : this.onAnswer(reply, message, earlier);
+    if ('nextFence' in reply) return this.onFenceRejected(reply);
+    if ('verdict' in reply) return this.onAnswer(this.withProposedReply(reply), message, earlier);
+    this.proposedReplies = appended(this.proposedReplies, reply.proposed);
+    this.isInDoubt = true;
+    return this.tryNext();
   }
 
   private whileAwaitingReply({ outcome, overtaken }: RequestResult, event: Event): Effects {
     if (event.kind === 'deadline') return this.respond(outcome, overtaken);
     if (event.kind === 'start' || event.kind === 'timer' || !isFromProposer(event)) return NO_EFFECTS;
     this.inFlight = this.inFlight.filter((attempt) => attempt !== event.message);
-    if (event.kind === 'reply' && 'verdict' in event.reply && isApplied(event.reply) && event.reply.reply !== undefined)
-      return this.respond(event.reply, overtaken);
-    return this.inFlight.length === 0 ? this.respond(outcome, overtaken) : NO_EFFECTS;
+    const reply = event.kind === 'reply' ? event.reply : outcome;
+    if ('proposed' in reply) this.proposedReplies = appended(this.proposedReplies, reply.proposed);
+    const best = 'verdict' in reply && isApplied(reply) ? reply : outcome;
+    const completed = this.withProposedReply(best);
+    return this.inFlight.length > 0 && this.lacksReply(completed) ? NO_EFFECTS : this.respond(completed, overtaken);
   }
 
   private onAnswer(outcome: LinearizableOutcome, attempt: Attempt, overtaken: readonly NodeId[]): Effects {
@@ -160,6 +170,14 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     const { write } = this.options;
     if (verdict !== 'repeated' || reply !== undefined || write?.change.kind !== 'update') return false;
     return (receiptOf(current, write)?.digest ?? 0) === 0;
+  }
+
+  private withProposedReply(outcome: LinearizableOutcome): LinearizableOutcome {
+    const { write } = this.options;
+    if (write === undefined || this.proposedReplies.length === 0) return outcome;
+    const receipt = receiptOf(outcome.current, write);
+    const proposed = receipt && this.proposedReplies.find(({ dot }) => sameDot(dot, receipt.dot));
+    return proposed === undefined ? outcome : { ...outcome, reply: proposed.reply };
   }
 
   private onFenceRejected({ nextFence, isCancelled }: FenceRejection): Effects {

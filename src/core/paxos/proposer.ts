@@ -42,7 +42,7 @@ import {
   verdictOn,
   withReceipt,
 } from './linearizable-write.ts';
-import { Updates } from './updates.ts';
+import { type ProposedReply, Updates } from './updates.ts';
 import { VersionChain } from './version-chain.ts';
 
 /** What the caller is to do next. */
@@ -136,6 +136,12 @@ export class Proposer<N> {
   /** If so, the request may take effect at any later time. */
   hasProposed(index: number): boolean {
     return this.proposalBases[index] !== undefined;
+  }
+
+  /** Undefined unless the request is an update that was proposed. */
+  proposedReplyOf(index: number): ProposedReply | undefined {
+    const change = this.requests[index]?.write?.change;
+    return change?.kind === 'update' && this.hasProposed(index) ? this.updates.lastProposalOf(change) : undefined;
   }
 
   /** The version that a proposal under the current ballot replaces. */

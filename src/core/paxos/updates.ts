@@ -6,6 +6,12 @@ import type { Update, Updated } from '../key-change.ts';
 import { decodeVersion } from '../kinds/version.ts';
 import { isLive, type LinearizableWrite, type PlainWrite } from './linearizable-write.ts';
 
+/** The reply of an update, which holds if its receipt has this dot. */
+export interface ProposedReply {
+  readonly dot: Dot;
+  readonly reply: Uint8Array;
+}
+
 /**
  * The read-modify-write updates of a round, and their results (rule L12).
  *
@@ -14,7 +20,7 @@ import { isLive, type LinearizableWrite, type PlainWrite } from './linearizable-
  */
 export class Updates {
   private readonly latest = new Map<Update, { readonly current: Sibling | undefined; readonly updated: Updated }>();
-  private readonly applied: { readonly update: Update; readonly dot: Dot; readonly reply: Uint8Array }[] = [];
+  private readonly applied: (ProposedReply & { readonly update: Update })[] = [];
 
   of(update: Update, current: Sibling | undefined, nowMs: number, ttlMs?: number): Updated {
     const latest = this.latest.get(update);
@@ -33,6 +39,10 @@ export class Updates {
     invariant(change !== undefined, 'an update that changes nothing makes no version');
     this.applied.push({ update, dot, reply });
     return { ...write, change, ttlMs: lifeMs === UNLIMITED ? undefined : lifeMs, digest: summary };
+  }
+
+  lastProposalOf(update: Update): ProposedReply | undefined {
+    return this.applied.findLast((one) => one.update === update);
   }
 
   /** Undefined if another coordinator has applied it. The last match counts: a withdrawn proposal's dot is reused. */

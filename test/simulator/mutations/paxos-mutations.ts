@@ -125,9 +125,9 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
     name: 'a write is applied although the horizon is past its fence',
     rule: 'L5',
     file: 'core/paxos/proposer.js',
-    find: 'const isFenced = this.isBehindHorizon(fence, fences) ||',
-    replace: 'const isFenced =',
-    seedsMax: 2000,
+    find: 'this.history.horizon > fence',
+    replace: 'false',
+    seedsMax: 400,
     ...COMMON,
   },
   {
@@ -137,7 +137,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
     find: 'const isFenced = this.isBehindHorizon(fence, fences) ||',
     replace:
       'const isFenced = ((request.isHedge || this.hasProposed(index)) && this.isBehindHorizon(fence, fences)) ||',
-    seedsMax: 2000,
+    seedsMax: 400,
     ...COMMON,
   },
   {
@@ -146,7 +146,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
     file: 'core/paxos/proposer.js',
     find: 'const isFenced = this.isBehindHorizon(fence, fences) ||',
     replace: 'const isFenced = (this.past.current !== undefined && this.isBehindHorizon(fence, fences)) ||',
-    seedsMax: 2000,
+    seedsMax: 400,
     ...COMMON,
   },
   {
@@ -155,7 +155,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
     file: 'core/paxos/version-chain.js',
     find: 'this.fences = this.fences?.withCancelled(fence);',
     replace: '',
-    seedsMax: 2000,
+    seedsMax: 400,
     ...COMMON,
   },
   {
@@ -164,7 +164,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
     file: 'core/paxos/linearizable-write.js',
     find: ', fence + 1)',
     replace: ')',
-    seedsMax: 2000,
+    seedsMax: 400,
     ...COMMON,
   },
   {
@@ -173,7 +173,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
     file: 'coordinator/linearizable/request-machine.js',
     find: 'outcome.isCancelled === true || !this.mayBeApplied',
     replace: 'true',
-    seedsMax: 2000,
+    seedsMax: 1500,
     ...COMMON,
   },
   {
@@ -182,7 +182,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
     file: 'coordinator/linearizable/request-machine.js',
     find: '!this.mayBeApplied && this.nextFence !== undefined',
     replace: 'this.nextFence !== undefined',
-    seedsMax: 2000,
+    seedsMax: 400,
     ...COMMON,
   },
   {
