@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { compiledText } from './simulator/mutations/mutant.ts';
 import { type Mutation, mutated } from './simulator/mutations/mutation.ts';
 import { MUTATIONS } from './simulator/mutations/mutations.ts';
+import { RACE_SCENARIOS } from './simulator/race-scenarios.ts';
 import { scenarioNames } from './simulator/scenarios.ts';
 import { typescriptFiles } from './tidy/source-text.ts';
 
@@ -51,6 +52,7 @@ describe('the list of mutations', () => {
     const isThere = (checker: string) => simulator.some(({ text }) => text.includes(`'${checker}'`));
     expect(MUTATIONS.flatMap(({ checkers }) => checkers).filter((checker) => !isThere(checker))).toEqual([]);
     const scenarios = MUTATIONS.flatMap(({ scenario }) => scenario ?? []);
-    expect(new Set(scenarios)).toEqual(new Set(scenarioNames()));
+    // test/simulation.test.ts runs every race.
+    expect(new Set([...scenarios, ...RACE_SCENARIOS.keys()])).toEqual(new Set(scenarioNames()));
   });
 });

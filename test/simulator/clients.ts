@@ -203,8 +203,9 @@ export class Clients {
     if (result.siblings !== undefined) this.simulation.tally.note('a write returned what is there');
     this.remember(request.operation, result.context);
     const { copies, history } = this.simulation;
-    copies.acknowledged(history.eventsOfOperation(request.operation.id), result.quorum);
-    return this.writtenAnswer(request.key, result);
+    const answer = this.writtenAnswer(request.key, result);
+    copies.acknowledged(history.acknowledgedEvents({ ...request, answer }), result.quorum);
+    return answer;
   }
 
   private noteExplanation(request: Request, result: GetResult | WriteResult): void {

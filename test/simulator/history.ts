@@ -1,10 +1,13 @@
 import type { Dot } from '../../src/core/causality/dot.ts';
-import { formatDot, sameDot } from '../../src/core/causality/dot.ts';
+import { compareDots, formatDot, sameDot } from '../../src/core/causality/dot.ts';
 import { type DotSet, hasDot } from '../../src/core/causality/dot-set.ts';
 import type { Epoch, NodeId, ObjectKey } from '../../src/core/ids.ts';
+import { headOf } from '../../src/core/kinds/version.ts';
 import type { ErrorCode, WriteOutcome } from '../../src/errors.ts';
-import type { Minted } from './observed-store.ts';
+import { isForwarded, type Minted } from './observed-store.ts';
 import type { Operation } from './plan.ts';
+
+const RECEIPTS_KEPT = 8;
 
 /** A client's request and what became of it. Times are virtual, in ms. */
 export interface Request {
@@ -157,15 +160,21 @@ export class History {
     return this.byOperation.get(operation);
   }
 
-  /** The events that a put has led to: one, or the store has carried it out twice. */
+  /** The events that a put has led to: one, or several if it was forwarded to more than one owner. */
   eventsOfOperation(operation: number): readonly WriteEvent[] {
     return this.eventsByOperation.get(operation) ?? [];
   }
 
+  /** Those of them that the put's acknowledgement names. */
+  acknowledgedEvents({ operation, answer }: Request): readonly WriteEvent[] {
+    if (answer?.kind !== 'written') return [];
+    return this.eventsOfOperation(operation.id).filter(({ dot }) => hasDot(answer.context, dot));
+  }
+
   /**
-   * For each dot of the key the moment from which it may rightly be covered: when a write event replaced it where it
-   * was minted, or a client sent a context that covers it. A context is honest if all that it covers was coverable when
-   * it was given out: without the time a dishonest one would make itself true by being used.
+   * For each dot of the key the moment from which it may rightly be covered: when a blind write had read it, a client
+   * sent a context that covers it, or a put was stored to which it loses. A context is honest if all that it covers was
+   * coverable when it was given out: without the time a dishonest one would make itself true by being used.
    */
   coverableSince(key: ObjectKey): ReadonlyMap<string, number> {
     const known = this.coverable.get(key);
@@ -184,6 +193,7 @@ export class History {
     for (let size = -1; since.size > size; ) {
       size = since.size;
       since = this.coveredWith(key, since);
+      if (this.lost.size === 0) break;
     }
     return since;
   }
@@ -192,36 +202,63 @@ export class History {
     const since = new Map<string, number>();
     const isGone = (event: WriteEvent): boolean =>
       event.version !== undefined && !known.has(event.name) && this.isLost(event);
-    const cover = (name: string, atMs: number): void => {
-      since.set(name, Math.min(atMs, since.get(name) ?? Number.POSITIVE_INFINITY));
+    const coverCopy = ({ name }: WriteEvent, atMs: number): void => {
+      if (atMs < (since.get(name) ?? Number.POSITIVE_INFINITY)) since.set(name, atMs);
+    };
+    // Whatever replaces one copy of a put takes its receipt, to which the other copies lose.
+    const cover = (event: WriteEvent, atMs: number): void => {
+      for (const copy of this.copiesOf(event)) coverCopy(copy, atMs);
     };
     const events = this.eventsOf(key);
+    const values = events.flatMap((event) => (event.version ? [{ event, head: headOf(event.version) }] : []));
     for (const event of events) {
       // What a write with a context may replace is what the context covers, whatever it did replace.
-      if (this.wasSentWithContext(event) || isGone(event)) continue;
-      for (const dot of event.replaced) cover(formatDot(dot), event.atMs);
+      if (event.write === undefined || this.sentWith(event) !== undefined || isGone(event)) continue;
+      for (const other of values) if (this.covers(event, other.event.dot)) cover(other.event, event.atMs);
     }
     for (const { sent, isForged, invokedMs, operation } of this.requestsOf(key)) {
       if (sent === undefined || isForged || operation.kind === 'get') continue;
       const led = this.eventsOfOperation(operation.id);
       if (led.length > 0 && led.every(isGone)) continue;
-      for (const { dot, name } of events) if (hasDot(sent, dot)) cover(name, invokedMs);
+      for (const event of events) if (hasDot(sent, event.dot)) cover(event, invokedMs);
+    }
+    for (const { event, head } of values) {
+      if (isGone(event)) continue;
+      for (const { event: other, head: otherHead } of values) {
+        if (other === event || otherHead.rank > head.rank) continue;
+        if (other.operation === event.operation) {
+          if (otherHead.rank < head.rank || compareDots(other.dot, event.dot) < 0) coverCopy(other, event.atMs);
+        } else if (head.checkedIn !== undefined && head.checkedIn === otherHead.checkedIn) cover(other, event.atMs);
+      }
     }
     return since;
   }
 
-  /**
-   * Whether the event covers the dot of its key: it replaced that where it was minted, or its client's context covers
-   * it. Of a delete with a context only the former is known: deletes do not name their requests.
-   */
-  covers(event: WriteEvent, dot: Dot): boolean {
-    const request = event.operation === undefined ? undefined : this.byOperation.get(event.operation);
-    const sent = request?.isForged === true ? undefined : request?.sent;
-    return sent === undefined ? event.replaced.some((one) => sameDot(one, dot)) : hasDot(sent, dot);
+  private copiesOf(event: WriteEvent): readonly WriteEvent[] {
+    return event.operation === undefined ? [event] : this.eventsOfOperation(event.operation);
   }
 
-  private wasSentWithContext({ operation }: WriteEvent): boolean {
-    return operation !== undefined && this.byOperation.get(operation)?.sent !== undefined;
+  /**
+   * Whether the event covers the dot of its key: its client's context does, or what it read as a blind write, or it
+   * replaced that where it was minted. Deletes do not name their requests, so their clients' contexts are not known.
+   */
+  covers(event: WriteEvent, dot: Dot): boolean {
+    const { write, replaced } = event;
+    const context = this.sentWith(event) ?? (write?.isBlind ? write.context : undefined);
+    return context === undefined ? replaced.some((one) => sameDot(one, dot)) : hasDot(context, dot);
+  }
+
+  private sentWith({ operation }: WriteEvent): DotSet | undefined {
+    return operation === undefined ? undefined : this.byOperation.get(operation)?.sent;
+  }
+
+  /** Whether a copy of the put was stored so late that the key may have forgotten the receipt of the first one. */
+  mayBeForgotten(operation: number): boolean {
+    const [first, ...later] = this.eventsOfOperation(operation);
+    if (first === undefined || later.length === 0) return false;
+    const sinceMs = this.byOperation.get(operation)?.invokedMs ?? 0;
+    const others = this.eventsOf(first.key).filter((event) => isForwarded(event) && event.atMs >= sinceMs);
+    return new Set(others.map((event) => event.operation)).size > RECEIPTS_KEPT;
   }
 }
 

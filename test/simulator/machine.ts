@@ -1,4 +1,5 @@
 import type { ClusterConfig } from '../../src/config/cluster-config.ts';
+import { type Dot, sameDot } from '../../src/core/causality/dot.ts';
 import { nextConfiguration } from '../../src/core/cluster/metadata-configuration.ts';
 import type { NodeId, ObjectKey } from '../../src/core/ids.ts';
 import { invariant } from '../../src/core/invariant.ts';
@@ -9,6 +10,7 @@ import type { Logger, PeerAddress, Store } from '../../src/ports.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../../src/protocol.ts';
 import { SurvivingFolder } from '../../src/recovery/surviving-folder.ts';
 import type { SyncLimits } from '../../src/repair/sync-messages.ts';
+import type { ClientWrite } from '../../src/replica/client-write.ts';
 import type { StoredHint } from '../../src/replica/hint-store.ts';
 import { timeLeft } from '../../src/serving/socket-backlog.ts';
 import { openStore } from '../../src/storage/open-store.ts';
@@ -71,6 +73,8 @@ export class Machine {
   /** When its folder was last lost, and when its last process ended. */
   lostMs = Number.NEGATIVE_INFINITY;
   endedMs = Number.NEGATIVE_INFINITY;
+  /** When it switched to the protocols of this release. */
+  upgradedMs = Number.POSITIVE_INFINITY;
   /** Raft ids under which this machine has made promises that its disk has forgotten. */
   readonly forsworn = new Set<number>();
   /** Down on purpose until the fault is over. */
@@ -128,6 +132,12 @@ export class Machine {
     const nowMs = membership.pauseDetector.check();
     const { beganMs, endedMs } = this.lastPause;
     return timeLeft(timeoutMs, endedMs === nowMs ? Math.floor(nowMs - beganMs) : 0);
+  }
+
+  /** To be called after every event. */
+  noteUpgrade(): void {
+    if (this.upgradedMs > this.options.world.nowMs && this.node?.membership.isUpgraded)
+      this.upgradedMs = this.options.world.nowMs;
   }
 
   /** When its processes began. */
@@ -245,7 +255,12 @@ export class Machine {
       limits: { ...STORE_LIMITS, ...(splicedBytes === undefined ? {} : { splicedBytes }) },
     });
     if (life.isOver) return;
-    const store = new ObservedStore(engine, observer, () => node.membership.permissions.actor);
+    const store = new ObservedStore(
+      engine,
+      observer,
+      () => node.membership.permissions.actor,
+      (dot) => writeOf(dot),
+    );
     if (!this.options.remembersWrites) store.takeLogged();
     const node: Node = createNode(config, this.id, {
       ...{ clock, logger, store, hash64, checksum32, tokenMacs },
@@ -260,6 +275,7 @@ export class Machine {
       ...(this.options.metadataLog && { metadataLog: this.options.metadataLog }),
       ...(this.options.exchange && { exchange: this.options.exchange }),
     });
+    const writeOf = watchWrites(node, world);
     node.membership.pauseDetector.onEnd((beganMs, endedMs) => {
       this.lastPause = { beganMs, endedMs };
     });
@@ -296,6 +312,22 @@ export class Machine {
     const next = (): number => roll(seed, drawn++);
     return { next, bytes: (length: number) => Uint8Array.from({ length }, () => Math.floor(next() * 256)) };
   }
+}
+
+/**
+ * Returns a function that tells for which write the node has just minted a dot. The store cannot tell: a put that loses
+ * at once leaves nothing in it but the dot.
+ */
+function watchWrites({ replicas }: Node, world: World): (dot: Dot) => ClientWrite | undefined {
+  // biome-ignore lint/complexity/useLiteralKeys: TypeScript lets private members be read in this form only
+  const { versions } = replicas['deps'];
+  const make = versions.make.bind(versions);
+  let last: { readonly write: ClientWrite; readonly dot: Dot; readonly event: number } | undefined;
+  versions.make = (write, dot, ...rest) => {
+    last = { write, dot, event: world.events };
+    return make(write, dot, ...rest);
+  };
+  return (dot) => (last?.event === world.events && sameDot(last.dot, dot) ? last.write : undefined);
 }
 
 /**

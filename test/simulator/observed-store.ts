@@ -4,8 +4,10 @@ import { formatDot, sameDot } from '../../src/core/causality/dot.ts';
 import type { DotSet } from '../../src/core/causality/dot-set.ts';
 import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import type { ObjectKey, Partition } from '../../src/core/ids.ts';
+import { isForwardedName } from '../../src/core/kinds/receipts.ts';
 import { StoreError } from '../../src/errors.ts';
 import type { Durability, MetaChange, Sequence, Store, StoredObject, StoreStats } from '../../src/ports.ts';
+import type { ClientWrite } from '../../src/replica/client-write.ts';
 import { COUNTERS, decodeCounter } from '../../src/replica/fallback.ts';
 import { decodeHint, HINTS, parseHintKey } from '../../src/replica/hint-records.ts';
 
@@ -14,13 +16,22 @@ export interface Minted {
   readonly dot: Dot;
   readonly partition: Partition;
   readonly key: ObjectKey;
-  /** Undefined for a delete. */
+  /** The write as its coordinator got it. Undefined if an owner deletes losers, or a version is proposed. */
+  readonly write: ClientWrite | undefined;
+  /** Undefined for a delete without a tombstone, and for a put that loses in the step that stores it. */
   readonly version: Uint8Array | undefined;
   /** The siblings that it replaced there. */
   readonly replaced: readonly Dot[];
   /** Not by an owner. */
   readonly asFallback: boolean;
 }
+
+/** The value of a put, as text. */
+export const putIn = ({ write }: Minted): string | undefined =>
+  write?.change.kind === 'put' ? Buffer.from(write.change.value).toString() : undefined;
+
+/** Whether a node that is no owner has named the put, so that several owners may store it. */
+export const isForwarded = ({ write }: Minted): boolean => isForwardedName(write?.idempotencyKey ?? '');
 
 /**
  * What the write has changed there. One on a data type may add several siblings, with dots that follow the write's own.
@@ -47,6 +58,7 @@ export class ObservedStore implements Store {
     readonly inner: Store,
     private readonly observer: StoreObserver,
     private readonly actor: () => Actor | undefined,
+    private readonly writeOf: (dot: Dot) => ClientWrite | undefined,
   ) {}
 
   get isBehind(): boolean {
@@ -134,7 +146,7 @@ export class ObservedStore implements Store {
     for (const one of own) this.own.set(`${partition}/${formatDot(one)}`, { key, version: versionOf(one) });
     this.observer.minted(
       {
-        ...{ dot, partition, key, asFallback, version: versionOf(dot) },
+        ...{ dot, partition, key, asFallback, version: versionOf(dot), write: this.writeOf(dot) },
         replaced: before.map((sibling) => sibling.dot).filter((one) => !after.some((other) => sameDot(other.dot, one))),
       },
       { before, added },

@@ -99,4 +99,115 @@ export const RACE_SCENARIOS: ReadonlyMap<string, Plan> = new Map([
       [cut('0>2 1>2 2>0 2>1', 10, 100)],
     ),
   ],
+  [
+    'a summary is late, while a retry is acknowledged and a later put follows',
+    race(
+      [
+        { atMs: 0, node: 0, kind: 'get' },
+        { atMs: 20, node: 0, kind: 'put', retries: [{ node: 1, afterMs: 10 }] },
+        { atMs: 150, node: 0, kind: 'put', level: 'one', context: 0 },
+      ],
+      [lag('1>0 2>0', 10, 300)],
+    ),
+  ],
+  [
+    'of five owners, one replies before a retry is acknowledged, and one after a later put',
+    race(
+      [
+        { atMs: 0, node: 2, kind: 'get' },
+        { atMs: 20, node: 0, kind: 'put', retries: [{ node: 3, afterMs: 160 }] },
+        { atMs: 400, node: 2, kind: 'put', level: 'one', context: 0 },
+      ],
+      [lag('0>2', 10, 430), lag('0>3 0>4 3>0 4>0 3>2 4>2', 10, 800)],
+      { nodes: 5, n: 5 },
+    ),
+  ],
+  [
+    'a put with w=1 by a fast clock is acknowledged, and the next put reads the other owners',
+    race(
+      [
+        { atMs: 20, node: 0, kind: 'put', level: 'one' },
+        { atMs: 40, node: 2, kind: 'put' },
+      ],
+      [lag('0>1 0>2', 20.1, 300)],
+      { clocks: ahead(3, 0, 400) },
+    ),
+  ],
+  [
+    'an owner that hears nothing gets a put with w=1, after a put by a fast clock',
+    race(
+      [
+        { atMs: 20, node: 0, kind: 'put' },
+        { atMs: 120, node: 2, kind: 'put', level: 'one' },
+      ],
+      [lag('0>2 1>2', 10, 300)],
+      { clocks: ahead(3, 0, 400) },
+    ),
+  ],
+  [
+    'of five owners, one stores a first attempt with a fast clock, after its retry was replaced',
+    race(
+      [
+        { atMs: 20, node: 0, kind: 'put', retries: [{ node: 3, afterMs: 200 }] },
+        { atMs: 500, node: 2, kind: 'put' },
+      ],
+      [
+        lag('1>2 1>3 1>4 0>3 0>4 3>0 4>0', 0, 800),
+        lag('1>0', 10, 110),
+        lag('0>2', 100, 900),
+        lag('2>3', 210, 230),
+        lag('2>3', 231, 251),
+        lag('3>2', 255, 900),
+      ],
+      { nodes: 5, n: 5, clocks: ahead(5, 1, 400) },
+    ),
+  ],
+  [
+    'a put is read, loses to a racing one, and the winner is deleted',
+    race(
+      [
+        { atMs: 20, node: 0, kind: 'put' },
+        { atMs: 125, node: 1, kind: 'put' },
+        { atMs: 260, node: 2, kind: 'get' },
+        { atMs: 600, node: 2, kind: 'get' },
+        { atMs: 650, node: 1, kind: 'delete', context: 1 },
+        { atMs: 700, node: 2, kind: 'get' },
+      ],
+      [lag('0>1 0>2', 10, 110), lag('0>1 0>2', 115, 215), lag('1>0 2>1', 124, 324)],
+    ),
+  ],
+  [
+    'the winner of two racing puts is deleted before two owners hear of each other',
+    race(
+      [
+        { atMs: 20, node: 0, kind: 'put' },
+        { atMs: 25, node: 1, kind: 'put' },
+        { atMs: 200, node: 1, kind: 'delete', context: 1 },
+      ],
+      [cut('0>1 1>0', 10, 400), lag('2>0 2>1', 10, 110)],
+    ),
+  ],
+  [
+    'a forwarded LWW put reaches its first owner after its hedge was replaced',
+    race(
+      [
+        { atMs: 20, node: 3, kind: 'put', isLww: true },
+        { atMs: 150, node: 1, kind: 'put', isLww: true },
+      ],
+      [lag('3>0', 10, 300)],
+      { nodes: 4 },
+    ),
+  ],
+  [
+    'a forwarded put reaches its first owner after its hedge was deleted',
+    race(
+      [
+        { atMs: 0, node: 1, kind: 'get' },
+        { atMs: 20, node: 3, kind: 'put', context: 0 },
+        { atMs: 150, node: 1, kind: 'delete' },
+      ],
+      [lag('3>0', 10, 300)],
+      { nodes: 4 },
+    ),
+  ],
 ]);

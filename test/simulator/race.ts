@@ -40,6 +40,7 @@ export interface RacingWrite {
 export interface Attempt {
   readonly machine: Machine;
   readonly life: number;
+  readonly isAtOwner: boolean;
   endedMs: number;
   isNotApplied: boolean;
 }

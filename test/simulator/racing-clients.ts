@@ -1,7 +1,7 @@
 import type { GetResult, QuorumReport, WriteResult } from '../../src/coordinator/api.ts';
 import { formatDot } from '../../src/core/causality/dot.ts';
 import { bucketOf, keyOf, type ObjectKey, objectKey } from '../../src/core/ids.ts';
-import { decodeVersion, ownReceipt } from '../../src/core/kinds/version.ts';
+import { headWithReceipts } from '../../src/core/kinds/version.ts';
 import type { QuorumLevel } from '../../src/core/quorum/quorum-spec.ts';
 import { StoreError } from '../../src/errors.ts';
 import { changeTo } from '../support/requests.ts';
@@ -9,7 +9,7 @@ import { roll } from './chance.ts';
 import type { WriteEvent } from './history.ts';
 import type { Machine } from './machine.ts';
 import { MajorityWatch } from './majority-watch.ts';
-import type { Minted, MintedChange } from './observed-store.ts';
+import { type Minted, putIn } from './observed-store.ts';
 import { type Attempt, NEVER, type Race, type RacingWrite, type Token } from './race.ts';
 import { sendAlone } from './sending.ts';
 import { type Simulation, textOf } from './simulation.ts';
@@ -51,7 +51,6 @@ export class RacingClients {
   readonly majorities: MajorityWatch;
   private readonly writes = new Map<string, RacingWrite>();
   private readonly followers = new Map<Race, (() => void)[]>();
-  private readonly upgraded = new Set<Machine>();
 
   constructor(
     private readonly simulation: Simulation,
@@ -75,14 +74,12 @@ export class RacingClients {
     return [...this.writes.values()].every(({ attempts }) => !attempts.some(isInFlight));
   }
 
-  minted(event: Minted, { added }: MintedChange): void {
+  minted(event: Minted): void {
     const { world, tally } = this.simulation;
     this.events.push({ ...event, atMs: world.nowMs, name: formatDot(event.dot), operation: undefined });
-    for (const { dot, version } of added) {
-      const decoded = decodeVersion(version);
-      const id = decoded.isTombstone ? ownReceipt(decoded, dot)?.idempotencyKey : Buffer.from(decoded.value).toString();
-      const write = this.writes.get(id ?? '');
-      if (write === undefined || write.copies.push(dot) === 1) continue;
+    const write = this.writes.get(putIn(event) ?? event.write?.idempotencyKey ?? '');
+    this.simulation.say(keyOf(event.key), () => describeMinted(event, write));
+    if (write !== undefined && write.copies.push(event.dot) > 1) {
       tally.note(write.attempts.length > 1 ? 'a retry was stored again' : 'a hedged write was stored twice');
     }
   }
@@ -184,7 +181,8 @@ export class RacingClients {
     const machine = this.simulation.machine(node);
     if (machine.node?.membership.view === undefined) return;
     const { id, kind, level, sloppy, ttlMs, retries, timeoutMs } = write.operation;
-    const attempt: Attempt = { machine, life: machine.lifeNumber, endedMs: NEVER, isNotApplied: false };
+    const isAtOwner = this.simulation.owns(machine.id, race.partition);
+    const attempt: Attempt = { machine, life: machine.lifeNumber, isAtOwner, endedMs: NEVER, isNotApplied: false };
     write.attempts.push(attempt);
     const request = {
       bucket: bucketOf(race.key),
@@ -231,9 +229,7 @@ export class RacingClients {
   }
 
   private areAllUpgraded(): boolean {
-    const { machines } = this.simulation;
-    for (const machine of machines) if (machine.node?.membership.isUpgraded) this.upgraded.add(machine);
-    return this.upgraded.size === machines.length;
+    return this.simulation.machines.every(({ upgradedMs }) => upgradedMs < NEVER);
   }
 
   private failed(error: unknown): void {
@@ -250,6 +246,13 @@ export const isInFlight = ({ machine, life, endedMs }: Attempt): boolean =>
   endedMs === NEVER && machine.isRunning && machine.lifeNumber === life;
 
 export const isRacing = (key: ObjectKey): boolean => bucketOf(key) === SIBLINGS || bucketOf(key) === LWW;
+
+function describeMinted({ dot, write, version, replaced, asFallback }: Minted, known: RacingWrite | undefined): string {
+  const what = known === undefined ? (write?.change.kind ?? 'a delete of losers') : `#${known.operation.id}`;
+  const { rank, checkedIn = 'no zone', receipts = [] } = headWithReceipts(version ?? new Uint8Array());
+  const head = `rank ${rank}, checked in ${checkedIn}, receipts ${JSON.stringify(receipts.map((one) => one.idempotencyKey))}`;
+  return `${what} is stored${asFallback ? ' by a fallback' : ''} as ${formatDot(dot)} over [${replaced.map(formatDot)}]: ${head}`;
+}
 
 export function describeWrite({ operation: { id, kind, level, sloppy, retries, ttlMs }, token }: RacingWrite): string {
   const traits = [

@@ -4,7 +4,8 @@ import { EXCHANGE_SCENARIOS } from './exchange-scenarios.ts';
 import { HINT_SCENARIOS } from './hint-scenarios.ts';
 import { HOST_SCENARIOS } from './host-scenarios.ts';
 import type { Fault, Operation, Plan } from './plan.ts';
-import { BLIND_WRITE_SCENARIOS, OWNERSHIP_SCENARIOS, REPAIR_SCENARIOS } from './repair-scenarios.ts';
+import { RACE_SCENARIOS } from './race-scenarios.ts';
+import { OWNERSHIP_SCENARIOS, REPAIR_SCENARIOS } from './repair-scenarios.ts';
 import {
   type Ask,
   crash,
@@ -180,7 +181,7 @@ const SCENARIOS: ReadonlyMap<string, Plan> = new Map([
   ...REPAIR_SCENARIOS,
   ...OWNERSHIP_SCENARIOS,
   ...DATA_TYPE_SCENARIOS,
-  ...BLIND_WRITE_SCENARIOS,
+  ...RACE_SCENARIOS,
   ...CHURN_SCENARIOS,
 ]);
 

@@ -5,7 +5,7 @@ import { isOwnershipStable } from '../../src/core/cluster/ownership-change.ts';
 import { mayOwn } from '../../src/core/cluster/staged-changes.ts';
 import type { Epoch, NodeId, ObjectKey, Partition } from '../../src/core/ids.ts';
 import { InvariantViolation } from '../../src/core/invariant.ts';
-import { decodeVersion } from '../../src/core/kinds/version.ts';
+import { headOf } from '../../src/core/kinds/version.ts';
 import { CLOCK_SKEW_MS_MAX } from '../../src/core/paxos/acceptor.ts';
 import { HEDGE_MS_MAX } from '../../src/core/quorum/hedge-delay.ts';
 import { partitioner } from '../../src/core/ring/partitioner.ts';
@@ -29,7 +29,7 @@ import { GONE_MS } from './guests.ts';
 import { History } from './history.ts';
 import { Machine } from './machine.ts';
 import { Moments } from './moments.ts';
-import type { Minted, MintedChange } from './observed-store.ts';
+import { type Minted, type MintedChange, putIn } from './observed-store.ts';
 import type { Plan } from './plan.ts';
 import { isRacing, RacingClients } from './racing-clients.ts';
 import { RetirementWatch } from './retirement-watch.ts';
@@ -172,6 +172,7 @@ export class Simulation {
     this.feeds = new FeedReaders(this);
     this.world.afterEvent = () => {
       this.watchRaft();
+      for (const machine of this.machines) machine.noteUpgrade();
       watchLostFolders(this);
       this.retirements.look(this);
       this.copies.poll();
@@ -330,7 +331,6 @@ export class Simulation {
     await this.until(REQUEST_MS_MAX, () => this.isQuiet());
     for (const { node } of this.machines) {
       this.noteRepairs(node?.readRepairs.stats());
-      this.tally.note('a blind write had missed something', node?.writes.missed ?? 0);
       this.tally.note('contents were compared', node?.contents.counts.compared ?? 0);
       if (node !== undefined && node.hedge.delayMs < HEDGE_MS_MAX) this.tally.note('a hedging delay was learned');
     }
@@ -563,14 +563,15 @@ export class Simulation {
     if (isTyped(event.key)) return this.dataTypes.minted(event, change);
     if (isSpecial(event.key)) return this.buckets.minted(event);
     if (isOfLinearizableBucket(event.key)) return this.linearizable.minted(event, change);
-    if (isRacing(event.key)) return this.racing.minted(event, change);
+    if (isRacing(event.key)) return this.racing.minted(event);
     if (isChurned(event.key)) return this.churn.minted(event);
     if (event.asFallback) this.tally.note('a fallback coordinated a write');
     if (event.replaced.length > 1) this.tally.note('a write replaced several siblings');
-    const version = event.version && decodeVersion(event.version);
-    const operation =
-      version === undefined || version.isTombstone ? undefined : Number(Buffer.from(version.value).toString());
-    this.history.minted({ ...event, atMs: this.world.nowMs, name: formatDot(event.dot), operation });
+    if (event.write === undefined) this.tally.note('an owner deleted losers in a merge');
+    const operation = putIn(event) === undefined ? undefined : Number(putIn(event));
+    // Owners drop tombstones in their own time.
+    const version = event.version && !headOf(event.version).isTombstone ? event.version : undefined;
+    this.history.minted({ ...event, version, atMs: this.world.nowMs, name: formatDot(event.dot), operation });
   }
 
   private logged(id: NodeId, level: string, message: string, fields: object): void {

@@ -11,7 +11,7 @@ import { decodeVersion, ownReceipt } from '../../src/core/kinds/version.ts';
 import { changeTo } from '../support/requests.ts';
 import { Dice, mix } from './chance.ts';
 import type { Machine } from './machine.ts';
-import type { Minted } from './observed-store.ts';
+import { type Minted, putIn } from './observed-store.ts';
 import type { ClusterShape } from './plan.ts';
 import {
   type Asks,
@@ -95,6 +95,8 @@ interface Copy extends Container {
 /** The clients of buckets that are not like others, and what must hold of these. */
 export class SpecialBuckets {
   private readonly events: Event[] = [];
+  /** Puts whose timestamp was fixed before they reached an owner. Later writes may have overtaken them. */
+  private readonly fixed = new Set<string | undefined>();
   /** Of keys in `last`, from before the first write: a write with it has seen no other one. */
   private readonly contexts = new Map<number, string>();
 
@@ -128,6 +130,7 @@ export class SpecialBuckets {
   }
 
   minted(event: Minted): void {
+    if (event.write?.timestamp !== undefined) this.fixed.add(putIn(event));
     if (event.version === undefined) return;
     const { value, timestamp, isTombstone: isDeletion, receipts } = decodeVersion(event.version);
     const minted = { ...event, value: Buffer.from(value).toString(), timestamp, isDeletion, receipts };
@@ -180,7 +183,8 @@ export class SpecialBuckets {
     if (isAgainAtOnce) repeat();
     send(machine, request, timeoutMs).then(() => {
       // Whatever its coordinator had was older.
-      if (bucket === 'last' && kind === 'put' && !this.events.some(({ value }) => value === text))
+      const isStored = this.fixed.has(text) || this.events.some(({ value }) => value === text);
+      if (bucket === 'last' && kind === 'put' && !isStored)
         this.report('last write', objectKey(bucket, key), `${text} was acknowledged, and lost to an earlier write`);
       repeat();
     }, repeat);

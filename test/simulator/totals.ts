@@ -96,7 +96,7 @@ export const REQUIRED_STATES: readonly string[] = [
   'read repairs that failed',
   'write-backs of reads',
   'a write replaced several siblings',
-  'a blind write had missed something',
+  'an owner deleted losers in a merge',
   "a write's outcome: unknown",
   "a write's outcome: not_applied",
   'read refused: deadline-exceeded',

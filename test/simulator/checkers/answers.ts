@@ -153,13 +153,22 @@ function checkReadExplanation(simulation: Simulation, request: Request, result: 
     ...answered.filter((replica) => replica.siblings?.join(' ') === merged).map(({ node }) => node),
     ...explanation.writtenBack.filter(({ durableMs }) => durableMs !== undefined).map(({ node }) => node),
   ]);
-  if (request.operation.variant !== 'sibling' && merged !== shown)
+  const isHidden = hiddenIn(simulation, request, siblings);
+  const visible = (explanation.merged ?? []).filter((name) => !isHidden(name)).join(' ');
+  if (request.operation.variant !== 'sibling' && visible !== shown)
     report(simulation, request, `${merged}, shows ${shown}`);
   if (answered.length < quorum.owners) report(simulation, request, `${answered.length} answers, had ${quorum.owners}`);
   if (standIns.length < quorum.fallbacks)
     report(simulation, request, `${standIns.length} fallbacks, had ${quorum.fallbacks}`);
   if (quorum.owners >= quorum.required && holders.size < quorum.required)
     report(simulation, request, `${holders.size} owners that hold what is shown, of ${quorum.required}`);
+}
+
+/** Replicas also hold tombstones, and values that lose to another one. */
+function hiddenIn({ history }: Simulation, { key }: Request, shown: GetResult['siblings']): (name: string) => boolean {
+  const isValue = (name: string): boolean => history.eventsOf(key).some((one) => one.name === name && one.version);
+  return (name) =>
+    !shown.some(({ dot }) => formatDot(dot) === name) && (!isValue(name) || history.coverableSince(key).has(name));
 }
 
 /** Who is said to have a write by the explanation is who is said to have it by the answer. */
@@ -247,6 +256,8 @@ const PAUSE_MS = 500;
 export function checkDeadlines(simulation: Simulation): void {
   const { history, dataTypes } = simulation;
   for (const event of history.events.values()) {
+    // An owner deletes losers whenever it meets them.
+    if (event.write === undefined) continue;
     const asked = history
       .requestsOf(event.key)
       .filter(({ operation: { kind, id }, sent }) =>
@@ -263,7 +274,7 @@ export function checkDeadlines(simulation: Simulation): void {
 }
 
 /**
- * A write without a value, a delete or the second one of a blind put, does not name its request, and a repeated request
+ * A write without a value, a delete or, beside the previous release, the second one of a blind put, does not name its request, and a repeated request
  * has several times: one that fits is enough.
  */
 function judge(simulation: Simulation, event: WriteEvent, asked: readonly Asked[]): void {

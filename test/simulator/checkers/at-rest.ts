@@ -1,5 +1,5 @@
 import { sharedMachines } from '../../../src/admin/shared-machines.ts';
-import { formatDot } from '../../../src/core/causality/dot.ts';
+import { formatDot, sameDot } from '../../../src/core/causality/dot.ts';
 import { floorIncarnation, hasDot } from '../../../src/core/causality/dot-set.ts';
 import type { ClusterState } from '../../../src/core/cluster/cluster-state.ts';
 import { locationOf } from '../../../src/core/cluster/member-location.ts';
@@ -88,9 +88,10 @@ export function undelivered(simulation: Simulation): readonly string[] {
 function checkPromises(simulation: Simulation): void {
   const { history, machines } = simulation;
   const lost = machines.filter(({ isLost }) => isLost).length;
-  for (const { operation, answer, key } of history.requests) {
+  for (const request of history.requests) {
+    const { operation, answer, key } = request;
     if (answer?.kind !== 'written') continue;
-    for (const { dot, partition } of history.eventsOfOperation(operation.id)) {
+    for (const { dot, partition } of history.acknowledgedEvents(request)) {
       const holders = machines.filter(
         ({ id, store, isLost }) =>
           !isLost && simulation.owns(id, partition) && store !== undefined && hasDot(store.causalClock(partition), dot),
@@ -182,14 +183,14 @@ const FOLD_MS = 6000;
  */
 export function checkRetirements(simulation: Simulation): void {
   const { history } = simulation;
-  for (const { operation, answer, key } of history.requests) {
-    const isAcknowledged = answer?.kind === 'written';
-    const lost = isAcknowledged ? history.eventsOfOperation(operation.id).filter((event) => history.isLost(event)) : [];
+  for (const request of history.requests) {
+    const { operation, answer, key } = request;
+    const lost = history.acknowledgedEvents(request).filter((event) => history.isLost(event));
     for (const { name } of lost) {
       simulation.violated('retirement', `${key}: #${operation.id} (${name}) was acknowledged, and retired as lost`);
     }
-    for (const { value } of shownBy(answer)) {
-      if (history.eventsOfOperation(Number(value)).some((event) => history.isLost(event)))
+    for (const { dot, value } of shownBy(answer)) {
+      if (history.eventsOfOperation(Number(value)).some((event) => sameDot(event.dot, dot) && history.isLost(event)))
         simulation.violated('retirement', `${key}: #${operation.id} was shown ${value}, which was retired as lost`);
     }
   }

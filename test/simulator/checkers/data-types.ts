@@ -157,33 +157,50 @@ class Expected {
   }
 
   /**
-   * Which increments of the counter the event has taken away: those that its client had seen. Of a delete, those that
-   * were shown before it and not after it: its second write may cover one of several sums that have the same increment,
-   * which then has gone from all.
+   * Which increments of the counter the event has taken away: those that its client had seen, or that it has read as a
+   * blind write. Of a delete beside the previous release, those that were shown before it and not after it: its second
+   * write may cover one of several sums that have the same increment, which then has gone from all.
    */
-  private removedFrom(field: string, { request, shown, left, isDelete }: TypedEvent): readonly number[] {
+  private removedFrom(field: string, event: TypedEvent): readonly number[] {
     const { dataTypes } = this.simulation;
+    const { request, shown, left, isDelete } = event;
+    const read = readBy(event);
     if (request === undefined) {
+      if (read !== undefined) return isDelete ? this.digitsIn(read, field) : [];
       const others = digitsShown(left.get(field));
       return isDelete ? digitsShown(shown.get(field)).filter((digit) => !others.includes(digit)) : [];
     }
     const { steps = [] } = dataTypes.operations.find(({ id }) => id === request) ?? {};
     const isRemoved = steps.some((step) => step.kind === 'remove' && step.field === field && step.member === undefined);
-    return isRemoved ? digitsShown((dataTypes.sent.get(request)?.fields ?? shown).get(field)) : [];
+    if (!isRemoved) return [];
+    return read ? this.digitsIn(read, field) : digitsShown((dataTypes.sent.get(request)?.fields ?? shown).get(field));
+  }
+
+  /** The increments in the sums that the context covers. */
+  private digitsIn(context: DotSet, field: string): readonly number[] {
+    return this.events
+      .flatMap(({ added }) => added)
+      .filter(({ entry, sibling }) => entry.field === field && hasDot(context, sibling.dot))
+      .flatMap(({ entry }) => (entry.kind === 'sum' ? digitsShown(entry.sum) : []));
   }
 
   private removes(event: TypedEvent, one: DecodedEntry): boolean {
     const { dataTypes } = this.simulation;
     const { request, before } = event;
     const isHeld = before.some(({ sibling }) => formatDot(sibling.dot) === formatDot(one.sibling.dot));
-    if (event.isDelete) return event.replaced.some((dot) => sameDot(dot, one.sibling.dot));
+    const read = readBy(event);
+    const isRead = read && hasDot(read, one.sibling.dot);
+    if (event.isDelete) return isRead ?? event.replaced.some((dot) => sameDot(dot, one.sibling.dot));
     if (request === undefined) return false;
     const seen = dataTypes.sent.get(request)?.dots;
-    const isSeen = seen === undefined ? isHeld : seen.has(formatDot(one.sibling.dot));
+    const isSeen = isRead ?? seen?.has(formatDot(one.sibling.dot)) ?? isHeld;
     const { steps = [] } = dataTypes.operations.find(({ id }) => id === request) ?? {};
     return steps.some((step) => (step.kind === 'remove' ? isSeen : isHeld) && takesAway(step, one));
   }
 }
+
+/** The context that a blind write has read. */
+const readBy = ({ write }: TypedEvent): DotSet | undefined => (write?.isBlind ? write.context : undefined);
 
 function takesAway(step: Step, { entry: part }: DecodedEntry): boolean {
   if (step.field !== part.field) return false;

@@ -152,7 +152,16 @@ class RaceChecker {
   private settledMs(write: RacingWrite): number {
     const mayActAgain = write.isLegacy || this.mayCountAsNew(write);
     const lastMs = mayActAgain ? Math.max(...write.attempts.map(({ endedMs }) => endedMs)) : 0;
-    return Math.max(write.completeMs, lastMs) + (this.race.isLww ? this.skewMs : 0);
+    const completeMs = this.tellsTimestamp(write) ? Math.min(write.completeMs, write.acknowledgedMs) : write.completeMs;
+    return Math.max(completeMs, lastMs) + (this.race.isLww ? this.skewMs : 0);
+  }
+
+  /** An owner among three has told a majority the timestamp of its put by reading, whoever stores the put. */
+  private tellsTimestamp(write: RacingWrite): boolean {
+    const { shape, faults } = this.simulation.plan;
+    const { kind, level } = write.operation;
+    if (shape.n !== 3 || this.race.isLww || kind !== 'put' || level === 'local_quorum' || isKeyed(write)) return false;
+    return isLastingPut(write) && write.attempts.every(({ isAtOwner }) => isAtOwner) && !faults.some(isOutage);
   }
 
   /** A retry that needs no majority may find no receipt. Only a put that adds a sibling is harmless then. */

@@ -26,7 +26,7 @@ interface Due {
  * 1. No phantoms: every value that is shown, also by a write's answer, was written, to that key, under that dot.
  * 2. Honest contexts: what a read's or a write's context covers and its siblings do not show had been overwritten or
  *    deleted by then (rule C5: a context is what was seen, not what came before).
- * 3. Siblings are concurrent: none of them is covered by a write that another one stands for.
+ * 3. Siblings are concurrent: none of them is covered by a write that another one stands for, or is a copy of it.
  * 4. Invariant 6, strict quorums: a read that begins after a write was acknowledged, with `r + w > n`, shows it or what
  *    covered it, unless all owners that had it have lost their folders before a fallback could give it back.
  * 5. Nothing that an acknowledged write covered is shown by such a read (no resurrection), unless it is as in 4.
@@ -120,6 +120,9 @@ class ReadsOfKey {
 
   private checkConcurrency(request: Request, { siblings }: Read): void {
     for (const { value } of siblings) {
+      const isTwice = siblings.filter((other) => other.value === value).length > 1;
+      if (isTwice && !this.simulation.history.mayBeForgotten(Number(value)))
+        this.report('twice', request, `shows ${value} twice`);
       const sent = this.simulation.history.requestOf(Number(value))?.sent;
       const covered = siblings.find(({ dot }) => sent !== undefined && hasDot(sent, dot));
       if (covered !== undefined)
@@ -171,8 +174,9 @@ class ReadsOfKey {
   }
 
   /** Deletes do not name their requests: of one that was acknowledged the dot is in the answer's context. */
-  private eventsOf({ operation, invokedMs, completedMs = 0 }: Request, { context }: Written): readonly WriteEvent[] {
-    if (operation.kind !== 'delete') return this.simulation.history.eventsOfOperation(operation.id);
+  private eventsOf(request: Request, { context }: Written): readonly WriteEvent[] {
+    const { operation, invokedMs, completedMs = 0 } = request;
+    if (operation.kind !== 'delete') return this.simulation.history.acknowledgedEvents(request);
     return this.events.filter(
       ({ dot, version, atMs }) =>
         version === undefined && atMs >= invokedMs && atMs <= completedMs && hasDot(context, dot),

@@ -2,10 +2,12 @@ import { type Container, decodeContainer, dotsOf, EMPTY_CONTAINER } from '../../
 import { formatDot } from '../../../src/core/causality/dot.ts';
 import { type DotSet, equalDotSets, hasDot, isSubset, subtract } from '../../../src/core/causality/dot-set.ts';
 import type { NodeId, ObjectKey, Partition } from '../../../src/core/ids.ts';
+import { headOf } from '../../../src/core/kinds/version.ts';
 import { CONTENT_CORRUPT, CONTENT_DIFFERS } from '../../../src/repair/content-repair.ts';
 import { CONTENT_MISMATCH } from '../../../src/repair/content-scan.ts';
 import { dotName } from '../history.ts';
 import type { Machine } from '../machine.ts';
+import { isForwarded } from '../observed-store.ts';
 import { isRacing } from '../racing-clients.ts';
 import type { Simulation } from '../simulation.ts';
 
@@ -125,21 +127,23 @@ function differenceOf(key: ObjectKey, a: OwnedContainer, b: OwnedContainer): str
     const missing = (x: OwnedContainer, y: OwnedContainer) => JSON.stringify(subtract(x.causalClock, y.causalClock));
     return `${where}: the clocks differ by ${missing(a, b)} and ${missing(b, a)}`;
   }
-  // Each owner drops their tombstones and expired values in its own time. `checkRaces` compares the rest.
+  // Their values may expire, which each owner notices in its own time. `checkRaces` compares the others.
   if (isRacing(key)) return undefined;
   const [mine, theirs] = [siblings(a), siblings(b)];
   return mine === theirs ? undefined : `${where}: the siblings are [${mine}] and [${theirs}]`;
 }
 
+/** Without tombstones: each owner drops them by its own clock. */
 function siblings({ stored }: OwnedContainer): string {
   return stored.siblings
+    .filter(({ version }) => !headOf(version).isTombstone)
     .map(({ dot, version }) => `${formatDot(dot)}=${Buffer.from(version).toString('hex')}`)
     .join(', ');
 }
 
 /**
- * Invariant 2: a dot is minted once, ever, and names one value. H3: a request has one coordinator, so a write has one
- * dot.
+ * Invariant 2: a dot is minted once, ever, and names one value. H3: a put has one dot, unless a node that is no
+ * owner has named it and forwarded it.
  */
 export function checkMinting(simulation: Simulation): void {
   for (const { dot, key, partition } of simulation.history.mintedTwice) {
@@ -150,10 +154,11 @@ export function checkMinting(simulation: Simulation): void {
   }
   checkTypedEvents(simulation);
   const dots = new Map<number, string>();
-  for (const { operation, dot, key } of simulation.history.events.values()) {
+  for (const event of simulation.history.events.values()) {
+    const { operation, dot, key } = event;
     if (operation === undefined) continue;
     const earlier = dots.get(operation);
-    if (earlier !== undefined) {
+    if (earlier !== undefined && !isForwarded(event)) {
       simulation.violated('minting', `${key}: #${operation} was written twice, as ${earlier} and as ${formatDot(dot)}`);
     }
     dots.set(operation, formatDot(dot));

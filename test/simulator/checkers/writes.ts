@@ -3,7 +3,7 @@ import { formatDot } from '../../../src/core/causality/dot.ts';
 import { dotSetOf, hasDot, isSubset, subtract, union } from '../../../src/core/causality/dot-set.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../../../src/core/causality/timestamp.ts';
 import type { ObjectKey } from '../../../src/core/ids.ts';
-import { headOf } from '../../../src/core/kinds/version.ts';
+import { ALL_ZONES, headOf } from '../../../src/core/kinds/version.ts';
 import type { Answer, Request, WriteEvent } from '../history.ts';
 import type { Simulation } from '../simulation.ts';
 import { storedDots } from './stored-data.ts';
@@ -20,12 +20,13 @@ export function checkAcknowledgedWrites(simulation: Simulation): void {
   for (const key of history.keys()) {
     const coverable = history.coverableSince(key);
     const present = storedDots(simulation, key);
-    for (const { answer, operation } of history.requestsOf(key)) {
+    for (const request of history.requestsOf(key)) {
+      const { answer, operation } = request;
       if (answer?.kind !== 'written') continue;
       const written = operation.kind === 'put' ? history.eventsOfOperation(operation.id) : [];
-      for (const { dot } of written) {
-        const name = formatDot(dot);
-        if (present.has(name) || coverable.has(name)) continue;
+      // `checkReplacements` judges a put that has lost in the step that stored it.
+      for (const { name, version } of history.acknowledgedEvents(request)) {
+        if (version === undefined || present.has(name) || coverable.has(name)) continue;
         simulation.violated(
           'acknowledged writes',
           `${key}: #${operation.id} (${name}) was acknowledged and is gone, and no write covers it`,
@@ -72,7 +73,7 @@ export function checkAcknowledgements(simulation: Simulation): void {
         );
       }
       const covered = subtract(answer.context, own);
-      const back = stored.siblings.find(({ dot }) => hasDot(covered, dot));
+      const back = stored.siblings.find(({ dot, version }) => hasDot(covered, dot) && !headOf(version).isTombstone);
       if (back !== undefined) {
         simulation.violated(
           'acknowledgements',
@@ -94,17 +95,15 @@ export function checkReplacements(simulation: Simulation): void {
   for (const key of history.keys()) {
     const present = storedDots(simulation, key);
     const writes = history.requestsOf(key).filter(mayHaveWritten);
-    const eventOf = ({ operation }: Request): WriteEvent | undefined => history.eventsOfOperation(operation.id)[0];
-    const isThere = (put: Request): boolean => {
-      const event = eventOf(put);
-      return event === undefined || present.has(event.name) || history.isLost(event);
-    };
+    const copiesOf = ({ operation }: Request): readonly WriteEvent[] => history.eventsOfOperation(operation.id);
+    const isThere = (put: Request): boolean =>
+      copiesOf(put).some(({ name }) => present.has(name)) || copiesOf(put).every((copy) => history.isLost(copy));
     const standing = writes.filter((write) => write.operation.kind === 'delete' || isThere(write));
     let gone = writes.filter((write) => !standing.includes(write));
     // Each excuses what it may have replaced, which then excuses others.
     for (let next = standing.pop(); next !== undefined && gone.length > 0; next = standing.pop()) {
       const by = next;
-      const replaced = gone.filter((put) => mayReplace(by, eventOf(by), put, eventOf(put)));
+      const replaced = gone.filter((put) => mayReplace(by, copiesOf(by), put, copiesOf(put)));
       standing.push(...replaced);
       gone = gone.filter((put) => !replaced.includes(put));
     }
@@ -123,16 +122,20 @@ function mayHaveWritten({ operation, answer, isForged }: Request): boolean {
 
 function mayReplace(
   by: Request,
-  byEvent: WriteEvent | undefined,
+  byCopies: readonly WriteEvent[],
   put: Request,
-  event: WriteEvent | undefined,
+  copies: readonly WriteEvent[],
 ): boolean {
-  if (event === undefined) return true;
-  if (by.sent !== undefined) return hasDot(by.sent, event.dot);
+  const hasSeen = ({ sent }: Request, events: readonly WriteEvent[]): boolean =>
+    sent !== undefined && events.some(({ dot }) => hasDot(sent, dot));
+  if (by.sent !== undefined) return hasSeen(by, copies);
   // Whoever had seen the other one wrote after it.
-  const isLater = put.sent !== undefined && byEvent !== undefined && hasDot(put.sent, byEvent.dot);
-  const hadEnded = by.answer?.kind === 'written' && (by.completedMs ?? 0) < put.invokedMs;
-  return !isLater && !hadEnded;
+  if (hasSeen(put, byCopies)) return false;
+  if (by.answer?.kind !== 'written' || !isBefore(by, put)) return true;
+  // Until a majority has it, a checked put can outrank a later one that has not read it.
+  const isChecked = (events: readonly WriteEvent[]): boolean => events.some(({ write }) => write?.checkedIn);
+  const isLocal = put.operation.level === 'local_quorum';
+  return isChecked(byCopies) && isChecked(copies) && (isLocal || by.answer.due <= by.answer.n / 2);
 }
 
 type Written = Extract<Answer, { kind: 'written' }>;
@@ -143,13 +146,16 @@ interface Acknowledged {
   readonly answer: Written;
   /** Of a put. */
   readonly timestamp: Timestamp | undefined;
+  /** It cannot have been stored without reading a majority of the owners first. */
+  readonly hasRead: boolean;
+  /** No node had switched to the current protocol when it ended. */
+  readonly isLegacy: boolean;
 }
 
 /**
- * C13: a write without a context replaces what was acknowledged before it began. A read that begins after a blind
- * delete was acknowledged shows nothing older, and after a blind put only what has a greater stamp, since clocks
- * differ. Judged where owners alone make each two of the three quorums meet, in reads during the run and in those of
- * all owners at its end.
+ * C13: a blind write that needs a majority of the owners replaces what a majority had acknowledged before it began,
+ * whatever the clocks say. Beside the previous release, a put replaces only what has an earlier timestamp. Judged where
+ * owners alone make each two of the three quorums meet, in reads during the run and in those of all owners at its end.
  */
 export function checkBlindWrites(simulation: Simulation): void {
   for (const key of simulation.history.keys()) {
@@ -170,7 +176,7 @@ function checkRead(
 ): void {
   for (const { value } of answer.siblings) {
     const shown = written.find(({ request }) => String(request.operation.id) === value);
-    if (shown === undefined) continue;
+    if (shown === undefined || simulation.history.mayBeForgotten(Number(value))) continue;
     const replaced = blind.find((one) => isBefore(one.request, read) && meets(one, answer) && replaces(one, shown));
     if (replaced === undefined) continue;
     const { operation, node } = replaced.request;
@@ -181,6 +187,7 @@ function checkRead(
 
 function replaces(blind: Acknowledged, shown: Acknowledged): boolean {
   if (!isBefore(shown.request, blind.request) || !meets(shown, blind.answer)) return false;
+  if (!blind.isLegacy) return blind.hasRead && shown.answer.due > shown.answer.n / 2;
   return blind.timestamp === undefined || (shown.timestamp ?? NO_TIMESTAMP) < blind.timestamp;
 }
 
@@ -194,14 +201,19 @@ const isBefore = (one: Request, other: Request): boolean =>
 const meets = ({ answer: { due } }: Acknowledged, other: Written | Read): boolean =>
   due + (other.kind === 'read' ? other.owners : other.whole) > other.n;
 
-function acknowledged({ history }: Simulation, key: ObjectKey): readonly Acknowledged[] {
+function acknowledged({ history, machines, founders }: Simulation, key: ObjectKey): readonly Acknowledged[] {
   return history.requestsOf(key).flatMap((request) => {
     const { answer, operation } = request;
     if (answer?.kind !== 'written') return [];
-    const [event] = history.eventsOfOperation(operation.id);
+    const [event] = history.acknowledgedEvents(request);
     if (event !== undefined && (history.wasOwnerless(event) || history.isLost(event))) return [];
     const timestamp = event?.version === undefined ? undefined : headOf(event.version).timestamp;
-    return [{ request, answer, timestamp }];
+    const { level, sloppy } = operation;
+    const isCurrent = founders.every(({ upgradedMs }) => upgradedMs < request.invokedMs);
+    const isStrict = level !== 'local_quorum' && (sloppy === false || machines.length === answer.n);
+    const hasRead = event?.write?.checkedIn === ALL_ZONES || (isCurrent && isStrict && answer.required > answer.n / 2);
+    const isLegacy = machines.every(({ upgradedMs }) => upgradedMs > (request.completedMs ?? 0));
+    return [{ request, answer, timestamp, hasRead, isLegacy }];
   });
 }
 

@@ -177,9 +177,9 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an owner that did not acknowledge a write in time gets no hint',
     rule: 'H14',
-    file: 'coordinator/eventual/write-operation.js',
-    find: 'this.inFlight > 0 || this.written',
-    replace: 'true || this.written',
+    file: 'coordinator/eventual/replication-machine.js',
+    find: 'if (unserved.length === 0)',
+    replace: 'if (true)',
     checkers: ['hints', 'convergence'],
     seedsMax: 1,
     scenario: HINTS_ALONE,

@@ -61,7 +61,8 @@ export class Mutants {
 
   private async violations({ name, scenario, among }: Mutation, seed: number, isBroken: boolean) {
     const plan = scenario === undefined ? {} : { plan: scenarioNamed(scenario) };
-    const job = { seed, ...plan, twice: false, ...(among && { among }), ...(isBroken && { mutation: name }) };
+    const drawn = among === 'dense plans' ? { dense: true } : among && { among };
+    const job = { seed, ...plan, twice: false, ...drawn, ...(isBroken && { mutation: name }) };
     return (await this.pool.run(job)).violations;
   }
 }

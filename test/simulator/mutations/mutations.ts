@@ -1,4 +1,3 @@
-import { BLIND_WRITE_MUTATIONS } from './blind-write-mutations.ts';
 import { CAUSALITY_MUTATIONS } from './causality-mutations.ts';
 import { CHURN_MUTATIONS } from './churn-mutations.ts';
 import { CONTENT_MUTATIONS } from './content-mutations.ts';
@@ -9,6 +8,7 @@ import { MEMBERSHIP_MUTATIONS } from './membership-mutations.ts';
 import type { Mutation } from './mutation.ts';
 import { OWNERSHIP_MUTATIONS } from './ownership-mutations.ts';
 import { PAXOS_MUTATIONS } from './paxos-mutations.ts';
+import { RACE_MUTATIONS } from './race-mutations.ts';
 import { RAFT_MUTATIONS } from './raft-mutations.ts';
 import { REPAIR_MUTATIONS } from './repair-mutations.ts';
 import { REQUEST_MUTATIONS } from './request-mutations.ts';
@@ -20,7 +20,7 @@ import { VERSION_MUTATIONS } from './version-mutations.ts';
 export const MUTATIONS: readonly Mutation[] = [
   ...REQUEST_MUTATIONS,
   ...CAUSALITY_MUTATIONS,
-  ...BLIND_WRITE_MUTATIONS,
+  ...RACE_MUTATIONS,
   ...HINT_MUTATIONS,
   ...STORAGE_MUTATIONS,
   ...MEMBERSHIP_MUTATIONS,

@@ -48,7 +48,7 @@ export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'old and new owners count as one set',
     rule: 'H23',
-    file: 'coordinator/eventual/write-operation.js',
+    file: 'coordinator/eventual/store-here.js',
     find: 'others.length === 0 ? requirements : [...requirements, ...requirementsOf(quorum, others, zone)]',
     replace: 'requirementsOf(quorum, plan.owners, zone)',
     checkers: LOSSES,
