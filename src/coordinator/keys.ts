@@ -9,8 +9,8 @@ import type {
   WriteRequest,
   WriteResult,
 } from './api.ts';
+import { readEventual } from './eventual/eventual-reads.ts';
 import { type EventualDeps, writeEventual } from './eventual/eventual-writes.ts';
-import { readEventual } from './eventual/read-operation.ts';
 import { writeViaFirstOwner } from './legacy/first-owner-write.ts';
 import { type LinearizableDeps, readLinearizable, writeLinearizable } from './linearizable/requests.ts';
 import { listKeys, unconfiguredBuckets } from './listing.ts';

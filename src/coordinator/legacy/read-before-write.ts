@@ -25,10 +25,11 @@ import { checkEventualAllowed } from '../../replica/admission.ts';
 import { notApplied, Rejection } from '../../rpc/rejection.ts';
 import type { OutcomeListener } from '../api.ts';
 import { localZone } from '../coordinator-deps.ts';
-import { type ReadDeps, readEventual, readInternal } from '../eventual/read-operation.ts';
+import { type ReadDeps, readEventual } from '../eventual/eventual-reads.ts';
 import { planWrite } from '../eventual/store-here.ts';
 import type { AppliedWrite } from '../eventual/write-messages.ts';
 import { requirementsOf } from '../request-plan.ts';
+import { readInternal } from './read-internal.ts';
 import { type WriteDeps, WriteOperation, type WriteTask } from './write-operation.ts';
 
 type Deps = ReadDeps & WriteDeps;

@@ -15,7 +15,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a read is answered by r - 1 owners',
     rule: 'I6',
-    file: 'coordinator/eventual/read-operation.js',
+    file: 'coordinator/eventual/eventual-reads.js',
     find: 'const requirements = plan.requirementsOf(quorum, zone);',
     replace:
       'const requirements = plan.requirementsOf(quorum, zone).map(({ of, total }) => ({ of, total: Math.max(1, total - 1), owners: 0 }));',

@@ -25,17 +25,8 @@ export function readEventual(deps: ReadDeps, request: GetRequest): Promise<GetRe
   return new Promise((resolve, reject) => drive(deps, new ClientRead(deps, request, resolve, reject)));
 }
 
-/** Returns the filled container, for this node's own use. */
-export function readInternal(deps: ReadDeps, request: GetRequest): Promise<Container> {
-  return new Promise((resolve, reject) => {
-    const machine = new ReadMachine(planRead(deps, request));
-    const done = ({ container }: ReadOutcome): void => resolve(container);
-    drive(deps, { machine, channels: channelsOf(deps), timeoutMs: request.timeoutMs, done, failed: reject });
-  });
-}
-
 /** Errors: not-ready, bad-parameter. */
-function planRead(deps: ReadDeps, request: GetRequest): PlannedRead {
+export function planRead(deps: ReadDeps, request: GetRequest): PlannedRead {
   const view = requireView(deps);
   const key = objectKey(request.bucket, request.key);
   const partition = deps.partitionOf(key);
@@ -48,7 +39,7 @@ function planRead(deps: ReadDeps, request: GetRequest): PlannedRead {
 
 const channelsByNode = new WeakMap<ReadRepairs, Channels<ReadMessage, ReadReply>>();
 
-function channelsOf(deps: ReadDeps): Channels<ReadMessage, ReadReply> {
+export function channelsOf(deps: ReadDeps): Channels<ReadMessage, ReadReply> {
   let channels = channelsByNode.get(deps.readRepairs);
   if (channels === undefined) {
     channels = readChannels(deps, deps.readRepairs);
