@@ -21,9 +21,6 @@ import type { NodeDistances } from './node-distances.ts';
 export const NO_SPACE = 'no space left on the disk';
 export const MALFORMED = 'malformed answer';
 
-/** The properties of a request on which the choice of its coordinator depends. */
-export interface PlannedRequest extends Pick<ForwardedWrite, 'partition' | 'key' | 'change' | 'context' | 'sloppy'> {}
-
 export interface PlannedWrite extends Pick<ForwardedWrite, 'change'> {
   /** All nodes take the owners in the order of the ring, so that they choose the same coordinator. */
   readonly viaFirstOwner?: boolean;
