@@ -246,11 +246,13 @@ export class LinearizableKeys {
     const machine = this.simulation.machine(node);
     const [next, ...others] = this.simulation.isTimeSteady ? again : [];
     const repeat = this.simulation.onceWithin(PATIENCE_MS, () => {
-      // What has changed nothing leaves no receipt: sent again, it would be another write.
-      const mayRepeat = asked.returned === undefined || (kind !== 'delete' && asked.returned.output.kind !== 'unmet');
+      // A failed condition leaves no receipt: sent again, it would be another write.
+      const mayRepeat = asked.returned === undefined || asked.returned.output.kind !== 'unmet';
       if (next === undefined || !mayRepeat) return;
       this.simulation.later(againAfterMs, () => this.write(operation, asked, condition, next, others));
     });
+    // Only its fence keeps such a write from being applied twice.
+    const isUnnamed = (operation.again ?? []).length === 0 && id % 2 === 1;
     if (machine.node?.membership.view === undefined) return;
     // Until its answer has come.
     asked.begun++;
@@ -262,7 +264,7 @@ export class LinearizableKeys {
       {
         ...{ bucket: BUCKET, key, change: changeTo(kind === 'delete' ? undefined : `v${id}`), condition },
         ttlMs: lifeMsOf(operation, machine.node.membership.peerClocks.nowMs()),
-        ...{ idempotencyKey: String(id), context: undefined, ...parametersOfWrite(operation) },
+        ...{ idempotencyKey: isUnnamed ? undefined : String(id), context: undefined, ...parametersOfWrite(operation) },
         ageMs: Math.round(this.simulation.world.nowMs - asked.sentMs) || undefined,
       },
       timeoutMs,
@@ -274,8 +276,7 @@ export class LinearizableKeys {
             this.written.set(key, { value: `v${id}`, dot: written.dot });
             this.simulation.copies.acknowledged(this.storedFor(key, written.dot), quorum);
           }
-          // Nothing may have been there to delete, but when it arrives the other time.
-          if (kind !== 'delete' || asked.open === 0) this.answered(asked, { kind: 'written' });
+          this.answered(asked, { kind: 'written' });
           this.simulation.tally.note('a write was agreed on');
         },
         (error: unknown) => {

@@ -71,8 +71,8 @@ describe('a hedge that changes nothing', () => {
 
   it('leaves the value and its receipts as they are, and stops the other attempts for good', () => {
     const cancelled = proposedAfter(value, [hedge('x', 5000)]);
-    const { timestamp, fences } = decodeVersion(cancelled.version);
-    expect(decodeVersion(cancelled.version)).toEqual({ ...decodeVersion(value.version), timestamp, fences });
+    const { timestamp, rank, fences } = decodeVersion(cancelled.version);
+    expect(decodeVersion(cancelled.version)).toEqual({ ...decodeVersion(value.version), timestamp, rank, fences });
     const deleted = proposedAfter(cancelled, [deletion]);
     expect([5000, 4999].map((fence) => verdictOn(deleted, attempt('x', fence, ABSENT)))).toEqual([
       'cancelled',
