@@ -1,5 +1,7 @@
 /** One write and a later read. Times are in ms, by owner, in the reader's order. One object serves all runs. */
 export interface Run {
+  /** Not by owner, but at `w - 1`: how long the client waits before the write begins, for what it must read. */
+  readonly preparedMs: Float64Array;
   /** When each owner shows the write, since the write began. */
   readonly visibleMs: Float64Array;
   /** When the client could know that this owner has the write on disk, since the write began. */
@@ -43,6 +45,8 @@ export class QuorumSimulation {
   runs = 0;
   private readonly run: Run;
   private readonly acked: readonly Float64Array[];
+  /** With the time before the write began. */
+  private readonly written: readonly Float64Array[];
   private readonly replied: readonly Float64Array[];
   /** The earliest start of a read at which one, or all, of its r owners have the write; since the write began. */
   private readonly firstVisible: readonly Float64Array[];
@@ -56,8 +60,16 @@ export class QuorumSimulation {
     const times = () => new Float64Array(n);
     const byCount = () => Array.from({ length: n }, () => new Float64Array(runsMax));
     this.n = n;
-    this.run = { visibleMs: times(), ackedMs: times(), reachedMs: times(), repliedMs: times(), hedgeMs: 0 };
+    this.run = {
+      preparedMs: times(),
+      visibleMs: times(),
+      ackedMs: times(),
+      reachedMs: times(),
+      repliedMs: times(),
+      hedgeMs: 0,
+    };
     this.acked = byCount();
+    this.written = byCount();
     this.replied = byCount();
     this.firstVisible = byCount();
     this.allVisible = byCount();
@@ -71,6 +83,7 @@ export class QuorumSimulation {
       this.run.ackedMs.sort();
       for (let i = 0; i < this.n; i++) {
         put(this.acked[i], this.runs, at(this.run.ackedMs, i));
+        put(this.written[i], this.runs, at(this.run.preparedMs, i) + at(this.run.ackedMs, i));
         this.read(i + 1);
       }
     }
@@ -126,7 +139,7 @@ export class QuorumSimulation {
   }
 
   writeMs(w: number, ...shares: readonly number[]): readonly number[] {
-    return this.quantiles(this.acked[w - 1], shares);
+    return this.quantiles(this.written[w - 1], shares);
   }
 
   private quantiles(all: Float64Array = new Float64Array(0), shares: readonly number[]): readonly number[] {

@@ -26,15 +26,30 @@ function simulated(latencies: readonly NodeLatencies[], ownerships: readonly (re
 describe('the model of this store', () => {
   it('has stale reads at nodes that the write has yet to reach', () => {
     const simulation = simulated(nodes(10), [[0, 1, 2]]);
-    // The first owner has flushed after 1 ms, and the write is in flight for 5. It is acknowledged 5 ms later if the
-    // client has asked another node.
-    expect(simulation.readsAfter(1, 1, 0).stale).toBeCloseTo((1 / 3) * (2 / 3), 1);
+    // The writer's node has flushed after 1 ms, and the write is in flight to the two others for 5.
+    expect(simulation.readsAfter(1, 1, 0).stale).toBeCloseTo(2 / 3, 1);
     expect(simulation.readsAfter(1, 1, 4).stale).toBe(0);
     expect(simulation.readsAfter(2, 2, 0).stale).toBe(0);
     expect(simulation.readMs(1, 0.5)).toEqual([0]);
     expect(simulation.readMs(2, 0.5)).toEqual([10]);
-    expect(simulation.writeMs(1, 0.1, 0.9)).toEqual([1, 11]);
-    expect(simulation.writeMs(2, 0.1, 0.9)).toEqual([11, 21]);
+  });
+
+  it('has a write read the nearest majority first, or `w` owners if that is more', () => {
+    const measured = { reads: [times(0), times(10), times(30)], writes: [times(1), times(11), times(31)] };
+    const first = nodes(10, (node) => (node === 0 ? measured : { writes: [] }));
+    const writeMs = (owners: readonly number[]) => [1, 2, 3].flatMap((w) => simulated(first, [owners]).writeMs(w, 0.5));
+    expect(writeMs([1, 2, 0])).toEqual([10 + 1, 10 + 11, 30 + 31]);
+    const zoned = first.map((one, node) => (node === 2 ? { ...one, zone: '0' } : one));
+    expect(simulated(zoned, [[1, 2, 0]]).writeMs(1, 0.5)).toEqual([30 + 1]);
+  });
+
+  it('has a node that is no owner forward its writes to the owner in its zone', () => {
+    const outsider = { zone: '1', reads: [times(20), times(4)] };
+    const simulation = simulated(
+      nodes(10, (node) => (node === 2 ? outsider : {})),
+      [[0, 1]],
+    );
+    expect(simulation.writeMs(1, 0.1, 0.9)).toEqual([10 + 1, 20 + 4 + 1]);
   });
 
   it('asks the copy of the node itself first, then owners in its zone', () => {
@@ -44,22 +59,16 @@ describe('the model of this store', () => {
     expect(simulated(alone, [[0, 1, 2]]).readMs(2, 0.99)).toEqual([2]);
   });
 
-  it('leaves out partitions and nodes of which too little is known', () => {
-    const few = nodes(10, (node) => (node === 1 ? { writes: NODES.map(() => times(1, SAMPLES_MIN - 1)) } : {}));
-    const random = seededRandom(7).next;
-    expect(new StoreModel(few, [[1, 0, 2]], random).hasEnoughSamples).toBe(false);
-    expect(
-      new StoreModel(
-        few,
-        [
-          [1, 0, 2],
-          [0, 1, 2],
-        ],
-        random,
-      ).hasEnoughSamples,
-    ).toBe(true);
+  it('writes only through nodes of which enough is known, wherever they are among the owners', () => {
+    const few = NODES.map(() => times(1, SAMPLES_MIN - 1));
+    const one = nodes(10, (node) => (node === 1 ? {} : { writes: few }));
+    const hasEnough = (owners: readonly number[]) => new StoreModel(one, [owners], () => 0).hasEnoughSamples;
+    expect([hasEnough([1, 0, 2]), hasEnough([0, 2, 1]), hasEnough([0, 2])]).toEqual([true, true, false]);
+    expect(simulated(one, [[0, 2, 1]]).readsAfter(1, 1, 0).stale).toBeCloseTo(2 / 3, 1);
+  });
+
+  it('reads only through nodes of which enough is known', () => {
     const silent = nodes(10, (node) => (node === 2 ? { reads: [], writes: [] } : {}));
-    // No client asks the third node, so the third of the writes that it would forward is gone.
-    expect(simulated(silent, [[0, 1, 2]]).readsAfter(1, 1, 0).stale).toBeCloseTo((1 / 2) * (1 / 2), 1);
+    expect(simulated(silent, [[0, 1, 2]]).readsAfter(1, 1, 0).stale).toBeCloseTo(1 / 2, 1);
   });
 });

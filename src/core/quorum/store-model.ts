@@ -12,10 +12,17 @@ export interface NodeLatencies {
 
 /** Nodes are identified by their index. */
 interface MeasuredPartition {
+  /** The nodes whose reads have been measured. */
+  readonly readers: readonly EntryNode[];
+  /** Those of them whose writes have been measured too. */
+  readonly writers: readonly (EntryNode & { readonly coordinator: number })[];
+}
+
+/** A node that clients connect to. */
+interface EntryNode {
+  readonly node: number;
+  /** In the order in which it queries them: itself, its zone, then the others. */
   readonly owners: readonly number[];
-  readonly coordinator: number;
-  /** The nodes that clients connect to. */
-  readonly entryNodes: readonly number[];
 }
 
 /** Fewer samples say too little about the tail. */
@@ -24,12 +31,14 @@ export const SAMPLES_MIN = 100;
 /**
  * Latency model of this store, from what its nodes have measured. Both clients use any node, for any key:
  *
- * 1. A write without a context goes to the key's first owner, which sends it to all others in parallel.
- * 2. A read queries `r` owners: this node, its zone, then the others in order; and one more after the hedging delay.
- * 3. A write is visible on arrival, but acknowledged after the flush. One way takes half of a read's round trip. The
- *    client's node gets the write before the reply, because messages between two nodes keep their order.
+ * 1. The write is blind, so its node first reads from the nearest majority of the owners. If `w` is more than that, it
+ *    queries all, and waits for `w`. Hedges of writes are left out.
+ * 2. An owner coordinates the write itself, and sends it to all others in parallel. Any other node forwards it to the
+ *    nearest owner.
+ * 3. A read queries the `r` nearest owners, and one more after the hedge delay.
+ * 4. A write is visible on arrival, but acknowledged after the flush. One way takes half of a read's round trip.
  *
- * Partitions with too few measurements are omitted.
+ * Only nodes with enough measurements take part: if clients write through one node, so does the model.
  */
 export class StoreModel implements LatencyModel {
   readonly n: number;
@@ -41,18 +50,8 @@ export class StoreModel implements LatencyModel {
     ownerships: readonly (readonly number[])[],
     private readonly random: () => number,
   ) {
-    const all = nodes.map((_, node) => node);
     this.n = Math.min(...ownerships.map(({ length }) => length));
-    this.partitions = ownerships.flatMap((owners) => {
-      const [coordinator] = owners;
-      const entryNodes = all.filter((node) =>
-        owners.every((owner) => owner === node || this.isKnown('reads', node, owner)),
-      );
-      if (coordinator === undefined || !entryNodes.includes(coordinator)) return [];
-      return owners.every((owner) => this.isKnown('writes', coordinator, owner))
-        ? [{ owners, coordinator, entryNodes }]
-        : [];
-    });
+    this.partitions = ownerships.map((owners) => this.measured(owners)).filter(({ writers }) => writers.length > 0);
   }
 
   /** Otherwise nothing can be drawn. */
@@ -61,36 +60,50 @@ export class StoreModel implements LatencyModel {
   }
 
   draw(run: Run): void {
-    const { owners, coordinator, entryNodes } = pick(this.partitions, this.random);
-    const writer = pick(entryNodes, this.random);
-    const reader = pick(entryNodes, this.random);
-    const forwardMs = writer === coordinator ? 0 : this.sample('reads', writer, coordinator);
-    run.hedgeMs = this.nodes[reader]?.hedgeMs ?? 0;
-    let index = 0;
-    let writerIndex = -1;
-    let firstAckMs = Number.POSITIVE_INFINITY;
-    for (let distance = 0; distance <= FAR; distance++) {
-      for (const owner of owners) {
-        if (index === this.n || this.distance(reader, owner) !== distance) continue;
-        const storedMs = this.sample('writes', coordinator, owner);
-        const oneWayMs = owner === coordinator ? 0 : Math.min(storedMs, this.sample('reads', coordinator, owner)) / 2;
-        run.visibleMs[index] = forwardMs / 2 + oneWayMs;
-        run.ackedMs[index] = forwardMs + storedMs;
-        firstAckMs = Math.min(firstAckMs, forwardMs + storedMs);
-        if (owner === writer) writerIndex = index;
-        const repliedMs = this.sample('reads', reader, owner);
-        run.reachedMs[index] = owner === reader ? 0 : repliedMs / 2;
-        run.repliedMs[index] = repliedMs;
-        index++;
-      }
+    const { readers, writers } = pick(this.partitions, this.random);
+    const writer = pick(writers, this.random);
+    const reader = pick(readers, this.random);
+    const { coordinator } = writer;
+    const forwardMs = writer.node === coordinator ? 0 : this.sample('reads', writer.node, coordinator);
+    this.drawPreparation(writer, run.preparedMs);
+    run.hedgeMs = this.nodes[reader.node]?.hedgeMs ?? 0;
+    for (const [index, owner] of reader.owners.entries()) {
+      const storedMs = this.sample('writes', coordinator, owner);
+      const oneWayMs = owner === coordinator ? 0 : Math.min(storedMs, this.sample('reads', coordinator, owner)) / 2;
+      run.visibleMs[index] = forwardMs / 2 + oneWayMs;
+      run.ackedMs[index] = forwardMs + storedMs;
+      const repliedMs = this.sample('reads', reader.node, owner);
+      run.reachedMs[index] = owner === reader.node ? 0 : repliedMs / 2;
+      run.repliedMs[index] = repliedMs;
     }
-    const visibleMs = run.visibleMs[writerIndex];
-    if (visibleMs !== undefined) run.visibleMs[writerIndex] = Math.min(visibleMs, firstAckMs);
   }
 
-  private distance(reader: number, owner: number): number {
-    if (owner === reader) return 0;
-    return this.nodes[owner]?.zone === this.nodes[reader]?.zone ? 1 : FAR;
+  private drawPreparation({ node, owners }: EntryNode, preparedMs: Float64Array): void {
+    const majority = Math.floor(this.n / 2) + 1;
+    for (const [index, owner] of owners.entries()) preparedMs[index] = this.sample('reads', node, owner);
+    const majorityMs = Math.max(...preparedMs.subarray(0, majority));
+    preparedMs.sort().fill(majorityMs, 0, majority);
+  }
+
+  private measured(owners: readonly number[]): MeasuredPartition {
+    const coordinators = owners.filter((one) => owners.every((owner) => this.isKnown('writes', one, owner)));
+    const readers = [...this.nodes.keys()]
+      .filter((node) => owners.every((owner) => owner === node || this.isKnown('reads', node, owner)))
+      .map((node) => {
+        const nearest = owners.toSorted((a, b) => this.distance(node, a) - this.distance(node, b));
+        return { node, owners: nearest.slice(0, this.n) };
+      });
+    const writers = readers.flatMap((entry) => {
+      const candidates = owners.includes(entry.node) ? [entry.node] : entry.owners;
+      const coordinator = candidates.find((owner) => coordinators.includes(owner));
+      return coordinator === undefined ? [] : { ...entry, coordinator };
+    });
+    return { readers, writers };
+  }
+
+  private distance(node: number, owner: number): number {
+    if (owner === node) return 0;
+    return this.nodes[owner]?.zone === this.nodes[node]?.zone ? 1 : 2;
   }
 
   private isKnown(kind: 'reads' | 'writes', from: number, to: number): boolean {
@@ -103,8 +116,6 @@ export class StoreModel implements LatencyModel {
     return samples?.[Math.floor(this.random() * samples.length)] ?? 0;
   }
 }
-
-const FAR = 2;
 
 function pick<T>(all: readonly T[], random: () => number): T {
   const one = all[Math.floor(random() * all.length)];
