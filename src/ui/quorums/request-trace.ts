@@ -1,0 +1,161 @@
+/** The lanes and the texts of a request's timeline. */
+import type {
+  AskedCoordinator,
+  AskedForSummary,
+  AskedReplica,
+  ReadExplanation,
+  WriteExplanation,
+  WrittenReplica,
+} from '../../coordinator/explanation.ts';
+import { count, list, ms } from '../format.ts';
+
+interface Span {
+  readonly node: string;
+  readonly role: string;
+  readonly fromMs: number;
+  /** Undefined: there was no response before the request ended. */
+  readonly toMs?: number | undefined;
+  readonly outcome: string;
+  readonly hasFailed?: boolean;
+}
+
+export interface Trace {
+  readonly spans: readonly Span[];
+  /** When the quorum was reached. Undefined if it never was. */
+  readonly decidedMs: number | undefined;
+  readonly decision: string;
+  /** What happened after the response. */
+  readonly after?: string | undefined;
+}
+
+export const traceOf = (explanation: ReadExplanation | WriteExplanation): Trace =>
+  explanation.kind === 'read' ? readTrace(explanation) : writeTrace(explanation);
+
+const ROLES = {
+  owner: 'asked first',
+  hedge: 'asked as well, because the others were slow',
+  replacement: 'asked in place of another one',
+  fallback: 'asked for its hints',
+} as const;
+
+function readTrace({ replicas, required, quorumMs, merged, writtenBack, repaired }: ReadExplanation): Trace {
+  const replies = replicas.map(spanOf);
+  const returns = writtenBack.map(({ node, askedMs, durableMs, failed }) => ({
+    node,
+    role: 'given the result',
+    fromMs: askedMs,
+    toMs: durableMs,
+    outcome: failed ?? (durableMs === undefined ? 'no response yet' : `has it after ${ms(durableMs)}`),
+    hasFailed: failed !== undefined,
+  }));
+  const found = merged === undefined || merged.length === 0 ? 'no value' : count(merged.length, 'value');
+  return {
+    spans: [...replies, ...returns],
+    decidedMs: quorumMs,
+    decision:
+      quorumMs === undefined
+        ? `Fewer than the ${count(required, 'replica')} that it needed answered.`
+        : `${count(required, 'answer')} ${required === 1 ? 'was' : 'were'} enough, after ${ms(quorumMs)}: ${found}.`,
+    after: repaired.length > 0 ? `Afterwards it repaired ${list(repaired)}, which lacked the result.` : undefined,
+  };
+}
+
+function spanOf({
+  node,
+  askedAs,
+  standsInFor,
+  askedMs,
+  answeredMs,
+  siblings,
+  failed,
+  digest,
+  fetchedMs,
+}: AskedReplica): Span {
+  const held =
+    siblings === undefined || siblings.length === 0
+      ? 'no value'
+      : `${siblings.length === 1 ? 'write' : 'writes'} ${siblings.join(', ')}`;
+  const reply = answeredMs === undefined ? 'no response yet' : `${ms(answeredMs)}: ${held}`;
+  const note = fetchedMs !== undefined ? `, sent it after ${ms(fetchedMs)}` : digest ? ', left out the value' : '';
+  return {
+    node,
+    role:
+      askedMs === undefined
+        ? 'not asked'
+        : `${ROLES[askedAs]}${standsInFor === undefined ? '' : ` for ${standsInFor}`}`,
+    fromMs: askedMs ?? 0,
+    toMs: fetchedMs ?? answeredMs,
+    outcome: failed ?? `${reply}${note}`,
+    hasFailed: failed !== undefined,
+  };
+}
+
+/** Legacy: nodes of 0.5.0 report no `read`. */
+function writeTrace({ read = [], coordinators, replicas, required, dot }: WriteExplanation): Trace {
+  const reads = read.map(summarySpan);
+  if (coordinators.length === 0)
+    return { spans: reads, decidedMs: undefined, decision: 'No node was asked to store the write.' };
+  const startedMs = decidingOf(coordinators)?.askedMs ?? 0;
+  const stored = replicas.map((replica) => storedSpan(replica, startedMs));
+  const times = stored.flatMap(({ toMs }) => toMs ?? []).sort((a, b) => a - b);
+  const decidedMs = times[required - 1];
+  return {
+    spans: [...reads, ...coordinators.map(coordinatorSpan), ...stored],
+    decidedMs,
+    decision:
+      decidedMs === undefined
+        ? `Fewer than the ${count(required, 'replica')} that it needed had the write on disk.`
+        : `${count(required, 'replica')} on disk ${required === 1 ? 'was' : 'were'} enough, after ${ms(decidedMs)}${dot === undefined ? '' : `: write ${dot}`}.`,
+  };
+}
+
+/** The coordinator that has reported the replicas' times. After a hedge, it need not be the one that was asked last. */
+function decidingOf(coordinators: readonly AskedCoordinator[]): AskedCoordinator | undefined {
+  const ended = coordinators.filter(({ endedMs, refused }) => endedMs !== undefined && refused === undefined);
+  return ended.toSorted((a, b) => (a.endedMs ?? 0) - (b.endedMs ?? 0)).at(-1) ?? coordinators.at(-1);
+}
+
+function summarySpan(
+  { node, askedMs = 0, answeredMs, failed }: AskedForSummary,
+  index: number,
+  all: readonly AskedForSummary[],
+): Span {
+  const isRepeated = all.slice(0, index).some((earlier) => earlier.node === node);
+  return {
+    node,
+    role: isRepeated ? 'asked whether the write is a retry' : 'asked what the write replaces',
+    fromMs: askedMs,
+    toMs: answeredMs,
+    outcome: failed ?? (answeredMs === undefined ? 'no response yet' : `responded after ${ms(answeredMs)}`),
+    hasFailed: failed !== undefined,
+  };
+}
+
+function coordinatorSpan(
+  { node, askedMs, endedMs, refused }: AskedCoordinator,
+  index: number,
+  all: readonly AskedCoordinator[],
+): Span {
+  const isHedge = all.slice(0, index).some((earlier) => earlier.endedMs === undefined || earlier.endedMs > askedMs);
+  return {
+    node,
+    role: isHedge ? 'asked to coordinate as well, because the others were slow' : 'asked to coordinate',
+    fromMs: askedMs,
+    toMs: endedMs,
+    outcome: refused ?? (endedMs === undefined ? 'no response yet' : `done after ${ms(endedMs)}`),
+    hasFailed: refused !== undefined,
+  };
+}
+
+function storedSpan({ node, fallback, durableMs, acked, failed }: WrittenReplica, startedMs: number): Span {
+  const toMs = durableMs === undefined ? undefined : startedMs + durableMs;
+  const untimed = acked ? 'on disk' : 'no response yet';
+  return {
+    node,
+    role: fallback ? 'keeps it as a hint' : 'stores it',
+    fromMs: startedMs,
+    toMs,
+    outcome: failed ?? (toMs === undefined ? untimed : `on disk after ${ms(toMs)}`),
+    hasFailed: failed !== undefined,
+  };
+}
