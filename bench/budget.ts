@@ -27,6 +27,7 @@ const REST_MS = 5;
 
 /** The step that ends when a coordinator sends this request, and the one that ends with an answer to it. */
 const STEPS: ReadonlyMap<number, readonly [asking: string, answering: string]> = new Map([
+  [METHOD.summary, ['ask what the write replaces', 'another owner sends its summary']],
   [METHOD.replicate, ['store the write, and send it', 'another owner stores it']],
   [METHOD.promise, ['ask for promises', 'another owner promises']],
   [METHOD.accept, ['judge the write, store the version, and send it', 'another owner accepts it']],

@@ -41,8 +41,8 @@ function ringAwareSession(sessions: ReadonlyMap<string, Session>, router: RingRo
     },
     async run(operation) {
       const { kind, key } = operation;
-      const isBlindWrite = kind === 'update' || kind === 'insert';
-      for (const url of router.urlsFor({ bucket: BUCKET, key, isBlindWrite })) {
+      const prefersFirstOwner = kind === 'update' || kind === 'insert';
+      for (const url of router.urlsFor({ bucket: BUCKET, key, prefersFirstOwner })) {
         const session = sessions.get(url);
         if (session?.isOpen) return session.run(operation);
       }

@@ -39,7 +39,7 @@ interface Group {
   /** Groups wait only for those with a smaller number. */
   readonly number: number;
   readonly bucket: string;
-  /** The node that coordinates writes of these keys, if it is known. */
+  /** The preferred owner of these keys, if it is known. */
   readonly node: string | undefined;
   readonly options: BatchOptions;
   readonly calls: Waiting[];
@@ -51,7 +51,7 @@ interface Group {
 }
 
 /**
- * Batches the calls of one event-loop tick, with one batch for each node that coordinates some of them. Calls for one
+ * Batches the calls of one event-loop tick, with one batch for each preferred owner of their keys. Calls for one
  * key run in the order in which they were made, even in different batches.
  *
  * Each call ends as it would have ended alone. Those that a node could not serve are retried together, and only invalid

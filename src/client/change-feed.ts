@@ -126,7 +126,7 @@ class RoundRobin {
   }
 
   private get urls(): readonly string[] {
-    return this.nodes.urlsFor({ bucket: this.bucket, isBlindWrite: false });
+    return this.nodes.urlsFor({ bucket: this.bucket });
   }
 }
 

@@ -17,7 +17,8 @@ export interface KeyTarget {
   readonly bucket: string;
   /** Undefined: the server generates one. */
   readonly key?: string;
-  readonly isUpdate?: boolean;
+  /** By default, only a write without a context does: its bucket may be linearizable. */
+  readonly prefersFirstOwner?: boolean;
 }
 
 /** Converts the client's calls into requests. Errors: {@link ClientError}, for problem documents too. */
@@ -72,7 +73,7 @@ export class ClientCalls {
     const bytes = value && (await bytesOf(value));
     // JavaScript callers pass null for missing options.
     const contentType = options.contentType ?? bytes?.contentType;
-    const use = { ...target, isBlindWrite: context === undefined };
+    const use = { prefersFirstOwner: !context, ...target };
     const headers = writeHeaders({ context, ifMatch, ifAbsent, idempotencyKey, contentType, meta });
     const expiry = { ttl: options.ttl, expires: expiryIn(options) };
     const ofValue = method === 'DELETE' ? {} : { ...expiry, returnvalue: returnsValue || undefined };

@@ -23,10 +23,8 @@ export interface KeyUse {
   readonly key?: string | undefined;
   /** The only partition that a listing reads. */
   readonly partition?: number | undefined;
-  /** A write without a context: its first live owner coordinates it, whichever node is asked. */
-  readonly isBlindWrite: boolean;
-  /** Part of a read-modify-write, which other clients may perform concurrently. */
-  readonly isUpdate?: boolean | undefined;
+  /** All clients should ask the same owner. Otherwise they take the owners in turn. */
+  readonly prefersFirstOwner?: boolean | undefined;
   /** The request itself asks for `local_quorum`. */
   readonly isLocal?: boolean | undefined;
 }

@@ -146,7 +146,7 @@ export class QuorateClient {
 
   private async getAlone({ path, bucket, key }: KeyTarget, options: ReadOptions): Promise<ReadResult> {
     const { r, pr, sloppy, dot, timeoutMs, signal } = options;
-    const use = { bucket, key, isBlindWrite: false };
+    const use = { bucket, key };
     const query = { r, pr, sloppy, dot };
     const response = await this.calls.send({ method: 'GET', path, query, timeoutMs, signal, use });
     return readResult(response, `${bucket}/${key}`);
@@ -213,7 +213,7 @@ export class QuorateClient {
         const [method, encoded] = value === undefined ? (['DELETE'] as const) : (['PUT', encodeValue(value)] as const);
         const response = await this.calls.write(
           method,
-          { ...targetOf(bucket, key), isUpdate: true },
+          { ...targetOf(bucket, key), prefersFirstOwner: true },
           { ...options, ...conditions },
           encoded,
           method === 'PUT',
@@ -314,8 +314,8 @@ export class QuorateClient {
   }
 
   /**
-   * The node that coordinates writes of this key: a batch for one node costs the cluster least. Undefined without
-   * `ringAware`, and while the ring is not known.
+   * The preferred owner of this key: a batch whose keys all have the same one costs the cluster least. Undefined
+   * without `ringAware`, and while the ring is not known.
    */
   nodeOf(bucket: string, key: string): string | undefined {
     return this.router?.nodeOf(bucket, key);
@@ -347,12 +347,12 @@ export class QuorateClient {
     return results;
   }
 
-  /** Sends a batch whose keys all have one coordinator there, like a write of one of them. */
+  /** Sends a batch whose keys all have the same preferred owner to that node. */
   private useOf(bucket: string, items: readonly SentItem[]): KeyUse {
     const [first] = items;
     const node = first && this.nodeOf(bucket, first.key);
     const isOfOneNode = node !== undefined && items.every(({ key }) => this.nodeOf(bucket, key) === node);
-    return isOfOneNode ? { bucket, key: first?.key, isBlindWrite: true } : { bucket, isBlindWrite: false };
+    return isOfOneNode ? { bucket, key: first?.key, prefersFirstOwner: true } : { bucket };
   }
 
   /** Writes a value like `put`, under a key that the server generates. */
@@ -372,7 +372,7 @@ export class QuorateClient {
 
   private async listAs(bucket: string, options: ListOptions, accept = 'application/json'): Promise<NodeResponse> {
     const { timeoutMs, signal, ...query } = options;
-    const use = { bucket, partition: options.partition, isBlindWrite: false };
+    const use = { bucket, partition: options.partition };
     const path = bucketPath(bucket);
     const response = await this.calls.send({ method: 'GET', path, query, timeoutMs, signal, headers: { accept }, use });
     if (response.status !== 200) throw problemOf(response);

@@ -60,6 +60,13 @@ describe('a client that knows the ring', () => {
     expect(nodes.map(asked)).toEqual([1, 2, 6]);
   });
 
+  it('sends writes with the empty context of a linearizable bucket to the first owner', async () => {
+    const { nodes, client } = await aCluster(['n3', 'n2']);
+    await learned(client, nodes);
+    for (let i = 0; i < 4; i++) await client.put('b', 'k', 'v', { context: '' });
+    expect(nodes.map(asked)).toEqual([0, 0, 4]);
+  });
+
   it('reads its own writes with `local_quorum`: it stays in the zone of the node that was named', async () => {
     const { nodes, client } = await aCluster(['n3', 'n2'], undefined, undefined, { r: 'local_quorum', w: 'quorum' });
     await learned(client, nodes);

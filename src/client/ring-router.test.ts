@@ -16,8 +16,8 @@ const aRing = (values: Partial<RingMap> = {}): RingMap => ({
   ...values,
 });
 
-const blindWrite: KeyUse = { bucket: 'b', key: 'k', isBlindWrite: true };
-const read: KeyUse = { ...blindWrite, isBlindWrite: false };
+const ordered: KeyUse = { bucket: 'b', key: 'k', prefersFirstOwner: true };
+const read: KeyUse = { bucket: 'b', key: 'k' };
 
 /**
  * A router of a and e that fetches `rings` one after another, and the nodes that it asked for them; a string is an
@@ -41,14 +41,9 @@ const isReady = async (): Promise<boolean> => true;
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 describe('a router that knows the ring', () => {
-  it('sends a write without a context to the owners in their order, then to everybody else', () => {
+  it('sends what prefers the first owner to the owners in their order, then to everybody else', () => {
     const { router } = aRouter({ ring: aRing() });
-    for (let i = 0; i < 3; i++) expect(router.urlsFor(blindWrite)).toEqual(urls('b', 'c', 'd', 'a', 'e'));
-  });
-
-  it('has the first owner take all updates of a key: two that go through different owners would leave two values', () => {
-    const { router } = aRouter({ ring: aRing() });
-    for (let i = 0; i < 3; i++) expect(router.urlsFor({ ...read, isUpdate: true })[0]).toBe(urls('b')[0]);
+    for (let i = 0; i < 3; i++) expect(router.urlsFor(ordered)).toEqual(urls('b', 'c', 'd', 'a', 'e'));
   });
 
   it('spreads all else that is about a key over its owners', () => {
@@ -61,12 +56,12 @@ describe('a router that knows the ring', () => {
   it('leaves what is about no key to the nodes that were named, and goes on to the members with a new key', () => {
     const { router } = aRouter({ ring: aRing({ urls: urls('b', 'c') }) });
     expect(router.urlsFor()).toEqual(urls('a', 'e'));
-    expect(router.urlsFor({ bucket: 'b', isBlindWrite: true })).toEqual(urls('a', 'e', 'b', 'c'));
+    expect(router.urlsFor({ bucket: 'b', prefersFirstOwner: true })).toEqual(urls('a', 'e', 'b', 'c'));
   });
 
   it('also asks nodes that were named and are no members', () => {
     const { router } = aRouter({ ring: aRing({ urls: urls('b', 'c', 'd') }) });
-    expect(router.urlsFor(blindWrite)).toEqual(urls('b', 'c', 'd', 'a', 'e'));
+    expect(router.urlsFor(ordered)).toEqual(urls('b', 'c', 'd', 'a', 'e'));
   });
 });
 
@@ -78,25 +73,25 @@ describe('where answers depend on the zone of the asked node', () => {
   it('all requests for a key go to its owners in the zone of the first URL, then to other nodes there', () => {
     const { router } = aRouter({ ring: aRing({ ...places, ownersOf: () => urls('c', 'e', 'd', 'b') }) });
     const firsts = (use: KeyUse) => [1, 2, 3].map(() => router.urlsFor(use)[0]);
-    expect(firsts(blindWrite)).toEqual(urls('e', 'e', 'e'));
+    expect(firsts(ordered)).toEqual(urls('e', 'e', 'e'));
     expect(firsts(read)).toEqual(urls('e', 'b', 'e'));
-    expect(router.urlsFor(blindWrite)).toEqual(urls('e', 'b', 'a', 'c', 'd'));
+    expect(router.urlsFor(ordered)).toEqual(urls('e', 'b', 'a', 'c', 'd'));
     expect(router.nodeOf('b', 'k')).toBe(urls('e')[0]);
   });
 
   it('so do those for keys without an owner there, for listings and for feeds', () => {
     const ring = aRing({ ...places, ownersOf: () => urls('c', 'd'), ownersAt: () => urls('c', 'd') });
     const { router } = aRouter({ ring });
-    const listing: KeyUse = { bucket: 'b', partition: 3, isBlindWrite: false };
-    for (const use of [blindWrite, read, listing]) expect(router.urlsFor(use)).toEqual(urls('a', 'e', 'b', 'c', 'd'));
-    expect(router.urlsFor({ bucket: 'b', isBlindWrite: false })).toEqual(urls('a', 'e', 'b', 'c', 'd'));
+    const listing: KeyUse = { bucket: 'b', partition: 3 };
+    for (const use of [ordered, read, listing]) expect(router.urlsFor(use)).toEqual(urls('a', 'e', 'b', 'c', 'd'));
+    expect(router.urlsFor({ bucket: 'b' })).toEqual(urls('a', 'e', 'b', 'c', 'd'));
     expect(router.nodeOf('b', 'k')).toBe(urls('a')[0]);
   });
 
   it('a request can ask for that itself', () => {
     const { router } = aRouter({ ring: aRing({ ...places, isLocal: false }) });
-    expect(router.urlsFor({ ...blindWrite, isLocal: true })).toEqual(urls('b', 'a', 'e', 'c', 'd'));
-    expect(router.urlsFor(blindWrite)).toEqual(urls('b', 'c', 'd', 'a', 'e'));
+    expect(router.urlsFor({ ...ordered, isLocal: true })).toEqual(urls('b', 'a', 'e', 'c', 'd'));
+    expect(router.urlsFor(ordered)).toEqual(urls('b', 'c', 'd', 'a', 'e'));
   });
 
   it('a first URL that is no address of a member shows its zone by its first answer', () => {
@@ -116,26 +111,26 @@ describe('a node that failed', () => {
     router.failed(b);
     expect(router.nodeOf('b', 'k')).toBe(urls('c')[0]);
     clock.advance(5000);
-    expect(router.urlsFor(blindWrite)).toEqual(urls('c', 'd', 'a', 'e', 'b'));
+    expect(router.urlsFor(ordered)).toEqual(urls('c', 'd', 'a', 'e', 'b'));
     await settled();
-    expect(router.urlsFor(blindWrite)[0]).toBe(b);
+    expect(router.urlsFor(ordered)[0]).toBe(b);
     expect(router.nodeOf('b', 'k')).toBe(b);
   });
 
   it('is asked in its turn when all have failed', () => {
     const { router } = aRouter({ ring: aRing() });
     for (const url of aRing().urls) router.failed(url);
-    expect(router.urlsFor(blindWrite)).toEqual(urls('b', 'c', 'd', 'a', 'e'));
+    expect(router.urlsFor(ordered)).toEqual(urls('b', 'c', 'd', 'a', 'e'));
   });
 });
 
 describe('the ring', () => {
   it('is fetched at the first request, which does not wait for it', async () => {
     const { router, asked } = aRouter({ rings: [aRing()] });
-    expect(router.urlsFor(blindWrite)).toEqual(urls('a', 'e'));
-    expect(router.urlsFor(blindWrite)).toEqual(urls('a', 'e'));
+    expect(router.urlsFor(ordered)).toEqual(urls('a', 'e'));
+    expect(router.urlsFor(ordered)).toEqual(urls('a', 'e'));
     await settled();
-    expect(router.urlsFor(blindWrite)[0]).toBe(urls('b')[0]);
+    expect(router.urlsFor(ordered)[0]).toBe(urls('b')[0]);
     expect(asked).toEqual([urls('a', 'e')]);
   });
 
@@ -149,7 +144,7 @@ describe('the ring', () => {
     clock.advance(1000);
     router.urlsFor(read);
     await settled();
-    expect(router.urlsFor(blindWrite)).toHaveLength(5);
+    expect(router.urlsFor(ordered)).toHaveLength(5);
   });
 
   it('is fetched once when answers tell of a higher epoch, of a node that knows it', async () => {
@@ -162,7 +157,7 @@ describe('the ring', () => {
     await settled();
     router.served(c, { epoch: 8 });
     expect(asked).toEqual([urls('d', 'a', 'b', 'c', 'e')]);
-    expect(router.urlsFor(blindWrite)).toEqual(urls('e', 'a', 'b', 'c', 'd'));
+    expect(router.urlsFor(ordered)).toEqual(urls('e', 'a', 'b', 'c', 'd'));
   });
 
   it('is fetched again, a second later, when who was asked did not know the higher epoch either', async () => {

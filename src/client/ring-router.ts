@@ -23,15 +23,14 @@ const FETCH_EVERY_MS = 1000;
 /**
  * Sends each request to a node that can serve it without forwarding it (Dynamo 6.4, client-driven coordination).
  *
- * 1. A write without a context goes to the key's owners in their order, since the first live one coordinates it; an
- *    update too, since concurrent ones through different owners leave siblings. All other requests for a key go to its
- *    owners by round-robin. Then come the given URLs, and all other members.
+ * 1. A request for a key goes to its owners by round-robin, then to the given URLs, and all other members. Two kinds of
+ *    writes take the owners in their order. One without a context may be to a linearizable bucket, whose first owner
+ *    proposes it. And concurrent updates see each other's siblings only at the same owner.
  * 2. All others, and everything while the ring is unknown, go to the given URLs, in their order. Requests for data
  *    continue with the members: the given nodes may have left the cluster. A request about a node itself goes to no
  *    other.
  * 3. With `local_quorum`, a response reflects the zone of the node that was asked. So the client stays in one zone,
- *    that of the first URL, as long as a node there serves its requests, and reads its own writes. A write whose first
- *    owner is elsewhere is forwarded, and waits for this zone.
+ *    that of the first URL, as long as a node there serves its requests, and reads its own writes.
  * 4. The ring is fetched in the background: at the first request, and when a response has a higher epoch.
  * 5. A node that failed is tried last until it is ready again.
  */
@@ -63,9 +62,13 @@ export class RingRouter implements NodeOrder {
     const isNear = this.nearness(ring, use.isLocal);
     const owners = ownersFor(ring, use);
     const near = owners.filter(isNear);
-    const isInOrder = use.isBlindWrite || use.isUpdate === true;
     const others = [...given, ...ring.urls];
-    const urls = [...(isInOrder ? near : this.rotated(near)), ...others.filter(isNear), ...owners, ...others];
+    const urls = [
+      ...(use.prefersFirstOwner ? near : this.rotated(near)),
+      ...others.filter(isNear),
+      ...owners,
+      ...others,
+    ];
     return this.failures.last([...new Set(urls)]);
   }
 
@@ -77,7 +80,7 @@ export class RingRouter implements NodeOrder {
     }
     const isNear = this.nearness(ring);
     const owner = ring.ownersOf(bucket, key).find((url) => isNear(url) && !this.failures.has(url));
-    return owner ?? this.urlsFor({ bucket, key, isBlindWrite: true })[0];
+    return owner ?? this.urlsFor({ bucket, key, prefersFirstOwner: true })[0];
   }
 
   served(url: string, { node, epoch = 0 }: NodeFacts = {}): void {
