@@ -4,10 +4,10 @@ import { isHeartbeat } from '../../test/support/messages.ts';
 import { get, put, valuesOf } from '../../test/support/requests.ts';
 
 it('a node is ready once the default quorums can be had through it, also where others coordinate', async () => {
-  const cluster = new InProcessCluster();
-  const { api } = await launched(cluster, (to, message) => to === 'n2' && isHeartbeat(message));
-  const blind = 'n2 coordinates writes, and has not seen the default quorums yet';
-  await cluster.until(() => api.notReady()?.startsWith(blind) === true, 'n1 to see that n2 is blind');
+  const cluster = new InProcessCluster({ nodes: 5, n: 3 });
+  const { api } = await launched(cluster, (to, message) => to === 'n4' && isHeartbeat(message));
+  const blind = 'n4 coordinates writes, and has not seen the default quorums yet';
+  await cluster.until(() => api.notReady()?.startsWith(blind) === true, 'n1 to see that n4 is blind');
   await cluster.pass(2000);
   expect(api.notReady()).toContain(blind);
   const rejections = async () => {

@@ -26,8 +26,7 @@ export class Readiness {
 
   /**
    * A node becomes ready once it has the cluster state, its incarnation, all data that it had lost, and the default
-   * quorums of every partition. Writes without a context are coordinated by an owner, which rejects them unless it sees
-   * a quorum itself.
+   * quorums of every partition. A write may be forwarded to any owner, which rejects it unless it sees a quorum itself.
    *
    * Others could serve the data that this node still has to fetch. But a rolling replacement of nodes relies on
    * readiness, and the next node may have the last other replica.

@@ -25,11 +25,10 @@ async function putBack(): Promise<Setting> {
   await cluster.start();
   const { api } = cluster.node('n1');
   const whole = () => cluster.until(() => cluster.node('n3').membership.permissions.mayCoordinate, 'n3 to be whole');
-  // Writes without a context are coordinated by the first owner.
-  const key = KEYS.find((each) => api.ringOf('b', each).owners[0] === 'n3') ?? '';
+  const [key = ''] = KEYS;
   const isNeighbour = (each: string) => api.ringOf('b', each).partition === api.ringOf('b', key).partition;
   const neighbour = KEYS.find((each) => each !== key && isNeighbour(each)) ?? '';
-  await cluster.settle(api.keys.write(put(key, 'acknowledged', { w: 'all' })));
+  await cluster.settle(cluster.node('n3').api.keys.write(put(key, 'acknowledged', { w: 'all' })));
 
   const brings: readonly unknown[] = [METHOD.replicate, METHOD.sync, METHOD.missing, METHOD.compare];
   cluster.loses = (_, __, message) => brings.includes(requestMethod(message));
@@ -44,7 +43,7 @@ async function putBack(): Promise<Setting> {
 
   const retirements = () => cluster.node('n1').membership.view?.state.retirements;
   await cluster.until(() => retirements()?.has(memberNumber(3)) === true, 'the actor that was lost to be retired');
-  await cluster.settle(api.keys.write(put(neighbour, 'later', { w: 'all' })));
+  await cluster.settle(cluster.node('n3').api.keys.write(put(neighbour, 'later', { w: 'all' })));
   await cluster.pass(5000);
   await cluster.crash('n3');
   cluster.restore('n3', folder);

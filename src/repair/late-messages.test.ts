@@ -79,11 +79,10 @@ describe('while partitions change their owners', () => {
     expect(leftovers()).toEqual([0, 0, 0, 0, 0]);
   });
 
-  it('a former owner does not acknowledge a write that its first coordinator has refused late', async () => {
+  it('a former owner does not acknowledge a write whose read has ended late', async () => {
     const key = KEYS.find((one) => ownersOf(one)[1] === 'n5') ?? '';
-    const [first = ''] = ownersOf(key);
-    keep((from, to, message) => from === 'n5' && to === first && requestMethod(message) === METHOD.write);
-    const open = api('n5').keys.write(put(key, 'late', { w: 1, timeoutMs: 60_000 }));
+    keep((from, _, message) => from === 'n5' && requestMethod(message) === METHOD.summary);
+    const open = api('n5').keys.write(put(key, 'late', { w: 1, idempotencyKey: 'once', timeoutMs: 60_000 }));
     open.catch(() => {});
     await apply({ kind: 'leave', id: nodeId('n5') });
     await cluster.until(() => leftovers()[4] === 0 && !ownersOf(key).includes('n5'), 'n5 to own nothing');
@@ -112,19 +111,22 @@ describe('while partitions change their owners', () => {
 
 describe('a forwarded write', () => {
   it('is refused in time by a node with an earlier view that would not stand in for anybody', async () => {
-    const key = KEYS.find((one) => !ownersOf(one).includes('n1')) ?? '';
-    const owners = ownersOf(key);
-    const other = cluster.ids.find((id) => id !== 'n1' && !owners.includes(id)) ?? '';
+    cluster = new InProcessCluster({ nodes: 7, n: 3, partitions: PARTITIONS });
+    await cluster.start();
+    // The first three fallbacks stand in for the owners, so the fourth forwards the write to them.
+    const { owners, preferenceList } = api('n1').ringOf('b', 'k');
+    const writer = preferenceList[6] ?? '';
+    const other = preferenceList.slice(3, 6).find((id) => id !== api('n1').cluster().leader);
     cluster.loses = (_, to, message) => to === other && isRaft(message);
-    await cluster.settle(api('n1').putBucket('c', { r: 1 }, 5000));
-    for (const owner of owners) cluster.cut('n1', owner);
+    await cluster.settle(api(writer).putBucket('c', { r: 1 }, 5000));
+    for (const owner of owners) cluster.cut(writer, owner);
     await cluster.pass(3000);
     let queried = 0;
     cluster.loses = (_, to, message) => {
-      if (to === other && requestMethod(message) === METHOD.write) queried++;
+      if (to === other && requestMethod(message) === METHOD.store) queried++;
       return to === other && isRaft(message);
     };
-    const result = await cluster.settle(api('n1').keys.write(put(key, 'v', { w: 1, timeoutMs: 5000 })));
-    expect([queried, result.quorum.fallbacks]).toEqual([1, 1]);
+    const error = await errorOf(cluster.settle(api(writer).keys.write(put('k', 'v', { w: 1, timeoutMs: 5000 }))));
+    expect([queried, error.details.outcome]).toEqual([1, 'not_applied']);
   });
 });

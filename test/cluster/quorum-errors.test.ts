@@ -143,10 +143,12 @@ describe('with two nodes killed', () => {
 
 // The deadlines are shorter than it takes the others to suspect the paused node.
 describe('with one node paused', () => {
-  it('a write that needs it is a 504 with an unknown outcome, whoever is asked, and says who has it', async () => {
+  it('a write with a context that needs it is a 504 with an unknown outcome, and says who has it', async () => {
     const key = await keyOf('n1');
+    const headers = { 'Causal-Context': headerOf(await put('n3', `/v1/kv/b/${key}?w=3`, 'first'), 'causal-context') };
     pause('n2');
-    const { acked, ...document } = await problemOf(put('n3', `/v1/kv/b/${key}?w=3&timeout=400ms`, 'unknown'));
+    const sent = { method: 'PUT', body: 'unknown', headers };
+    const { acked, ...document } = await problemOf(ask('n3', `/v1/kv/b/${key}?w=3&timeout=400ms`, sent));
     expect(document).toMatchObject({
       ...{ status: 504, code: 'quorum-not-met', required: 3, failed: [], pending: ['n2'] },
       ...{ outcome: 'unknown', retryable: true, epoch: expect.any(Number) },
@@ -156,18 +158,24 @@ describe('with one node paused', () => {
     expect((await ask('n3', `/v1/kv/b/${key}?r=2`)).body.toString()).toBe('unknown');
   });
 
-  it('a write that it should coordinate is unknown too, and is not done again elsewhere', async () => {
-    const key = await keyOf('n2');
+  it('a blind write that needs it is a 503 that stored nothing, and says who was silent', async () => {
+    const key = await keyOf('n1');
     pause('n2');
-    const document = await problemOf(put('n3', `/v1/kv/b/${key}?w=1&timeout=300ms`, 'late'));
-    expect(document).toMatchObject({
-      status: 504,
-      code: 'quorum-not-met',
-      outcome: 'unknown',
-      acked: [],
+    expect(await problemOf(put('n3', `/v1/kv/b/${key}?w=3&timeout=400ms`, 'unread'))).toMatchObject({
+      status: 503,
+      code: 'quorum-impossible',
+      outcome: 'not_applied',
+      retryable: true,
       pending: ['n2'],
     });
-    for (const id of ['n1', 'n3']) expect((await ask(id, `/v1/kv/b/${key}?r=1`)).status).toBe(404);
+    expect((await ask('n3', `/v1/kv/b/${key}?r=2`)).status).toBe(404);
+  });
+
+  it('a blind write of a key whose first owner it is succeeds without it', async () => {
+    const key = await keyOf('n2');
+    pause('n2');
+    for (const from of ['n1', 'n3']) expect((await put(from, `/v1/kv/b/${key}`, from)).status).toBe(204);
+    expect((await ask('n1', `/v1/kv/b/${key}?r=2`)).body.toString()).toBe('n3');
   });
 
   it('once it is suspected, a write that needs it is refused before anything is stored', async () => {
