@@ -50,7 +50,7 @@ const between = (dice: Dice, least: number, most: number): number => least + (mo
 
 function drawShape(dice: Dice): ClusterShape {
   const nodes = dice.pick([3, 3, 3, 4, 4, 4, 5, 5, 6, 7]);
-  const offsetMs = dice.pick([0, 0, 200, 180_000]);
+  const offsetMs = dice.pick([0, 0, 100, 600, 180_000]);
   const rates = offsetMs > 0 && dice.chance(0.6) ? [0.95, 1, 1.05] : [1];
   return {
     nodes,

@@ -145,21 +145,23 @@ export const RACE_SCENARIOS: ReadonlyMap<string, Plan> = new Map([
     ),
   ],
   [
-    'of five owners, one stores a first attempt with a fast clock, after its retry was replaced',
+    'the first attempt of a put has a fast clock, and arrives after its retry was replaced',
     race(
       [
-        { atMs: 20, node: 0, kind: 'put', retries: [{ node: 3, afterMs: 200 }] },
-        { atMs: 500, node: 2, kind: 'put' },
+        { atMs: 3000, node: 0, kind: 'put', retries: [{ node: 3, afterMs: 280 }] },
+        { atMs: 3350, node: 4, kind: 'put' },
       ],
       [
-        lag('1>2 1>3 1>4 0>3 0>4 3>0 4>0', 0, 800),
-        lag('1>0', 10, 110),
-        lag('0>2', 100, 900),
-        lag('2>3', 210, 230),
-        lag('2>3', 231, 251),
-        lag('3>2', 255, 900),
+        cut('0>3 0>4 3>0 4>0 1>2 1>3 1>4', 0, 4000),
+        lag('1>0', 2735, 3005),
+        { kind: 'clock', atMs: 2736, node: 1, jumpMs: 450 },
+        lag('0>2', 3000.1, 3300),
+        lag('2>3', 3279, 3299),
+        lag('2>3', 3299.5, 3319.5),
+        lag('3>2', 3310, 3700),
+        lag('4>2', 3350.1, 3700),
       ],
-      { nodes: 5, n: 5, clocks: ahead(5, 1, 400) },
+      { nodes: 5, n: 5 },
     ),
   ],
   [
@@ -169,11 +171,11 @@ export const RACE_SCENARIOS: ReadonlyMap<string, Plan> = new Map([
         { atMs: 20, node: 0, kind: 'put' },
         { atMs: 125, node: 1, kind: 'put' },
         { atMs: 260, node: 2, kind: 'get' },
-        { atMs: 600, node: 2, kind: 'get' },
-        { atMs: 650, node: 1, kind: 'delete', context: 1 },
-        { atMs: 700, node: 2, kind: 'get' },
+        { atMs: 385, node: 2, kind: 'get' },
+        { atMs: 395, node: 1, kind: 'delete', context: 1 },
+        { atMs: 405, node: 2, kind: 'get' },
       ],
-      [lag('0>1 0>2', 10, 110), lag('0>1 0>2', 115, 215), lag('1>0 2>1', 124, 324)],
+      [lag('0>1 0>2', 10, 110), lag('0>2', 115, 215), lag('0>1', 115, 415), lag('2>1', 124, 324), lag('1>0', 124, 450)],
     ),
   ],
   [
@@ -208,6 +210,19 @@ export const RACE_SCENARIOS: ReadonlyMap<string, Plan> = new Map([
       ],
       [lag('3>0', 10, 300)],
       { nodes: 4 },
+    ),
+  ],
+  [
+    'two puts get the same timestamp, and one of them is hedged',
+    race(
+      [
+        { atMs: 20, node: 3, kind: 'put' },
+        { atMs: 19.9, node: 1, kind: 'put' },
+        // Advances the first owner's HLC within the millisecond.
+        { atMs: 19.9, node: 0, kind: 'put', key: 1 },
+      ],
+      [lag('0>1 0>2 0>3', 20.4, 220.4)],
+      { nodes: 4, clocks: ahead(4, 1, 1) },
     ),
   ],
 ]);

@@ -67,11 +67,9 @@ const CHECKERS = [
   checkMonotonicReads,
   checkExplanations,
   checkRefusals,
-  checkPlacement,
   checkMetadata,
   checkLiveness,
   checkListings,
-  checkResources,
   checkHints,
   checkContents,
   checkRetirements,
@@ -81,6 +79,9 @@ const CHECKERS = [
   checkChurnedKeys,
   ...STATE_CHECKERS,
 ];
+
+/** A dense run ends before the cluster has come to rest. */
+const REST_CHECKERS = [checkPlacement, checkResources];
 
 let hashes: Promise<Hashes> | undefined;
 
@@ -96,7 +97,8 @@ export async function runPlan(plan: Plan, trace?: Trace): Promise<RunResult> {
   process.on('unhandledRejection', stray);
   try {
     await simulation.run(() => runCheckers(STATE_CHECKERS, simulation));
-    if (simulation.violations.length === 0) runCheckers(CHECKERS, simulation);
+    if (simulation.violations.length === 0)
+      runCheckers([...CHECKERS, ...(plan.isDense ? [] : REST_CHECKERS)], simulation);
   } finally {
     process.off('unhandledRejection', stray);
     removeTraps();

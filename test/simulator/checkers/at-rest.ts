@@ -8,7 +8,7 @@ import type { Sequence } from '../../../src/ports.ts';
 import { shownBy } from '../history.ts';
 import type { Machine } from '../machine.ts';
 import type { Simulation } from '../simulation.ts';
-import { ownedContainers } from './stored-data.ts';
+import { ownedContainers, storedTombstones } from './stored-data.ts';
 
 /** A node's clock may be slow, and a time-out may be noticed a moment late. */
 const CLOCK_SLACK = 1.2;
@@ -117,18 +117,22 @@ export const REST_MS = 7000;
  * circles.
  *
  * Except for what nodes write of their own accord: they end promises of interrupted requests by another round for the
- * key. An owner that has promised a higher ballot refuses the version, and pulls it once the others have agreed on it.
+ * key. An owner that has promised a higher ballot refuses the version, and pulls it once the others have agreed on it. And
+ * owners drop a tombstone one after the other, so a read between them repairs something.
  */
 export class RepairsAtRest {
   private readonly before: ReadonlyMap<Machine, string>;
   private readonly roundsBefore: number;
+  private readonly hadTombstones: boolean;
 
   constructor(private readonly simulation: Simulation) {
     this.before = new Map(simulation.machines.map((machine) => [machine, repairsOf(machine)]));
     this.roundsBefore = simulation.linearizable.events.length;
+    this.hadTombstones = storedTombstones(simulation).length > 0;
   }
 
   check(): void {
+    if (this.hadTombstones) return this.simulation.tally.note('tombstones were left at rest');
     const rounds = this.simulation.linearizable.events.length - this.roundsBefore;
     for (const [machine, before] of this.before) {
       const after = repairsOf(machine);
@@ -211,7 +215,6 @@ function checkFolded(simulation: Simulation, key: Parameters<typeof ownedContain
 
 /** Nothing waits for ever: with no request under way, no call between nodes is. */
 export function checkResources(simulation: Simulation): void {
-  if (simulation.plan.isDense) return;
   for (const { id, node, isLost } of simulation.machines) {
     if (node === undefined || isLost) continue;
     const { pending } = node.calls.stats();

@@ -140,6 +140,8 @@ class RaceChecker {
     if (this.mayCountAsNew(put)) return false;
     const { token } = write;
     if (token === undefined) {
+      // With more than three owners, the write may miss every node that knows the timestamp of the other copy.
+      if (put.attempts.length > 1 && put.copies.length > 1 && this.simulation.plan.shape.n > 3) return false;
       const skewMs = this.race.isLww ? this.skewMs : 0;
       return put.majorityAcknowledgedMs + skewMs < write.beganMs && this.readsMajority(write);
     }

@@ -22,10 +22,12 @@ import { isTyped } from '../data-types.ts';
 import { isRacing } from '../racing-clients.ts';
 import type { Simulation } from '../simulation.ts';
 import { isSpecial } from '../special-buckets.ts';
+import { storedTombstones } from './stored-data.ts';
 
 export const ALL = 1_000_000;
 /** A value that has just expired may still be there. */
 const GRACE_MS = 5000;
+const TOMBSTONE_MS_MAX = 30_000;
 /** What had to stay is looked at again within an hour, and may have gone by then. */
 const AGAIN_MS = 3_600_000;
 
@@ -157,6 +159,7 @@ export function livingKeys(simulation: Simulation, nowMs: number): ReadonlyMap<s
  * record.
  */
 export function checkRemains(simulation: Simulation): void {
+  checkTombstones(simulation);
   for (const { id, node, store } of simulation.machines) {
     const records = store?.metaWithPrefix(HINTS).length ?? 0;
     const hints = node?.hints.count ?? 0;
@@ -170,6 +173,17 @@ export function checkRemains(simulation: Simulation): void {
         if (!isWritten) simulation.violated('remains', `${id} ${key}: stored, and nobody wrote it`);
       }
     }
+  }
+}
+
+/** Without `Idempotency-Key`s, a tombstone is needed only for the timeout of a request. */
+function checkTombstones(simulation: Simulation): void {
+  const { machines, isTimeSteady } = simulation;
+  if (!isTimeSteady || machines.some(({ node }) => node?.membership.peerClocks.agrees === false)) return;
+  for (const { machine, key, expiresMs } of storedTombstones(simulation)) {
+    const leftMs = expiresMs - (machine.node?.membership.peerClocks.nowMs() ?? 0);
+    if (Math.abs(leftMs) > TOMBSTONE_MS_MAX)
+      simulation.violated('remains', `${machine.id} ${key}: a tombstone is stored that is due in ${leftMs} ms`);
   }
 }
 

@@ -185,3 +185,16 @@ export function storedDots(simulation: Simulation, key: ObjectKey): ReadonlySet<
   ];
   return new Set(containers.flatMap(({ siblings }) => siblings.map(({ dot }) => formatDot(dot))));
 }
+
+/** The tombstones that owners have of the keys with siblings. They keep the receipts of forwarded puts. */
+export function storedTombstones(
+  simulation: Simulation,
+): readonly { readonly machine: Machine; readonly key: ObjectKey; readonly expiresMs: number }[] {
+  return [...simulation.history.keys()].flatMap((key) =>
+    ownedContainers(simulation, key).flatMap(({ machine, stored }) =>
+      stored.siblings
+        .map(({ version }) => headOf(version))
+        .flatMap(({ isTombstone, expiresMs = 0 }) => (isTombstone ? { machine, key, expiresMs } : [])),
+    ),
+  );
+}

@@ -112,7 +112,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     replace: '',
     checkers: ['lost'],
     seedsMax: 1,
-    scenario: 'of five owners, one stores a first attempt with a fast clock, after its retry was replaced',
+    scenario: 'the first attempt of a put has a fast clock, and arrives after its retry was replaced',
   },
   {
     name: 'a copy of a write survives a version that has its receipt',
@@ -182,9 +182,9 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     file: 'core/kinds/rank.js',
     find: 'if (one !== other)',
     replace: 'if (false)',
-    checkers: ['flips'],
-    seedsMax: 100,
-    among: 'dense plans',
+    checkers: ['empty', 'flips'],
+    seedsMax: 1,
+    scenario: 'two puts get the same timestamp, and one of them is hedged',
   },
   {
     name: 'each owner gives a forwarded write a new timestamp',
