@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { increment } from '../../test/support/crdts.ts';
+import { assign, increment } from '../../test/support/crdts.ts';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { isRaft, requestMethod } from '../../test/support/messages.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../test/support/requests.ts';
@@ -337,13 +337,17 @@ describe('a write that another owner has to coordinate', () => {
     expect(value.details).toMatchObject({ outcome: 'unknown', acked: [], pending: [owner(0)] });
   });
 
-  it('counts once when it is an increment with a key, and two owners have applied it', async () => {
+  it.each([
+    ['is not hedged when it is an assignment', assign('f', 1), 1],
+    ['is hedged when it is a removal', { kind: 'remove', field: 'f', member: undefined } as const, 2],
+  ])('%s with a key', async (_, step, count) => {
     cluster.pause(owner(0));
-    await write(asked, counting({ idempotencyKey: 'once' }));
+    const change = { kind: 'operate', operation: { type: 'map', steps: [step] } } as const;
+    const written = api(asked).keys.write(put(key, '', { change, idempotencyKey: 'once' }));
+    await cluster.pass(500);
     cluster.resume(owner(0));
-    await cluster.pass(50);
-    expect(forwards).toHaveLength(2);
-    expect(valuesOf(await cluster.settle(api(asked).keys.get(get(key, { r: 'all' }))))).toEqual(['1']);
+    await cluster.settle(written);
+    expect(forwards).toHaveLength(count);
   });
 
   it('goes to the next owner when the first one is gone before it is sent', async () => {

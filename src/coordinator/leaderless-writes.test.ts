@@ -142,6 +142,13 @@ describe('a write that needs no majority', () => {
     expect(await settled()).toEqual(['later']);
   });
 
+  it('succeeds if it is a keyed LWW put that has waited long for frozen owners', async () => {
+    const { cluster, owners, write } = await start({}, 'lww');
+    for (const owner of owners.slice(1)) cluster.pause(owner);
+    const { quorum } = await write(owners[0], put('k', 'v', { w: 1, idempotencyKey: 'a', timeoutMs: 10_000 }));
+    expect(quorum.owners).toBe(1);
+  });
+
   it('counts as new if it is a keyed delete', async () => {
     const { owners, write, read, isolate } = await start();
     await write(owners[0], put('k', 'v', { w: 'all' }));
@@ -172,6 +179,14 @@ it('a write that needs a majority is not applied without one', async () => {
   expect(await settled()).toEqual([]);
 });
 
+it('a retry that is known to be applied never says that nothing was stored (H10)', async () => {
+  const { owners, write, isolate } = await start();
+  const once = put('k', 'v', { idempotencyKey: 'a' });
+  await write(owners[0], once);
+  await isolate(owners[2]);
+  expect((await errorOf(write(owners[0], { ...once, w: 'all' }))).details.outcome).toBe('unknown');
+});
+
 it('a retry that is in flight to an owner which missed the first attempt does not survive a delete (H31)', async () => {
   const { cluster, owners, begin, write, read, settled } = await start();
   const [missing, second, third] = owners;
@@ -199,6 +214,11 @@ describe('local_quorum', () => {
     expect(valuesOf(await read('n1'))).toHaveLength(1);
   });
 
+  it('reads in other zones too if pw asks for their owners', async () => {
+    const { write } = await start({ nodes: 6, n: 6, zones: 2 });
+    expect((await write('n1', put('k', 'v', { ...local, pw: 'all' }))).quorum.owners).toBe(6);
+  });
+
   it('replaces what it has read, keyed or not, and keeps the last put of each side of a partition', async () => {
     const { write, isolate, settled } = await start({ nodes: 6, n: 6, zones: 2 });
     const mend = await isolate(...rome);
@@ -222,6 +242,20 @@ describe('a node that is no owner (H3)', () => {
     for (const message of held) cluster.send(stranger, owners[0], message);
     await cluster.pass(10);
     expect(await settled()).toEqual(['later']);
+  });
+
+  it('has an LWW put stamped by one owner if it takes over a second to get there', async () => {
+    const { cluster, stranger, write, settled } = await start({ nodes: 4 }, 'lww');
+    const delayed = new Set<string>();
+    cluster.loses = (from, to, message) => {
+      const copy = Buffer.from(message);
+      if (requestMethod(message) !== METHOD.store || delayed.has(copy.toString('hex'))) return false;
+      delayed.add(copy.toString('hex'));
+      cluster.clock.after(1100, () => cluster.send(from, to, copy));
+      return true;
+    };
+    await write(stranger, put('k', 'v', { timeoutMs: 20_000 }));
+    expect(await settled()).toEqual(['v']);
   });
 
   it("takes the owner's time for an LWW put if its own clock is behind the previous write", async () => {

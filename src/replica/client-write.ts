@@ -7,7 +7,7 @@ import type { ForwardedWrite } from '../protocol.ts';
 
 /** A write as its coordinator stores it. The node that received it may have fixed its place among the key's writes. */
 export interface WriteToStore extends ForwardedWrite {
-  /** Default: a new one, later than all siblings. A CRDT operation always gets a new one, later than this. */
+  /** Default: a new one, later than all siblings. A CRDT operation also gets one if its entries are later than this. */
   readonly timestamp?: Timestamp | undefined;
   /** Default: the timestamp. */
   readonly rank?: Timestamp | undefined;

@@ -71,7 +71,8 @@ export class CrdtOperations {
     const affected = affectedBy(container.siblings, operation, nowMs, ttlMs !== undefined);
     if (affected === undefined) this.checkType(key, container, type);
     const latest = affected?.lastTimestamp ?? lastTimestamp(container.siblings);
-    const timestamp = hlc.next(Math.max(latest, write.timestamp ?? latest) as Timestamp);
+    // An assignment that arrives late must not overtake one that has followed it at other owners.
+    const timestamp = write.timestamp !== undefined && write.timestamp > latest ? write.timestamp : hlc.next(latest);
     const { covered, added, sums, unseen } = applyOrReject(affected?.siblings ?? container.siblings, operation, {
       dot,
       causalClock,

@@ -53,11 +53,12 @@ export class Coordinators {
   /** `wasApplied`: an earlier attempt of the client was. `details` has what all errors of the write report. */
   error(plan: RequestPlan, wasApplied: boolean, details: ErrorDetails): StoreError {
     const { decision, mayHaveStored, silent } = this;
-    if (decision !== undefined && (decision.details.outcome !== 'not_applied' || !mayHaveStored)) return decision;
+    const mayBeApplied = mayHaveStored || (wasApplied && decision?.code !== 'idempotency-mismatch');
+    if (decision !== undefined && (decision.details.outcome !== 'not_applied' || !mayBeApplied)) return decision;
     if (!mayHaveStored && !wasApplied) return this.noCoordinatorError(plan, details);
     const failed = this.failures();
     const lost = this.attempts.find(({ failure }) => failure?.mayHaveBegun);
-    let detail = 'the write was applied before, but no node that has it can complete it';
+    let detail = 'the write was applied before, but cannot reach its quorum now';
     if (lost !== undefined) detail = `the coordinating node ${lost.node} was lost`;
     if (silent.length > 0) detail = `no response from the coordinating node ${silent[0]} in time`;
     return new StoreError('quorum-not-met', detail, { ...details, failed, pending: silent, outcome: 'unknown' });

@@ -31,7 +31,7 @@ import {
   requirementsOf,
 } from '../request-plan.ts';
 import { mayLackReceipts, purposeOf } from './fixed-write.ts';
-import type { StoreMessage, WriteReply } from './write-messages.ts';
+import { type StoreMessage, TOO_LATE, type WriteReply } from './write-messages.ts';
 
 export interface StoreDeps extends CoordinatorDeps {
   readonly fallback: Fallback;
@@ -77,10 +77,7 @@ function store(deps: StoreDeps, message: StoreMessage, local: Contact): LocalWri
   if (mode === 'repeat' || isStale(deps, message)) {
     const repeated = (isOwner(local) ? replicas : fallback).repeat(write);
     if (repeated !== undefined) return repeated;
-    throw new Rejection(
-      'not-ready',
-      mode === 'repeat' ? 'this node lacks the first attempt' : 'the write came too late',
-    );
+    throw new Rejection('not-ready', mode === 'repeat' ? 'this node lacks the first attempt' : TOO_LATE);
   }
   const actor = requireActor(deps, message, local);
   return isOwner(local) ? replicas.coordinate(write, actor) : fallback.coordinate(write, local.owner.number, actor);

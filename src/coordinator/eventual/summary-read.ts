@@ -58,7 +58,8 @@ export class SummaryRead {
     const sends = [];
     for (const contact of plan.contacts) {
       if (wanted <= 0) break;
-      if (!this.isUntried(contact) || (wantsMajority && !of.includes(contact.node))) continue;
+      if (!this.isUntried(contact) || (wantsMajority && !(isEnough ? of.includes(contact.node) : isOwner(contact))))
+        continue;
       wanted--;
       this.queried.push({ contact, state: 'pending', reason: '' });
       sends.push({ kind: 'send', to: contact.node.id, message: this.messageTo(contact) } as const);
@@ -114,7 +115,11 @@ export class SummaryRead {
 
   /** A write with `w=all` replaces even what one owner has acknowledged, so it reads as many as it writes to. */
   private get exceedsMajority(): boolean {
-    return requiredBy(this.spec.quorum) > this.spec.majority.total || this.spec.quorum.length > 1;
+    const { quorum, majority } = this.spec;
+    return (
+      requiredBy(quorum) > majority.total ||
+      quorum.some(({ of, owners }) => owners > majority.total || of.some((one) => !majority.of.includes(one)))
+    );
   }
 
   private awaitsQuorum(plan: RequestPlan): boolean {

@@ -14,13 +14,14 @@ import { Coordinators } from './coordinators.ts';
 import { changed, fixedBy, isRetryDestructive, mayLackReceipts, needsRead, purposeOf } from './fixed-write.ts';
 import { ReplicationMachine } from './replication-machine.ts';
 import { SummaryRead } from './summary-read.ts';
-import type {
-  AppliedWrite,
-  StoreMessage,
-  WriteEffects,
-  WriteEvent,
-  WriteMessage,
-  WriteReply,
+import {
+  type AppliedWrite,
+  type StoreMessage,
+  TOO_LATE,
+  type WriteEffects,
+  type WriteEvent,
+  type WriteMessage,
+  type WriteReply,
 } from './write-messages.ts';
 
 /** What the machine may ask of its node. */
@@ -68,6 +69,8 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   private readonly coordinators = new Coordinators();
   /** The write needs a second read, unless this node stores it: that looks for the receipt again, too. */
   private isUnconfirmed = false;
+  /** An LWW write took so long to travel that its timestamp was too old. One owner stamps it on arrival instead. */
+  private isTimedByOwner = false;
   /** The write went on without the summaries of a majority. */
   isUnchecked = false;
   hedges = 0;
@@ -124,6 +127,12 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
       return read === undefined ? NO_EFFECTS : this.continueRead(read);
     }
     coordinators.failed(failure.from, failure);
+    if (failure.reason === TOO_LATE && this.write.idempotencyKey === undefined && !coordinators.mayHaveStored) {
+      this.isTimedByOwner = true;
+      this.write = changed(this.write, { timestamp: undefined });
+      coordinators.forget(failure.from);
+      return this.store('final');
+    }
     return state.name === 'storing' ? this.store(state.mode) : NO_EFFECTS;
   }
 
@@ -159,12 +168,17 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   private onRead(read: SummaryRead, isMajority: boolean): WriteEffects {
     const { write, view, zone, isLww } = this.task;
     const { summary, spec } = read;
+    const { summaries } = this.queries;
     invariant(summary !== undefined, 'a read ends with a reply');
     this.isUnconfirmed = false;
     if (this.state.name === 'confirming' && isMajority) return this.store('final');
     this.isUnchecked = !isMajority;
     const checkedIn = spec.majority.of.length === view.readersOf(write.partition).length ? ALL_ZONES : zone;
-    const fixed = fixedBy(write, summary, isMajority ? checkedIn : undefined, isLww);
+    // The wait for a majority may have taken long.
+    const found = isMajority
+      ? summary
+      : { ...summary, timestamp: summaries.timestampAfter(write.key, summary.timestamp) };
+    const fixed = fixedBy(write, found, isMajority ? checkedIn : undefined, isLww);
     // A copy that was forwarded before the read keeps its place.
     this.write = this.coordinators.mayHaveStored ? changed(this.write, { receipts: fixed.receipts }) : fixed;
     const mayBeRetry = write.idempotencyKey !== undefined && needsRead(write, isLww);
@@ -202,7 +216,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     this.coordinators.asked(to);
     const message: StoreMessage = { kind: 'store', write: this.write, mode, view, zone, isBatched };
     const send = { kind: 'send', to, message } as const;
-    return isForwarded ? [send, { kind: 'hedge', message, earlier: this.hedges + patienceOf(this.write) }] : [send];
+    return isForwarded ? [send, { kind: 'hedge', message, earlier: this.hedges }] : [send];
   }
 
   private nextCoordinator(): NodeId | undefined {
@@ -215,7 +229,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   private forwarded(): WriteToStore {
     const { write, queries } = this;
     const { isLww, readAt = NO_TIMESTAMP, timeoutMs } = this.task;
-    if (write.change.kind === 'operate') return write;
+    if (write.change.kind === 'operate' || this.isTimedByOwner) return write;
     const needsName = write.idempotencyKey === undefined && write.change.kind === 'put' && !isLww;
     return changed(write, {
       timestamp: write.timestamp ?? queries.summaries.timestampAfter(write.key, readAt),
@@ -223,9 +237,14 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     });
   }
 
-  /** Whether several coordinators may get the write. */
+  /**
+   * Whether several coordinators may get the write. Of CRDT operations, that holds only for keyed removals: a late copy
+   * of another one would restore an element or a field that was removed in between.
+   */
   private get isRepeatable(): boolean {
-    return this.write.change.kind !== 'operate' || this.write.idempotencyKey !== undefined;
+    const { change, idempotencyKey } = this.write;
+    if (change.kind !== 'operate') return !this.isTimedByOwner;
+    return idempotencyKey !== undefined && change.operation.steps.every(({ kind }) => kind === 'remove');
   }
 
   /** A write that needs every owner, or every zone, is as slow at any coordinator. */
@@ -273,10 +292,3 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     return this.queries.plans.plan(view, write.partition, write.sloppy, write);
   }
 }
-
-/**
- * In doublings of the hedge delay. An increment that two owners apply counts once, but its counter then keeps both
- * receipts. So it is hedged only when its owner is far slower than usual.
- */
-const patienceOf = ({ change }: WriteToStore): number =>
-  change.kind === 'operate' && change.operation.steps.some(({ kind }) => kind === 'increment') ? 4 : 0;
