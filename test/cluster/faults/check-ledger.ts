@@ -7,7 +7,9 @@
  *
  * What it has *replaced* is known by the context that its client sent or, when it was blind, by the one in its answer.
  * An unknown write has no answer, and contexts call it by a name that nobody was told. So where one of the two is
- * unknown, a blind write *may* have replaced another one, unless it had ended before that one began.
+ * unknown, a blind write *may* have replaced another one, unless it had ended before that one began. The
+ * same holds between two blind puts that have read, since the higher one wins without covering the other, and for a
+ * hedged put, which has further dots.
  *
  * A write *counts* among some values when it is one of them, when a delete has or may have replaced it, or when a put
  * that has or may have replaced it counts. Of the writes of one key that were not refused:
@@ -15,7 +17,7 @@
  * 1. lost: in the end every acknowledged put counts among the values that are there.
  * 2. back: in the end no value is there that an acknowledged write has replaced.
  * 3. kept: nor one that an acknowledged blind write had to replace, since that began after the value was acknowledged,
- *    and an owner had acknowledged both. Otherwise all of them may have missed the value, which stays as a sibling: no
+ *    and it has read an owner that had acknowledged the value. Otherwise all of them may have missed the value, which stays as a sibling: no
  *    promise is broken then, and {@link survivors} counts them.
  * 4. invented: no value is ever shown that nobody wrote, or whose write was refused.
  * 5. stale: a strict read shows no less than (1) of the writes acknowledged before it, and nothing that (2) or (3)
@@ -207,8 +209,7 @@ class KeyJudge {
   /** Those that have replaced it, and those that may have. */
   private replacing(write: Write): readonly Write[] {
     const mayHave = this.blind.filter(
-      (other) =>
-        other !== write && !(isAcknowledged(other) && isAcknowledged(write)) && this.endOf(other) > write.startMs,
+      (other) => other !== write && !isToldOf(other, write) && this.endOf(other) > write.startMs,
     );
     return [...(this.replacedBy.get(write.id) ?? []), ...mayHave];
   }
@@ -224,6 +225,14 @@ function isAcknowledged(write: Write): write is Acknowledged {
   return write.outcome === 'acknowledged' && write.endMs !== undefined;
 }
 
+/** Whether the answer to the blind write says if it has replaced the other one. */
+function isToldOf(blind: Write, other: Write): boolean {
+  const isRanked = ({ kind, isBlind, readFrom = [] }: Write): boolean =>
+    kind === 'put' && isBlind && readFrom.length > 0;
+  const mayWin = other.isHedged === true || (isRanked(blind) && isRanked(other));
+  return isAcknowledged(blind) && isAcknowledged(other) && !mayWin;
+}
+
 /** Whether the blind write was acknowledged, and began when the value had been. */
 function isLaterBlind(write: Write, value: Write): write is Acknowledged {
   return write.isBlind && isAcknowledged(write) && isAcknowledged(value) && value.endMs < write.startMs;
@@ -233,7 +242,8 @@ function hadToReplace(write: Write, value: Write): write is Acknowledged {
   return isLaterBlind(write, value) && ownerOfBoth(write, value) !== undefined;
 }
 
-function ownerOfBoth({ coordinator, heldBy = [] }: Write, value: Write): string | undefined {
+function ownerOfBoth({ coordinator, heldBy = [], readFrom = [] }: Write, value: Write): string | undefined {
+  if (readFrom.length > 0) return value.heldBy?.find((owner) => readFrom.includes(owner));
   return value.heldBy?.find((owner) => owner === coordinator || heldBy.includes(owner));
 }
 

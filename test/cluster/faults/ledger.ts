@@ -13,7 +13,7 @@ export type Outcome = 'acknowledged' | 'unknown' | 'refused';
 export interface Write {
   readonly id: string;
   readonly kind: 'put' | 'delete';
-  /** Sent without a context: it replaces whatever its coordinator holds. */
+  /** Sent without a context: it replaces what it has read. */
   readonly isBlind: boolean;
   /**
    * The writes that it replaces: those that its client had been shown, by the context that it sent. Of a blind one,
@@ -29,14 +29,18 @@ export interface Write {
   readonly coordinator?: string;
   /** The owners that had it durably when the client was told, where the answer says so. */
   readonly heldBy?: readonly string[];
+  /** The nodes whose summaries fixed it. None in the protocol of the previous release. */
+  readonly readFrom?: readonly string[];
+  /** It went to several coordinators, so it may have other dots than the one that was told. */
+  readonly isHedged?: boolean;
 }
 
 /** What the answer to an acknowledged write says of it. */
-export interface Told {
+export interface Told extends Pick<Write, 'readFrom' | 'isHedged'> {
   /** Its own dot: what contexts call it. */
   readonly dot: string;
-  /** The other dots in the answer's context: what a blind write replaced. */
-  readonly covered: readonly string[];
+  /** Whether the answer's context has another dot: a blind write has replaced that, or found it replaced. */
+  readonly covered: Pick<readonly string[], 'includes'>;
   readonly coordinator: string;
   readonly heldBy: readonly string[];
 }
@@ -113,12 +117,12 @@ export class Ledger {
 
   histories(): readonly KeyHistory[] {
     return [...this.keys].map(([key, { isStrict, writes, told, reads }]) => {
-      const idOf = new Map([...told].map(([id, { dot }]) => [dot, id]));
+      const replaced = replacedByBlind(writes, told);
       return {
         key,
         isStrict,
         reads: [...reads],
-        writes: [...writes.values()].map((write) => completed(write, told, idOf)),
+        writes: [...writes.values()].map((write) => completed(write, told, replaced)),
       };
     });
   }
@@ -137,13 +141,31 @@ export class Ledger {
   }
 }
 
+/** Every later context covers a write again. The first few say enough about it. */
+const REPLACERS_MAX = 8;
+
+/** By the id of a blind write. `told` is in the order of the answers. */
+function replacedByBlind(writes: Keeping['writes'], told: Keeping['told']): ReadonlyMap<string, readonly string[]> {
+  const blind = [...told].filter(([id]) => writes.get(id)?.isBlind);
+  const replaced = new Map(blind.map(([id]) => [id, [] as string[]]));
+  for (const [id, { dot }] of told) {
+    const startMs = writes.get(id)?.startMs ?? 0;
+    let left = REPLACERS_MAX;
+    for (const [by, { covered }] of blind) {
+      if (by === id || (writes.get(by)?.endMs ?? 0) < startMs || !covered.includes(dot)) continue;
+      replaced.get(by)?.push(id);
+      if (--left === 0) break;
+    }
+  }
+  return replaced;
+}
+
 /** With what its answer told. */
-function completed(write: Write, told: ReadonlyMap<string, Told>, idOf: ReadonlyMap<string, string>): Write {
+function completed(write: Write, told: Keeping['told'], replaced: ReadonlyMap<string, readonly string[]>): Write {
   const answer = told.get(write.id);
   if (answer === undefined) return write;
-  const { covered, coordinator, heldBy } = answer;
-  const replaced = write.isBlind ? covered.flatMap((dot) => idOf.get(dot) ?? []) : write.replaced;
-  return { ...write, replaced, coordinator, heldBy };
+  const { dot: _, covered: __, ...facts } = answer;
+  return { ...write, ...facts, replaced: replaced.get(write.id) ?? write.replaced };
 }
 
 /**

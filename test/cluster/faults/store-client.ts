@@ -1,7 +1,8 @@
 import { Agent } from 'node:http';
 import { setTimeout as wait } from 'node:timers/promises';
-import { formatDot } from '../../../src/core/causality/dot.ts';
-import { dotsIn } from '../../../src/core/causality/dot-set.ts';
+import type { WriteExplanation } from '../../../src/coordinator/explanation.ts';
+import { parseDot } from '../../../src/core/causality/dot.ts';
+import { type DotSet, hasDot } from '../../../src/core/causality/dot-set.ts';
 import { objectKey } from '../../../src/core/ids.ts';
 import { openContext, TOKEN_MAC_BYTES } from '../../../src/core/kinds/context-token.ts';
 import type { Dice } from '../../simulator/chance.ts';
@@ -147,7 +148,7 @@ export class StoreClient {
     const answer = await this.ask(key, query, sent, isRetry).catch((error: unknown) => error);
     const outcome = outcomeOf(answer);
     const isTold = outcome === 'acknowledged' && isAnswer(answer) && isShared(key);
-    ended(outcome ?? 'unknown', isTold ? toldBy(answer, write.isBlind) : undefined);
+    ended(outcome ?? 'unknown', isTold ? toldBy(answer) : undefined);
     if (write.isBlind && isShared(key) && (outcome ?? 'unknown') === 'unknown') this.deps.shared.leave(key);
     if (outcome === undefined && isAnswer(answer)) this.deps.surprised(describe(method, answer));
     if (outcome !== 'acknowledged' || !isAnswer(answer)) {
@@ -266,24 +267,39 @@ function describe(request: string, answer: unknown): string {
 
 interface Explained {
   readonly dot: string;
-  readonly coordinators: readonly { readonly node: string }[];
+  /** The previous release reads nothing. */
+  readonly read?: WriteExplanation['read'];
+  readonly coordinators: WriteExplanation['coordinators'];
   readonly replicas: readonly { readonly node: string; readonly fallback?: true; readonly durableMs?: number }[];
 }
 
 /** What the answer to an acknowledged write tells of it, when it was asked for with `explain=true`. */
-function toldBy(answer: Answer, isBlind: boolean): Told {
-  const { dot, coordinators, replicas } = jsonOf(answer) as unknown as Explained;
+function toldBy(answer: Answer): Told {
+  const { dot, read = [], coordinators, replicas } = jsonOf(answer) as unknown as Explained;
   const coordinator = coordinators.at(-1)?.node;
   if (coordinator === undefined) throw new Error(`nobody coordinated it: ${answer.body}`);
   const heldBy = replicas.filter(({ fallback, durableMs }) => fallback !== true && durableMs !== undefined);
-  const covered = isBlind ? dotsOf(headerOf(answer, 'causal-context')).filter((other) => other !== dot) : [];
-  return { dot, covered, coordinator, heldBy: heldBy.map(({ node }) => node) };
+  const fixedMs = coordinators[0]?.askedMs ?? 0;
+  const readFrom = read.filter(({ answeredMs = Number.POSITIVE_INFINITY }) => answeredMs <= fixedMs);
+  const context = contextIn(headerOf(answer, 'causal-context'));
+  const includes = (name: string): boolean => {
+    const other = parseDot(name);
+    return other !== undefined && hasDot(context, other);
+  };
+  return {
+    dot,
+    covered: { includes },
+    coordinator,
+    heldBy: heldBy.map(({ node }) => node),
+    readFrom: readFrom.map(({ node }) => node),
+    isHedged: coordinators.length > 1,
+  };
 }
 
 /** Clients cannot look into a context. The test can, and takes its seal as it is. */
-function dotsOf(token: string): readonly string[] {
+function contextIn(token: string): DotSet {
   const seal = Buffer.from(token, 'base64url').subarray(-TOKEN_MAC_BYTES).toString('latin1');
   const context = openContext(objectKey('', ''), token, () => seal)?.context;
   if (context === undefined) throw new Error(`not a context: ${token}`);
-  return [...dotsIn(context)].map(formatDot);
+  return context;
 }
