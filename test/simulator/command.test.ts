@@ -67,7 +67,7 @@ describe('the command', () => {
     writeFileSync(file, planText(drawPlan(18)));
     const [seed, plan] = await Promise.all([simulate('--seed', '18', '--trace'), simulate('--plan', file)]);
     expect([seed.code, plan.code]).toEqual([0, 0]);
-    expect(seed.lines.some((line) => line.includes('request write'))).toBe(true);
+    expect(seed.lines.some((line) => line.includes('request store'))).toBe(true);
     expect(seed.lines.at(-1)).toMatch(/^no violation: hash [0-9a-f]{8}, /);
     expect(plan.lines.at(-1)).toBe(seed.lines.at(-1));
   });

@@ -106,8 +106,10 @@ function toldBeforeFlush(): Plan {
     const behind = Array.from({ length: TOLD_KEYS - 1 }, (_, i) => first + 1 + i);
     return [
       ...[first, ...behind].map((key, i) => ask(atMs + 4 * i, key, 0, { kind: 'put', level: 'all' })),
-      ask(atMs + 300, first, 0, { ...ALONE, kind: 'put' }),
-      ...behind.map((key, i) => ask(atMs + 6000 + 0.1 * i, key, 0, { ...ALONE, kind: 'delete', timeoutMs: 2000 })),
+      ask(atMs + 300, first, 0, { ...ALONE, kind: 'put', context: 'seen' }),
+      ...behind.map((key, i) =>
+        ask(atMs + 6000 + 0.1 * i, key, 0, { ...ALONE, kind: 'delete', context: 'seen', timeoutMs: 2000 }),
+      ),
     ];
   });
   const faults = rounds<Fault>(4, everyMs, (atMs) => [

@@ -1,6 +1,6 @@
 import { type Scenarios, whileCutOff } from './hint-scenarios.ts';
 import type { Fault, Plan } from './plan.ts';
-import { type Ask, crash, disk, loneWrite, onFive, plan, requests, rounds, tenTimes } from './schedules.ts';
+import { type Ask, crash, disk, loneWrite, onFive, plan, read, requests, rounds, tenTimes } from './schedules.ts';
 
 /**
  * Nobody asks for anything meanwhile: who reads at quorum from an owner that has lost a value makes the others lose it.
@@ -56,7 +56,7 @@ function putBackAfterRetirement(): Plan {
   const asks = [...before, ...later];
   const operations = [
     ...requests(0, asks.length, 1, (i) => asks[i] ?? { kind: 'get' }),
-    ...keys.map((key) => loneWrite(2010 + 20 * key, key)),
+    ...keys.flatMap((key) => [read(1700 + 20 * key, key, 0), loneWrite(2010 + 20 * key, key)]),
     ...requests(15_500, 18_500, 30, (i) => ({ kind: 'get', key: i % keys.length })),
   ];
   const faults: readonly Fault[] = [

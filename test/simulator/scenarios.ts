@@ -31,6 +31,7 @@ const SCENARIOS: ReadonlyMap<string, Plan> = new Map([
       1,
       38_000,
       rounds(6, 6000, (atMs, key) => [
+        read(atMs - 40, key, 0),
         loneWrite(atMs, key),
         read(atMs + 30, key, 0),
         read(atMs + 30.1, key, 0),
@@ -74,7 +75,12 @@ const SCENARIOS: ReadonlyMap<string, Plan> = new Map([
     plan(
       6,
       12_000,
-      rounds(20, 500, (atMs, key) => [loneWrite(atMs, key), read(atMs + 30, key, 0), read(atMs + 34, key, 1)]),
+      rounds(20, 500, (atMs, key) => [
+        read(atMs - 40, key, 0),
+        loneWrite(atMs, key),
+        read(atMs + 30, key, 0),
+        read(atMs + 34, key, 1),
+      ]),
       rounds(20, 500, (atMs) => [silent(atMs - 1, 25), silent(atMs + 31.05, 150)]),
     ),
   ],
@@ -84,7 +90,8 @@ const SCENARIOS: ReadonlyMap<string, Plan> = new Map([
       21,
       12_000,
       rounds(20, 500, (atMs, key) => [
-        { ...read(atMs - 40, key, 0), kind: 'put', context: 'none' },
+        read(atMs - 80, key, 0),
+        { ...read(atMs - 40, key, 0), kind: 'put' },
         { ...loneWrite(atMs, key), kind: 'delete' },
         read(atMs + 30, key, 0),
         read(atMs + 40, key, lacking(key)),

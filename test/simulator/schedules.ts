@@ -66,9 +66,12 @@ export function read(atMs: number, key: number, node: number): Omit<Operation, '
   return { atMs, key, node, client: node, kind: 'get', level: 'quorum', owners: 0, timeoutMs: 250, context: 'seen' };
 }
 
-/** With the first node silent: it coordinates blind writes, and keeps this one to itself. */
+/**
+ * The first node, while it is silent, keeps this write to itself. Its client must have read the key before: without a
+ * context, the write would read a majority first, and store nothing.
+ */
 export function loneWrite(atMs: number, key: number): Omit<Operation, 'id'> {
-  return { ...read(atMs, key, 0), kind: 'put', timeoutMs: 15, context: 'none' };
+  return { ...read(atMs, key, 0), kind: 'put', timeoutMs: 15 };
 }
 
 export function disk(node: number, slowness: number): Extract<Fault, { kind: 'disk' }> {

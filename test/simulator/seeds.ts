@@ -114,6 +114,10 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '1732758620.json.gz',
     failsOn: 'baf4b7dc',
   },
+  {
+    name: 'One owner kept the duplicate of a retried write that a later delete without a context had covered.',
+    file: '467971709.json.gz',
+  },
 
   // Limits of the product, which the checkers must allow.
   {

@@ -36,6 +36,7 @@ import { RetirementWatch } from './retirement-watch.ts';
 import { batchesOf } from './sending.ts';
 import { type Fate, type NetworkObserver, SimulatedNetwork } from './simulated-network.ts';
 import { isSpecial, SpecialBuckets } from './special-buckets.ts';
+import { describeMoves, describeUnready } from './stalls.ts';
 import type { Tally } from './totals.ts';
 import { messageKind, type Trace } from './trace.ts';
 import { LABEL, World, wallMsOf } from './world.ts';
@@ -291,7 +292,10 @@ export class Simulation {
     await this.faults.guests.prepare();
     for (const machine of this.founders) machine.start();
     if (!(await this.until(START_MS, () => this.allServe())))
-      return this.violated('liveness', `not ready ${START_MS} ms after the first start: ${this.missing()}`);
+      return this.violated(
+        'liveness',
+        `not ready ${START_MS} ms after the first start: ${describeUnready(this.members)}`,
+      );
     this.readyMs = this.world.nowMs;
     for (const [first, ...others] of batchesOf(this.plan.operations))
       this.world.schedule(first.atMs, LABEL.operation, () => this.clients.run(first, others));
@@ -309,9 +313,9 @@ export class Simulation {
     // An owner that catches up has to wait for the others' damaged records.
     await this.until(DAMAGE_MS, () => this.allServe() || this.faults.rotting.remaining() === undefined);
     if (!(await this.until(RECOVERY_MS, () => this.allServe())))
-      this.violated('liveness', `not ready ${RECOVERY_MS} ms after healing: ${this.missing()}`);
+      this.violated('liveness', `not ready ${RECOVERY_MS} ms after healing: ${describeUnready(this.members)}`);
     if (!(await this.until(MOVING_MS, () => this.isInPlace)))
-      this.violated('moves', `${MOVING_MS} ms after healing: ${this.moving()}`);
+      this.violated('moves', `${MOVING_MS} ms after healing: ${describeMoves(this.machines)}`);
     await (this.plan.isDense ? this.settle() : this.probeAndRest(atRest));
   }
 
@@ -520,37 +524,11 @@ export class Simulation {
     return this.machines.every(({ node }) => node === undefined || node.calls.stats().pending === 0);
   }
 
-  private moving(): string {
-    const left = this.machines.map(({ id, node }) => {
-      const { ownership = [], target } = node?.membership.view?.state ?? {};
-      const moving = ownership.flatMap((partition, index) =>
-        partition.change === undefined && partition.former === undefined ? [] : [{ index, ...partition }],
-      );
-      return { id, moving, target };
-    });
-    return JSON.stringify(left.filter(({ moving, target }) => moving.length > 0 || target !== undefined));
-  }
-
-  private missing(): string {
-    const { members } = this;
-    return members
-      .map((machine) => {
-        const unseen = members.filter((other) => !machine.sees(other)).map(({ id }) => id);
-        const why = machine.isRunning
-          ? (machine.node?.api.notReady() ?? (machine.isLost ? 'catching up, or without its vote' : ''))
-          : (machine.diedOf?.message ?? 'not running');
-        return unseen.length === 0 && !machine.isLost
-          ? ''
-          : `${machine.id} does not see ${unseen.join(', ')} serve (${why})`;
-      })
-      .filter((text) => text !== '')
-      .join('; ');
-  }
-
   private noteMessage(bytes: Uint8Array, fate: Fate): void {
     if (fate !== 'delivered') this.tally.note(`message ${fate}`);
     const kind = messageKind(bytes);
-    if (kind?.envelope === 'request' && kind.method === 'write') this.tally.note(`a forwarded write was ${fate}`);
+    if (kind?.envelope === 'request' && (kind.method === 'store' || kind.method === 'write'))
+      this.tally.note(`a forwarded write was ${fate}`);
   }
 
   private noteRepairs(stats = { sent: 0, failed: 0, writtenBack: 0 }): void {

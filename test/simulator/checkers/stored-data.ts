@@ -1,6 +1,14 @@
 import { type Container, decodeContainer, dotsOf, EMPTY_CONTAINER } from '../../../src/core/causality/container.ts';
 import { formatDot } from '../../../src/core/causality/dot.ts';
-import { type DotSet, equalDotSets, hasDot, isSubset, subtract } from '../../../src/core/causality/dot-set.ts';
+import {
+  type DotSet,
+  dotSetOf,
+  EMPTY_DOTS,
+  equalDotSets,
+  hasDot,
+  isSubset,
+  subtract,
+} from '../../../src/core/causality/dot-set.ts';
 import type { NodeId, ObjectKey, Partition } from '../../../src/core/ids.ts';
 import { headOf } from '../../../src/core/kinds/version.ts';
 import { CONTENT_CORRUPT, CONTENT_DIFFERS } from '../../../src/repair/content-repair.ts';
@@ -113,17 +121,28 @@ export function divergence(simulation: Simulation): string | undefined {
   for (const key of [...simulation.history.keys(), ...simulation.racing.races.keys()]) {
     const [first, ...others] = ownedContainers(simulation, key);
     if (first === undefined) continue;
+    const excused = undeliverableDots(simulation, first.partition);
     for (const other of others) {
-      const difference = differenceOf(key, first, other);
+      const difference = differenceOf(key, first, other, excused);
       if (difference !== undefined) return difference;
     }
   }
   return undefined;
 }
 
-function differenceOf(key: ObjectKey, a: OwnedContainer, b: OwnedContainer): string | undefined {
+/**
+ * C14: an owner that deletes losers in a merge sends no message and keeps no hint for it, since the others decide alike.
+ * Only anti-entropy is sure to bring them its dots, so a plan without it excuses these dots. The values must still agree.
+ */
+function undeliverableDots({ plan, history }: Simulation, partition: Partition): DotSet {
+  if (plan.shape.antiEntropy !== false) return EMPTY_DOTS;
+  const deletes = [...history.events.values()].filter((one) => one.partition === partition && one.write === undefined);
+  return dotSetOf(deletes.map(({ dot }) => dot));
+}
+
+function differenceOf(key: ObjectKey, a: OwnedContainer, b: OwnedContainer, excused: DotSet): string | undefined {
   const where = `${key} at ${a.machine.id} and ${b.machine.id}`;
-  if (!equalDotSets(a.causalClock, b.causalClock)) {
+  if (!equalDotSets(subtract(a.causalClock, excused), subtract(b.causalClock, excused))) {
     const missing = (x: OwnedContainer, y: OwnedContainer) => JSON.stringify(subtract(x.causalClock, y.causalClock));
     return `${where}: the clocks differ by ${missing(a, b)} and ${missing(b, a)}`;
   }
