@@ -28,14 +28,15 @@ export class Keys implements KeyApi {
       : readEventual(this.eventual, request);
   }
 
-  write(request: WriteRequest, isInBatch = false): Promise<WriteResult> {
-    if (this.isLinearizable(request.bucket)) return writeLinearizable(this.linearizable, request, isInBatch);
-    return (this.eventual.isUpgraded() ? writeEventual : writeViaFirstOwner)(this.eventual, request, isInBatch);
+  /** `batchSize`: how many writes share messages with it, itself included. 0 if it is in no batch. */
+  write(request: WriteRequest, batchSize = 0): Promise<WriteResult> {
+    if (this.isLinearizable(request.bucket)) return writeLinearizable(this.linearizable, request, batchSize);
+    return (this.eventual.isUpgraded() ? writeEventual : writeViaFirstOwner)(this.eventual, request, batchSize);
   }
 
   /** Each write has its own outcome, but all of them share messages between nodes, flushes and acknowledgements. */
   writeAll(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[] {
-    const results = requests.map((request) => this.write(request, true));
+    const results = requests.map((request) => this.write(request, requests.length));
     this.eventual.batched.store.sendAll();
     this.eventual.batched.write.sendAll();
     this.linearizable.batched.linearizableWrite.sendAll();

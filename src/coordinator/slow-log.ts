@@ -29,10 +29,6 @@ export class SlowLog {
     private readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs'>,
   ) {}
 
-  get isOn(): boolean {
-    return this.slowMs > 0;
-  }
-
   /** Whether to call {@link write} for a request that ends now. */
   isSlow(tookMs: number, nowMs: number): boolean {
     return this.isLogged(tookMs) || this.slowest.qualifies(tookMs, nowMs);
@@ -70,7 +66,7 @@ export class SlowLog {
   }
 
   private isLogged(tookMs: number): boolean {
-    return this.isOn && tookMs > this.slowMs;
+    return this.slowMs > 0 && tookMs > this.slowMs;
   }
 }
 

@@ -78,3 +78,19 @@ describe('the writes of a batch', () => {
       expect(valuesOf(await cluster.settle(api('n3').keys.get(get(key, { r: 1 }))))).toEqual(['v']);
   });
 });
+
+it('a large batch is not hedged just because it takes longer than a single write', async () => {
+  cluster = new InProcessCluster({ nodes: 4 });
+  await cluster.start();
+  await cluster.settle(api('n1').putBucket('b', { conflict: 'refuse' }, 5000));
+  await cluster.pass(2000);
+  const keys = Array.from({ length: 600 }, (_, i) => `k${i}`);
+  const ofSlowOwner = keys.filter((key) => api('n1').ringOf('b', key).owners[0] === 'n2');
+  const asked = new Set<string>();
+  cluster.loses = (_, to, message) => nameOf(requestMethod(message)).startsWith('agree') && !asked.add(to);
+  cluster.pause('n2');
+  const results = Promise.all(api('n1').keys.writeAll(ofSlowOwner.map((key) => put(key, 'v'))));
+  await cluster.pass(80);
+  expect([ofSlowOwner.length > 100, [...asked]]).toEqual([true, ['n2']]);
+  expect(await cluster.settle(results)).toHaveLength(ofSlowOwner.length);
+});

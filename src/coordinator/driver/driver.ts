@@ -34,6 +34,8 @@ export interface DrivenRequest<Message, Reply, Result, Explained extends Explana
   readonly machine: Machine<Message, Reply, Result>;
   readonly channels: Channels<Message, Reply>;
   readonly timeoutMs: number;
+  /** How many requests share its messages, which then take longer. */
+  readonly batchSize?: number;
   /** The client's request, for the slow log and `explain=true`. Undefined if the machine serves a part of one. */
   readonly request?: GetRequest | WriteRequest;
   /** Called only if the request was slow, or has asked for it. */
@@ -56,6 +58,8 @@ const TIMER = { kind: 'timer' } as const;
 const DEADLINE = { kind: 'deadline' } as const;
 /** A request that keeps hedging looks again at least this often. */
 const HEDGE_DOUBLINGS_MAX = 4;
+/** A healthy node takes less for each request of a batch. Hedged after the usual delay, a large one would run twice. */
+const BATCH_ITEM_MS = 1;
 
 const NONE: readonly never[] = [];
 const encoded = new ByteWriter();
@@ -153,7 +157,9 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
       case 'hedge': {
         const { hedge } = this.driven.channels(effect.message);
         invariant(hedge !== undefined, 'only messages with a hedge delay are hedged');
-        this.wakeInMs = hedge.delayMs * 2 ** Math.min(effect.earlier, HEDGE_DOUBLINGS_MAX);
+        const { batchSize = 0, timeoutMs } = this.driven;
+        const delayMs = hedge.delayMs * 2 ** Math.min(effect.earlier, HEDGE_DOUBLINGS_MAX);
+        this.wakeInMs = Math.max(delayMs, Math.min(timeoutMs / 2, batchSize * BATCH_ITEM_MS));
         return;
       }
       case 'wait':

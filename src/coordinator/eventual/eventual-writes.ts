@@ -42,14 +42,15 @@ export interface WriteCounts {
   missed: number;
 }
 
-export function writeEventual(deps: EventualDeps, request: WriteRequest, isInBatch: boolean): Promise<WriteResult> {
+export function writeEventual(deps: EventualDeps, request: WriteRequest, batchSize: number): Promise<WriteResult> {
   return new Promise((resolve, reject) => {
-    const task = taskOf(deps, request, isInBatch);
+    const task = taskOf(deps, request, batchSize);
     const machine = new WriteMachine(deps, task);
     drive(deps, {
       machine,
       channels: deps.writeChannels,
       timeoutMs: request.timeoutMs,
+      batchSize,
       request,
       explain: (exchanges, outcome) => explainWrite(...explanationHead(task), exchanges, outcome),
       done(applied, explanation) {
@@ -63,7 +64,7 @@ export function writeEventual(deps: EventualDeps, request: WriteRequest, isInBat
 }
 
 /** Errors: not-ready, wrong-type, not-supported, bad-parameter, bad-context. */
-export function taskOf(deps: EventualDeps, request: WriteRequest, isInBatch: boolean): WriteTask {
+export function taskOf(deps: EventualDeps, request: WriteRequest, batchSize: number): WriteTask {
   const view = requireView(deps);
   const { bucket, change, returnValue, timeoutMs } = request;
   if (change.kind === 'update') {
@@ -99,7 +100,7 @@ export function taskOf(deps: EventualDeps, request: WriteRequest, isInBatch: boo
     isBlind: false,
   };
   // Returned values may be large: each has a message of its own.
-  const isBatched = isInBatch && !returnValue;
+  const isBatched = batchSize > 0 && !returnValue;
   return { write, view, zone: localZone(deps, view), isBatched, isLww, readAt: opened?.timestamp, timeoutMs };
 }
 

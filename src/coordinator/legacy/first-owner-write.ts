@@ -22,13 +22,9 @@ import { coordinatorHandler } from '../forward.ts';
 import { type RequestPlan, requireKnownQuorum } from '../request-plan.ts';
 import { beginWrite } from './read-before-write.ts';
 
-export function writeViaFirstOwner(
-  deps: EventualDeps,
-  request: WriteRequest,
-  isInBatch: boolean,
-): Promise<WriteResult> {
+export function writeViaFirstOwner(deps: EventualDeps, request: WriteRequest, batchSize: number): Promise<WriteResult> {
   return new Promise((resolve, reject) => {
-    const fixed = taskOf(deps, request, isInBatch);
+    const fixed = taskOf(deps, request, batchSize);
     const task = { ...fixed, write: { ...fixed.write, rank: undefined } };
     const channel = channelOf(deps, task);
     drive(deps, {

@@ -57,7 +57,7 @@ export async function readLinearizable(
 export async function writeLinearizable(
   deps: LinearizableDeps,
   request: WriteRequest,
-  isInBatch: boolean,
+  batchSize: number,
 ): Promise<WriteResult> {
   requireNotConverting(deps, request.bucket);
   rejectParameter(request.explain === true, 'explain');
@@ -81,7 +81,7 @@ export async function writeLinearizable(
     // A generated key is never reused.
     digest: request.idempotencyKey === undefined || change.kind === 'update' ? 0 : deps.versions.digest({ change }),
   };
-  const outcome = await coordinate(deps, request, total, write, isInBatch);
+  const outcome = await coordinate(deps, request, total, write, batchSize);
   const { verdict, current, durable, quorum } = outcome;
   const [found] = valueIn(current);
   if (change.kind === 'update' && verdict !== 'unmet') {
@@ -107,7 +107,7 @@ function coordinate(
   request: GetRequest | WriteRequest,
   level: QuorumLevel,
   write?: LinearizableWrite,
-  isInBatch = false,
+  batchSize = 0,
 ): Promise<LinearizableOutcome> {
   const { proposers, acceptorCalls } = deps;
   const view = requireView(deps);
@@ -126,13 +126,14 @@ function coordinate(
     proposers: () => proposers.inOrder(view, partition, write !== undefined && write.change.kind !== 'delete'),
   });
   const withValue = !('change' in request) || request.returnValue;
-  const fenced = new AttemptChannel(deps, view, task, withValue, isInBatch && !withValue);
+  const fenced = new AttemptChannel(deps, view, task, withValue, batchSize > 0 && !withValue);
   const attempts = hedges ? fenced : withTimedTakeover(fenced, deps.clock, write !== undefined);
   return new Promise((resolve, reject) =>
     drive<RequestMessage, RequestReply, RequestResult>(deps, {
       machine,
       channels: (message) => (message.kind === 'attempt' ? attempts : acceptorCalls.channelOf(message)),
       timeoutMs: request.timeoutMs,
+      batchSize,
       request,
       done({ outcome, overtaken }) {
         for (const owner of overtaken) proposers.demote(owner);
