@@ -140,8 +140,9 @@ function removedUnseen(): Plan {
             { kind: 'remove', field: 'visits', member: undefined },
           ]),
           context: 'seen',
+          level: 1,
         },
-        ...(round % 2 === 1 ? [{ ...get, atMs: atMs + 4, node: 0, kind: 'delete' as const }] : []),
+        ...(round % 2 === 1 ? [{ ...get, atMs: atMs + 4, node: 0, kind: 'delete' as const, level: 1 }] : []),
         change(atMs + 400, 2, 'map', key, [{ kind: 'add', field: 'tags', member: 'b' }]),
       ];
     }),
@@ -152,7 +153,7 @@ function removedUnseen(): Plan {
             {
               kind: 'cut' as const,
               atMs: atMs + 0.5,
-              forMs: 20,
+              forMs: 150,
               flapMs: 0,
               links: [1, 2].map((other) => [0, other] as const),
             },

@@ -35,9 +35,13 @@ function residuesCompared(): Plan {
       82_000,
       rounds(16, everyMs, (atMs, key) => [
         ask(atMs + 20, key, 0, { kind: 'put' }),
-        ask(atMs + 60, key, 1, { ...ALONE, kind: key % 2 === 0 ? 'delete' : 'put', context: 'seen' }),
+        ask(atMs + 150, key, 1, { ...ALONE, kind: key % 2 === 0 ? 'delete' : 'put', context: 'seen' }),
       ]),
-      rounds(16, everyMs, (atMs) => [cut(atMs, 400, bothWays(1, [0, 2])), { ...crash(atMs + 200, 1), forMs: 300 }]),
+      rounds(16, everyMs, (atMs, key) => {
+        // In half of the rounds it is alone for long enough to strip its contexts.
+        const aloneMs = key % 4 < 2 ? 200 : 2200;
+        return [cut(atMs, aloneMs + 200, bothWays(1, [0, 2])), crash(atMs + aloneMs, 1, 300)];
+      }),
     ),
     { partitions: 64 },
   );

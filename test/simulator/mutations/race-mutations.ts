@@ -47,8 +47,8 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     rule: 'C13',
     file: 'coordinator/eventual/write-machine.js',
     find: 'const { summary, spec } = read;',
-    replace: `const { self, summaries } = this.queries;
-        if (view.owns(self, write.partition)) read.replied(self, summaries.of(read.message.request));
+    replace: `const { self } = this.queries;
+        if (view.owns(self, write.partition)) read.replied(self, this.queries.summaries.of(read.message.request));
         const { summary, spec } = read;`,
     checkers: ['lost'],
     seedsMax: 1,

@@ -218,6 +218,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
       'acknowledgements',
       'phantom',
       'contexts',
+      'clocks',
       'crash',
       'convergence',
     ],
