@@ -38,7 +38,7 @@ function byHintsAlone({ shape, ...rest }: Plan): Plan {
   return { ...rest, shape: { ...shape, antiEntropy: false } };
 }
 
-/** Few keys, written without a pause: hints change while they are on their way. */
+/** Few keys, written without a pause by those who own nothing. */
 function writtenOnAndOn(): Plan {
   const ask = (i: number): Ask => ({
     ...{ kind: 'put', key: i % 2, node: 2 + (i % 2), timeoutMs: 500, level: 1, context: 'none' },
@@ -46,6 +46,13 @@ function writtenOnAndOn(): Plan {
   const weather = { ...CALM, loss: 0.25, latencyMs: 20, jitterMs: 100 };
   const faults = [{ kind: 'weather', atMs: 100, forMs: 71_000, weather } as const, ...tenTimes(7000, cutOff)];
   return plan(7, 72_000, requests(0, 72_000, 40, ask), faults);
+}
+
+/** Writes with a context read nothing, so they follow each other closely: hints change while they are on their way. */
+function overwrittenAtOwner(): Plan {
+  const ask = (): Ask => ({ kind: 'put', key: 0, node: 0, client: 0, timeoutMs: 500, level: 1 });
+  const weather = { ...CALM, loss: 0.25, latencyMs: 100 };
+  return plan(8, 16_000, requests(0, 15_000, 40, ask), [{ kind: 'weather', atMs: 100, forMs: 15_000, weather }]);
 }
 
 /**
@@ -80,6 +87,7 @@ export const HINT_SCENARIOS: Scenarios = [
   ['those who own nothing are cut off from the owners again and again, and write', onFive(whileCutOff(4))],
   ['those who own nothing are cut off with little room for hints', onFive(withHintBytes(3000, whileCutOff(40)))],
   ['what owners missed reaches them by hints alone', byHintsAlone(onFive(writtenOnAndOn()))],
+  ['an owner keeps hints for a key that it writes on and on', byHintsAlone(onFive(overwrittenAtOwner()))],
   [
     'an owner writes with those who stand in for all others, and the power fails when a write was answered',
     onFive(withStandInsOnly()),

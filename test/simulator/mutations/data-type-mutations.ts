@@ -114,9 +114,9 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a deleted key forgets what its removals wait for',
     rule: 'H32',
-    file: 'replica/crdt-operations.js',
-    find: 'container.siblings.filter(outlivesValue)',
-    replace: 'container.siblings.filter((one) => receiptPagesIn([one]).length > 0)',
+    file: 'core/kinds/crdt/entries.js',
+    find: '(isRemoval(version) || isReceiptPage(version))',
+    replace: 'isReceiptPage(version)',
     checkers: ['data types', 'contents'],
     seedsMax: 1,
     scenario: UNSEEN,

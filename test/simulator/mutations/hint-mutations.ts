@@ -140,7 +140,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
     replace: '',
     checkers: ['hints', 'acknowledged writes', 'convergence'],
     seedsMax: 1,
-    scenario: HINTS_ALONE,
+    scenario: 'an owner keeps hints for a key that it writes on and on',
   },
   {
     name: "a delivery adds only the siblings' dots to the clock",
