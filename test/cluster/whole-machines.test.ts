@@ -73,5 +73,5 @@ it('keep their copies apart, and one machine may go at any time', { timeout: 400
   expect(load.ids).toEqual(['n1', 'n3', 'n4', 'n6', 'n7', 'n8']);
   const { violations, copies } = await load.judge();
   expect(violations).toEqual([]);
-  expect(await load.objects()).toBe(copies + MACHINES * keys.length);
+  await expect.poll(() => load.objects(), { interval: 500 }).toBe(copies + MACHINES * keys.length);
 });
