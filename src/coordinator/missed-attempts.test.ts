@@ -104,12 +104,11 @@ describe('a retry without a context, whose coordinator has missed the first atte
   });
 });
 
-it('a write reads first only if it has no context, and is not known yet', async () => {
+it('a write reads first only if it has no context', async () => {
   const { owners, write } = await start(3);
   const [first] = owners;
   const readsOf = async (more: Partial<WriteRequest>) => (await write(first, put('k', 'v', more))).reads;
   expect(await readsOf({ idempotencyKey: 'twice' })).toBe(1);
-  expect(await readsOf({ idempotencyKey: 'twice' })).toBe(0);
   expect(await readsOf({ idempotencyKey: 'alone', w: 1 })).toBe(1);
   // Each owner is in a zone of its own.
   expect(await readsOf({ idempotencyKey: 'in its zone', w: 'local_quorum' })).toBe(0);

@@ -33,7 +33,7 @@ export class SummaryRead {
   /** To owners. */
   readonly message: SummaryMessage;
   private ofHints: SummaryMessage | undefined;
-  /** How many more owners than needed may be silent at a time. */
+  /** Summaries are small, so the first hedge asks all other owners. */
   hedges = 0;
   private isImpatient = false;
 
@@ -54,7 +54,8 @@ export class SummaryRead {
     const { of, total } = this.spec.majority;
     const wantsMajority = this.wantsMajority(plan);
     const isEnough = wantsMajority && !this.exceedsMajority;
-    let wanted = isEnough ? total + this.hedges - this.count(of, 'complete', 'pending') : Number.POSITIVE_INFINITY;
+    const isSparing = isEnough && this.hedges === 0;
+    let wanted = isSparing ? total - this.count(of, 'complete', 'pending') : Number.POSITIVE_INFINITY;
     const sends = [];
     for (const contact of plan.contacts) {
       if (wanted <= 0) break;
