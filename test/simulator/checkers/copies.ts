@@ -78,6 +78,7 @@ export class CopyWatch {
     if (isDisplaced || lostMs >= atMs) return true;
     if (store === undefined) return endedMs >= atMs;
     if (hasDot(store.causalClock(partition), dot) || disk.weather.readErrors > 0) return true;
+    if (isReplacedIn(store, event)) return true;
     return hasLaterBallot(store, event) || hintsOf(machine, key).some(({ dots }) => hasDot(dots, dot));
   }
 
@@ -101,6 +102,17 @@ export class CopyWatch {
   /** Unless the plan has hosts, each node has a disk of its own. */
   private hostOf({ index }: Machine): number {
     return index % (this.simulation.plan.shape.hosts ?? Number.POSITIVE_INFINITY);
+  }
+}
+
+/** An owner may acknowledge a hedge by the receipt of a later write, which has replaced a copy that it never got. */
+function isReplacedIn(store: Store, { partition, key, dot }: WriteEvent): boolean {
+  try {
+    const stored = store.read(partition, key);
+    return stored !== undefined && hasDot(decodeContainer(stored).context, dot);
+  } catch {
+    // A damaged record shows nothing.
+    return false;
   }
 }
 
