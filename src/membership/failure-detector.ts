@@ -134,7 +134,7 @@ export class FailureDetector {
 
   /**
    * Whether calls to it time out, but not those to all others. If all do, the cause is load, or this node itself. Then
-   * every node would consider itself the best coordinator, and writes without a context would leave siblings.
+   * every node would consider itself the best proposer, and they would preempt each other.
    */
   private isSilent(peer: Peer, nowMs: number): boolean {
     if (nowMs >= peer.stalledUntilMs) return false;

@@ -72,6 +72,6 @@ export function fixedBy(
   });
 }
 
-/** Every write has all fields from the start, so this keeps its shape, and takes a twentieth of the time of a spread. */
+/** Every write has all fields from the start, so a changed copy keeps its shape. */
 export const changed = (write: WriteToStore, fields: Partial<WriteToStore>): WriteToStore =>
   Object.assign({ ...write }, fields);

@@ -52,7 +52,8 @@ const MAJORITY = { total: 'quorum', owners: 0 } as const;
 const LOCAL_MAJORITY = { total: 'local_quorum', owners: 0 } as const;
 
 /**
- * A PUT, DELETE or CRDT operation at the node that has received it. No state waits for one particular node.
+ * A PUT, DELETE or CRDT operation at the node that has received it. It waits for one particular node only if it cannot
+ * be hedged: see `isRepeatable` and `isHedged`.
  *
  * - `reading`: a write that replaces values which its client has not read gets them from a majority's summaries, as in
  *   ABD (C13). That fixes its context and timestamp. A summary with its receipt shows that it is a retry (H31).
