@@ -1,6 +1,8 @@
+import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders, type RequestListener, type Server } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Server as NetServer } from 'node:net';
+import { freePorts } from '../../bench/cluster/free-ports.ts';
 import type { Certificate } from '../../src/system/certificate-authority.ts';
 
 export interface RecordedRequest {
@@ -50,10 +52,10 @@ export class CannedServer {
   static async start(
     answer: (request: RecordedRequest) => CannedAnswer,
     certificate?: Certificate,
-    port = 0,
+    port?: number,
   ): Promise<CannedServer> {
     const canned = new CannedServer(answer, certificate);
-    await new Promise<void>((resolve) => canned.server.listen(port, '127.0.0.1', resolve));
+    await listenAlone(canned.server, port);
     return canned;
   }
 
@@ -83,10 +85,16 @@ export const FACTS = {
   'quorate-node': 'n2',
 };
 
-/** An address of loopback where nothing listens. */
+/** An address of loopback where nothing listens, and that no other test gets. */
 export async function closedAddress(): Promise<string> {
-  const server = await CannedServer.start(() => 'cut');
-  const { address } = server;
-  await server.stop();
-  return address;
+  const [port] = await freePorts(1);
+  return `127.0.0.1:${port}`;
+}
+
+/**
+ * Listens on a port that no other test gets, even after this one. With port 0, the system could give it to another
+ * test's server while a client of this test still probes it.
+ */
+export async function listenAlone(server: NetServer, port?: number): Promise<void> {
+  await once(server.listen(port ?? (await freePorts(1))[0], '127.0.0.1'), 'listening');
 }

@@ -1,5 +1,6 @@
 import { createServer as createHttpServer, type RequestListener } from 'node:http';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
+import { listenAlone } from './canned-server.ts';
 
 /**
  * A node that stands still, as after SIGSTOP: its system accepts connections and keeps what arrives. It serves all that
@@ -22,7 +23,7 @@ export class StoppedNode {
 
   static async start(serve: RequestListener): Promise<StoppedNode> {
     const node = new StoppedNode(serve);
-    await new Promise<void>((resolve) => node.server.listen(0, '127.0.0.1', resolve));
+    await listenAlone(node.server);
     return node;
   }
 

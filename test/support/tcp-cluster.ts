@@ -1,6 +1,6 @@
 /** Builders for tests with real sockets on the loopback interface. */
+import { freePorts } from '../../bench/cluster/free-ports.ts';
 import { type NodeId, nodeId } from '../../src/core/ids.ts';
-import { FatalError } from '../../src/errors.ts';
 import type { Clock, Logger, PeerAddress, TransportReceiver } from '../../src/ports.ts';
 import type { OwnVersions } from '../../src/rpc/handshake.ts';
 import type { RpcLimits } from '../../src/rpc/limits.ts';
@@ -46,23 +46,10 @@ export const silent: TransportReceiver = {
   rejected: () => {},
 };
 
-/**
- * A free port, below the range from which the system takes ports for outgoing connections: so it is still free when a
- * test's node comes back to it.
- */
+/** A port that no other test gets: it is still free when a test's node comes back to it. */
 export async function freePort(): Promise<number> {
-  for (;;) {
-    const port = 20_000 + Math.floor(Math.random() * 12_000);
-    const probe = tcpTransport('probe', { port });
-    try {
-      await probe.start(silent);
-      return port;
-    } catch (error) {
-      if (!(error instanceof FatalError)) throw error;
-    } finally {
-      await probe.stop();
-    }
-  }
+  const [port = 0] = await freePorts(1);
+  return port;
 }
 
 export function peersAt(ports: Readonly<Record<string, number>>): ReadonlyMap<NodeId, readonly PeerAddress[]> {
