@@ -3,6 +3,7 @@ import type { IncomingTransfer } from './admin/transfers.ts';
 import { BackupSource } from './backup/backup-source.ts';
 import type { ClusterConfig } from './config/cluster-config.ts';
 import { ChangeFeeds } from './coordinator/change-feed.ts';
+import type { Hedges } from './coordinator/driver/hedges.ts';
 import type { EventualDeps } from './coordinator/eventual/eventual-writes.ts';
 import type { ReadRepairs } from './coordinator/eventual/read-repairs.ts';
 import { KeyWatch } from './coordinator/key-watch.ts';
@@ -38,6 +39,7 @@ export interface Node extends Lifecycle {
   readonly readRepairs: ReadRepairs;
   readonly writes: Readonly<EventualDeps['counts']>;
   readonly hedge: HedgeDelay;
+  readonly hedges: Hedges;
   readonly hints: HintStore;
   readonly promises: PromiseStore;
   readonly handoff: HintedHandoff;
@@ -91,6 +93,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     readRepairs: coordinator.readRepairs,
     writes: coordinator.eventual.counts,
     hedge: coordinator.deps.hedge,
+    hedges: coordinator.deps.hedges,
     hints,
     promises,
     handoff: repair.handoff,

@@ -15,6 +15,7 @@ import type { Replicas } from '../replica/replicas.ts';
 import type { callBatchers } from '../rpc/call-batcher.ts';
 import type { Calls } from '../rpc/calls.ts';
 import type { WriteRequest } from './api.ts';
+import type { Hedges } from './driver/hedges.ts';
 import type { RequestLatencies } from './request-latencies.ts';
 import type { RequestPlans } from './request-plan.ts';
 import type { SlowLog } from './slow-log.ts';
@@ -41,6 +42,7 @@ export interface RpcDeps {
   readonly calls: Calls;
   readonly batched: ReturnType<typeof callBatchers>;
   readonly hedge: HedgeDelay;
+  readonly hedges: Hedges;
   readonly latencies: RequestLatencies;
   readonly slowLog: SlowLog;
 }

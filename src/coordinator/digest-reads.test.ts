@@ -125,6 +125,8 @@ describe('a read of large values', () => {
       return to === owner(1) && (method === METHOD.sync || (method === METHOD.read && ++reads > 1));
     };
     expect(await errorOf(read(owner(0), { timeoutMs: 200 }))).toMatchObject({ code: 'deadline-exceeded' });
+    // Until the holder is no longer avoided for its silence.
+    await cluster.pass(1500);
     reads = 0;
     const open = read(owner(0));
     const holder = owner(1);

@@ -60,6 +60,8 @@ describe('an explanation', () => {
     expect(hedged?.replicas[1]).toEqual({ node: owner(1), askedAs: 'owner', askedMs: 0 });
     expect(hedged?.replicas[2]?.askedMs).toBeGreaterThan(0);
     cluster.loses = () => false;
+    // Until the lost read has timed out, and its node is trusted again.
+    await cluster.pass(20_000);
     cluster.pause(owner(1));
     const open = read(owner(0));
     const lost = owner(1);

@@ -338,15 +338,17 @@ describe('a write that another owner has to coordinate', () => {
   });
 
   it.each([
-    ['is not hedged when it is an assignment', assign('f', 1), 1],
-    ['is hedged when it is a removal', { kind: 'remove', field: 'f', member: undefined } as const, 2],
-  ])('%s with a key', async (_, step, count) => {
-    cluster.pause(owner(0));
-    const change = { kind: 'operate', operation: { type: 'map', steps: [step] } } as const;
-    const written = api(asked).keys.write(put(key, '', { change, idempotencyKey: 'once' }));
-    await cluster.pass(500);
-    cluster.resume(owner(0));
-    await cluster.settle(written);
+    ['is not hedged when it is an assignment', 'map', assign('f', 1), 1],
+    ['is hedged when it is a removal', 'map', { kind: 'remove', field: 'f', member: undefined }, 2],
+    ['is hedged when it is an increment', 'counter', { kind: 'increment', field: '', by: 1 }, 2],
+  ] as const)('%s with a key', async (_, type, step, count) => {
+    const { loses } = cluster;
+    const slow = owner(0);
+    cluster.loses = (from, to, message) =>
+      loses(from, to, message) || (to === slow && requestMethod(message) === METHOD.store);
+    const change = { kind: 'operate', operation: { type, steps: [step] } } as const;
+    const written = api(asked).keys.write(put(key, '', { change, idempotencyKey: 'once', timeoutMs: 500 }));
+    await cluster.settle(Promise.allSettled([written]));
     expect(forwards).toHaveLength(count);
   });
 
@@ -366,8 +368,11 @@ describe('a write that another owner has to coordinate', () => {
     await cluster.launch(first);
     await cluster.pass(100);
     // As if the news of the lost grant had not arrived yet.
-    cluster.node(asked).membership.detector.heard(owner(0), cluster.clock.monotonicMs(), { mayCoordinate: true });
-    const written = await write(asked, put(key, 'v'));
+    const { detector } = cluster.node(asked).membership;
+    detector.heard(owner(0), cluster.clock.monotonicMs(), { mayCoordinate: true });
+    // Nor that of its return.
+    detector.ranking.setPeers([]);
+    const written = await write(asked, counting());
     expect(written.quorum.owners).toBeGreaterThanOrEqual(2);
     expect(forwards).toEqual([first, second].map((to) => ({ from: asked, to })));
   });

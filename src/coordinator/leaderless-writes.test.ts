@@ -234,7 +234,9 @@ describe('a node that is no owner (H3)', () => {
     const { cluster, owners, stranger, write, settled } = await start({ nodes: 4, zones: 1 }, conflict);
     const held: Uint8Array[] = [];
     cluster.loses = (_, to, message) =>
-      to === owners[0] && (requestMethod(message) !== METHOD.store || held.push(Uint8Array.from(message)) > 0);
+      to === owners[0] &&
+      requestMethod(message) !== METHOD.summary &&
+      (requestMethod(message) !== METHOD.store || held.push(Uint8Array.from(message)) > 0);
     await write(stranger, put('k', 'hedged'));
     await write(owners[1], put('k', 'later'));
     cluster.loses = (_, __, message) => REPAIRS.includes(requestMethod(message));

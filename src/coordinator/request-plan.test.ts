@@ -3,6 +3,7 @@ import { createCommand, History } from '../../test/support/cluster-states.ts';
 import { actorOf } from '../core/causality/dot.ts';
 import { epoch, logIndex, memberNumber, nodeId, objectKey, partition } from '../core/ids.ts';
 import { DELETE } from '../core/key-change.ts';
+import { HOLD_MS_MAX } from '../core/quorum/peer-ranking.ts';
 import { ReplyTally } from '../core/quorum/reply-tally.ts';
 import { type Condition, FailureDetector } from '../membership/failure-detector.ts';
 import { MembershipView } from '../membership/membership-view.ts';
@@ -112,12 +113,15 @@ describe('the plan of a request', () => {
     expect(named(ofChange().quorumContacts)).toBe('n3, n2, n1');
   });
 
-  it('is another one as soon as an owner is away or silent, and the shared one when it is back', () => {
+  it('is another one as soon as an owner is away or silent, and the shared one when it has warmed up', () => {
     const cached = plan();
     detector.disconnected(nodeId('n3'), nowMs);
     expect([named(plan().contacts), named(plan().skipped)]).toEqual(['n2, n1, n4 for n3', 'n3']);
     detector.connected(nodeId('n3'));
     hear('n3');
+    expect(plan()).not.toBe(cached);
+    for (const endMs = nowMs + 2 * HOLD_MS_MAX; nowMs <= endMs; nowMs += 500)
+      for (const node of ['n1', 'n3', 'n4', 'n5']) hear(node);
     expect(plan()).toBe(cached);
     nowMs += 1001;
     for (const node of ['n1', 'n4', 'n5']) hear(node);

@@ -91,7 +91,7 @@ export interface PlanDeps {
  * The preference list of one request, as this node sees it. A read takes nodes in order, a write goes to all at once:
  *
  * 1. steady owners. This node comes first, then its zone, then near nodes;
- * 2. owners that are stalled or flapping;
+ * 2. owners that are slow, stalled or flapping;
  * 3. fallbacks, one for each owner that is unreachable, stalled or full (Dynamo 4.6, only with a sloppy quorum), and
  *    none that would put the replicas on fewer machines (H34);
  * 4. owners that are suspected, have no incarnation yet, or are resyncing: they may reject or delay the request.
@@ -146,7 +146,10 @@ export class RequestPlan {
     };
     const distanceOf = ({ node }: Contact): number => (node.zone === zone ? -1 : deps.distances.of(node.id));
     const nearest = prefersLocal ? steady.toSorted((a, b) => distanceOf(a) - distanceOf(b)) : steady;
-    const eligibleInOrder = [...inOrder(nearest), ...without(eligible, steady)];
+    const unsteady = without(eligible, steady).toSorted(
+      (a, b) => Number(a.status !== 'up') - Number(b.status !== 'up'),
+    );
+    const eligibleInOrder = [...inOrder(nearest), ...unsteady];
     const fallbacks = inOrder(this.assignFallbacks(all.filter(({ status }) => status !== 'up')));
     this.contacts = [...eligibleInOrder, ...fallbacks, ...without(reachable, eligible)];
     this.local = this.contacts.find(({ node }) => node.id === deps.self);
@@ -220,7 +223,7 @@ export class RequestPlan {
     });
     const steady = eligible.filter((number) => {
       const id = nameOf(number);
-      return id === self ? !store.stalled : detector.isSteady(id, nowMs);
+      return id === self ? !store.stalled : detector.isPreferred(id, nowMs);
     });
     const owners = [...list.owners, ...list.otherSide];
     const reachable = owners.filter((number) => nameOf(number) === self || detector.isUp(nameOf(number), nowMs));
@@ -243,7 +246,12 @@ export class RequestPlan {
 
   private isSteady(owner: Member, write: PlannedWrite | undefined, nowMs: number): boolean {
     const { self, detector } = this.deps;
-    return this.statusOf(owner, write, nowMs) === 'up' && (owner.id === self || !detector.isFlapping(owner.id, nowMs));
+    if (this.statusOf(owner, write, nowMs) !== 'up') return false;
+    if (owner.id === self) return true;
+    // Only reads probe a slow node, since some writes cannot be hedged.
+    const isSlow =
+      write === undefined ? detector.ranking.avoids(owner.id, nowMs) : detector.ranking.isSlow(owner.id, nowMs);
+    return !isSlow && !detector.isFlapping(owner.id, nowMs);
   }
 
   /** Whether the node has an incarnation, and is not resyncing. */

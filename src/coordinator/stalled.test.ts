@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 import { requestMethod } from '../../test/support/messages.ts';
 import { get, put, valuesOf } from '../../test/support/requests.ts';
+import { HOLD_MS_MAX } from '../core/quorum/peer-ranking.ts';
 import { METHOD } from '../protocol.ts';
 import type { WriteRequest, WriteResult } from './api.ts';
 
@@ -173,7 +174,7 @@ describe('while an owner comes and goes', () => {
       await cluster.pass(600);
     }
     expect(await asked()).toEqual([owner(0), owner(2)]);
-    await cluster.pass(2000);
+    await cluster.pass(2 * HOLD_MS_MAX);
     expect(await asked()).toEqual([owner(0), owner(1)]);
   });
 });

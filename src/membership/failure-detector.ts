@@ -1,4 +1,5 @@
 import type { NodeId } from '../core/ids.ts';
+import { PeerRanking } from '../core/quorum/peer-ranking.ts';
 
 /** Suspicion timeout of a connected peer. Heartbeats come every {@link HEARTBEAT_MS}. */
 export const SUSPECT_AFTER_MS = 1000;
@@ -65,6 +66,8 @@ const UNHEARD = { heardMs: undefined, condition: UNKNOWN, stalledUntilMs: 0, ste
  * judges others.
  */
 export class FailureDetector {
+  /** Of the peers that are up, which are slow. */
+  readonly ranking = new PeerRanking();
   private readonly peers = new Map<NodeId, Peer>();
   /** When this node's last pause ended, if others may have suspected it meanwhile. */
   resumedMs = Number.NEGATIVE_INFINITY;
@@ -93,6 +96,9 @@ export class FailureDetector {
     if (isGap || condition.isStalled || peer.heardMs === undefined) peer.steadySinceMs = nowMs;
     if (isGap || condition.hasHints || peer.condition.hasHints || peer.heardMs === undefined)
       peer.hintlessSinceMs = Math.max(peer.hintlessSinceMs, nowMs);
+    const isBack = peer.lostMs.length > 0 && (isGap || !peer.condition.mayCoordinate);
+    if (isBack && condition.mayCoordinate) this.ranking.returned(id, nowMs);
+    this.ranking.reported(id, condition.slowWritesMs ?? 0);
     peer.heardMs = nowMs;
     peer.condition = condition;
   }
@@ -117,6 +123,7 @@ export class FailureDetector {
    * hints for a while: only what arrives after that counts.
    */
   resumed(beganMs: number, nowMs: number): void {
+    this.ranking.resumed(nowMs);
     if (nowMs - beganMs <= SUSPECT_AFTER_MS) return;
     this.resumedMs = nowMs;
     for (const peer of this.peers.values()) {
@@ -156,6 +163,11 @@ export class FailureDetector {
   /** Up, and neither stalled nor flapping. */
   isSteady(id: NodeId, nowMs: number): boolean {
     return this.seenAs(id, nowMs) === 'up' && !this.isFlapping(id, nowMs);
+  }
+
+  /** Steady, and not avoided for being slow. For a peer whose share is growing again, that varies by request. */
+  isPreferred(id: NodeId, nowMs: number): boolean {
+    return this.isSteady(id, nowMs) && !this.ranking.avoids(id, nowMs);
   }
 
   isFlapping(id: NodeId, nowMs: number): boolean {

@@ -439,6 +439,9 @@ export class Membership {
     const isFirst = this.current === undefined;
     this.current = new MembershipView(state);
     this.options.security?.setSecured(state.access.isClosed);
+    const zone = state.members.find(({ id }) => id === this.options.self)?.zone;
+    const others = state.members.filter(({ id }) => id !== this.options.self);
+    this.detector.ranking.setPeers(others.map((member) => ({ id: member.id, isDistant: member.zone !== zone })));
     for (const [waiting, epoch] of this.onViews) if (epoch <= state.epoch) waiting();
     this.options.onView?.();
     void this.locate();

@@ -2,6 +2,7 @@ import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../core/causality/timestamp.ts';
 import type { NodeId } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
+import type { CallKind, PeerRanking } from '../core/quorum/peer-ranking.ts';
 import type { ErrorCode } from '../errors.ts';
 import type { Clock, Logger, PeerRejection, Random, SendOutcome, Transport } from '../ports.ts';
 import { BATCH_METHODS } from '../protocol.ts';
@@ -58,6 +59,11 @@ export interface CallsOptions {
   /** A call has timed out after `waitedMs`. Called before the call fails. */
   readonly onTimeout?: (peer: NodeId, waitedMs: number) => void;
   readonly pendingMax?: number;
+  /** Is told how long the calls of some methods take. */
+  readonly ranked?: {
+    readonly ranking: Pick<PeerRanking, 'sent' | 'ended'>;
+    readonly kinds: ReadonlyMap<number, CallKind>;
+  };
 }
 
 export interface MessageClock {
@@ -213,8 +219,21 @@ export class Calls implements ReplySender {
     const message = writeRequest(writer, this.nonce, id, method, timeoutMs, body);
     const outcome = this.transmit(to, method, message);
     if (outcome !== 'sent') return outcome === 'full' ? 'full' : 'unreachable';
-    this.pending.add(to, id, timeoutMs, done);
+    this.pending.add(to, id, timeoutMs, this.timed(to, method, done));
     return undefined;
+  }
+
+  private timed(to: NodeId, method: number, done: CallDone): CallDone {
+    const { ranked, clock } = this.options;
+    const kind = ranked?.kinds.get(method);
+    if (ranked === undefined || kind === undefined) return done;
+    const sentMs = clock.monotonicMs();
+    ranked.ranking.sent(to, kind, sentMs);
+    return (outcome) => {
+      const nowMs = clock.monotonicMs();
+      ranked.ranking.ended(to, kind, outcome.kind === 'reply' ? nowMs - sentMs : undefined, nowMs);
+      done(outcome);
+    };
   }
 
   private writeDeadline(writer: ByteWriter, to: NodeId, withinMs: number): void {

@@ -1,4 +1,5 @@
 import { type ClusterDeps, type CoordinatorDeps, requireView } from '../coordinator/coordinator-deps.ts';
+import { Hedges } from '../coordinator/driver/hedges.ts';
 import type { EventualDeps } from '../coordinator/eventual/eventual-writes.ts';
 import { ReadRepairs } from '../coordinator/eventual/read-repairs.ts';
 import { storeHandler } from '../coordinator/eventual/store-handler.ts';
@@ -64,6 +65,7 @@ function createSharedDeps({ config, ports, membership, common }: NodeBase, repli
     calls,
     batched: callBatchers(calls),
     hedge: new HedgeDelay(),
+    hedges: new Hedges(common.self, common.detector),
     latencies,
     slowLog: new SlowLog(config.timeouts.slowMs, logger, clock),
     replicas,

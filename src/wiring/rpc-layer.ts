@@ -3,6 +3,7 @@ import { stateHandler } from '../admin/node-states.ts';
 import { latencyHandler } from '../admin/quorum-predictions.ts';
 import { reportHandler } from '../admin/transfers.ts';
 import { type Epoch, epoch } from '../core/ids.ts';
+import type { CallKind } from '../core/quorum/peer-ranking.ts';
 import { METHOD } from '../protocol.ts';
 import { syncHandlers } from '../repair/sync-handlers.ts';
 import { acceptHandler, floorHandler, prepareHandler } from '../replica/acceptors.ts';
@@ -29,6 +30,14 @@ interface UpperLayers {
 }
 
 const NO_EPOCH = epoch(0);
+
+/** The calls that take about the same time at every healthy node, and wait for no third one. */
+const RANKED_METHODS = new Map<number, CallKind>([
+  ...[METHOD.read, METHOD.summary, METHOD.summaryAll, METHOD.promise, METHOD.promiseAll].map(
+    (one) => [one, 'reads'] as const,
+  ),
+  ...[METHOD.replicate, METHOD.replicateAll, METHOD.accept, METHOD.acceptAll].map((one) => [one, 'writes'] as const),
+]);
 
 /** The RPC endpoint, with the handler of every method. */
 export function createCalls(base: NodeBase, replica: ReplicaLayer, sync: SyncState, upper: UpperLayers): Calls {
@@ -72,6 +81,7 @@ export function createCalls(base: NodeBase, replica: ReplicaLayer, sync: SyncSta
     },
     onRejected: (peer, rejection) => membership.rejected(peer, rejection),
     onTimeout: (peer, waitedMs) => membership.timedOut(peer, waitedMs),
+    ranked: { ranking: membership.detector.ranking, kinds: RANKED_METHODS },
     pendingMax: config.limits.peerRequests,
   });
 }

@@ -4,8 +4,10 @@ import { get } from '../../../test/support/requests.ts';
 import { ByteReader, DecodeError } from '../../core/bytes.ts';
 import { epoch, type NodeId, nodeId } from '../../core/ids.ts';
 import { InvariantViolation } from '../../core/invariant.ts';
-import { HEDGE_MS_MAX, HedgeDelay } from '../../core/quorum/hedge-delay.ts';
+import { BURST, SHARE } from '../../core/quorum/hedge-budget.ts';
+import { FACTOR, HEDGE_MS_MAX, HedgeDelay } from '../../core/quorum/hedge-delay.ts';
 import { StoreError } from '../../errors.ts';
+import { FailureDetector } from '../../membership/failure-detector.ts';
 import type { CallDone, CallOutcome } from '../../rpc/calls.ts';
 import { Rejection } from '../../rpc/rejection.ts';
 import type { ReadExplanation } from '../explanation.ts';
@@ -13,6 +15,7 @@ import { MALFORMED } from '../request-plan.ts';
 import { SlowLog } from '../slow-log.ts';
 import type { Channel } from './channel.ts';
 import { type DrivenRequest, drive } from './driver.ts';
+import { Hedges } from './hedges.ts';
 import type { Effect, RequestEvent } from './machine.ts';
 
 /** Messages and replies are single bytes. */
@@ -30,6 +33,8 @@ const reply = (...bytes: number[]): CallOutcome => ({ kind: 'reply', body: new B
 
 let clock: ManualClock;
 let slowLog: SlowLog;
+let detector: FailureDetector;
+let hedges: Hedges;
 let channel: Channel<number, number>;
 let calls: { readonly to: NodeId; readonly body: number[]; readonly timeoutMs: number; readonly done: CallDone }[];
 let encodings: number;
@@ -40,6 +45,12 @@ beforeEach(() => {
   clock = new ManualClock();
   const ignore = (): void => {};
   slowLog = new SlowLog(0, { debug: ignore, info: ignore, warn: ignore, error: ignore }, clock);
+  detector = new FailureDetector();
+  for (const peer of [a, b]) {
+    detector.connected(peer);
+    detector.heard(peer, clock.monotonicMs(), { mayCoordinate: true });
+  }
+  hedges = new Hedges(self, detector);
   calls = [];
   encodings = 0;
   events = [];
@@ -64,7 +75,7 @@ function run(script: Script, more: Partial<DrivenRequest<number, number, string,
   };
   const end = (outcome: unknown): void => void outcomes.push(outcome);
   const driven = { machine: { step }, channels: () => channel, timeoutMs: TIMEOUT_MS, done: end, failed: end };
-  drive({ self, clock, slowLog }, { ...driven, ...more });
+  drive({ self, clock, slowLog, hedges }, { ...driven, ...more });
 }
 
 const kinds = (): string => events.map(({ kind }) => kind).join(' ');
@@ -146,7 +157,7 @@ describe('the messages of a request', () => {
     expect(channel.hedge?.delayMs).toBe(HEDGE_MS_MAX);
     clock.advance(7);
     for (const { done } of calls) done(reply(0));
-    expect(channel.hedge?.delayMs).toBe(7);
+    expect(channel.hedge?.delayMs).toBe(FACTOR * 7);
     expect(new Set(measured)).toEqual(new Set([0, 7]));
   });
 
@@ -267,5 +278,45 @@ describe('the explanation of a request', () => {
     clock.advance(TIMEOUT_MS);
     expect(outcomes).toEqual([LATE, LATE]);
     expect(slowLog.slowestRequests()).toMatchObject([{ key: 'k', code: LATE.code, explain: { replicas } }]);
+  });
+});
+
+describe('the hedge budget', () => {
+  const hedged: Script = { start: () => [send(a), hedge(0)], timer: () => [send(b)] };
+  const hedgesOf = (requests: number, script = hedged): number => {
+    const before = calls.length;
+    for (let i = 0; i < requests; i++) run(script);
+    clock.advance(2 * HEDGE_MS_MAX);
+    return calls.length - before - requests;
+  };
+
+  it('allows a burst, and then a small share, if no node stands out', () => {
+    expect(hedgesOf(1000)).toBe(BURST);
+    expect(hedgesOf(1000)).toBeCloseTo(1000 * SHARE, -0.5);
+    expect(hedges.deferred).toBeGreaterThan(0);
+  });
+
+  it('releases the waiting hedges once their node is found slow', () => {
+    hedgesOf(1000);
+    detector.ranking.returned(a, clock.monotonicMs());
+    clock.advance(HEDGE_MS_MAX);
+    expect([hedges.hedged, hedges.messages]).toEqual([1000, 2000]);
+  });
+
+  it('does not delay a punctual timer', () => {
+    hedgesOf(1000);
+    const start = (): Step[] => [send(a), { kind: 'hedge', message: 1, earlier: 0, isPunctual: true }];
+    events = [];
+    run({ start });
+    clock.advance(HEDGE_MS_MAX);
+    expect(kinds()).toBe('start timer');
+  });
+
+  it('is not spent on a reply from another zone that cannot have arrived yet', () => {
+    detector.ranking.setPeers([{ id: a, isDistant: true }]);
+    detector.ranking.ended(a, 'reads', 2 * HEDGE_MS_MAX, clock.monotonicMs());
+    expect(hedgesOf(1)).toBe(0);
+    clock.advance(3 * HEDGE_MS_MAX);
+    expect(hedges.hedged).toBe(1);
   });
 });

@@ -11,12 +11,14 @@ import { explained, type ReadExplanation, type WriteExplanation } from '../expla
 import { MALFORMED } from '../request-plan.ts';
 import type { SlowLog } from '../slow-log.ts';
 import type { Channel, Channels, LocalChannel, LocalListener } from './channel.ts';
+import type { HedgePermit, Hedges } from './hedges.ts';
 import type { Effect, Failed, Machine, Replied, RequestEvent } from './machine.ts';
 
 export interface DriverDeps {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly slowLog: SlowLog;
+  readonly hedges: Hedges;
 }
 
 type Explanation = ReadExplanation | WriteExplanation;
@@ -80,6 +82,10 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
   private timer: Timer | undefined;
   /** The time until the machine wants its `timer` event, if it has just said so. */
   private wakeInMs: number | undefined;
+  /** If the timer needs a permit to hedge: how long to wait again without one. */
+  private deferralMs: number | undefined;
+  /** Set while the effects of such a timer are carried out. */
+  private permit: HedgePermit | undefined;
 
   constructor(
     private readonly deps: DriverDeps,
@@ -120,7 +126,8 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
     const nowMs = this.deps.clock.monotonicMs();
     const ms = nowMs - this.startedMs;
     if ('call' in channel) {
-      if (from !== this.deps.self) channel.hedge?.record(ms - exchange.sentMs);
+      const isTypical = channel.hedge !== undefined && from !== this.deps.self && !this.deps.hedges.isSlow(from, nowMs);
+      if (isTypical) channel.hedge?.record(ms - exchange.sentMs);
       channel.measured?.(message, ms - exchange.sentMs, nowMs);
     }
     exchange.outcome = { kind: 'reply', from, message, reply, ms };
@@ -145,6 +152,7 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
       this.carryOut(effect, previous);
       previous = effect;
     }
+    this.permit = undefined;
     invariant(event !== DEADLINE || this.state !== 'running', 'a request ends at its deadline');
   }
 
@@ -160,10 +168,12 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
         const { batchSize = 0, timeoutMs } = this.driven;
         const delayMs = hedge.delayMs * 2 ** Math.min(effect.earlier, HEDGE_DOUBLINGS_MAX);
         this.wakeInMs = Math.max(delayMs, Math.min(timeoutMs / 2, batchSize * BATCH_ITEM_MS));
+        this.deferralMs = effect.isPunctual === true ? undefined : delayMs;
         return;
       }
       case 'wait':
         this.wakeInMs = effect.ms;
+        this.deferralMs = undefined;
         return;
       case 'respond':
         return this.respond(effect.result);
@@ -179,6 +189,7 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
     this.exchanges = appended(this.exchanges, exchange);
     if (to === this.deps.self) return exchange.handleLocally(leftMs);
     invariant('call' in channel, 'a local message is sent to this node');
+    this.deps.hedges.sent(this.permit);
     if (!isEncoded) channel.encode(encoded.reset(), message);
     channel.call(to, encoded.view(), leftMs, (outcome) => exchange.onOutcome(channel, outcome), message);
   }
@@ -201,8 +212,25 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
   private wakeAfterInput(): void {
     this.timer = this.deps.clock.after(0, () => {
       this.timer = undefined;
-      this.dispatch(this.elapsedMs < this.driven.timeoutMs ? TIMER : DEADLINE);
+      if (this.elapsedMs >= this.driven.timeoutMs) this.dispatch(DEADLINE);
+      else if (this.deferralMs === undefined) this.dispatch(TIMER);
+      else this.hedgeOrDefer(this.deferralMs);
     });
+  }
+
+  private hedgeOrDefer(deferralMs: number): void {
+    const { hedges, clock } = this.deps;
+    const silent = this.exchanges.filter(
+      ({ outcome, channel }) => outcome === undefined && channel.hedge !== undefined,
+    );
+    const awaited = silent.map(({ to, sentMs }) => ({ node: to, sinceMs: this.startedMs + sentMs }));
+    const permit = hedges.permit(awaited, clock.monotonicMs());
+    if (permit === 'later') {
+      this.wakeInMs = deferralMs;
+      return this.setTimer();
+    }
+    this.permit = permit;
+    this.dispatch(TIMER);
   }
 
   private respond(result: Result): void {

@@ -49,8 +49,11 @@ export interface Failed<Message> {
 /** A request has one timer: `hedge` and `wait` replace what was set before. `respond` and `fail` end the request. */
 export type Effect<Message, Result> =
   | { readonly kind: 'send'; readonly to: NodeId; readonly message: Message }
-  /** Sets the timer to the hedge delay of such messages, doubled for each `earlier` hedge. */
-  | { readonly kind: 'hedge'; readonly message: Message; readonly earlier: number }
+  /**
+   * Sets the timer to the hedge delay of such messages, doubled for each `earlier` hedge. Unless it is `isPunctual`, it
+   * fires only once `./hedges.ts` permits a hedge.
+   */
+  | { readonly kind: 'hedge'; readonly message: Message; readonly earlier: number; readonly isPunctual?: boolean }
   | { readonly kind: 'wait'; readonly ms: number }
   | { readonly kind: 'respond'; readonly result: Result }
   | { readonly kind: 'fail'; readonly error: StoreError };

@@ -35,9 +35,13 @@ export function purposeOf(change: KeyChange): SummaryRequest['purpose'] {
 export const mayLackReceipts = ({ receipts = NO_FACTS.receipts }: WriteToStore): boolean =>
   receipts.length >= TOKEN_RECEIPTS_MAX;
 
+/** Whether the write must find out by a read that it was applied before. */
+export const mayBeRetry = (write: WriteToStore, isLww: boolean): boolean =>
+  write.idempotencyKey !== undefined && needsRead(write, isLww);
+
 /** Whether a retry would replace later values if the read missed the first attempt. A put with siblings can just add. */
 export const isRetryDestructive = (write: WriteToStore, isLww: boolean): boolean =>
-  write.idempotencyKey !== undefined && needsRead(write, isLww) && (isLww || write.change.kind !== 'put');
+  mayBeRetry(write, isLww) && (isLww || write.change.kind !== 'put');
 
 /** A keyed write ranks just above what its client has read. Then a late retry cannot outrank the write's successor. */
 export function rankOf(

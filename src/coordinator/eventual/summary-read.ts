@@ -12,6 +12,8 @@ export interface SummaryReadSpec {
   readonly majority: QuorumRequirement<Member>;
   /** The write's own quorum. Without a majority, the nodes that can meet it are read instead. */
   readonly quorum: readonly QuorumRequirement<Member>[];
+  /** Whether it waits for a majority only until the first hedge. With `w=1`, only a possible retry is worth more. */
+  readonly isImpatient: boolean;
   /** Whether an owner that has lost data can stand for itself in that quorum. */
   readonly acceptsPartial: boolean;
 }
@@ -31,11 +33,10 @@ export class SummaryRead {
   summary: KeySummary | undefined;
   private readonly queried: Queried[] = [];
   /** To owners. */
-  readonly message: SummaryMessage;
+  private readonly message: SummaryMessage;
   private ofHints: SummaryMessage | undefined;
   /** Summaries are small, so the first hedge asks all other owners. */
-  hedges = 0;
-  private isImpatient = false;
+  private hedges = 0;
 
   constructor(
     readonly spec: SummaryReadSpec,
@@ -68,10 +69,13 @@ export class SummaryRead {
     return sends;
   }
 
-  /** `givesUp`: the write no longer waits for a majority. */
-  hedge(givesUp: boolean): void {
+  /** Sets the timer for the next hedge. */
+  get timer(): WriteEffects[number] {
+    return { kind: 'hedge', message: this.message, earlier: this.hedges, isPunctual: this.spec.isImpatient };
+  }
+
+  hedge(): void {
     this.hedges++;
-    this.isImpatient ||= givesUp;
   }
 
   replied(node: NodeId, summary: KeySummary): void {
@@ -137,7 +141,7 @@ export class SummaryRead {
 
   private wantsMajority(plan: RequestPlan): boolean {
     const { of, total } = this.spec.majority;
-    if (this.isImpatient) return false;
+    if (this.spec.isImpatient && this.hedges > 0) return false;
     let possible = this.count(of, 'complete');
     for (const contact of plan.contacts) if (of.includes(contact.node) && this.isHopeful(contact)) possible++;
     return possible >= total;

@@ -11,7 +11,15 @@ import type { KeySummaries } from '../../replica/key-summaries.ts';
 import { type Failed, type Machine, NO_EFFECTS, type Replied } from '../driver/machine.ts';
 import { type RequestPlan, type RequestPlans, requirementsOf } from '../request-plan.ts';
 import { Coordinators } from './coordinators.ts';
-import { changed, fixedBy, isRetryDestructive, mayLackReceipts, needsRead, purposeOf } from './fixed-write.ts';
+import {
+  changed,
+  fixedBy,
+  isRetryDestructive,
+  mayBeRetry,
+  mayLackReceipts,
+  needsRead,
+  purposeOf,
+} from './fixed-write.ts';
 import { ReplicationMachine } from './replication-machine.ts';
 import { SummaryRead } from './summary-read.ts';
 import {
@@ -143,18 +151,18 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     const plan = this.readPlan;
     const [majority] = plan.requirementsOf(write.w === 'local_quorum' ? LOCAL_MAJORITY : MAJORITY, zone);
     invariant(majority !== undefined, 'a majority is one requirement');
+    const { quorum } = this;
+    const isImpatient = requiredBy(quorum) === 1 && !mayBeRetry(write, isLww);
     const read = new SummaryRead(
-      { majority, quorum: this.quorum, acceptsPartial: !isRetryDestructive(write, isLww) },
+      { majority, quorum, isImpatient, acceptsPartial: !isRetryDestructive(write, isLww) },
       { epoch, partition, key, purpose: purposeOf(change), name: idempotencyKey, ofHints: false },
     );
     this.state = { name, read };
     return this.continueRead(read, true, plan);
   }
 
-  /** With `w=1`, only a write that may be a retry is worth waiting for a majority. */
   private hedgeRead(read: SummaryRead): WriteEffects {
-    const { write, isLww } = this.task;
-    read.hedge(requiredBy(this.quorum) === 1 && (write.idempotencyKey === undefined || !needsRead(write, isLww)));
+    read.hedge();
     return this.continueRead(read, true);
   }
 
@@ -163,7 +171,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     if (outcome === 'failed') return this.fail();
     if (outcome !== 'pending') return this.onRead(read, outcome === 'majority');
     const sends = read.next(plan);
-    return setsTimer ? [...sends, { kind: 'hedge', message: read.message, earlier: read.hedges }] : sends;
+    return setsTimer ? [...sends, read.timer] : sends;
   }
 
   private onRead(read: SummaryRead, isMajority: boolean): WriteEffects {
@@ -182,8 +190,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     const fixed = fixedBy(write, found, isMajority ? checkedIn : undefined, isLww);
     // A copy that was forwarded before the read keeps its place.
     this.write = this.coordinators.mayHaveStored ? changed(this.write, { receipts: fixed.receipts }) : fixed;
-    const mayBeRetry = write.idempotencyKey !== undefined && needsRead(write, isLww);
-    this.isUnconfirmed = mayBeRetry && isMajority && spec.majority.total > 1;
+    this.isUnconfirmed = mayBeRetry(write, isLww) && isMajority && spec.majority.total > 1;
     return this.isUnconfirmed && read.remoteReplies(this.queries.self) > 1
       ? this.read('confirming')
       : this.store('final');
@@ -239,13 +246,14 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   }
 
   /**
-   * Whether several coordinators may get the write. Of CRDT operations, that holds only for keyed removals: a late copy
-   * of another one would restore an element or a field that was removed in between.
+   * Whether several coordinators may get the write. Of CRDT operations, that holds only for keyed ones that count or
+   * remove: a late copy of another one would restore an element or a field that was removed in between.
    */
   private get isRepeatable(): boolean {
     const { change, idempotencyKey } = this.write;
     if (change.kind !== 'operate') return !this.isTimedByOwner;
-    return idempotencyKey !== undefined && change.operation.steps.every(({ kind }) => kind === 'remove');
+    const { type, steps } = change.operation;
+    return idempotencyKey !== undefined && (type === 'counter' || steps.every(({ kind }) => kind === 'remove'));
   }
 
   /** A write that needs every owner, or every zone, is as slow at any coordinator. */

@@ -3,6 +3,7 @@ import type { NodeId, Partition } from '../../core/ids.ts';
 import { baselineVersion } from '../../core/paxos/acceptor.ts';
 import { ballotOf, isNack, NO_BALLOT } from '../../core/paxos/ballot.ts';
 import { Electorate } from '../../core/paxos/electorate.ts';
+import { HedgeDelay, WRITES } from '../../core/quorum/hedge-delay.ts';
 import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { messageOf, StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
@@ -34,11 +35,10 @@ export class AcceptorCalls {
     private readonly deps: CoordinatorDeps,
     private readonly acceptors: Acceptors,
   ) {
-    const { hedge } = deps;
-    // An accept goes to all owners at once. Its reply waits for a disk, and must not influence the hedge delay.
+    // A promise waits for a disk, which a query does not. An accept goes to all owners at once.
     this.channels = {
-      query: { ...this.newChannel('query'), hedge },
-      prepare: { ...this.newChannel('prepare'), hedge },
+      query: { ...this.newChannel('query'), hedge: deps.hedge },
+      prepare: { ...this.newChannel('prepare'), hedge: new HedgeDelay(WRITES) },
       accept: this.newChannel('accept'),
     };
   }
@@ -63,8 +63,10 @@ export class AcceptorCalls {
     const { self, detector, clock, batched } = this.deps;
     const electorate = this.electorateOf(view, target);
     const nowMs = clock.monotonicMs();
-    const rankOf = (owner: NodeId): number =>
-      detector.isSteady(owner, nowMs) ? Number(!batched[kind].isBatchingFor(owner)) : 2;
+    // Only queries probe a slow owner: a late promise would make the whole request look slow.
+    const isPreferred = (owner: NodeId): boolean =>
+      detector.isPreferred(owner, nowMs) && (kind === 'query' || !detector.ranking.isSlow(owner, nowMs));
+    const rankOf = (owner: NodeId): number => (isPreferred(owner) ? Number(!batched[kind].isBatchingFor(owner)) : 2);
     const others = electorate.owners.filter((owner) => owner !== self);
     if (kind !== 'accept') others.sort((one, other) => rankOf(one) - rankOf(other));
     const isChanging = view.transitionOwnersOf(target.partition).length > 0;

@@ -70,7 +70,7 @@ describe('a write that reaches its first owner late, by a clock that has stood s
 });
 
 describe('while the first owner of a key is frozen', () => {
-  it('one write waits for a hedge, and the next ones go to the second owner', async () => {
+  it('the first writes wait for a hedge, and later ones go to the second owner', async () => {
     const { cluster, first, write, values } = await started();
     await write(put('k', 'before', inNames));
     cluster.pause(first);
@@ -79,11 +79,11 @@ describe('while the first owner of a key is frozen', () => {
       if (requestMethod(message) === METHOD.agree) receivers.push(to === first ? 'first' : 'second');
       return false;
     };
-    for (const value of ['a', 'b', 'c']) await write(put('k', value, { ...inNames, timeoutMs: 4 * HEDGE_MS_MAX }));
-    expect(receivers.filter((one) => one === 'first')).toEqual(['first']);
+    for (let i = 0; i < 20; i++) await write(put('k', `v${i}`, { ...inNames, timeoutMs: 4 * HEDGE_MS_MAX }));
+    expect(receivers.join(' ')).toMatch(/^(first second ){1,15}second( second)+$/);
     cluster.resume(first);
     await cluster.pass(100);
-    expect(await values()).toEqual(['c']);
+    expect(await values()).toEqual(['v19']);
   });
 
   it('a read gets a ballot if the other two have different versions', async () => {

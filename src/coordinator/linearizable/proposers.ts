@@ -24,21 +24,18 @@ export interface ProposerDeps extends PaxosRoundDeps {
   readonly readUpdate: DecodeUpdate;
 }
 
-/** Long enough that a slow owner delays few requests, and short enough that all nodes soon agree on the order again. */
-const DEMOTED_MS = 1000;
 /** A local attempt ends this long before its request. Its error can tell whether the write was proposed. */
 const LOCAL_MARGIN_MS = 2;
 
-const RANK = { steady: 0, demoted: 1, unsteady: 2, full: 3, unable: 4 } as const;
+const RANK = { steady: 0, slow: 1, unsteady: 2, full: 3, unable: 4 } as const;
 
 /**
  * Chooses among the owners of a key. All nodes try them in the same order: one proposer can batch the writes to a key
- * and skip phase 1, whereas two would preempt each other.
+ * and skip phase 1, whereas two would preempt each other. So an owner loses its place only if it is clearly slow.
  */
 export class Proposers {
   /** These take very different times, so each has its own delay. */
   readonly hedgeDelays = { read: new HedgeDelay(WRITES), write: new HedgeDelay(WRITES), batch: new HedgeDelay(WRITES) };
-  private readonly demotedUntilMs = new Map<NodeId, number>();
 
   constructor(private readonly deps: Pick<CoordinatorDeps, 'self' | 'clock' | 'store' | 'detector' | 'permissions'>) {}
 
@@ -51,18 +48,15 @@ export class Proposers {
     return owners.filter((owner) => rankOf(owner) !== RANK.unable).sort((one, other) => rankOf(one) - rankOf(other));
   }
 
-  /** Call it for an owner that a hedge has overtaken. */
-  demote(owner: NodeId): void {
-    this.demotedUntilMs.set(owner, this.deps.clock.monotonicMs() + DEMOTED_MS);
-  }
-
   private rankOf(owner: NodeId, partition: Partition, needsSpace: boolean, nowMs: number): number {
     const { self, store, detector, permissions } = this.deps;
     if (owner === self ? permissions.actorOf(partition) === undefined : !detector.mayCoordinate(owner, nowMs))
       return RANK.unable;
     if (needsSpace && owner !== self && detector.isFull(owner)) return RANK.full;
     if (owner === self ? store.stalled : !detector.isSteady(owner, nowMs)) return RANK.unsteady;
-    return nowMs < (this.demotedUntilMs.get(owner) ?? 0) ? RANK.demoted : RANK.steady;
+    const isSlow =
+      owner === self ? detector.ranking.isSlowDisk(store.slowWritesMs) : detector.ranking.isClearlySlow(owner, nowMs);
+    return isSlow ? RANK.slow : RANK.steady;
   }
 }
 

@@ -136,7 +136,7 @@ function coordinate(
       batchSize,
       request,
       done({ outcome, overtaken }) {
-        for (const owner of overtaken) proposers.demote(owner);
+        for (const owner of overtaken) deps.detector.ranking.overtaken(owner, deps.clock.monotonicMs());
         resolve(outcome);
       },
       failed: reject,

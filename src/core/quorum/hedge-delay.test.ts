@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { HEDGE_MS_MAX, HEDGE_MS_MIN, HedgeDelay } from './hedge-delay.ts';
+import { FACTOR, HEDGE_MS_MAX, HEDGE_MS_MIN, HedgeDelay } from './hedge-delay.ts';
 
 function delayAfter(answersMs: readonly number[]): number {
   const hedge = new HedgeDelay();
@@ -18,31 +18,30 @@ describe('a hedging delay', () => {
         expect(delayAfter(seen)).toBe(HEDGE_MS_MAX);
       }),
     );
-    expect(delayAfter(times(64, 3))).toBe(3);
+    expect(delayAfter(times(64, 3))).toBe(9);
   });
 
-  it('laws 1 and 2: is within its bounds, and covers 95 in 100 of the last answers', () => {
+  it('laws 1 and 2: is within its bounds, and a multiple of the median of the last replies', () => {
     fc.assert(
       fc.property(fc.array(anyMs, { minLength: 64, maxLength: 600, size: 'max' }), (seen) => {
         const delayMs = delayAfter(seen);
         expect(delayMs).toBeGreaterThanOrEqual(HEDGE_MS_MIN);
         expect(delayMs).toBeLessThanOrEqual(HEDGE_MS_MAX);
         const counted = seen.slice(0, seen.length - (seen.length % 64)).slice(-256);
-        const covered = counted.filter((ms) => ms <= delayMs).length;
-        if (delayMs < HEDGE_MS_MAX) expect(covered).toBeGreaterThanOrEqual(0.95 * counted.length);
-        const quicker = counted.filter((ms) => ms < delayMs).length;
-        if (delayMs > HEDGE_MS_MIN) expect(quicker).toBeLessThan(0.95 * counted.length);
+        const covered = counted.filter((ms) => FACTOR * ms <= delayMs).length;
+        if (delayMs < HEDGE_MS_MAX) expect(covered).toBeGreaterThanOrEqual(counted.length / 2);
+        const quicker = counted.filter((ms) => FACTOR * ms < delayMs).length;
+        if (delayMs > HEDGE_MS_MIN) expect(quicker).toBeLessThan(counted.length / 2);
       }),
     );
   });
 
-  it('is that of the one in twenty', () => {
-    expect(delayAfter([...times(244, 2), ...times(12, 20)])).toBe(2);
-    expect(delayAfter([...times(240, 2), ...times(16, 20)])).toBe(20);
+  it('does not grow with the late replies of a node that stutters', () => {
+    expect(delayAfter([...times(192, 2), ...times(64, 200)])).toBe(6);
   });
 
   it('forgets what is long past', () => {
-    expect(delayAfter([...times(256, 40), ...times(256, 2)])).toBe(2);
-    expect(delayAfter([...times(256, 2), ...times(64, 40)])).toBe(40);
+    expect(delayAfter([...times(256, 40), ...times(256, 2)])).toBe(6);
+    expect(delayAfter([...times(256, 2), ...times(192, 10)])).toBe(30);
   });
 });
