@@ -4,6 +4,7 @@
  */
 import { CommanderError } from 'commander';
 import { setSignalDefaults } from '../src/cli/process-signals.ts';
+import { addBadNode } from './bad-node/command.ts';
 import { addBatch } from './batch.ts';
 import { addCache } from './cache/command.ts';
 import { addChanges } from './changes.ts';
@@ -41,6 +42,7 @@ addStaleness(command);
 addChanges(command);
 addCache(command);
 addChurn(command);
+addBadNode(command);
 command
   .command('compare <before> <after>')
   .description('two reports, as JSON, of the same load generator')
@@ -76,6 +78,7 @@ try {
       'changes',
       'cache',
       'churn',
+      'bad-node',
       'docs',
       'readme',
     ].includes(process.argv[2] ?? '');

@@ -57,7 +57,7 @@ async function staleness({ delay, jitter, reads, connections }: StalenessOptions
   const where = await checkMachine();
   const links: SlowLink[] = [];
   const delayMs = () => delay * (1 + (jitter / 100) * (2 * Math.random() - 1));
-  const between = async (port: number) => void links.push(await SlowLink.listen(LINKS, port, port, delayMs));
+  const between = async (port: number) => void links.push(await SlowLink.listen(LINKS, port, port, () => delayMs));
   const rows: string[][] = [];
   try {
     const cluster = await LocalCluster.start({ reachedAt: LINKS, between });

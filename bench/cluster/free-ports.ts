@@ -27,6 +27,16 @@ export async function freePorts(count: number): Promise<readonly number[]> {
   return ports;
 }
 
+/** The first of `count` such ports in a row. Fewer than 20. */
+export async function freePortRange(count: number): Promise<number> {
+  if (count >= BLOCK_PORTS) throw new RangeError(`expected fewer than ${BLOCK_PORTS} ports in a row, not ${count}`);
+  for (;;) {
+    const ports = await freePorts(count);
+    const [first = 0] = ports;
+    if (ports.every((port, i) => port === first + i)) return first;
+  }
+}
+
 /**
  * Of a block whose first port this process keeps to itself from now on: who cannot have that one leaves the others
  * alone.

@@ -2,26 +2,42 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { processName } from '../../src/core/cluster/processes.ts';
 import type { Durability } from '../../src/ports.ts';
-import { freePorts } from './free-ports.ts';
+import { freePortRange } from './free-ports.ts';
 import { getJson, until } from './get.ts';
-import { removedAtTheEnd, type ServerProcess, startServer } from './server-process.ts';
+import { type LaunchOptions, removedAtTheEnd, type ServerProcess, startServer } from './server-process.ts';
 
 export interface LocalClusterOptions {
   readonly nodes?: number;
   /** Replicas of a key; as many as there are nodes, at most 3, when left out. */
   readonly n?: number;
   readonly durability?: Durability;
+  /** Of each node, which is then a machine with a supervisor. Default 1. */
+  readonly processes?: number;
   /** Further lines of cluster.yaml. */
   readonly settings?: string;
   /** The nodes keep their data in a new folder within this one. */
   readonly folder?: string | undefined;
   /** An address of this machine at which the nodes reach each other, although they listen at 127.0.0.1. */
   readonly reachedAt?: string;
-  /** Puts something in front of a node's port there, before the node starts. */
-  readonly between?: (rpcPort: number) => Promise<void>;
+  /** Puts something in front of each RPC port of a node there, before the node starts. */
+  readonly between?: (rpcPort: number, id: string) => Promise<void>;
   /** Of Node.js, besides those that nodes always have. */
   readonly flags?: readonly string[];
+  /** Further environment variables of single nodes, by id. */
+  readonly env?: Readonly<Record<string, NodeJS.ProcessEnv>>;
+}
+
+/** The first of a node's ports of each kind. */
+interface Ports {
+  readonly http: number;
+  readonly rpc: number;
+}
+
+/** Several processes have an HTTP port each, after the one that they share. */
+async function freeNodePorts(processes: number): Promise<Ports> {
+  return { http: await freePortRange(processes === 1 ? 1 : 1 + processes), rpc: await freePortRange(processes) };
 }
 
 const NODES = 3;
@@ -43,19 +59,17 @@ export class LocalCluster {
   private readonly latest = new Map<string, ServerProcess>();
   private readonly forget: () => void;
   private isRemoved = false;
-  private readonly reachedAt: string | undefined;
-  private readonly flags: readonly string[] | undefined;
+  private readonly processes: number;
 
   private constructor(
-    options: LocalClusterOptions,
-    private ports: readonly number[],
+    private readonly options: LocalClusterOptions,
+    private ports: readonly Ports[],
   ) {
     const { nodes = NODES, n = Math.min(3, nodes), durability = 'flush', settings, folder = tmpdir() } = options;
     this.nodes = Array.from({ length: nodes }, (_, i) => `n${i + 1}`);
     this.n = n;
     this.durability = durability;
-    this.reachedAt = options.reachedAt;
-    this.flags = options.flags;
+    this.processes = options.processes ?? 1;
     this.folder = mkdtempSync(join(folder, 'quorate-bench-'));
     this.forget = removedAtTheEnd(() => this.removeNow());
     const head = ['cluster: bench', `replication: { n: ${n} }`, `durability: ${durability}`, 'nodes:'];
@@ -65,9 +79,11 @@ export class LocalCluster {
 
   private entryOf(id: string): string {
     const i = this.ids.indexOf(id);
-    const host = this.reachedAt === undefined ? '127.0.0.1' : `${this.reachedAt}, bind: 127.0.0.1`;
-    const place = `host: ${host}, http: ${this.ports[2 * i]}, rpc: ${this.ports[2 * i + 1]}, data: ${id}`;
-    return `  - { id: ${id}, zone: z${i % 3}, ${place} }`;
+    const { reachedAt } = this.options;
+    const host = reachedAt === undefined ? '127.0.0.1' : `${reachedAt}, bind: 127.0.0.1`;
+    const place = `host: ${host}, http: ${this.httpPort(id)}, rpc: ${this.rpcPort(id)}, data: ${id}`;
+    const processes = this.processes === 1 ? '' : `, processes: ${this.processes}`;
+    return `  - { id: ${id}, zone: z${i % 3}, ${place}${processes} }`;
   }
 
   /**
@@ -75,9 +91,14 @@ export class LocalCluster {
    * nothing is left.
    */
   static async start(options: LocalClusterOptions = {}): Promise<LocalCluster> {
-    const cluster = new LocalCluster(options, await freePorts(2 * (options.nodes ?? NODES)));
+    const { nodes = NODES, processes = 1 } = options;
+    const ports: Ports[] = [];
+    while (ports.length < nodes) ports.push(await freeNodePorts(processes));
+    const cluster = new LocalCluster(options, ports);
     try {
-      for (const id of cluster.ids) await options.between?.(cluster.rpcPort(id));
+      for (const id of cluster.ids) {
+        for (let i = 0; i < processes; i++) await options.between?.(cluster.rpcPort(id) + i, id);
+      }
       await cluster.start();
       return cluster;
     } catch (error) {
@@ -91,15 +112,21 @@ export class LocalCluster {
   }
 
   httpPort(id: string): number {
-    return this.ports[2 * this.ids.indexOf(id)] ?? Number.NaN;
+    return this.ports[this.ids.indexOf(id)]?.http ?? Number.NaN;
   }
 
   private rpcPort(id: string): number {
-    return this.ports[2 * this.ids.indexOf(id) + 1] ?? Number.NaN;
+    return this.ports[this.ids.indexOf(id)]?.rpc ?? Number.NaN;
   }
 
   url(id: string): string {
     return `http://127.0.0.1:${this.httpPort(id)}`;
+  }
+
+  /** The address of each process of a node. */
+  processUrls(id: string): readonly string[] {
+    if (this.processes === 1) return [this.url(id)];
+    return Array.from({ length: this.processes }, (_, i) => `http://127.0.0.1:${this.httpPort(id) + 1 + i}`);
   }
 
   private get running(): readonly string[] {
@@ -126,18 +153,18 @@ export class LocalCluster {
   }
 
   /** Starts a node that does not run, and resolves as soon as it serves, to the seconds since its process was made. */
-  async startOne(id: string): Promise<number> {
+  async startOne(id: string, options: Pick<LaunchOptions, 'isLowPriority'> = {}): Promise<number> {
     const startMs = performance.now();
-    await this.launch(id, 'cluster.yaml').serves(READY_WITHIN_MS);
+    await this.launch(id, 'cluster.yaml', options).serves(READY_WITHIN_MS);
     return (performance.now() - startMs) / 1000;
   }
 
   /** Starts one node more, and resolves to its id once it waits to be let in. */
   async startNewcomer(): Promise<string> {
     const id = `n${this.ids.length + 1}`;
-    this.ports = [...this.ports, ...(await freePorts(2))];
+    this.ports = [...this.ports, await freeNodePorts(this.processes)];
     this.nodes = [...this.ids, id];
-    const lines = ['cluster: bench', `join: ['127.0.0.1:${this.ports[1]}']`, 'nodes:', this.entryOf(id), ''];
+    const lines = ['cluster: bench', `join: ['127.0.0.1:${this.rpcPort('n1')}']`, 'nodes:', this.entryOf(id), ''];
     writeFileSync(join(this.folder, `${id}.yaml`), lines.join('\n'));
     this.launch(id, `${id}.yaml`);
     const isKnown = async (): Promise<boolean> =>
@@ -146,23 +173,32 @@ export class LocalCluster {
     return id;
   }
 
-  private launch(id: string, file: string): ServerProcess {
+  private launch(id: string, file: string, { isLowPriority }: LaunchOptions = {}): ServerProcess {
     if (this.isRemoved) throw new Error('the cluster was removed');
     if (this.running.includes(id)) throw new Error(`${id} runs already`);
     const args = ['start', '--config', join(this.folder, file), '--node', id];
-    const node = startServer('src/main.js', args, this.flags);
+    const { flags, env } = this.options;
+    const isSupervisor = this.processes > 1;
+    const node = startServer('src/main.js', args, { flags, env: env?.[id], isLowPriority, isSupervisor });
     this.latest.set(id, node);
     return node;
   }
 
   /** Resolves once each node that runs sees every other one that does. Rejects after a minute. */
   async meet(): Promise<void> {
-    const ids = this.running;
-    const seesAll = async (from: string): Promise<boolean> => {
-      const { members } = View.parse(await getJson(`${this.url(from)}/v1/cluster`));
+    const ids = this.running.flatMap((id) => this.processUrls(id).map((_, i) => processName(id, i + 1)));
+    const seesAll = async (url: string): Promise<boolean> => {
+      // A machine is ready as soon as one of its processes is: the others may not listen yet.
+      const { members = [] } = View.safeParse(await getJson(`${url}/v1/cluster`).catch(() => undefined)).data ?? {};
       return ids.every((id) => members.some((member) => member.id === id && member.seenAs === 'up'));
     };
-    await Promise.all(ids.map((id) => until(() => seesAll(id), MEET_WITHIN_MS, `${id} sees ${ids}`)));
+    const urls = this.running.flatMap((id) => this.processUrls(id));
+    await Promise.all(urls.map((url) => until(() => seesAll(url), MEET_WITHIN_MS, `${url} sees ${ids}`)));
+  }
+
+  /** Signals all processes of a node, without waiting for the effect. */
+  signal(id: string, signal: NodeJS.Signals): void {
+    this.latest.get(id)?.signal(signal);
   }
 
   /** Ends nodes (all, when none is named), at once or, with SIGTERM, after they have finished what is under way. */

@@ -11,30 +11,54 @@ const OUTPUT_MAX = 16_384;
 
 export type ServerProcess = ReturnType<typeof startServer>;
 
+export interface LaunchOptions {
+  /** Of Node.js, besides those that nodes always have. */
+  readonly flags?: readonly string[] | undefined;
+  /** Added to the environment of this process. */
+  readonly env?: NodeJS.ProcessEnv | undefined;
+  /** It gets only the processor time that other processes leave. */
+  readonly isLowPriority?: boolean | undefined;
+  /** It starts processes of its own, and is not supervised by this one. */
+  readonly isSupervisor?: boolean;
+}
+
+/** The program and its arguments. Threads and child processes inherit a priority only if it is set before the start. */
+export function withPriority(program: string, args: readonly string[], isLow = false): [string, readonly string[]] {
+  return isLow ? ['nice', ['-n', '19', program, ...args]] : [program, args];
+}
+
 /**
  * Runs a program of this build that says `ready ...` once it serves. It stops when its channel to this process breaks.
  */
-export function startServer(script: string, args: readonly string[], flags: readonly string[] = []) {
+export function startServer(script: string, args: readonly string[], options: LaunchOptions = {}) {
+  const { flags = [], isLowPriority, isSupervisor } = options;
   // This file runs compiled, beside the program, or from its source.
   const places = [`../../${script}`, `../../dist/${script}`].map((path) =>
     fileURLToPath(new URL(path, import.meta.url)),
   );
   const program = places.find((place) => existsSync(place));
   if (program === undefined) throw new Error(`${script} is not compiled: npm run build`);
-  const env = { ...process.env, ...SUPERVISION };
-  const child = spawn(process.execPath, [...nodeFlags(process), ...flags, program, ...args], {
-    stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-    env,
-  });
+  const env = { ...process.env, ...(isSupervisor ? {} : SUPERVISION), ...options.env };
+  const command = withPriority(process.execPath, [...nodeFlags(process), ...flags, program, ...args], isLowPriority);
+  const child = spawn(...command, { stdio: ['ignore', 'pipe', 'pipe', 'ipc'], env });
   const { pid } = child;
   if (pid === undefined) throw new Error(`${process.execPath} could not be started`);
   const ended = new Promise((resolve) => child.once('close', resolve));
   const isRunning = (): boolean => child.exitCode === null && child.signalCode === null;
   let output = '';
+  /** The process ids of a supervisor's nodes, as it reports them. */
+  const supervised = new Map<string, number>();
+  const signal = (name: NodeJS.Signals): void => {
+    if (!child.kill(name)) return;
+    for (const one of supervised.values()) signalUnlessGone(one, name);
+  };
   const ready = new Promise<boolean>((resolve) => {
     for (const stream of [child.stdout, child.stderr]) {
       stream?.on('data', (chunk: Buffer) => {
         output = `${output}${chunk}`.slice(-OUTPUT_MAX);
+        for (const [, id = '', number] of output.matchAll(/(\S+) runs as process (\d+)\n/g)) {
+          supervised.set(id, Number(number));
+        }
         if (/^ready .*\n/m.test(output)) resolve(true);
       });
     }
@@ -50,12 +74,22 @@ export function startServer(script: string, args: readonly string[], flags: read
       const isReady = await Promise.race([ready, pause(withinMs, false, { ref: false })]);
       if (!isReady) throw new Error(`a server ${isRunning() ? 'is not ready in time' : 'has ended'}:\n${output}`);
     },
-    async end(signal: NodeJS.Signals): Promise<void> {
-      child.kill(signal);
+    /** Signals it, and all nodes that it supervises. */
+    signal,
+    async end(name: NodeJS.Signals): Promise<void> {
+      signal(name);
       await ended;
     },
-    kill: () => child.kill('SIGKILL'),
+    kill: () => signal('SIGKILL'),
   };
+}
+
+function signalUnlessGone(pid: number, signal: NodeJS.Signals): void {
+  try {
+    process.kill(pid, signal);
+  } catch (error) {
+    if (!(error instanceof Error && 'code' in error && error.code === 'ESRCH')) throw error;
+  }
 }
 
 const removals = new Set<() => void>();

@@ -11,7 +11,7 @@ it('passes everything on in order, in both directions, and ends both connections
   if (address === null || typeof address === 'string') throw new Error('no port');
   const delaysMs = [9, 0, 4];
   let asked = 0;
-  const link = await SlowLink.listen('127.0.0.1', 0, address.port, () => delaysMs[asked++ % 3] ?? 0);
+  const link = await SlowLink.listen('127.0.0.1', 0, address.port, () => () => delaysMs[asked++ % 3] ?? 0);
   const client = connect({ host: '127.0.0.1', port: link.port, noDelay: true });
   const sent = Array.from({ length: 50 }, (_, i) => `${i} `.repeat(i)).join('\n');
   let heard = '';

@@ -78,7 +78,9 @@ async function benchReport(options: BenchOptions): Promise<BenchReport> {
 
 /** As it was typed, without the files that the report goes to, which say nothing of what was measured. */
 export function commandOf(args: readonly string[]): string {
-  const kept = args.filter((arg, i) => !/^--(json|html)(=|$)/.test(arg) && !/^--(json|html)$/.test(args[i - 1] ?? ''));
+  const kept = args.filter(
+    (arg, i) => !/^--(json|html|svg)(=|$)/.test(arg) && !/^--(json|html|svg)$/.test(args[i - 1] ?? ''),
+  );
   return ['quorate bench', ...kept].join(' ');
 }
 
@@ -110,7 +112,7 @@ export async function expectWritable(file: string): Promise<void> {
 }
 
 /** "0.1.0", and in a clone the commit as well, with `-dirty` when something is changed: "0.1.0 (1a2b3c4-dirty)". */
-function versionAndCommit(): string {
+export function versionAndCommit(): string {
   // Where package.json is, seen from the compiled file.
   const root = fileURLToPath(new URL('../../../', import.meta.url));
   if (!existsSync(`${root}.git`)) return productVersion();

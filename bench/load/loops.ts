@@ -1,6 +1,9 @@
-import type { Client } from './client.ts';
+import type { Client as Connected } from './client.ts';
 import type { OperationSource } from './operations.ts';
-import type { Recorder } from './recorder.ts';
+import type { Recorder as WindowRecorder } from './recorder.ts';
+
+type Client = Pick<Connected, 'run'>;
+type Recorder = Pick<WindowRecorder, 'succeeded' | 'failed'>;
 
 /** Does the next operation. `startMs`: when it began, or was to begin. */
 async function next(client: Client, source: OperationSource, recorder: Recorder, startMs: number): Promise<void> {

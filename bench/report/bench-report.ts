@@ -77,7 +77,7 @@ const positive = z.int().positive();
 /** Absent or null where it was not measured. */
 const absent = <T extends z.ZodType>(schema: T) => schema.nullish().transform((value) => value ?? undefined);
 
-const machine = z.object({
+export const machine = z.object({
   cpu: text,
   cores: positive,
   memoryBytes: amount,
@@ -222,7 +222,7 @@ export const benchReport = z
     }
   });
 
-type Frozen<T> = T extends object ? { readonly [K in keyof T]: Frozen<T[K]> } : T;
+export type Frozen<T> = T extends object ? { readonly [K in keyof T]: Frozen<T[K]> } : T;
 
 export type BenchReport = Frozen<z.infer<typeof benchReport>>;
 export type Machine = BenchReport['machine'];

@@ -21,8 +21,8 @@ function rendered(part: Part): string {
 /**
  * Colours of plots, by slot, after Okabe and Ito, "Color Universal Design"; darkened until words in them can be read.
  */
-const LIGHT = ['#0b62a8', '#bf3d0a', '#00745a', '#ab2f7c', '#8a5d00', '#1c7fa6', '#4b4a9c', '#667085'];
-const DARK = ['#62b0f4', '#f58f52', '#3fcb9e', '#ea93c8', '#e5b548', '#86d3ee', '#b5b0fa', '#98a2b3'];
+export const LIGHT = ['#0b62a8', '#bf3d0a', '#00745a', '#ab2f7c', '#8a5d00', '#1c7fa6', '#4b4a9c', '#667085'];
+export const DARK = ['#62b0f4', '#f58f52', '#3fcb9e', '#ea93c8', '#e5b548', '#86d3ee', '#b5b0fa', '#98a2b3'];
 
 export const SLOTS = LIGHT.length;
 

@@ -1,9 +1,12 @@
 import { readFile, writeFile } from 'node:fs/promises';
+import type { z } from 'zod';
 import { type BenchReport, benchReport } from './bench-report.ts';
 import { printable } from './table.ts';
 
+export const parseReport = (json: string, file: string): BenchReport => parseAs(benchReport, json, file);
+
 /** Throws where the text is no report. The message, which goes to a terminal, names the file and the place in it. */
-export function parseReport(json: string, file: string): BenchReport {
+export function parseAs<T>(schema: z.ZodType<T>, json: string, file: string): T {
   const refusal = (why: string): Error => new Error(printable(`${file}: ${why}`));
   let data: unknown;
   try {
@@ -11,7 +14,7 @@ export function parseReport(json: string, file: string): BenchReport {
   } catch (error) {
     throw refusal(`not JSON: ${error}`);
   }
-  const result = benchReport.safeParse(data);
+  const result = schema.safeParse(data);
   if (result.success) return result.data;
   const [first, ...others] = result.error.issues;
   const steps = first?.path.map((step) => (typeof step === 'number' ? `[${step}]` : `.${String(step)}`)) ?? [];
@@ -24,7 +27,7 @@ export const readReport = async (file: string): Promise<BenchReport> => parseRep
 export const writeReport = (file: string, report: BenchReport): Promise<void> => writeFile(file, jsonReport(report));
 
 /** Indented, but for lists of nothing but numbers, which stay on their line. */
-export function jsonReport(report: BenchReport): string {
+export function jsonReport(report: object): string {
   const indented = JSON.stringify(report, null, 1);
   return `${indented.replace(/\[\s+(-?[\d.e+-]+(?:,\s+-?[\d.e+-]+)*)\s+\]/g, (list) => list.replace(/\s+/g, ''))}\n`;
 }

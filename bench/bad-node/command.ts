@@ -1,0 +1,115 @@
+import { writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { type Command, InvalidArgumentError } from 'commander';
+import { checkMachine } from '../cluster/machine.ts';
+import { commandOf, expectWritable, versionAndCommit } from '../command/bench.ts';
+import { seconds, whole } from '../command/options.ts';
+import { machineText } from '../report/method.ts';
+import { jsonReport } from '../report/report-file.ts';
+import { liveLine } from '../report/table.ts';
+import { expectEtcd, withEtcd } from './etcd-subject.ts';
+import { FAULT_NAMES, type FaultName, needsOf } from './faults.ts';
+import { measureRun } from './measure-run.ts';
+import { latencyPlot } from './plot.ts';
+import { withQuorate } from './quorate-subject.ts';
+import type { BadNodeReport, Run } from './report.ts';
+import type { Subject } from './subject.ts';
+import { formatRun, setupName } from './text.ts';
+
+interface BadNodeOptions {
+  readonly fault?: readonly FaultName[];
+  readonly nodes: number;
+  readonly processes: number;
+  readonly client?: true;
+  readonly etcd?: string;
+  readonly rate: number;
+  readonly seconds: number;
+  readonly warmup?: number;
+  readonly rest?: number;
+  readonly data?: string;
+  readonly json?: string;
+  readonly svg?: string;
+}
+
+/** Loss in one direction is measured once: in the direction that heartbeats do not reveal. */
+const DEFAULT_FAULTS = FAULT_NAMES.filter((name) => name !== 'loss-out');
+
+export function addBadNode(bench: Command): void {
+  bench
+    .command('bad-node')
+    .description('what clients notice while one node is slow, frozen or dead: two minutes, five with --etcd')
+    .option('--fault <names>', `any of ${FAULT_NAMES.join(', ')}, with commas (default: all but loss-out)`, faultsOf)
+    .option('--nodes <count>', 'nodes to start', whole(3, 16), 3)
+    .option('--processes <count>', 'of each node; all processes of the bad one go bad', whole(1, 8), 1)
+    .option('--client', 'read through a QuorateClient whose first node is the bad one')
+    .option('--etcd <program>', 'also start etcd, and make its leader the bad node, and then a follower')
+    .option('--rate <perSecond>', 'of all requests together', whole(20, 100_000), 400)
+    .option('--seconds <seconds>', 'of each fault', seconds, 8)
+    .option('--warmup <seconds>', 'of load before the first measurement (default: 6, etcd 2)', whole(0, 600))
+    .option('--rest <seconds>', 'of load between two faults (default: 4, etcd 1)', whole(0, 600))
+    .option('--data <folder>', 'where nodes keep their data (default: a temporary folder)')
+    .option('--json <file>', 'write the report as JSON')
+    .option('--svg <file>', 'write a plot of latency over time')
+    .action((options: BadNodeOptions) => badNode(options).finally(() => liveLine('')));
+}
+
+/** Adds to the faults of earlier options, and sorts them into the order of a run. */
+export function faultsOf(text: string, earlier: readonly FaultName[] = []): readonly FaultName[] {
+  const names = text.split(',');
+  const unknown = names.find((name) => !FAULT_NAMES.some((known) => known === name));
+  if (unknown !== undefined) throw new InvalidArgumentError(`Expected ${FAULT_NAMES.join(', ')}, not "${unknown}".`);
+  return FAULT_NAMES.filter((name) => names.includes(name) || earlier.includes(name));
+}
+
+async function badNode(options: BadNodeOptions): Promise<void> {
+  const {
+    fault: faults = DEFAULT_FAULTS,
+    nodes,
+    processes,
+    etcd,
+    rate: ratePerS,
+    data = tmpdir(),
+    json,
+    svg,
+  } = options;
+  if (etcd !== undefined) expectEtcd(etcd);
+  for (const file of [json, svg]) if (file !== undefined) await expectWritable(file);
+  const runs: Run[] = [];
+  const report: BadNodeReport = {
+    format: 1,
+    date: new Date().toISOString(),
+    machine: await checkMachine(data),
+    command: commandOf(process.argv.slice(2)),
+    version: versionAndCommit(),
+    ratePerS,
+    seconds: options.seconds,
+    runs,
+  };
+  process.stdout.write(
+    `${machineText(report.machine)}\nopen loop, ${ratePerS} requests a second, ${report.seconds} s\n`,
+  );
+  // Each run is printed and stored as it ends, so that a later failure does not lose it.
+  const measure = async (subject: Subject): Promise<void> => {
+    const say = (text: string): void => liveLine(`${setupName(subject.setup)}: ${text}`);
+    const times = { seconds: report.seconds, warmupS: options.warmup, restS: options.rest };
+    const run = await measureRun(subject, { faults, ratePerS, ...times, say });
+    runs.push(run);
+    liveLine('');
+    process.stdout.write(formatRun(run));
+    if (json !== undefined) await writeFile(json, jsonReport(report));
+    if (svg !== undefined) await writeFile(svg, latencyPlot(runs, report.seconds));
+  };
+  const needs = needsOf(faults);
+  liveLine('starting nodes');
+  await withQuorate(
+    { store: 'quorate', nodes, processes, isThroughClient: options.client === true },
+    needs,
+    data,
+    measure,
+  );
+  if (etcd === undefined) return;
+  for (const role of ['leader', 'follower'] as const) {
+    liveLine('starting etcd');
+    await withEtcd(etcd, { store: 'etcd', nodes, role }, needs, data, measure);
+  }
+}

@@ -1,0 +1,183 @@
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { z } from 'zod';
+import { messageOf } from '../../src/errors.ts';
+import { freePorts } from '../cluster/free-ports.ts';
+import { ask, until } from '../cluster/get.ts';
+import { removedAtTheEnd, withPriority } from '../cluster/server-process.ts';
+import { ETCD } from '../stores/etcd.ts';
+import { PeerLinks, RELAY_HOST } from './peer-links.ts';
+import type { Setup } from './report.ts';
+import { type Needs, NOT_REQUESTED, type Subject } from './subject.ts';
+import { fillKeys, putAndGet } from './traffic.ts';
+
+type EtcdSetup = Extract<Setup, { store: 'etcd' }>;
+
+const WITHIN_MS = 60_000;
+const OUTPUT_MAX = 2000;
+const NO_SLOW_DISK = { reason: 'etcd flushes without the C library, in which the delay is injected' };
+
+/** Throws unless the program runs, and is etcd. */
+export function expectEtcd(program: string): void {
+  try {
+    const said = execFileSync(program, ['--version'], { encoding: 'utf8', stdio: 'pipe', timeout: WITHIN_MS });
+    if (!said.startsWith('etcd Version')) throw new Error('--version shows another program');
+  } catch (cause) {
+    throw new Error(`--etcd ${program}: expected the program etcd, 3.4 or later: ${messageOf(cause)}`, { cause });
+  }
+}
+
+/** Starts members with their data within `parent`, uses them, and removes them. */
+export async function withEtcd<T>(
+  program: string,
+  setup: EtcdSetup,
+  needs: Needs,
+  parent: string,
+  use: (subject: Subject) => Promise<T>,
+): Promise<T> {
+  const links = needs.links ? PeerLinks.create() : NOT_REQUESTED;
+  const ports = await freePorts(2 * setup.nodes);
+  const folder = mkdtempSync(join(parent, 'quorate-bench-etcd-'));
+  const peerHost = 'reason' in links ? '127.0.0.1' : RELAY_HOST;
+  const members = Array.from({ length: setup.nodes }, (_, i) => {
+    const [clientPort = 0, peerPort = 0] = ports.slice(2 * i);
+    return new Member({ program, folder, name: `m${i + 1}`, clientPort, peerHost, peerPort });
+  });
+  const remove = (): void => {
+    for (const member of members) member.signal('SIGKILL');
+    rmSync(folder, { recursive: true, force: true, maxRetries: 20, retryDelay: 50 });
+  };
+  const forget = removedAtTheEnd(remove);
+  try {
+    return await use(await subjectOf(members, setup, links));
+  } finally {
+    await Promise.all(members.map((member) => member.kill()));
+    if (!('reason' in links)) links.close();
+    remove();
+    forget();
+  }
+}
+
+async function subjectOf(members: readonly Member[], setup: EtcdSetup, links: Subject['links']): Promise<Subject> {
+  const [bad, other] = members;
+  if (bad === undefined || other === undefined) throw new Error('etcd needs several members');
+  if (!('reason' in links)) {
+    // Each request of one member to another names its sender.
+    links.recognize((piece) => piece.includes(`X-Peerurls: ${bad.peerUrl}\r\n`));
+    for (const member of members) await links.relay(member.options.peerPort, member === bad);
+  }
+  await Promise.all(members.map((member) => member.start(members, false)));
+  const recover = () => elect(setup.role === 'leader' ? bad : other, members);
+  await recover();
+  const healthy = members.filter((member) => member !== bad).map(({ url }) => url);
+  await fillKeys(ETCD, healthy);
+  return {
+    setup,
+    version: await ETCD.versionOf(bad.url),
+    warmupS: 2,
+    restS: 1,
+    disk: NO_SLOW_DISK,
+    links,
+    newKinds: () => putAndGet(ETCD, healthy, 'linearizable '),
+    signal: (signal) => bad.signal(signal),
+    kill: () => bad.kill(),
+    restart: () => bad.start(members, true),
+    recover,
+    hedging: async () => undefined,
+  };
+}
+
+/** Transfers the leadership, and resolves once all members follow `leader`. */
+function elect(leader: Member, members: readonly Member[]): Promise<void> {
+  const isElected = async (): Promise<boolean> => {
+    const targetID = (await leader.status())?.header.member_id;
+    const all = await Promise.all(members.map((member) => member.status()));
+    if (targetID === undefined) return false;
+    if (all.every((status) => status?.leader === targetID)) return true;
+    const current =
+      members[all.findIndex((status) => status !== undefined && status.leader === status.header.member_id)];
+    await current?.post('transfer-leadership', { targetID });
+    return false;
+  };
+  return until(isElected, WITHIN_MS, `${leader.options.name} leads etcd`);
+}
+
+/** Ids have 64 bits, and are decimal strings. `leader` is absent during an election. */
+const Status = z.object({ header: z.object({ member_id: z.string() }), leader: z.string().optional() });
+
+interface MemberOptions {
+  readonly program: string;
+  readonly folder: string;
+  readonly name: string;
+  readonly clientPort: number;
+  /** Where the other members reach it. */
+  readonly peerHost: string;
+  readonly peerPort: number;
+}
+
+class Member {
+  private child: ChildProcess | undefined;
+
+  constructor(readonly options: MemberOptions) {}
+
+  get url(): string {
+    return `http://127.0.0.1:${this.options.clientPort}`;
+  }
+
+  get peerUrl(): string {
+    return `http://${this.options.peerHost}:${this.options.peerPort}`;
+  }
+
+  private get isRunning(): boolean {
+    return this.child?.exitCode === null && this.child.signalCode === null;
+  }
+
+  /** Resolves once it knows a leader. Rejects with its last output if it ends before. */
+  async start(members: readonly Member[], isLowPriority: boolean): Promise<void> {
+    const { program, folder, name, peerPort } = this.options;
+    const args = [
+      `--name=${name}`,
+      `--data-dir=${join(folder, name)}`,
+      `--listen-client-urls=${this.url}`,
+      `--advertise-client-urls=${this.url}`,
+      `--listen-peer-urls=http://127.0.0.1:${peerPort}`,
+      `--initial-advertise-peer-urls=${this.peerUrl}`,
+      `--initial-cluster=${members.map((member) => `${member.options.name}=${member.peerUrl}`)}`,
+      // The default since 3.5. Without it, a follower that was cut off deposes a healthy leader.
+      '--pre-vote=true',
+    ];
+    let output = '';
+    this.child = spawn(...withPriority(program, args, isLowPriority), { stdio: ['ignore', 'ignore', 'pipe'] });
+    this.child.stderr?.on('data', (chunk: Buffer) => {
+      output = `${output}${chunk}`.slice(-OUTPUT_MAX);
+    });
+    await once(this.child, 'spawn');
+    const serves = async (): Promise<boolean> => {
+      if (!this.isRunning) throw new Error(`etcd member ${name} has ended:\n${output}`);
+      return (await this.status())?.leader !== undefined;
+    };
+    await until(serves, WITHIN_MS, `etcd member ${name} knows a leader`);
+  }
+
+  signal(signal: NodeJS.Signals): void {
+    this.child?.kill(signal);
+  }
+
+  async kill(): Promise<void> {
+    if (this.child?.kill('SIGKILL')) await once(this.child, 'exit');
+  }
+
+  /** Undefined if it does not respond with one. */
+  async status(): Promise<z.infer<typeof Status> | undefined> {
+    return Status.safeParse(await this.post('status', {})).data;
+  }
+
+  /** Calls the maintenance API. Undefined if that fails: callers poll. */
+  post(call: string, body: object): Promise<unknown> {
+    return ask(`${this.url}/v3/maintenance/${call}`, { method: 'POST', body: Buffer.from(JSON.stringify(body)) })
+      .then((response) => JSON.parse(response.body))
+      .catch(() => undefined);
+  }
+}

@@ -1,0 +1,104 @@
+import { ClientError } from '../../src/client/client-error.ts';
+import { QuorateClient } from '../../src/client/quorate-client.ts';
+import { ByteWriter } from '../../src/core/bytes.ts';
+import { get } from '../cluster/get.ts';
+import { LocalCluster, type LocalClusterOptions } from '../cluster/local-cluster.ts';
+import { parseMetrics } from '../cluster/metrics.ts';
+import { TIMEOUT_MS } from '../load/measure.ts';
+import { BUCKET, quorate, refusing } from '../stores/quorate.ts';
+import { NOT_FOUND } from '../stores/store.ts';
+import { PeerLinks, RELAY_HOST } from './peer-links.ts';
+import type { Setup } from './report.ts';
+import { SlowDisk } from './slow-disk.ts';
+import { type Hedging, type Needs, NOT_REQUESTED, type Subject } from './subject.ts';
+import { fillKeys, putAndGet, type RequestKind } from './traffic.ts';
+
+type QuorateSetup = Extract<Setup, { store: 'quorate' }>;
+
+/** With up to five nodes it is alone in its zone, and so has a replica of every key. */
+const BAD = 'n3';
+const LINEARIZABLE = 'bench-linearizable';
+
+/** Starts a cluster with its data within `folder`, uses it, and removes it. */
+export async function withQuorate<T>(
+  setup: QuorateSetup,
+  needs: Needs,
+  folder: string,
+  use: (subject: Subject) => Promise<T>,
+): Promise<T> {
+  const disk = needs.disk ? SlowDisk.compile() : NOT_REQUESTED;
+  const links = needs.links ? PeerLinks.create() : NOT_REQUESTED;
+  try {
+    const env = 'reason' in disk ? {} : { [BAD]: disk.env };
+    const relay = 'reason' in links ? {} : relayedBy(links);
+    const cluster = await LocalCluster.start({ nodes: setup.nodes, processes: setup.processes, folder, env, ...relay });
+    return await cluster.during(async () => use({ ...(await subjectOf(cluster, setup)), disk, links }));
+  } finally {
+    if (!('reason' in disk)) disk.remove();
+    if (!('reason' in links)) links.close();
+  }
+}
+
+function relayedBy(links: PeerLinks): LocalClusterOptions {
+  return {
+    reachedAt: RELAY_HOST,
+    between(port, id) {
+      // The hello of a connection has the address of the node that dials.
+      const address = Buffer.from(new ByteWriter().string(RELAY_HOST).varint(port).copy());
+      if (id === BAD) links.recognize((piece, isFirst) => isFirst && piece.includes(address));
+      return links.relay(port, id === BAD);
+    },
+  };
+}
+
+async function subjectOf(cluster: LocalCluster, setup: QuorateSetup): Promise<Omit<Subject, 'disk' | 'links'>> {
+  const healthy = cluster.ids.filter((id) => id !== BAD).map((id) => cluster.url(id));
+  const [eventual, linearizable] = [quorate(cluster.n), refusing(cluster.n, LINEARIZABLE)];
+  await new QuorateClient(healthy).bucket(LINEARIZABLE).configure({ conflict: 'refuse' });
+  for (const store of [eventual, linearizable]) await fillKeys(store, cluster.urls);
+  return {
+    setup,
+    version: await eventual.versionOf(cluster.url(BAD)),
+    warmupS: 6,
+    // With the lead-in, this is longer than nodes avoid a peer that has been slow or unreachable.
+    restS: 4,
+    newKinds() {
+      const client = setup.isThroughClient ? clientAt([cluster.url(BAD), ...healthy]) : undefined;
+      const kindsOf = (bucket: string, [put, read]: [RequestKind, RequestKind]) => [
+        put,
+        client === undefined ? read : readsThrough(client, bucket, read),
+      ];
+      return [
+        ...kindsOf(BUCKET, putAndGet(eventual, healthy)),
+        ...kindsOf(LINEARIZABLE, putAndGet(linearizable, healthy, 'linearizable ')),
+      ];
+    },
+    signal: (signal) => cluster.signal(BAD, signal),
+    kill: () => cluster.kill([BAD]),
+    restart: async () => void (await cluster.startOne(BAD, { isLowPriority: true })),
+    recover: () => cluster.meet(),
+    hedging: () => hedgingOf(cluster.ids.flatMap((id) => cluster.processUrls(id))),
+  };
+}
+
+const clientAt = (urls: readonly string[]): QuorateClient => new QuorateClient(urls, { deadlineMs: TIMEOUT_MS });
+
+function readsThrough(client: QuorateClient, bucket: string, reads: RequestKind): RequestKind {
+  return {
+    ...reads,
+    async run({ key }) {
+      try {
+        return (await client.get(bucket, key)).kind === 'missing' ? NOT_FOUND : undefined;
+      } catch (error) {
+        return error instanceof ClientError ? error.code : `${error}`;
+      }
+    },
+  };
+}
+
+async function hedgingOf(urls: readonly string[]): Promise<Hedging | undefined> {
+  const all = await Promise.all(urls.map(async (url) => parseMetrics(await get(`${url}/metrics`))));
+  const total = (name: string): number => all.reduce((sum, one) => sum + (one.get(name) ?? Number.NaN), 0);
+  const [hedges, calls] = [total('quorate_hedges_sent'), total('quorate_rpc_calls')];
+  return Number.isNaN(hedges + calls) ? undefined : { hedges, calls };
+}

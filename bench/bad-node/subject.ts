@@ -1,0 +1,44 @@
+import type { PeerLinks } from './peer-links.ts';
+import type { Setup } from './report.ts';
+import type { SlowDisk } from './slow-disk.ts';
+import type { RequestKind } from './traffic.ts';
+
+/** A running cluster, of which one fixed node is to go bad. */
+export interface Subject {
+  readonly setup: Setup;
+  readonly version: string;
+  /** The seconds of load after which a fresh cluster is warm, and after which it has forgotten a fault. */
+  readonly warmupS: number;
+  readonly restS: number;
+  readonly disk: SlowDisk | Unavailable;
+  readonly links: PeerLinks | Unavailable;
+  /** The kinds of request, with new clients that know nothing of earlier faults. */
+  newKinds(): readonly RequestKind[];
+  /** Signals all processes of the bad node. */
+  signal(signal: 'SIGSTOP' | 'SIGCONT'): void;
+  kill(): Promise<void>;
+  /** Starts the killed node with the lowest priority, and resolves once it serves. */
+  restart(): Promise<void>;
+  /** Resolves once all nodes see each other, and the bad node has the role of the setup. */
+  recover(): Promise<void>;
+  /** Counts since the start. Undefined if the store does not report them. */
+  hedging(): Promise<Hedging | undefined>;
+}
+
+export interface Hedging {
+  readonly hedges: number;
+  readonly calls: number;
+}
+
+/** Why a fault cannot be made. */
+export interface Unavailable {
+  readonly reason: string;
+}
+
+export const NOT_REQUESTED: Unavailable = { reason: 'it was not requested' };
+
+/** What must be prepared before the nodes start. */
+export interface Needs {
+  readonly disk: boolean;
+  readonly links: boolean;
+}

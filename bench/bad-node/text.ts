@@ -1,0 +1,60 @@
+/** A run of `bad-node` in words, and as a table for the terminal. */
+import { formatTable } from '../report/table.ts';
+import { count, digits, milliseconds, plural } from '../report/units.ts';
+import { extraP99Ms, failedIn, requestsIn } from './figures.ts';
+import type { Figures, Run, Setup } from './report.ts';
+
+export function setupName(setup: Setup): string {
+  if (setup.store === 'etcd') return `etcd, ${plural(setup.nodes, 'member')}, bad ${setup.role}`;
+  const { nodes, processes, isThroughClient } = setup;
+  const size = processes === 1 ? plural(nodes, 'node') : `${plural(nodes, 'machine')} of ${processes} processes`;
+  return `Quorate, ${size}${isThroughClient ? ', client of the bad node' : ''}`;
+}
+
+export interface Verdict {
+  readonly requests: number;
+  readonly failed: number;
+  /** The highest p99 of any fault and kind, and the most by which one exceeds its calm p99. */
+  readonly p99Ms: number;
+  readonly extraMs: number;
+}
+
+/** Over all faults. Undefined if none was measured. */
+export function verdictOf({ trials, calm }: Run): Verdict | undefined {
+  const all = trials.flatMap(({ kinds }) => kinds);
+  if (all.length === 0) return undefined;
+  return {
+    requests: requestsIn(all),
+    failed: failedIn(all),
+    p99Ms: Math.max(...all.map(({ p99Ms }) => p99Ms)),
+    extraMs: Math.max(0, ...all.map((one) => extraP99Ms(one, calm))),
+  };
+}
+
+export const hedgeText = (share: number): string => `${(100 * share).toFixed(1)} %`;
+
+export function formatRun(run: Run): string {
+  const { setup, version, calm, trials, skipped, hedgeShare } = run;
+  const row = (fault: string, figures: Figures, extra: string): readonly string[] => {
+    const { kind, p50Ms, p99Ms, maxMs, requests, errors } = figures;
+    const failed = Object.entries(errors).map(([failure, times]) => `${failure}: ${count(times)}`);
+    return [fault, kind, digits(p50Ms), digits(p99Ms), extra, digits(maxMs), count(requests), failed.join(', ') || '0'];
+  };
+  const signed = (ms: number): string => `${ms < 0 ? '-' : '+'}${Math.abs(ms).toFixed(1)}`;
+  const rows = [
+    ['fault', 'request', 'p50 ms', 'p99 ms', 'over calm', 'max ms', 'requests', 'errors'],
+    ...calm.kinds.map((one) => row('none', one, '')),
+    ...trials.flatMap(({ fault, kinds }) => kinds.map((one) => row(fault, one, signed(extraP99Ms(one, calm))))),
+  ];
+  const verdict = verdictOf(run);
+  const servesAfterMs = trials.find(({ fault }) => fault === 'return')?.servesAfterMs;
+  const notes = [
+    ...skipped.map(({ fault, reason }) => `skipped ${fault}: ${reason}`),
+    servesAfterMs !== undefined && `the returning node served after ${milliseconds(servesAfterMs)}`,
+    hedgeShare !== undefined && `hedges on the calm cluster: ${hedgeText(hedgeShare)} of the calls between nodes`,
+    verdict &&
+      `${count(verdict.failed)} of ${count(verdict.requests)} requests failed; p99 rose by ${milliseconds(verdict.extraMs)} at most`,
+  ];
+  const lines = notes.flatMap((note) => (note ? [`${note}\n`] : []));
+  return `\n${setupName(setup)} (${version})\n${formatTable({ rows, words: 2 })}${lines.join('')}`;
+}
