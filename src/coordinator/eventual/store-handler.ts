@@ -1,7 +1,7 @@
 import type { KeySummary } from '../../core/kinds/key-summary.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
+import { coordinatorHandler } from '../coordinator-handler.ts';
 import { drive } from '../driver/driver.ts';
-import { coordinatorHandler } from '../forward.ts';
 import { requireKnownQuorum } from '../request-plan.ts';
 import { ReplicationMachine } from './replication-machine.ts';
 import { readStoreRequest, writeApplied, writeObjection } from './store-codec.ts';

@@ -10,6 +10,7 @@ import type { MembershipView } from '../../membership/membership-view.ts';
 import { type ForwardedWrite, readForwardedWrite, writeForwardedWrite } from '../../protocol.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import type { WriteRequest, WriteResult } from '../api.ts';
+import { coordinatorHandler } from '../coordinator-handler.ts';
 import type { Channel } from '../driver/channel.ts';
 import { drive } from '../driver/driver.ts';
 import { Coordinators } from '../eventual/coordinators.ts';
@@ -18,7 +19,6 @@ import { explainWrite } from '../eventual/explain-write.ts';
 import { readStoreReply, writeApplied } from '../eventual/store-codec.ts';
 import type { WriteTask } from '../eventual/write-machine.ts';
 import type { AppliedWrite, WriteEffects, WriteEvent, WriteMessage, WriteReply } from '../eventual/write-messages.ts';
-import { coordinatorHandler } from '../forward.ts';
 import { type RequestPlan, requireKnownQuorum } from '../request-plan.ts';
 import { beginWrite } from './read-before-write.ts';
 
