@@ -147,7 +147,7 @@ export class RealCluster {
     await Promise.all(ids.map((id) => this.says(launched(id), new RegExp(`^ready ${id} `, 'm'))));
     const running = this.ids.filter((id) => this.livesOf(id).at(-1)?.isRunning === true);
     const settled = Promise.all(running.map((from) => eventually(() => this.seesAll(from, running))));
-    await inTime(settled, () => `${running} do not see each other`);
+    await inTime(settled, () => `${running} do not see each other`, this.patienceMs);
   }
 
   /**
