@@ -31,8 +31,8 @@ describe('simulated', () => {
 
   it('racing writes keep their promises', { timeout: 600_000 }, async () => {
     for (const seed of dense) {
-      const report = await pool.run({ seed, dense: true, twice: seed % 10 === 0 });
-      expect(report, replayCommand(seed, true)).toMatchObject({ violations: [] });
+      const report = await pool.run({ seed, kind: 'dense', twice: seed % 10 === 0 });
+      expect(report, replayCommand(seed, 'dense')).toMatchObject({ violations: [] });
     }
   });
 

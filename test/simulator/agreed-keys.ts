@@ -214,7 +214,7 @@ export class LinearizableKeys {
     const asked = level === 'one' ? undefined : this.note(key, { kind: 'read' });
     if (machine.node?.membership.view === undefined) return;
     machine
-      .ask(({ api }) => api.keys.get({ bucket: BUCKET, key, timeoutMs, ...parametersOfRead(operation) }))
+      .ask(({ keys }) => keys.get({ bucket: BUCKET, key, timeoutMs, ...parametersOfRead(operation) }))
       .then(
         ({ siblings: [found] }) => {
           const value = found === undefined ? null : Buffer.from(found.value).toString();

@@ -1,5 +1,11 @@
-import type { StoreApi } from '../../src/admin/api.ts';
-import type { GetResult, QuorumReport, SiblingView, WriteRequest, WriteResult } from '../../src/coordinator/api.ts';
+import type {
+  GetResult,
+  KeyApi,
+  QuorumReport,
+  SiblingView,
+  WriteRequest,
+  WriteResult,
+} from '../../src/coordinator/api.ts';
 import type { Dot } from '../../src/core/causality/dot.ts';
 import type { DotSet } from '../../src/core/causality/dot-set.ts';
 import { bucketOf, type Epoch, keyOf, type NodeId, type ObjectKey, objectKey } from '../../src/core/ids.ts';
@@ -7,12 +13,11 @@ import { DELETE, type Put } from '../../src/core/key-change.ts';
 import { openContext, type TokenMac } from '../../src/core/kinds/context-token.ts';
 import type { CountLevel } from '../../src/core/quorum/quorum-spec.ts';
 import { StoreError } from '../../src/errors.ts';
-import type { Node } from '../../src/node.ts';
 import { tokenMacs } from '../../src/system/token-mac.ts';
 import { roll } from './chance.ts';
 import type { Answer, Request, Siblings } from './history.ts';
 import { Listings } from './listings.ts';
-import type { Machine } from './machine.ts';
+import type { Machine, Serving } from './machine.ts';
 import type { Operation } from './plan.ts';
 import { lifeMsOf, parametersOfRead, parametersOfWrite } from './request-parameters.ts';
 import { sendAlone, sendTogether } from './sending.ts';
@@ -130,7 +135,7 @@ export class Clients {
     const { request, token } = this.begin(machine, operation);
     const done =
       operation.kind === 'get'
-        ? machine.ask(({ api }) => this.get(api, request))
+        ? machine.ask(({ keys }) => this.get(keys, request))
         : send(machine, writeOf(request, token), operation.timeoutMs).then((result) => this.written(request, result));
     done.then(
       (answer) => this.complete(request, answer),
@@ -167,11 +172,11 @@ export class Clients {
     return { request, token };
   }
 
-  private async get(api: StoreApi, request: Request): Promise<Answer> {
+  private async get(keys: KeyApi, request: Request): Promise<Answer> {
     const { operation, key } = request;
     const name = `${operation.client}/${operation.key}`;
     const dot = operation.variant === 'sibling' ? this.shown.get(name) : undefined;
-    const result = await api.keys.get({
+    const result = await keys.get({
       ...{ bucket: bucketOf(key), key: keyOf(key), timeoutMs: operation.timeoutMs, dot },
       ...parametersOfRead(operation),
     });
@@ -350,7 +355,7 @@ export class Clients {
 
   private inspect(machine: Machine, { client, timeoutMs }: Operation): void {
     const call = this.beginCall(client, { kind: 'read' });
-    const inspect = async ({ membership, api }: Node): Promise<NonNullable<RegisterCall['result']>> =>
+    const inspect = async ({ membership, api }: Serving): Promise<NonNullable<RegisterCall['result']>> =>
       (await membership.refresh(timeoutMs))
         ? { kind: 'value', value: api.bucket(REGISTER).valueBytes }
         : { kind: 'failed' };

@@ -25,7 +25,7 @@ describe('the options of simulate', () => {
   it('have defaults', () => {
     expect(options()).toEqual({
       ...{ seed: undefined, runs: 1000, minutes: undefined, trace: false, repeat: 100, plan: undefined, jobs: 2 },
-      dense: false,
+      kind: 'ordinary',
     });
     expect(options('--minutes', '1.5')).toMatchObject({ runs: undefined, minutes: 1.5 });
     expect(options('--trace')).toMatchObject({ runs: 1, trace: true });
@@ -46,6 +46,7 @@ describe('the options of simulate', () => {
     [['--plan', 'a.json', '--seed', '1']],
     [['--report', 'a.jsonl', '--trace']],
     [['--plan', 'a.json', '--dense']],
+    [['--dense', '--bad-node']],
     [['--unknown']],
     [['17']],
   ])('are refused when they make no sense: %j', (args) => {
@@ -100,7 +101,7 @@ describe('a long run', () => {
     const [first = '', ...others] = REQUIRED_STATES;
     const tally = new Tally();
     for (const state of others) tally.note(state);
-    expect(missingStates({ runs: REQUIRED_FROM_RUNS, tally, dense: false })).toEqual([first]);
-    expect(missingStates({ runs: REQUIRED_FROM_RUNS - 1, tally, dense: false })).toEqual([]);
+    expect(missingStates({ runs: REQUIRED_FROM_RUNS, tally, kind: 'ordinary' })).toEqual([first]);
+    expect(missingStates({ runs: REQUIRED_FROM_RUNS - 1, tally, kind: 'ordinary' })).toEqual([]);
   });
 });

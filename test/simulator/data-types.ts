@@ -158,7 +158,7 @@ export class DataTypes {
     const key = addressOf(operation);
     const { timeoutMs = TIMEOUT_MS } = operation;
     machine
-      .ask(({ api }) => api.keys.get({ bucket: BUCKET, key: keyOf(key), timeoutMs, ...parametersOfRead(operation) }))
+      .ask(({ keys }) => keys.get({ bucket: BUCKET, key: keyOf(key), timeoutMs, ...parametersOfRead(operation) }))
       .then(
         (result) => {
           const fields = this.shown(machine, key, result);

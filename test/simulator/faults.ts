@@ -65,6 +65,8 @@ export class Faults {
         return this.outage(fault);
       case 'pause':
         return this.pause(fault);
+      case 'stutter':
+        return this.stutter(fault);
       case 'cut':
         return this.cut(fault);
       case 'lag':
@@ -182,6 +184,11 @@ export class Faults {
       if (isSuspected) this.simulation.tally.note('a paused node came back suspected');
       machine.resume();
     });
+  }
+
+  private stutter({ node, atMs, stoppedMs, runningMs, forMs }: Extract<Fault, { kind: 'stutter' }>): void {
+    for (let ms = 0; ms < forMs; ms += stoppedMs + runningMs)
+      this.later(ms, () => this.pause({ kind: 'pause', node, atMs, forMs: Math.min(stoppedMs, forMs - ms) }));
   }
 
   private cut({ links, forMs, flapMs }: Extract<Fault, { kind: 'cut' }>): void {

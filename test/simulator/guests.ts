@@ -24,6 +24,7 @@ const UNOBSERVED: MachineObserver = {
   log: () => {},
   died: () => {},
   noted: () => {},
+  serving: (_, keys) => keys,
 };
 
 /** As the file of a second process of the node has it, which listens at another address. */

@@ -12,11 +12,14 @@ const SHRINK_MS_MAX = 90_000;
 const TRACE_LINES_MAX = 250;
 
 /** What the first failure of a run comes down to: a smaller schedule, and what happens in it. */
-export async function investigate({ seed, dense, violations }: Report, pool: Pool): Promise<string> {
+export async function investigate({ seed, kind, violations }: Report, pool: Pool): Promise<string> {
   const checker = violations[0]?.checker ?? '';
-  const plan = planOf({ seed, dense });
+  const plan = planOf({ seed, kind });
   // Nothing to be smaller about: a run that differs from itself or never ends cannot be judged by running it once.
-  if (checker === 'determinism' || checker === 'process') return `replay: ${replayCommand(seed, dense)}`;
+  if (checker === 'determinism' || checker === 'process') return `replay: ${replayCommand(seed, kind)}`;
+  // Fewer requests would mean a colder cluster, which is slow for other reasons.
+  if (checker === 'latency')
+    return [...violationLines({ violations }), `replay: ${replayCommand(seed, kind)}`].join('\n');
   const endsMs = performance.now() + SHRINK_MS_MAX;
   const fails = async (smaller: Plan): Promise<boolean> => {
     const report = await pool.run({ seed, plan: smaller, twice: false });
@@ -38,7 +41,7 @@ export async function investigate({ seed, dense, violations }: Report, pool: Poo
     'the shrunk schedule, for npm run simulate -- --plan FILE --trace:',
     planText(shrunk.plan),
     '',
-    `replay: ${replayCommand(seed, dense)}`,
+    `replay: ${replayCommand(seed, kind)}`,
   ].join('\n');
 }
 

@@ -2,6 +2,7 @@ import type { ListedEntry, ListKeysResult } from '../../src/coordinator/api.ts';
 import { epoch, type NodeId, type ObjectKey, objectKey } from '../../src/core/ids.ts';
 import type { KeyBounds } from '../../src/core/key-range.ts';
 import { StoreError } from '../../src/errors.ts';
+import { isHealthy } from './bad-node-plan.ts';
 import { roll } from './chance.ts';
 import type { Answer, Siblings, WriteEvent } from './history.ts';
 import type { Machine } from './machine.ts';
@@ -47,13 +48,16 @@ export class Listings {
   ) {}
 
   async run(operation: Operation): Promise<void> {
-    const { machines } = this.simulation;
+    const { spells = [] } = this.simulation.plan;
     const { bounds, limit, values } = this.draw(operation.id);
     const listing: Listing = { operation, bounds, limit, held: this.held(), pages: [], isWhole: false };
     this.all.push(listing);
     let cursor: string | undefined;
     let isComplete = true;
     do {
+      const machines = this.simulation.machines.filter(({ index }) =>
+        isHealthy(spells, index, this.simulation.sinceReadyMs),
+      );
       const machine = machines[(operation.node + listing.pages.length) % machines.length];
       const request = { bucket: 'b', ...bounds, cursor, limit, values, timeoutMs: operation.timeoutMs };
       const page = machine && (await this.page(machine, listing, request));
@@ -81,7 +85,7 @@ export class Listings {
     pages.push(page);
     const invokedMs = world.nowMs;
     try {
-      const result = await machine.ask(({ api }) => api.keys.list(request));
+      const result = await machine.ask(({ keys }) => keys.list(request));
       page.keys = result.entries.map(({ key }) => key);
       // Where it may have changed meanwhile, only what all nodes have is due.
       const n = node.membership.view === view ? view.state.n : this.simulation.plan.shape.nodes;

@@ -1,4 +1,5 @@
 import type { ClusterConfig } from '../../src/config/cluster-config.ts';
+import type { KeyApi } from '../../src/coordinator/api.ts';
 import { type Dot, sameDot } from '../../src/core/causality/dot.ts';
 import { nextConfiguration } from '../../src/core/cluster/metadata-configuration.ts';
 import type { NodeId, ObjectKey } from '../../src/core/ids.ts';
@@ -49,7 +50,12 @@ export interface MachineObserver extends StoreObserver {
   died(id: NodeId, error: Error): void;
   /** For the tally. */
   noted(what: string): void;
+  /** Returns the keys through which the node's clients are served. */
+  serving(id: NodeId, keys: KeyApi): KeyApi;
 }
+
+/** A node as its clients reach it. */
+export type Serving = Pick<Node, 'api' | 'membership'> & { readonly keys: KeyApi };
 
 /** What is left of a change's time-out. Errors: not-ready. */
 type LeftOf = (timeoutMs: number) => number;
@@ -64,7 +70,7 @@ export class Machine {
   readonly clock: ClockError;
   private life: NodeLife | undefined;
   private lives = 0;
-  private current: { readonly node: Node; readonly store: Store } | undefined;
+  private current: { readonly node: Node; readonly store: Store; readonly serving: Serving } | undefined;
   /** The last one that the process has noticed, on its own clock. */
   private lastPause = { beganMs: 0, endedMs: 0 };
   private lostFolder = false;
@@ -120,15 +126,16 @@ export class Machine {
    * What a client is answered by the process that runs now. A request to a paused one waits in its socket. Never
    * settles if the process ends before it answers.
    */
-  ask<Answer>(request: (node: Node, leftOf: LeftOf) => Promise<Answer>): Promise<Answer> {
-    const { life, node } = this;
+  ask<Answer>(request: (node: Serving, leftOf: LeftOf) => Promise<Answer>): Promise<Answer> {
+    const { life } = this;
+    const node = this.current?.serving;
     invariant(life !== undefined && node !== undefined, 'a client is connected to a process');
     const serve = async (): Promise<Answer> => request(node, (timeoutMs) => this.timeLeft(node, timeoutMs));
     return new Promise((resolve, reject) => life.run(() => void serve().then(resolve, reject)));
   }
 
   /** As the HTTP server does it. All that has waited in sockets is read at the moment at which the process goes on. */
-  private timeLeft({ membership }: Node, timeoutMs: number): number {
+  private timeLeft({ membership }: Serving, timeoutMs: number): number {
     const nowMs = membership.pauseDetector.check();
     const { beganMs, endedMs } = this.lastPause;
     return timeLeft(timeoutMs, endedMs === nowMs ? Math.floor(nowMs - beganMs) : 0);
@@ -279,7 +286,8 @@ export class Machine {
     node.membership.pauseDetector.onEnd((beganMs, endedMs) => {
       this.lastPause = { beganMs, endedMs };
     });
-    this.current = { node, store };
+    const { api, membership } = node;
+    this.current = { node, store, serving: { api, membership, keys: observer.serving(this.id, api.keys) } };
     await node.start();
   }
 

@@ -30,8 +30,8 @@ async function simulate(options: SimulateOptions): Promise<boolean> {
   const seed = options.seed ?? randomInt(2 ** 31);
   if (options.plan !== undefined) return runOne(planIn(options.plan), options.trace);
   say(`seed ${seed}`);
-  if (options.trace) return runOne(planOf({ seed, dense: options.dense }), true);
-  const { failures } = await recorded(options.report, commandOf(options.dense), () => runMany(seed, options));
+  if (options.trace) return runOne(planOf({ seed, kind: options.kind }), true);
+  const { failures } = await recorded(options.report, commandOf(options.kind), () => runMany(seed, options));
   return failures.length === 0;
 }
 
@@ -50,7 +50,7 @@ async function runOne(plan: Plan, isTraced: boolean): Promise<boolean> {
 
 async function runMany(first: number, options: SimulateOptions): Promise<Outcome> {
   const pool = new Pool(Math.min(options.jobs, options.runs ?? options.jobs));
-  const totals = new Totals(options.dense);
+  const totals = new Totals(options.kind);
   const startedMs = performance.now();
   const elapsedMs = (): number => performance.now() - startedMs;
   const progress = new Progress(() => progressText(totals, options.runs, elapsedMs()));
@@ -60,7 +60,7 @@ async function runMany(first: number, options: SimulateOptions): Promise<Outcome
     while (!isOver() && begun < (options.runs ?? Number.POSITIVE_INFINITY)) {
       const number = begun++;
       const twice = options.repeat > 0 && number % options.repeat === 0;
-      const report = await pool.run({ seed: (first + number) % 2 ** 32, dense: options.dense, twice });
+      const report = await pool.run({ seed: (first + number) % 2 ** 32, kind: options.kind, twice });
       totals.add(report);
       if (report.violations.length > 0) say(`FAILED ${failureText(report)}`);
     }

@@ -1,11 +1,12 @@
 import { parseArgs } from 'node:util';
 import { messageOf } from '../../src/errors.ts';
+import type { PlanKind } from './plan-kinds.ts';
 
 export interface SimulateOptions {
   /** The first seed; the others follow it. */
   readonly seed: number | undefined;
-  /** Seeds draw dense plans. */
-  readonly dense: boolean;
+  /** The kind of plan that seeds draw. */
+  readonly kind: PlanKind;
   /** So many seeds; undefined: as many as fit in the time. */
   readonly runs: number | undefined;
   readonly minutes: number | undefined;
@@ -24,6 +25,7 @@ export interface SimulateOptions {
 export const USAGE = `usage: npm run simulate -- [options]
   --seed N      the first seed, 0 to 4294967295 (default: drawn at random, and printed)
   --dense       draw short runs of racing writes and retries, in place of long ones with every kind of fault
+  --bad-node    draw runs with one bad node, in which the clients of the others must not wait for it
   --runs K      how many seeds to run (default: 1000, or no limit with --minutes)
   --minutes M   stop after so many minutes
   --repeat R    run one seed in R twice, and fail when the two differ; 0 for none (default: 100; 1 where CI is set)
@@ -41,10 +43,12 @@ const REPEAT_DEFAULT = 100;
 export function parseOptions(args: readonly string[], cores: number, isCi: boolean): SimulateOptions | string {
   try {
     const { values } = parseArgs({ args: [...args], options: OPTIONS, allowPositionals: false });
-    const { trace = false, dense = false, plan, report } = values;
+    const { trace = false, plan, report } = values;
+    const [kind = 'ordinary', other] = KINDS.filter((name) => values[name]);
+    if (other !== undefined) return `--${kind} and --${other} exclude each other: a seed draws one kind of plan`;
     const number = (name: keyof typeof NUMBERS): number | undefined => numberOf(name, values[name]);
-    const options = {
-      ...{ trace, dense, plan, report, seed: number('seed'), minutes: number('minutes') },
+    const options: SimulateOptions = {
+      ...{ trace, kind, plan, report, seed: number('seed'), minutes: number('minutes') },
       runs: number('runs') ?? defaultRuns(trace, values.minutes !== undefined),
       repeat: number('repeat') ?? (isCi ? 1 : REPEAT_DEFAULT),
       jobs: number('jobs') ?? cores,
@@ -55,6 +59,7 @@ export function parseOptions(args: readonly string[], cores: number, isCi: boole
   }
 }
 
+const KINDS = ['dense', 'bad-node'] as const satisfies readonly PlanKind[];
 const text = { type: 'string' } as const;
 const NUMBERS = {
   seed: { least: 0, most: SEED_MAX, isWhole: true },
@@ -67,6 +72,7 @@ const OPTIONS = {
   ...{ seed: text, runs: text, minutes: text, repeat: text, jobs: text, plan: text, report: text },
   trace: { type: 'boolean' },
   dense: { type: 'boolean' },
+  'bad-node': { type: 'boolean' },
 } as const;
 
 function numberOf(name: keyof typeof NUMBERS, value: string | undefined): number | undefined {
@@ -82,9 +88,9 @@ function defaultRuns(trace: boolean, isTimed: boolean): number | undefined {
   return isTimed ? undefined : RUNS_DEFAULT;
 }
 
-function conflict({ trace, dense, plan, runs, seed, report }: SimulateOptions): string | undefined {
+function conflict({ trace, kind, plan, runs, seed, report }: SimulateOptions): string | undefined {
   if (plan !== undefined && seed !== undefined) return '--plan and --seed exclude each other: a plan has its seed';
-  if (plan !== undefined && dense) return '--plan and --dense exclude each other: a plan is not drawn';
+  if (plan !== undefined && kind !== 'ordinary') return `--plan and --${kind} exclude each other: a plan is not drawn`;
   if (trace && plan === undefined && runs !== 1) return '--trace prints one run: it goes with --runs 1';
   if (report !== undefined && (trace || plan !== undefined))
     return '--report is about seeds: it goes without --trace and --plan';

@@ -2,6 +2,7 @@ import type { CountLevel, QuorumLevel } from '../../src/core/quorum/quorum-spec.
 import type { MetadataLogLimits } from '../../src/membership/raft-storage.ts';
 import type { SyncLimits } from '../../src/repair/sync-messages.ts';
 import { drawLinearizableOperations, type LinearizableOperation } from './agreed-keys.ts';
+import type { BadSpell } from './bad-node-plan.ts';
 import { Dice, mix, roll } from './chance.ts';
 import { drawWaves, type Wave, withSteadyClocks } from './churn.ts';
 import { withHosts } from './draw-hosts.ts';
@@ -31,6 +32,8 @@ export interface Plan {
   readonly racingOperations?: readonly RacingOperation[];
   /** The run ends as soon as the owners agree, without probes and without a time of rest. */
   readonly isDense?: true;
+  /** When a single node is bad. Clients avoid it, and their requests are timed. */
+  readonly spells?: readonly BadSpell[];
   /** Requests for keys that come and go by the thousand. Left out: none. */
   readonly waves?: readonly Wave[];
   /** When the faults end, in ms after the cluster was first ready. */
@@ -134,6 +137,15 @@ export type Fault =
       readonly forMs: number;
     }
   | { readonly kind: 'pause'; readonly atMs: number; readonly node: number; readonly forMs: number }
+  | {
+      /** The process is paused again and again. */
+      readonly kind: 'stutter';
+      readonly atMs: number;
+      readonly node: number;
+      readonly stoppedMs: number;
+      readonly runningMs: number;
+      readonly forMs: number;
+    }
   | {
       readonly kind: 'cut';
       readonly atMs: number;
@@ -524,6 +536,7 @@ const DRAWS = {
     Fault['kind'],
     | 'host'
     | 'lag'
+    | 'stutter'
     | 'damage'
     | 'rot'
     | 'vanish'

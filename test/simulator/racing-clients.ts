@@ -115,7 +115,7 @@ export class RacingClients {
     const request = { bucket: bucketOf(race.key), key: keyOf(race.key), r, sloppy: false, timeoutMs };
     this.say(race, () => `#${id} get at ${machine.id}, r=${r}`);
     try {
-      return this.shown(race, operation, beganMs, await machine.ask(({ api }) => api.keys.get(request)));
+      return this.shown(race, operation, beganMs, await machine.ask(({ keys }) => keys.get(request)));
     } catch (error) {
       this.failed(error);
       return undefined;

@@ -1,18 +1,20 @@
+import type { PlanKind } from './plan-kinds.ts';
 import type { Report } from './run-seed.ts';
 import { missingStates, type Totals } from './totals.ts';
 
 const FAILURES_MAX = 10;
 
-export const commandOf = (dense: boolean): string => (dense ? 'npm run simulate -- --dense' : 'npm run simulate');
+export const commandOf = (kind: PlanKind): string =>
+  kind === 'ordinary' ? 'npm run simulate' : `npm run simulate -- --${kind}`;
 
 /** The command that runs one seed again, and tells what happens in it. */
-export function replayCommand(seed: number, dense = false): string {
-  return `npm run simulate -- ${dense ? '--dense ' : ''}--seed ${seed} --runs 1 --trace`;
+export function replayCommand(seed: number, kind: PlanKind = 'ordinary'): string {
+  return `npm run simulate -- ${kind === 'ordinary' ? '' : `--${kind} `}--seed ${seed} --runs 1 --trace`;
 }
 
 /** In one line. */
-export function failureText({ seed, dense, violations }: Report): string {
-  return `seed ${seed}: ${violations[0]?.checker}; ${replayCommand(seed, dense)}`;
+export function failureText({ seed, kind, violations }: Report): string {
+  return `seed ${seed}: ${violations[0]?.checker}; ${replayCommand(seed, kind)}`;
 }
 
 /** Everything that is to be said at the end of a run of many seeds. */

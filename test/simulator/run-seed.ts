@@ -17,6 +17,7 @@ import {
 } from './checkers/at-rest.ts';
 import { checkChurnedKeys } from './checkers/churned-keys.ts';
 import { checkDataTypes } from './checkers/data-types.ts';
+import { checkLatency } from './checkers/latency.ts';
 import { checkListings } from './checkers/listings.ts';
 import { checkRaces } from './checkers/races.ts';
 import { checkReads } from './checkers/reads.ts';
@@ -29,8 +30,8 @@ import {
   checkRefusals,
   checkReplacements,
 } from './checkers/writes.ts';
-import { drawDensePlan } from './dense-plan.ts';
-import { drawPlan, type Plan } from './plan.ts';
+import type { Plan } from './plan.ts';
+import { PLAN_KINDS, type PlanKind } from './plan-kinds.ts';
 import { Simulation, textOf, type Violation } from './simulation.ts';
 import { Tally } from './totals.ts';
 import type { Trace } from './trace.ts';
@@ -78,6 +79,7 @@ const CHECKERS = [
   checkDataTypes,
   checkChurnedKeys,
   ...STATE_CHECKERS,
+  checkLatency,
 ];
 
 /** A dense run ends before the cluster has come to rest. */
@@ -109,14 +111,17 @@ export async function runPlan(plan: Plan, trace?: Trace): Promise<RunResult> {
     hash: simulation.world.hash,
     events: simulation.world.events,
     virtualMs: simulation.world.nowMs,
-    operations: plan.isDense ? requestsIn(plan) : simulation.history.requests.length,
+    operations: requestsIn(simulation),
     faults: plan.faults.length,
     tally,
   };
 }
 
-const requestsIn = ({ racingOperations = [], agreedOperations = [] }: Plan): number =>
-  racingOperations.length + agreedOperations.length;
+function requestsIn({ plan, history, stopwatch }: Simulation): number {
+  const { isDense, spells, racingOperations = [], agreedOperations = [] } = plan;
+  if (isDense) return racingOperations.length + agreedOperations.length;
+  return (spells === undefined ? history : stopwatch).requests.length;
+}
 
 function runCheckers(checkers: readonly ((simulation: Simulation) => void)[], simulation: Simulation): void {
   for (const check of checkers) {
@@ -131,8 +136,8 @@ function runCheckers(checkers: readonly ((simulation: Simulation) => void)[], si
 /** A run to make: of a seed, or of a plan that differs from its seed's. */
 export interface Job {
   readonly seed: number;
-  /** The seed draws a dense plan. */
-  readonly dense?: boolean;
+  /** The kind of plan that the seed draws. Default: `ordinary`. */
+  readonly kind?: PlanKind;
   readonly plan?: Plan;
   /** Twice, to see whether both runs are the same. */
   readonly twice: boolean;
@@ -142,13 +147,12 @@ export interface Job {
   readonly among?: 'raft schedules' | 'paxos schedules';
 }
 
-export const planOf = ({ seed, dense }: Pick<Job, 'seed' | 'dense'>): Plan =>
-  dense ? drawDensePlan(seed) : drawPlan(seed);
+export const planOf = ({ seed, kind = 'ordinary' }: Pick<Job, 'seed' | 'kind'>): Plan => PLAN_KINDS[kind](seed);
 
 /** What came of it, fit to be sent between processes. */
 export interface Report {
   readonly seed: number;
-  readonly dense: boolean;
+  readonly kind: PlanKind;
   readonly violations: readonly Violation[];
   readonly hash: string;
   /** Of all runs of the job together. */
@@ -166,7 +170,7 @@ export interface Report {
 const VIOLATIONS_MAX = 20;
 
 /** Runs the job. The same plan must give the same events: if not, something in it asks the real world. */
-export async function runJob({ seed, dense = false, plan = planOf({ seed, dense }), twice }: Job): Promise<Report> {
+export async function runJob({ seed, kind = 'ordinary', plan = planOf({ seed, kind }), twice }: Job): Promise<Report> {
   const before = process.cpuUsage();
   const first = await runPlan(plan);
   const runs = twice ? [first, await runPlan(plan)] : [first];
@@ -174,7 +178,7 @@ export async function runJob({ seed, dense = false, plan = planOf({ seed, dense 
   const sum = (of: (run: RunResult) => number): number => runs.reduce((total, run) => total + of(run), 0);
   return {
     seed,
-    dense,
+    kind,
     violations: [...first.violations, ...runs.slice(1).flatMap((second) => difference(first, second))].slice(
       0,
       VIOLATIONS_MAX,
@@ -191,9 +195,9 @@ export async function runJob({ seed, dense = false, plan = planOf({ seed, dense 
 }
 
 /** Violations that no run of a cluster tells more of. */
-export function reportOf({ seed, dense = false, twice }: Job, violations: readonly Violation[]): Report {
+export function reportOf({ seed, kind = 'ordinary', twice }: Job, violations: readonly Violation[]): Report {
   return {
-    ...{ seed, dense, violations, hash: '', tally: [], wasRepeated: twice },
+    ...{ seed, kind, violations, hash: '', tally: [], wasRepeated: twice },
     ...{ events: 0, virtualMs: 0, operations: 0, faults: 0, processorMs: 0 },
   };
 }

@@ -7,7 +7,7 @@ type Write = Omit<WriteRequest, 'timeoutMs'>;
 export type Send = (machine: Machine, write: Write, timeoutMs: number) => Promise<WriteResult>;
 
 export const sendAlone: Send = (machine, write, timeoutMs) =>
-  machine.ask(({ api }, leftOf) => api.keys.write({ ...write, timeoutMs: leftOf(timeoutMs) }));
+  machine.ask(({ keys }, leftOf) => keys.write({ ...write, timeoutMs: leftOf(timeoutMs) }));
 
 interface Waiting {
   readonly write: Write;
@@ -24,9 +24,9 @@ export function sendTogether(begin: (send: Send) => void): void {
     to ??= machine;
     return new Promise((resolve, reject) => waiting.push({ write, timeoutMs, resolve, reject }));
   });
-  to?.ask(async ({ api }, leftOf) => {
+  to?.ask(async ({ keys }, leftOf) => {
     const writes = waiting.map(({ write, timeoutMs }) => ({ ...write, timeoutMs: leftOf(timeoutMs) }));
-    for (const [index, result] of api.keys.writeAll(writes).entries())
+    for (const [index, result] of keys.writeAll(writes).entries())
       result.then(waiting[index]?.resolve, waiting[index]?.reject);
   }).catch((error: unknown) => {
     for (const { reject } of waiting) reject(error);

@@ -37,6 +37,7 @@ import { batchesOf } from './sending.ts';
 import { type Fate, type NetworkObserver, SimulatedNetwork } from './simulated-network.ts';
 import { isSpecial, SpecialBuckets } from './special-buckets.ts';
 import { describeMoves, describeUnready } from './stalls.ts';
+import { Stopwatch } from './stopwatch.ts';
 import type { Tally } from './totals.ts';
 import { messageKind, type Trace } from './trace.ts';
 import { LABEL, World, wallMsOf } from './world.ts';
@@ -88,6 +89,7 @@ export class Simulation {
   readonly raft = new RaftWatch();
   readonly retirements = new RetirementWatch();
   readonly copies = new CopyWatch(this);
+  readonly stopwatch = new Stopwatch(this);
   readonly violations: Violation[] = [];
   readonly clients: Clients;
   readonly config: ClusterConfig;
@@ -160,6 +162,7 @@ export class Simulation {
             log: (id, level, message, fields) => this.logged(id, level, message, fields),
             died: (id, error) => this.died(id, error),
             noted: (what) => tally.note(what),
+            serving: (id, keys) => this.stopwatch.around(id, keys),
           },
         }),
     );

@@ -153,9 +153,9 @@ export class SpecialBuckets {
     if (kind === 'get') {
       let askedMs = 0;
       machine
-        .ask(({ api, membership }) => {
+        .ask(({ keys, membership }) => {
           askedMs = membership.peerClocks.nowMs();
-          return api.keys.get({ bucket, key, timeoutMs, ...parametersOfRead(operation) });
+          return keys.get({ bucket, key, timeoutMs, ...parametersOfRead(operation) });
         })
         .then(
           (result) => this.shown(machine, operation, result, askedMs),

@@ -1,5 +1,7 @@
 import { median } from '../../bench/statistics.ts';
 import { OBJECTS_VANISHED } from '../../src/membership/membership.ts';
+import { AILMENT_NAMES } from './bad-node-plan.ts';
+import type { PlanKind } from './plan-kinds.ts';
 import type { Report } from './run-seed.ts';
 
 /** What many runs came to. */
@@ -14,7 +16,7 @@ export class Totals {
   private readonly operations: number[] = [];
   private readonly faults: number[] = [];
 
-  constructor(readonly dense = false) {}
+  constructor(readonly kind: PlanKind = 'ordinary') {}
 
   add(report: Report): void {
     this.runs++;
@@ -181,8 +183,18 @@ const REQUIRED_DENSE_STATES: readonly string[] = [
   'a move began',
 ];
 
+const TIMED_IN_ALL_BUCKETS = ['GET', 'PUT', 'keyed PUT', 'DELETE', 'batch'];
+const REQUIRED_BAD_NODE_STATES: readonly string[] = [
+  ...AILMENT_NAMES.map((ailment) => `a bad node: ${ailment}`),
+  ...[...TIMED_IN_ALL_BUCKETS, 'PUT with a context', 'CRDT operation', 'listing'].map((kind) => `timed: ${kind}`),
+  ...[...TIMED_IN_ALL_BUCKETS, 'conditional PUT', 'Redis update'].map((kind) => `timed: linearizable ${kind}`),
+  'the metadata group changed its leader',
+];
+
 /** The required states that a run which is long enough never reached. */
-export function missingStates({ runs, tally, dense }: Pick<Totals, 'runs' | 'tally' | 'dense'>): readonly string[] {
-  const required = dense ? REQUIRED_DENSE_STATES : REQUIRED_STATES;
+export function missingStates({ runs, tally, kind }: Pick<Totals, 'runs' | 'tally' | 'kind'>): readonly string[] {
+  const required = { ordinary: REQUIRED_STATES, dense: REQUIRED_DENSE_STATES, 'bad-node': REQUIRED_BAD_NODE_STATES }[
+    kind
+  ];
   return runs < REQUIRED_FROM_RUNS ? [] : required.filter((what) => tally.count(what) === 0);
 }

@@ -1,12 +1,20 @@
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { Pool } from '../pool.ts';
+import type { Job } from '../run-seed.ts';
 import { scenarioNamed } from '../scenarios.ts';
 import type { Violation } from '../simulation.ts';
 import type { Mutation } from './mutation.ts';
 
 /** Where `tsc` puts what it compiles; from the sources as well as from there. */
 const DIST = new URL(import.meta.url.endsWith('.ts') ? '../../../dist/' : '../../../', import.meta.url);
+
+const DRAWN: Readonly<Record<NonNullable<Mutation['among']>, Pick<Job, 'kind' | 'among'>>> = {
+  'dense plans': { kind: 'dense' },
+  'bad-node plans': { kind: 'bad-node' },
+  'raft schedules': { among: 'raft schedules' },
+  'paxos schedules': { among: 'paxos schedules' },
+};
 
 export type Verdict =
   | { readonly kind: 'caught'; readonly seeds: number; readonly checker: string; readonly what: string }
@@ -61,8 +69,7 @@ export class Mutants {
 
   private async violations({ name, scenario, among }: Mutation, seed: number, isBroken: boolean) {
     const plan = scenario === undefined ? {} : { plan: scenarioNamed(scenario) };
-    const drawn = among === 'dense plans' ? { dense: true } : among && { among };
-    const job = { seed, ...plan, twice: false, ...drawn, ...(isBroken && { mutation: name }) };
+    const job = { seed, ...plan, twice: false, ...(among && DRAWN[among]), ...(isBroken && { mutation: name }) };
     return (await this.pool.run(job)).violations;
   }
 }

@@ -13,8 +13,8 @@ export interface Mutation {
   readonly checkers: readonly string[];
   /** It is found within the seeds from 1 to this one. */
   readonly seedsMax: number;
-  /** Seeds draw dense plans, or schedules of Raft machines or of the owners of one key, in place of ordinary plans. */
-  readonly among?: 'dense plans' | 'raft schedules' | 'paxos schedules';
+  /** What seeds draw in place of ordinary plans. */
+  readonly among?: 'dense plans' | 'bad-node plans' | 'raft schedules' | 'paxos schedules';
   /** Run this schedule of `scenarios.ts` instead of seeds: what it takes is too rare for chance. */
   readonly scenario?: string;
 }

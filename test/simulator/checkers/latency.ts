@@ -1,0 +1,71 @@
+import type { BadSpell } from '../bad-node-plan.ts';
+import { idOf } from '../cluster-shape.ts';
+import type { Simulation } from '../simulation.ts';
+import type { TimedRequest } from '../stopwatch.ts';
+
+/** By how much a bad node may raise the 99th percentile of a kind of request. */
+export const P99_MARGIN_MS = 25;
+/** By how much it may raise the maximum: one hedge after the longest delay for reads, and the margin above. */
+export const MAX_MARGIN_MS = 75;
+
+/**
+ * One bad node costs the clients of the others nothing. From the first moment of each fault until the next one:
+ *
+ * 1. No request fails.
+ * 2. No request takes {@link MAX_MARGIN_MS} longer than the slowest of its kind before the first fault.
+ * 3. At most 1 % of the requests of a kind, rounded up, take {@link P99_MARGIN_MS} longer than its calm p99.
+ */
+export function checkLatency(simulation: Simulation): void {
+  const { plan, stopwatch, tally } = simulation;
+  for (const { ailment } of plan.spells ?? []) tally.note(`a bad node: ${ailment}`);
+  for (const kind of new Set(stopwatch.requests.map((request) => request.kind))) tally.note(`timed: ${kind}`);
+  for (const what of latencyViolations(stopwatch.requests, plan.spells ?? [])) simulation.violated('latency', what);
+}
+
+/** At most one for each kind of request and each spell. */
+export function latencyViolations(requests: readonly TimedRequest[], spells: readonly BadSpell[]): readonly string[] {
+  const spellOf = ({ atMs, tookMs }: TimedRequest): BadSpell | undefined =>
+    spells.findLast((spell) => spell.atMs <= atMs) ?? spells.find((spell) => spell.atMs <= atMs + tookMs);
+  return [...new Set(requests.map(({ kind }) => kind))].flatMap((kind) => {
+    const ofKind = requests.filter((request) => request.kind === kind).sort((a, b) => a.tookMs - b.tookMs);
+    const calm = ofKind.filter((request) => spellOf(request) === undefined);
+    const failed = calm.find(({ failure }) => failure !== undefined);
+    if (failed !== undefined) return `in the warm-up, ${failed.name} failed: ${failed.failure}`;
+    return spells.flatMap((spell) => {
+      const troubled = ofKind.filter((request) => spellOf(request) === spell);
+      const found = worstOf(troubled, calm);
+      return found === undefined ? [] : describe(spell, ...found);
+    });
+  });
+}
+
+/** Both lists are ascending by latency. */
+function worstOf(
+  requests: readonly TimedRequest[],
+  calm: readonly TimedRequest[],
+): readonly [TimedRequest, string] | undefined {
+  const failed = requests.filter(({ failure }) => failure !== undefined);
+  if (failed[0] !== undefined)
+    return [failed[0], `${failed.length} of ${requests.length} failed: ${failed[0].failure}`];
+  const bounds = [
+    { boundMs: quantileMs(calm, 1) + MAX_MARGIN_MS, allowed: 0 },
+    { boundMs: quantileMs(calm, 0.99) + P99_MARGIN_MS, allowed: Math.ceil(requests.length / 100) },
+  ];
+  for (const { boundMs, allowed } of bounds) {
+    const late = requests.filter(({ tookMs }) => tookMs > boundMs);
+    const slowest = late.at(-1);
+    if (slowest !== undefined && late.length > allowed)
+      return [slowest, `${late.length} of ${requests.length} took over ${boundMs.toFixed(1)} ms, and ${allowed} may`];
+  }
+  return undefined;
+}
+
+const quantileMs = (ascending: readonly TimedRequest[], quantile: number): number =>
+  ascending[Math.ceil(quantile * ascending.length) - 1]?.tookMs ?? 0;
+
+function describe({ node, ailment, atMs, endMs }: BadSpell, request: TimedRequest, why: string): string {
+  const { name, tookMs, explanation } = request;
+  const fault = `${idOf(node)} has "${ailment}" for ${endMs - atMs} ms`;
+  const timing = `began ${Math.round(request.atMs - atMs)} ms into it, and took ${tookMs.toFixed(1)} ms`;
+  return `${fault}; ${name} ${timing}; of its kind, ${why}; ${JSON.stringify(explanation ?? 'no explanation')}`;
+}

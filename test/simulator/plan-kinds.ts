@@ -1,0 +1,8 @@
+import { drawBadNodePlan } from './bad-node-plan.ts';
+import { drawDensePlan } from './dense-plan.ts';
+import { drawPlan } from './plan.ts';
+
+/** What a seed can draw. Each kind but the first has an option of its name. */
+export const PLAN_KINDS = { ordinary: drawPlan, dense: drawDensePlan, 'bad-node': drawBadNodePlan } as const;
+
+export type PlanKind = keyof typeof PLAN_KINDS;

@@ -1,0 +1,112 @@
+import type { GetRequest, GetResult, KeyApi, WriteRequest, WriteResult } from '../../src/coordinator/api.ts';
+import { type NodeId, objectKey } from '../../src/core/ids.ts';
+import { StoreError } from '../../src/errors.ts';
+import { encodeReply } from '../../src/redis/reply.ts';
+import { repliesFromSummary } from '../../src/redis/update.ts';
+import { isOfLinearizableBucket } from './agreed-keys.ts';
+import type { Simulation } from './simulation.ts';
+
+/** A client's request, as its node has served it. Times are those of the plan. */
+export interface TimedRequest extends Ending {
+  /** Requests of one kind are compared with each other. */
+  readonly kind: string;
+  readonly name: string;
+  readonly atMs: number;
+  /** Infinite while it is in flight. */
+  readonly tookMs: number;
+}
+
+interface Ending {
+  readonly failure?: string | undefined;
+  /** What the request waited for, as far as its node tells. */
+  readonly explanation?: unknown;
+}
+
+/** Times the requests of a plan with a bad node, for `checkLatency`. */
+export class Stopwatch {
+  readonly requests: TimedRequest[] = [];
+
+  constructor(private readonly simulation: Simulation) {}
+
+  /** Returns the keys as the node's clients use them. */
+  around(node: NodeId, keys: KeyApi): KeyApi {
+    if (this.simulation.plan.spells === undefined) return keys;
+    const nameOf = ({ bucket, key }: GetRequest): string => `${bucket}/${key} at ${node}`;
+    return {
+      get: (request) => {
+        const result = keys.get(explaining(request));
+        this.time(`${prefixOf(request)}GET`, nameOf(request), result.then(endingOf));
+        return result;
+      },
+      write: (request) => {
+        const result = keys.write(explaining(request));
+        this.time(prefixOf(request) + kindOf(request), nameOf(request), result.then(endingOf));
+        return result;
+      },
+      writeAll: (requests) => {
+        const results = keys.writeAll(requests);
+        const [first] = requests;
+        if (first !== undefined) this.time(`${prefixOf(first)}batch`, nameOf(first), endingOfBatch(results));
+        return results;
+      },
+      list: (request) => {
+        const result = keys.list(request);
+        const ending = result.then(({ isComplete }) => (isComplete ? {} : { failure: 'it lacks partitions' }));
+        this.time('listing', `${request.bucket} at ${node}`, ending);
+        return result;
+      },
+      unconfiguredBuckets: (timeoutMs) => keys.unconfiguredBuckets(timeoutMs),
+    };
+  }
+
+  private time(kind: string, name: string, ending: Promise<Ending>): void {
+    const { simulation, requests } = this;
+    if (simulation.healed) return;
+    const number = requests.length;
+    const request = { kind, name: `request ${number} (${kind} of ${name})`, atMs: simulation.sinceReadyMs };
+    requests.push({ ...request, tookMs: Number.POSITIVE_INFINITY });
+    simulation.say('stopwatch', () => `${request.name} begins`);
+    void ending.catch(endingOfError).then((ended) => {
+      const tookMs = simulation.sinceReadyMs - request.atMs;
+      requests[number] = { ...request, ...ended, tookMs };
+      simulation.say('stopwatch', () => `${request.name} ends after ${tookMs.toFixed(1)} ms`);
+    });
+  }
+}
+
+const isLinearizable = ({ bucket, key }: GetRequest): boolean => isOfLinearizableBucket(objectKey(bucket, key));
+
+const prefixOf = (request: GetRequest): string => (isLinearizable(request) ? 'linearizable ' : '');
+
+/** Linearizable buckets have no explanations. */
+const explaining = <Request extends GetRequest>(request: Request): Request =>
+  isLinearizable(request) ? request : { ...request, explain: true };
+
+function kindOf({ change, condition, context, idempotencyKey }: WriteRequest): string {
+  if (change.kind === 'update') return 'Redis update';
+  if (change.kind === 'operate') return 'CRDT operation';
+  if (change.kind === 'delete') return 'DELETE';
+  if (condition !== undefined) return 'conditional PUT';
+  if (context !== undefined) return 'PUT with a context';
+  return idempotencyKey === undefined ? 'PUT' : 'keyed PUT';
+}
+
+function endingOf(result: GetResult | WriteResult): Ending {
+  const updated = 'updated' in result ? result.updated : undefined;
+  const [reply = null] = updated === undefined || updated.reply ? [] : repliesFromSummary(updated.summary, 1);
+  const text = encodeReply(reply, 2);
+  return { failure: text.startsWith('-') ? text.trim() : undefined, explanation: result.explanation ?? result.quorum };
+}
+
+function endingOfError(error: unknown): Ending {
+  if (!(error instanceof StoreError)) return { failure: String(error) };
+  if (error.code === 'precondition-failed') return {};
+  return { failure: `${error.code}: ${error.message}`, explanation: error.details.explain };
+}
+
+/** That of a write that has failed, or else of the slowest. */
+async function endingOfBatch(results: readonly Promise<WriteResult>[]): Promise<Ending> {
+  const endings: Ending[] = [];
+  await Promise.all(results.map(async (result) => endings.push(await result.then(endingOf, endingOfError))));
+  return endings.find(({ failure }) => failure !== undefined) ?? endings.at(-1) ?? {};
+}
