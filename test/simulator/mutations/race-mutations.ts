@@ -58,7 +58,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     name: 'a keyed write does not read a second time',
     rule: 'H31',
     file: 'coordinator/eventual/write-machine.js',
-    find: 'mayBeRetry && isMajority && spec.majority.total > 1',
+    find: 'mayBeRetry(write, isLww) && isMajority && spec.majority.total > 1',
     replace: 'false',
     checkers: ['lost'],
     seedsMax: 1,
