@@ -2,8 +2,9 @@ import { collectDefaultMetrics, type Registry } from 'prom-client';
 import type { Node } from './node.ts';
 import type { Store } from './ports.ts';
 import { METHOD } from './protocol.ts';
-import { liveCounter, liveGauge } from './system/live-metrics.ts';
+import { liveCounter, liveGauge, liveGauges } from './system/live-metrics.ts';
 import { EventLoopDelay } from './system/process-usage.ts';
+import { systemClock } from './system/system-clock.ts';
 
 /** Registers a node's metrics, except those of HTTP. They are computed at each scrape, and cost requests nothing. */
 export function registerNodeMetrics(
@@ -11,9 +12,9 @@ export function registerNodeMetrics(
   node: Node,
   store: Store,
   log: { readonly lost: number },
-  delay = new EventLoopDelay(),
 ): void {
-  registerProcessMetrics(registry, delay);
+  registerProcessMetrics(registry, new EventLoopDelay());
+  registerSlownessMetrics(registry, node);
   const gauge = (name: string, help: string, read: () => number): void =>
     liveGauge(registry, `quorate_${name}`, help, read);
   const total = (name: string, what: string, read: () => number): void =>
@@ -208,6 +209,9 @@ export function registerNodeMetrics(
     'Time that a read waits for its replicas before it asks one more.',
     () => node.hedge.delayMs,
   );
+  total('request_messages', 'Messages that requests have sent to other nodes', () => node.hedges.messages);
+  total('hedges', 'Messages of requests that were hedges', () => node.hedges.hedged);
+  total('hedges_deferred', 'Times that a hedge had to wait, because the budget was spent', () => node.hedges.deferred);
   total('read_repairs', 'Replicas that a read found behind and repaired', () => readRepairs.stats().sent);
   total('read_repairs_failed', 'Read repairs that were not acknowledged', () => readRepairs.stats().failed);
   total(
@@ -254,6 +258,49 @@ export function registerNodeMetrics(
     () => store.stats().memtableEntries,
   );
   gauge('store_state_bytes', 'Size of the state file.', () => store.stats().stateBytes);
+}
+
+function registerSlownessMetrics(registry: Registry, { membership, api }: Node): void {
+  const { vitals, detector } = membership;
+  liveGauges(
+    registry,
+    'quorate_peer_avoided_ms',
+    'For how long requests have avoided a peer. The sign is what was slow, reads or writes, or that it has returned.',
+    ['peer', 'sign'],
+    () =>
+      detector.ranking.slowPeers(systemClock.monotonicMs()).map(({ id, sign, forMs }) => [{ peer: id, sign }, forMs]),
+  );
+  liveGauge(
+    registry,
+    'quorate_peers_avoided',
+    'Peers that do not get their full share of requests, because they were slow or have just returned.',
+    () => detector.ranking.slowPeers(systemClock.monotonicMs()).length,
+  );
+  liveGauge(
+    registry,
+    'quorate_paused_ratio',
+    'Share of the last seconds in which this process could not react: it was stopped, had no processor, or was blocked.',
+    () => vitals.symptoms.pausedPercent / 100,
+  );
+  liveGauge(
+    registry,
+    'quorate_flush_ms',
+    'The longest flush of each second, averaged over five seconds. Pauses of the process do not count.',
+    () => vitals.symptoms.flushMs,
+  );
+  liveGauges(
+    registry,
+    'quorate_peer_round_trip_ms',
+    'The longest round trip of heartbeats to a peer in each second, averaged over five seconds.',
+    ['peer'],
+    () => vitals.links().map(({ peer, roundTripMs }) => [{ peer }, roundTripMs.recent]),
+  );
+  liveGauge(
+    registry,
+    'quorate_findings',
+    'Slow nodes and faulty links that the health of the cluster names.',
+    () => api.findings().length,
+  );
 }
 
 /** Registers prom-client's default metrics, except its event loop delay, which each scrape resets. */

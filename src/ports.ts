@@ -231,9 +231,9 @@ export interface Store {
   readonly writeRate: number;
   /** Whether a change may add this many bytes. Pure deletes need no check. `claim` defaults to `growing`. */
   hasSpaceFor(bytes: number, claim?: SpaceClaim): boolean;
-  /** Whether the disk hangs: it has not completed the last write within a second. */
+  /** Whether the disk hangs: it has not completed the last write within a second, not counting pauses. */
   readonly stalled: boolean;
-  /** The longest wait of changes for the disk in the last minute; 0 unless many have waited for half a second. */
+  /** How long the last flush took; 0 unless it is recent, and several in a row have been slow. */
   readonly slowWritesMs: number;
   stats(): StoreStats;
   /** The estimated size of each partition on disk at the last checkpoint, derived from its number of objects. Cheap. */
@@ -261,6 +261,8 @@ export interface StoreStats {
   /** The current number in all partitions. */
   readonly objects: number;
   readonly flushes: number;
+  /** The longest flush of about the last second, without pauses of the process. 0 if there was none lately. */
+  readonly flushMs: number;
   readonly logBytes: number;
   readonly checkpoints: number;
   readonly checkpointBytes: number;
@@ -275,8 +277,6 @@ export interface StoreStats {
 export interface ProcessPort {
   readonly version: string;
   usage(): ProcessUsage;
-  /** The maximum delay of the event loop in the last minute; 0 unless it has often been half a second or more. */
-  loopDelayMs(): number;
   /** The ids of the secrets that the node accepts, the one in use first. Undefined without a secret. */
   secrets(): readonly string[] | undefined;
 }

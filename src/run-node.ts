@@ -26,7 +26,7 @@ import { LogOutput } from './system/log-output.ts';
 import { certificateInFiles, ownCertificate } from './system/node-certificate.ts';
 import { openFilesMax } from './system/open-files.ts';
 import { type LogLevel, limitedLogger, pinoLogger } from './system/pino-logger.ts';
-import { EventLoopDelay, UsageWatch } from './system/process-usage.ts';
+import { UsageWatch } from './system/process-usage.ts';
 import { StatsdOutput } from './system/statsd-output.ts';
 import { systemClock } from './system/system-clock.ts';
 import { systemRandom } from './system/system-random.ts';
@@ -62,6 +62,7 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
     checksum32,
     limits: { memtableBytesMax: config.limits.memtableBytes },
     keptFreeBytes: config.limits.diskFreeBytes,
+    probesDisk: true,
     failed: crash,
   });
   const { peerQueueBytes, objectBytes } = config.limits;
@@ -94,8 +95,6 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
     secret && new Authorities(secret.authoritySeeds, () => readSecret()?.authoritySeeds ?? [], logger);
   const version = productVersion();
   const usage = new UsageWatch();
-  const delay = new EventLoopDelay();
-  const program = { usage: () => usage.read(), loopDelayMs: () => delay.oftenLateMs() };
   const node = await withFolderErrors(own.data, () =>
     createNode(config, id, {
       ...ports,
@@ -106,11 +105,11 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
       tokenMacs,
       onFatal,
       security: secret && transport,
-      program: { ...program, version, secrets: () => authorities?.ids },
+      program: { usage: () => usage.read(), version, secrets: () => authorities?.ids },
     }),
   );
   const metrics = new Registry();
-  registerNodeMetrics(metrics, node, store, output, delay);
+  registerNodeMetrics(metrics, node, store, output);
   const backup = () => node.backups.begin();
   const { origins, strictHosts } = config;
   const hosts = [own.host, own.bind, ...config.hosts];

@@ -7,6 +7,7 @@ import type { AccessToken } from '../core/cluster/access.ts';
 import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
 import type { ClusterSettings, MemberState, StagedChange } from '../core/cluster/cluster-state.ts';
 import type { Epoch, NodeId, Partition } from '../core/ids.ts';
+import type { Trouble } from './findings.ts';
 import type { HealthView } from './health.ts';
 import type { NodesView } from './node-states.ts';
 import type { QuorumAim, QuorumsView } from './quorums-view.ts';
@@ -117,6 +118,8 @@ export interface ClusterView {
     readonly rpc: number;
     readonly state: MemberState | 'waiting';
     readonly seenAs: SeenAs;
+    /** Why the node is slow or cut off, although it runs. Absent if it is neither. */
+    readonly trouble?: Trouble;
   }[];
   readonly staged: readonly StagedChange[];
   /** Absent if no plan could spread the replicas better over machines. */

@@ -211,33 +211,8 @@ it('a node that does not know its cluster yet serves nothing', async () => {
   });
 });
 
-describe('slow nodes', () => {
+describe('overloaded nodes', () => {
   beforeEach(() => started());
-
-  /** Writes while every flush takes this long, as on a busy disk. */
-  async function writeSlowly(id: string, flushMs: number, writes: number) {
-    const disk = cluster.disk(id);
-    for (let i = 0; i < writes; i++) {
-      disk.hold();
-      const written = cluster.node(id).api.keys.write(put(`k${i}`, 'v', { w: 'all', timeoutMs: 10_000 }));
-      await cluster.pass(flushMs);
-      disk.release();
-      await cluster.settle(written);
-      await cluster.pass(5000 - flushMs);
-    }
-  }
-
-  it('are named by all nodes, with what to do, until their disk is well again', async () => {
-    await writeSlowly('n2', 900, 2);
-    expect(health('n1').summary).toBe('All is well.');
-    await writeSlowly('n2', 900, 3);
-    for (const id of cluster.ids) {
-      await says('The disk of n2 is slow: reads and writes continue; writes wait for this disk, up to 0.9 s', id);
-      expect(health(id)).toMatchObject({ status: 'degraded', problems: [{ problem: 'the disk of n2 is slow' }] });
-    }
-    await cluster.pass(60_000);
-    await says('All is well.');
-  });
 
   it('tell of requests that they leave unserved', async () => {
     const { requests } = cluster.node('n1').api;

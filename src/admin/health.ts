@@ -4,14 +4,8 @@ import { olderMember } from '../core/cluster/member-status.ts';
 import { type Epoch, epoch, type NodeId } from '../core/ids.ts';
 import { PROTOCOL_VERSION } from '../protocol.ts';
 import { Availability, type DefaultQuorum, type Share } from './availability.ts';
-import {
-  groupProblems,
-  type HealthContext,
-  memberProblems,
-  ownProblems,
-  type Problem,
-  transientProblems,
-} from './problems.ts';
+import type { Problem } from './problem-text.ts';
+import { groupProblems, type HealthContext, memberProblems, ownProblems, transientProblems } from './problems.ts';
 import { describeShared, sharedMachines } from './shared-machines.ts';
 
 export interface HealthView {

@@ -6,6 +6,7 @@ import { type BucketProperties, consistencyOf, propertiesIn } from '../core/clus
 import type { ClusterSettings, PartitionOwners } from '../core/cluster/cluster-state.ts';
 import { locationOf } from '../core/cluster/member-location.ts';
 import { olderMember } from '../core/cluster/member-status.ts';
+import type { Finding } from '../core/health/diagnosis.ts';
 import { type MemberNumber, type NodeId, nodeId, objectKey, type Partition, partition } from '../core/ids.ts';
 import { StoreError } from '../errors.ts';
 import type { Membership } from '../membership/membership.ts';
@@ -28,7 +29,7 @@ import { putLinearizableBucket } from './linearizable-bucket.ts';
 import { LocalChanges } from './local-changes.ts';
 import { type NodesView, ownState, queryStates, type StateSources } from './node-states.ts';
 import { asStaged } from './plan-view.ts';
-import { type HealthContext, problemTexts } from './problems.ts';
+import { findingsOf, type HealthContext, problemTexts } from './problems.ts';
 import { QuorumPredictions } from './quorum-predictions.ts';
 import type { QuorumAim, QuorumsView } from './quorums-view.ts';
 import { Readiness } from './readiness.ts';
@@ -95,6 +96,11 @@ export class LocalApi implements StoreApi {
     const access = this.access();
     const shared = sharedMachines(view);
     const isLocal = [...state.buckets.values()].some(({ r, w }) => r === 'local_quorum' || w === 'local_quorum');
+    const findings = findingsOf(this.context);
+    const troubleOf = (id: NodeId) => {
+      const trouble = findings.about(id);
+      return trouble && { trouble };
+    };
     const waiting = state.waiting.map((node) => ({ ...node, number: null, state: 'waiting' as const }));
     return {
       cluster,
@@ -115,6 +121,7 @@ export class LocalApi implements StoreApi {
         state,
         // A node that waits for admission sends no heartbeats.
         seenAs: state === 'waiting' && this.members.statusOf(id) !== 'down' ? 'up' : this.members.statusOf(id),
+        ...troubleOf(id),
       })),
       staged: staged.map(asStaged),
       ...(shared && { sharedMachines: shared }),
@@ -139,6 +146,10 @@ export class LocalApi implements StoreApi {
 
   health(): HealthView {
     return healthOf(this.context);
+  }
+
+  findings(): readonly Finding[] {
+    return findingsOf(this.context).all;
   }
 
   nodes(): Promise<NodesView> {

@@ -6,7 +6,7 @@ import { type ErrorDetails, StoreError } from '../errors.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { ClusterChanges, PlanView, PlanWarning, TransfersView } from './api.ts';
 import { changeWarnings, type PlannedCluster, planView, planWarnings } from './plan-view.ts';
-import type { SeenMembers } from './seen-members.ts';
+import { isLongSilent, type SeenMembers } from './seen-members.ts';
 import { type IncomingTransfer, type NodeReports, queryReports, sizesIn, transfersOf } from './transfers.ts';
 
 /** How long a query waits for the metadata leader. Without one it is answered from this node's own state. */
@@ -93,6 +93,8 @@ export class LocalChanges implements ClusterChanges {
   async transfers(): Promise<TransfersView> {
     await this.membership.refresh(REFRESH_MS);
     const { state } = this;
+    // Usually nothing moves, and then no member needs to be waited for.
+    if (transfersOf(state, new Map(), () => undefined).length === 0) return { transfers: [] };
     const reports = await this.reports(state);
     return { transfers: transfersOf(state, reports, sizesIn(state, reports)) };
   }
@@ -130,7 +132,8 @@ export class LocalChanges implements ClusterChanges {
   private reports(state: ClusterState): Promise<NodeReports> {
     const { deps, incoming } = this;
     const { self, store, calls } = deps;
-    return queryReports({ self, store, calls, incoming }, state.members);
+    const members = state.members.filter(({ id }) => !isLongSilent(deps, id));
+    return queryReports({ self, store, calls, incoming }, members);
   }
 
   private blockers(change: StagedChange): readonly PlanWarning[] {

@@ -9,6 +9,7 @@ import { type CallFailure, queryMembers } from '../membership/query-members.ts';
 import type { ProcessPort } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
+import { isLongSilent } from './seen-members.ts';
 import { syncView } from './sync-view.ts';
 
 export interface NodesView {
@@ -64,7 +65,10 @@ const STATE = z.object({
 }) satisfies z.ZodType<StateFigures>;
 
 export interface StateSources {
-  readonly node: Pick<CoordinatorDeps, 'self' | 'clock' | 'store' | 'replicas' | 'hints' | 'currentView' | 'calls'>;
+  readonly node: Pick<
+    CoordinatorDeps,
+    'self' | 'clock' | 'store' | 'replicas' | 'hints' | 'currentView' | 'calls' | 'detector'
+  >;
   readonly membership: Pick<Membership, 'catchUp'>;
   readonly requestsPerS: () => number;
   /** By the monotonic clock. */
@@ -103,6 +107,7 @@ export async function queryStates(sources: StateSources, members: readonly Membe
   const replies = await queryMembers(sources.node, members, {
     method: METHOD.state,
     withinMs: 1000,
+    isHopeless: (id) => isLongSilent(sources.node, id),
     own: () => ownState(sources),
     read: (body) => unpackAs(STATE, body),
   });

@@ -6,13 +6,14 @@ import type { CoordinatorDeps } from '../coordinator/coordinator-deps.ts';
 import type { Member } from '../core/cluster/cluster-state.ts';
 import { byEntry } from '../core/cluster/processes.ts';
 import type { NodeId } from '../core/ids.ts';
-import type { Condition } from '../membership/failure-detector.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { SKEW_MS_MAX } from '../membership/peer-clocks.ts';
 import { CATCHING_UP } from '../membership/permissions.ts';
 import { incompatibleAction, incompatibleMember, incompatibleProblem } from '../membership/skipped-release.ts';
+import { Findings, findingProblem } from './findings.ts';
 import { type Outage, outagesOf } from './outages.ts';
+import { formatDuration, type Problem } from './problem-text.ts';
 import type { RequestHistory } from './request-history.ts';
 import type { SeenMember, SeenMembers } from './seen-members.ts';
 import { hasCorruptReplicas, ownersAhead } from './sync-view.ts';
@@ -51,7 +52,10 @@ const GROUP: ProblemKinds<HealthContext> = {
   },
 };
 
-const MEMBERS: ProblemKinds<SeenMember> = {
+/** `isExplained`: a finding tells why it seems down, silent or stalled. */
+type JudgedMember = SeenMember & { readonly isExplained: boolean };
+
+const MEMBERS: ProblemKinds<JudgedMember> = {
   'too-old': {
     applies: ({ neededRelease }) => neededRelease !== undefined,
     problem: (id, { neededRelease }) =>
@@ -77,8 +81,8 @@ const MEMBERS: ProblemKinds<SeenMember> = {
       `Start ${id}, with the folder that \`quorate restore\` has made for it, or an empty one. If it is lost for good, replace it: \`quorate replace --dead ${id} --with ID\``,
   },
   down: {
-    applies: ({ seen, member, neededRelease }) =>
-      seen === 'down' && member.grant !== 0 && !isRestored(member) && neededRelease === undefined,
+    applies: ({ seen, member, neededRelease, isExplained }) =>
+      seen === 'down' && !isExplained && member.grant !== 0 && !isRestored(member) && neededRelease === undefined,
     problem: (id) => `${id} is unreachable`,
     effect: (requests, id, view) => (isMoving(id, view) ? `${requests}; pending transfers wait for ${id}` : requests),
     action: (id, _, view) =>
@@ -92,38 +96,22 @@ const MEMBERS: ProblemKinds<SeenMember> = {
     action: () => 'Wait. Once the metadata group has a leader, the node fetches its data from the others',
   },
   silent: {
-    applies: ({ seen, hasLostFolder }) => seen === 'suspect' && !hasLostFolder,
+    applies: ({ seen, hasLostFolder, isExplained }) => seen === 'suspect' && !hasLostFolder && !isExplained,
     problem: (id) => `${id} is connected but not responding: it hangs or is still starting`,
     action: (id, _, view) =>
       isOneOfSeveral(id, view)
         ? `Wait a minute: its machine restarts ${id} if it hangs. If that does not happen, see the log there`
-        : `Wait a moment if ${id} has just been started, else restart it`,
+        : `Wait a moment if ${id} has just been started. If it responds to \`quorate status --node ${id}\`, check its network. If not, restart it`,
   },
   'disk-hangs': {
-    applies: ({ seen, condition }) => seen === 'stalled' && condition.isStalled === true,
+    applies: ({ seen, condition, isExplained }) => seen === 'stalled' && condition.isStalled === true && !isExplained,
     problem: (id) => `the disk of ${id} hangs`,
     action: (id) => `Check the disk of ${id}`,
   },
   slow: {
-    applies: ({ seen, condition }) => seen === 'stalled' && condition.isStalled !== true && !isSlow(condition),
+    applies: ({ seen, condition, isExplained }) => seen === 'stalled' && condition.isStalled !== true && !isExplained,
     problem: (id) => `${id} does not respond to requests`,
     action: (id) => `Check the load and the disk of ${id}`,
-  },
-  late: {
-    applies: ({ isUp, condition }) => isUp && isLate(condition),
-    problem: (id) => `${id} gets too little processor time`,
-    effect: (requests, id, _, { condition }) =>
-      `${requests}; ${id} delays them, by up to ${formatDuration(condition.loopDelayMs)} in the last minute`,
-    action: (id) =>
-      `See what else runs on the machine of ${id}, and whether its memory is full. If ${id} alone keeps it busy, add a node`,
-  },
-  'slow-disk': {
-    applies: ({ isUp, condition }) =>
-      isUp && isSlow(condition) && !isLate(condition) && condition.isStalled !== true && condition.isFull !== true,
-    problem: (id) => `the disk of ${id} is slow`,
-    effect: (requests, _, __, { condition }) =>
-      `${requests}; writes wait for this disk, up to ${formatDuration(condition.slowWritesMs)} in the last minute`,
-    action: (id) => `See what else uses the disk of ${id}, or move its data folder to a faster one`,
   },
   'disk-full': {
     applies: ({ isUp, condition }) => isUp && condition.isFull === true,
@@ -206,13 +194,6 @@ const OWN: ProblemKinds<HealthContext> = {
   },
 };
 
-export interface Problem {
-  readonly ids: readonly NodeId[];
-  readonly problem: string;
-  readonly effect: (requests: string) => string;
-  readonly action: string;
-}
-
 /** The problems of the cluster. Empty when all is well, and until the node has the cluster state. */
 export function problemTexts(context: HealthContext): readonly string[] {
   const view = context.node.currentView();
@@ -224,12 +205,25 @@ export function groupProblems(context: HealthContext, view: MembershipView): rea
   return findProblems(GROUP, context.node.self, context, view);
 }
 
-export function memberProblems({ members }: HealthContext, view: MembershipView): readonly Problem[] {
-  const remaining = members.all().filter(({ member }) => member.state !== 'down');
-  const outages = outagesOf(remaining.filter(hasServed));
-  const others = remaining.filter(({ member }) => !outages.some(({ nodes }) => nodes.includes(member.id)));
-  return [...outages.map(outageProblem), ...others.flatMap((one) => findProblems(MEMBERS, one.member.id, one, view))];
+export function findingsOf({ node, membership, members }: HealthContext): Findings {
+  return new Findings(node.self, remainingOf(members), membership.vitals.reports());
 }
+
+export function memberProblems(context: HealthContext, view: MembershipView): readonly Problem[] {
+  const findings = findingsOf(context);
+  const judged = remainingOf(context.members).map((one) => ({ ...one, isExplained: findings.explains(one) }));
+  // A member that is known to run shows that its zone and its machine are not lost.
+  const outages = outagesOf(judged.filter(hasServed).map((one) => ({ ...one, isUp: one.isUp || one.isExplained })));
+  const others = judged.filter(({ member }) => !outages.some(({ nodes }) => nodes.includes(member.id)));
+  return [
+    ...outages.map(outageProblem),
+    ...others.flatMap((one) => findProblems(MEMBERS, one.member.id, one, view)),
+    ...findings.all.map(findingProblem),
+  ];
+}
+
+const remainingOf = (members: SeenMembers): readonly SeenMember[] =>
+  members.all().filter(({ member }) => member.state !== 'down');
 
 /** Whether no other cause is known for the member's silence. */
 const hasServed = ({ member, neededRelease, hasLostFolder }: SeenMember): boolean =>
@@ -275,16 +269,6 @@ const isOneOfSeveral = (id: NodeId, { state }: MembershipView): boolean =>
 
 /** Whether the member comes from a backup of the cluster, and has not started with a data folder yet. */
 const isRestored = ({ grant: incarnation, store }: Member): boolean => incarnation !== 0 && store === '';
-const isLate = ({ loopDelayMs = 0 }: Condition): boolean => loopDelayMs > 0;
-const isSlow = ({ slowWritesMs = 0, loopDelayMs = 0 }: Condition): boolean => slowWritesMs + loopDelayMs > 0;
-
-function formatDuration(ms = 0): string {
-  const seconds = ms / 1000;
-  if (seconds < 10) return `${seconds.toFixed(1)} s`;
-  if (seconds < 120) return `${Math.round(seconds)} s`;
-  if (seconds < 7200) return `${Math.round(seconds / 60)} min`;
-  return seconds < 172_800 ? `${Math.round(seconds / 3600)} h` : `${Math.round(seconds / 86_400)} days`;
-}
 
 function isMoving(id: NodeId, view: MembershipView): boolean {
   const { ownership, target } = view.state;

@@ -13,6 +13,8 @@ export interface SeenMember {
   readonly member: Member;
   readonly seen: PeerState;
   readonly isUp: boolean;
+  /** Whether any heartbeat has arrived over the current connection. */
+  readonly wasHeard: boolean;
   readonly condition: Condition;
   /** Without one it may not create dots for writes. */
   readonly hasIncarnation: boolean;
@@ -52,6 +54,7 @@ export class SeenMembers implements Reachability {
         member,
         seen,
         isUp: true,
+        wasHeard: true,
         condition,
         hasIncarnation,
         hasLostFolder: false,
@@ -65,7 +68,8 @@ export class SeenMembers implements Reachability {
     const hasLostFolder = !isUp && this.membership.hasLostFolder(member.id);
     const clockSkewMs = peerClocks.skewOf(member.id);
     const hasIncarnation = !condition.awaitsIncarnation;
-    return { member, seen, isUp, condition, hasIncarnation, neededRelease, hasLostFolder, clockSkewMs };
+    const wasHeard = detector.heardMs(member.id) !== undefined;
+    return { member, seen, isUp, wasHeard, condition, hasIncarnation, neededRelease, hasLostFolder, clockSkewMs };
   }
 
   /** `seenAs` in `/v1/cluster`. Stricter than {@link SeenMember.seen}: a stalled or flapping node is suspect. */
@@ -94,6 +98,14 @@ export class SeenMembers implements Reachability {
   get zone(): string {
     return localZone(this.deps, requireView(this.deps));
   }
+}
+
+const LONG_SILENCE_MS = 3000;
+
+/** Whether a connected member has been silent for so long that an operator's query should not wait for it. */
+export function isLongSilent({ detector, clock }: Pick<ClusterDeps, 'detector' | 'clock'>, id: NodeId): boolean {
+  const heardMs = detector.heardMs(id);
+  return heardMs !== undefined && clock.monotonicMs() - heardMs >= LONG_SILENCE_MS;
 }
 
 export function hasQuorum(

@@ -19,7 +19,7 @@ it('takes no notice of a pause, of a burst, or of silence', () => {
   expect(symptom.worst(0)).toBe(0);
   symptom.note(30_000, 31 * SECOND);
   expect(symptom.worst(32 * SECOND)).toBe(0);
-  symptom.note(5000, 35 * SECOND, 100);
+  for (let i = 0; i < 100; i++) symptom.note(5000, 35 * SECOND);
   expect(symptom.worst(36 * SECOND)).toBe(0);
 });
 

@@ -24,12 +24,11 @@ export class RecentSymptom {
     private readonly badFrom: number,
   ) {}
 
-  /** `times`: the number of cases with this value. */
-  note(value: number, nowMs: number, times = 1): void {
+  note(value: number, nowMs: number): void {
     const step = this.stepAt(nowMs);
-    step.cases += times;
+    step.cases++;
     if (value < this.badFrom) return;
-    step.bad += times;
+    step.bad++;
     step.worst = Math.max(step.worst, value);
   }
 

@@ -53,7 +53,8 @@ export interface MembershipOptions {
   readonly protocol: number;
   readonly onView?: () => void;
   readonly hasHints: () => boolean;
-  readonly loopDelayMs: () => number;
+  /** The recent share of one processor core that this process has used. */
+  readonly cpu: () => number;
   /** Whether every partition has its default quorums, as far as this node sees. */
   readonly seesQuorums: () => boolean;
 }

@@ -5,6 +5,7 @@ import { METHOD } from '../protocol.ts';
 import type { Calls } from '../rpc/calls.ts';
 import { type Condition, type FailureDetector, HEARTBEAT_MS } from './failure-detector.ts';
 import type { PeerClocks } from './peer-clocks.ts';
+import type { Vitals } from './vitals.ts';
 
 export interface HeartbeatDeps {
   readonly calls: Calls;
@@ -12,6 +13,8 @@ export interface HeartbeatDeps {
   readonly detector: FailureDetector;
   readonly pauseDetector: PauseDetector;
   readonly peerClocks: PeerClocks;
+  /** Default: heartbeats carry no reports. */
+  readonly vitals?: Vitals;
   readonly peers: () => readonly NodeId[];
   /** Undefined until this node knows the cluster state. It sends no heartbeats until then. */
   readonly condition: () => Condition | undefined;
@@ -36,9 +39,10 @@ const FLAGS = [
  * Sends every peer a heartbeat with this node's {@link Condition}, every {@link HEARTBEAT_MS}.
  *
  * ```
- * [u8 flags][u32 0][0][wall clock in ms][monotonic clock in ms][slowWritesMs][loopDelayMs]
+ * [u8 flags][u32 0][0][wall clock in ms][monotonic clock in ms][slowWritesMs][loopDelayMs][vitals]
  * ```
- * Legacy: the two zeros are unused, but release 0.5.0 skips them. They can go with a new protocol version.
+ * Legacy: the two zeros are unused, but release 0.5.0 skips them. They can go with a new protocol version, and so can
+ * `loopDelayMs`, which {@link Vitals} replace.
  *
  * All nodes send heartbeats when the metadata group's leader does. So a node wakes up once for those of all others, not
  * once for each, and its reply to the leader's Raft message goes into the same packet.
@@ -66,12 +70,12 @@ export class Heartbeats {
 
   /** Sends a heartbeat immediately. Call it when the node's condition has changed, too. */
   beat(): void {
-    const { calls, clock, pauseDetector, peers, condition } = this.deps;
+    const { calls, clock, pauseDetector, peers, condition, vitals } = this.deps;
     const nowMs = pauseDetector.check();
     this.lastBeatMs = nowMs;
     const current = condition();
     if (current === undefined) return;
-    this.out
+    const head = this.out
       .reset()
       .u8(FLAGS.reduce((flags, name, bit) => flags | (current[name] === true ? 1 << bit : 0), 0))
       .u32(0)
@@ -79,12 +83,18 @@ export class Heartbeats {
       .varint(Math.max(0, Math.floor(clock.wallMs())))
       .varint(Math.floor(nowMs))
       .varint(Math.floor(current.slowWritesMs ?? 0))
-      .varint(Math.floor(current.loopDelayMs ?? 0));
-    for (const peer of peers()) calls.notify(peer, METHOD.heartbeat, this.out.view());
+      .varint(Math.floor(current.loopDelayMs ?? 0))
+      .copy();
+    const append = vitals?.writer(nowMs);
+    for (const peer of peers()) {
+      this.out.reset().raw(head);
+      append?.(this.out, peer);
+      calls.notify(peer, METHOD.heartbeat, this.out.view());
+    }
   }
 
   received(from: NodeId, body: ByteReader): void {
-    const { calls, detector, peerClocks, peers, pauseDetector, leader } = this.deps;
+    const { calls, detector, peerClocks, peers, pauseDetector, leader, vitals } = this.deps;
     const flags = body.u8();
     const has = (name: (typeof FLAGS)[number]): boolean => (flags & (1 << FLAGS.indexOf(name))) !== 0;
     body.u32();
@@ -93,7 +103,8 @@ export class Heartbeats {
     // A node that has left the cluster may still run.
     if (peers().includes(from)) peerClocks.heard(from, wallMs);
     const nowMs = pauseDetector.check();
-    calls.times.heard(from, body.varint(), nowMs);
+    const sentMs = body.varint();
+    calls.times.heard(from, sentMs, nowMs);
     const [slowWritesMs, loopDelayMs] = [body.varint(), body.varint()];
     detector.heard(from, nowMs, {
       mayCoordinate: has('mayCoordinate'),
@@ -106,6 +117,7 @@ export class Heartbeats {
       slowWritesMs,
       loopDelayMs,
     });
+    vitals?.read(body, from, sentMs, nowMs);
     if (from === leader() && this.timer !== undefined) this.follow(nowMs);
   }
 

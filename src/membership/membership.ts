@@ -3,6 +3,7 @@ import type { AccessChange } from '../core/cluster/access.ts';
 import type { BucketProperties, ConversionStage } from '../core/cluster/bucket-properties.ts';
 import type { ClusterSettings, ClusterState, Member, Origin, StagedChange } from '../core/cluster/cluster-state.ts';
 import type { Command, RetireCommand } from '../core/cluster/command.ts';
+import { isPausing } from '../core/health/symptoms.ts';
 import type { Epoch, NodeId, Partition } from '../core/ids.ts';
 import type { OwnershipTable } from '../core/ring/planner.ts';
 import { type ErrorCode, FatalError, messageOf, StoreError } from '../errors.ts';
@@ -22,6 +23,7 @@ import type { MetadataGroup } from './metadata-group.ts';
 import { PeerClocks, SKEW_MS_MAX } from './peer-clocks.ts';
 import { Peers, withConfigAddresses } from './peers.ts';
 import { NO_INCARNATION, Permissions } from './permissions.ts';
+import { Vitals } from './vitals.ts';
 
 /** How long reads wait for a metadata leader. Then a data folder that is not empty serves them provisionally. */
 const PROVISIONAL_AFTER_MS = 5000;
@@ -46,6 +48,7 @@ export class Membership {
   readonly permissions: Permissions;
   readonly peerClocks: PeerClocks;
   readonly pauseDetector: PauseDetector;
+  readonly vitals: Vitals;
   private readonly groupMembership: GroupMembership;
   private readonly peers: Peers;
   private heartbeats: Heartbeats | undefined;
@@ -72,6 +75,12 @@ export class Membership {
     this.peers = new Peers(options);
     this.peerClocks = new PeerClocks(options.clock);
     this.pauseDetector = new PauseDetector(options.clock);
+    this.vitals = new Vitals({
+      ...options,
+      detector: this.detector,
+      members: () => this.current?.state.members ?? [],
+      flushMs: () => options.store.stats().flushMs,
+    });
     this.groupMembership = new GroupMembership({
       ...options,
       catchUp: this.catchUp,
@@ -172,6 +181,7 @@ export class Membership {
     this.peers.disconnected(peer);
     this.detector.disconnected(peer, this.options.clock.monotonicMs());
     this.peerClocks.disconnected(peer);
+    this.vitals.disconnected(peer);
     this.metadata?.disconnected(peer);
   }
 
@@ -220,7 +230,8 @@ export class Membership {
   }
 
   get condition(): Condition {
-    const { store, hasHints, loopDelayMs } = this.options;
+    const { store, hasHints } = this.options;
+    const { cause, pauseMs } = this.vitals.symptoms;
     return {
       mayCoordinate: this.permissions.mayCoordinate && !this.isDraining,
       isStalled: store.stalled,
@@ -230,7 +241,7 @@ export class Membership {
       awaitsIncarnation: !this.permissions.mayRead,
       lacksQuorums: !this.hasSeenQuorums,
       slowWritesMs: store.slowWritesMs,
-      loopDelayMs: loopDelayMs(),
+      loopDelayMs: isPausing(cause) ? pauseMs : 0,
     };
   }
 
@@ -243,6 +254,7 @@ export class Membership {
       detector: this.detector,
       pauseDetector: this.pauseDetector,
       peerClocks: this.peerClocks,
+      vitals: this.vitals,
       peers: () => this.peers.ids,
       condition: () => (this.current === undefined ? undefined : this.condition),
       leader: () => this.leader,
@@ -251,6 +263,7 @@ export class Membership {
         this.checkQuorums();
       },
     });
+    this.vitals.start();
     this.heartbeats.start();
     clock.after(PROVISIONAL_AFTER_MS, () => this.readProvisionally());
     const isLost = () => this.leader === undefined;
@@ -391,6 +404,7 @@ export class Membership {
   stop(): void {
     this.isStopped = true;
     this.heartbeats?.stop();
+    this.vitals.stop();
     this.groupMembership.stop();
   }
 

@@ -174,11 +174,11 @@ export class StorageEngine implements Store, WatchedStore {
   }
 
   get stalled(): boolean {
-    return this.log.stalled;
+    return this.log.times.isStalled;
   }
 
   get slowWritesMs(): number {
-    return this.log.slowWritesMs;
+    return this.log.times.slowMs;
   }
 
   get logSpace(): LogSpace {
@@ -190,6 +190,7 @@ export class StorageEngine implements Store, WatchedStore {
     return {
       objects: contents.objects,
       flushes: log.flushes,
+      flushMs: log.times.recentMs,
       logBytes: log.bytes,
       checkpoints: checkpointer.count,
       checkpointBytes: checkpointer.bytes,

@@ -79,6 +79,16 @@ export class SegmentRing {
     return this.current.sync();
   }
 
+  /**
+   * Writes a zero behind the end of the log and flushes it: with nothing to write, a flush may not reach the disk.
+   * Where that write would allocate a block, a full disk could fail the flush, and with it the store.
+   */
+  async probe(): Promise<void> {
+    const isInPlace = this.offset < this.current.bytes && this.settings.disk?.copiesOnWrite !== true;
+    if (isInPlace) await this.tryWrite(() => this.current.write(this.offset, new Uint8Array(1)));
+    await this.current.sync();
+  }
+
   get space(): LogSpace {
     const { segmentBytes } = this.device;
     const fullBytes = this.full.reduce((sum, { segment }) => sum + segment.bytes, 0);

@@ -12,6 +12,8 @@ export interface StoreOptions {
   readonly limits?: Partial<StoreLimits>;
   /** Default: the disk is never full. */
   readonly disk?: DiskOptions;
+  /** Whether an idle log flushes every few seconds, so that a slow disk is noticed. Default: false. */
+  readonly probesDisk?: boolean;
   /** Called once when a write failed: nothing further becomes durable, and the process must end. */
   readonly failed: (error: StoreError) => void;
   /** Releases the data folder. Runs last when the store closes. */

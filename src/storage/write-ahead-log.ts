@@ -1,5 +1,5 @@
-import { RecentSymptom } from '../core/recent-symptom.ts';
 import type { Durability, Sequence, Timer } from '../ports.ts';
+import { FlushTimes } from './flush-times.ts';
 import { GroupBuffer, type LogRecord } from './log-format.ts';
 import type { SegmentRing } from './segment-ring.ts';
 import type { LogSpace } from './space-monitor.ts';
@@ -10,18 +10,18 @@ import type { StoreSettings } from './store-options.ts';
  *
  * A step writes everything pending, and flushes it if anyone waits for a flush. At most one step is in progress. If
  * nobody waits, as in a cluster that acknowledges writes once the operating system has them, the flush comes
- * {@link LAZY_SYNC_MS} later.
+ * {@link LAZY_SYNC_MS} later. An idle log may probe its disk with a step that has no changes.
  */
 export class WriteAheadLog {
   flushes = 0;
+  readonly times: FlushTimes;
   private readonly os: Watermark;
   private readonly flush: Watermark;
   private pending: GroupBuffer[] = [];
   private readonly idleBuffers: GroupBuffer[] = [];
   private stepping = false;
-  private stepMs: number | undefined;
-  private pendingMs = 0;
-  private readonly waits = new RecentSymptom(LONG_WAIT_MS);
+  private probeTimer: Timer | undefined;
+  private isClosed = false;
   private lazySync: Timer | undefined;
   private isClosing = false;
   private endGroupWait = (): void => {};
@@ -38,6 +38,8 @@ export class WriteAheadLog {
   ) {
     this.os = new Watermark(last);
     this.flush = new Watermark(last);
+    this.times = new FlushTimes(settings.clock);
+    if (settings.probesDisk === true) this.probeLater();
   }
 
   get lastSequence(): Sequence {
@@ -47,15 +49,6 @@ export class WriteAheadLog {
   /** Every change up to here survives a power cut. */
   get flushedThrough(): Sequence {
     return this.flush.through;
-  }
-
-  /** Whether the current step takes longer than any disk should. */
-  get stalled(): boolean {
-    return this.stepMs !== undefined && this.settings.clock.monotonicMs() - this.stepMs > STALLED_AFTER_MS;
-  }
-
-  get slowWritesMs(): number {
-    return this.waits.worst(this.settings.clock.monotonicMs());
   }
 
   get bytes(): number {
@@ -68,7 +61,6 @@ export class WriteAheadLog {
   }
 
   append(record: LogRecord): Sequence {
-    if (this.pending.length === 0) this.pendingMs = this.settings.clock.monotonicMs();
     this.group().add(record);
     this.last++;
     if (this.last >= this.groupFullAt) this.endGroupWait();
@@ -90,6 +82,7 @@ export class WriteAheadLog {
 
   beginClose(): void {
     this.isClosing = true;
+    this.probeTimer?.cancel();
     this.segments.beginClose();
     this.endGroupWait();
   }
@@ -98,12 +91,15 @@ export class WriteAheadLog {
     this.broken = true;
     this.beginClose();
     this.lazySync?.cancel();
+    this.times.stop();
     this.os.fail(error);
     this.flush.fail(error);
   }
 
   async close(): Promise<void> {
     this.lazySync?.cancel();
+    this.isClosed = true;
+    this.times.stop();
     await this.segments.close();
   }
 
@@ -125,25 +121,40 @@ export class WriteAheadLog {
   private async steps(): Promise<void> {
     try {
       while (!this.broken && (this.pending.length > 0 || this.flush.waited)) {
-        const { pendingMs } = this;
         const before = this.os.through;
-        this.stepMs = this.settings.clock.monotonicMs();
+        const isFlush = this.flush.waited;
+        this.times.begin();
         await this.oneStep();
+        this.times.end(isFlush);
         const changes = this.os.through - before;
-        if (changes > 0) this.noteWait(pendingMs, changes);
         if (changes >= BUSY_CHANGES && !this.isClosing) await this.awaitGroup(changes);
       }
     } catch (error) {
       this.failed(error);
     } finally {
-      this.stepMs = undefined;
       this.stepping = false;
     }
   }
 
-  private noteWait(sinceMs: number, changes: number): void {
-    const nowMs = this.settings.clock.monotonicMs();
-    this.waits.note(nowMs - sinceMs, nowMs, changes);
+  private probeLater(): void {
+    this.probeTimer = this.settings.clock.after(PROBE_SLOW_MS, () => {
+      const idleMs = this.times.recentMs < FAST_MS ? PROBE_MS : PROBE_SLOW_MS / 2;
+      if (!this.stepping && this.times.sinceFlushMs >= idleMs) void this.probe();
+      this.probeLater();
+    });
+  }
+
+  private async probe(): Promise<void> {
+    this.stepping = true;
+    this.times.begin();
+    try {
+      await this.segments.probe();
+      this.times.end(true);
+    } catch (error) {
+      // Closing does not wait for a probe.
+      if (!this.isClosed) this.failed(error);
+    }
+    await this.steps();
   }
 
   /**
@@ -204,9 +215,10 @@ export class WriteAheadLog {
 const GROUP_BYTES = 1 << 20;
 const IDLE_BUFFERS = 3;
 const LAZY_SYNC_MS = 1000;
-const STALLED_AFTER_MS = 1000;
-/** A healthy disk takes a hundredth of this for a step. */
-const LONG_WAIT_MS = 500;
+/** An idle disk is probed this often, and at the shorter interval unless it was fast the last time. */
+const PROBE_MS = 4500;
+const PROBE_SLOW_MS = 1000;
+const FAST_MS = 25;
 /** With this many changes in one step there are several writers. */
 const BUSY_CHANGES = 4;
 const GROUP_WAIT_MS = 1;

@@ -14,6 +14,26 @@ export function liveGauge(registry: Registry, name: string, help: string, read: 
 
 type Labels = Readonly<Record<string, string | number>>;
 
+/** A gauge whose set of labels may change from one collection to the next. */
+export function liveGauges(
+  registry: Registry,
+  name: string,
+  help: string,
+  labelNames: readonly string[],
+  read: () => Iterable<readonly [labels: Labels, value: number]>,
+): void {
+  new Gauge({
+    name,
+    help,
+    labelNames: [...labelNames],
+    registers: [registry],
+    collect() {
+      this.reset();
+      for (const [labels, value] of read()) this.set(labels, value);
+    },
+  });
+}
+
 export function liveCounter(
   registry: Registry,
   name: string,

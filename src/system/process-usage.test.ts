@@ -37,11 +37,3 @@ test('forgets what is over a minute old', () => {
   for (let second = 0; second < 60; second++) delay.add(1);
   expect(delay.quantileMs(1)).toBe(1);
 });
-
-test('is often late only if many looks were, through more than ten seconds', () => {
-  const delay = new EventLoopDelay();
-  for (let second = 0; second < 20; second++) delay.add(second === 5 ? 3000 : 1, second * 1000);
-  expect(delay.oftenLateMs(20_000)).toBe(0);
-  for (let second = 20; second < 40; second++) delay.add(second % 4 === 0 ? 700 : 1, second * 1000);
-  expect(delay.oftenLateMs(40_000)).toBe(3000);
-});

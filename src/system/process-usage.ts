@@ -1,4 +1,3 @@
-import { RecentSymptom } from '../core/recent-symptom.ts';
 import type { ProcessUsage } from '../ports.ts';
 
 const USAGE_EVERY_MS = 5000;
@@ -35,33 +34,24 @@ function sample(): Sample {
 /** With a shorter sampling interval, an idle node would wake up mostly for this. */
 const DELAY_EVERY_MS = 1000;
 const SAMPLES_KEPT = 60;
-/** A request waits for the event loop several times, so with this delay it takes seconds. */
-const LATE_MS = 500;
 
 /** How late a timer that is due once a second ran during the last minute. Reading it resets nothing. */
 export class EventLoopDelay {
   private readonly delaysMs: number[] = [];
-  private readonly lateness = new RecentSymptom(LATE_MS);
   private sampledMs = performance.now();
 
   constructor() {
     setInterval(() => {
       const nowMs = performance.now();
-      this.add(nowMs - this.sampledMs - DELAY_EVERY_MS, nowMs);
+      this.add(nowMs - this.sampledMs - DELAY_EVERY_MS);
       this.sampledMs = nowMs;
     }, DELAY_EVERY_MS).unref();
   }
 
   /** Adds a sample. It may be slightly negative, because timers count in whole milliseconds. */
-  add(delayMs: number, nowMs = performance.now()): void {
+  add(delayMs: number): void {
     this.delaysMs.push(Math.max(0, delayMs));
     if (this.delaysMs.length > SAMPLES_KEPT) this.delaysMs.shift();
-    this.lateness.note(delayMs, nowMs);
-  }
-
-  /** See `ProcessPort.loopDelayMs`. */
-  oftenLateMs(nowMs = performance.now()): number {
-    return this.lateness.worst(nowMs);
   }
 
   /** `fraction` is from 0 (the minimum) to 1 (the maximum). Returns 0 before the first sample. */

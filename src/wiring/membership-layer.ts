@@ -26,7 +26,7 @@ export function createMembershipLayer(config: ClusterConfig, self: NodeId, ports
     metadataLog,
     protocol: ports.protocol ?? PROTOCOL_VERSION,
     onClusterIdentity: (clusterIdentity, isConfirmed) => transport.setClusterIdentity(clusterIdentity, isConfirmed),
-    loopDelayMs: () => ports.program?.loopDelayMs() ?? 0,
+    cpu: () => ports.program?.usage().cpu ?? 0,
     ...hooks,
   });
   const { permissions, detector, catchUp, peerClocks } = membership;

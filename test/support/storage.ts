@@ -90,6 +90,7 @@ export interface TestStore {
 }
 
 export interface TestStoreOptions {
+  readonly probesDisk?: boolean;
   readonly log?: MemoryLogDevice;
   readonly state?: MemoryStateTable;
   readonly limits?: Partial<StoreLimits>;
@@ -103,10 +104,10 @@ export async function openTestStore(options: TestStoreOptions = {}): Promise<Tes
   const clock = new ManualClock();
   const logger = new TestLogger();
   const failures: StoreError[] = [];
-  const limits = options.limits ?? {};
+  const { limits = {}, probesDisk = false } = options;
   const failed = (error: StoreError): void => void failures.push(error);
   const disk = options.disk === undefined ? {} : { disk: options.disk };
-  const store = await openStore({ log, state, clock, logger, checksum32, failed, limits, ...disk });
+  const store = await openStore({ log, state, clock, logger, checksum32, failed, limits, probesDisk, ...disk });
   return { store, log, state, clock, logger, failures };
 }
 

@@ -151,12 +151,18 @@ const FLOORS: readonly (readonly string[])[] = [
 const SERVER_AREAS: ReadonlySet<string> = new Set(['serving', 'http', 'redis']);
 
 /** Files of `src` itself that everybody shares. All others there are wiring, which nobody imports. */
-const CONTRACTS: ReadonlySet<string> = new Set(['errors.ts', 'periodic-task.ts', 'ports.ts', 'protocol.ts']);
+const CONTRACTS: ReadonlySet<string> = new Set([
+  'errors.ts',
+  'pause-meter.ts',
+  'periodic-task.ts',
+  'ports.ts',
+  'protocol.ts',
+]);
 
 /** The folders of `core/`, likewise. Its own files are below them all, but for one. */
 const CORE_FLOORS: readonly (readonly string[])[] = [
   ['core'],
-  ['access', 'causality', 'quorum', 'raft', 'ring'],
+  ['access', 'causality', 'health', 'quorum', 'raft', 'ring'],
   ['kinds'],
   ['key-change.ts'],
   ['cluster'],

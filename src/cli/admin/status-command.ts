@@ -59,8 +59,7 @@ async function status(options: StatusOptions): Promise<number> {
     await print(`${options.json ? JSON.stringify(health) : health?.summary}\n`);
     return EXIT.error;
   }
-  const transfers = await transfersOf(client);
-  const states = options.json ? [] : await statesOf(client);
+  const [transfers, states] = options.json ? [[], []] : await Promise.all([transfersOf(client), statesOf(client)]);
   await show(view, options.json, () => {
     const all = describe(
       view,

@@ -62,7 +62,7 @@ function Headline({ cluster, health }: Overview): ComponentChildren {
         <ul class="problems">
           {data.problems.slice(1).map(({ problem, effect, action }) => (
             <li key={problem}>
-              <b>{problem}.</b> <Prose text={`${effect} ${action}`} />
+              <b>{problem}:</b> <Prose text={`${effect}. ${action}.`} />
             </li>
           ))}
         </ul>

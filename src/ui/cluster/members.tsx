@@ -1,6 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { ClusterView, RingView } from '../../admin/api.ts';
+import type { Trouble } from '../../admin/findings.ts';
 import type { NodeState, NodesView } from '../../admin/node-states.ts';
 import { byEntry } from '../../core/cluster/processes.ts';
 import { bytes, count, digits, seconds } from '../format.ts';
@@ -91,6 +92,7 @@ interface MachineProps extends Pick<RowProps, 'nodes' | 'report' | 'ring'> {
 function Machine({ nodes, rows, ...facts }: MachineProps): VNode {
   const [isOpen, setOpen] = useState(false);
   const up = nodes.filter(({ state, seenAs }) => state === 'active' && seenAs === 'up').length;
+  const trouble = nodes.find((node) => node.trouble !== undefined)?.trouble;
   const name = (
     <>
       {nodes[0]?.id}{' '}
@@ -101,7 +103,10 @@ function Machine({ nodes, rows, ...facts }: MachineProps): VNode {
   );
   const areAllUp = up === nodes.length;
   const state = (
-    <span class={`state ${areAllUp ? 'up' : 'suspect'}`}>{areAllUp ? 'up' : `${up} of ${nodes.length} up`}</span>
+    <>
+      <span class={`state ${areAllUp ? 'up' : 'suspect'}`}>{areAllUp ? 'up' : `${up} of ${nodes.length} up`}</span>
+      <TroubleNote trouble={trouble} />
+    </>
   );
   return (
     <>
@@ -189,6 +194,19 @@ const STATES = {
   waiting: 'waits to be admitted',
 } as const;
 
+const TROUBLES: Readonly<Record<Trouble, string>> = {
+  paused: 'often paused',
+  busy: 'often blocked',
+  'slow-disk': 'slow disk',
+  'slow-network': 'slow network',
+  'receives-nothing': 'receives nothing',
+  'sends-nothing': 'reaches no node',
+};
+
+function TroubleNote({ trouble }: { readonly trouble: Trouble | undefined }): ComponentChildren {
+  return trouble !== undefined && <span class="state suspect"> {TROUBLES[trouble]}</span>;
+}
+
 interface StateProps {
   readonly member: MemberView;
   readonly report: NodeState | undefined;
@@ -207,6 +225,7 @@ function State({ member, report, hasSeveralVersions }: StateProps): VNode {
   return (
     <>
       <span class={`state ${seenAs}`}>{own}</span>
+      <TroubleNote trouble={member.trouble} />
       {facts.length > 0 && <small> {facts.join(', ')}</small>}
     </>
   );
