@@ -8,6 +8,7 @@ import type { EventualDeps } from './coordinator/eventual/eventual-writes.ts';
 import type { ReadRepairs } from './coordinator/eventual/read-repairs.ts';
 import { KeyWatch } from './coordinator/key-watch.ts';
 import { Keys } from './coordinator/keys.ts';
+import { OwnerQueries } from './coordinator/owner-queries.ts';
 import { ByteWriter } from './core/bytes.ts';
 import type { NodeId } from './core/ids.ts';
 import type { HedgeDelay } from './core/quorum/hedge-delay.ts';
@@ -109,9 +110,10 @@ function createApi(
   { deps, eventual, linearizable }: CoordinatorLayer,
   { incoming }: RepairLayer,
 ): LocalApi {
-  const feeds = new ChangeFeeds(linearizable, followed);
+  const ownerQueries = new OwnerQueries(deps);
+  const feeds = new ChangeFeeds(linearizable, ownerQueries, followed);
   const watch = new KeyWatch(deps, followed);
-  const keys = new Keys(eventual, linearizable);
+  const keys = new Keys(eventual, linearizable, { ...deps, ownerQueries });
   const { valueBytes } = config.limits;
   return new LocalApi(keys, deps, membership, valueBytes, incoming, { feeds, watch }, ports.security, ports.program);
 }

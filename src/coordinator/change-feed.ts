@@ -9,22 +9,28 @@
  *    since.
  * 3. Readers at the same position share the work: each step is computed once.
  */
-import type { DotSet } from '../core/causality/dot-set.ts';
+import { addDots, type DotSet } from '../core/causality/dot-set.ts';
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
-import { keyOf, type ObjectKey, type Partition, partition as partitionAt } from '../core/ids.ts';
+import { keyOf, type Partition, partition as partitionAt } from '../core/ids.ts';
 import { type KeyRange, keyRange } from '../core/key-range.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { sleep } from '../ports.ts';
 import type { ChangeSignal } from '../replica/change-signal.ts';
-import type { PartitionPosition } from '../replica/changed-keys.ts';
-import type { ListedKey, ListRequest } from '../replica/key-listing.ts';
+import type { ListedKey } from '../replica/key-listing.ts';
 import type { ListedEntry } from './api.ts';
-import { ChangeQueries, type PartitionChangesResult, type UpToDateOwner } from './change-queries.ts';
+import {
+  ChangeQueries,
+  type LateReplies,
+  type PartitionChangesResult,
+  type QueriedPosition,
+  type SnapshotSource,
+} from './change-queries.ts';
 import { requireView } from './coordinator-deps.ts';
 import { openFeedCursor, sealFeedCursor } from './cursors.ts';
 import { type LinearizableDeps, readLinearizable } from './linearizable/requests.ts';
-import { fetchKeys, listedEntry } from './listing.ts';
+import { listedEntry } from './listing.ts';
+import type { OwnerQueries } from './owner-queries.ts';
 
 /** `since` is `now`, `beginning` or a cursor. */
 export interface FeedRequest {
@@ -47,12 +53,13 @@ interface AtClock {
   readonly clock: DotSet;
   /** Since when no reachable owner can tell what has changed. */
   readonly waitsSinceMs?: number;
+  readonly late?: LateReplies;
 }
 
-/** A snapshot in progress. `from`: its owner, the clock from which changes will follow, and its next key. */
+/** A snapshot in progress. */
 interface InSnapshot {
   readonly kind: 'snapshot';
-  readonly from?: (UpToDateOwner & { readonly next?: ObjectKey }) | undefined;
+  readonly from?: SnapshotSource | undefined;
 }
 
 const NEW_SNAPSHOT: InSnapshot = { kind: 'snapshot' };
@@ -70,8 +77,7 @@ const IDLE_MS = 5000;
 const RETRY_MS = 100;
 /** How long to wait for owners that lack what the reader has seen. They sync within this time, or not soon. */
 const LAG_WAIT_MS = 2000;
-const CALL_MS = 5000;
-const PAGE_KEYS = 500;
+const READ_MS = 5000;
 const READS_MAX = 16;
 /** Number of steps that are cached for readers that follow shortly after. */
 const STEPS_MAX = 8;
@@ -82,9 +88,10 @@ export class ChangeFeeds {
 
   constructor(
     private readonly deps: LinearizableDeps,
+    ownerQueries: OwnerQueries,
     private readonly signal: ChangeSignal,
   ) {
-    this.queries = new ChangeQueries(deps);
+    this.queries = new ChangeQueries(deps, ownerQueries);
   }
 
   /** Errors: not-ready; bad-parameter if the cursor does not belong to this bucket. */
@@ -177,11 +184,11 @@ export class ChangeFeeds {
     const events: FeedEvent[] = [];
     let hasMore = false;
     let isBehind = false;
-    const known = positions.flatMap((position, index): PartitionPosition[] =>
-      position.kind === 'snapshot'
-        ? []
-        : [{ partition: partitionAt(index), clock: position.kind === 'at' ? position.clock : undefined }],
-    );
+    const known = positions.flatMap((position, index): QueriedPosition[] => {
+      const partition = partitionAt(index);
+      if (position.kind === 'at') return [{ partition, clock: position.clock, late: position.late }];
+      return position.kind === 'now' ? [{ partition, clock: undefined }] : [];
+    });
     const results = await this.queries.query(request.bucket, view, range, known);
     /** Partitions that need a snapshot, and the owner to start with if one is known. */
     const snapshots = new Map<Partition, InSnapshot>();
@@ -195,7 +202,7 @@ export class ChangeFeeds {
       if (changes !== undefined && changed !== undefined) {
         next[index] = { kind: 'at', clock: changes.clock };
         events.push(...changed);
-        hasMore ||= changed.length > 0;
+        hasMore ||= changed.length > 0 || result.isOld;
         continue;
       }
       const waiting = changes === undefined && position.kind === 'at' ? this.waiting(position, result) : position;
@@ -228,7 +235,8 @@ export class ChangeFeeds {
     if (!result.hasReply) return position;
     const nowMs = this.deps.clock.monotonicMs();
     const { waitsSinceMs = nowMs } = position;
-    return result.allForgot || nowMs - waitsSinceMs >= LAG_WAIT_MS ? undefined : { ...position, waitsSinceMs };
+    if (result.allForgot || nowMs - waitsSinceMs >= LAG_WAIT_MS) return undefined;
+    return { ...position, waitsSinceMs, late: result.late };
   }
 
   /** Returns the next keys of a snapshot. Undefined if no owner can send them at present. */
@@ -239,23 +247,18 @@ export class ChangeFeeds {
     partition: Partition,
     { from }: InSnapshot,
   ): Promise<{ readonly events: readonly FeedEvent[]; readonly position: FeedPosition } | undefined> {
-    const begun =
-      from ??
-      (await this.queries.query(bucket, view, range, [{ partition, clock: undefined }])).get(partition)?.changes;
-    if (begun === undefined) return undefined;
-    const { owner, clock } = begun;
     const isBeginning = from?.next === undefined;
-    const request: ListRequest = {
-      epoch: view.epoch,
-      partitions: [partition],
-      limit: PAGE_KEYS,
-      listed: 'values',
-      range: { from: from?.next ?? range.from, to: range.to },
-    };
-    const page = await fetchKeys(this.deps, owner, request, CALL_MS);
-    if (page === undefined || !page.partitions.includes(partition))
-      // Restarts the snapshot, perhaps with another owner.
-      return isBeginning ? undefined : { events: [], position: NEW_SNAPSHOT };
+    const fetched = await this.queries.snapshotPage(bucket, view, range, partition, from);
+    // Restarts the snapshot, perhaps with another owner.
+    if (fetched === undefined) return isBeginning ? undefined : { events: [], position: NEW_SNAPSHOT };
+    const { owner, page } = fetched;
+    // The page may be newer than the clock. An owner that lacks these values must not follow them with older ones.
+    const isEventual = consistencyOf(view.state, bucket) === 'eventual';
+    const shown = isEventual ? page.entries.flatMap(({ container }) => container?.siblings ?? []) : [];
+    const clock = addDots(
+      fetched.clock,
+      shown.map(({ dot }) => dot),
+    );
     const pageEvents = await this.changeEvents(bucket, view, partition, page.entries);
     if (pageEvents === undefined) return undefined;
     const events: readonly FeedEvent[] = [
@@ -282,7 +285,7 @@ export class ChangeFeeds {
     const events: FeedEvent[] = [];
     for (let at = 0; at < entries.length; at += READS_MAX) {
       const reads = entries.slice(at, at + READS_MAX).map(async ({ key: stored, container }) => {
-        const request = { bucket, key: keyOf(stored), timeoutMs: CALL_MS, r: 'quorum' } as const;
+        const request = { bucket, key: keyOf(stored), timeoutMs: READ_MS, r: 'quorum' } as const;
         const found = await readLinearizable(this.deps, request, container?.siblings[0]);
         return toEvent({ key: request.key, found });
       });

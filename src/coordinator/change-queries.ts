@@ -1,25 +1,16 @@
-/** Finds an owner for each partition that can tell what has changed. */
+/** Finds an owner for each partition that can tell what has changed, or send a snapshot. */
 import { ByteWriter } from '../core/bytes.ts';
 import type { DotSet } from '../core/causality/dot-set.ts';
-import type { NodeId, Partition } from '../core/ids.ts';
+import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
 import type { KeyRange } from '../core/key-range.ts';
-import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import { endsWithin } from '../ports.ts';
 import { METHOD } from '../protocol.ts';
 import { WATCH_MS } from '../replica/change-signal.ts';
-import {
-  type ChangesRequest,
-  changedKeys,
-  type PartitionChanges,
-  type PartitionPosition,
-  readChanges,
-  writeChangesRequest,
-} from '../replica/changed-keys.ts';
-import type { ListedKey } from '../replica/key-listing.ts';
-import type { Calls } from '../rpc/calls.ts';
+import type { PartitionChanges, PartitionPosition } from '../replica/changed-keys.ts';
+import type { ListedKey, ListRequest, OwnedPage } from '../replica/key-listing.ts';
 import type { CoordinatorDeps } from './coordinator-deps.ts';
-import { callOwner, type PartitionQuery, queryOwners } from './query-owners.ts';
+import { CHANGES, LIST, type OwnerQueries } from './owner-queries.ts';
+import type { PartitionQuery } from './query-machine.ts';
 
 /** An owner that has everything that the reader has seen, and its clock. */
 export interface UpToDateOwner {
@@ -27,137 +18,183 @@ export interface UpToDateOwner {
   readonly clock: DotSet;
 }
 
-export interface PartitionChangesResult {
+/** What owners have told about one position of a reader. */
+interface Findings {
   /** From the first owner that remembers all writes that the reader lacks. */
-  readonly changes?: UpToDateOwner & { readonly entries: readonly ListedKey[] };
+  changes?: (UpToDateOwner & { readonly entries: readonly ListedKey[] }) | undefined;
   /** The first owner that has everything that the reader has seen, but has forgotten the changes since. */
-  readonly forgotten?: UpToDateOwner;
-  readonly forgottenCount: number;
+  forgotten?: UpToDateOwner | undefined;
+}
+
+/**
+ * Collects the replies that come after their query has ended. A reader that keeps its position passes it to its next
+ * query, so a partition that only a slow owner can serve advances, and does not delay the others.
+ */
+export type LateReplies = Findings;
+
+export interface PartitionChangesResult extends Readonly<Findings> {
   /** True only if every owner has forgotten them: an unreachable one keeps it false. */
   readonly allForgot: boolean;
   /** Whether any owner has responded, even if it cannot tell. */
   readonly hasReply: boolean;
+  /** The changes are from an earlier query, so there may be more by now. */
+  readonly isOld: boolean;
+  readonly late: LateReplies;
 }
 
-/** Owners reply within a second, even under load. One that hangs is soon considered down, and skipped. */
-const CALL_MS = 3000;
-const HEDGE_MS = 500;
+export interface QueriedPosition extends PartitionPosition {
+  readonly late?: LateReplies | undefined;
+}
+
+/** A snapshot's owner, the clock from which changes will follow, and its next key unless it has yet to begin. */
+export interface SnapshotSource extends UpToDateOwner {
+  readonly next?: ObjectKey;
+}
+
+/** Owners reply within a second, even under load. */
+const CHANGES_MS = 3000;
+const PAGE_MS = 5000;
+const PAGE_KEYS = 500;
 
 interface ChangeQuery extends PartitionQuery {
   readonly position: PartitionPosition;
-  /** Includes unreachable owners. */
-  readonly ownerCount: number;
-  result: Omit<PartitionChangesResult, 'allForgot'>;
+  readonly found: Findings;
+  readonly late: LateReplies;
+  forgottenCount: number;
+  hasReply: boolean;
 }
 
 export class ChangeQueries {
   /** When each other node was last subscribed to, by node and bucket. */
   private readonly watched = new Map<string, number>();
 
-  constructor(private readonly deps: CoordinatorDeps) {}
+  constructor(
+    private readonly deps: CoordinatorDeps,
+    private readonly ownerQueries: OwnerQueries,
+  ) {}
 
   /** Queries one owner of each partition, preferably this node, and the next if it cannot tell or is slow. */
   async query(
     bucket: string,
     view: MembershipView,
     range: KeyRange,
-    positions: readonly PartitionPosition[],
+    positions: readonly QueriedPosition[],
   ): Promise<ReadonlyMap<Partition, PartitionChangesResult>> {
+    const { self } = this.deps;
     const queries = positions.map((position) => this.queryOf(view, position));
-    const replies: Promise<void>[] = [];
-    await queryOwners(queries, (owner, batch) => {
-      const request = { epoch: view.epoch, range, positions: batch.map(({ position }) => position) };
-      const reply = this.fetchFrom(bucket, owner, request).then((result) => applyReply(owner, batch, result));
-      replies.push(reply);
-      return endsWithin(this.deps.clock, HEDGE_MS, reply);
+    // The owner that is asked may hang before the next change. Then the others must report it.
+    for (const owner of new Set(queries.flatMap(({ owners }) => (owners[0] === self ? [] : owners))))
+      this.watch(bucket, owner);
+    await this.ownerQueries.ask(CHANGES, {
+      queries,
+      timeoutMs: CHANGES_MS,
+      requestFor: (batch) => ({ epoch: view.epoch, range, positions: batch.map(({ position }) => position) }),
+      accept: applyReply,
+      acceptLate: keepLateReply,
+      isOptional: ({ position, hasReply }) => hasReply && position.clock !== undefined,
     });
-    if (queries.some(({ missing }) => missing > 0)) await Promise.all(replies);
-    return new Map(
-      queries.map(({ position, ownerCount, result }) => [
-        position.partition,
-        { ...result, allForgot: result.forgottenCount === ownerCount },
-      ]),
-    );
+    return new Map(queries.map((query) => [query.position.partition, resultOf(view, query)]));
   }
 
-  private queryOf(view: MembershipView, position: PartitionPosition): ChangeQuery {
+  /**
+   * Fetches the next keys of a snapshot, or the first ones if `from` is undefined. If its owner fails or is late, any
+   * other one that has all writes of its clock continues. Undefined if none can at present.
+   */
+  async snapshotPage(
+    bucket: string,
+    view: MembershipView,
+    range: KeyRange,
+    partition: Partition,
+    from: SnapshotSource | undefined,
+  ): Promise<(UpToDateOwner & { readonly page: OwnedPage }) | undefined> {
+    const request: ListRequest = {
+      epoch: view.epoch,
+      partitions: [partition],
+      limit: PAGE_KEYS,
+      listed: 'values',
+      range: { from: from?.next ?? range.from, to: range.to },
+    };
+    const findOwner = async (): Promise<UpToDateOwner | undefined> => {
+      const noKeys = { from: range.from, to: range.from };
+      const result = (await this.query(bucket, view, noKeys, [{ partition, clock: from?.clock }])).get(partition);
+      const found = result?.changes ?? result?.forgotten;
+      return found && { owner: found.owner, clock: from?.clock ?? found.clock };
+    };
+    const first = from ?? (await findOwner());
+    if (first === undefined) return undefined;
+    const page = await this.fetchPage(first.owner, request, true);
+    if (page !== undefined) return { owner: first.owner, clock: first.clock, page };
+    const { owner, clock } = (await findOwner()) ?? first;
+    const again = await this.fetchPage(owner, request, false);
+    return again && { owner, clock, page: again };
+  }
+
+  private async fetchPage(owner: NodeId, request: ListRequest, isOptional: boolean): Promise<OwnedPage | undefined> {
+    let page: OwnedPage | undefined;
+    await this.ownerQueries.ask(LIST, {
+      queries: [{ owners: [owner], missing: 1 }],
+      timeoutMs: PAGE_MS,
+      requestFor: () => request,
+      accept(_owner, _batch, reply) {
+        if (reply.partitions.length > 0) page = reply;
+      },
+      isOptional: () => isOptional,
+    });
+    return page;
+  }
+
+  private queryOf(view: MembershipView, position: QueriedPosition): ChangeQuery {
     const reachable = this.deps.plans
       .plan(view, position.partition, false)
       .contacts.filter(({ status }) => status !== 'suspect');
     const owners = reachable.map(({ node }) => node.id);
-    return {
-      position,
-      owners,
-      queried: 0,
-      missing: 1,
-      ownerCount: view.readersOf(position.partition).length,
-      result: { forgottenCount: 0, hasReply: false },
-    };
+    return { position, owners, missing: 1, found: {}, late: position.late ?? {}, forgottenCount: 0, hasReply: false };
   }
 
-  /** Undefined if the owner does not respond, or rejects the request. */
-  private async fetchFrom(
-    bucket: string,
-    owner: NodeId,
-    request: ChangesRequest,
-  ): Promise<readonly PartitionChanges[] | undefined> {
-    const { self, calls } = this.deps;
-    try {
-      if (owner === self) return await changedKeys(this.deps, request);
-    } catch (error) {
-      if (error instanceof StoreError) return undefined;
-      throw error;
-    }
-    this.watch(bucket, owner);
-    return fetchChanges(calls, owner, request, CALL_MS);
-  }
-
-  /** Subscribes to the owner's change notifications for a while. */
+  /** Subscribes to another node's change notifications for a while. */
   private watch(bucket: string, owner: NodeId): void {
-    const { calls, clock } = this.deps;
+    const { self, calls, clock } = this.deps;
     const nowMs = clock.monotonicMs();
     const name = `${owner}/${bucket}`;
-    if (nowMs - (this.watched.get(name) ?? Number.NEGATIVE_INFINITY) < WATCH_MS / 3) return;
+    if (owner === self || nowMs - (this.watched.get(name) ?? Number.NEGATIVE_INFINITY) < WATCH_MS / 3) return;
     for (const [other, atMs] of this.watched) if (nowMs - atMs > WATCH_MS) this.watched.delete(other);
     this.watched.set(name, nowMs);
     calls.notify(owner, METHOD.watch, new ByteWriter().string(bucket).view());
   }
 }
 
-/** Queries another node. Undefined if it does not respond in time, or rejects the request. */
-export function fetchChanges(
-  calls: Calls,
-  owner: NodeId,
-  request: ChangesRequest,
-  withinMs: number,
-): Promise<readonly PartitionChanges[] | undefined> {
-  const message = new ByteWriter();
-  writeChangesRequest(message, request);
-  return callOwner(calls, owner, METHOD.changes, message.view(), withinMs, readChanges);
-}
-
 /** An owner omits partitions that it cannot read, or of which the reader has seen more. */
-function applyReply(
-  owner: NodeId,
-  queries: readonly ChangeQuery[],
-  reply: readonly PartitionChanges[] | undefined,
-): void {
-  if (reply === undefined) return;
+function applyReply(owner: NodeId, queries: readonly ChangeQuery[], reply: readonly PartitionChanges[]): void {
   const byPartition = new Map(reply.map((one) => [one.partition, one]));
   for (const query of queries) {
-    const { result } = query;
-    const { clock, entries } = byPartition.get(query.position.partition) ?? {};
-    if (clock === undefined) query.result = { ...result, hasReply: true };
-    else if (entries === undefined)
-      query.result = {
-        ...result,
-        hasReply: true,
-        forgottenCount: result.forgottenCount + 1,
-        forgotten: result.forgotten ?? { owner, clock },
-      };
-    else {
-      query.result = { ...result, hasReply: true, changes: result.changes ?? { owner, clock, entries } };
-      query.missing = 0;
-    }
+    const told = byPartition.get(query.position.partition);
+    query.hasReply = true;
+    if (told === undefined) continue;
+    record(query.found, owner, told);
+    if (told.entries === undefined) query.forgottenCount++;
+    else query.missing = 0;
   }
+}
+
+function keepLateReply(owner: NodeId, queries: readonly ChangeQuery[], reply: readonly PartitionChanges[]): void {
+  const byPartition = new Map(reply.map((one) => [one.partition, one]));
+  for (const { position, missing, late } of queries) {
+    const told = byPartition.get(position.partition);
+    if (told !== undefined && missing > 0) record(late, owner, told);
+  }
+}
+
+function record(findings: Findings, owner: NodeId, { clock, entries }: PartitionChanges): void {
+  if (entries === undefined) findings.forgotten ??= { owner, clock };
+  else findings.changes ??= { owner, clock, entries };
+}
+
+/** A late reply is used once: if its changes cannot be sent, they must be fetched again. */
+function resultOf(view: MembershipView, query: ChangeQuery): PartitionChangesResult {
+  const { position, found, late, forgottenCount, hasReply } = query;
+  const { changes = late.changes, forgotten = late.forgotten } = found;
+  late.changes = undefined;
+  late.forgotten = undefined;
+  const allForgot = forgottenCount === view.readersOf(position.partition).length;
+  return { changes, forgotten, allForgot, hasReply, isOld: changes !== found.changes, late };
 }

@@ -13,13 +13,14 @@ import { readEventual } from './eventual/eventual-reads.ts';
 import { type EventualDeps, writeEventual } from './eventual/eventual-writes.ts';
 import { writeViaFirstOwner } from './legacy/first-owner-write.ts';
 import { type LinearizableDeps, readLinearizable, writeLinearizable } from './linearizable/requests.ts';
-import { listKeys, unconfiguredBuckets } from './listing.ts';
+import { type ListingDeps, listKeys, unconfiguredBuckets } from './listing.ts';
 
 /** Serves keys to this node's clients, whichever nodes own them. A bucket's `conflict` selects the protocol. */
 export class Keys implements KeyApi {
   constructor(
     private readonly eventual: EventualDeps,
     private readonly linearizable: LinearizableDeps,
+    private readonly listing: ListingDeps,
   ) {}
 
   get(request: GetRequest): Promise<GetResult> {
@@ -44,11 +45,11 @@ export class Keys implements KeyApi {
   }
 
   list(request: ListKeysRequest): Promise<ListKeysResult> {
-    return listKeys(this.eventual, this, request);
+    return listKeys(this.listing, this, request);
   }
 
   unconfiguredBuckets(timeoutMs: number): Promise<UnconfiguredBuckets> {
-    return unconfiguredBuckets(this.eventual, timeoutMs);
+    return unconfiguredBuckets(this.listing, timeoutMs);
   }
 
   /** Also true for a converting bucket. */

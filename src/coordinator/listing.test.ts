@@ -111,6 +111,29 @@ describe('a listing', () => {
     expect(await list('n1')).toMatchObject({ isComplete: true, entries: numbered.map((key) => ({ key })) });
   });
 
+  it('does not hedge once it has learned that all owners are slow, and still does if only one is', async () => {
+    const { hedges } = cluster.node('n1');
+    const hedgesWith = async (isSlow: (node: string) => boolean): Promise<number> => {
+      const delayed = new WeakSet<Uint8Array>();
+      cluster.loses = (from, to, message) => {
+        if (!isSlow(to) || requestMethod(message) !== METHOD.list || delayed.has(message)) return false;
+        const copy = Uint8Array.from(message);
+        delayed.add(copy);
+        cluster.clock.after(60, () => cluster.send(from, to, copy));
+        return true;
+      };
+      await cluster.settle(Promise.all(Array.from({ length: 130 }, () => api('n1').keys.list(queried({ r: 2 })))));
+      await cluster.pass(1100);
+      const before = hedges.hedged;
+      await list('n1', { r: 2 });
+      return hedges.hedged - before;
+    };
+    await cluster.settle(api('n1').putBucket('b', { conflict: 'refuse' }, 2000));
+    expect(await hedgesWith(() => false)).toBe(0);
+    expect(await hedgesWith((node) => node === 'n2')).toBeGreaterThan(0);
+    expect(await hedgesWith(() => true)).toBe(0);
+  });
+
   it('refuses a cursor that is damaged or of another bucket', async () => {
     await write('b', numbered);
     const { cursor = '' } = await list('n1', { limit: 1 });

@@ -1,39 +1,24 @@
-import { ByteWriter } from '../core/bytes.ts';
 import { sameSiblings } from '../core/causality/container.ts';
 import { type DotSet, hasDot, isSubset } from '../core/causality/dot-set.ts';
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
-import {
-  bucketOf,
-  compareKeys,
-  type Epoch,
-  keyOf,
-  type NodeId,
-  type ObjectKey,
-  type Partition,
-  partition,
-} from '../core/ids.ts';
+import { bucketOf, compareKeys, type Epoch, keyOf, type ObjectKey, type Partition, partition } from '../core/ids.ts';
 import { type KeyPage, mergePages } from '../core/key-page.ts';
 import { ALL_KEYS, type KeyRange, keyRange, laterKey } from '../core/key-range.ts';
 import { resolveLevel } from '../core/quorum/quorum-spec.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
-import { METHOD } from '../protocol.ts';
 import { readableClock } from '../replica/changed-keys.ts';
-import {
-  type Listed,
-  type ListedKey,
-  type ListRequest,
-  listOwned,
-  type OwnedPage,
-  readOwnedPage,
-  writeListRequest,
-} from '../replica/key-listing.ts';
+import type { Listed, ListedKey, ListRequest, OwnedPage } from '../replica/key-listing.ts';
 import type { KeyApi, ListedEntry, ListKeysRequest, ListKeysResult, UnconfiguredBuckets } from './api.ts';
-import { fetchChanges } from './change-queries.ts';
 import { type ClusterDeps, type CoordinatorDeps, requireView, type StorageDeps } from './coordinator-deps.ts';
 import { openListCursor, sealListCursor } from './cursors.ts';
-import { callOwner, type PartitionQuery, queryOwners } from './query-owners.ts';
+import { CHANGES, LIST, type OwnerQueries } from './owner-queries.ts';
+import type { PartitionQuery } from './query-machine.ts';
 import { contextOfRead, visibleSiblings } from './visible-siblings.ts';
+
+export interface ListingDeps extends CoordinatorDeps {
+  readonly ownerQueries: OwnerQueries;
+}
 
 const BUCKETS_MAX = 1000;
 
@@ -45,7 +30,7 @@ const READS_MAX = 16;
  * one owner may have missed the write, or the other the delete.
  */
 export async function listKeys(
-  deps: CoordinatorDeps,
+  deps: ListingDeps,
   keys: Pick<KeyApi, 'get'>,
   request: ListKeysRequest,
 ): Promise<ListKeysResult> {
@@ -110,7 +95,7 @@ export function listedEntry(deps: CoordinatorDeps, view: MembershipView, { key, 
   return { key: keyOf(key), found: { context: token, siblings } };
 }
 
-export async function unconfiguredBuckets(deps: CoordinatorDeps, timeoutMs: number): Promise<UnconfiguredBuckets> {
+export async function unconfiguredBuckets(deps: ListingDeps, timeoutMs: number): Promise<UnconfiguredBuckets> {
   const view = requireView(deps);
   const { buckets } = view.state;
   const search = new KeySearch(deps, 'buckets', timeoutMs, 1, partitionsOf(view, undefined));
@@ -143,7 +128,7 @@ class KeySearch {
   private readonly recent = new Set<ObjectKey>();
 
   constructor(
-    private readonly deps: CoordinatorDeps,
+    private readonly deps: ListingDeps,
     private readonly listed: Listed,
     private readonly timeoutMs: number,
     /** How many owners of each partition must respond. */
@@ -192,16 +177,15 @@ class KeySearch {
     const view = requireView(this.deps);
     const pending = this.partitions.map((partition): PendingPartition => {
       const owners = this.deps.plans.plan(view, partition, false).contacts.map(({ node }) => node.id);
-      return { partition, owners, queried: 0, missing: this.required };
+      return { partition, owners, missing: this.required };
     });
     const clocks = this.required === 1 || !this.mayListLocally ? NO_CLOCKS : await this.locallyListable(view, pending);
     const pages: OwnedPage[] = [];
     const local = pending.filter(({ partition }) => clocks.has(partition));
-    const [own, reported] = await Promise.all([
-      local.length === 0
-        ? undefined
-        : fetchKeys(this.deps, this.deps.self, this.requestFor(view, local, range, limit), this.leftMs),
+    const alone = local.map(({ partition }) => ({ partition, owners: [this.deps.self], missing: 1 }));
+    const [reported, [own]] = await Promise.all([
       this.queryPages(view, without(pending, local), range, limit),
+      this.queryPages(view, alone, range, limit),
     ]);
     pages.push(...reported);
     if (own !== undefined) {
@@ -211,32 +195,31 @@ class KeySearch {
     // Some partitions may have become unreadable on this node.
     const left = local.filter(({ missing }) => missing > 0);
     if (left.length > 0) pages.push(...(await this.queryPages(view, left, range, limit)));
-    if (pages.every(({ partitions }) => partitions.length === 0)) return undefined;
+    if (pages.length === 0) return undefined;
     const page = mergePages(pages, limit);
     if (this.required > 1) for (const one of pages) if (one !== own) this.recordReported(one.entries, page.next);
     if (own !== undefined) this.recordRecent(own, clocks);
     return { ...page, isComplete: pending.every(({ missing }) => missing === 0) };
   }
 
-  /** Queries as many owners of each partition as must respond, and others in place of those that fail. */
+  /** Queries as many owners of each partition as must respond, and others in place of those that fail or are late. */
   private async queryPages(
     view: MembershipView,
     pending: readonly PendingPartition[],
     range: KeyRange,
     limit: number,
   ): Promise<readonly OwnedPage[]> {
-    const byPartition = new Map(pending.map((one) => [one.partition, one]));
     const pages: OwnedPage[] = [];
-    await queryOwners(pending, async (owner, batch, attempt) => {
-      const withinMs = this.leftMs / Math.max(1, view.state.n - attempt);
-      if (withinMs <= 0) return;
-      const page = await fetchKeys(this.deps, owner, this.requestFor(view, batch, range, limit), withinMs);
-      if (page === undefined) return;
-      pages.push(page);
-      for (const partition of page.partitions) {
-        const one = byPartition.get(partition);
-        if (one !== undefined) one.missing--;
-      }
+    await this.deps.ownerQueries.ask(LIST, {
+      queries: pending,
+      timeoutMs: this.leftMs,
+      requestFor: (batch) => this.requestFor(view, batch, range, limit),
+      accept(_owner, batch, page) {
+        const served = new Set(page.partitions);
+        const settled = batch.filter(({ partition, missing }) => missing > 0 && served.has(partition));
+        for (const one of settled) one.missing--;
+        if (settled.length > 0) pages.push(page);
+      },
     });
     return pages;
   }
@@ -257,22 +240,30 @@ class KeySearch {
     { epoch }: MembershipView,
     pending: readonly PendingPartition[],
   ): Promise<ReadonlyMap<Partition, readonly DotSet[]>> {
-    const { self, calls } = this.deps;
+    const { self, ownerQueries } = this.deps;
     const queries = pending
       .filter(({ owners }) => owners[0] === self && owners.length >= this.required)
       .map(({ partition, owners }) => ({
         partition,
         clock: undefined,
-        queried: 0,
         missing: this.required - 1,
-        owners: owners.slice(1, this.required),
+        owners: owners.slice(1),
       }));
-    const withinMs = this.leftMs / CLOCKS_TIME_DIVISOR;
     const known = new Map<Partition, DotSet[]>();
-    await queryOwners(queries, async (owner, positions) => {
+    await ownerQueries.ask(CHANGES, {
+      queries,
+      timeoutMs: this.leftMs / CLOCKS_TIME_DIVISOR,
       // Without a clock of this node, they only send theirs, and no keys.
-      const changes = await fetchChanges(calls, owner, { epoch, range: ALL_KEYS, positions }, withinMs);
-      for (const { partition, clock } of changes ?? []) known.set(partition, [...(known.get(partition) ?? []), clock]);
+      requestFor: (positions) => ({ epoch, range: ALL_KEYS, positions }),
+      accept(_owner, batch, changes) {
+        const clocks = new Map(changes.map(({ partition, clock }) => [partition, clock]));
+        for (const query of batch) {
+          const clock = clocks.get(query.partition);
+          if (clock === undefined || query.missing === 0) continue;
+          query.missing--;
+          known.set(query.partition, [...(known.get(query.partition) ?? []), clock]);
+        }
+      },
     });
     for (const [partition, clocks] of known) {
       const own = localClock(this.deps, epoch, partition);
@@ -309,28 +300,6 @@ class KeySearch {
     const code = this.leftMs > 0 ? 'quorum-impossible' : 'deadline-exceeded';
     return new StoreError(code, 'no owner of any partition has responded', { retryable: true });
   }
-}
-
-/** Undefined if the node does not respond in time, or rejects the request. */
-export function fetchKeys(
-  deps: CoordinatorDeps,
-  node: NodeId,
-  request: ListRequest,
-  withinMs: number,
-): Promise<OwnedPage | undefined> {
-  const { self, calls, clock } = deps;
-  if (node !== self) {
-    const message = new ByteWriter();
-    writeListRequest(message, request);
-    return callOwner(calls, node, METHOD.list, message.view(), withinMs, readOwnedPage);
-  }
-  return new Promise((resolve, reject) => {
-    // The disk may hang.
-    const timer = clock.after(withinMs, () => resolve(undefined));
-    listOwned(deps, request, withinMs)
-      .then(resolve, (error: unknown) => (error instanceof StoreError ? resolve(undefined) : reject(error)))
-      .finally(() => timer.cancel());
-  });
 }
 
 const NO_CLOCKS: ReadonlyMap<Partition, readonly DotSet[]> = new Map();
