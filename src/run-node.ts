@@ -1,4 +1,3 @@
-import { setFlagsFromString } from 'node:v8';
 import { Registry } from 'prom-client';
 import type { RunningNode } from './cli/start/node-process.ts';
 import { isSupervised } from './cli/start/stop-signals.ts';
@@ -27,6 +26,7 @@ import { certificateInFiles, ownCertificate } from './system/node-certificate.ts
 import { openFilesMax } from './system/open-files.ts';
 import { type LogLevel, limitedLogger, pinoLogger } from './system/pino-logger.ts';
 import { UsageWatch } from './system/process-usage.ts';
+import { tuneRuntime } from './system/runtime-tuning.ts';
 import { StatsdOutput } from './system/statsd-output.ts';
 import { systemClock } from './system/system-clock.ts';
 import { systemRandom } from './system/system-random.ts';
@@ -42,7 +42,7 @@ const OBJECT_FRAMES = 4;
  * admits the node, if it is not a member yet. A fatal error later ends the process through an unhandled FatalError.
  */
 export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLevel): Promise<RunningNode> {
-  keepHeapSmall();
+  tuneRuntime();
   const own = nodeOf(config, id);
   const readSecret = () => (config.secret === undefined ? undefined : readClusterSecret(config.secret));
   const secret = readSecret();
@@ -189,16 +189,6 @@ function certificateOf(
   if (typeof tls === 'object') return certificateInFiles(tls, { clock: systemClock, logger });
   const names = new Set([host, bind, ...hosts, 'localhost', '127.0.0.1', '::1']);
   return ownCertificate(() => authorities.used(), id, [...names], systemClock);
-}
-
-/**
- * Makes V8 collect garbage once the heap is 30 % larger than its live objects. By default it grows to two or three
- * times their size. With writes to a million keys, a node takes 160 MB with this setting, 177 MB with 50 %, and 215 MB
- * or more without (Node 26), for at most 2 % more processor time. V8 reads the flag at each major collection, so it can
- * be set at runtime.
- */
-function keepHeapSmall(): void {
-  setFlagsFromString('--heap-growing-percent=30');
 }
 
 /** Throws outside of the caller's stack, so that the process's own handlers report the error and end it. */
