@@ -2,7 +2,7 @@ import { Agent } from 'node:http';
 import { setTimeout as wait } from 'node:timers/promises';
 import { type Answer, headerOf, jsonOf, send } from '../http-request.ts';
 import { disagreements, type Showing, showTheSameValues } from './check-ledger.ts';
-import { BUCKET, isShared, isShowing, type Serving, shownIds } from './store-client.ts';
+import { BUCKET, contextIn, isShared, isShowing, type Serving, shownIds } from './store-client.ts';
 
 const POLL_MS = 50;
 const IN_FLIGHT = 16;
@@ -143,5 +143,11 @@ async function agreeing(look: () => Promise<readonly Showing[]>, endMs: number):
 function showing(by: string, look: Showing['look'], answer: Answer): Showing {
   if (!isShowing(answer)) throw new Error(`${by} answered ${answer.status}: ${answer.body}`);
   const etag = answer.status === 404 ? '' : headerOf(answer, 'etag');
-  return { by, look, ids: shownIds(answer), etag, context: headerOf(answer, 'causal-context') };
+  return {
+    by,
+    look,
+    ids: shownIds(answer),
+    etag,
+    context: JSON.stringify(contextIn(headerOf(answer, 'causal-context'))),
+  };
 }

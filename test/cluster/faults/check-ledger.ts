@@ -9,7 +9,8 @@
  * An unknown write has no answer, and contexts call it by a name that nobody was told. So where one of the two is
  * unknown, a blind write *may* have replaced another one, unless it had ended before that one began. The
  * same holds between two blind puts that have read, since the higher one wins without covering the other, and for a
- * hedged put, which has further dots.
+ * hedged put, which has further dots. A hedged blind put may get its answer from an owner that had the first copy
+ * already: that answer names nothing that it has replaced.
  *
  * A write *counts* among some values when it is one of them, when a delete has or may have replaced it, or when a put
  * that has or may have replaced it counts. Of the writes of one key that were not refused:
@@ -37,6 +38,7 @@ export interface Showing {
   readonly ids: readonly string[];
   /** Names the dots; empty where nothing is there. */
   readonly etag: string;
+  /** The dots of the context. Its receipts may differ: each owner drops a tombstone in its own time. */
   readonly context: string;
 }
 
@@ -230,7 +232,8 @@ function isToldOf(blind: Write, other: Write): boolean {
   const isRanked = ({ kind, isBlind, readFrom = [] }: Write): boolean =>
     kind === 'put' && isBlind && readFrom.length > 0;
   const mayWin = other.isHedged === true || (isRanked(blind) && isRanked(other));
-  return isAcknowledged(blind) && isAcknowledged(other) && !mayWin;
+  const mayBeRepeat = blind.isHedged === true && blind.replaced.length === 0;
+  return isAcknowledged(blind) && isAcknowledged(other) && !mayWin && !mayBeRepeat;
 }
 
 /** Whether the blind write was acknowledged, and began when the value had been. */

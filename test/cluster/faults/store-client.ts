@@ -297,7 +297,7 @@ function toldBy(answer: Answer): Told {
 }
 
 /** Clients cannot look into a context. The test can, and takes its seal as it is. */
-function contextIn(token: string): DotSet {
+export function contextIn(token: string): DotSet {
   const seal = Buffer.from(token, 'base64url').subarray(-TOKEN_MAC_BYTES).toString('latin1');
   const context = openContext(objectKey('', ''), token, () => seal)?.context;
   if (context === undefined) throw new Error(`not a context: ${token}`);
