@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { dot } from '../../test/support/causality.ts';
 import { InProcessCluster, type InProcessOptions } from '../../test/support/in-process-cluster.ts';
 import { requestMethod } from '../../test/support/messages.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../test/support/requests.ts';
@@ -196,6 +197,101 @@ it('a retry that is in flight to an owner which missed the first attempt does no
   await write(third, remove('k', { context }));
   await cluster.settle(begin(missing, { ...once, w: 1 }));
   expect(await settled()).toEqual([]);
+});
+
+describe('a write with a context, at an owner that has missed earlier writes (H31)', () => {
+  const keyed = (name: string, more: Partial<WriteRequest> = {}) => put('k', name, { idempotencyKey: name, ...more });
+  const losesAllTo = (node: string) => (_: string, to: string, message: Uint8Array) =>
+    REPAIRS.includes(requestMethod(message)) || (to === node && requestMethod(message) === METHOD.replicate);
+
+  it('leaves a key that remembers siblings which were merged', async () => {
+    const { cluster, owners, write, read, settled } = await start();
+    const [first, second, behind] = owners;
+    const { context } = await read(first);
+    cluster.loses = losesAllTo(behind);
+    await write(first, keyed('one'));
+    await cluster.pass(5);
+    await write(behind, keyed('two', { context }));
+    const merged = await write(second, keyed('both', { context: (await read(second, 1)).context }));
+    await write(behind, keyed('last', { context: merged.context, w: 'all' }));
+    await write(first, keyed('one'));
+    expect(await settled()).toEqual(['last']);
+  });
+
+  it('leaves a key that remembers what a retried put has replaced', async () => {
+    const { cluster, owners, write, settled } = await start();
+    const [first, , behind] = owners;
+    cluster.loses = losesAllTo(behind);
+    await write(first, keyed('one'));
+    await write(first, keyed('two'));
+    const retried = await write(first, keyed('two'));
+    await write(behind, keyed('last', { context: retried.context, w: 'all' }));
+    await write(first, keyed('one'));
+    expect(await settled()).toEqual(['last']);
+  });
+
+  it('leaves a key that remembers what an LWW put without a key has replaced', async () => {
+    const { cluster, owners, write, settled } = await start({}, 'lww');
+    const [first, , behind] = owners;
+    cluster.loses = losesAllTo(behind);
+    await write(first, keyed('one'));
+    const plain = await write(first, put('k', 'two'));
+    await write(behind, put('k', 'last', { context: plain.context, w: 'all' }));
+    await write(first, keyed('one'));
+    expect(await settled()).toEqual(['last']);
+  });
+
+  it.each([0, 1])('replaces both copies of each sibling that its client has read (copy %i)', async (seen) => {
+    const { cluster, owners, write, read, settled } = await start();
+    const [reader = '', other = ''] = seen === 0 ? owners : [owners[1], owners[0]];
+    const { context } = await read(reader);
+    cluster.loses = (_, __, message) => [...REPAIRS, METHOD.replicate].includes(requestMethod(message));
+    for (const name of ['one', 'two', 'three']) await write(reader, keyed(name, { context, w: 1 }));
+    await write(other, keyed('one', { context, w: 1 }));
+    const siblings = await read(reader, 1);
+    expect([valuesOf(siblings).length, (await settled())?.length]).toEqual([3, 3]);
+    await write(other, keyed('last', { context: siblings.context }));
+    expect(await settled()).toEqual(['last']);
+  });
+
+  it('replaces the copy that this owner holds of the write that its client has seen', async () => {
+    const { cluster, owners, write, read, settled } = await start();
+    const [reader, other] = owners;
+    cluster.loses = (_, __, message) => [...REPAIRS, METHOD.replicate].includes(requestMethod(message));
+    const { context } = await write(reader, keyed('one', { w: 1 }));
+    const two = await write(reader, keyed('two', { context, w: 1 }));
+    await cluster.pass(5);
+    await write(other, keyed('two', { context, w: 1 }));
+    await write(other, remove('k', { context: two.context, idempotencyKey: 'last', w: 1 }));
+    expect(valuesOf(await read(other, 1))).toEqual([]);
+    expect(await settled()).toEqual([]);
+  });
+
+  it.each([0, 1])('leaves a write that a read of a missing sibling has not shown (copy %i)', async (holder) => {
+    const { cluster, owners, write, read, settled } = await start();
+    const [behind = '', other = ''] = holder === 0 ? owners : [owners[1], owners[0]];
+    const { context } = await read(other);
+    cluster.loses = (_, to, message) =>
+      REPAIRS.includes(requestMethod(message)) || (to !== owners[2] && requestMethod(message) === METHOD.replicate);
+    for (const node of [behind, other]) await write(node, keyed('twice', { context }));
+    const request = get('k', { r: 1, dot: dot('1.1.999') });
+    const missing = await cluster.settle(cluster.node(owners[2]).api.keys.get(request));
+    await write(behind, keyed('last', { context: missing.context }));
+    expect([valuesOf(missing), await settled()]).toEqual([[], ['last', 'twice']]);
+  });
+});
+
+it('the only owner of a key drops an LWW loser that it had to keep while it was cut off', async () => {
+  const { cluster, owners, write, read, isolate } = await start({ n: 1 }, 'lww');
+  const stored = () => cluster.store(owners[0]).read(partition(0), objectKey('b', 'k')) ?? new Uint8Array(0);
+  const { context } = await read(owners[0]);
+  const mend = await isolate(owners[0]);
+  await cluster.pass(5000);
+  for (const value of ['one', 'two']) await write(owners[0], put('k', value, { context }));
+  expect(decodeContainer(stored()).siblings).toHaveLength(2);
+  await mend();
+  await cluster.pass(6000);
+  expect(decodeContainer(stored()).siblings).toHaveLength(1);
 });
 
 describe('local_quorum', () => {

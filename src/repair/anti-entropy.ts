@@ -188,7 +188,7 @@ export class AntiEntropy {
     this.options.logger.warn({ reason: error.message }, 'an exchange with other owners failed');
   }
 
-  /** Drops what was only needed until clocks had grown, or until the other owners had a write. */
+  /** Drops what was only needed until clocks had grown, the settings were known, or the other owners had a write. */
   private async cleanUp(): Promise<void> {
     const { replicas, currentView, self, logger, inSync } = this.options;
     const view = currentView();
@@ -202,7 +202,8 @@ export class AntiEntropy {
       if (replicas.of(partition).unstrippedCount > 0) await runOrLog(logger, partition, () => this.strip(partition));
       if (this.task.isStopped) return;
       const replica = replicas.of(partition);
-      isClean &&= replica.unstrippedCount === 0 && !replica.dotLog.isHalfFull;
+      const hasLosers = !replica.dropLosers();
+      isClean &&= !hasLosers && replica.unstrippedCount === 0 && !replica.dotLog.isHalfFull;
       if (!replica.dotLog.isHalfFull) continue;
       const others = view.allOwnersOf(partition).filter(({ id }) => id !== self);
       const known = others.map(({ id }) => replica.peer(id).theirs).filter((theirs) => theirs !== undefined);

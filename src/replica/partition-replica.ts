@@ -11,16 +11,27 @@ import {
   strip,
 } from '../core/causality/container.ts';
 import type { Actor, Dot } from '../core/causality/dot.ts';
-import { type DotSet, dotSetOf, hasDot, isSubset, lastCounter, subtract, union } from '../core/causality/dot-set.ts';
-import { areSame, difference } from '../core/causality/sibling-list.ts';
+import {
+  type DotSet,
+  dotSetOf,
+  EMPTY_DOTS,
+  hasDot,
+  isSubset,
+  lastCounter,
+  subtract,
+  union,
+} from '../core/causality/dot-set.ts';
+import { areSame, difference, type Siblings } from '../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../core/causality/timestamp.ts';
 import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
 import { moveIndex } from '../core/kinds/crdt/entry-index.ts';
 import { withoutSupersededSums } from '../core/kinds/crdt/sums.ts';
 import type { IsStable } from '../core/kinds/kind.ts';
 import { withoutDuplicates } from '../core/kinds/legacy-duplicates.ts';
+import { tombstonesOfOrphans } from '../core/kinds/orphaned-receipts.ts';
 import { deleteOfLosers } from '../core/kinds/rank.ts';
 import { hasLosers, masksOlder, rankedValuesIn, reduce, withoutExpired } from '../core/kinds/reduction.ts';
+import { valuesIn } from '../core/kinds/sibling-stats.ts';
 import { floorAfterDrop } from '../core/paxos/acceptor.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
@@ -141,6 +152,10 @@ export class PartitionReplica {
     return this.unstripped?.size ?? 0;
   }
 
+  get undecidedCount(): number {
+    return this.undecided?.size ?? 0;
+  }
+
   peer(id: NodeId): PeerReplica {
     let peer = this.peers.get(id);
     if (peer === undefined) {
@@ -196,15 +211,29 @@ export class PartitionReplica {
   settled(key: ObjectKey, container: Container, added: readonly Dot[]): MergedWrite {
     const stored = this.reduced(key, container);
     if (stored.siblings.length < 2) return { stored, added };
-    const { writingActor, isUpgraded, lwwUntil, nowMs } = this.deps;
-    const actor = isUpgraded() ? writingActor(this.partition) : undefined;
-    const deleted = deleteOfLosers(rankedValuesIn(stored.siblings), lwwUntil(key), nowMs());
-    if (actor === undefined || deleted === undefined) return { stored, added };
+    const deleted = deleteOfLosers(rankedValuesIn(stored.siblings), this.deps.lwwUntil(key), this.deps.nowMs());
+    if (deleted === undefined) return { stored, added };
+    return this.withOwnDelete({ stored, added }, dotSetOf(deleted.covered), deleted.tombstones);
+  }
+
+  /** Keeps the receipts of the siblings of either side that a merge has dropped, if nothing else has them (H31). */
+  private withOrphanedReceipts(merged: MergedWrite, mine: Siblings, theirs: Siblings): MergedWrite {
+    const { stored } = merged;
+    const gone = [...valuesIn(mine), ...valuesIn(theirs)].filter(({ dot }) => !hasSibling(stored, dot));
+    const tombstones = tombstonesOfOrphans(gone, stored.siblings, this.deps.nowMs());
+    return tombstones.length === 0 ? merged : this.withOwnDelete(merged, EMPTY_DOTS, tombstones);
+  }
+
+  /** Adds a write of this owner, which replaces `covered` by tombstones. Changes nothing if it may not write. */
+  private withOwnDelete(change: MergedWrite, covered: DotSet, versions: readonly Uint8Array[]): MergedWrite {
+    const { stored, added } = change;
+    const actor = this.deps.isUpgraded() ? this.deps.writingActor(this.partition) : undefined;
+    if (actor === undefined) return change;
     const counter = Math.max(this.lastOwnCounter(actor), lastCounter(dotSetOf(added), actor)) + 1;
-    const tombstones = deleted.tombstones.map((version, i) => ({ dot: { actor, counter: counter + i }, version }));
+    const tombstones = versions.map((version, i) => ({ dot: { actor, counter: counter + i }, version }));
     const dots = tombstones.length === 0 ? [{ actor, counter }] : tombstones.map(({ dot }) => dot);
     // The losers' dots are in the clock after this change, so the context need not name them.
-    const { siblings } = replaceCovered(stored, this.causalClock, dotSetOf(deleted.covered), tombstones);
+    const { siblings } = replaceCovered(stored, this.causalClock, covered, tombstones);
     return { stored: { siblings, context: stored.context }, added: [...added, ...dots] };
   }
 
@@ -261,9 +290,11 @@ export class PartitionReplica {
     const { comparison } = this;
     const wasCompared = comparison !== undefined && hasScanned(comparison, key);
     const arriving = wasCompared ? withoutReplaced(remote, mine, comparison.startClock) : remote;
-    const merged = mergeRemote(this.reduced(key, mine), this.causalClock, arriving, dots);
+    const current = this.reduced(key, mine);
+    const merged = mergeRemote(current, this.causalClock, arriving, dots);
     if (merged === undefined) return this.deps.store.unflushed(this.partition, key);
-    const { stored, added } = this.settled(key, merged.stored, merged.added);
+    const kept = this.withOrphanedReceipts(merged, current.siblings, arriving.siblings);
+    const { stored, added } = this.settled(key, kept.stored, kept.added);
     if (claim !== 'unlimited') this.deps.capacity.checkDisk(mine, stored, claim);
     if (added !== merged.added) this.unsentDeletes.add(key, added.slice(merged.added.length));
     return this.apply(key, mine, stored, added);
@@ -342,8 +373,13 @@ export class PartitionReplica {
 
   /** The hash of all siblings. Undefined while it is not comparable with that of another owner whose clock is equal. */
   contentHash(): number | undefined {
-    for (const key of this.undecided ?? []) if (!this.resolveUndecided(key)) return undefined;
-    return this.content.at(this.causalClock);
+    return this.dropLosers() ? this.content.at(this.causalClock) : undefined;
+  }
+
+  /** Drops or deletes the losing siblings that could not go when they were stored. False if some must still stay. */
+  dropLosers(): boolean {
+    for (const key of this.undecided ?? []) if (!this.resolveUndecided(key)) return false;
+    return true;
   }
 
   /** Restores the siblings that this replica has lost ({@link repairSiblings}). False if there are none. */

@@ -26,6 +26,8 @@ export interface RacingWrite {
   /** Some node still ran the protocol of the previous release when it began. */
   readonly isLegacy: boolean;
   readonly attempts: Attempt[];
+  /** While it was in flight, an owner had just started or was catching up, and could give only a partial summary. */
+  metPartialOwner: boolean;
   /** The dots under which it was seen to be stored. A delete without an `Idempotency-Key` cannot be recognised. */
   readonly copies: Dot[];
   /** The contexts of its acknowledgements. */

@@ -162,6 +162,7 @@ export class RacingClients {
       beganMs: world.nowMs,
       isLegacy: !this.areAllUpgraded(),
       attempts: [],
+      metPartialOwner: false,
       copies: [],
       contexts: [],
       acknowledgedMs: NEVER,
@@ -184,6 +185,8 @@ export class RacingClients {
     const isAtOwner = this.simulation.owns(machine.id, race.partition);
     const attempt: Attempt = { machine, life: machine.lifeNumber, isAtOwner, endedMs: NEVER, isNotApplied: false };
     write.attempts.push(attempt);
+    const lives = this.lives();
+    write.metPartialOwner ||= this.hasPartialOwner(race);
     const request = {
       bucket: bucketOf(race.key),
       key: keyOf(race.key),
@@ -207,6 +210,7 @@ export class RacingClients {
       )
       .then(() => {
         attempt.endedMs = this.simulation.world.nowMs;
+        write.metPartialOwner ||= this.lives() !== lives || this.hasPartialOwner(race);
         const next = this.followers.get(race)?.shift();
         if (next !== undefined) this.simulation.world.schedule(0.001, LABEL.operation, next);
       });
@@ -222,6 +226,18 @@ export class RacingClients {
     this.majorities.acknowledged(race);
     tally.note('a racing write was acknowledged');
     this.say(race, () => `#${write.operation.id} is acknowledged by ${quorum.timings.map(({ node }) => node)}`);
+  }
+
+  private hasPartialOwner({ partition }: Race): boolean {
+    return this.simulation.machines.some(
+      ({ id, node }) =>
+        node?.membership.permissions.isReadable(partition) === false && this.simulation.owns(id, partition),
+    );
+  }
+
+  /** Changes whenever a process starts. */
+  private lives(): number {
+    return this.simulation.machines.reduce((sum, { lifeNumber }) => sum + lifeNumber, 0);
   }
 
   private isMajority({ owners, required }: QuorumReport): boolean {

@@ -1,7 +1,7 @@
 /** The entry of an eventual read: plans it, has the driver run its machine, and turns the outcome into a result. */
 import { type Container, dotsOf } from '../../core/causality/container.ts';
 import { type Dot, sameDot } from '../../core/causality/dot.ts';
-import { type DotSet, dotSetOf, without } from '../../core/causality/dot-set.ts';
+import { type DotSet, dotSetOf, EMPTY_DOTS, hasDot, without } from '../../core/causality/dot-set.ts';
 import { objectKey } from '../../core/ids.ts';
 import { StoreError } from '../../errors.ts';
 import type { GetRequest, GetResult, SiblingView } from '../api.ts';
@@ -86,12 +86,15 @@ function resultOf(
 ): GetResult {
   const all = visibleSiblings(deps, key, container.siblings);
   const siblings = dot === undefined ? all : all.filter((one) => sameDot(one.dot, dot));
-  const seen = dot === undefined ? container : { ...container, context: contextOfSibling(siblings, container) };
+  const seen = dot === undefined ? container : { ...container, context: contextOfSibling(dot, siblings, container) };
   return { siblings, context: contextOfRead(deps, view, key, seen, siblings), quorum };
 }
 
-/** Covers the sibling or its CRDT entries. If it no longer exists, covers everything but the other siblings. */
-function contextOfSibling(returned: readonly SiblingView[], container: Container): DotSet {
-  if (returned.length === 0) return without(container.context, dotsOf(container));
-  return dotSetOf(returned.flatMap(({ dot, merged }) => merged?.dots ?? [dot]));
+/**
+ * Covers the sibling or its CRDT entries, also if it was deleted. Other deleted dots may be copies of a sibling that the
+ * client has not read, and a write that covers one copy replaces all (C14).
+ */
+function contextOfSibling(asked: Dot, returned: readonly SiblingView[], container: Container): DotSet {
+  if (returned.length > 0) return dotSetOf(returned.flatMap(({ dot, merged }) => merged?.dots ?? [dot]));
+  return hasDot(container.context, asked) ? without(dotSetOf([asked]), dotsOf(container)) : EMPTY_DOTS;
 }

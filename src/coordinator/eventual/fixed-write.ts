@@ -2,11 +2,11 @@
  * What a write must read, and how that fixes its place among the key's writes (rules C13 and H31). Once fixed, a write
  * replaces the same values wherever and however late it is stored.
  */
-import { EMPTY_DOTS } from '../../core/causality/dot-set.ts';
+import { EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
 import type { KeyChange } from '../../core/key-change.ts';
 import { NO_FACTS } from '../../core/kinds/context-facts.ts';
-import { TOKEN_RECEIPTS_MAX } from '../../core/kinds/context-token.ts';
+import { TOKEN_LATEST_RECEIPTS } from '../../core/kinds/context-token.ts';
 import type { KeySummary } from '../../core/kinds/key-summary.ts';
 import { LOWEST_RANK } from '../../core/kinds/rank.ts';
 import { latestReceipts } from '../../core/kinds/receipts.ts';
@@ -33,11 +33,20 @@ export function purposeOf(change: KeyChange): SummaryRequest['purpose'] {
 
 /** Whether the client's token may have omitted receipts that the write must inherit. */
 export const mayLackReceipts = ({ receipts = NO_FACTS.receipts }: WriteToStore): boolean =>
-  receipts.length >= TOKEN_RECEIPTS_MAX;
+  receipts.length >= TOKEN_LATEST_RECEIPTS;
 
 /** Whether the write must find out by a read that it was applied before. */
 export const mayBeRetry = (write: WriteToStore, isLww: boolean): boolean =>
   write.idempotencyKey !== undefined && needsRead(write, isLww);
+
+/**
+ * A write with a context inherits only the receipts that this covers. Others must go before summaries are merged: the
+ * merge keeps one receipt for each write, which might be that of a copy that the client has not seen.
+ */
+export function asSeenBy({ context }: WriteToStore, summary: KeySummary): KeySummary {
+  if (context === undefined) return summary;
+  return { ...summary, receipts: summary.receipts.filter(({ dot }) => hasDot(context, dot)) };
+}
 
 /** Whether a retry would replace later values if the read missed the first attempt. A put with siblings can just add. */
 export const isRetryDestructive = (write: WriteToStore, isLww: boolean): boolean =>

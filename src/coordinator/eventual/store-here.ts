@@ -7,6 +7,7 @@ import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import { invariant } from '../../core/invariant.ts';
 import { DELETE } from '../../core/key-change.ts';
+import { TOKEN_LATEST_RECEIPTS } from '../../core/kinds/context-token.ts';
 import { LWW_FOREVER } from '../../core/kinds/kind.ts';
 import { lastTimestamp } from '../../core/kinds/reduction.ts';
 import { requiredBy } from '../../core/quorum/quorum-spec.ts';
@@ -103,7 +104,8 @@ function mustObject(deps: StoreDeps, message: StoreMessage, local: Contact): boo
   if (isStale(deps, message)) return true;
   if (!isOwner(local)) return false;
   const replica = deps.replicas.of(write.partition);
-  if (mayLackReceipts(write) && receipts.every(({ dot }) => !hasDot(replica.causalClock, dot))) return true;
+  const latest = receipts.slice(0, TOKEN_LATEST_RECEIPTS);
+  if (mayLackReceipts(write) && latest.every(({ dot }) => !hasDot(replica.causalClock, dot))) return true;
   if (timestamp === undefined || lwwUntil(view.state, write.key) !== LWW_FOREVER) return false;
   return timestamp < lastTimestamp(replica.container(write.key).siblings);
 }

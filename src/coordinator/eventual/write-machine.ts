@@ -12,6 +12,7 @@ import { type Failed, type Machine, NO_EFFECTS, type Replied } from '../driver/m
 import { type RequestPlan, type RequestPlans, requirementsOf } from '../request-plan.ts';
 import { Coordinators } from './coordinators.ts';
 import {
+  asSeenBy,
   changed,
   fixedBy,
   isRetryDestructive,
@@ -124,7 +125,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     const read = this.readOf(message);
     if (read === undefined) return NO_EFFECTS;
     if (reply.summary.hasWrite) return this.store('repeat', from);
-    read.replied(from, reply.summary);
+    read.replied(from, asSeenBy(this.task.write, reply.summary));
     return this.continueRead(read);
   }
 

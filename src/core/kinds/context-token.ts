@@ -10,7 +10,7 @@
  * oldest incarnation up. Covering less is always safe; it can only leave siblings, and sums that have grown.
  */
 import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
-import { type Actor, actorIncarnation } from '../causality/dot.ts';
+import { type Actor, actorIncarnation, sameDot } from '../causality/dot.ts';
 import { type DotSet, dotSetOf, hasDot, readDotSet, union, writeDotSet } from '../causality/dot-set.ts';
 import { isAll } from '../causality/runs.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
@@ -36,7 +36,7 @@ const FORMAT_1 = 1;
 const BODY_BYTES_MAX = (TOKEN_CHARACTERS_MAX / 4) * 3 - TOKEN_MAC_BYTES;
 
 /** Each takes some 70 characters of every response. An owner rarely lacks more writes, and then reads them first. */
-export const TOKEN_RECEIPTS_MAX = 2;
+export const TOKEN_LATEST_RECEIPTS = 2;
 /** The timestamp with the longest encoding. */
 const TIMESTAMP_MAX = Number.MAX_SAFE_INTEGER as Timestamp;
 
@@ -57,12 +57,22 @@ export function sealContext(
   const { receipts, sums } = facts;
   // A node's clock ignores timestamps that are far ahead of it.
   const timestamp = Math.max(latestKnown, receipts[0]?.timestamp ?? NO_TIMESTAMP) as Timestamp;
-  encodeBody(covered, timestamp, { receipts: receipts.slice(0, TOKEN_RECEIPTS_MAX), sums });
+  encodeBody(covered, timestamp, { receipts: receiptsToCarry(receipts, siblings), sums });
   if (scratch.length > BODY_BYTES_MAX) encodeBody(covered, timestamp, { ...NO_FACTS, sums: fewerSums(covered, sums) });
   if (scratch.length > BODY_BYTES_MAX) encodeBody(narrow(covered, siblings), timestamp);
   const mac = macOf(key, scratch.view());
   for (let at = 0; at < TOKEN_MAC_BYTES; at++) scratch.u8(mac.charCodeAt(at));
   return scratch.base64url();
+}
+
+/**
+ * The latest receipts, and that of each sibling. If a sibling was stored twice, the copy that was read may be deleted
+ * before the next write. Only the receipt then shows that this write replaces the other copy.
+ */
+function receiptsToCarry(receipts: readonly Receipt[], siblings: readonly MaybeVersion[]): readonly Receipt[] {
+  const isOfSibling = ({ dot }: Receipt): boolean =>
+    siblings.length > 1 && siblings.some((one) => sameDot(one.dot, dot));
+  return receipts.filter((receipt, place) => place < TOKEN_LATEST_RECEIPTS || isOfSibling(receipt));
 }
 
 /** The receipts of what was read, the latest first. */

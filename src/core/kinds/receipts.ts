@@ -82,8 +82,11 @@ function firstOfEachSort(receipts: readonly Receipt[], count = RECEIPTS_KEPT): r
 
 /** Whether later siblings have the receipts of one that goes (law 2). Otherwise they must stay without it. */
 export function areReceiptsInherited(gone: ReceiptHolder, later: readonly ReceiptHolder[]): boolean {
-  return timestamped(gone).every((receipt) => later.some((one) => hasReceipt(one, receipt) || isEvicted(receipt, one)));
+  return timestamped(gone).every((receipt) => isInherited(receipt, later));
 }
+
+export const isInherited = (receipt: Receipt, later: readonly ReceiptHolder[]): boolean =>
+  later.some((one) => hasReceipt(one, receipt) || isEvicted(receipt, one));
 
 export const hasReceipt = (
   { receipts }: Pick<ReceiptHolder, 'receipts'>,

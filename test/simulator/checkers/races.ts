@@ -1,6 +1,10 @@
 import { formatDot } from '../../../src/core/causality/dot.ts';
 import { hasDot } from '../../../src/core/causality/dot-set.ts';
+import type { Siblings } from '../../../src/core/causality/sibling-list.ts';
+import { LWW_FOREVER } from '../../../src/core/kinds/kind.ts';
+import { reduce } from '../../../src/core/kinds/reduction.ts';
 import { decodeVersion } from '../../../src/core/kinds/version.ts';
+import type { Machine } from '../machine.ts';
 import type { Fault } from '../plan.ts';
 import { NEVER, type Race, type RacingRead, type RacingWrite } from '../race.ts';
 import { describeWrite, isInFlight } from '../racing-clients.ts';
@@ -53,8 +57,8 @@ class RaceChecker {
 
   /** What the owners store, as a read after all others. Each drops expired values in its own time. */
   private finalState(): RacingRead {
-    const stored = ownedContainers(this.simulation, this.race.key).map(({ stored: { siblings } }) =>
-      siblings.flatMap(({ dot, version }) => {
+    const stored = ownedContainers(this.simulation, this.race.key).map(({ machine, stored: { siblings } }) =>
+      this.decided(machine, siblings).flatMap(({ dot, version }) => {
         const { value, isTombstone, expiresMs } = decodeVersion(version);
         return isTombstone || expiresMs !== undefined ? [] : [{ dot, id: Number(Buffer.from(value).toString()) }];
       }),
@@ -65,6 +69,12 @@ class RaceChecker {
       this.race.writes.filter(({ operation }) => operation.id === id),
     );
     return { name: 'the final state', beganMs: NEVER, endedMs: NEVER, shown, isOfMajority: true };
+  }
+
+  /** Until an owner knows that the bucket was still set to LWW, it only hides the losers, and drops them later. */
+  private decided({ node }: Machine, siblings: Siblings): Siblings {
+    const isWaiting = this.race.isLww && (node?.replicas.of(this.race.partition).undecidedCount ?? 0) > 0;
+    return isWaiting ? reduce(siblings, LWW_FOREVER) : siblings;
   }
 
   private checkSiblings({ name, shown }: RacingRead): void {
@@ -175,11 +185,14 @@ class RaceChecker {
 
   /** Whether no attempt can have been stored without reading a majority of all owners. */
   private readsMajority(write: RacingWrite): boolean {
-    const { level, sloppy } = write.operation;
+    const { kind, level, sloppy } = write.operation;
     const { nodes, n } = this.simulation.plan.shape;
     if (write.isLegacy || level === 'local_quorum' || (level === 'one' && !isKeyed(write))) return false;
-    if (level === 'quorum' && (!sloppy || nodes === n)) return true;
-    return !this.simulation.plan.faults.some(isOutage);
+    const outages = this.simulation.plan.faults.filter(isOutage).length;
+    if (level !== 'quorum' || (sloppy && nodes !== n)) return outages === 0;
+    // An owner with a partial summary counts for `w`, but not for the majority, which others may then be too few for.
+    const acceptsPartial = !isKeyed(write) || (kind === 'put' && !this.race.isLww);
+    return !(write.metPartialOwner && acceptsPartial && (n < 3 || outages > 1));
   }
 
   /** The most that two clocks have differed. Under LWW, they decide between writes that are closer than that. */

@@ -160,7 +160,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     name: 'losers stay hidden until the next write to their key',
     rule: 'C14',
     file: 'replica/partition-replica.js',
-    find: 'this.settled(key, merged.stored, merged.added)',
+    find: 'this.settled(key, kept.stored, kept.added)',
     replace: '{ stored: this.reduced(key, merged.stored), added: merged.added }',
     checkers: ['flips'],
     seedsMax: 1,
