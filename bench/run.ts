@@ -52,8 +52,9 @@ command
 command
   .command('docs')
   .alias('readme')
-  .description('in a clone: write the measured parts of README.md, docs/inside/results.md and docs/inside/evidence.md')
+  .description('in a clone: write the measured parts of README.md and of the manual')
   .option('--results <file>', 'the report of the benchmark', 'bench/results/report.json')
+  .option('--bad-node <folder>', 'the reports of `bad-node`', 'bench/results/bad-node')
   .option('--runs <file>', 'what long runs have appended with --report', 'bench/results/long-runs.jsonl')
   .option('--check', 'write nothing, and exit with 1 if a page is out of date')
   .action(async (options: Omit<DocsOptions, 'root'>) => {

@@ -24,6 +24,7 @@ interface BadNodeOptions {
   readonly etcd?: string;
   readonly rate: number;
   readonly seconds: number;
+  readonly nice: number;
   readonly warmup?: number;
   readonly rest?: number;
   readonly data?: string;
@@ -47,6 +48,7 @@ export function addBadNode(bench: Command): void {
     .option('--seconds <seconds>', 'of each fault', seconds, 8)
     .option('--warmup <seconds>', 'of load before the first measurement (default: 6, etcd 2)', whole(0, 600))
     .option('--rest <seconds>', 'of load between two faults (default: 4, etcd 1)', whole(0, 600))
+    .option('--nice <niceness>', 'of the returning node, which shares processors with the others', whole(0, 19), 19)
     .option('--data <folder>', 'where nodes keep their data (default: a temporary folder)')
     .option('--json <file>', 'write the report as JSON')
     .option('--svg <file>', 'write a plot of latency over time')
@@ -54,7 +56,7 @@ export function addBadNode(bench: Command): void {
 }
 
 /** Adds to the faults of earlier options, and sorts them into the order of a run. */
-export function faultsOf(text: string, earlier: readonly FaultName[] = []): readonly FaultName[] {
+function faultsOf(text: string, earlier: readonly FaultName[] = []): readonly FaultName[] {
   const names = text.split(',');
   const unknown = names.find((name) => !FAULT_NAMES.some((known) => known === name));
   if (unknown !== undefined) throw new InvalidArgumentError(`Expected ${FAULT_NAMES.join(', ')}, not "${unknown}".`);
@@ -92,7 +94,7 @@ async function badNode(options: BadNodeOptions): Promise<void> {
   const measure = async (subject: Subject): Promise<void> => {
     const say = (text: string): void => liveLine(`${setupName(subject.setup)}: ${text}`);
     const times = { seconds: report.seconds, warmupS: options.warmup, restS: options.rest };
-    const run = await measureRun(subject, { faults, ratePerS, ...times, say });
+    const run = await measureRun(subject, { faults, ratePerS, ...times, nice: options.nice, say });
     runs.push(run);
     liveLine('');
     process.stdout.write(formatRun(run));

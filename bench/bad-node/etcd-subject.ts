@@ -68,7 +68,7 @@ async function subjectOf(members: readonly Member[], setup: EtcdSetup, links: Su
     links.recognize((piece) => piece.includes(`X-Peerurls: ${bad.peerUrl}\r\n`));
     for (const member of members) await links.relay(member.options.peerPort, member === bad);
   }
-  await Promise.all(members.map((member) => member.start(members, false)));
+  await Promise.all(members.map((member) => member.start(members)));
   const recover = () => elect(setup.role === 'leader' ? bad : other, members);
   await recover();
   const healthy = members.filter((member) => member !== bad).map(({ url }) => url);
@@ -83,7 +83,7 @@ async function subjectOf(members: readonly Member[], setup: EtcdSetup, links: Su
     newKinds: () => putAndGet(ETCD, healthy, 'linearizable '),
     signal: (signal) => bad.signal(signal),
     kill: () => bad.kill(),
-    restart: () => bad.start(members, true),
+    restart: (nice) => bad.start(members, nice),
     recover,
     hedging: async () => undefined,
   };
@@ -135,7 +135,7 @@ class Member {
   }
 
   /** Resolves once it knows a leader. Rejects with its last output if it ends before. */
-  async start(members: readonly Member[], isLowPriority: boolean): Promise<void> {
+  async start(members: readonly Member[], nice = 0): Promise<void> {
     const { program, folder, name, peerPort } = this.options;
     const args = [
       `--name=${name}`,
@@ -149,7 +149,7 @@ class Member {
       '--pre-vote=true',
     ];
     let output = '';
-    this.child = spawn(...withPriority(program, args, isLowPriority), { stdio: ['ignore', 'ignore', 'pipe'] });
+    this.child = spawn(...withPriority(program, args, nice), { stdio: ['ignore', 'ignore', 'pipe'] });
     this.child.stderr?.on('data', (chunk: Buffer) => {
       output = `${output}${chunk}`.slice(-OUTPUT_MAX);
     });

@@ -17,6 +17,8 @@ export const FAULT_NAMES = [
 ] as const;
 export type FaultName = (typeof FAULT_NAMES)[number];
 
+type FaultTarget = Pick<Subject, 'disk' | 'links' | 'signal' | 'kill'> & { restart(): Promise<void> };
+
 export interface Fault {
   /** Completes "The bad node ...". */
   readonly title: string;
@@ -24,7 +26,7 @@ export interface Fault {
   /** The node is down during this fault, or just before it. */
   readonly down?: 'during' | 'before';
   /** Begins the fault now. */
-  begin(subject: Subject): EndFault;
+  begin(subject: FaultTarget): EndFault;
 }
 
 /** Ends the fault. Resolves to a reason if it turns out that the fault was not made. */

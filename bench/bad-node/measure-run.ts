@@ -10,6 +10,8 @@ export interface RunOptions {
   readonly faults: readonly FaultName[];
   readonly ratePerS: number;
   readonly seconds: number;
+  /** Of the returning node. */
+  readonly nice: number;
   /** Replace the subject's own. */
   readonly warmupS?: number | undefined;
   readonly restS?: number | undefined;
@@ -61,7 +63,7 @@ async function measureFault(subject: Subject, fault: FaultName, options: RunOpti
   let servesAfterMs: number | undefined;
   const restart = async (): Promise<void> => {
     const startMs = performance.now();
-    await subject.restart();
+    await subject.restart(options.nice);
     servesAfterMs = Math.round(performance.now() - startMs);
   };
   let end: EndFault | undefined;
@@ -84,6 +86,6 @@ async function measureAround(subject: Subject, options: RunOptions, begin: () =>
 }
 
 function shareBetween(before: Hedging | undefined, after: Hedging | undefined): number | undefined {
-  if (before === undefined || after === undefined || after.calls === before.calls) return undefined;
-  return (after.hedges - before.hedges) / (after.calls - before.calls);
+  if (before === undefined || after === undefined || after.messages === before.messages) return undefined;
+  return (after.hedges - before.hedges) / (after.messages - before.messages);
 }

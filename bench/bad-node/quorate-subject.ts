@@ -75,7 +75,7 @@ async function subjectOf(cluster: LocalCluster, setup: QuorateSetup): Promise<Om
     },
     signal: (signal) => cluster.signal(BAD, signal),
     kill: () => cluster.kill([BAD]),
-    restart: async () => void (await cluster.startOne(BAD, { isLowPriority: true })),
+    restart: async (nice) => void (await cluster.startOne(BAD, { nice })),
     recover: () => cluster.meet(),
     hedging: () => hedgingOf(cluster.ids.flatMap((id) => cluster.processUrls(id))),
   };
@@ -99,6 +99,6 @@ function readsThrough(client: QuorateClient, bucket: string, reads: RequestKind)
 async function hedgingOf(urls: readonly string[]): Promise<Hedging | undefined> {
   const all = await Promise.all(urls.map(async (url) => parseMetrics(await get(`${url}/metrics`))));
   const total = (name: string): number => all.reduce((sum, one) => sum + (one.get(name) ?? Number.NaN), 0);
-  const [hedges, calls] = [total('quorate_hedges_sent'), total('quorate_rpc_calls')];
-  return Number.isNaN(hedges + calls) ? undefined : { hedges, calls };
+  const [hedges, messages] = [total('quorate_hedges'), total('quorate_request_messages')];
+  return Number.isNaN(hedges + messages) ? undefined : { hedges, messages };
 }

@@ -48,7 +48,7 @@ const run = z.object({
   setup,
   version: z.string(),
   calm: measured,
-  /** The share of calls between nodes that were hedges, on the calm cluster. Absent if the store does not report it. */
+  /** The share of hedges among the messages of requests on the calm cluster, if the store reports it. */
   hedgeShare: amount.optional(),
   /** `servesAfterMs`: how long the returning node took to start. */
   trials: z.array(measured.extend({ fault, servesAfterMs: amount.optional() })),

@@ -17,8 +17,8 @@ export interface Subject {
   /** Signals all processes of the bad node. */
   signal(signal: 'SIGSTOP' | 'SIGCONT'): void;
   kill(): Promise<void>;
-  /** Starts the killed node with the lowest priority, and resolves once it serves. */
-  restart(): Promise<void>;
+  /** Starts the killed node with that niceness, and resolves once it serves. */
+  restart(nice: number): Promise<void>;
   /** Resolves once all nodes see each other, and the bad node has the role of the setup. */
   recover(): Promise<void>;
   /** Counts since the start. Undefined if the store does not report them. */
@@ -27,7 +27,8 @@ export interface Subject {
 
 export interface Hedging {
   readonly hedges: number;
-  readonly calls: number;
+  /** All that requests have sent to other nodes, including hedges. */
+  readonly messages: number;
 }
 
 /** Why a fault cannot be made. */

@@ -51,7 +51,7 @@ export function formatRun(run: Run): string {
   const notes = [
     ...skipped.map(({ fault, reason }) => `skipped ${fault}: ${reason}`),
     servesAfterMs !== undefined && `the returning node served after ${milliseconds(servesAfterMs)}`,
-    hedgeShare !== undefined && `hedges on the calm cluster: ${hedgeText(hedgeShare)} of the calls between nodes`,
+    hedgeShare !== undefined && `hedges on the calm cluster: ${hedgeText(hedgeShare)} of the messages of requests`,
     verdict &&
       `${count(verdict.failed)} of ${count(verdict.requests)} requests failed; p99 rose by ${milliseconds(verdict.extraMs)} at most`,
   ];

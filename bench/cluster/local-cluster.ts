@@ -153,7 +153,7 @@ export class LocalCluster {
   }
 
   /** Starts a node that does not run, and resolves as soon as it serves, to the seconds since its process was made. */
-  async startOne(id: string, options: Pick<LaunchOptions, 'isLowPriority'> = {}): Promise<number> {
+  async startOne(id: string, options: Pick<LaunchOptions, 'nice'> = {}): Promise<number> {
     const startMs = performance.now();
     await this.launch(id, 'cluster.yaml', options).serves(READY_WITHIN_MS);
     return (performance.now() - startMs) / 1000;
@@ -173,13 +173,13 @@ export class LocalCluster {
     return id;
   }
 
-  private launch(id: string, file: string, { isLowPriority }: LaunchOptions = {}): ServerProcess {
+  private launch(id: string, file: string, { nice }: LaunchOptions = {}): ServerProcess {
     if (this.isRemoved) throw new Error('the cluster was removed');
     if (this.running.includes(id)) throw new Error(`${id} runs already`);
     const args = ['start', '--config', join(this.folder, file), '--node', id];
     const { flags, env } = this.options;
     const isSupervisor = this.processes > 1;
-    const node = startServer('src/main.js', args, { flags, env: env?.[id], isLowPriority, isSupervisor });
+    const node = startServer('src/main.js', args, { flags, env: env?.[id], nice, isSupervisor });
     this.latest.set(id, node);
     return node;
   }

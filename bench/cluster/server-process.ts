@@ -16,22 +16,22 @@ export interface LaunchOptions {
   readonly flags?: readonly string[] | undefined;
   /** Added to the environment of this process. */
   readonly env?: NodeJS.ProcessEnv | undefined;
-  /** It gets only the processor time that other processes leave. */
-  readonly isLowPriority?: boolean | undefined;
+  /** Lowers its priority, as nice(1) does. */
+  readonly nice?: number | undefined;
   /** It starts processes of its own, and is not supervised by this one. */
   readonly isSupervisor?: boolean;
 }
 
 /** The program and its arguments. Threads and child processes inherit a priority only if it is set before the start. */
-export function withPriority(program: string, args: readonly string[], isLow = false): [string, readonly string[]] {
-  return isLow ? ['nice', ['-n', '19', program, ...args]] : [program, args];
+export function withPriority(program: string, args: readonly string[], nice = 0): [string, readonly string[]] {
+  return nice > 0 ? ['nice', ['-n', `${nice}`, program, ...args]] : [program, args];
 }
 
 /**
  * Runs a program of this build that says `ready ...` once it serves. It stops when its channel to this process breaks.
  */
 export function startServer(script: string, args: readonly string[], options: LaunchOptions = {}) {
-  const { flags = [], isLowPriority, isSupervisor } = options;
+  const { flags = [], nice, isSupervisor } = options;
   // This file runs compiled, beside the program, or from its source.
   const places = [`../../${script}`, `../../dist/${script}`].map((path) =>
     fileURLToPath(new URL(path, import.meta.url)),
@@ -39,7 +39,7 @@ export function startServer(script: string, args: readonly string[], options: La
   const program = places.find((place) => existsSync(place));
   if (program === undefined) throw new Error(`${script} is not compiled: npm run build`);
   const env = { ...process.env, ...(isSupervisor ? {} : SUPERVISION), ...options.env };
-  const command = withPriority(process.execPath, [...nodeFlags(process), ...flags, program, ...args], isLowPriority);
+  const command = withPriority(process.execPath, [...nodeFlags(process), ...flags, program, ...args], nice);
   const child = spawn(...command, { stdio: ['ignore', 'pipe', 'pipe', 'ipc'], env });
   const { pid } = child;
   if (pid === undefined) throw new Error(`${process.execPath} could not be started`);

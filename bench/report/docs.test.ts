@@ -2,9 +2,12 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { BEGIN, END, updateDocs, withSection } from './docs.ts';
+import { aBadNodeReport } from '../bad-node/report-builders.ts';
+import { markersOf, updateDocs, withSection } from './docs.ts';
 import { aFullReport } from './full-report-builder.ts';
 import { writeReport } from './report-file.ts';
+
+const [BEGIN, END] = markersOf('bench');
 
 describe('a document with a section', () => {
   it('keeps what is around the markers', () => {
@@ -23,12 +26,13 @@ describe('a document with a section', () => {
 });
 
 describe('the command', () => {
-  const EMPTY = `# Title\n\n${BEGIN}\n${END}\n`;
+  const EMPTY = `# Title\n\n${BEGIN}\n${END}\n${markersOf('bad-node').join('\n')}\n`;
   const PAGES = ['README.md', 'docs/inside/results.md', 'docs/inside/evidence.md'];
   const REPORT = aFullReport();
   let root = '';
   let results = '';
-  const update = (check: boolean) => updateDocs({ root, results, runs: join(root, 'runs.jsonl'), check }, () => {});
+  const update = (check: boolean) =>
+    updateDocs({ root, results, badNode: join(root, 'bad-node'), runs: join(root, 'runs.jsonl'), check }, () => {});
   const pages = () => Promise.all(PAGES.map((page) => readFile(join(root, page), 'utf8')));
 
   beforeEach(async () => {
@@ -37,6 +41,8 @@ describe('the command', () => {
     await mkdir(join(root, 'docs', 'inside'), { recursive: true });
     for (const page of PAGES) await writeFile(join(root, page), EMPTY);
     await writeFile(join(root, 'runs.jsonl'), '');
+    await mkdir(join(root, 'bad-node'));
+    await writeFile(join(root, 'bad-node', 'report.json'), JSON.stringify(aBadNodeReport()));
   });
 
   afterEach(() => rm(root, { recursive: true }));
@@ -52,6 +58,16 @@ describe('the command', () => {
       expect.stringContaining('No long run of release '),
     ]);
     expect(await update(true)).toBe(0);
+  });
+
+  it('writes the plot, and notices when it is missing', async () => {
+    const plot = join(root, 'docs', 'bad-node.svg');
+    await writeReport(results, REPORT);
+    await update(false);
+    expect((await pages())[0]).toContain('](docs/bad-node.svg)');
+    expect(await readFile(plot, 'utf8')).toMatch(/^<svg /);
+    await rm(plot);
+    expect(await update(true)).toBe(1);
   });
 
   it.each([
@@ -73,6 +89,8 @@ describe('the command', () => {
 it('has written the pages of this repository from the committed results', async () => {
   const output: string[] = [];
   const files = { root: '.', results: 'bench/results/report.json', runs: 'bench/results/long-runs.jsonl' };
-  const code = await updateDocs({ ...files, check: true }, (text) => output.push(text));
+  const code = await updateDocs({ ...files, badNode: 'bench/results/bad-node', check: true }, (text) =>
+    output.push(text),
+  );
   expect({ code, output }).toMatchObject({ code: 0 });
 });

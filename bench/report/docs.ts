@@ -1,6 +1,8 @@
 /** `bench docs`: writes the measured parts of the manual. */
+import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
+import { badNodeHeadline, badNodePlot, badNodeSection, PLOT_FILE, readBadNodeReports } from '../bad-node/docs.ts';
 import type { BenchReport } from './bench-report.ts';
 import { longRunsTable, readLongRuns, releaseOfClone } from './long-runs.ts';
 import { BUSY_SHARE_MAX, isBusy } from './method.ts';
@@ -10,14 +12,18 @@ import { inSection } from './series.ts';
 import { printable } from './table.ts';
 import { percent } from './units.ts';
 
-export const BEGIN = '<!-- bench:begin -->';
-export const END = '<!-- bench:end -->';
+/** A page has at most one generated section of each name. */
+type SectionName = 'bench' | 'bad-node';
+
+export const markersOf = (name: SectionName) => [`<!-- ${name}:begin -->`, `<!-- ${name}:end -->`] as const;
 
 export interface DocsOptions {
   /** The top folder of the repository. */
   readonly root: string;
   /** The report of the benchmark. */
   readonly results: string;
+  /** The folder with the reports of `bad-node`. */
+  readonly badNode: string;
   /** The outcomes of long runs. */
   readonly runs: string;
   /** Write nothing, and only compare. */
@@ -26,24 +32,31 @@ export interface DocsOptions {
 
 /** Resolves to the exit code: 1 if a checked page is out of date. Rejects if the report must not be published. */
 export async function updateDocs(options: DocsOptions, say: (text: string) => void): Promise<number> {
-  const { root, results, runs, check = false } = options;
+  const { root, results, badNode, runs, check = false } = options;
   const inside = join(root, 'docs', 'inside');
   let code = 0;
-  const update = async (page: string, source: string, section: string): Promise<void> => {
-    const before = await readFile(page, 'utf8');
-    const after = withSection(before, section, page);
+  const replace = async (page: string, source: string, before: string, after: string): Promise<void> => {
     if (before === after) return say(`${page} matches ${source}\n`);
     if (check) code = 1;
     else await writeFile(page, after);
     say(check ? `${page} does not match ${source}: run without --check\n` : `${page}: written from ${source}\n`);
   };
+  const update = async (page: string, source: string, section: string, name?: SectionName): Promise<void> => {
+    const before = await readFile(page, 'utf8');
+    await replace(page, source, before, withSection(before, section, page, name));
+  };
+  const linkTo = (path: string): string => relative(inside, path).replaceAll('\\', '/');
   await update(join(inside, 'evidence.md'), runs, longRunsTable(readLongRuns(runs), releaseOfClone()));
   const report = await readReport(results);
   const reason = reasonToRefuse(report);
   if (reason !== undefined) throw new Error(`${results} cannot be published: ${reason}`);
-  const link = relative(inside, results).replaceAll('\\', '/');
-  await update(join(inside, 'results.md'), results, resultsSection(report, link));
+  await update(join(inside, 'results.md'), results, resultsSection(report, linkTo(results)));
   await update(join(root, 'README.md'), results, headline(report));
+  const reports = await readBadNodeReports(badNode);
+  await update(join(inside, 'results.md'), badNode, badNodeSection(reports, linkTo(badNode)), 'bad-node');
+  await update(join(root, 'README.md'), badNode, badNodeHeadline(reports), 'bad-node');
+  const plot = join(root, 'docs', PLOT_FILE);
+  await replace(plot, badNode, existsSync(plot) ? await readFile(plot, 'utf8') : '', badNodePlot(reports));
   return code;
 }
 
@@ -59,9 +72,10 @@ function reasonToRefuse(report: BenchReport): string | undefined {
 }
 
 /** Replaces the text between the markers. Throws unless there is one marker of each kind, in order. */
-export function withSection(document: string, section: string, name = 'the page'): string {
-  const [from, to] = [document.indexOf(BEGIN), document.indexOf(END)];
-  const isUnique = document.lastIndexOf(BEGIN) === from && document.lastIndexOf(END) === to;
-  if (from < 0 || to < from || !isUnique) throw new Error(`${name}: expected one ${BEGIN} and one ${END} after it`);
-  return `${document.slice(0, from + BEGIN.length)}\n${section}\n${document.slice(to)}`;
+export function withSection(document: string, section: string, page = 'the page', name: SectionName = 'bench'): string {
+  const [begin, end] = markersOf(name);
+  const [from, to] = [document.indexOf(begin), document.indexOf(end)];
+  const isUnique = document.lastIndexOf(begin) === from && document.lastIndexOf(end) === to;
+  if (from < 0 || to < from || !isUnique) throw new Error(`${page}: expected one ${begin} and one ${end} after it`);
+  return `${document.slice(0, from + begin.length)}\n${section}\n${document.slice(to)}`;
 }
