@@ -61,7 +61,7 @@ async function subjectOf(cluster: LocalCluster, setup: QuorateSetup): Promise<Om
     version: await eventual.versionOf(cluster.url(BAD)),
     warmupS: 6,
     // With the lead-in, this is longer than nodes avoid a peer that has been slow or unreachable.
-    restS: 4,
+    restS: 6,
     newKinds() {
       const client = setup.isThroughClient ? clientAt([cluster.url(BAD), ...healthy]) : undefined;
       const kindsOf = (bucket: string, [put, read]: [RequestKind, RequestKind]) => [
