@@ -4,7 +4,7 @@ import type { BatchOptions } from './call-options.ts';
 import { ClientError } from './client-error.ts';
 import { whenAborted } from './deadline.ts';
 import type { ReadResult } from './results.ts';
-import { NODE_FAILED } from './transport.ts';
+import { NODE_FAILED } from './round.ts';
 
 type Success = ReadResult | WrittenResult;
 

@@ -21,6 +21,12 @@ export interface ClientOptions {
    * with many concurrent calls. Calls for one key then run in the order in which they were made. Default false.
    */
   readonly batch?: boolean | undefined;
+  /**
+   * Hedged requests: a read that takes unusually long is also sent to a second node, a write goes to the first of two
+   * nodes that responds, and a node that is much slower than the others is asked last. Default true. False: the client
+   * leaves a node only if it fails or hangs.
+   */
+  readonly hedge?: boolean | undefined;
   /** Authenticates this program in a closed cluster. `quorate token add` prints it. */
   readonly token?: string | undefined;
   /** The trusted certificate authorities, as PEM: what `quorate ca` prints. Default: those that Node trusts. */
@@ -151,6 +157,7 @@ const OPTIONS = {
     deadlineMs: true,
     ringAware: true,
     batch: true,
+    hedge: true,
     token: true,
     ca: true,
   } satisfies Record<keyof ClientOptions, true>),
@@ -237,9 +244,11 @@ const MS_MAX = 2_000_000_000;
 /** Errors: {@link ClientError} `bad-parameter` for an unknown option, and for an invalid time or signal. */
 export function checkOptions(options: object, kind: keyof typeof OPTIONS = 'call'): void {
   rejectUnknown(options, OPTIONS[kind], kind === 'call' ? RESULT_FIELDS : []);
-  const { deadlineMs, timeoutMs, signal }: ClientOptions & CallOptions = options;
+  const { deadlineMs, timeoutMs, signal, hedge }: ClientOptions & CallOptions = options;
   checkDuration('deadlineMs', deadlineMs);
   checkDuration('timeoutMs', timeoutMs);
+  if (hedge !== undefined && typeof hedge !== 'boolean')
+    throw badOption(`hedge: expected true or false, not ${String(hedge)}`);
   // Without its precondition the write would replace anything.
   if (kind === 'call' && 'ifMatch' in options && options.ifMatch === undefined)
     throw badOption('ifMatch: expected an ETag, not undefined');

@@ -19,6 +19,8 @@ export interface KeyTarget {
   readonly key?: string;
   /** By default, only a write without a context does: its bucket may be linearizable. */
   readonly prefersFirstOwner?: boolean;
+  /** Its writes are increments. */
+  readonly isCounter?: boolean;
 }
 
 /** Converts the client's calls into requests. Errors: {@link ClientError}, for problem documents too. */
@@ -64,7 +66,7 @@ export class ClientCalls {
   /** `returnsValue`: the response is that of a read, with everything that the coordinator holds after the write. */
   async write(
     method: 'PUT' | 'POST' | 'DELETE',
-    { path, ...target }: KeyTarget,
+    { path, isCounter, ...target }: KeyTarget,
     options: SentOptions,
     value?: EncodedValue,
     returnsValue = false,
@@ -77,6 +79,7 @@ export class ClientCalls {
     const headers = writeHeaders({ context, ifMatch, ifAbsent, idempotencyKey, contentType, meta });
     const expiry = { ttl: options.ttl, expires: expiryIn(options) };
     const ofValue = method === 'DELETE' ? {} : { ...expiry, returnvalue: returnsValue || undefined };
+    const hasIdempotencyKey = idempotencyKey !== undefined && idempotencyKey !== null;
     const response = await this.send({
       method,
       path,
@@ -86,7 +89,8 @@ export class ClientCalls {
       headers,
       body: bytes?.body,
       use,
-      hasIdempotencyKey: idempotencyKey !== undefined && idempotencyKey !== null,
+      hasIdempotencyKey,
+      hedgeAs: isCounter && hasIdempotencyKey ? 'increment' : undefined,
       firstSentMs,
     });
     if (response.status > 300) throw problemOf(response);

@@ -50,6 +50,10 @@ export class FailedNodes {
     return failure !== undefined && failure.backMs === undefined;
   }
 
+  without(urls: readonly string[]): readonly string[] {
+    return this.failures.size === 0 ? urls : urls.filter((url) => !this.has(url));
+  }
+
   last(urls: readonly string[]): readonly string[] {
     const failed = this.failures.size === 0 ? [] : urls.filter((url) => this.has(url));
     if (failed.length === 0 || failed.length === urls.length) return urls;
@@ -74,8 +78,9 @@ const TIMEOUT_MS = 5000;
 
 /** Checks `/readyz`. Only a server error means no: a proxy may reserve this path. */
 export function readyCheck(credentials?: Credentials): ReadyCheck {
-  return async (url) => {
-    const response = await getInBackground(connectionsTo(url, credentials), '/readyz', TIMEOUT_MS);
-    return response !== undefined && response.status < 500;
-  };
+  return (url) =>
+    getInBackground(connectionsTo(url, credentials), '/readyz', TIMEOUT_MS).then(
+      ({ status }) => status < 500,
+      () => false,
+    );
 }

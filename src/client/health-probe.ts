@@ -7,9 +7,8 @@ const RECENT_MS = 50;
 const NEAR_MS = 10;
 /** Added to the timeout of a probe: the round trips in which a distant node accepts a connection and responds on it. */
 const ROUND_TRIPS = 3;
-/** A probe stays open for this long: whenever the response comes, the node is back. */
+/** A probe stays open for this long, so that a node that hangs is not sent more of them. */
 const TIMEOUT_MS = 10_000;
-const PROBE_EVERY_MS = 1000;
 
 /**
  * Health probe: distinguishes a hanging node from a slow one.
@@ -19,12 +18,11 @@ const PROBE_EVERY_MS = 1000;
  * during an overload.
  */
 export class HealthProbe implements NodeListener {
-  private heardMs = Number.NEGATIVE_INFINITY;
+  /** When the node last sent anything, by `performance.now()`. */
+  heardMs = Number.NEGATIVE_INFINITY;
   /** The shortest round trip so far, 0 before the first connection. */
   private roundTripMs = 0;
-  private isUnresponsive = false;
-  private inFlight: Promise<void> | undefined;
-  private probedMs = Number.NEGATIVE_INFINITY;
+  private inFlight: Promise<unknown> | undefined;
 
   constructor(
     private readonly connections: Connections,
@@ -33,7 +31,6 @@ export class HealthProbe implements NodeListener {
 
   readonly heard = (): void => {
     this.heardMs = performance.now();
-    this.isUnresponsive = false;
   };
 
   readonly connected = (tookMs: number): void => {
@@ -45,27 +42,25 @@ export class HealthProbe implements NodeListener {
     return this.roundTripMs > NEAR_MS && performance.now() - this.heardMs < RECENT_MS;
   }
 
-  /** Whether the node has sent nothing since it was probed. Starts another probe if that was long ago. */
-  get isHung(): boolean {
-    if (this.isUnresponsive && performance.now() - this.probedMs >= PROBE_EVERY_MS) this.inFlight ??= this.send();
-    return this.isUnresponsive;
+  /** Probes the node, unless a probe is in flight. Never rejects: resolves with the error if there is no response. */
+  ask(): Promise<unknown> {
+    this.inFlight ??= this.send();
+    return this.inFlight;
   }
 
   /** Probes the node, and resolves with whether it has sent anything within this time. */
-  async isAlive(withinMs: number): Promise<boolean> {
+  private async isAlive(withinMs: number): Promise<boolean> {
     const probedMs = performance.now();
-    this.inFlight ??= this.send();
-    await Promise.race([this.inFlight, delay(withinMs + ROUND_TRIPS * this.roundTripMs)]);
+    await Promise.race([this.ask(), delay(withinMs + ROUND_TRIPS * this.roundTripMs, undefined, { ref: false })]);
     // First reads what has arrived while this process was busy.
     await setImmediate();
     if (this.heardMs >= probedMs) return true;
-    this.isUnresponsive = true;
     this.onHang();
     return false;
   }
 
   /**
-   * Calls `missed` repeatedly while the node is silent for this time, and does not respond to probes either. Returns a
+   * Calls `onSilence` repeatedly while the node is silent for this time, and does not respond to probes either. Returns a
    * function that ends this. `busyMs`: additional time in which it is not expected to send anything.
    */
   watch(withinMs: number, busyMs: () => number, onSilence: (silentMs: number) => void): () => void {
@@ -85,10 +80,14 @@ export class HealthProbe implements NodeListener {
     };
   }
 
-  /** Never rejects: `heardMs` shows whether the node has responded. */
-  private async send(): Promise<void> {
-    this.probedMs = performance.now();
-    await getInBackground(this.connections, '/healthz', TIMEOUT_MS, this);
-    this.inFlight = undefined;
+  private async send(): Promise<unknown> {
+    try {
+      await getInBackground(this.connections, '/healthz', TIMEOUT_MS, this);
+      return undefined;
+    } catch (error) {
+      return error;
+    } finally {
+      this.inFlight = undefined;
+    }
   }
 }

@@ -47,6 +47,13 @@ export interface NodeListener {
   connected(tookMs: number): void;
 }
 
+export interface Sending {
+  /** The body is sent only after the node's `100 Continue`, which shows that it is alive. */
+  readonly expectsContinue?: boolean;
+  /** Asked just before the node gets the whole request. False cancels it. */
+  readonly maySend?: () => boolean;
+}
+
 /** One HTTP request. Must be followed by {@link readResponse} or by {@link HttpRequest.cancel}. */
 export class HttpRequest {
   /** Whether the node may have the whole request, and apply it. */
@@ -55,8 +62,8 @@ export class HttpRequest {
   readonly head: Promise<IncomingMessage>;
   private readonly request: ClientRequest;
 
-  /** `expectsContinue`: the body is sent only after the node's `100 Continue`, which shows that it is alive. */
-  constructor(connections: Connections, message: HttpMessage, listener: NodeListener, expectsContinue = false) {
+  constructor(connections: Connections, message: HttpMessage, listener: NodeListener, sending: Sending = {}) {
+    const { expectsContinue = false, maySend } = sending;
     const { method, target, body } = message;
     const headers = { ...connections.headers, ...message.headers };
     const length = body === undefined ? {} : { 'content-length': String(body.length) };
@@ -70,6 +77,8 @@ export class HttpRequest {
       request.on('error', reject);
     });
     const sendAll = (): void => {
+      if (request.destroyed) return;
+      if (maySend?.() === false) return this.cancel(new Error('another node has the request'));
       this.isSent = true;
       request.end(body);
     };
@@ -82,6 +91,7 @@ export class HttpRequest {
   }
 
   unref(): void {
+    this.request.socket?.unref();
     this.request.once('socket', (socket) => socket.unref());
   }
 }
@@ -110,21 +120,19 @@ export function readResponse(incoming: IncomingMessage, listener: NodeListener):
   });
 }
 
-/** Sends a background request, which does not keep the process alive. Undefined: no response within this time. */
+/** Sends a background request, which does not keep the process alive. Rejects without a response in this time. */
 export async function getInBackground(
   connections: Connections,
   target: string,
   withinMs: number,
   listener: NodeListener = NOBODY,
-): Promise<HttpResponse | undefined> {
+): Promise<HttpResponse> {
   const request = new HttpRequest(connections, { method: 'GET', target, headers: {} }, listener);
   request.unref();
   const timer = setTimeout(() => request.cancel(new Error('no response in time')), withinMs);
   timer.unref();
   try {
     return await readResponse(await request.head, listener);
-  } catch {
-    return undefined;
   } finally {
     clearTimeout(timer);
   }

@@ -2,10 +2,16 @@ import { httpUrl } from '../core/http-url.ts';
 import type { Clock } from '../ports.ts';
 import { ClientError } from './client-error.ts';
 import { FailedNodes, type ReadyCheck } from './failed-nodes.ts';
+import type { GivenZones } from './zones.ts';
 
 export interface NodeOrder {
   /** The nodes to try in order; never empty. Without `use` the request does not concern data. */
   urlsFor(use?: KeyUse): readonly string[];
+  /**
+   * Those of `urls` that may take the place of the first one, including itself: they have not failed, and with
+   * `local_quorum` they are in its zone. Empty while that is not known.
+   */
+  peersAmong(urls: readonly string[], use: KeyUse): readonly string[];
   /** Call it if the node has handled a request, whatever the result. */
   served(url: string, facts?: NodeFacts): void;
   /** Call it if the node was unreachable, did not respond, rejected what others may accept, or is about to stop. */
@@ -34,7 +40,13 @@ export class FixedOrder implements NodeOrder {
   private readonly urls: readonly string[];
   private readonly failures: FailedNodes;
 
-  constructor(urls: readonly string[], isReady: ReadyCheck, clock?: Clock) {
+  /** Without `zones`, no node has peers. */
+  constructor(
+    urls: readonly string[],
+    isReady: ReadyCheck,
+    clock?: Clock,
+    private readonly zones?: GivenZones,
+  ) {
     this.urls = nodeUrls(urls);
     this.failures = new FailedNodes(isReady, clock);
   }
@@ -43,7 +55,13 @@ export class FixedOrder implements NodeOrder {
     return this.failures.last(this.urls);
   }
 
-  served(url: string): void {
+  peersAmong(urls: readonly string[], { isLocal }: KeyUse): readonly string[] {
+    const serving = this.failures.without(urls);
+    return (serving.length > 1 ? this.zones?.peersAmong(serving, isLocal) : undefined) ?? [];
+  }
+
+  served(url: string, facts?: NodeFacts): void {
+    this.zones?.seen(facts?.epoch);
     this.failures.remove(url);
   }
 

@@ -55,6 +55,7 @@ import { Counter, FieldMap, type MergedKey, TextSet } from './crdts.ts';
 import { credentialsOf } from './credentials.ts';
 import { definedFields } from './defined-fields.ts';
 import { readyCheck } from './failed-nodes.ts';
+import { Hedging } from './hedging.ts';
 import type { Credentials } from './http-request.ts';
 import { isLegacyNode } from './legacy-nodes.ts';
 import { allPages, type ListedEntry, type ListedLines, type ListPage, listedLines, listPage } from './listing.ts';
@@ -79,10 +80,12 @@ import {
   writeResult,
 } from './results.ts';
 import { fetchRing, RingRouter } from './ring-router.ts';
+import { NODE_FAILED } from './round.ts';
 import { linesInOrder, scan } from './scan.ts';
 import { encodeValue, hasBytes, type StoredValue } from './stored-value.ts';
-import { NODE_FAILED, Transport } from './transport.ts';
+import { Transport } from './transport.ts';
 import { type NextValue, updateKey } from './update-key.ts';
+import { GivenZones, zoneFetcher } from './zones.ts';
 
 const LINES_TYPE = 'application/x-ndjson';
 
@@ -95,7 +98,8 @@ export type AskedRights = { readonly [Name in keyof TokenRights]?: TokenRights[N
 
 /**
  * A client of a cluster, through any of its nodes: each request goes to the first URL that can serve it, or with
- * `ringAware` to an owner of its key. A node that has failed gets requests again some seconds after it is ready.
+ * `ringAware` to an owner of its key. A node that has failed gets requests again some seconds after it is ready. A slow
+ * one is avoided: see {@link ClientOptions.hedge}.
  *
  * Every method throws {@link ClientError}. A write that may have been applied is never retried automatically, unless
  * the nodes would recognise the retry: its error then has the outcome `unknown`, and the program decides.
@@ -111,7 +115,7 @@ export class QuorateClient {
   /** `urls` as `https://host:port`. The default scheme is `https` with a token or `ca`, otherwise `http`. */
   constructor(urls: readonly string[], options: ClientOptions = {}) {
     checkOptions(options, 'client');
-    const { deadlineMs = 65_000, ringAware = false, batch = false } = options;
+    const { deadlineMs = 65_000, ringAware = false, batch = false, hedge = true } = options;
     const credentials = credentialsOf(options);
     this.credentials = credentials;
     const nodes = nodeUrls(urls, (options.token ?? options.ca) === undefined ? 'http' : 'https');
@@ -121,8 +125,8 @@ export class QuorateClient {
       const fetch = (members: readonly string[]) => fetchRing(members, credentials, isChecked);
       this.router = new RingRouter(nodes, { fetchRing: fetch, isReady });
     }
-    this.order = this.router ?? new FixedOrder(nodes, isReady);
-    this.transport = new Transport(this.order, credentials);
+    this.order = this.router ?? new FixedOrder(nodes, isReady, undefined, new GivenZones(zoneFetcher(credentials)));
+    this.transport = new Transport(this.order, credentials, hedge ? new Hedging() : undefined);
     this.calls = new ClientCalls(this.transport, deadlineMs);
     if (batch)
       this.batcher = new CallBatcher(
@@ -148,7 +152,7 @@ export class QuorateClient {
     const { r, pr, sloppy, dot, timeoutMs, signal } = options;
     const use = { bucket, key };
     const query = { r, pr, sloppy, dot };
-    const response = await this.calls.send({ method: 'GET', path, query, timeoutMs, signal, use });
+    const response = await this.calls.send({ method: 'GET', path, query, timeoutMs, signal, use, hedgeAs: 'read' });
     return readResult(response, `${bucket}/${key}`);
   }
 
@@ -251,7 +255,7 @@ export class QuorateClient {
    * operation, such as a {@link Sibling.operation}.
    */
   merged(type: CrdtType, bucket: string, key: string): MergedKey {
-    const target = { path: typePath(type, bucket, key), bucket, key };
+    const target = { path: typePath(type, bucket, key), bucket, key, isCounter: type === 'counter' };
     const path = `${bucket}/${key}`;
     return {
       get: async (options = {}) => {
@@ -326,6 +330,7 @@ export class QuorateClient {
     items: readonly SentItem[],
     { r, pr, w, pw, sloppy, timeoutMs, signal, ttl }: BatchOptions,
   ): Promise<readonly BatchResult[]> {
+    const isRead = items.every(({ op }) => op === 'get');
     const response = await this.calls.send({
       method: 'POST',
       path: batchPath(bucket),
@@ -335,7 +340,8 @@ export class QuorateClient {
       headers: { 'content-type': 'application/msgpack' },
       body: batchBody(items),
       use: this.useOf(bucket, items),
-      isRead: items.every(({ op }) => op === 'get'),
+      isRead,
+      hedgeAs: isRead ? 'batch-read' : undefined,
       hasIdempotencyKey: items.every(({ op, idempotencyKey }) => op === 'get' || idempotencyKey !== undefined),
     });
     if (response.status !== 200) throw problemOf(response);
@@ -373,8 +379,8 @@ export class QuorateClient {
   private async listAs(bucket: string, options: ListOptions, accept = 'application/json'): Promise<NodeResponse> {
     const { timeoutMs, signal, ...query } = options;
     const use = { bucket, partition: options.partition };
-    const path = bucketPath(bucket);
-    const response = await this.calls.send({ method: 'GET', path, query, timeoutMs, signal, headers: { accept }, use });
+    const call = { path: bucketPath(bucket), query, timeoutMs, signal, headers: { accept }, use };
+    const response = await this.calls.send({ method: 'GET', hedgeAs: 'listing', ...call });
     if (response.status !== 200) throw problemOf(response);
     return response;
   }

@@ -10,6 +10,7 @@ import { isLegacyNode } from './legacy-nodes.ts';
 import { FixedOrder, type KeyUse, memberUrl, type NodeFacts, type NodeOrder, nodeUrls } from './node-order.ts';
 import { badResponse, documentOf, type NodeResponse, problemOf } from './response.ts';
 import { Transport } from './transport.ts';
+import { hasLocalQuorums, inZoneOfFirst } from './zones.ts';
 
 export interface RingRouterOptions {
   readonly clock?: Clock;
@@ -72,6 +73,13 @@ export class RingRouter implements NodeOrder {
     return this.failures.last([...new Set(urls)]);
   }
 
+  peersAmong(urls: readonly string[], { isLocal }: KeyUse): readonly string[] {
+    const { ring } = this;
+    if (ring === undefined) return [];
+    const serving = this.failures.without(urls);
+    return ring.isLocal || isLocal ? inZoneOfFirst(serving, (url) => this.zoneAt(ring, url)) : serving;
+  }
+
   nodeOf(bucket: string, key: string): string | undefined {
     const { ring } = this;
     if (ring === undefined) {
@@ -96,14 +104,17 @@ export class RingRouter implements NodeOrder {
   /** A predicate for the preferred nodes: those in the client's zone, or all if zones do not matter. */
   private nearness(ring: RingMap, isLocal = false): (url: string) => boolean {
     if (!ring.isLocal && !isLocal) return () => true;
-    const zoneAt = (url: string): string | undefined => ring.zoneOf(this.nodes.get(url) ?? url) ?? ring.zoneOf(url);
     for (const first of this.given) {
-      const zone = zoneAt(first);
-      if (zone !== undefined) return (url) => zoneAt(url) === zone;
+      const zone = this.zoneAt(ring, first);
+      if (zone !== undefined) return (url) => this.zoneAt(ring, url) === zone;
       // Its response will reveal the zone.
       if (!this.failures.has(first)) return (url) => url === first;
     }
     return () => true;
+  }
+
+  private zoneAt(ring: RingMap, url: string): string | undefined {
+    return ring.zoneOf(this.nodes.get(url) ?? url) ?? ring.zoneOf(url);
   }
 
   /** Fetches the ring in the background. `from`: the node whose response had a higher epoch. */
@@ -187,7 +198,7 @@ export async function fetchRing(
     // If the documents are of two epochs, the next response has a higher one, and both are fetched again.
     epoch: Math.min(cluster.epoch, epoch),
     urls: [...urls.values()],
-    isLocal: cluster.localQuorums === true || Object.values(cluster.settings ?? {}).includes('local_quorum'),
+    isLocal: hasLocalQuorums(cluster),
     zoneOf: (member) => zones.get(member),
     ownersOf: (bucket, key) => owners.get(partitionOf(objectKey(bucket, key))) ?? [],
     ownersAt: (partition) => owners.get(partitionAt(partition)) ?? [],

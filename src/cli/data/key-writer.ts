@@ -5,7 +5,7 @@ import type { BatchOptions } from '../../client/call-options.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import type { Content, ReadResult } from '../../client/results.ts';
-import { NODE_FAILED } from '../../client/transport.ts';
+import { NODE_FAILED } from '../../client/round.ts';
 import { CRDT_RULES } from '../../core/kinds/crdt/crdt-rules.ts';
 import { FatalError, messageOf } from '../../errors.ts';
 import { type Hashes, loadHashes } from '../../system/hash.ts';

@@ -118,11 +118,23 @@ describe('a node that accepts connections and answers nothing', () => {
     ]);
   });
 
-  it('may have a write that has a name, which the next node knows again', async () => {
-    const { client, log } = await withOneStopped();
-    await client.put('b', 'k', 'four', { idempotencyKey: 'once' });
-    await client.counter('b', 'k').increment();
-    expect(log).toEqual(['b PUT 4', 'b POST 15']);
+  it('is not given a write with an idempotency key either: a late duplicate could undo a later write', async () => {
+    const { a, client, log } = await withOneStopped();
+    await client.map('b', 'k').update({ field: 'x' });
+    a.goOn();
+    await new QuorateClient([a.address]).get('b', 'k');
+    expect(log).toEqual([expect.stringMatching(/^b POST/), 'a GET 0']);
+  });
+
+  it('leaves the outcome unknown if it has such a write, whatever error the next node returns', async () => {
+    const silent = await awake((incoming) => incoming.resume());
+    const rejecting = await awake((incoming, outgoing) => {
+      const headers = { 'content-type': 'application/problem+json' };
+      const problem = JSON.stringify({ code: 'precondition-failed', outcome: 'not_applied' });
+      incoming.resume().once('end', () => outgoing.writeHead(412, headers).end(problem));
+    });
+    const created = new QuorateClient([silent, rejecting]).create('b', 'k', 'v');
+    await expect(created).rejects.toMatchObject({ code: 'no-answer', outcome: 'unknown' });
   });
 
   it('is waited for if it is the only one, or all stand still', async () => {

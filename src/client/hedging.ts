@@ -1,0 +1,95 @@
+/**
+ * The policy for hedged requests: when a call turns to a second node, and which nodes it asks last.
+ *
+ * 1. Each kind of wait has its own delay and its own ranking: a listing is not a slow read.
+ * 2. The delay is the 99th percentile of recent calls, so about 1 % of them are hedged, however loaded the cluster is.
+ *    A call counts until its first response from any node: the late ones of a slow node would raise the delay.
+ * 3. A kind is not hedged before its usual latency is known.
+ * 4. All kinds share one budget.
+ *
+ * Source: Dean and Barroso, "The Tail at Scale" (CACM 2013).
+ */
+import { type NodeId, nodeId } from '../core/ids.ts';
+import { HedgeBudget } from '../core/quorum/hedge-budget.ts';
+import { HedgeDelay, type HedgePolicy } from '../core/quorum/hedge-delay.ts';
+import { PeerRanking } from '../core/quorum/peer-ranking.ts';
+import type { Clock } from '../ports.ts';
+import { systemClock } from '../system/system-clock.ts';
+
+/**
+ * Requests that two nodes may both execute, in either order. The only such write is a counter's increment: a duplicate
+ * of another one can restore an element or a field, add a sibling, or create a key after its call has returned 412.
+ */
+export type HedgedRequest = 'read' | 'batch-read' | 'listing' | 'increment';
+export type WaitKind = HedgedRequest | 'handshake';
+
+/** Scheduling and garbage collection often delay a healthy node by less than `minMs`. */
+const POLICY: HedgePolicy = { quantile: 0.99, factor: 1, minMs: 10, maxMs: Number.POSITIVE_INFINITY };
+/** {@link HedgeDelay} follows its policy after this many samples. */
+export const WARM_CALLS = 64;
+
+class Latencies {
+  readonly delay = new HedgeDelay(POLICY);
+  readonly ranking = new PeerRanking();
+  calls = 0;
+}
+
+export class Hedging {
+  private readonly kinds = new Map<WaitKind, Latencies>();
+  private readonly budget = new HedgeBudget();
+  /** Whether some kind is hedged. */
+  isWarm = false;
+
+  constructor(private readonly clock: Pick<Clock, 'monotonicMs'> = systemClock) {}
+
+  /** Undefined while too few calls of this kind are known. */
+  delayMs(kind: WaitKind): number | undefined {
+    const { calls, delay } = this.latencies(kind);
+    return calls < WARM_CALLS ? undefined : delay.delayMs;
+  }
+
+  /** Call it once for each call, with the time until its first response. */
+  record(kind: WaitKind, tookMs: number): void {
+    const latencies = this.latencies(kind);
+    latencies.delay.record(tookMs);
+    if (++latencies.calls >= WARM_CALLS) this.isWarm = true;
+    this.budget.earn();
+  }
+
+  /** Whether the budget allows one more hedge, which it then counts. */
+  spend(): boolean {
+    if (this.budget.isEmpty) return false;
+    this.budget.spend();
+    return true;
+  }
+
+  /** Times a wait for one node. Call the returned function once, when the wait ends. */
+  time(kind: WaitKind, url: string): (hasResponded: boolean) => void {
+    const { ranking } = this.latencies(kind);
+    const id = nodeId(url);
+    const sentMs = this.clock.monotonicMs();
+    ranking.sent(id, 'reads', sentMs);
+    return (hasResponded) => {
+      const nowMs = this.clock.monotonicMs();
+      ranking.ended(id, 'reads', hasResponded ? nowMs - sentMs : undefined, nowMs);
+    };
+  }
+
+  /** The same nodes in the same order, but those that are slow last. */
+  ranked(urls: readonly string[]): readonly string[] {
+    const nowMs = this.clock.monotonicMs();
+    const slow = urls.filter((url) => this.avoids(nodeId(url), nowMs));
+    return slow.length === 0 ? urls : [...urls.filter((url) => !slow.includes(url)), ...slow];
+  }
+
+  private avoids(id: NodeId, nowMs: number): boolean {
+    for (const { ranking } of this.kinds.values()) if (ranking.avoids(id, nowMs)) return true;
+    return false;
+  }
+
+  private latencies(kind: WaitKind): Latencies {
+    const latencies = this.kinds.get(kind) ?? new Latencies();
+    this.kinds.set(kind, latencies);
+    return latencies;
+  }
+}
