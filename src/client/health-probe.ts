@@ -33,7 +33,7 @@ export class HealthProbe implements NodeListener {
     this.heardMs = performance.now();
   };
 
-  readonly connected = (tookMs: number): void => {
+  readonly roundTrip = (tookMs: number): void => {
     this.roundTripMs = Math.min(this.roundTripMs || tookMs, tookMs);
   };
 

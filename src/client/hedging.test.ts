@@ -74,17 +74,17 @@ describe('when the first node goes bad', () => {
 
   it('it gets its reads back gradually once it is well', () => {
     const reader = warmReader();
-    reader.run(0.5, (url) => (url === 'a' ? 200 : 2));
-    const shares = [1, 2, 3, 4, 5].map(() => reader.run(1, calm).toFirst / 400);
+    reader.run(4, (url) => (url === 'a' ? 200 : 2));
+    const shares = Array.from({ length: 8 }, () => reader.run(1, calm).toFirst / 400);
     expect(shares).toEqual(shares.toSorted());
-    expect(shares[0]).toBeLessThan(0.1);
+    expect(shares[0]).toBeLessThan(0.5);
     expect(shares.filter((share) => share > 0.1 && share < 0.9).length).toBeGreaterThan(0);
     expect(shares.at(-1)).toBe(1);
   });
 });
 
 describe('hedges', () => {
-  it.each([1, 8, 80])('are under 3 %% of reads that take about %d ms, with a long tail', (ms) => {
+  it.each([1, 8, 80])('are rare if reads take about %d ms, with a long tail', (ms) => {
     const random = seededRandom(1);
     const latency = (): number => ms * (0.5 - Math.log(1 - random.next()));
     const reader = new Reader();

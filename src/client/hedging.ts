@@ -11,7 +11,6 @@
  */
 import { type NodeId, nodeId } from '../core/ids.ts';
 import { HedgeBudget } from '../core/quorum/hedge-budget.ts';
-import { HedgeDelay, type HedgePolicy } from '../core/quorum/hedge-delay.ts';
 import { PeerRanking } from '../core/quorum/peer-ranking.ts';
 import type { Clock } from '../ports.ts';
 import { systemClock } from '../system/system-clock.ts';
@@ -23,15 +22,26 @@ import { systemClock } from '../system/system-clock.ts';
 export type HedgedRequest = 'read' | 'batch-read' | 'listing' | 'increment';
 export type WaitKind = HedgedRequest | 'handshake';
 
-/** Scheduling and garbage collection often delay a healthy node by less than `minMs`. */
-const POLICY: HedgePolicy = { quantile: 0.99, factor: 1, minMs: 10, maxMs: Number.POSITIVE_INFINITY };
-/** {@link HedgeDelay} follows its policy after this many samples. */
+/** Scheduling and garbage collection often delay a healthy node by less than this. */
+const DELAY_MS_MIN = 10;
+/** The nodes use a multiple of the median. With a client's longer tail, that would spend the budget in calm times. */
+const QUANTILE = 0.99;
+const SAMPLES = 256;
+/** The delay is computed after this many calls, and again after as many more. */
 export const WARM_CALLS = 64;
 
 class Latencies {
-  readonly delay = new HedgeDelay(POLICY);
   readonly ranking = new PeerRanking();
-  calls = 0;
+  delayMs: number | undefined;
+  private readonly samples = new Float64Array(SAMPLES);
+  private count = 0;
+
+  record(ms: number): void {
+    this.samples[this.count++ % SAMPLES] = ms;
+    if (this.count % WARM_CALLS !== 0) return;
+    const known = this.samples.slice(0, this.count).sort();
+    this.delayMs = Math.max(DELAY_MS_MIN, known[Math.floor(known.length * QUANTILE)] ?? 0);
+  }
 }
 
 export class Hedging {
@@ -44,15 +54,14 @@ export class Hedging {
 
   /** Undefined while too few calls of this kind are known. */
   delayMs(kind: WaitKind): number | undefined {
-    const { calls, delay } = this.latencies(kind);
-    return calls < WARM_CALLS ? undefined : delay.delayMs;
+    return this.latencies(kind).delayMs;
   }
 
   /** Call it once for each call, with the time until its first response. */
   record(kind: WaitKind, tookMs: number): void {
     const latencies = this.latencies(kind);
-    latencies.delay.record(tookMs);
-    if (++latencies.calls >= WARM_CALLS) this.isWarm = true;
+    latencies.record(tookMs);
+    if (latencies.delayMs !== undefined) this.isWarm = true;
     this.budget.earn();
   }
 

@@ -43,8 +43,8 @@ export function connectionsTo(url: string, { headers, ...trust }: Credentials = 
 
 export interface NodeListener {
   heard(): void;
-  /** Connecting takes one round trip: the kernel accepts connections even for a paused process. */
-  connected(tookMs: number): void;
+  /** Connecting, or a request, has taken this long. The kernel accepts connections even for a paused process. */
+  roundTrip(tookMs: number): void;
 }
 
 export interface Sending {
@@ -71,8 +71,13 @@ export class HttpRequest {
     const send = connections.protocol === 'https:' ? overHttps : overHttp;
     const request = send({ ...connections, method, path: target, headers: { ...headers, ...length, ...expect } });
     this.request = request;
+    const beganMs = performance.now();
+    const heard = (): void => {
+      listener.heard();
+      listener.roundTrip(performance.now() - beganMs);
+    };
     this.head = new Promise((resolve, reject) => {
-      request.once('response', listener.heard).once('response', resolve);
+      request.once('response', heard).once('response', resolve);
       // Not `once`: an error may follow the response.
       request.on('error', reject);
     });
@@ -82,7 +87,7 @@ export class HttpRequest {
       this.isSent = true;
       request.end(body);
     };
-    if (expectsContinue) request.once('continue', listener.heard).once('continue', sendAll);
+    if (expectsContinue) request.once('continue', heard).once('continue', sendAll);
     request.once('socket', (socket) => whenConnected(request, socket, listener, expectsContinue ? () => {} : sendAll));
   }
 
@@ -97,11 +102,11 @@ export class HttpRequest {
 }
 
 /** Calls `begin` once `socket` is connected. Until then the node has nothing of the request. */
-function whenConnected(request: ClientRequest, socket: Socket, { connected }: NodeListener, begin: () => void): void {
+function whenConnected(request: ClientRequest, socket: Socket, { roundTrip }: NodeListener, begin: () => void): void {
   if (request.reusedSocket) return begin();
   const beganMs = performance.now();
   socket.once(socket instanceof TLSSocket ? 'secureConnect' : 'connect', () => {
-    connected(performance.now() - beganMs);
+    roundTrip(performance.now() - beganMs);
     begin();
   });
 }
@@ -138,7 +143,7 @@ export async function getInBackground(
   }
 }
 
-const NOBODY: NodeListener = { heard: () => {}, connected: () => {} };
+const NOBODY: NodeListener = { heard: () => {}, roundTrip: () => {} };
 
 export function headersOf({ headers }: IncomingMessage): HttpResponse['headers'] {
   return new Map(Object.entries(headers).map(([name, text]) => [name, String(text)]));

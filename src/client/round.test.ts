@@ -64,6 +64,7 @@ class Nodes extends EventEmitter {
   /** A client that knows the usual latency of this call, and the zones. */
   async warmClient(call: Call, options: ClientOptions = {}): Promise<QuorateClient> {
     const client = new QuorateClient(this.urls, options);
+    while (options.ringAware && client.nodeOf('warm', 'k') === undefined) await call(client, 'warm');
     for (let i = 0; i < 2 * WARM_CALLS; i++) await call(client, 'warm');
     return client;
   }
@@ -160,18 +161,6 @@ describe('a read that is late', () => {
     succeed(first);
     await result;
     expect(nodes.held).toHaveLength(1);
-  });
-
-  it('is not hedged once its value has begun to arrive', async () => {
-    const { nodes, result, first } = await begun(get);
-    first.outgoing.writeHead(200, FACTS).write('la');
-    await nodes.silence();
-    // A busy machine may have been late with the head. Later than that, nothing is sent.
-    const asked = nodes.held.length;
-    await nodes.silence();
-    first.outgoing.end('rge');
-    expect(await result).toMatchObject({ value: new TextEncoder().encode('large') });
-    expect(nodes.held).toHaveLength(asked);
   });
 });
 

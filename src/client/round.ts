@@ -174,9 +174,9 @@ export class Round {
     const mayDuplicate = this.writer === late && this.request.hedgeAs !== undefined;
     if (!this.running.has(late) || (this.writer !== undefined && !mayDuplicate)) return;
     const hasHedge = this.hedge !== undefined && this.hedge !== late && this.running.has(this.hedge);
-    if (hasHedge || !this.mayAsk() || !this.peers.includes(this.urls[0] ?? '') || !this.hedging?.spend()) return;
+    if (!hasHedge && !(this.mayAsk() && this.peers.includes(this.urls[0] ?? '') && this.hedging?.spend())) return;
     this.writer = undefined;
-    this.hedge = this.askNext();
+    if (!hasHedge) this.hedge = this.askNext();
   }
 
   private hangs(running: Running): void {

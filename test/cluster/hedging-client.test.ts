@@ -1,0 +1,42 @@
+/** A program whose own node stutters, freezes and is killed. */
+import { setTimeout } from 'node:timers/promises';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { WARM_CALLS } from '../../src/client/hedging.ts';
+import { QuorateClient } from '../../src/client/quorate-client.ts';
+import { RealCluster } from './real-cluster.ts';
+
+let cluster: RealCluster;
+
+beforeAll(async () => {
+  cluster = await RealCluster.create({ timeouts: { request: '10s' } });
+  await cluster.start();
+});
+afterAll(() => cluster.remove());
+
+it('sees no error, reads its own writes, and has each of them applied once', async () => {
+  const client = new QuorateClient(cluster.ids.map((id) => cluster.url(id)));
+  const key = crypto.randomUUID();
+  const [counter, map] = [client.counter('counters', key), client.map('maps', key)];
+  let steps = 0;
+  const run = async (count: number): Promise<void> => {
+    for (const end = steps + count; steps < end; ) {
+      const step = ++steps;
+      await Promise.all([counter.increment(), map.update({ step }), client.put('values', key, String(step))]);
+      const [fields, read] = await Promise.all([map.get(), client.get('values', key), client.list('values')]);
+      expect([fields, read.kind === 'value' && read.text()]).toEqual([{ step }, String(step)]);
+    }
+  };
+  await run(WARM_CALLS + 10);
+  for (let stutter = 0; stutter < 4; stutter++) {
+    cluster.freeze('n1');
+    await Promise.all([run(5), setTimeout(200).then(() => cluster.thaw('n1'))]);
+    await run(5);
+  }
+  cluster.freeze('n1');
+  await run(20).finally(() => cluster.thaw('n1'));
+  await run(20);
+  await cluster.kill(['n1']);
+  await run(20).finally(() => cluster.start(['n1']));
+  await expect.poll(() => counter.get({ r: 'all' })).toBe(steps);
+  expect(await map.get({ r: 'all' })).toEqual({ step: steps });
+});
