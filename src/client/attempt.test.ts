@@ -158,7 +158,7 @@ describe('a node that accepts connections and answers nothing', () => {
     expect(read.kind === 'value' && read.text()).toBe('b');
   });
 
-  it('is not taken for one that needs its time', async () => {
+  it.each([0, 300])('is not taken for one that needs its time, if the client pauses for %d ms', async (pauseMs) => {
     const log: string[] = [];
     const slow: Serve = (incoming, outgoing) => {
       // A second probe was sent: the node has been silent for long.
@@ -167,9 +167,13 @@ describe('a node that accepts connections and answers nothing', () => {
         if (++asked === 2) response();
       } else response = () => served('a', log)(incoming, outgoing);
     };
-    let asked = 0;
+    let [asked, connections] = [0, 0];
     let response = (): void => {};
-    const client = new QuorateClient([await awake(slow), await awake(served('b', log))]);
+    // The second connection is that of the first probe.
+    const a = createServer(slow).on('connection', () => {
+      if (++connections === 2) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pauseMs);
+    });
+    const client = new QuorateClient([await listening(a), await awake(served('b', log))]);
     await client.get('b', 'k');
     expect(log).toEqual(['a GET 0']);
   });

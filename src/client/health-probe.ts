@@ -7,6 +7,11 @@ const RECENT_MS = 50;
 const NEAR_MS = 10;
 /** Added to the timeout of a probe: the round trips in which a distant node accepts a connection and responds on it. */
 const ROUND_TRIPS = 3;
+/**
+ * The wait for a probe has this many steps, and a pause of this process uses up only one. With a single timer, a client
+ * that was paused before it could send the probe would blame the node.
+ */
+const STEPS = 10;
 /** A probe stays open for this long, so that a node that hangs is not sent more of them. */
 const TIMEOUT_MS = 10_000;
 
@@ -51,9 +56,13 @@ export class HealthProbe implements NodeListener {
   /** Probes the node, and resolves with whether it has sent anything within this time. */
   private async isAlive(withinMs: number): Promise<boolean> {
     const probedMs = performance.now();
-    await Promise.race([this.ask(), delay(withinMs + ROUND_TRIPS * this.roundTripMs, undefined, { ref: false })]);
-    // First reads what has arrived while this process was busy.
-    await setImmediate();
+    const stepMs = (withinMs + ROUND_TRIPS * this.roundTripMs) / STEPS;
+    const ended = this.ask().then(() => true);
+    for (let step = 0, isEnded = false; step < STEPS && !isEnded; step++) {
+      isEnded = await Promise.race([ended, delay(stepMs, false, { ref: false })]);
+      // First reads what has arrived while this process was busy.
+      await setImmediate();
+    }
     if (this.heardMs >= probedMs) return true;
     this.onHang();
     return false;
