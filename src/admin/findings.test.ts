@@ -5,6 +5,8 @@ import { InProcessCluster } from '../../test/support/in-process-cluster.ts';
 const STEP_MS = 20;
 
 let cluster: InProcessCluster;
+/** These cannot be asked. */
+const paused = new Set<string>();
 /** Called at every step of the clock. */
 let fault: (nowMs: number) => void;
 
@@ -22,13 +24,14 @@ async function pass(ms: number, ids: readonly string[] = []): Promise<readonly s
     fault(cluster.clock.monotonicMs());
     cluster.clock.advance(STEP_MS - 1);
     await cluster.pass(1);
-    if (step % 7 === 0) for (const id of ids) said.add(problems(id));
+    if (step % 7 === 0) for (const id of ids) if (!paused.has(id)) said.add(problems(id));
   }
   return [...said];
 }
 
-async function start(zones = 1): Promise<void> {
-  cluster = new InProcessCluster({ zones });
+async function start(): Promise<void> {
+  cluster = new InProcessCluster({ zones: 1 });
+  paused.clear();
   fault = () => {};
   await cluster.start();
   await pass(8000);
@@ -47,7 +50,11 @@ function delay(delayMs: (from: string, to: string) => number): void {
 
 function stutter(ids: readonly string[], stopMs: number, runMs: number): void {
   fault = (nowMs) => {
-    for (const id of ids) cluster[nowMs % (stopMs + runMs) < stopMs ? 'pause' : 'resume'](id);
+    const isPause = nowMs % (stopMs + runMs) < stopMs;
+    for (const id of ids) {
+      cluster[isPause ? 'pause' : 'resume'](id);
+      paused[isPause ? 'add' : 'delete'](id);
+    }
   };
 }
 
@@ -67,6 +74,7 @@ const lose = (isLost: (from: string, to: string) => boolean): void => {
 };
 
 function mend(): void {
+  paused.clear();
   fault = () => {};
   cluster.loses = () => false;
   cluster.mend('n1', 'n3');
@@ -82,6 +90,8 @@ describe('one zone', () => {
   it.each<readonly [string, () => void, string]>([
     ['paused for 200 ms of 400', () => stutter(['n2'], 200, 200), 'n2 gets too little processor time'],
     ['paused for 800 ms of 1000', () => stutter(['n2'], 800, 200), 'n2 gets too little processor time'],
+    ['paused for 2.5 s of 3.2', () => stutter(['n2'], 2500, 700), 'n2 gets too little processor time'],
+    ['paused for 1 s of 4', () => stutter(['n2'], 1000, 3000), 'n2 gets too little processor time'],
     ['flushes of 300 ms', () => slowDisk('n2', 300), 'the disk of n2 is slow'],
     ['flushes of 1.5 s', () => slowDisk('n2', 1500), 'the disk of n2 is slow'],
     ['slow links of a node', () => delay((...ends) => (ends.includes('n3') ? 200 : 0)), 'the network of n3 is slow'],

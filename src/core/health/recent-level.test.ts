@@ -19,6 +19,10 @@ it.each([
 it('weighs a sample by its time, but one long pause is not sustained', () => {
   const level = new RecentLevel();
   for (const sample of times(15, 0)) level.add(sample, 1000);
-  level.add(100, 36_000);
+  level.add(100, 18_000);
   expect(level.level).toEqual({ sustained: 0, recent: 90 });
+  for (const sample of times(20, 0)) {
+    level.add(sample, 1000);
+    expect(level.level.sustained).toBe(0);
+  }
 });

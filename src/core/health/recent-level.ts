@@ -1,5 +1,8 @@
 const PERIODS = 3;
 const SAMPLES_PER_PERIOD = 5;
+const SAMPLE_MS = 1000;
+/** A late sample stands in for those that were missed, but one long pause must not reach into all periods. */
+const REPEATS_MAX = 3;
 
 /** A measure's means in three consecutive periods, of about five seconds each. */
 export interface Level {
@@ -21,10 +24,11 @@ export class RecentLevel {
     return this.samples.length === PERIODS * SAMPLES_PER_PERIOD;
   }
 
-  /** `forMs`: the time that the sample covers. However long that is, it counts for one period only. */
+  /** `forMs`: the time that the sample covers. */
   add(value: number, forMs: number): void {
-    if (this.isComplete) this.samples.pop();
-    this.samples.unshift({ value, forMs });
+    const repeats = Math.min(REPEATS_MAX, Math.max(1, Math.round(forMs / SAMPLE_MS)));
+    for (let i = 0; i < repeats; i++) this.samples.unshift({ value, forMs: forMs / repeats });
+    this.samples.splice(PERIODS * SAMPLES_PER_PERIOD);
     const means = Array.from({ length: PERIODS }, (_, period) => this.meanOf(period));
     this.level = { sustained: this.isComplete ? Math.min(...means) : 0, recent: Math.max(...means.slice(0, 2)) };
   }

@@ -27,6 +27,9 @@ describe('the cause', () => {
   const cases: readonly (readonly [string, Partial<Measurements>, Cause | undefined, previous?: Cause])[] = [
     ['of a healthy node', {}, undefined],
     ['of a node that stutters', STUTTER, 'paused'],
+    ['of a node that is throttled', { pausedPercent: steady(70), pauseMs: steady(80) }, 'paused'],
+    ['of some short pauses', { pausedPercent: steady(20), pauseMs: steady(60) }, undefined],
+    ['of some long pauses', { pausedPercent: steady(20), pauseMs: steady(300) }, 'paused'],
     ['of one long pause', { pausedPercent: burst(90), pauseMs: burst(30_000) }, undefined],
     ['on an overloaded machine', { ...STUTTER, links: peers({ pausedPercent: 20 }, { pausedPercent: 30 }) }, undefined],
     ['if a second node stutters too', { ...STUTTER, links: peers({ pausedPercent: 45 }, {}) }, 'paused'],

@@ -13,7 +13,9 @@ import type { Cause, Symptoms } from './node-report.ts';
 import type { Level } from './recent-level.ts';
 
 const FACTOR = 3;
-const PAUSED_PERCENT_MIN = 15;
+/** A loaded machine delays a healthy node often, but briefly. So long pauses count from a lower share on. */
+const PAUSED_PERCENT_MIN = { short: 30, long: 10 };
+const LONG_PAUSE_MS = 150;
 const FLUSH_MS_MIN = 100;
 const ROUND_TRIP_MS_MIN = 100;
 /** A process that uses this share of a core is not kept from running. */
@@ -61,7 +63,8 @@ export const isPausing = (cause: Cause | undefined): boolean => cause === 'pause
 function causeOf(own: Measurements, previous: Cause | undefined): Cause | undefined {
   const limit = (measure: keyof typeof ALONE, floor: number): number =>
     floor + FACTOR * (lowerMedian(own.links.map(({ symptoms }) => symptoms[measure])) ?? ALONE[measure]);
-  if (exceeds(own.pausedPercent, limit('pausedPercent', PAUSED_PERCENT_MIN), isPausing(previous))) {
+  const percentMin = PAUSED_PERCENT_MIN[exceeds(own.pauseMs, LONG_PAUSE_MS, isPausing(previous)) ? 'long' : 'short'];
+  if (exceeds(own.pausedPercent, limit('pausedPercent', percentMin), isPausing(previous))) {
     if (previous === 'paused' || (previous !== 'busy' && own.cpu < BUSY_CPU)) return 'paused';
     if (exceeds(own.pauseMs, BUSY_PAUSE_MS, previous === 'busy')) return 'busy';
   }
