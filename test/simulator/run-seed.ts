@@ -70,6 +70,7 @@ const CHECKERS = [
   checkRefusals,
   checkMetadata,
   checkLiveness,
+  checkPlacement,
   checkListings,
   checkHints,
   checkContents,
@@ -81,9 +82,6 @@ const CHECKERS = [
   ...STATE_CHECKERS,
   checkLatency,
 ];
-
-/** A dense run ends before the cluster has come to rest. */
-const REST_CHECKERS = [checkPlacement, checkResources];
 
 let hashes: Promise<Hashes> | undefined;
 
@@ -99,8 +97,9 @@ export async function runPlan(plan: Plan, trace?: Trace): Promise<RunResult> {
   process.on('unhandledRejection', stray);
   try {
     await simulation.run(() => runCheckers(STATE_CHECKERS, simulation));
+    // A dense run ends while nodes still make calls of their own accord.
     if (simulation.violations.length === 0)
-      runCheckers([...CHECKERS, ...(plan.isDense ? [] : REST_CHECKERS)], simulation);
+      runCheckers([...CHECKERS, ...(plan.isDense ? [] : [checkResources])], simulation);
   } finally {
     process.off('unhandledRejection', stray);
     removeTraps();

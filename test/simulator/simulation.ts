@@ -13,7 +13,14 @@ import { FatalError, messageOf } from '../../src/errors.ts';
 import type { Hashes } from '../../src/system/hash.ts';
 import { isOfLinearizableBucket, LinearizableKeys } from './agreed-keys.ts';
 import { RaftWatch } from './checkers/agreement.ts';
-import { CheckpointsAtRest, REST_MS, RepairsAtRest, undelivered, watchLostFolders } from './checkers/at-rest.ts';
+import {
+  CheckpointsAtRest,
+  isStateEverywhere,
+  REST_MS,
+  RepairsAtRest,
+  undelivered,
+  watchLostFolders,
+} from './checkers/at-rest.ts';
 import { CopyWatch } from './checkers/copies.ts';
 import { arePartsForgotten } from './checkers/data-types.ts';
 import { unlikeReader, unlisted } from './checkers/listings.ts';
@@ -40,6 +47,7 @@ import { describeMoves, describeUnready } from './stalls.ts';
 import { Stopwatch } from './stopwatch.ts';
 import type { Tally } from './totals.ts';
 import { messageKind, type Trace } from './trace.ts';
+import { whenStored } from './when-stored.ts';
 import { LABEL, World, wallMsOf } from './world.ts';
 
 /** Something that must not be. `checker` names who found it. */
@@ -325,6 +333,8 @@ export class Simulation {
   private async settle(): Promise<void> {
     await this.until(Math.max(LAG_MS_MAX, this.network.lateUntilMs - this.world.nowMs), () => false);
     await this.until(REQUEST_MS_MAX, () => this.racing.isIdle);
+    // A node hears of a change of owners only after the late messages before it.
+    await this.until(REQUEST_MS_MAX, () => isStateEverywhere(this));
     await this.converge();
   }
 
@@ -349,7 +359,7 @@ export class Simulation {
     // Clocks that agree from here on make more due in all kinds of values. What had to stay is looked at again after half the time that it has waited.
     await this.until(
       (this.world.nowMs + this.skippedMs) / 2 + SETTLE_MS,
-      this.whenStored(() => this.buckets.areDeletesForgotten && arePartsForgotten(this)),
+      whenStored(this.machines, () => this.buckets.areDeletesForgotten && arePartsForgotten(this)),
     );
     await this.endFeeds();
     await this.rest();
@@ -365,24 +375,6 @@ export class Simulation {
       this.violated('crash', textOf(error));
     }
     return this.violations.length > 0 || condition();
-  }
-
-  /** For a condition that depends on stores and owners alone: it is looked at again only when these have changed. */
-  private whenStored(condition: () => boolean): () => boolean {
-    const seen = new Map<Machine, readonly unknown[]>();
-    let holds = false;
-    return () => {
-      let isChanged = false;
-      for (const machine of this.machines) {
-        const [view, sequence] = [machine.node?.membership.view, machine.store?.lastSequence];
-        const before = seen.get(machine);
-        if (before !== undefined && before[0] === view && before[1] === sequence) continue;
-        seen.set(machine, [view, sequence]);
-        isChanged = true;
-      }
-      if (isChanged) holds = condition();
-      return holds;
-    };
   }
 
   private watchRaft(): void {

@@ -110,36 +110,58 @@ function checkPromises(simulation: Simulation): void {
 
 /** So many exchanges with each peer as make sure that one of them would find what differs. */
 export const REST_MS = 7000;
+/** A read at rest has reached all owners by then. */
+const READ_MS = 10;
 
 /**
  * H27: at rest, repairs go to zero and stay there. All owners are equal by now: from here on every key is read once
  * more, from all of its owners, and whoever repairs anything, or pulls anything from another owner, goes round in
  * circles.
  *
- * Except for what nodes write of their own accord: they end promises of interrupted requests by another round for the
- * key. An owner that has promised a higher ballot refuses the version, and pulls it once the others have agreed on it. And
- * owners drop a tombstone one after the other, so a read between them repairs something.
+ * There are two exceptions:
+ *
+ * 1. Nodes end promises of interrupted requests by another round for the key. An owner that has promised a higher ballot
+ *    rejects the version, and pulls it once the others have agreed on it.
+ * 2. Each owner drops a tombstone in its own time, once it is due. A read in between removes it from the others.
  */
 export class RepairsAtRest {
   private readonly before: ReadonlyMap<Machine, string>;
   private readonly roundsBefore: number;
-  private readonly hadTombstones: boolean;
+  private readonly byReadsBefore: number;
+  private readonly dueCopies: number;
 
   constructor(private readonly simulation: Simulation) {
     this.before = new Map(simulation.machines.map((machine) => [machine, repairsOf(machine)]));
     this.roundsBefore = simulation.linearizable.events.length;
-    this.hadTombstones = storedTombstones(simulation).length > 0;
+    this.byReadsBefore = repairsByReads(simulation);
+    this.dueCopies = copiesWithDueTombstones(simulation);
   }
 
   check(): void {
-    if (this.hadTombstones) return this.simulation.tally.note('tombstones were left at rest');
-    const rounds = this.simulation.linearizable.events.length - this.roundsBefore;
+    const { simulation, dueCopies } = this;
+    const byReads = repairsByReads(simulation) - this.byReadsBefore;
+    if (byReads > dueCopies)
+      simulation.violated('repairs at rest', `reads repaired ${byReads} copies, and ${dueCopies} had a due tombstone`);
+    const rounds = simulation.linearizable.events.length - this.roundsBefore;
     for (const [machine, before] of this.before) {
       const after = repairsOf(machine);
       if (!Array.from({ length: rounds + 1 }, (_, pulled) => repairsOf(machine, pulled)).includes(before))
-        this.simulation.violated('repairs at rest', `${machine.id}: before [${before}], after [${after}]`);
+        simulation.violated('repairs at rest', `${machine.id}: before [${before}], after [${after}]`);
     }
   }
+}
+
+function repairsByReads({ machines }: Simulation): number {
+  const stats = machines.flatMap(({ node }) => node?.readRepairs.stats() ?? []);
+  return stats.reduce((sum, { sent, writtenBack }) => sum + sent + writtenBack, 0);
+}
+
+/** Due by any node's time, before the last key is read: the reads follow each other by a millisecond. */
+function copiesWithDueTombstones(simulation: Simulation): number {
+  const { machines, plan } = simulation;
+  const nowMs = Math.max(...machines.flatMap(({ node }) => node?.membership.peerClocks.nowMs() ?? []));
+  const due = storedTombstones(simulation).filter(({ expiresMs }) => expiresMs <= nowMs + plan.shape.keys + READ_MS);
+  return new Set(due.map(({ machine, key }) => `${machine.id} ${key}`)).size;
 }
 
 /**
@@ -170,12 +192,11 @@ export class CheckpointsAtRest {
   }
 }
 
-/** All that one node has mended so far, in this life, but for so many keys that it has pulled. */
+/** What one node has repaired in the background in this life, without `ignored` of the keys that it has pulled. */
 function repairsOf({ node }: Machine, ignored = 0): string {
   if (node === undefined) return 'not running';
-  const { sent, writtenBack } = node.readRepairs.stats();
   const { keys, comparisons } = node.antiEntropy.pulled;
-  return `read repairs ${sent}, write-backs ${writtenBack}, keys pulled ${keys - ignored}, comparisons ${comparisons}, hints removed ${node.hints.removed}`;
+  return `keys pulled ${keys - ignored}, comparisons ${comparisons}, hints removed ${node.hints.removed}`;
 }
 
 /** An owner looks for what it can fold with every round of exchanges. */
@@ -293,6 +314,11 @@ export function checkPlacement(simulation: Simulation): void {
     if (JSON.stringify(ownersIn(state)) !== JSON.stringify(ownersIn(clusterState)))
       simulation.violated('placement', `${id} has other owners`);
   }
+}
+
+/** Whether every node that has a cluster state has the latest. */
+export function isStateEverywhere({ machines, clusterState }: Simulation): boolean {
+  return machines.every(({ node }) => [undefined, clusterState?.epoch].includes(node?.membership.view?.epoch));
 }
 
 /** Since when they are the owners may change: with a recovery. */
