@@ -1,8 +1,9 @@
 /**
- * The simulator's checkers catch broken products: one of each rule that has a scenario here, all of them with
- * `npm run mutations`.
+ * The simulator's checkers catch broken products: here, one of each rule that has a scenario, and those that wait for a
+ * bad node. `npm run mutations` has all of them.
  */
 import { afterAll, describe, expect, it } from 'vitest';
+import { BAD_NODE_MUTATIONS } from './simulator/mutations/bad-node-mutations.ts';
 import { Mutants } from './simulator/mutations/mutant.ts';
 import { MUTATIONS } from './simulator/mutations/mutations.ts';
 import { paxosSchedule } from './simulator/mutations/paxos-schedules.ts';
@@ -38,7 +39,7 @@ describe('the simulator notices that', () => {
   const mutants = new Mutants(1);
   afterAll(() => mutants.close());
 
-  it.each(quick)('$name', { timeout: 600_000 }, async (one) => {
+  it.each([...quick, ...BAD_NODE_MUTATIONS])('$name', { timeout: 600_000 }, async (one) => {
     expect(await mutants.judge(one)).toMatchObject({ kind: 'caught' });
   });
 });

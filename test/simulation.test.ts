@@ -17,7 +17,9 @@ const drawn = Array.from({ length: times({ quick: 5, all: 50, long: 100 }) }, (_
   // Now and then, to see that it does the same again.
   twice: i % 10 === 0,
 }));
-const dense = Array.from({ length: times({ quick: 20, all: 300, long: 2000 }) }, (_, i) => (first + i) % 2 ** 32);
+const seeds = (length: number): readonly number[] => Array.from({ length }, (_, i) => (first + i) % 2 ** 32);
+const dense = seeds(times({ quick: 20, all: 300, long: 2000 }));
+const withBadNode = seeds(times({ quick: 2, all: 25, long: 100 }));
 /** Together they take a minute, which `npm test` does not have. */
 const saved = inject('run') === 'quick' ? [] : NAMED_RUNS;
 
@@ -34,6 +36,11 @@ describe('simulated', () => {
       const report = await pool.run({ seed, kind: 'dense', twice: seed % 10 === 0 });
       expect(report, replayCommand(seed, 'dense')).toMatchObject({ violations: [] });
     }
+  });
+
+  it.each(withBadNode)('one bad node delays no other (seed %d)', { timeout: 600_000 }, async (seed) => {
+    const report = await pool.run({ seed, kind: 'bad-node', twice: seed % 10 === 0 });
+    expect(report, replayCommand(seed, 'bad-node')).toMatchObject({ violations: [] });
   });
 
   it.each([...RACE_SCENARIOS])('%s', { timeout: 600_000 }, async (_, plan) => {

@@ -1,3 +1,4 @@
+import { BAD_NODE_MUTATIONS } from './bad-node-mutations.ts';
 import { CAUSALITY_MUTATIONS } from './causality-mutations.ts';
 import { CHURN_MUTATIONS } from './churn-mutations.ts';
 import { CONTENT_MUTATIONS } from './content-mutations.ts';
@@ -34,4 +35,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...VERSION_MUTATIONS,
   ...DATA_TYPE_MUTATIONS,
   ...CHURN_MUTATIONS,
+  ...BAD_NODE_MUTATIONS,
 ];
