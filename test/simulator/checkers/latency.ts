@@ -33,20 +33,28 @@ export function latencyViolations(requests: readonly TimedRequest[], spells: rea
     if (failed !== undefined) return `in the warm-up, ${failed.name} failed: ${failed.failure}`;
     return spells.flatMap((spell) => {
       const troubled = ofKind.filter((request) => spellOf(request) === spell);
-      const found = worstOf(troubled, calm);
+      const found = failureIn(troubled) ?? (mayWait(kind, spell) ? undefined : slowestOf(troubled, calm));
       return found === undefined ? [] : describe(spell, ...found);
     });
   });
 }
 
-/** Both lists are ascending by latency. */
-function worstOf(
-  requests: readonly TimedRequest[],
-  calm: readonly TimedRequest[],
-): readonly [TimedRequest, string] | undefined {
+/**
+ * These updates return the old value, which no receipt holds. If the others have accepted one, only its proposer has the
+ * reply, and sends it after its own flush: see "What still waits" in docs/slow-nodes.md.
+ */
+const mayWait = (kind: string, { ailment }: BadSpell): boolean =>
+  kind === 'linearizable Redis update' && ailment === 'slow disk';
+
+type Finding = readonly [request: TimedRequest, why: string];
+
+function failureIn(requests: readonly TimedRequest[]): Finding | undefined {
   const failed = requests.filter(({ failure }) => failure !== undefined);
-  if (failed[0] !== undefined)
-    return [failed[0], `${failed.length} of ${requests.length} failed: ${failed[0].failure}`];
+  return failed[0] && [failed[0], `${failed.length} of ${requests.length} failed: ${failed[0].failure}`];
+}
+
+/** Both lists are ascending by latency. */
+function slowestOf(requests: readonly TimedRequest[], calm: readonly TimedRequest[]): Finding | undefined {
   const bounds = [
     { boundMs: quantileMs(calm, 1) + MAX_MARGIN_MS, allowed: 0 },
     { boundMs: quantileMs(calm, 0.99) + P99_MARGIN_MS, allowed: Math.ceil(requests.length / 100) },
