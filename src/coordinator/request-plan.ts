@@ -91,7 +91,7 @@ export interface PlanDeps {
  * The preference list of one request, as this node sees it. A read takes nodes in order, a write goes to all at once:
  *
  * 1. steady owners. This node comes first, then its zone, then near nodes;
- * 2. owners that are slow, stalled or flapping;
+ * 2. owners that are flapping, slow or stalled, the slowest last;
  * 3. fallbacks, one for each owner that is unreachable, stalled or full (Dynamo 4.6, only with a sloppy quorum), and
  *    none that would put the replicas on fewer machines (H34);
  * 4. owners that are suspected, have no incarnation yet, or are resyncing: they may reject or delay the request.
@@ -146,9 +146,9 @@ export class RequestPlan {
     };
     const distanceOf = ({ node }: Contact): number => (node.zone === zone ? -1 : deps.distances.of(node.id));
     const nearest = prefersLocal ? steady.toSorted((a, b) => distanceOf(a) - distanceOf(b)) : steady;
-    const unsteady = without(eligible, steady).toSorted(
-      (a, b) => Number(a.status !== 'up') - Number(b.status !== 'up'),
-    );
+    const rankOf = ({ node, status }: Contact): number =>
+      status === 'up' ? deps.detector.ranking.slownessOf(node.id, nowMs) : 2;
+    const unsteady = without(eligible, steady).toSorted((a, b) => rankOf(a) - rankOf(b));
     const eligibleInOrder = [...inOrder(nearest), ...unsteady];
     const fallbacks = inOrder(this.assignFallbacks(all.filter(({ status }) => status !== 'up')));
     this.contacts = [...eligibleInOrder, ...fallbacks, ...without(reachable, eligible)];

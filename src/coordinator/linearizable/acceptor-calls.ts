@@ -3,7 +3,7 @@ import type { NodeId, Partition } from '../../core/ids.ts';
 import { baselineVersion } from '../../core/paxos/acceptor.ts';
 import { ballotOf, isNack, NO_BALLOT } from '../../core/paxos/ballot.ts';
 import { Electorate } from '../../core/paxos/electorate.ts';
-import { HedgeDelay, WRITES } from '../../core/quorum/hedge-delay.ts';
+import { HedgeDelay, PROMISES } from '../../core/quorum/hedge-delay.ts';
 import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { messageOf, StoreError } from '../../errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
@@ -38,7 +38,7 @@ export class AcceptorCalls {
     // A promise waits for a disk, which a query does not. An accept goes to all owners at once.
     this.channels = {
       query: { ...this.newChannel('query'), hedge: deps.hedge },
-      prepare: { ...this.newChannel('prepare'), hedge: new HedgeDelay(WRITES) },
+      prepare: { ...this.newChannel('prepare'), hedge: new HedgeDelay(PROMISES) },
       accept: this.newChannel('accept'),
     };
   }
@@ -66,7 +66,10 @@ export class AcceptorCalls {
     // Only queries probe a slow owner: a late promise would make the whole request look slow.
     const isPreferred = (owner: NodeId): boolean =>
       detector.isPreferred(owner, nowMs) && (kind === 'query' || !detector.ranking.isSlow(owner, nowMs));
-    const rankOf = (owner: NodeId): number => (isPreferred(owner) ? Number(!batched[kind].isBatchingFor(owner)) : 2);
+    const rankOf = (owner: NodeId): number => {
+      if (isPreferred(owner)) return Number(!batched[kind].isBatchingFor(owner));
+      return detector.isSteady(owner, nowMs) ? 2 + detector.ranking.slownessOf(owner, nowMs) : 4;
+    };
     const others = electorate.owners.filter((owner) => owner !== self);
     if (kind !== 'accept') others.sort((one, other) => rankOf(one) - rankOf(other));
     const isChanging = view.transitionOwnersOf(target.partition).length > 0;

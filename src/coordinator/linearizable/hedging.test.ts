@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { InProcessCluster } from '../../../test/support/in-process-cluster.ts';
 import { isReply, requestMethod, withoutDeadline } from '../../../test/support/messages.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../../test/support/requests.ts';
+import { nodeId } from '../../core/ids.ts';
 import { HEDGE_MS_MAX } from '../../core/quorum/hedge-delay.ts';
 import { METHOD } from '../../protocol.ts';
 import { COMMANDS_ON_KEYS } from '../../redis/commands/table.ts';
@@ -96,6 +97,18 @@ describe('while the first owner of a key is frozen', () => {
     const read = api(second).keys.get(get('k', { ...inNames, timeoutMs: 8 * HEDGE_MS_MAX }));
     expect(valuesOf(await cluster.settle(read))).toEqual(['new']);
   });
+});
+
+it.each([0, 1])('of two slow owners, the less slow one is asked for its promise (owner %i)', async (place) => {
+  const { cluster, first, second, third } = await started();
+  const [sick = '', delayed = ''] = place === 0 ? [second, third] : [third, second];
+  const { api, membership } = cluster.node(first);
+  membership.detector.ranking.returned(nodeId(sick), cluster.clock.monotonicMs());
+  membership.detector.ranking.overtaken(nodeId(delayed), cluster.clock.monotonicMs());
+  const asked: string[] = [];
+  cluster.loses = (_from, to, message) => requestMethod(message) === METHOD.promise && asked.push(to) < 0;
+  await cluster.settle(api.keys.write(put('k', 'v', inNames)));
+  expect(asked).toEqual([delayed]);
 });
 
 it('a Redis command keeps its long reply if a hedge finds it applied', async () => {

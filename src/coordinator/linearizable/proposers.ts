@@ -27,7 +27,8 @@ export interface ProposerDeps extends PaxosRoundDeps {
 /** A local attempt ends this long before its request. Its error can tell whether the write was proposed. */
 const LOCAL_MARGIN_MS = 2;
 
-const RANK = { steady: 0, slow: 1, unsteady: 2, full: 3, unable: 4 } as const;
+/** Slow owners lie between `slow` and `slowest`. */
+const RANK = { steady: 0, slow: 1, slowest: 2, unsteady: 3, full: 4, unable: 5 } as const;
 
 /**
  * Chooses among the owners of a key. All nodes try them in the same order: one proposer can batch the writes to a key
@@ -54,9 +55,9 @@ export class Proposers {
       return RANK.unable;
     if (needsSpace && owner !== self && detector.isFull(owner)) return RANK.full;
     if (owner === self ? store.stalled : !detector.isSteady(owner, nowMs)) return RANK.unsteady;
-    const isSlow =
-      owner === self ? detector.ranking.isSlowDisk(store.slowWritesMs) : detector.ranking.isClearlySlow(owner, nowMs);
-    return isSlow ? RANK.slow : RANK.steady;
+    const { ranking } = detector;
+    if (owner === self) return ranking.isSlowDisk(store.slowWritesMs) ? RANK.slowest : RANK.steady;
+    return ranking.isClearlySlow(owner, nowMs) ? RANK.slow + ranking.slownessOf(owner, nowMs) : RANK.steady;
   }
 }
 

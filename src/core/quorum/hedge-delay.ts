@@ -14,6 +14,8 @@ export const HEDGE_MS_MAX = 50;
 const READS: HedgePolicy = { initialMs: HEDGE_MS_MAX, minMs: HEDGE_MS_MIN, maxMs: HEDGE_MS_MAX };
 /** A hedged write may be stored twice, so it waits until its node is clearly slow. */
 export const WRITES: HedgePolicy = { initialMs: 20, minMs: 10, maxMs: 500 };
+/** A proposer must turn to another acceptor before its request turns to another proposer, which would preempt it. */
+export const PROMISES: HedgePolicy = { initialMs: HEDGE_MS_MIN, minMs: HEDGE_MS_MIN, maxMs: 500 };
 
 /** A high percentile would hedge a fixed share of requests on a calm cluster, and would grow with a node's stutter. */
 export const FACTOR = 3;

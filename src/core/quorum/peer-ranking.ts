@@ -158,6 +158,14 @@ export class PeerRanking {
     return nowMs < this.calmFromMs && nowMs < (this.peers.get(id)?.recoveredAtMs ?? NEVER);
   }
 
+  /**
+   * 0 unless the peer is slow, and at most 1. It orders slow peers: a healthy one may seem slow for a moment because it
+   * has waited for a sick one, and would go on doing so if the two counted the same.
+   */
+  slownessOf(id: NodeId, nowMs: number): number {
+    return this.isSlow(id, nowMs) ? (this.peer(id).recoveredAtMs - nowMs) / (2 * HOLD_MS_MAX) : 0;
+  }
+
   /** Whether this read should turn to the peer last. While its share grows, that is true for fewer and fewer. */
   avoids(id: NodeId, nowMs: number): boolean {
     if (!this.isSlow(id, nowMs)) return false;
