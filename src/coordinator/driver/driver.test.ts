@@ -303,6 +303,24 @@ describe('the hedge budget', () => {
     expect([hedges.hedged, hedges.messages]).toEqual([1000, 2000]);
   });
 
+  it('leaves a node time for a large batch, unless that node is clearly slow', () => {
+    const batchSize = 10 * HEDGE_MS_MAX;
+    run({ start: () => [send(a), hedge(0)], timer: () => [send(b), hedge(0)] }, { batchSize });
+    clock.advance(2 * HEDGE_MS_MAX);
+    expect(kinds()).toBe('start');
+    detector.ranking.returned(a, clock.monotonicMs());
+    clock.advance(5 * HEDGE_MS_MAX);
+    // The hedge has gone to a healthy node, which gets the same time.
+    expect(kinds()).toBe('start timer');
+  });
+
+  it('is not spent on a batch whose node has been slow only briefly', () => {
+    run(hedged, { batchSize: 1000 });
+    detector.ranking.overtaken(a, clock.monotonicMs());
+    clock.advance(3 * HEDGE_MS_MAX);
+    expect(hedges.hedged).toBe(0);
+  });
+
   it('does not delay a punctual timer', () => {
     hedgesOf(1000);
     const start = (): Step[] => [send(a), { kind: 'hedge', message: 1, earlier: 0, isPunctual: true }];

@@ -165,9 +165,8 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
       case 'hedge': {
         const { hedge } = this.driven.channels(effect.message);
         invariant(hedge !== undefined, 'only messages with a hedge delay are hedged');
-        const { batchSize = 0, timeoutMs } = this.driven;
         const delayMs = hedge.delayMs * 2 ** Math.min(effect.earlier, HEDGE_DOUBLINGS_MAX);
-        this.wakeInMs = Math.max(delayMs, Math.min(timeoutMs / 2, batchSize * BATCH_ITEM_MS));
+        this.wakeInMs = effect.isPunctual === true ? Math.max(delayMs, this.batchMs) : delayMs;
         this.deferralMs = effect.isPunctual === true ? undefined : delayMs;
         return;
       }
@@ -224,7 +223,7 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
       ({ outcome, channel }) => outcome === undefined && channel.hedge !== undefined,
     );
     const awaited = silent.map(({ to, sentMs }) => ({ node: to, sinceMs: this.startedMs + sentMs }));
-    const permit = hedges.permit(awaited, clock.monotonicMs());
+    const permit = hedges.permit(awaited, clock.monotonicMs(), this.batchMs);
     if (permit === 'later') {
       this.wakeInMs = deferralMs;
       return this.setTimer();
@@ -281,6 +280,11 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
     this.timer?.cancel();
     for (const exchange of this.exchanges)
       if (exchange.outcome === undefined && exchange.cancel?.() === true) this.failed(exchange, CANCELLED);
+  }
+
+  private get batchMs(): number {
+    const { batchSize = 0, timeoutMs } = this.driven;
+    return Math.min(timeoutMs / 2, batchSize * BATCH_ITEM_MS);
   }
 
   private get elapsedMs(): number {

@@ -32,8 +32,12 @@ export class Hedges {
     private readonly detector: Pick<FailureDetector, 'isSteady' | 'ranking'>,
   ) {}
 
-  permit(awaited: readonly Awaited[], nowMs: number): HedgePermit {
+  /** `workMs`: how long a healthy node may need for the message, because it carries a batch. */
+  permit(awaited: readonly Awaited[], nowMs: number, workMs: number): HedgePermit {
     const { ranking } = this.detector;
+    // Batches can make a healthy node slow for a moment, and hedges would then double the work.
+    if (awaited.some(({ node, sinceMs }) => nowMs - sinceMs < workMs && !this.isClearlySlow(node, nowMs)))
+      return 'later';
     if (awaited.length === 0 || awaited.some(({ node }) => this.isSlow(node, nowMs))) return 'free';
     if (awaited.every(({ node, sinceMs }) => nowMs - sinceMs < ROUND_TRIPS * ranking.distanceMs(node))) return 'later';
     if (!this.budget.isEmpty) return 'budgeted';
@@ -52,5 +56,10 @@ export class Hedges {
   isSlow(node: NodeId, nowMs: number): boolean {
     const { detector } = this;
     return node !== this.self && (detector.ranking.isSlow(node, nowMs) || !detector.isSteady(node, nowMs));
+  }
+
+  private isClearlySlow(node: NodeId, nowMs: number): boolean {
+    const { detector } = this;
+    return node !== this.self && (detector.ranking.isClearlySlow(node, nowMs) || !detector.isSteady(node, nowMs));
   }
 }
