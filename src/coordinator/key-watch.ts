@@ -11,10 +11,13 @@ const RENEW_MS = WATCH_MS / 3;
 /**
  * Watches single keys. An owner learns of each change by itself, at the latest from anti-entropy. Any other node
  * subscribes to all owners, and counts each renewal as a change, since notifications may be lost.
+ *
+ * An owner subscribes too while another one is slow or unreachable. If only their link is bad, that one may still
+ * coordinate the writes of other nodes.
  */
 export class KeyWatch {
   constructor(
-    private readonly deps: Pick<CoordinatorDeps, 'self' | 'clock' | 'calls' | 'currentView' | 'partitionOf'>,
+    private readonly deps: Pick<CoordinatorDeps, 'self' | 'clock' | 'calls' | 'hedges' | 'currentView' | 'partitionOf'>,
     private readonly signal: ChangeSignal,
   ) {}
 
@@ -34,14 +37,17 @@ export class KeyWatch {
     };
   }
 
-  /** Returns false if this node is an owner, and needs no notifications. */
+  /** Returns false if this node needs no notifications. */
   private subscribe(object: ObjectKey): boolean {
-    const { self, calls, currentView, partitionOf } = this.deps;
+    const { self, clock, calls, hedges, currentView, partitionOf } = this.deps;
     const view = currentView();
     const partition = view && partitionOf(object);
-    if (view === undefined || partition === undefined || view.owns(self, partition)) return false;
+    if (view === undefined || partition === undefined) return false;
+    const others = view.allOwnersOf(partition).filter(({ id }) => id !== self);
+    const nowMs = clock.monotonicMs();
+    if (view.owns(self, partition) && !others.some(({ id }) => hedges.isSlow(id, nowMs))) return false;
     const message = new ByteWriter().string(object).copy();
-    for (const { id } of view.allOwnersOf(partition)) calls.notify(id, METHOD.watch, message);
+    for (const { id } of others) calls.notify(id, METHOD.watch, message);
     return true;
   }
 }
