@@ -17,7 +17,7 @@ import { firstKeyOnDisk, readEmptyBucketReply, writeEmptyBucketRequest } from '.
  *    first step is reverted.
  *
  * So eventual writes never mix with those chosen by Paxos: neither would keep its guarantees (rule L9).
- * Errors: conflict; and those of {@link Membership.putBucket}.
+ * Errors: conflict, which is retryable if a member could not be asked; and those of {@link Membership.putBucket}.
  */
 export async function putLinearizableBucket(
   deps: CoordinatorDeps,
@@ -39,23 +39,24 @@ export async function putLinearizableBucket(
   const before = state.buckets.get(bucket);
   // A bucket in use is not changed.
   const inUse = await whyNotEmpty(deps, membership, bucket, leftMs);
-  if (inUse !== undefined) throw conflictError(`${bucket} cannot become linearizable: ${inUse}`);
+  if (inUse !== undefined) throw inUse;
   await membership.putBucket(bucket, properties, leftMs(), 'closed');
   const found = await whyNotEmpty(deps, membership, bucket, leftMs);
   if (found === undefined) return membership.putBucket(bucket, properties, leftMs(), 'opened');
   await membership.putBucket(bucket, before?.isClosed === true ? {} : propertiesIn(before), leftMs());
-  throw conflictError(`${bucket} cannot become linearizable: ${found}`);
+  throw found;
 }
 
-const conflictError = (detail: string): StoreError => new StoreError('conflict', detail, { retryable: false });
+const conflictError = (detail: string, retryable = false): StoreError =>
+  new StoreError('conflict', detail, { retryable });
 
-/** Why some member may have data of the bucket. */
+/** Returns an error if some member may have data of the bucket. */
 async function whyNotEmpty(
   deps: CoordinatorDeps,
   membership: Membership,
   bucket: string,
   leftMs: () => number,
-): Promise<string | undefined> {
+): Promise<StoreError | undefined> {
   await membership.refresh(leftMs());
   const { epoch, state } = requireView(deps);
   const request = new ByteWriter();
@@ -68,7 +69,10 @@ async function whyNotEmpty(
     own: async () => ({ key: await firstKeyOnDisk(deps, bucket, epoch) }),
     read: (body) => tryDecode(() => ({ key: readEmptyBucketReply(body) })),
   });
-  return replies.map(describeReply).find((text) => text !== undefined);
+  const used = replies.find((one) => 'reply' in one && one.reply.key !== undefined);
+  const why = (used === undefined ? replies : [used]).map(describeReply).find((text) => text !== undefined);
+  if (why === undefined) return undefined;
+  return conflictError(`${bucket} cannot become linearizable: ${why}`, used === undefined);
 }
 
 function describeReply(result: MemberReply<{ readonly key: string | undefined }>): string | undefined {

@@ -101,7 +101,7 @@ export class Buckets {
       if (!(error instanceof StoreError)) throw error;
       // Two nodes may create it concurrently: the slower one then finds the first keys.
       if (this.api.bucket(bucket).conflict === 'refuse') return;
-      throw error.code === 'conflict' ? this.reject(bucket, error.message) : error;
+      throw error.code === 'conflict' && error.details.retryable !== true ? this.reject(bucket, error.message) : error;
     }
   }
 

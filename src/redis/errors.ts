@@ -11,7 +11,9 @@ export function failureOf(error: StoreError, isWrite: boolean): Failure {
   const isUnknown = isWrite && outcome === 'unknown';
   const { failed = [] } = details;
   const reasons = failed.map(({ node, reason }) => `${node}: ${reason}`).join('; ');
-  return new Failure(`${isUnknown ? 'ERR' : (WORDS[code] ?? 'ERR')} ${message}${reasons && ` (${reasons})`}`);
+  // A bucket cannot be created while a node is silent.
+  const word = code === 'conflict' && details.retryable === true ? 'TRYAGAIN' : (WORDS[code] ?? 'ERR');
+  return new Failure(`${isUnknown ? 'ERR' : word} ${message}${reasons && ` (${reasons})`}`);
 }
 
 /** Error codes that leave the outcome open. */
