@@ -59,7 +59,8 @@ async function subjectOf(cluster: LocalCluster, setup: QuorateSetup): Promise<Om
   return {
     setup,
     version: await eventual.versionOf(cluster.url(BAD)),
-    warmupS: 6,
+    // At this rate, V8 needs that long to optimize the nodes. Until then, the calm p99 would flatter every fault.
+    warmupS: 30,
     // With the lead-in, this is longer than nodes avoid a peer that has been slow or unreachable.
     restS: 6,
     newKinds() {
