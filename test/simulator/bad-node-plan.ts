@@ -77,7 +77,7 @@ function drawSpell(dice: Dice, { nodes }: ClusterShape, fromMs: number): BadSpel
 
 /** The rate is high in the warm-up, so that the nodes learn their hedge delays, and low between two spells. */
 function drawTraffic(dice: Dice, shape: ClusterShape, spells: readonly BadSpell[], endMs: number): Traffic {
-  const traffic = new TrafficDraw(dice, shape.keys);
+  const traffic = new TrafficDraw(dice, shape.keys, shape.nodes === shape.n);
   const nodes = nodesOf(shape);
   const rate = dice.pick([RATE_MIN, 100, RATE_MAX]);
   const rateAt = (atMs: number): number => {

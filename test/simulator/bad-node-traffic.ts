@@ -42,6 +42,8 @@ export class TrafficDraw {
   constructor(
     private readonly dice: Dice,
     private readonly keys: number,
+    /** Additions to sets are not hedged, so they are drawn only if no node forwards them. */
+    private readonly hasSets: boolean,
   ) {
     this.workloads = [dice.pick(WORKLOADS), dice.pick(WORKLOADS)];
     this.shares = {
@@ -97,7 +99,7 @@ export class TrafficDraw {
 
   private addCrdt(common: Common, isRead: boolean): void {
     const earlier = this.crdtOperations.get(common.key) ?? 0;
-    const type = common.key % 2 === 0 ? 'counter' : 'set';
+    const type = this.hasSets && common.key % 2 === 1 ? 'set' : 'counter';
     const key = common.key + this.keys * Math.floor(earlier / CRDT_OPERATIONS_MAX);
     const by = incrementOf(earlier % CRDT_OPERATIONS_MAX);
     const step = type === 'counter' ? ({ kind: 'increment', field: '', by } as const) : markerOf(type, common.id);
