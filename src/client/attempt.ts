@@ -129,9 +129,7 @@ export class Attempt {
     const maySend = (): boolean => {
       if (request.isRead) return true;
       if (expectsContinue) alarms.responded();
-      if (!alarms.maySend()) return false;
-      alarms.waits('response');
-      return true;
+      return alarms.maySend();
     };
     try {
       const message = { ...request, target: targetOf(request, this.deadline) };

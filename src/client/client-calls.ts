@@ -19,8 +19,6 @@ export interface KeyTarget {
   readonly key?: string;
   /** By default, only a write without a context does: its bucket may be linearizable. */
   readonly prefersFirstOwner?: boolean;
-  /** Its writes are increments. */
-  readonly isCounter?: boolean;
 }
 
 /** Converts the client's calls into requests. Errors: {@link ClientError}, for problem documents too. */
@@ -66,7 +64,7 @@ export class ClientCalls {
   /** `returnsValue`: the response is that of a read, with everything that the coordinator holds after the write. */
   async write(
     method: 'PUT' | 'POST' | 'DELETE',
-    { path, isCounter, ...target }: KeyTarget,
+    { path, ...target }: KeyTarget,
     options: SentOptions,
     value?: EncodedValue,
     returnsValue = false,
@@ -90,7 +88,6 @@ export class ClientCalls {
       body: bytes?.body,
       use,
       hasIdempotencyKey,
-      hedgeAs: isCounter && hasIdempotencyKey ? 'increment' : undefined,
       firstSentMs,
     });
     if (response.status > 300) throw problemOf(response);

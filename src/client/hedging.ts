@@ -16,10 +16,10 @@ import type { Clock } from '../ports.ts';
 import { systemClock } from '../system/system-clock.ts';
 
 /**
- * Requests that two nodes may both execute, in either order. The only such write is a counter's increment: a duplicate
- * of another one can restore an element or a field, add a sibling, or create a key after its call has returned 412.
+ * Requests that two nodes may both execute, in either order. No write is among them: a duplicate can restore an element
+ * or a field, add a sibling, create a key after its call has returned 412, or make a counter larger for good.
  */
-export type HedgedRequest = 'read' | 'batch-read' | 'listing' | 'increment';
+export type HedgedRequest = 'read' | 'batch-read' | 'listing';
 export type WaitKind = HedgedRequest | 'handshake';
 
 /** Scheduling and garbage collection often delay a healthy node by less than this. */

@@ -255,7 +255,7 @@ export class QuorateClient {
    * operation, such as a {@link Sibling.operation}.
    */
   merged(type: CrdtType, bucket: string, key: string): MergedKey {
-    const target = { path: typePath(type, bucket, key), bucket, key, isCounter: type === 'counter' };
+    const target = { path: typePath(type, bucket, key), bucket, key };
     const path = `${bucket}/${key}`;
     return {
       get: async (options = {}) => {

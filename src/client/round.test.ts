@@ -97,12 +97,12 @@ function reject({ outgoing }: Held, status: number, code: string, outcome?: stri
 type Call = (client: QuorateClient, bucket: string) => Promise<unknown>;
 
 const get: Call = (client, bucket) => client.get(bucket, 'k');
-const increment: Call = (client, bucket) => client.counter(bucket, 'k').increment();
 const put: Call = (client, bucket) => client.put(bucket, 'k', 'v');
 const WRITES: readonly (readonly [string, Call])[] = [
   ['a put', put],
   ['a put with an idempotency key', (client, bucket) => client.put(bucket, 'k', 'v', { idempotencyKey: 'once' })],
   ['a creation', (client, bucket) => client.create(bucket, 'k', 'v')],
+  ['an increment', (client, bucket) => client.counter(bucket, 'k').increment()],
   ['an addition to a set', (client, bucket) => client.set(bucket, 'k').add('x')],
   ['an assignment in a map', (client, bucket) => client.map(bucket, 'k').update({ field: 'x' })],
 ];
@@ -219,18 +219,6 @@ describe('a write', () => {
     reject(second, 412, 'precondition-failed', 'not_applied');
     expect(await result).toBeUndefined();
     expect(await first.accept()).toBe(false);
-  });
-
-  it('that is an increment goes to a second node too, with the same idempotency key', async () => {
-    const { nodes, result, first } = await begun(increment);
-    await first.accept();
-    // On a busy machine the handshake may have been hedged, in vain.
-    let index = 1;
-    while (!(await (await nodes.request(index)).accept())) index++;
-    const second = await nodes.request(index);
-    succeed(second);
-    expect(await result).toBe(1);
-    expect(second.incoming.headers['idempotency-key']).toBe(first.incoming.headers['idempotency-key']);
   });
 });
 

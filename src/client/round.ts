@@ -4,7 +4,7 @@
  * 1. The next node is asked when all earlier ones have failed or hang. One more is asked as a *hedge* when a node is
  *    late, if it is a peer of that node: one whose response the program could not tell apart.
  * 2. Several nodes may have the handshake of a write, but only the first that responds gets the write. Another gets it
- *    too only if the first has rejected it, has failed or hangs with an idempotent one, or is late with an increment.
+ *    too only if the first has rejected it, or has failed or hangs with an idempotent one.
  * 3. The first success ends the round. An error waits for the other attempts, which may still succeed. If one of them
  *    hangs with a write, the outcome is unknown.
  */
@@ -171,12 +171,9 @@ export class Round {
   }
 
   private hedgeFor(late: Running): void {
-    const mayDuplicate = this.writer === late && this.request.hedgeAs !== undefined;
-    if (!this.running.has(late) || (this.writer !== undefined && !mayDuplicate)) return;
-    const hasHedge = this.hedge !== undefined && this.hedge !== late && this.running.has(this.hedge);
-    if (!hasHedge && !(this.mayAsk() && this.peers.includes(this.urls[0] ?? '') && this.hedging?.spend())) return;
-    this.writer = undefined;
-    if (!hasHedge) this.hedge = this.askNext();
+    if (!this.running.has(late) || this.writer !== undefined) return;
+    if (this.hedge !== undefined && this.hedge !== late && this.running.has(this.hedge)) return;
+    if (this.mayAsk() && this.peers.includes(this.urls[0] ?? '') && this.hedging?.spend()) this.hedge = this.askNext();
   }
 
   private hangs(running: Running): void {
