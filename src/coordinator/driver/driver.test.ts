@@ -314,6 +314,17 @@ describe('the hedge budget', () => {
     expect(kinds()).toBe('start timer');
   });
 
+  it('is spent on a costly hedge only once its node is clearly slow', () => {
+    const start = (): Step[] => [send(a), { kind: 'hedge', message: 1, earlier: 0, isCostly: true }];
+    run({ start, timer: () => [send(b)] });
+    detector.ranking.overtaken(a, clock.monotonicMs());
+    clock.advance(3 * HEDGE_MS_MAX);
+    expect(hedges.hedged).toBe(0);
+    detector.ranking.returned(a, clock.monotonicMs());
+    clock.advance(2 * HEDGE_MS_MAX);
+    expect(hedges.hedged).toBe(1);
+  });
+
   it('is not spent on a batch whose node has been slow only briefly', () => {
     run(hedged, { batchSize: 1000 });
     detector.ranking.overtaken(a, clock.monotonicMs());

@@ -84,6 +84,7 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
   private wakeInMs: number | undefined;
   /** If the timer needs a permit to hedge: how long to wait again without one. */
   private deferralMs: number | undefined;
+  private isCostly = false;
   /** Set while the effects of such a timer are carried out. */
   private permit: HedgePermit | undefined;
 
@@ -168,6 +169,7 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
         const delayMs = hedge.delayMs * 2 ** Math.min(effect.earlier, HEDGE_DOUBLINGS_MAX);
         this.wakeInMs = effect.isPunctual === true ? Math.max(delayMs, this.batchMs) : delayMs;
         this.deferralMs = effect.isPunctual === true ? undefined : delayMs;
+        this.isCostly = effect.isCostly === true;
         return;
       }
       case 'wait':
@@ -223,7 +225,8 @@ class Driver<Message, Reply, Result, Explained extends Explanation> {
       ({ outcome, channel }) => outcome === undefined && channel.hedge !== undefined,
     );
     const awaited = silent.map(({ to, sentMs }) => ({ node: to, sinceMs: this.startedMs + sentMs }));
-    const permit = hedges.permit(awaited, clock.monotonicMs(), this.batchMs);
+    const patienceMs = this.isCostly ? this.driven.timeoutMs / 2 : this.batchMs;
+    const permit = hedges.permit(awaited, clock.monotonicMs(), patienceMs);
     if (permit === 'later') {
       this.wakeInMs = deferralMs;
       return this.setTimer();

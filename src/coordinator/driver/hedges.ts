@@ -32,11 +32,11 @@ export class Hedges {
     private readonly detector: Pick<FailureDetector, 'isSteady' | 'ranking'>,
   ) {}
 
-  /** `workMs`: how long a healthy node may need for the message, because it carries a batch. */
-  permit(awaited: readonly Awaited[], nowMs: number, workMs: number): HedgePermit {
+  /** `patienceMs`: how long to wait for a node that is not clearly slow, since it has a batch or a hedge is costly. */
+  permit(awaited: readonly Awaited[], nowMs: number, patienceMs: number): HedgePermit {
     const { ranking } = this.detector;
     // Batches can make a healthy node slow for a moment, and hedges would then double the work.
-    if (awaited.some(({ node, sinceMs }) => nowMs - sinceMs < workMs && !this.isClearlySlow(node, nowMs)))
+    if (awaited.some(({ node, sinceMs }) => nowMs - sinceMs < patienceMs && !this.isClearlySlow(node, nowMs)))
       return 'later';
     if (awaited.length === 0 || awaited.some(({ node }) => this.isSlow(node, nowMs))) return 'free';
     if (awaited.every(({ node, sinceMs }) => nowMs - sinceMs < ROUND_TRIPS * ranking.distanceMs(node))) return 'later';

@@ -51,9 +51,16 @@ export type Effect<Message, Result> =
   | { readonly kind: 'send'; readonly to: NodeId; readonly message: Message }
   /**
    * Sets the timer to the hedge delay of such messages, doubled for each `earlier` hedge. Unless it is `isPunctual`, it
-   * fires only once `./hedges.ts` permits a hedge.
+   * fires only once `./hedges.ts` permits a hedge. One that `isCostly` waits until its node is clearly slow, or for half
+   * of the timeout.
    */
-  | { readonly kind: 'hedge'; readonly message: Message; readonly earlier: number; readonly isPunctual?: boolean }
+  | {
+      readonly kind: 'hedge';
+      readonly message: Message;
+      readonly earlier: number;
+      readonly isPunctual?: boolean;
+      readonly isCostly?: boolean;
+    }
   | { readonly kind: 'wait'; readonly ms: number }
   | { readonly kind: 'respond'; readonly result: Result }
   | { readonly kind: 'fail'; readonly error: StoreError };

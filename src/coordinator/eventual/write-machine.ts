@@ -225,7 +225,9 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     this.coordinators.asked(to);
     const message: StoreMessage = { kind: 'store', write: this.write, mode, view, zone, isBatched };
     const send = { kind: 'send', to, message } as const;
-    return isForwarded ? [send, { kind: 'hedge', message, earlier: this.hedges }] : [send];
+    // The receipts of a duplicate increment stay for as long as its counter, so hiccups must not cause one.
+    const isCostly = this.write.change.kind === 'operate' && this.write.change.operation.type === 'counter';
+    return isForwarded ? [send, { kind: 'hedge', message, earlier: this.hedges, isCostly }] : [send];
   }
 
   private nextCoordinator(): NodeId | undefined {

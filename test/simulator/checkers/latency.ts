@@ -19,7 +19,11 @@ export function checkLatency(simulation: Simulation): void {
   const { plan, stopwatch, tally } = simulation;
   for (const { ailment } of plan.spells ?? []) tally.note(`a bad node: ${ailment}`);
   for (const kind of new Set(stopwatch.requests.map((request) => request.kind))) tally.note(`timed: ${kind}`);
-  for (const what of latencyViolations(stopwatch.requests, plan.spells ?? [])) simulation.violated('latency', what);
+  // A forwarded increment is hedged only once its owner is clearly slow. It must not fail, though.
+  const mayBeLate = ({ kind, failure }: TimedRequest): boolean =>
+    kind === 'CRDT operation' && failure === undefined && plan.shape.nodes > plan.shape.n;
+  const requests = stopwatch.requests.filter((request) => !mayBeLate(request));
+  for (const what of latencyViolations(requests, plan.spells ?? [])) simulation.violated('latency', what);
 }
 
 /** At most one for each kind of request and each spell. */
