@@ -89,7 +89,10 @@ export class ChangeQueries {
       queries,
       timeoutMs: CHANGES_MS,
       requestFor: (batch) => ({ epoch: view.epoch, range, positions: batch.map(({ position }) => position) }),
-      accept: applyReply,
+      accept: (owner, batch, reply) => {
+        this.watch(bucket, owner);
+        applyReply(owner, batch, reply);
+      },
       acceptLate: keepLateReply,
       isOptional: ({ position, hasReply }) => hasReply && position.clock !== undefined,
     });
