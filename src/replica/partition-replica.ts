@@ -216,12 +216,18 @@ export class PartitionReplica {
     return this.withOwnDelete({ stored, added }, dotSetOf(deleted.covered), deleted.tombstones);
   }
 
-  /** Keeps the receipts of the siblings of either side that a merge has dropped, if nothing else has them (H31). */
+  /**
+   * Keeps the receipts of the siblings of either side that a merge has dropped, if nothing else has them (H31). Errors:
+   * not-ready, if that takes a write and this node has no incarnation yet. It gets the change from a sync later.
+   */
   private withOrphanedReceipts(merged: MergedWrite, mine: Siblings, theirs: Siblings): MergedWrite {
     const { stored } = merged;
     const gone = [...valuesIn(mine), ...valuesIn(theirs)].filter(({ dot }) => !hasSibling(stored, dot));
     const tombstones = tombstonesOfOrphans(gone, stored.siblings, this.deps.nowMs());
-    return tombstones.length === 0 ? merged : this.withOwnDelete(merged, EMPTY_DOTS, tombstones);
+    if (tombstones.length === 0) return merged;
+    if (this.deps.isUpgraded() && this.deps.ownActor() === undefined)
+      throw new StoreError('not-ready', 'this node has just started', { retryable: true });
+    return this.withOwnDelete(merged, EMPTY_DOTS, tombstones);
   }
 
   /** Adds a write of this owner, which replaces `covered` by tombstones. Changes nothing if it may not write. */
@@ -275,8 +281,8 @@ export class PartitionReplica {
 
   /**
    * Merges another replica's container and dots into `mine`, which is the stored one. Returns what must be durable
-   * before the acknowledgement, even if nothing has changed. Errors: disk-full, unless `claim` is `unlimited`; nothing
-   * was stored.
+   * before the acknowledgement, even if nothing has changed. Errors: not-ready; disk-full, unless `claim` is
+   * `unlimited`. Nothing was stored.
    */
   merge(
     key: ObjectKey,

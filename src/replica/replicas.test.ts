@@ -134,6 +134,14 @@ describe('a write from another owner', () => {
     expect(siblings()).toEqual(['own', '1', '2', '3', '4']);
   });
 
+  it('is rejected by a node without an incarnation, if only a write of its own could keep a receipt (H31)', () => {
+    const { dot } = replicas.coordinate({ ...clientWrite(address, 'own'), idempotencyKey: 'once' }, mine);
+    expect(() => replicas.merge(remote(['1'], dotSetOf([dot])))).toThrow(
+      expect.objectContaining({ code: 'not-ready' }),
+    );
+    expect(siblings()).toEqual(['own']);
+  });
+
   it('changes nothing when it comes again, and is then acknowledged when its first coming is on disk', async () => {
     const sequence = replicas.merge(remote(['1']));
     expect(sequence).toBeGreaterThan(0);

@@ -66,6 +66,24 @@ describe('context token', () => {
     expect(open(seal(EMPTY_DOTS))).toEqual(EMPTY_DOTS);
   });
 
+  it('has the receipt of an old sibling beside a long chain of later writes', () => {
+    const receipt = (at: string, ms: number) => ({
+      idempotencyKey: at,
+      digest: 7,
+      dot: dot(at),
+      timestamp: timestampAt(ms),
+    });
+    const chain = Array.from({ length: 9 }, (_, i) => receipt(`2.2.${9 - i}`, 20 - i));
+    const siblings = [
+      { dot: dot('1.1.1'), version: versionOf('old', { receipts: [receipt('1.1.1', 1)] }) },
+      { dot: dot('2.2.9'), version: versionOf('new', { receipts: chain }) },
+    ];
+    const facts = { receipts: visibleReceipts(siblings), sums: [] };
+    const token = sealContext(key, dots('1.1.1', '2.2.9'), timestampAt(20), siblings, mac, facts);
+    const names = openContext(key, token, mac)?.receipts.map(({ idempotencyKey }) => idempotencyKey);
+    expect(names).toEqual(['2.2.9', '2.2.8', '1.1.1']);
+  });
+
   it('has the receipts of what was read, unless the context needs their room', () => {
     const receipts = ['a', 'b', 'c'].map((name) => ({
       idempotencyKey: name.repeat(64),

@@ -21,7 +21,8 @@ import { coverable } from './crdt/entries.ts';
 import type { SumState } from './crdt/sum-states.ts';
 import { isCrdtEntry, isPlain } from './encoded-version.ts';
 import type { Receipt } from './receipt.ts';
-import { receiptsOf } from './receipts.ts';
+import { hasReceipt, receiptsOf } from './receipts.ts';
+import { headWithReceipts, ownReceipt } from './version.ts';
 
 /** The MAC of a token's body for one key: {@link TOKEN_MAC_BYTES} bytes, as one character each. */
 export type TokenMac = (key: ObjectKey, body: Uint8Array) => string;
@@ -75,12 +76,16 @@ function receiptsToCarry(receipts: readonly Receipt[], siblings: readonly MaybeV
   return receipts.filter((receipt, place) => place < TOKEN_LATEST_RECEIPTS || isOfSibling(receipt));
 }
 
-/** The receipts of what was read, the latest first. */
+/** The receipts of what was read, the latest first. A sibling's own is among them however old it is. */
 export function visibleReceipts(siblings: readonly MaybeVersion[]): readonly Receipt[] {
   const values = siblings.flatMap(({ dot, version }) =>
     version === undefined || isPlain(version) || isCrdtEntry(version) ? [] : { dot, version },
   );
-  return values.length === 0 ? NO_FACTS.receipts : receiptsOf(values);
+  if (values.length === 0) return NO_FACTS.receipts;
+  const latest = receiptsOf(values);
+  if (values.length === 1) return latest;
+  const own = values.flatMap(({ dot, version }) => ownReceipt(headWithReceipts(version), dot) ?? []);
+  return [...latest, ...own.filter((receipt) => !hasReceipt({ receipts: latest }, receipt))];
 }
 
 export interface OpenedContext extends ContextFacts {
