@@ -103,6 +103,15 @@ it('a disk is known to be slow by comparison with the reports of the others', ()
   expect([ranking.isClearlySlow(A, 0), ranking.isSlowDisk(250)]).toEqual([false, false]);
 });
 
+it('no peer is slow if all of them have returned', () => {
+  const { ranking } = new Caller();
+  const slow = () => [A, B, C].filter((id) => ranking.isSlow(id, 100) || ranking.isClearlySlow(id, 100));
+  ranking.returned(A, 0);
+  expect(slow()).toEqual([A]);
+  for (const id of [B, C]) ranking.returned(id, 100);
+  expect(slow()).toEqual([]);
+});
+
 it('hiccups are soon forgotten, and never make a peer clearly slow', () => {
   const caller = new Caller().run(500, [1, 1, 1]);
   for (let i = 0; i < 20; i++) {

@@ -10,6 +10,8 @@
  * 4. The time for which a peer is late adds up to a *penalty*, which decays. The peer is avoided for twice as long, so
  *    a hiccup is soon forgotten, and a stutter is not.
  * 5. Then its share of reads grows again, for as long. The first of these are its probes, and are hedged like any read.
+ * 6. A penalty counts only while it is twice that of the median other peer. Under overload, peers are late in turns, and
+ *    after a partition, all of them return.
  *
  * Sources: Cassandra's dynamic snitch; Suresh et al., "C3: Cutting Tail Latency in Cloud Data Stores via Adaptive
  * Replica Selection" (NSDI 2015); the penalty is that of route flap damping (RFC 2439).
@@ -68,6 +70,8 @@ class Peer {
   slowSinceMs = 0;
   sign: SlowSign = 'returned';
   latenessMs = 0;
+  /** Whether its penalty counts. */
+  standsOut = false;
 
   get avoidedUntilMs(): number {
     return this.lateAtMs + 2 * this.penaltyMs;
@@ -134,12 +138,15 @@ export class PeerRanking {
     peer.lateAtMs = NEVER;
     this.penalize(peer, 'returned', PENALTY_MS_MAX, nowMs);
     peer.latenessMs = 0;
+    this.comparePenalties(nowMs);
   }
 
   /** A write that was forwarded to the peer was then served by another node. */
   overtaken(id: NodeId, nowMs: number): void {
     const peer = this.peers.get(id);
-    if (peer !== undefined) this.penalize(peer, 'writes', OVERTAKEN_MS, nowMs);
+    if (peer === undefined) return;
+    this.penalize(peer, 'writes', OVERTAKEN_MS, nowMs);
+    this.comparePenalties(nowMs);
   }
 
   /** `slowDiskMs`: the longest that writes have waited for its disk lately, by its own account; 0 if that is little. */
@@ -155,7 +162,8 @@ export class PeerRanking {
   /** Whether the peer is avoided, or its share is still growing. */
   isSlow(id: NodeId, nowMs: number): boolean {
     this.compareIfDue(nowMs);
-    return nowMs < this.calmFromMs && nowMs < (this.peers.get(id)?.recoveredAtMs ?? NEVER);
+    const peer = nowMs < this.calmFromMs ? this.peers.get(id) : undefined;
+    return peer?.standsOut === true && nowMs < peer.recoveredAtMs;
   }
 
   /**
@@ -181,7 +189,8 @@ export class PeerRanking {
     this.compareIfDue(nowMs);
     const peer = this.peers.get(id);
     if (peer === undefined) return false;
-    return this.isSlowDisk(peer.slowDiskMs, peer) || (peer.penaltyMs >= SUSTAINED_MS && nowMs < peer.avoidedUntilMs);
+    const isSustained = peer.standsOut && peer.penaltyMs >= SUSTAINED_MS && nowMs < peer.avoidedUntilMs;
+    return isSustained || this.isSlowDisk(peer.slowDiskMs, peer);
   }
 
   /** Whether a disk that reports this time is far slower than the others'. Without `peer`, it is this node's. */
@@ -196,8 +205,8 @@ export class PeerRanking {
 
   /** The peers that do not have their full share. */
   slowPeers(nowMs: number): readonly SlowPeer[] {
-    return [...this.peers].flatMap(([id, { sign, slowSinceMs, lateAtMs, recoveredAtMs, latenessMs }]) =>
-      nowMs < recoveredAtMs ? { id, sign, forMs: lateAtMs - slowSinceMs, latenessMs } : [],
+    return [...this.peers].flatMap(([id, { sign, slowSinceMs, lateAtMs, latenessMs }]) =>
+      this.isSlow(id, nowMs) ? { id, sign, forMs: lateAtMs - slowSinceMs, latenessMs } : [],
     );
   }
 
@@ -208,6 +217,13 @@ export class PeerRanking {
       this.compare(peer, 'reads', nowMs);
       this.compare(peer, 'writes', nowMs);
     }
+    if (nowMs < this.calmFromMs) this.comparePenalties(nowMs);
+  }
+
+  private comparePenalties(nowMs: number): void {
+    const leftMs = ({ recoveredAtMs }: Peer): number => Math.max(0, recoveredAtMs - nowMs);
+    for (const peer of this.peers.values())
+      peer.standsOut = leftMs(peer) > 0 && leftMs(peer) > 2 * (this.medianBeside(peer, leftMs) || 0);
   }
 
   private compare(peer: Peer, kind: CallKind, nowMs: number): void {
