@@ -38,6 +38,7 @@ export class Sender {
       fence: client.write && timestampAt(world.nowMs + world.dice.pick(OFFSETS_MS)),
       isRetry: false,
       hedges: true,
+      needsAll: false,
       fastRead: undefined,
       proposers: () => owners.map(nameOf),
     });

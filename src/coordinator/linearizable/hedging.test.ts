@@ -99,6 +99,16 @@ describe('while the first owner of a key is frozen', () => {
   });
 });
 
+it('a request that needs all owners does not hold up the others for its key', async () => {
+  const { cluster, api, first, second, third, write } = await started();
+  await write(put('k', 'before', inNames));
+  cluster.pause(third);
+  const blocked = errorOf(api(first).keys.write(put('k', 'all', { ...inNames, w: 'all', timeoutMs: 2000 })));
+  await cluster.pass(2 * HEDGE_MS_MAX);
+  await cluster.settle(api(second).keys.write(put('k', 'quorum', { ...inNames, timeoutMs: 8 * HEDGE_MS_MAX })));
+  expect((await cluster.settle(blocked)).details.outcome).toBe('unknown');
+});
+
 it.each([0, 1])('of two slow owners, the less slow one is asked for its promise (owner %i)', async (place) => {
   const { cluster, first, second, third } = await started();
   const [sick = '', delayed = ''] = place === 0 ? [second, third] : [third, second];

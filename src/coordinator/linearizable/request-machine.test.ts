@@ -40,7 +40,7 @@ class Play {
 
   constructor(options: Partial<RequestOptions> = {}) {
     const fence = 100 as Timestamp;
-    const defaults = { write: put('x'), fence, isRetry: false, hedges: true, fastRead: undefined };
+    const defaults = { write: put('x'), fence, isRetry: false, hedges: true, needsAll: false, fastRead: undefined };
     this.machine = new RequestMachine({ ...defaults, proposers: () => OWNERS, ...options });
   }
 

@@ -49,6 +49,8 @@ export interface RequestOptions {
   readonly isRetry: boolean;
   /** False until all nodes are upgraded: one attempt follows the other, and the first answer is the last. */
   readonly hedges: boolean;
+  /** A hedge would wait for the same slow owner, and so would all requests for the key in that proposer's queue. */
+  readonly needsAll: boolean;
   readonly fastRead: FastReadMachine | undefined;
   /** The owners that can propose at present, best first. */
   proposers(): readonly NodeId[];
@@ -223,7 +225,7 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     this.tried = appended(tried, to);
     this.inFlight = appended(this.inFlight, message);
     const send = { kind: 'send', to, message } as const;
-    return options.hedges ? [send, { kind: 'hedge', message, earlier: this.hedgeCount }] : [send];
+    return options.hedges && !options.needsAll ? [send, { kind: 'hedge', message, earlier: this.hedgeCount }] : [send];
   }
 
   /** No attempt with the old fence matters any more. */

@@ -122,6 +122,7 @@ function coordinate(
     fence: hedges && write !== undefined ? deps.hlc.next(NO_TIMESTAMP) : undefined,
     isRetry: ageMs > 0,
     hedges,
+    needsAll: level === 'all' || level === view.state.n,
     fastRead: write === undefined ? fastReadOf(deps, view, task) : undefined,
     proposers: () => proposers.inOrder(view, partition, write !== undefined && write.change.kind !== 'delete'),
   });
