@@ -77,7 +77,6 @@ export class ClientCalls {
     const headers = writeHeaders({ context, ifMatch, ifAbsent, idempotencyKey, contentType, meta });
     const expiry = { ttl: options.ttl, expires: expiryIn(options) };
     const ofValue = method === 'DELETE' ? {} : { ...expiry, returnvalue: returnsValue || undefined };
-    const hasIdempotencyKey = idempotencyKey !== undefined && idempotencyKey !== null;
     const response = await this.send({
       method,
       path,
@@ -87,7 +86,7 @@ export class ClientCalls {
       headers,
       body: bytes?.body,
       use,
-      hasIdempotencyKey,
+      hasIdempotencyKey: idempotencyKey !== undefined && idempotencyKey !== null,
       firstSentMs,
     });
     if (response.status > 300) throw problemOf(response);

@@ -12,7 +12,7 @@ export const HEDGE_MS_MIN = 5;
 export const HEDGE_MS_MAX = 50;
 
 const READS: HedgePolicy = { initialMs: HEDGE_MS_MAX, minMs: HEDGE_MS_MIN, maxMs: HEDGE_MS_MAX };
-/** A hedged write may be stored twice, so it waits until its node is clearly slow. */
+/** A hedged write may be stored twice, so it waits longer than a read. */
 export const WRITES: HedgePolicy = { initialMs: 20, minMs: 10, maxMs: 500 };
 /** A proposer must turn to another acceptor before its request turns to another proposer, which would preempt it. */
 export const PROMISES: HedgePolicy = { initialMs: HEDGE_MS_MIN, minMs: HEDGE_MS_MIN, maxMs: 500 };
