@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { versionOf } from '../../test/support/causality.ts';
 import { MemoryStateTable } from '../../test/support/memory-devices.ts';
 import {
   bytes,
@@ -13,19 +14,26 @@ import {
   type TestStore,
   turn,
 } from '../../test/support/storage.ts';
-import { dotSetOf } from '../core/causality/dot-set.ts';
+import { encodeContainer } from '../core/causality/container.ts';
+import { dotSetOf, EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import type { ObjectKey } from '../core/ids.ts';
 import type { StateEntry } from './devices.ts';
 import { countKey, objectStateKey } from './state-format.ts';
 
-/** Counts the entries that are read from it. */
+/** Counts the entries that are read from it, and its open cursors. */
 class CountedTable extends MemoryStateTable {
   read = 0;
+  cursors = 0;
 
   override *range(start: Uint8Array, end: Uint8Array): Generator<StateEntry, void> {
-    for (const entry of super.range(start, end)) {
-      this.read++;
-      yield entry;
+    this.cursors++;
+    try {
+      for (const entry of super.range(start, end)) {
+        this.read++;
+        yield entry;
+      }
+    } finally {
+      this.cursors--;
     }
   }
 }
@@ -34,6 +42,20 @@ const name = (i: number) => key(`k${String(i).padStart(4, '0')}`);
 
 let state: CountedTable;
 let test: TestStore;
+
+it('a scan that stops early leaves no cursor open, also among tombstones', async () => {
+  const table = new CountedTable();
+  const { store, clock } = await openTestStore({ state: table });
+  const siblings = [{ dot: dot(1), version: versionOf('', { isTombstone: true }) }];
+  const tombstone = encodeContainer({ siblings, context: EMPTY_DOTS });
+  store.keepTombstonesApart();
+  for (let i = 0; i < 6; i++) store.apply(p1, name(i), i % 2 === 0 ? bytes('value') : tombstone, []);
+  await checkpointed(store, clock);
+  for (let limit = 1; limit <= 6; limit++) {
+    expect(store.scan(p1, undefined, limit)).toHaveLength(limit);
+    expect(table.cursors).toBe(0);
+  }
+});
 
 it('a large object that changes a little takes the memory of one, and so no checkpoint for every few changes', async () => {
   const { store } = await openTestStore();

@@ -169,14 +169,19 @@ export function* mergeSorted<Key extends string>(
   older: Iterable<KeyedEntry<Key>>,
 ): Generator<KeyedEntry<Key>, void> {
   const first = newer[Symbol.iterator]();
-  let next = first.next();
-  for (const one of older) {
-    for (; next.done !== true && compareKeys(next.value.key, one.key) < 0; next = first.next()) yield next.value;
-    // The next iteration yields the newer one.
-    if (next.done !== true && next.value.key === one.key) continue;
-    yield one;
+  try {
+    let next = first.next();
+    for (const one of older) {
+      for (; next.done !== true && compareKeys(next.value.key, one.key) < 0; next = first.next()) yield next.value;
+      // The next iteration yields the newer one.
+      if (next.done !== true && next.value.key === one.key) continue;
+      yield one;
+    }
+    for (; next.done !== true; next = first.next()) yield next.value;
+  } finally {
+    // An open cursor of the state table would keep its read transaction, of which LMDB allows only a few.
+    first.return?.();
   }
-  for (; next.done !== true; next = first.next()) yield next.value;
 }
 
 /**
