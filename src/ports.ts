@@ -194,15 +194,12 @@ export interface Store {
    */
   scan(partition: Partition, after: ObjectKey | undefined, limit: number, bytesMax?: number): readonly StoredObject[];
   /**
-   * The same without tombstones. Once these may be stored separately, they take hardly any time here, however many
-   * there are. Older ones are still stored among the other objects.
+   * The same, but with the outline (`src/core/kinds/outline.ts`) in place of each large object, so the size of values
+   * does not matter. Damage within such a value is not noticed.
    */
-  scanValues(
-    partition: Partition,
-    after: ObjectKey | undefined,
-    limit: number,
-    bytesMax?: number,
-  ): readonly StoredObject[];
+  scanOutlines(partition: Partition, after: ObjectKey | undefined, scan: OutlineScan): readonly StoredObject[];
+  /** One object as {@link Store.scanOutlines} returns it. Errors: storage-failed. */
+  readOutline(partition: Partition, key: ObjectKey): StoredObject | undefined;
   /** Allows tombstones to be stored separately from now on, where releases before 0.5.0 do not find them. */
   keepTombstonesApart(): void;
   /** Reports each key of the partition that changes, until the returned function is called. One watch at a time. */
@@ -254,6 +251,16 @@ export interface StoredObject {
   readonly key: ObjectKey;
   /** Undefined when the record is damaged. */
   readonly object: Uint8Array | undefined;
+  readonly isOutline?: boolean;
+  /** The size of the whole object, if that had to be read for the outline. */
+  readonly wholeBytes?: number;
+}
+
+export interface OutlineScan {
+  readonly limit: number;
+  readonly bytesMax?: number;
+  /** Otherwise those that are stored separately take hardly any time, however many there are. Older ones may appear. */
+  readonly withTombstones?: boolean;
 }
 
 /** In bytes unless the name says otherwise. Counters start when the store is opened. */

@@ -58,7 +58,8 @@ export interface ListKeysRequest extends KeyBounds {
   readonly cursor?: string | undefined;
   /** Maximum number of keys per page. A page may have fewer, although more follow. */
   readonly limit: number;
-  readonly values: boolean;
+  /** `heads`: with contexts, content types and metadata, but the values themselves may be empty. */
+  readonly values: boolean | 'heads';
   readonly partition?: number | undefined;
   /** How many owners of each partition must reply. Default: one. */
   readonly r?: CountLevel | undefined;

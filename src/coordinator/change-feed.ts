@@ -12,7 +12,7 @@
 import { addDots, type DotSet } from '../core/causality/dot-set.ts';
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { keyOf, type Partition, partition as partitionAt } from '../core/ids.ts';
-import { type KeyRange, keyRange } from '../core/key-range.ts';
+import { keyRange } from '../core/key-range.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { sleep } from '../ports.ts';
@@ -21,6 +21,7 @@ import type { ListedKey } from '../replica/key-listing.ts';
 import type { ListedEntry } from './api.ts';
 import {
   ChangeQueries,
+  type FeedScope,
   type LateReplies,
   type PartitionChangesResult,
   type QueriedPosition,
@@ -29,7 +30,7 @@ import {
 import { requireView } from './coordinator-deps.ts';
 import { openFeedCursor, sealFeedCursor } from './cursors.ts';
 import { type LinearizableDeps, readLinearizable } from './linearizable/requests.ts';
-import { listedEntry } from './listing.ts';
+import { listedEntry, listedFor } from './listing.ts';
 import type { OwnerQueries } from './owner-queries.ts';
 
 /** `since` is `now`, `beginning` or a cursor. */
@@ -37,6 +38,8 @@ export interface FeedRequest {
   readonly bucket: string;
   readonly prefix: string | undefined;
   readonly since: string;
+  /** If false, the values in events may be empty. Default: true. */
+  readonly values?: boolean;
 }
 
 export type FeedEvent =
@@ -116,7 +119,7 @@ export class ChangeFeeds {
     // Readers in a snapshot are at different keys, so they cannot share steps.
     if (after.positions.some((position) => position.kind === 'snapshot' || position.kind === 'now'))
       return this.run(request, after);
-    const name = `${request.bucket}/${request.prefix ?? ''}\0${after.cursor}`;
+    const name = `${request.values !== false} ${request.bucket}/${request.prefix ?? ''}\0${after.cursor}`;
     const shared = this.steps.get(name);
     if (shared !== undefined) return shared;
     const step = this.run(request, after);
@@ -179,7 +182,8 @@ export class ChangeFeeds {
 
   private async poll(request: FeedRequest, positions: readonly FeedPosition[]): Promise<PollResult> {
     const view = requireView(this.deps);
-    const range = keyRange(request.bucket, { prefix: request.prefix });
+    const { bucket, prefix, values = true } = request;
+    const scope = { bucket, range: keyRange(bucket, { prefix }), listed: listedFor(this.deps, values || 'heads') };
     const next = [...positions];
     const events: FeedEvent[] = [];
     let hasMore = false;
@@ -189,7 +193,7 @@ export class ChangeFeeds {
       if (position.kind === 'at') return [{ partition, clock: position.clock, late: position.late }];
       return position.kind === 'now' ? [{ partition, clock: undefined }] : [];
     });
-    const results = await this.queries.query(request.bucket, view, range, known);
+    const results = await this.queries.query(scope, view, known);
     /** Partitions that need a snapshot, and the owner to start with if one is known. */
     const snapshots = new Map<Partition, InSnapshot>();
     for (const [index, position] of positions.entries()) {
@@ -198,7 +202,7 @@ export class ChangeFeeds {
       if (position.kind === 'snapshot') snapshots.set(partition, position);
       if (result === undefined) continue;
       const { changes } = result;
-      const changed = changes && (await this.changeEvents(request.bucket, view, partition, changes.entries));
+      const changed = changes && (await this.changeEvents(bucket, view, partition, changes.entries));
       if (changes !== undefined && changed !== undefined) {
         next[index] = { kind: 'at', clock: changes.clock };
         events.push(...changed);
@@ -214,7 +218,7 @@ export class ChangeFeeds {
     }
     // One snapshot at a time. The other partitions keep their positions: an owner with their changes may return.
     for (const [partition, position] of snapshots) {
-      const sent = await this.snapshotPage(request, view, range, partition, position);
+      const sent = await this.snapshotPage(scope, view, partition, position);
       if (sent === undefined) {
         isBehind = true;
         continue;
@@ -241,14 +245,14 @@ export class ChangeFeeds {
 
   /** Returns the next keys of a snapshot. Undefined if no owner can send them at present. */
   private async snapshotPage(
-    { bucket }: FeedRequest,
+    scope: FeedScope,
     view: MembershipView,
-    range: KeyRange,
     partition: Partition,
     { from }: InSnapshot,
   ): Promise<{ readonly events: readonly FeedEvent[]; readonly position: FeedPosition } | undefined> {
+    const { bucket } = scope;
     const isBeginning = from?.next === undefined;
-    const fetched = await this.queries.snapshotPage(bucket, view, range, partition, from);
+    const fetched = await this.queries.snapshotPage(scope, view, partition, from);
     // Restarts the snapshot, perhaps with another owner.
     if (fetched === undefined) return isBeginning ? undefined : { events: [], position: NEW_SNAPSHOT };
     const { owner, page } = fetched;

@@ -7,7 +7,7 @@ import type { MembershipView } from '../membership/membership-view.ts';
 import { METHOD } from '../protocol.ts';
 import { WATCH_MS } from '../replica/change-signal.ts';
 import type { PartitionChanges, PartitionPosition } from '../replica/changed-keys.ts';
-import type { ListedKey, ListRequest, OwnedPage } from '../replica/key-listing.ts';
+import type { Listed, ListedKey, ListRequest, OwnedPage } from '../replica/key-listing.ts';
 import type { CoordinatorDeps } from './coordinator-deps.ts';
 import { CHANGES, LIST, type OwnerQueries } from './owner-queries.ts';
 import type { PartitionQuery } from './query-machine.ts';
@@ -51,6 +51,13 @@ export interface SnapshotSource extends UpToDateOwner {
   readonly next?: ObjectKey;
 }
 
+/** The keys that a reader follows, and what it needs of them. */
+export interface FeedScope {
+  readonly bucket: string;
+  readonly range: KeyRange;
+  readonly listed: Listed;
+}
+
 /** Owners reply within a second, even under load. */
 const CHANGES_MS = 3000;
 const PAGE_MS = 5000;
@@ -75,9 +82,8 @@ export class ChangeQueries {
 
   /** Queries one owner of each partition, preferably this node, and the next if it cannot tell or is slow. */
   async query(
-    bucket: string,
+    { bucket, range, listed }: FeedScope,
     view: MembershipView,
-    range: KeyRange,
     positions: readonly QueriedPosition[],
   ): Promise<ReadonlyMap<Partition, PartitionChangesResult>> {
     const { self } = this.deps;
@@ -88,7 +94,12 @@ export class ChangeQueries {
     await this.ownerQueries.ask(CHANGES, {
       queries,
       timeoutMs: CHANGES_MS,
-      requestFor: (batch) => ({ epoch: view.epoch, range, positions: batch.map(({ position }) => position) }),
+      requestFor: (batch) => ({
+        epoch: view.epoch,
+        range,
+        onlyHeads: listed === 'heads',
+        positions: batch.map(({ position }) => position),
+      }),
       accept: (owner, batch, reply) => {
         this.watch(bucket, owner);
         applyReply(owner, batch, reply);
@@ -104,22 +115,22 @@ export class ChangeQueries {
    * other one that has all writes of its clock continues. Undefined if none can at present.
    */
   async snapshotPage(
-    bucket: string,
+    scope: FeedScope,
     view: MembershipView,
-    range: KeyRange,
     partition: Partition,
     from: SnapshotSource | undefined,
   ): Promise<(UpToDateOwner & { readonly page: OwnedPage }) | undefined> {
+    const { range, listed } = scope;
     const request: ListRequest = {
       epoch: view.epoch,
       partitions: [partition],
       limit: PAGE_KEYS,
-      listed: 'values',
+      listed,
       range: { from: from?.next ?? range.from, to: range.to },
     };
     const findOwner = async (): Promise<UpToDateOwner | undefined> => {
-      const noKeys = { from: range.from, to: range.from };
-      const result = (await this.query(bucket, view, noKeys, [{ partition, clock: from?.clock }])).get(partition);
+      const noKeys = { ...scope, range: { from: range.from, to: range.from } };
+      const result = (await this.query(noKeys, view, [{ partition, clock: from?.clock }])).get(partition);
       const found = result?.changes ?? result?.forgotten;
       return found && { owner: found.owner, clock: from?.clock ?? found.clock };
     };

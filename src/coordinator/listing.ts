@@ -8,7 +8,13 @@ import { resolveLevel } from '../core/quorum/quorum-spec.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { readableClock } from '../replica/changed-keys.ts';
-import type { Listed, ListedKey, ListRequest, OwnedPage } from '../replica/key-listing.ts';
+import {
+  hasContainers,
+  type Listed,
+  type ListedKey,
+  type ListRequest,
+  type OwnedPage,
+} from '../replica/key-listing.ts';
 import type { KeyApi, ListedEntry, ListKeysRequest, ListKeysResult, UnconfiguredBuckets } from './api.ts';
 import { type ClusterDeps, type CoordinatorDeps, requireView, type StorageDeps } from './coordinator-deps.ts';
 import { openListCursor, sealListCursor } from './cursors.ts';
@@ -45,7 +51,7 @@ export async function listKeys(
   const r = resolveLevel(request.r ?? (isEventual ? 1 : 'quorum'), view.state.n);
   if (r === undefined) throw new StoreError('bad-parameter', `r: expected 1..${view.state.n}`, { field: 'r' });
   const partitions = partitionsOf(view, request.partition);
-  const search = new KeySearch(deps, values ? 'values' : 'keys', timeoutMs, r, partitions, isEventual);
+  const search = new KeySearch(deps, listedFor(deps, values), timeoutMs, r, partitions, isEventual);
   const from = laterKey(range.from, start);
   const { entries, next, isComplete } = await search.find({ from, to: range.to }, limit);
   const divergent = isComplete ? entries.filter((entry) => search.isDivergent(entry)) : [];
@@ -63,6 +69,12 @@ export async function listKeys(
     cursor: next && sealListCursor(bucket, next, macOf),
     isComplete: isComplete && divergent.every(({ key }) => read.get(key) !== undefined),
   };
+}
+
+/** Until all members are upgraded, owners send whole values in place of heads. */
+export function listedFor({ isUpgraded }: CoordinatorDeps, values: ListKeysRequest['values']): Listed {
+  if (values === 'heads' && isUpgraded()) return 'heads';
+  return values ? 'values' : 'keys';
 }
 
 /** Undefined if too few owners respond. */
@@ -162,7 +174,7 @@ class KeySearch {
   }
 
   private entriesWanted(limit: number): number {
-    return this.listed === 'values' ? 1 : limit;
+    return hasContainers(this.listed) ? 1 : limit;
   }
 
   isDivergent({ key, container }: ListedKey): boolean {

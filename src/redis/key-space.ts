@@ -87,7 +87,7 @@ function scanOptions(args: readonly string[]) {
 
 interface Wanted {
   readonly pattern: Glob;
-  /** Set if values are needed as well, to filter by type. */
+  /** Set if content types are needed as well, to filter by type. */
   readonly type?: string | undefined;
   readonly partition?: number;
   readonly cursor?: string | undefined;
@@ -107,7 +107,7 @@ async function page({ service, buckets, bucket }: KeySpace, { pattern, type, par
     cursor,
     timeoutMs,
     limit: PAGE_KEYS,
-    values: type !== undefined,
+    values: type === undefined ? false : 'heads',
   });
   if (!found.isComplete)
     throw new StoreError('quorum-impossible', 'too few owners of some keys can be reached: some keys may be missing');

@@ -1,5 +1,12 @@
 import { type ByteReader, ByteWriter } from '../core/bytes.ts';
-import { fill, readContainer, versionBytes, writeContainer } from '../core/causality/container.ts';
+import {
+  type Container,
+  EMPTY_CONTAINER,
+  fill,
+  readContainer,
+  versionBytes,
+  writeContainer,
+} from '../core/causality/container.ts';
 import { actorIncarnation, actorMember, type Dot } from '../core/causality/dot.ts';
 import {
   type DotSet,
@@ -20,15 +27,19 @@ import {
   decodedObjectKey,
   type Epoch,
   epoch as epochOf,
+  type ObjectKey,
   type Partition,
   partition as partitionOf,
 } from '../core/ids.ts';
 import type { KeyRange } from '../core/key-range.ts';
+import { hasAllHeads } from '../core/kinds/outline.ts';
 import { StoreError } from '../errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
+import { decodeStored } from './damaged-records.ts';
 import { keysOfDots } from './dot-log.ts';
-import { type ListDeps, type ListedKey, readList } from './key-listing.ts';
+import { type ListDeps, type ListedKey, readList, unlessDamaged } from './key-listing.ts';
+import type { PartitionReplica } from './partition-replica.ts';
 
 /** A reader's clock of a partition. Undefined: it only asks for the owner's clock. */
 export interface PartitionPosition {
@@ -40,6 +51,8 @@ export interface ChangesRequest {
   readonly epoch: Epoch;
   readonly range: KeyRange;
   readonly positions: readonly PartitionPosition[];
+  /** As the kind of listing `heads`. Release 0.5.0 rejects such a request. */
+  readonly onlyHeads?: boolean;
 }
 
 export interface PartitionChanges {
@@ -81,7 +94,7 @@ export async function changedKeys(deps: ChangesDeps, request: ChangesRequest): P
 
 function partitionChanges(
   deps: ChangesDeps,
-  { epoch, range }: ChangesRequest,
+  { epoch, range, onlyHeads }: ChangesRequest,
   { partition, clock }: PartitionPosition,
   retirements: readonly Retirement[],
   budget: { keys: number; bytes: number },
@@ -104,7 +117,7 @@ function partitionChanges(
     const isInRange = compareKeys(key, range.from) >= 0 && compareKeys(key, range.to) < 0;
     if (isInRange) {
       if (budget.keys <= 0 || budget.bytes <= 0) break;
-      const container = fill(replica.container(key), stored);
+      const container = fill(onlyHeads ? headsOf(deps, replica, key) : replica.container(key), stored);
       entries.push({ key, container });
       budget.keys--;
       budget.bytes -= versionBytes(container.siblings);
@@ -114,6 +127,15 @@ function partitionChanges(
   }
   const after = union(known, dotSetOf(taken));
   return { partition, clock: isSubset(own, after) ? own : after, entries };
+}
+
+/** Errors: storage-failed. */
+function headsOf({ store }: ChangesDeps, replica: PartitionReplica, key: ObjectKey): Container {
+  const heads = unlessDamaged(replica, key, () => {
+    const found = store.readOutline(replica.partition, key);
+    return found === undefined ? EMPTY_CONTAINER : decodeStored(replica.partition, found.object);
+  });
+  return heads !== undefined && hasAllHeads(heads) ? heads : replica.container(key);
 }
 
 /** The clock of a partition that this node can list, else undefined. Errors: conflict (as `Ownership.check`). */
@@ -153,20 +175,22 @@ function expandFloors(
   return dots;
 }
 
-export function writeChangesRequest(out: ByteWriter, { epoch, range, positions }: ChangesRequest): void {
+export function writeChangesRequest(out: ByteWriter, { epoch, range, positions, onlyHeads }: ChangesRequest): void {
   out.varint(epoch).string(range.from).string(range.to).varint(positions.length);
   for (const { partition, clock } of positions) {
     out.varint(partition).u8(clock === undefined ? 0 : 1);
     if (clock !== undefined) writeDotSet(out, clock);
   }
+  if (onlyHeads) out.u8(1);
 }
 
 function readChangesRequest(source: ByteReader): ChangesRequest {
   const sent = epochOf(source.varint());
   const range = { from: decodedObjectKey(source.string()), to: decodedObjectKey(source.string()) };
   const positions = readList(source, () => ({ partition: partitionOf(source.varint()), clock: readClock(source) }));
+  const onlyHeads = source.remaining > 0 && source.u8() === 1;
   source.end();
-  return { epoch: sent, range, positions };
+  return { epoch: sent, range, positions, onlyHeads };
 }
 
 function writeChanges(out: ByteWriter, changes: readonly PartitionChanges[]): void {

@@ -8,7 +8,7 @@ import type { RequestHandler } from '../rpc/incoming.ts';
 import type { HintStore } from './hint-store.ts';
 
 export interface EmptyBucketDeps {
-  readonly store: Pick<Store, 'scan' | 'durable' | 'lastSequence'>;
+  readonly store: Pick<Store, 'scanOutlines' | 'durable' | 'lastSequence'>;
   readonly hints: Pick<HintStore, 'totals' | 'keysFor'>;
   readonly currentView: () => MembershipView | undefined;
 }
@@ -33,7 +33,7 @@ function firstKey({ store, hints, currentView }: EmptyBucketDeps, bucket: string
   if (view === undefined || view.epoch < from) throw new StoreError('conflict', `epoch ${from} is not known here yet`);
   const first = objectKey(bucket, '');
   for (const index of view.state.ownership.keys()) {
-    const [found] = store.scan(partition(index), first, 1);
+    const [found] = store.scanOutlines(partition(index), first, { limit: 1, withTombstones: true });
     if (found?.key.startsWith(first)) return found.key;
   }
   for (const { target } of hints.totals()) {

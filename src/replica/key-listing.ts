@@ -14,16 +14,25 @@ import {
 } from '../core/ids.ts';
 import { cutPage, inKeyOrder, type KeyPage, laggingSources } from '../core/key-page.ts';
 import { type KeyRange, keyAfter, keyAfterPrefix } from '../core/key-range.ts';
+import { hasAllHeads } from '../core/kinds/outline.ts';
 import { StoreError } from '../errors.ts';
 import type { Permissions } from '../membership/permissions.ts';
-import { type Clock, type Store, sleep } from '../ports.ts';
+import { type Clock, type Store, type StoredObject, sleep } from '../ports.ts';
 import type { RequestHandler } from '../rpc/incoming.ts';
 import type { Admit } from './admission.ts';
 import { decodeStored } from './damaged-records.ts';
+import type { PartitionReplica } from './partition-replica.ts';
 import type { Replicas } from './replicas.ts';
 
-/** `buckets`: the name of each bucket that has keys, followed by a NUL. */
-export type Listed = 'keys' | 'values' | 'buckets';
+/**
+ * - `heads`: like `values`, but large values are empty, except those of CRDTs. Release 0.5.0 does not know it.
+ * - `buckets`: the name of each bucket that has keys, followed by a NUL.
+ */
+export type Listed = (typeof LISTED)[number];
+
+const LISTED = ['keys', 'values', 'buckets', 'heads'] as const;
+
+export const hasContainers = (listed: Listed): boolean => listed === 'values' || listed === 'heads';
 
 export interface ListRequest {
   readonly epoch: Epoch;
@@ -35,7 +44,7 @@ export interface ListRequest {
 
 export interface ListedKey {
   readonly key: ObjectKey;
-  /** With its full context (see `fill`). Set only if values are listed. */
+  /** With its full context (see `fill`). Set only if values or heads are listed. */
   readonly container?: Container | undefined;
 }
 
@@ -100,21 +109,23 @@ export async function listOwned(deps: ListDeps, request: ListRequest, withinMs: 
     found = inKeyOrder([found, ...lagging.map((partitionScan) => partitionScan.drain())]);
     scans = scans.filter(isServed);
   }
-  const served = new Set(scans.map(({ partition }) => partition));
-  const page = cutPage(
-    found.filter(({ partition }) => served.has(partition)),
-    scans,
-    limit,
-  );
-  const result = listed === 'values' ? withContainers(deps, page) : page;
+  const page = cutPage(keysOf(scans, found), scans, limit);
+  const { entries, next } = hasContainers(listed) ? withContainers(deps, page) : page;
+  // Only now may a large value have turned out to be damaged.
+  scans = scans.filter(isServed);
   await store.durable(store.lastSequence, replicas.ownership.durability(epoch));
-  return { ...result, partitions: [...served] };
+  return { entries: keysOf(scans, entries), next, partitions: scans.map(({ partition }) => partition) };
+}
+
+function keysOf(scans: readonly PartitionScan[], keys: readonly ScannedKey[]): readonly ScannedKey[] {
+  const partitions = new Set(scans.map(({ partition }) => partition));
+  return keys.filter(({ partition }) => partitions.has(partition));
 }
 
 interface ScannedKey {
   readonly partition: Partition;
   readonly key: ObjectKey;
-  /** Filled. Set only if values are listed, and for small objects. */
+  /** Filled. Set only if containers are listed, and for small ones. */
   readonly container?: Container | undefined;
 }
 
@@ -135,7 +146,8 @@ class PartitionScan {
     this.lastKey = from;
     // The store scans from after a key.
     const replica = deps.replicas.of(partition);
-    this.visit(from, replica.causalClock, () => replica.container(from));
+    const first = unlessDamaged(replica, from, () => deps.store.readOutline(partition, from));
+    if (first !== undefined) this.visit(first, replica.causalClock);
   }
 
   get next(): ObjectKey | undefined {
@@ -159,25 +171,25 @@ class PartitionScan {
   private scan(count: number): number {
     const { store, replicas } = this.deps;
     const { causalClock } = replicas.of(this.partition);
-    const found = store.scanValues(this.partition, this.lastKey, count, SCAN_BYTES);
+    const found = store.scanOutlines(this.partition, this.lastKey, { limit: count, bytesMax: SCAN_BYTES });
     if (found.length === 0) this.isDone = true;
     let bytes = 0;
-    for (const { key, object } of found) {
-      bytes += object?.length ?? 0;
-      if (!this.isDone) this.visit(key, causalClock, () => decodeStored(this.partition, object));
+    for (const one of found) {
+      bytes += one.wholeBytes ?? one.object?.length ?? 0;
+      if (!this.isDone) this.visit(one, causalClock);
     }
     return 1 + found.length + bytes / ENTRY_BYTES;
   }
 
   /** `causalClock` must be as old as the container: with a later one, writes in between would look deleted. */
-  private visit(key: ObjectKey, causalClock: DotSet, read: () => Container): void {
+  private visit({ key, object, isOutline }: StoredObject, causalClock: DotSet): void {
     if (compareKeys(key, this.end) >= 0) {
       this.isDone = true;
       return;
     }
     const { partition, listed } = this;
     this.lastKey = key;
-    const stored = this.visible(key, read);
+    const stored = this.visible(key, object);
     if (stored === undefined) return;
     if (listed === 'buckets') {
       const bucket = objectKey(bucketOf(key), '');
@@ -185,43 +197,47 @@ class PartitionScan {
       this.lastKey = keyAfterPrefix(bucket);
       return;
     }
-    const isKept = listed === 'values' && versionBytes(stored.siblings) <= KEPT_BYTES;
+    const isEnough = listed === 'heads' ? !isOutline || hasAllHeads(stored) : listed === 'values' && !isOutline;
+    const isKept = isEnough && (isOutline || versionBytes(stored.siblings) <= KEPT_BYTES);
     this.found.push({ partition, key, container: isKept ? fill(stored, causalClock) : undefined });
   }
 
-  /** Undefined if nothing is visible, and for a damaged record, which is noted. */
-  private visible(key: ObjectKey, read: () => Container): Container | undefined {
+  /** Undefined if nothing is visible, and for a damaged record. */
+  private visible(key: ObjectKey, object: Uint8Array | undefined): Container | undefined {
     const { replicas } = this.deps;
-    try {
-      const stored = read();
-      return replicas.visible(key, stored.siblings).length > 0 ? stored : undefined;
-    } catch (error) {
-      if (!(error instanceof StoreError)) throw error;
-      replicas.of(this.partition).damaged.note(key);
-      return undefined;
-    }
+    const stored = unlessDamaged(replicas.of(this.partition), key, () => decodeStored(this.partition, object));
+    return stored !== undefined && replicas.visible(key, stored.siblings).length > 0 ? stored : undefined;
   }
 }
 
 /** The page ends where the values exceed the limit. */
-function withContainers({ replicas }: ListDeps, page: KeyPage<ScannedKey>): KeyPage<ListedKey> {
-  const entries: ListedKey[] = [];
+function withContainers({ replicas }: ListDeps, page: KeyPage<ScannedKey>): KeyPage<ScannedKey> {
+  const entries: ScannedKey[] = [];
   let bytes = 0;
   for (const scanned of page.entries) {
-    const { key, container = containerNow(replicas, scanned) } = scanned;
+    const { partition, key, container = containerNow(replicas.of(partition), key) } = scanned;
+    if (container === undefined) continue;
     bytes += versionBytes(container.siblings);
     if (bytes > PAGE_BYTES && entries.length > 0) return { entries, next: key };
-    if (replicas.visible(key, container.siblings).length > 0) entries.push({ key, container });
+    if (replicas.visible(key, container.siblings).length > 0) entries.push({ partition, key, container });
   }
   return { entries, next: page.next };
 }
 
-function containerNow(replicas: Replicas, { partition, key }: ScannedKey): Container {
-  const replica = replicas.of(partition);
-  return fill(replica.container(key), replica.causalClock);
+function containerNow(replica: PartitionReplica, key: ObjectKey): Container | undefined {
+  return unlessDamaged(replica, key, () => fill(replica.container(key), replica.causalClock));
 }
 
-const LISTED = ['keys', 'values', 'buckets'] as const satisfies readonly ListRequest['listed'][];
+/** Undefined for a damaged record. That is noted, so this node does not list the partition until it is repaired. */
+export function unlessDamaged<T>(replica: PartitionReplica, key: ObjectKey, read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (!(error instanceof StoreError)) throw error;
+    replica.damaged.note(key);
+    return undefined;
+  }
+}
 
 /** The epoch comes first in every message about partitions. */
 export function writeListRequest(out: ByteWriter, request: ListRequest): void {

@@ -65,7 +65,7 @@ export class Checkpointer {
   ): Promise<boolean> {
     const { contents } = this;
     const { clock, limits } = this.settings;
-    if (through === this.completed) return false;
+    if (through === this.completed && !contents.hasUnwrittenOutlines) return false;
     const frozen = contents.freeze();
     // Changes from here on belong to the next checkpoint.
     const partitions = new Set([...frozen.objects.keys(), ...frozen.clocks.keys()]);
@@ -112,6 +112,7 @@ export class Checkpointer {
    * and removed since the last checkpoint needs none.
    */
   private *writes(frozen: Memtable): Generator<readonly StateWrite[]> {
+    const { outlines } = this.contents;
     for (const partition of frozen.objects.keys()) {
       for (const { key, entry } of frozen.objectsAfter(partition, undefined)) {
         const { oldRegion, region, value } = entry;
@@ -120,16 +121,22 @@ export class Checkpointer {
         yield [
           ...(left === 'nowhere' ? [] : [this.table.entry(stateKeyAt(left, partition, key), undefined)]),
           ...(region === 'nowhere' ? [] : [this.table.entry(stateKeyAt(region, partition, key), value)]),
+          ...outlines.writes(partition, key, region === 'values' ? outlines.of(value) : undefined),
         ];
       }
     }
     for (const [key, { value }] of frozen.meta) yield [this.table.entry(metaStateKey(key), value)];
+    for (const [partition, missing] of frozen.outlines)
+      for (const [key, outline] of missing)
+        if (!frozen.objects.get(partition)?.has(key)) yield outlines.writes(partition, key, outline);
+    for (const removal of outlines.outdated()) yield [removal];
   }
 
   private lastWrites(clocks: readonly (readonly [Partition, DotSet])[], through: Sequence | undefined): StateWrite[] {
+    const { generation } = this.contents.outlines;
     return [
       ...clocks.map(([partition, causalClock]) => this.table.entry(clockKey(partition), clockValue(causalClock))),
-      ...(through === undefined ? [] : [this.table.entry(STORE_KEY, storeRecord(through))]),
+      ...(through === undefined ? [] : [this.table.entry(STORE_KEY, storeRecord(through, generation))]),
     ];
   }
 

@@ -6,6 +6,7 @@ import type { Sequence, StoredObject } from '../ports.ts';
 import type { StateWrite } from './devices.ts';
 import { type LogRecord, type ObjectRecord, spliceBetween, spliced } from './log-format.ts';
 import { type KeyedEntry, Memtable, type MemtableEntry, mergeSorted, type Region } from './memtable.ts';
+import { Outlines } from './outlines.ts';
 import {
   ALL_CLOCKS,
   ALL_COUNTS,
@@ -30,6 +31,13 @@ import {
 } from './state-format.ts';
 import type { StoreLimits } from './store-options.ts';
 
+export interface ScanMode {
+  readonly asOutlines: boolean;
+  readonly withTombstones: boolean;
+  /** Whether there is space for outlines that are found to be missing. */
+  readonly addsOutlines: boolean;
+}
+
 /**
  * All data of the store, as in an LSM tree: the memtables over the state table. The clocks are all in memory.
  *
@@ -38,6 +46,7 @@ import type { StoreLimits } from './store-options.ts';
  */
 export class Contents {
   readonly counts: ObjectCounts;
+  readonly outlines: Outlines;
   objects: number;
   private readonly splicedBytes: number;
   private readonly clocks = new Map<Partition, DotSet>();
@@ -50,8 +59,10 @@ export class Contents {
 
   constructor(
     private readonly table: CheckedTable,
-    { splicedBytes }: Pick<StoreLimits, 'splicedBytes'>,
+    { splicedBytes, outlinedBytes }: Pick<StoreLimits, 'splicedBytes' | 'outlinedBytes'>,
+    generation: number,
   ) {
+    this.outlines = new Outlines(table, generation, outlinedBytes);
     this.splicedBytes = splicedBytes;
     for (const { key, value } of table.range(ALL_CLOCKS, 'clocks')) {
       const partition = keyPartition(key);
@@ -142,32 +153,63 @@ export class Contents {
     return Math.max(this.recent(partition, key)?.sequence ?? 0, clock);
   }
 
-  /** As `Store.scan`, or as `Store.scanValues`. It reads nothing beyond the objects that it returns. */
+  readOutline(partition: Partition, key: ObjectKey): StoredObject | undefined {
+    const outline = this.recent(partition, key) === undefined ? this.outlines.read(partition, key) : undefined;
+    if (outline !== undefined) return { key, object: outline, isOutline: true };
+    const object = this.read(partition, key);
+    return object && this.outlined(key, object);
+  }
+
+  /** As `Store.scan`, or as `Store.scanOutlines`. It reads nothing beyond the objects that it returns. */
   scan(
     partition: Partition,
     after: ObjectKey | undefined,
     limit: number,
     bytesMax: number,
-    withTombstones = true,
+    { asOutlines, withTombstones, addsOutlines }: ScanMode,
   ): readonly StoredObject[] {
     const found: StoredObject[] = [];
     let bytes = 0;
     const recent = this.active.objectsAfter(partition, after);
     const older = this.frozen?.objectsAfter(partition, after) ?? [];
-    const values = this.stored(partition, valueBounds(partition, after), 'values');
+    const values = asOutlines
+      ? this.outlines.scan(partition, after)
+      : this.stored(partition, valueBounds(partition, after), 'values');
     const stored =
       withTombstones && this.counts.hasTombstonesIn(partition)
         ? mergeSorted(values, this.stored(partition, tombstoneBounds(partition, after), 'tombstones'))
         : values;
     for (const { key, entry } of mergeSorted(recent, mergeSorted(older, stored))) {
       if (entry.isRemoved || (entry.region === 'tombstones' && !withTombstones)) continue;
-      const object = entry.value;
+      const { value: object, isOutline = false } = entry;
+      // A large object counts in full even if its outline is returned: it took the time to read it.
       bytes += key.length + (object?.length ?? 0);
       if (found.length > 0 && bytes > bytesMax) break;
-      found.push({ key, object });
+      if (addsOutlines && !isOutline && entry.region === 'values') this.addMissingOutline(partition, key, object);
+      if (isOutline) found.push({ key, object, isOutline });
+      else found.push(asOutlines ? this.outlined(key, object) : { key, object });
       if (found.length >= limit) break;
     }
     return found;
+  }
+
+  private outlined(key: ObjectKey, object: Uint8Array | undefined): StoredObject {
+    const outline = this.outlines.of(object);
+    if (object === undefined || outline === undefined) return { key, object };
+    return { key, object: outline, isOutline: true, wholeBytes: object.length };
+  }
+
+  /** Objects from a backup or an earlier release get their outlines when they are scanned, as all are after a start. */
+  private addMissingOutline(partition: Partition, key: ObjectKey, object: Uint8Array | undefined): void {
+    const { outlines, active } = this;
+    if (!outlines.isLarge(object) || this.recent(partition, key) !== undefined) return;
+    if (active.outlines.get(partition)?.has(key) || outlines.read(partition, key) !== undefined) return;
+    const outline = outlines.of(object);
+    if (outline !== undefined) active.putOutline(partition, key, outline);
+  }
+
+  get hasUnwrittenOutlines(): boolean {
+    return this.active.outlines.size > 0;
   }
 
   meta(key: string): Uint8Array | undefined {

@@ -109,7 +109,7 @@ function contentOf({ store }: TestStore): Model {
       found.map((one) => [`${p}/${keyOf(one.key)}`, text(one.object)]);
     expect(named(store.scan(partition(p), undefined, 10))).toEqual(inOrder);
     const values = inOrder.filter(([, object]) => !isTombstoneRecord(bytes(object)));
-    expect(named(store.scanValues(partition(p), undefined, 10))).toEqual(expect.arrayContaining(values));
+    expect(named(store.scanOutlines(partition(p), undefined, { limit: 10 }))).toEqual(expect.arrayContaining(values));
   }
   const meta = new Map(store.metaWithPrefix('').map((record) => [record.key, text(record.value) ?? '']));
   return { objects, meta, clocks };

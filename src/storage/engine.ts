@@ -8,6 +8,7 @@ import {
   endsWithin,
   type LoggedWrite,
   type MetaChange,
+  type OutlineScan,
   type Sequence,
   type SpaceClaim,
   type Store,
@@ -16,7 +17,7 @@ import {
   type Timer,
 } from '../ports.ts';
 import type { Checkpointer } from './checkpoint.ts';
-import type { Contents } from './contents.ts';
+import type { Contents, ScanMode } from './contents.ts';
 import { isNoSpace } from './disk.ts';
 import { storedBytes } from './lmdb-file.ts';
 import type { LogRecord } from './log-format.ts';
@@ -46,6 +47,10 @@ export class StorageEngine implements Store, WatchedStore {
     return this.contents.read(partition, key);
   }
 
+  readOutline(partition: Partition, key: ObjectKey): StoredObject | undefined {
+    return this.contents.readOutline(partition, key);
+  }
+
   unflushed(partition: Partition, key: ObjectKey): Sequence {
     const sequence = this.contents.sequenceOf(partition, key);
     return sequence > this.log.flushedThrough ? sequence : 0;
@@ -65,16 +70,35 @@ export class StorageEngine implements Store, WatchedStore {
     limit: number,
     bytesMax = Infinity,
   ): readonly StoredObject[] {
-    return this.contents.scan(partition, after, limit, bytesMax);
+    return this.scanAs({ asOutlines: false, withTombstones: true }, partition, after, limit, bytesMax);
   }
 
-  scanValues(
+  scanOutlines(partition: Partition, after: ObjectKey | undefined, scan: OutlineScan): readonly StoredObject[] {
+    const { limit, bytesMax = Infinity, withTombstones = false } = scan;
+    return this.scanAs({ asOutlines: true, withTombstones }, partition, after, limit, bytesMax);
+  }
+
+  private scanAs(
+    { asOutlines, withTombstones }: Omit<ScanMode, 'addsOutlines'>,
     partition: Partition,
     after: ObjectKey | undefined,
     limit: number,
-    bytesMax = Infinity,
+    bytesMax: number,
   ): readonly StoredObject[] {
-    return this.contents.scan(partition, after, limit, bytesMax, false);
+    const { contents } = this;
+    const addsOutlines = this.hasSpaceForOutlines;
+    const found = contents.scan(partition, after, limit, bytesMax, { asOutlines, withTombstones, addsOutlines });
+    if (addsOutlines && contents.hasUnwrittenOutlines) this.checkpointLater();
+    return found;
+  }
+
+  /** Missing outlines can wait: they must not take memory or disk space that writes need. */
+  private get hasSpaceForOutlines(): boolean {
+    const { contents, settings, spaceMonitor } = this;
+    if (this.failure !== undefined || this.closing !== undefined) return false;
+    return (
+      contents.bytes < settings.limits.checkpointBytes && contents.storedBytes < spaceMonitor.storedBytesMax.growing
+    );
   }
 
   keepTombstonesApart(): void {
@@ -262,7 +286,7 @@ export class StorageEngine implements Store, WatchedStore {
     this.timer = undefined;
     this.checkpointing = this.checkpoint().finally(() => {
       this.checkpointing = undefined;
-      const done = this.checkpointer.completed === this.log.lastSequence;
+      const done = this.checkpointer.completed === this.log.lastSequence && !this.contents.hasUnwrittenOutlines;
       if (!done && this.failure === undefined && this.closing === undefined) this.checkpointLater();
     });
   }

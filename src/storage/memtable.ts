@@ -14,6 +14,8 @@ export class Memtable {
   readonly meta = new Map<string, MemtableEntry>();
   /** The latest change of each clock that came without an object. */
   readonly clocks = new Map<Partition, Sequence>();
+  /** Outlines that the state table lacks, of objects that it has. A change of the object overrides one. */
+  readonly outlines = new Map<Partition, Map<ObjectKey, Uint8Array>>();
   /** Memory held, including overwritten values. A large value counts with its size in the log, to bound that too. */
   bytes = 0;
   storedBytes = 0;
@@ -44,6 +46,13 @@ export class Memtable {
     if (entry.oldRegion === 'values')
       this.goneValues += Number(entry.region === 'values') - Number(region === 'values');
     entry.region = region;
+  }
+
+  putOutline(partition: Partition, key: ObjectKey, outline: Uint8Array): void {
+    this.outlines.set(partition, (this.outlines.get(partition) ?? new Map<ObjectKey, Uint8Array>()).set(key, outline));
+    this.entries++;
+    this.bytes += key.length + outline.length + ENTRY_BYTES;
+    this.storedBytes += storedBytes(key.length + outline.length);
   }
 
   putMeta(key: string, value: Uint8Array | undefined, sequence: Sequence): void {
@@ -147,7 +156,12 @@ const NO_SLAB = Buffer.alloc(0);
 const SLAB_BYTES = 1 << 16;
 const ENTRY_BYTES = 120;
 
-export interface KeyedEntry<Key, Entry = Pick<MemtableEntry, 'isRemoved' | 'value' | 'region'>> {
+interface ScannedEntry extends Pick<MemtableEntry, 'isRemoved' | 'value' | 'region'> {
+  /** Whether `value` is only the object's outline. */
+  readonly isOutline?: boolean;
+}
+
+export interface KeyedEntry<Key, Entry = ScannedEntry> {
   readonly key: Key;
   readonly entry: Entry;
 }

@@ -8,7 +8,7 @@ import { StorageEngine } from './engine.ts';
 import { GROUP_MAGIC, groupAt, groupStartsAt, type LogGroup, type LogRecord, recordsOf } from './log-format.ts';
 import { SegmentRing } from './segment-ring.ts';
 import { SpaceMonitor } from './space-monitor.ts';
-import { CheckedTable, completedOf, STORE_KEY, storeRecord } from './state-format.ts';
+import { CheckedTable, completedOf, generationOf, STORE_KEY, storeRecord } from './state-format.ts';
 import { type StoreOptions, type StoreSettings, settingsOf } from './store-options.ts';
 import { WriteAheadLog } from './write-ahead-log.ts';
 
@@ -25,9 +25,9 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
   const { state, checksum32, limits } = settings;
   const segments = await Promise.all((await settings.log.list()).map((number) => settings.log.open(number)));
   const table = new CheckedTable(state, checksum32);
-  const completed = completedSequence(table);
+  const { completed, generation } = ownRecord(table);
   if (completed !== undefined && segments.length === 0) throw new FatalError(LOG_MISSING);
-  const contents = new Contents(table, limits);
+  const contents = new Contents(table, limits, generation);
   const counts = contents.counts.writes([], contents.counts.vanished);
   if (counts.length > 0) await state.write(counts);
 
@@ -40,11 +40,12 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
   const last = await replayLog(settings, segments, completed ?? 0, take, logged);
   const hasWritten = await checkpointer.run(last, onDisk);
   // The log is about to be reused, and a killed process may have left its last commit only in the page cache.
-  if (!hasWritten && completed !== undefined) await state.write([table.entry(STORE_KEY, storeRecord(last))]);
+  if (!hasWritten && completed !== undefined)
+    await state.write([table.entry(STORE_KEY, storeRecord(last, generation))]);
 
   const spaceMonitor = new SpaceMonitor(settings, contents, checkpointer);
   const segmentRing = await SegmentRing.adopt(settings, spaceMonitor, segments);
-  if (completed === undefined) await state.write([table.entry(STORE_KEY, storeRecord(0))]);
+  if (completed === undefined) await state.write([table.entry(STORE_KEY, storeRecord(0, generation))]);
   const log = new WriteAheadLog(settings, segmentRing, last, (error) => engine.fail(error));
   const engine = new StorageEngine(settings, contents, log, checkpointer, spaceMonitor, logged.latest);
   await spaceMonitor.start(engine);
@@ -58,13 +59,13 @@ const LOG_MISSING =
 /** The replay only passes on what is on disk. */
 const onDisk = (): Promise<void> => Promise.resolve();
 
-/** Undefined in a new store. */
-function completedSequence(table: CheckedTable): Sequence | undefined {
+/** `completed` is undefined in a new store. */
+function ownRecord(table: CheckedTable): { readonly completed: Sequence | undefined; readonly generation: number } {
   const value = table.get(STORE_KEY, "the store's own record");
-  if (value === undefined) return undefined;
+  if (value === undefined) return { completed: undefined, generation: 0 };
   const completed = completedOf(value);
   if (completed === undefined) throw new FatalError('The data folder was written by another version of Quorate.');
-  return completed;
+  return { completed, generation: generationOf(value) };
 }
 
 /**

@@ -2,14 +2,16 @@
  * Keys and values of the state table.
  *
  *     1                                  -> version u8 | completed varint (every change up to it is in the table)
+ *                                           | generation of the outlines, varint (not written by 0.5.0)
  *     2 | partition                      -> the partition's clock, a dot set
  *     3 | meta key                       -> a meta record
  *     4 | partition | object key         -> a stored object
  *     4 | partition | 0xff | object key  -> a tombstone
  *     5 | partition                      -> the number of its objects in the table, plus 1; 0: some have vanished
+ *     6 | generation | partition | key   -> the outline of a large object, see `Outlines`
  *
- * A partition is a big-endian u16. Keys are UTF-8, which has no byte 0xff, so tombstones follow all other objects.
- * A checksum follows each value, see `CheckedTable`.
+ * A partition is a big-endian u16, a generation a u48. Keys are UTF-8, which has no byte 0xff, so tombstones follow
+ * all other objects. A checksum follows each value, see `CheckedTable`.
  */
 import { ByteReader, ByteWriter, bufferOf } from '../core/bytes.ts';
 import { type DotSet, readDotSet, writeDotSet } from '../core/causality/dot-set.ts';
@@ -23,6 +25,7 @@ const CLOCKS = 2;
 const META = 3;
 const OBJECTS = 4;
 const COUNTS = 5;
+const OUTLINES = 6;
 const STATE_VERSION = 1;
 
 export type Bounds = readonly [start: Buffer, end: Buffer];
@@ -115,6 +118,33 @@ export function tombstoneBounds(partition: Partition, after?: ObjectKey): Bounds
   return [after === undefined ? all : keyAfter(tombstoneStateKey(partition, after)), prefixEnd(all)];
 }
 
+const GENERATION_BYTES = 6;
+const OUTLINE_KEY_AT = KEY_AT + GENERATION_BYTES;
+
+function outlinePrefix(generation: number, partition: Partition): Buffer {
+  const prefix = Buffer.allocUnsafe(OUTLINE_KEY_AT);
+  prefix[0] = OUTLINES;
+  prefix.writeUInt16BE(partition, prefix.writeUIntBE(generation, 1, GENERATION_BYTES));
+  return prefix;
+}
+
+export function outlineStateKey(generation: number, partition: Partition, key: ObjectKey): Buffer {
+  return prefixed(outlinePrefix(generation, partition), key);
+}
+
+export function outlineKeyText(key: Uint8Array): ObjectKey {
+  return decodedObjectKey(bufferOf(key).toString('utf8', OUTLINE_KEY_AT));
+}
+
+export function outlineBounds(generation: number, partition: Partition, after: ObjectKey | undefined): Bounds {
+  const all = outlinePrefix(generation, partition);
+  return [after === undefined ? all : keyAfter(prefixed(all, after)), prefixEnd(all)];
+}
+
+export function outdatedOutlineBounds(generation: number): Bounds {
+  return [Buffer.of(OUTLINES), outlinePrefix(generation, partitionOf(0))];
+}
+
 /** The immediate successor in byte order. */
 export function keyAfter(key: Uint8Array): Buffer {
   return Buffer.concat([key, Buffer.of(0)]);
@@ -154,14 +184,21 @@ export function readCount(value: Uint8Array): number | undefined {
   return code === 0 ? undefined : code - 1;
 }
 
-export function storeRecord(completed: Sequence): Uint8Array {
-  return new ByteWriter().u8(STATE_VERSION).varint(completed).copy();
+export function storeRecord(completed: Sequence, generation: number): Uint8Array {
+  return new ByteWriter().u8(STATE_VERSION).varint(completed).varint(generation).copy();
 }
 
 /** The completed sequence. Undefined if another version of the software wrote the table. */
 export function completedOf(record: Uint8Array): Sequence | undefined {
   const source = new ByteReader(record);
   return source.u8() === STATE_VERSION ? source.varint() : undefined;
+}
+
+/** The generation of the outlines. If the record names none, a new one begins: sequences never decrease. */
+export function generationOf(record: Uint8Array): number {
+  const source = new ByteReader(record.subarray(1));
+  const completed = source.varint();
+  return source.remaining === 0 ? completed : source.varint();
 }
 
 /**

@@ -50,6 +50,8 @@ export interface StoreLimits {
   readonly spareSegments: number;
   /** From this size on, the log gets only the changed part of an object, if it has the rest. */
   readonly splicedBytes: number;
+  /** From this size on, an object has an outline, which listings read in its place. */
+  readonly outlinedBytes: number;
 }
 
 export const STORE_LIMITS: StoreLimits = {
@@ -62,6 +64,7 @@ export const STORE_LIMITS: StoreLimits = {
   memtableBytesMax: 64 << 20,
   spareSegments: 4,
   splicedBytes: 4096,
+  outlinedBytes: 8192,
 };
 
 export type StoreSettings = StoreOptions & { readonly limits: StoreLimits };

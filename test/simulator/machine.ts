@@ -259,7 +259,7 @@ export class Machine {
       logger,
       checksum32,
       failed,
-      limits: { ...STORE_LIMITS, ...(splicedBytes === undefined ? {} : { splicedBytes }) },
+      limits: { ...STORE_LIMITS, ...(splicedBytes === undefined ? {} : { splicedBytes, outlinedBytes: splicedBytes }) },
     });
     if (life.isOver) return;
     const store = new ObservedStore(

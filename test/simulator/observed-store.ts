@@ -6,7 +6,15 @@ import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import type { ObjectKey, Partition } from '../../src/core/ids.ts';
 import { isForwardedName } from '../../src/core/kinds/receipts.ts';
 import { StoreError } from '../../src/errors.ts';
-import type { Durability, MetaChange, Sequence, Store, StoredObject, StoreStats } from '../../src/ports.ts';
+import type {
+  Durability,
+  MetaChange,
+  OutlineScan,
+  Sequence,
+  Store,
+  StoredObject,
+  StoreStats,
+} from '../../src/ports.ts';
 import type { ClientWrite } from '../../src/replica/client-write.ts';
 import { COUNTERS, decodeCounter } from '../../src/replica/fallback.ts';
 import { decodeHint, HINTS, parseHintKey } from '../../src/replica/hint-records.ts';
@@ -169,13 +177,12 @@ export class ObservedStore implements Store {
     return this.inner.scan(partition, after, limit, bytesMax);
   }
 
-  scanValues(
-    partition: Partition,
-    after: ObjectKey | undefined,
-    limit: number,
-    bytesMax?: number,
-  ): readonly StoredObject[] {
-    return this.inner.scanValues(partition, after, limit, bytesMax);
+  scanOutlines(partition: Partition, after: ObjectKey | undefined, scan: OutlineScan): readonly StoredObject[] {
+    return this.inner.scanOutlines(partition, after, scan);
+  }
+
+  readOutline(partition: Partition, key: ObjectKey): StoredObject | undefined {
+    return this.inner.readOutline(partition, key);
   }
 
   keepTombstonesApart(): void {

@@ -19,7 +19,7 @@ export const text = (value: Uint8Array | undefined): string | undefined =>
   value === undefined ? undefined : Buffer.from(value).toString();
 
 /** FNV-1a: any good hash is enough for tests, and this one needs no loading. */
-function checksum32(source: Uint8Array): number {
+export function checksum32(source: Uint8Array): number {
   let hash = 0x811c9dc5;
   for (const byte of source) hash = Math.imul(hash ^ byte, 0x01000193);
   return hash >>> 0;

@@ -154,7 +154,7 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       });
       const names = (found: readonly StoredObject[]): string[] => found.map((object) => keyOf(object.key));
       const all = (): readonly string[] => names(store.scan(p1, undefined, 10));
-      const values = (): readonly string[] => names(store.scanValues(p1, undefined, 10));
+      const values = (): readonly string[] => names(store.scanOutlines(p1, undefined, { limit: 10 }));
       for (const name of ['a', 'b', 'c', 'd']) store.apply(p1, key(name), bytes(name), []);
       store.keepTombstonesApart();
       for (const name of ['a', 'c']) store.apply(p1, key(name), grave, []);

@@ -22,7 +22,7 @@ describe('values that expire in a bucket that refuses conflicts', () => {
     const { partition } = cluster.node(node).api.ringOf('cache', name);
     return cluster
       .store(node)
-      .scanValues(partition, undefined, 1000)
+      .scanOutlines(partition, undefined, { limit: 1000 })
       .every(({ key }) => key !== objectKey('cache', name));
   };
 
@@ -97,7 +97,7 @@ describe('values that expire in a bucket that refuses conflicts', () => {
       names.slice(1).map((name) => remove(name, inCache)),
     );
     const scanned = cluster.ids.map((id) =>
-      [0, 1].map((p) => cluster.store(id).scanValues(p as never, undefined, 1000).length),
+      [0, 1].map((p) => cluster.store(id).scanOutlines(p as never, undefined, { limit: 1000 }).length),
     );
     expect(scanned.map((counts) => counts.reduce((sum, count) => sum + count))).toEqual([1, 1, 1]);
   });

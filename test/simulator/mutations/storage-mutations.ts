@@ -91,7 +91,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
     rule: 'W',
     file: 'storage/checkpoint.js',
     find: 'let batch = [];',
-    replace: 'let batch = [this.table.entry(STORE_KEY, storeRecord(through))];',
+    replace: 'let batch = [this.table.entry(STORE_KEY, storeRecord(through, contents.outlines.generation))];',
     checkers: [
       'acknowledgements',
       'clocks',

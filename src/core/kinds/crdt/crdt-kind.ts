@@ -9,6 +9,7 @@ import { statsOf } from '../sibling-stats.ts';
 import { duplicateIncrements } from './duplicate-increments.ts';
 import {
   type DecodedEntries,
+  type DecodedEntry,
   decodeEntries,
   entryName,
   expiryOf,
@@ -59,11 +60,24 @@ export function visibleEntries(siblings: Siblings, nowMs: number): Siblings {
   if (statsOf(siblings).collectable.length === 0) return siblings;
   const { entries, receipts } = decodeEntries(withoutRemoved(siblings));
   const current = valuesOf(entries).flatMap((value) =>
-    isValueExpired(value, nowMs) || value.every(({ entry }) => entry.kind === 'expiry') ? [] : value,
+    isValueExpired(value, nowMs) || !hasContent(value) ? [] : value,
   );
   const removed = entries.filter(({ entry }) => entry.kind === 'removed sums');
   return current.length === 0 ? [] : [...new Set([...current, ...removed, ...receipts].map(({ sibling }) => sibling))];
 }
+
+/** The time from which {@link visibleEntries} is empty: 0 if it always is, infinity if it never is. */
+export function visibleUntilMs(siblings: Siblings): number {
+  if (statsOf(siblings).collectable.length === 0) return Number.POSITIVE_INFINITY;
+  // Most values never expire. Any of their entries shows that, and there may be thousands.
+  const first = onlyReceiptsExpire(siblings) ? siblings.find((one) => !outlivesValue(one)) : undefined;
+  if (first !== undefined && hasContent(decodeEntries([first]).entries)) return Number.POSITIVE_INFINITY;
+  return valuesOf(decodeEntries(withoutRemoved(siblings)).entries)
+    .filter(hasContent)
+    .reduce((untilMs, value) => Math.max(untilMs, expiryOf(value) ?? Number.POSITIVE_INFINITY), 0);
+}
+
+const hasContent = (value: readonly DecodedEntry[]): boolean => value.some(({ entry }) => entry.kind !== 'expiry');
 
 function permanent(siblings: Siblings): Siblings {
   const { collectable, bookkeeping } = statsOf(siblings);
