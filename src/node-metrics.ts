@@ -258,6 +258,16 @@ export function registerNodeMetrics(
     () => store.stats().memtableEntries,
   );
   gauge('store_state_bytes', 'Size of the state file.', () => store.stats().stateBytes);
+  gauge(
+    'store_state_free_bytes',
+    'Free space within the state file, which writes reuse.',
+    () => store.stats().stateFreeBytes,
+  );
+  gauge('store_compacting', '1 while the state file is being compacted.', () =>
+    Number(store.compaction?.isRunning ?? false),
+  );
+  total('store_compactions', 'Compactions of the state file', () => store.compaction?.completed ?? 0);
+  total('store_compaction_failures', 'Failed compactions of the state file', () => store.compaction?.failures ?? 0);
 }
 
 function registerSlownessMetrics(registry: Registry, { membership, api }: Node): void {

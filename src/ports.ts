@@ -235,8 +235,23 @@ export interface Store {
   stats(): StoreStats;
   /** The estimated size of each partition on disk at the last checkpoint, derived from its number of objects. Cheap. */
   partitionBytes(): ReadonlyMap<Partition, number>;
+  /** Undefined if the store has no file that could shrink. */
+  readonly compaction?: Compaction | undefined;
   /** Resolves once all changes are on disk and all files are closed. */
   close(): Promise<void>;
+}
+
+/** Returns the free part of the state file to the file system, while the store is read and written. */
+export interface Compaction {
+  /** Whether a compaction is worthwhile, and the disk has space for it. Call it about once a second. */
+  isDue(): Promise<boolean>;
+  /** Resolves when a compaction has ended or was abandoned. Errors: FatalError, if the store cannot continue. */
+  run(): Promise<void>;
+  /** Abandons a compaction in progress, and prevents further ones. */
+  stop(): Promise<void>;
+  readonly isRunning: boolean;
+  readonly completed: number;
+  readonly failures: number;
 }
 
 /** A change of an object, without its value. */
@@ -276,6 +291,7 @@ export interface StoreStats {
   readonly memtableBytes: number;
   readonly memtableEntries: number;
   readonly stateBytes: number;
+  readonly stateFreeBytes: number;
   /** Undefined if they are unknown. */
   readonly diskFreeBytes: number | undefined;
   readonly diskBytes: number | undefined;

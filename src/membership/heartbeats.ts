@@ -33,6 +33,7 @@ const FLAGS = [
   'isCatchingUp',
   'awaitsIncarnation',
   'lacksQuorums',
+  'claimsCompaction',
 ] as const;
 
 /**
@@ -114,6 +115,7 @@ export class Heartbeats {
       isCatchingUp: has('isCatchingUp'),
       awaitsIncarnation: has('awaitsIncarnation'),
       lacksQuorums: has('lacksQuorums'),
+      claimsCompaction: has('claimsCompaction'),
       slowWritesMs,
       loopDelayMs,
     });

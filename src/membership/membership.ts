@@ -12,6 +12,7 @@ import { METHOD } from '../protocol.ts';
 import type { Calls } from '../rpc/calls.ts';
 import type { NoticeHandler, RequestHandler } from '../rpc/incoming.ts';
 import { CatchUp } from './catch-up.ts';
+import { CompactionTurns } from './compaction-turns.ts';
 import { type Condition, FailureDetector } from './failure-detector.ts';
 import { GroupMembership, type MembershipOptions } from './group-membership.ts';
 import { Heartbeats, PauseDetector } from './heartbeats.ts';
@@ -51,6 +52,7 @@ export class Membership {
   readonly vitals: Vitals;
   private readonly groupMembership: GroupMembership;
   private readonly peers: Peers;
+  private readonly compactionTurns: CompactionTurns;
   private heartbeats: Heartbeats | undefined;
   /** The session of this node's proposals: its latest start that got an incarnation. */
   private start: string | undefined;
@@ -81,6 +83,7 @@ export class Membership {
       members: () => this.current?.state.members ?? [],
       flushMs: () => options.store.stats().flushMs,
     });
+    this.compactionTurns = new CompactionTurns({ ...options, detector: this.detector, peers: () => this.peers.ids });
     this.groupMembership = new GroupMembership({
       ...options,
       catchUp: this.catchUp,
@@ -240,6 +243,7 @@ export class Membership {
       isCatchingUp: !this.catchUp.isDone,
       awaitsIncarnation: !this.permissions.mayRead,
       lacksQuorums: !this.hasSeenQuorums,
+      claimsCompaction: this.compactionTurns.isClaimed,
       slowWritesMs: store.slowWritesMs,
       loopDelayMs: isPausing(cause) ? pauseMs : 0,
     };
@@ -269,6 +273,7 @@ export class Membership {
     const isLost = () => this.leader === undefined;
     this.peers.search(isLost, () => this.isStopped).catch(onFatal);
     await this.groupMembership.join(calls);
+    this.compactionTurns.start();
   }
 
   /**
@@ -405,6 +410,7 @@ export class Membership {
     this.isStopped = true;
     this.heartbeats?.stop();
     this.vitals.stop();
+    this.compactionTurns.stop();
     this.groupMembership.stop();
   }
 

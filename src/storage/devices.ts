@@ -57,6 +57,26 @@ export interface StateTable {
   close(): Promise<void>;
 }
 
+export interface CountedTable extends StateTable {
+  /** The number of entries, as the table has recorded it: without a scan. */
+  readonly entries: number;
+}
+
+/** A new, empty table that is to replace the state table, the original. A start ignores it until then. */
+export interface StateCopy {
+  readonly table: CountedTable;
+  /** Closes and removes the copy, instead of replacing the original. */
+  discard(): Promise<void>;
+  /**
+   * Atomically makes the copy the table that a start opens. When this resolves, that survives a power cut.
+   *
+   * Errors: FatalError, if a start may open either table. After any other, it opens the original.
+   */
+  replaceOriginal(): Promise<void>;
+  /** Closes the replaced original, and frees its disk space in pieces. Yields the bytes that are left. */
+  freeReplaced(): AsyncIterable<number>;
+}
+
 /** The table's file, in bytes. */
 export interface StateSpace {
   /** The size up to the last page that was ever used. */

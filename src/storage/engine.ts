@@ -4,6 +4,7 @@ import { compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import { messageOf, StoreError } from '../errors.ts';
 import {
+  type Compaction,
   type Durability,
   endsWithin,
   type LoggedWrite,
@@ -209,8 +210,13 @@ export class StorageEngine implements Store, WatchedStore {
     return this.log.space;
   }
 
+  get compaction(): Compaction | undefined {
+    return this.settings.compaction;
+  }
+
   stats(): StoreStats {
     const { log, contents, checkpointer, spaceMonitor } = this;
+    const state = this.settings.state.space();
     return {
       objects: contents.objects,
       flushes: log.flushes,
@@ -220,7 +226,8 @@ export class StorageEngine implements Store, WatchedStore {
       checkpointBytes: checkpointer.bytes,
       memtableBytes: contents.bytes,
       memtableEntries: contents.entries,
-      stateBytes: this.settings.state.space().bytes,
+      stateBytes: state.bytes,
+      stateFreeBytes: state.reusable,
       diskFreeBytes: spaceMonitor.free,
       diskBytes: spaceMonitor.total,
     };
@@ -251,14 +258,16 @@ export class StorageEngine implements Store, WatchedStore {
     this.timer?.cancel();
     this.spaceMonitor.stop();
     this.log.beginClose();
+    const compactionEnded = Promise.resolve(this.compaction?.stop());
     try {
       await this.checkpointing;
       if (this.failure === undefined) await this.saveAll();
     } finally {
       await this.log.close();
       // After a failure the table may never close, but the process must end all the same.
-      if (this.failure === undefined) await state.close();
-      else await endsWithin(clock, CLOSE_AFTER_FAILURE_MS, state.close());
+      const closed = compactionEnded.then(() => state.close());
+      if (this.failure === undefined) await closed;
+      else await endsWithin(clock, CLOSE_AFTER_FAILURE_MS, closed);
       await release?.();
     }
     if (this.failure !== undefined) throw this.failure;

@@ -33,6 +33,10 @@ export function countPages(figures: object): PageCounts {
   };
 }
 
+export function countEntries(figures: object): number {
+  return { ...EMPTY_FILE, ...figures }.entryCount;
+}
+
 function pagesOf({ treeBranchPageCount, treeLeafPageCount, overflowPages }: typeof EMPTY_TREE): number {
   return treeBranchPageCount + treeLeafPageCount + overflowPages;
 }
@@ -81,7 +85,7 @@ const PAGE_BYTES = 4096;
 const PAGE_HEADER_BYTES = 24;
 const META_PAGES = 2;
 const EMPTY_TREE = { treeBranchPageCount: 0, treeLeafPageCount: 0, overflowPages: 0 };
-const EMPTY_FILE = { ...EMPTY_TREE, free: EMPTY_TREE, pageSize: PAGE_BYTES, lastPageNumber: 1 };
+const EMPTY_FILE = { ...EMPTY_TREE, free: EMPTY_TREE, pageSize: PAGE_BYTES, lastPageNumber: 1, entryCount: 0 };
 const NODE_BYTES = 8;
 /** Two entries must fit into a page, or the value gets overflow pages. */
 const SMALL_BYTES_MAX = (PAGE_BYTES - PAGE_HEADER_BYTES) / 2;

@@ -1,7 +1,7 @@
 import { mkdir, open as openFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { open, type RootDatabase } from 'lmdb';
-import type { StateEntry, StateSpace, StateTable, StateWrite } from './devices.ts';
+import type { CountedTable, StateEntry, StateSpace, StateWrite } from './devices.ts';
 import {
   type CopyOnWrite,
   checkSpace,
@@ -15,12 +15,15 @@ import {
   addedByRemovalsMax,
   addedPagesMax,
   checkHeader,
+  countEntries,
   countPages,
   type PageCounts,
   removeHalfCreated,
   writtenPagesMax,
 } from './lmdb-file.ts';
 import { STORE_KEY } from './state-format.ts';
+
+export const STATE_FILE = 'state.mdb';
 
 /**
  * The state as one LMDB environment. Why these options:
@@ -32,12 +35,13 @@ import { STORE_KEY } from './state-format.ts';
  *   up faster.
  * - no compression, cache or encoding: values are checksummed bytes, and the memtable is the cache.
  */
-export class LmdbStateTable implements StateTable {
+export class LmdbStateTable implements CountedTable {
   /** The number of free pages at the latest {@link releasePages}. */
   private freePages = 0;
 
   private constructor(
-    private readonly path: string,
+    /** Must be updated when the file is renamed. */
+    public path: string,
     private readonly database: RootDatabase<Uint8Array, Uint8Array>,
 
     /** Blocks are allocated to the file at least up to here. */
@@ -49,9 +53,9 @@ export class LmdbStateTable implements StateTable {
   ) {}
 
   /** `isNew`: nothing was ever stored. A transaction with up to `removals` removals succeeds even on a full disk. */
-  static async open(folder: string, isNew: boolean, removals: number): Promise<LmdbStateTable> {
+  static async open(folder: string, isNew: boolean, removals: number, name = STATE_FILE): Promise<LmdbStateTable> {
     await mkdir(folder, { recursive: true });
-    const path = join(folder, 'state.mdb');
+    const path = join(folder, name);
     if (isNew) await removeHalfCreated(path);
     const fileBytes = await checkHeader(path);
     const database = await withFileInMemory(`${path}-lock`, () =>
@@ -99,6 +103,10 @@ export class LmdbStateTable implements StateTable {
     } catch (error) {
       throw await reasonOf(error);
     }
+  }
+
+  get entries(): number {
+    return countEntries(this.database.getStats());
   }
 
   space(): StateSpace {

@@ -1,5 +1,7 @@
 import { join } from 'node:path';
 import { FatalError, messageOf, StoreError } from '../errors.ts';
+import { CompactingTable } from './compacting-table.ts';
+import { Compactor } from './compactor.ts';
 import type { LogDevice, StateTable } from './devices.ts';
 import { diskSpaceOf, isNoSpace, makeFolder, syncFolder } from './disk.ts';
 import type { StorageEngine } from './engine.ts';
@@ -7,6 +9,7 @@ import { FileLogDevice, removeHalfCreated } from './file-log-device.ts';
 import { lockFolder } from './folder-lock.ts';
 import { LmdbStateTable } from './lmdb-state-table.ts';
 import { openStore } from './open-store.ts';
+import { removeCopy, StateFiles } from './state-files.ts';
 import { requireFinished } from './state-folders.ts';
 import { STORE_LIMITS, type StoreOptions } from './store-options.ts';
 
@@ -19,10 +22,11 @@ import { STORE_LIMITS, type StoreOptions } from './store-options.ts';
 export async function openStoreFolder(options: StoreFolderOptions): Promise<StorageEngine> {
   const { folder, keptFreeBytes = 0, failed } = options;
   const [logFolder, stateFolder] = [join(folder, 'log'), join(folder, 'state')];
-  const release = await takeFolder(folder, logFolder);
+  const release = await takeFolder(folder, logFolder, stateFolder);
   const opened: { log?: LogDevice; state?: StateTable } = {};
   try {
     await requireFinished(folder);
+    await removeCopy(stateFolder);
     const limits = limitsFor((await diskSpaceOf(folder)).total);
     const log = await FileLogDevice.open(logFolder, options.segmentBytes ?? limits.checkpointBytes);
     opened.log = log;
@@ -39,7 +43,7 @@ export async function openStoreFolder(options: StoreFolderOptions): Promise<Stor
     return await openStore({
       ...options,
       log,
-      state,
+      ...withCompaction(state, stateFolder, { ...limits, ...options.limits }, options),
       limits: { ...limits, ...options.limits },
       disk: {
         name: folder,
@@ -58,7 +62,8 @@ export async function openStoreFolder(options: StoreFolderOptions): Promise<Stor
   }
 }
 
-export interface StoreFolderOptions extends Omit<StoreOptions, 'log' | 'state' | 'release' | 'disk' | 'failed'> {
+export interface StoreFolderOptions
+  extends Omit<StoreOptions, 'log' | 'state' | 'compaction' | 'release' | 'disk' | 'failed'> {
   readonly folder: string;
   /** Default: the size of a checkpoint. If it has changed, the next start replaces the segments. */
   readonly segmentBytes?: number;
@@ -66,6 +71,20 @@ export interface StoreFolderOptions extends Omit<StoreOptions, 'log' | 'state' |
   readonly keptFreeBytes?: number;
   /** Called once when a write failed: nothing further becomes durable, and the process must end. */
   readonly failed: (error: Error) => void;
+}
+
+function withCompaction(
+  table: LmdbStateTable,
+  folder: string,
+  limits: ReturnType<typeof limitsFor>,
+  { clock, logger }: StoreFolderOptions,
+): Pick<StoreOptions, 'state' | 'compaction'> {
+  const files = new StateFiles(folder, table, limits.batchEntries);
+  const state = new CompactingTable(table, () => files.createCopy(), limits);
+  const diskFreeBytes = async (): Promise<number> => (await diskSpaceOf(folder)).free;
+  // Checkpoints free some pages and soon use them again.
+  const gainBytesMin = 2 * limits.checkpointBytes;
+  return { state, compaction: new Compactor({ table: state, clock, logger, diskFreeBytes, gainBytesMin }) };
 }
 
 /**
@@ -85,13 +104,14 @@ function limitsFor(diskBytes: number) {
 const WHOLE_DISK_BYTES = 512 << 20;
 const SHARE_MIN = 1 / 8;
 
-async function takeFolder(folder: string, logFolder: string): Promise<() => Promise<void>> {
+async function takeFolder(folder: string, logFolder: string, stateFolder: string): Promise<() => Promise<void>> {
   try {
     await makeFolder(folder);
     return await lockFolder(folder).catch(async (error: unknown) => {
       if (!isNoSpace(error)) throw error;
-      // The last process may have filled the disk with an unfinished segment.
+      // The last process may have filled the disk with an unfinished segment or compaction.
       await removeHalfCreated(logFolder);
+      await removeCopy(stateFolder);
       return lockFolder(folder);
     });
   } catch (error) {

@@ -1,11 +1,13 @@
 import type { StoreError } from '../errors.ts';
-import type { Clock, Logger } from '../ports.ts';
+import type { Clock, Compaction, Logger } from '../ports.ts';
 import type { Checksum32, LogDevice, StateTable } from './devices.ts';
 import type { DiskSpace } from './disk.ts';
 
 export interface StoreOptions {
   readonly log: LogDevice;
   readonly state: StateTable;
+  /** Default: the state table is never compacted. */
+  readonly compaction?: Compaction | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly checksum32: Checksum32;

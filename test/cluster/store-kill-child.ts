@@ -2,14 +2,15 @@
  * A process that is to be killed: opens the store in the folder given, checks that what is in it is exactly the first
  * so many of the changes that {@link change} lists, and goes on with the next ones for ever.
  *
- * Says `found <n>` when it has checked, and `durable <n>` when it knows that change n is durable.
+ * Says `found <n>` when it has checked, and `durable <n>` when it knows that change n is durable. With the
+ * argument `compact` it compacts the state file while it writes, and ends after that.
  */
 import { writeSync } from 'node:fs';
 import { type Actor, actorOf } from '../../src/core/causality/dot.ts';
 import { lastCounter, runCount } from '../../src/core/causality/dot-set.ts';
 import { logIndex, memberNumber, type ObjectKey, objectKey, type Partition, partition } from '../../src/core/ids.ts';
 import { invariant } from '../../src/core/invariant.ts';
-import type { Sequence, Store } from '../../src/ports.ts';
+import { type Sequence, type Store, sleep } from '../../src/ports.ts';
 import { openStoreFolder } from '../../src/storage/store-folder.ts';
 import { loadHashes } from '../../src/system/hash.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
@@ -117,4 +118,9 @@ const store = await openStoreFolder({
 const found = changesIn(store);
 checkContent(store, found);
 writeSync(1, `found ${found}\n`);
-await writeForEver(store, found);
+void writeForEver(store, found);
+if (process.argv[3] === 'compact') {
+  while (store.stats().checkpoints < 2) await sleep(systemClock, 1);
+  await store.compaction?.run();
+  process.exit(store.compaction?.completed === 1 ? 0 : 1);
+}

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
+import { killedAt, Program } from '../support/child-process.ts';
 import { times } from '../support/times.ts';
 
 const child = fileURLToPath(new URL('../../dist/test/cluster/store-kill-child.js', import.meta.url));
@@ -74,6 +75,36 @@ it(`a store killed ${KILLS} times has lost nothing that it called durable`, asyn
     }
     expect(lookedAt).toBeGreaterThan(KILLS / 2);
     expect(durable).toBeGreaterThan(KILLS);
+  } finally {
+    await rm(folder, { recursive: true });
+  }
+});
+
+it('a store killed at every step of a compaction has lost nothing that it called durable', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'quorate-kill-'));
+  const lastNumber = (what: string, output: Buffer): number =>
+    Number([...`${output}`.matchAll(new RegExp(`${what} (\\d+)`, 'g'))].at(-1)?.[1] ?? -1);
+  try {
+    let durable = -1;
+    let compacted = 0;
+    let kills = 0;
+    // The second complete life checks what the first one has left.
+    for (let step = 1; compacted < 2; step++) {
+      // Checkpoints change the state file all the time, and a start changes its lock.
+      const env = { ...killedAt(step, join(folder, 'state')), KILL_IGNORE: 'state\\.mdb' };
+      const { code, signal, stdout, stderr } = await new Program(child, [folder, 'compact'], env).finish();
+      expect([stderr, signal ?? code]).toEqual(['', signal === null ? 0 : 'SIGKILL']);
+      if (signal === null) compacted++;
+      else kills++;
+      const found = lastNumber('found', stdout);
+      if (found < 0) continue;
+      expect(found, 'changes found again').toBeGreaterThan(durable);
+      durable = Math.max(found - 1, lastNumber('durable', stdout));
+      // The removal of a leftover would count as steps of the next life.
+      for (const name of ['compacting.mdb', 'compacting.mdb-lock'])
+        await rm(join(folder, 'state', name), { force: true });
+    }
+    expect(kills).toBeGreaterThan(4);
   } finally {
     await rm(folder, { recursive: true });
   }

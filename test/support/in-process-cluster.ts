@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { ClusterConfig } from '../../src/config/cluster-config.ts';
 import { type NodeId, nodeId } from '../../src/core/ids.ts';
 import { createNode, type Node } from '../../src/node.ts';
-import type { Logger, PeerAddress, Store } from '../../src/ports.ts';
+import type { Compaction, Logger, PeerAddress, Store } from '../../src/ports.ts';
 import type { OwnVersions } from '../../src/rpc/handshake.ts';
 import { openStore } from '../../src/storage/open-store.ts';
 import { loadHashes } from '../../src/system/hash.ts';
@@ -54,6 +54,8 @@ export class InProcessCluster {
   readonly configs = new Map<string, ClusterConfig>();
   /** Which nodes have another release, by the protocol versions that they speak. */
   readonly versions = new Map<string, OwnVersions>();
+  /** The compactions of the nodes' stores, from their next start. Default: none. */
+  readonly compactions = new Map<string, Compaction>();
   private readonly network: MemoryNetwork;
   private readonly disks = new Map<string, TestDisk>();
   private readonly running = new Map<string, Running>();
@@ -114,7 +116,8 @@ export class InProcessCluster {
     const inner = this.network.transport(self, this.addressOf(id), this.versions.get(id));
     const transport = new FaultyTransport(self, inner, life, (...message) => this.loses(...message));
     const disk = { name: id, keptBytes: 0, space: () => this.disk(id).space() };
-    const store = await this.settle(openStore({ log, state, disk, clock, logger, checksum32, failed }));
+    const compaction = this.compactions.get(id);
+    const store = await this.settle(openStore({ log, state, compaction, disk, clock, logger, checksum32, failed }));
     if (!this.remembersWrites) store.takeLogged();
     const node = createNode(this.configs.get(id) ?? this.config, self, {
       clock,

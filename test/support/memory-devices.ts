@@ -186,18 +186,18 @@ export class MemoryStateTable implements StateTable {
   constructor(
     private readonly settle: Settle = () => Promise.resolve(),
     /** Keys as Latin-1 strings, which compare like bytes. */
-    private readonly entries = new Map<string, Uint8Array>(),
+    private readonly records = new Map<string, Uint8Array>(),
   ) {}
 
   get(key: Uint8Array): Uint8Array | undefined {
-    const value = this.entries.get(textOf(key));
+    const value = this.records.get(textOf(key));
     return value === undefined ? undefined : Buffer.from(value);
   }
 
   *range(start: Uint8Array, end: Uint8Array): Generator<StateEntry, void> {
     const [from, to] = [textOf(start), textOf(end)];
     const found: (readonly [string, Uint8Array])[] = [];
-    for (const entry of this.entries) if (entry[0] >= from && entry[0] < to) found.push(entry);
+    for (const entry of this.records) if (entry[0] >= from && entry[0] < to) found.push(entry);
     found.sort(([a], [b]) => (a < b ? -1 : 1));
     for (const [key, value] of found) yield { key: Buffer.from(key, 'latin1'), value: Buffer.from(value) };
   }
@@ -205,26 +205,26 @@ export class MemoryStateTable implements StateTable {
   count(start: Uint8Array, end: Uint8Array): number {
     const [from, to] = [textOf(start), textOf(end)];
     let count = 0;
-    for (const key of this.entries.keys()) if (key >= from && key < to) count++;
+    for (const key of this.records.keys()) if (key >= from && key < to) count++;
     return count;
   }
 
   async write(batch: readonly StateWrite[]): Promise<void> {
     await this.settle('commit');
     for (const { key, value } of batch) {
-      if (value === undefined) this.entries.delete(textOf(key));
-      else this.entries.set(textOf(key), Uint8Array.from(value));
+      if (value === undefined) this.records.delete(textOf(key));
+      else this.records.set(textOf(key), Uint8Array.from(value));
     }
   }
 
   /** Damages a record, as a disk may do: replaces its bytes, or removes it. */
   spoil(key: Uint8Array, value: Uint8Array | undefined): void {
-    if (value === undefined) this.entries.delete(textOf(key));
-    else this.entries.set(textOf(key), Uint8Array.from(value));
+    if (value === undefined) this.records.delete(textOf(key));
+    else this.records.set(textOf(key), Uint8Array.from(value));
   }
 
   space(): StateSpace {
-    const bytes = [...this.entries].reduce((sum, [key, value]) => sum + key.length + value.length, 0);
+    const bytes = [...this.records].reduce((sum, [key, value]) => sum + key.length + value.length, 0);
     return { bytes, reusable: 0, ahead: 0 };
   }
 
@@ -232,7 +232,7 @@ export class MemoryStateTable implements StateTable {
 
   /** The table after a power cut at this moment. */
   afterPowerCut(settle?: Settle): MemoryStateTable {
-    return new MemoryStateTable(settle, new Map(this.entries));
+    return new MemoryStateTable(settle, new Map(this.records));
   }
 }
 
