@@ -4,9 +4,10 @@ import { invariant } from '../core/invariant.ts';
 import { isTombstoneRecord } from '../core/kinds/tombstone.ts';
 import type { Sequence, StoredObject } from '../ports.ts';
 import type { StateWrite } from './devices.ts';
-import { type LogRecord, type ObjectRecord, spliceBetween, spliced } from './log-format.ts';
+import type { LogRecord, ObjectRecord } from './log-format.ts';
 import { type KeyedEntry, Memtable, type MemtableEntry, mergeSorted, type Region } from './memtable.ts';
 import { Outlines } from './outlines.ts';
+import { spliced, splicesBetween } from './splices.ts';
 import {
   ALL_CLOCKS,
   ALL_COUNTS,
@@ -79,7 +80,7 @@ export class Contents {
   }
 
   /** Applies a change that is logged as `logged`. Throws and changes nothing if the state table is unreadable. */
-  apply(record: LogRecord, sequence: Sequence, logged = record): void {
+  apply(record: LogRecord, sequence: Sequence, logged: readonly LogRecord[] = [record]): void {
     switch (record.kind) {
       case 'object': {
         const { partition, key, object, dots } = record;
@@ -87,7 +88,7 @@ export class Contents {
         const region = this.regionFor(object);
         this.objects += Number(region !== 'nowhere') - Number(oldRegion !== 'nowhere');
         this.last = { partition, key, region };
-        const added = logged.kind === 'splice' ? logged.inserted.length : (object?.length ?? 0);
+        const added = logged[0]?.kind === 'splice' ? insertedBytes(logged) : (object?.length ?? 0);
         this.active.putObject(partition, key, object, sequence, oldRegion, region, added);
         if (dots.length > 0) this.clocks.set(partition, addDots(this.causalClock(partition), dots));
         return;
@@ -96,7 +97,7 @@ export class Contents {
         const { partition, key, dots } = record;
         const before = this.read(partition, key);
         if (before === undefined) throw damaged(`the change of an object of partition ${partition}`);
-        return this.apply({ kind: 'object', partition, key, dots, object: spliced(before, record) }, sequence, record);
+        return this.apply({ kind: 'object', partition, key, dots, object: spliced(before, record) }, sequence, logged);
       }
       case 'meta':
         for (const { key, value } of record.changes) this.active.putMeta(key, value, sequence);
@@ -114,16 +115,18 @@ export class Contents {
   }
 
   /**
-   * Shortens the record for the log (delta encoding): only the part of a large object that has changed, if the log has
+   * Shortens the record for the log (delta encoding): only the parts of a large object that have changed, if the log has
    * the rest since the last checkpoint. Call it before the change is made.
    */
-  deltaOf(record: ObjectRecord): LogRecord {
+  deltaOf(record: ObjectRecord): readonly LogRecord[] {
     const { partition, key, dots, object } = record;
-    if (object === undefined || object.length < this.splicedBytes) return record;
+    if (object === undefined || object.length < this.splicedBytes) return [record];
     const before = this.active.objects.get(partition)?.get(key)?.value;
-    if (before === undefined) return record;
-    const splice = spliceBetween(before, object);
-    return splice.inserted.length > object.length / 2 ? record : { kind: 'splice', partition, key, dots, ...splice };
+    if (before === undefined) return [record];
+    const splices = splicesBetween(before, object).map(
+      (splice, i): LogRecord => ({ kind: 'splice', partition, key, dots: i === 0 ? dots : [], ...splice }),
+    );
+    return insertedBytes(splices) > object.length / 2 ? [record] : splices;
   }
 
   causalClock(partition: Partition): DotSet {
@@ -313,6 +316,9 @@ export class Contents {
       yield { key: objectKeyText(key), entry: { isRemoved: false, value, region } };
   }
 }
+
+const insertedBytes = (records: readonly LogRecord[]): number =>
+  records.reduce((bytes, record) => bytes + (record.kind === 'splice' ? record.inserted.length : 0), 0);
 
 /**
  * The number of objects that the state table has of each partition. The table holds these numbers too, and every commit

@@ -156,11 +156,11 @@ export class StorageEngine implements Store, WatchedStore {
     return this.change({ kind: 'meta', changes });
   }
 
-  private change(record: LogRecord, logged: LogRecord = record): Sequence {
+  private change(record: LogRecord, logged: readonly LogRecord[] = [record]): Sequence {
     invariant(this.closing === undefined, 'a closed store takes no changes');
     if (this.failure !== undefined) throw this.failure;
     // Memory first: a change that fails, because the state table is unreadable, must not be in the log.
-    this.contents.apply(record, this.log.lastSequence + 1, logged);
+    this.contents.apply(record, this.log.lastSequence + logged.length, logged);
     this.log.append(logged);
     this.checkpointLater();
     return this.log.lastSequence;

@@ -23,6 +23,7 @@ import { decodedObjectKey, type ObjectKey, type Partition, partition as partitio
 import { invariant } from '../core/invariant.ts';
 import type { MetaChange, Sequence } from '../ports.ts';
 import type { Checksum32 } from './devices.ts';
+import type { Splice } from './splices.ts';
 
 interface ObjectChange {
   readonly partition: Partition;
@@ -36,7 +37,10 @@ export interface ObjectRecord extends ObjectChange {
   readonly object: Uint8Array | undefined;
 }
 
-/** A change within an object (delta). An earlier change of the object must wait for the same checkpoint. */
+/**
+ * A change within an object (delta). An earlier change of the object must wait for the same checkpoint. If one write
+ * needs several splices, they are in one group, since the object is not valid between them.
+ */
 interface SpliceRecord extends ObjectChange, Splice {
   readonly kind: 'splice';
 }
@@ -212,37 +216,4 @@ function readMetaChanges(source: ByteReader): MetaChange[] {
     changes.push({ key, value: source.u8() === 1 ? source.bytes() : undefined });
   }
   return changes;
-}
-
-/** A change within an object: `inserted` replaces `removed` bytes at `from`. */
-interface Splice {
-  readonly from: number;
-  readonly removed: number;
-  readonly inserted: Uint8Array;
-}
-
-/** The shortest splice that turns `before` into `after`. */
-export function spliceBetween(before: Uint8Array, after: Uint8Array): Splice {
-  const [a, b] = [bufferOf(before), bufferOf(after)];
-  const shorter = Math.min(a.length, b.length);
-  const from = longest(shorter, (start, end) => a.compare(b, start, end, start, end) === 0);
-  const behind = longest(shorter - from, (start, end) => {
-    return a.compare(b, b.length - end, b.length - start, a.length - end, a.length - start) === 0;
-  });
-  return { from, removed: a.length - from - behind, inserted: b.subarray(from, b.length - behind) };
-}
-
-export function spliced(before: Uint8Array, { from, removed, inserted }: Splice): Uint8Array {
-  return Buffer.concat([before.subarray(0, from), inserted, before.subarray(from + removed)]);
-}
-
-/** Binary search for the greatest length up to which all is equal. It compares each byte about twice. */
-function longest(max: number, isEqual: (start: number, end: number) => boolean): number {
-  let [equal, end] = [0, max];
-  while (equal < end) {
-    const middle = Math.ceil((equal + end) / 2);
-    if (isEqual(equal, middle)) equal = middle;
-    else end = middle - 1;
-  }
-  return equal;
 }

@@ -50,7 +50,7 @@ export interface StoreLimits {
   /** Above this the disk is overloaded, and writers are rejected. */
   readonly memtableBytesMax: number;
   readonly spareSegments: number;
-  /** From this size on, the log gets only the changed part of an object, if it has the rest. */
+  /** From this size on, the log gets only the changed parts of an object, if it has the rest. */
   readonly splicedBytes: number;
   /** From this size on, an object has an outline, which listings read in its place. */
   readonly outlinedBytes: number;

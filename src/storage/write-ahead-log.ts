@@ -60,9 +60,11 @@ export class WriteAheadLog {
     return { ...space, ready: this.pending.reduce((left, group) => left - group.length, ready) };
   }
 
-  append(record: LogRecord): Sequence {
-    this.group().add(record);
-    this.last++;
+  /** The records go into one group, so a crash leaves all or none of them. Each takes a sequence. */
+  append(records: readonly LogRecord[]): Sequence {
+    const group = this.group();
+    for (const record of records) group.add(record);
+    this.last += records.length;
     if (this.last >= this.groupFullAt) this.endGroupWait();
     this.step();
     return this.last;

@@ -55,7 +55,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
     rule: 'I3',
     file: 'storage/engine.js',
     find: 'this.log.append(logged);',
-    replace: "this.log.append(logged.kind === 'object' ? { ...logged, dots: [] } : logged);",
+    replace: "this.log.append(logged.map((one) => (one.kind === 'object' ? { ...one, dots: [] } : one)));",
     checkers: ['copies', 'acknowledgements', 'clocks', 'strict quorum', 'minting', 'convergence'],
     seedsMax: 5,
   },
