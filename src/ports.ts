@@ -173,6 +173,8 @@ export interface Store {
    * (rule C7).
    */
   unflushed(partition: Partition, key: ObjectKey): Sequence;
+  /** The sequence of the object's last change: while that stays, so do its bytes. Undefined after a checkpoint. */
+  revision(partition: Partition, key: ObjectKey): Sequence | undefined;
   /** The partition's clock: the dots of all writes that have been applied to it, flushed or not. */
   causalClock(partition: Partition): DotSet;
   /** Atomically stores a copy of the object (undefined deletes it) and adds `dots` to the partition's clock. */

@@ -20,6 +20,17 @@ export function tryDecode<T>(read: () => T): T | undefined {
   }
 }
 
+/** Copies the bytes to the start of `reusable`, if that has about their size, or else of a new buffer. Returns it. */
+export function copyInto(reusable: Buffer | undefined, bytes: Uint8Array): Buffer {
+  const { length } = bytes;
+  const spare = length >> 3;
+  const fits = reusable !== undefined && reusable.length >= length && reusable.length <= length + 2 * spare;
+  // Bytes that have outgrown a buffer will probably grow further.
+  const buffer = fits ? reusable : Buffer.allocUnsafeSlow(reusable === undefined ? length : length + spare);
+  buffer.set(bytes);
+  return buffer;
+}
+
 const INITIAL_BYTES = 512;
 /** The longest text for the ASCII fast path: 15 characters take 30 ns, against 120 in Node's UTF-8 encoder. */
 const SHORT_CHARS = 48;

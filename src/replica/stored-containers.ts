@@ -1,4 +1,4 @@
-import { ByteWriter, bufferOf } from '../core/bytes.ts';
+import { ByteWriter, bufferOf, copyInto } from '../core/bytes.ts';
 import {
   type Container,
   EMPTY_CONTAINER,
@@ -21,8 +21,8 @@ const SIBLING_BYTES = 500;
  * Reads and writes the containers of a store. An LRU cache keeps those of large sets and maps in decoded form:
  * otherwise each operation would decode and encode all members.
  *
- * A container is cached with its bytes, and used only if these are what is stored. So it cannot be stale, whoever has
- * changed the store.
+ * A container is cached with its bytes, and used only if these are what is stored: they are compared, unless the
+ * store still has the revision that was written here. So it cannot be stale, whoever has changed the store.
  */
 export class StoredContainers {
   /** The most recently used one is the last. */
@@ -31,16 +31,17 @@ export class StoredContainers {
   private readonly out = new ByteWriter();
 
   constructor(
-    private readonly store: Pick<Store, 'read' | 'apply'>,
+    private readonly store: Pick<Store, 'read' | 'revision' | 'apply'>,
     private readonly cacheBytesMax = CACHE_BYTES_MAX,
   ) {}
 
   /** Errors: storage-failed. */
   read(partition: Partition, key: ObjectKey): Container {
+    const known = this.cache.size === 0 ? undefined : this.cache.get(key);
+    if (known?.written !== undefined && known.written.revision === this.store.revision(partition, key))
+      return known.container;
     const stored = this.store.read(partition, key);
     if (stored === undefined) return EMPTY_CONTAINER;
-    // Each sibling takes several bytes.
-    const known = stored.length < LONG_LIST ? undefined : this.cache.get(key);
     if (known?.matches(stored)) return known.container;
     const container = decodeStored(partition, stored);
     if (container.siblings.length >= LONG_LIST) this.addToCache(key, EncodedContainer.decoded(container, stored));
@@ -53,10 +54,12 @@ export class StoredContainers {
     if (known?.container !== before || after.siblings.length < LONG_LIST)
       return this.store.apply(partition, key, isEmptyContainer(after) ? undefined : encodeContainer(after), dots);
     const ends = known.write(this.out, after);
-    const sequence = this.store.apply(partition, key, this.out.view(), dots);
-    const stored = this.store.read(partition, key);
-    if (stored !== undefined) this.addToCache(key, new EncodedContainer(after, stored, ends));
-    return sequence;
+    const bytes = this.out.view();
+    const revision = this.store.apply(partition, key, bytes, dots);
+    // This overwrites the bytes of `known`, which leaves the cache.
+    const buffer = copyInto(known.written?.buffer, bytes);
+    this.addToCache(key, new EncodedContainer(after, buffer.subarray(0, bytes.length), ends, { revision, buffer }));
+    return revision;
   }
 
   private addToCache(key: ObjectKey, object: EncodedContainer): void {
@@ -90,6 +93,8 @@ class EncodedContainer {
     readonly bytes: Uint8Array,
     /** Where each sibling ends in the bytes. */
     private readonly ends: Uint32Array,
+    /** Set unless it was decoded. Nothing else has a view into `buffer`, so the next container can reuse it. */
+    readonly written?: { readonly revision: Sequence; readonly buffer: Buffer },
   ) {}
 
   /** The container must have been decoded from these very bytes: its versions are views into them. */
@@ -100,7 +105,7 @@ class EncodedContainer {
     return new EncodedContainer(container, bytes, ends);
   }
 
-  /** Whether the container has this encoded form. Bytes in the same memory are equal, since they never change. */
+  /** Whether the container has this encoded form. Bytes in the same memory are equal: the store's never change. */
   matches(bytes: Uint8Array): boolean {
     const { buffer, byteOffset, length } = this.bytes;
     if (bytes.length !== length) return false;

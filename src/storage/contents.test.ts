@@ -191,3 +191,15 @@ function vanish({ state }: TestStore, which: ObjectKey): void {
 function reopened({ log, state }: TestStore): Promise<TestStore> {
   return openTestStore({ log: log.afterPowerCut(() => 0), state: state.afterPowerCut(), limits: SMALL_LIMITS });
 }
+
+it('the bytes of a large object that were read stay as they are, whatever is written later', async () => {
+  const { store } = await openTestStore();
+  const objectOf = (fill: number) => Buffer.alloc(100_000 + fill, fill);
+  const readers = [() => store.read(p1, key('k')), () => store.scan(p1, undefined, 1)[0]?.object];
+  const kept = new Map<number, Uint8Array | undefined>();
+  for (let fill = 0; fill < 12; fill++) {
+    expect(store.apply(p1, key('k'), objectOf(fill), [])).toBe(store.revision(p1, key('k')));
+    if (fill % 3 === 2) kept.set(fill, readers[fill % 2]?.());
+  }
+  for (const [fill, object = Buffer.alloc(0)] of kept) expect(objectOf(fill).equals(object)).toBe(true);
+});

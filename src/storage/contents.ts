@@ -121,7 +121,7 @@ export class Contents {
   deltaOf(record: ObjectRecord): readonly LogRecord[] {
     const { partition, key, dots, object } = record;
     if (object === undefined || object.length < this.splicedBytes) return [record];
-    const before = this.active.objects.get(partition)?.get(key)?.value;
+    const before = this.active.objects.get(partition)?.get(key)?.peek();
     if (before === undefined) return [record];
     const splices = splicesBetween(before, object).map(
       (splice, i): LogRecord => ({ kind: 'splice', partition, key, dots: i === 0 ? dots : [], ...splice }),
@@ -148,6 +148,10 @@ export class Contents {
     }
     this.last = { partition, key, region: value === undefined ? 'nowhere' : region };
     return value;
+  }
+
+  revision(partition: Partition, key: ObjectKey): Sequence | undefined {
+    return this.recent(partition, key)?.sequence;
   }
 
   /** The latest change in memory of the key, or of its clock without an object. 0 if none. */

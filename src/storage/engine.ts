@@ -57,6 +57,10 @@ export class StorageEngine implements Store, WatchedStore {
     return sequence > this.log.flushedThrough ? sequence : 0;
   }
 
+  revision(partition: Partition, key: ObjectKey): Sequence | undefined {
+    return this.contents.revision(partition, key);
+  }
+
   causalClock(partition: Partition): DotSet {
     return this.contents.causalClock(partition);
   }

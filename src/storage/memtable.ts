@@ -1,3 +1,4 @@
+import { copyInto } from '../core/bytes.ts';
 import { compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
 import type { Sequence } from '../ports.ts';
 import { storedBytes } from './lmdb-file.ts';
@@ -98,9 +99,7 @@ export class Memtable {
     const { length } = value;
     if (length > SLAB_BYTES / 4) {
       this.bytes += added;
-      const own = Buffer.allocUnsafeSlow(length);
-      own.set(value);
-      entry.set(sequence, own, 0, length);
+      entry.setLarge(sequence, value);
       return;
     }
     this.bytes += length;
@@ -120,6 +119,8 @@ export class MemtableEntry {
   private memory: Buffer | undefined;
   private start: number;
   private end: number;
+  /** Whether the memory is this entry's alone, and no reader has got a view into it. */
+  private isPrivate: boolean;
 
   /** Where the state table has the object once this memtable is written to it. */
   region: Region;
@@ -133,6 +134,7 @@ export class MemtableEntry {
     this.memory = undefined;
     this.start = 0;
     this.end = 0;
+    this.isPrivate = false;
   }
 
   get isRemoved(): boolean {
@@ -141,6 +143,12 @@ export class MemtableEntry {
 
   /** Undefined: removed. */
   get value(): Uint8Array | undefined {
+    this.isPrivate = false;
+    return this.peek();
+  }
+
+  /** The value, for a caller that does not keep it: the next change may overwrite it. */
+  peek(): Uint8Array | undefined {
     return this.memory?.subarray(this.start, this.end);
   }
 
@@ -149,6 +157,14 @@ export class MemtableEntry {
     this.memory = memory;
     this.start = start;
     this.end = end;
+    this.isPrivate = false;
+  }
+
+  /** Copies the value, if possible over the last one: allocating and collecting large buffers costs more than a copy. */
+  setLarge(sequence: Sequence, value: Uint8Array): void {
+    const memory = copyInto(this.isPrivate ? this.memory : undefined, value);
+    this.set(sequence, memory, 0, value.length);
+    this.isPrivate = true;
   }
 }
 

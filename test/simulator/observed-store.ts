@@ -181,6 +181,10 @@ export class ObservedStore implements Store {
     return this.inner.scanOutlines(partition, after, scan);
   }
 
+  revision(partition: Partition, key: ObjectKey): Sequence | undefined {
+    return this.inner.revision(partition, key);
+  }
+
   readOutline(partition: Partition, key: ObjectKey): StoredObject | undefined {
     return this.inner.readOutline(partition, key);
   }

@@ -38,9 +38,14 @@ export function replaced(siblings: Siblings, removed: Siblings, added: Siblings)
   const isLong = siblings.length - removed.length + added.length >= LONG_LIST;
   const own = isLong ? added.map(detached) : added;
   const list = spliced(siblings, removed, own);
-  if (isLong) for (const listener of listeners) listener(siblings, list, removed, own);
+  if (!isLong) return list;
+  lastReplaced = { before: siblings, after: list, removed, added: own };
+  for (const listener of listeners) listener(siblings, list, removed, own);
   return list;
 }
+
+/** A write needs the {@link difference} that it has made several times. This saves it comparing the lists. */
+let lastReplaced: (Difference & { readonly before: Siblings; readonly after: Siblings }) | undefined;
 
 /** Copies the version. It may be a view into a whole message, which a long-lived list would keep in memory. */
 const detached = ({ dot, version }: Sibling): Sibling => ({ dot, version: new Uint8Array(version) });
@@ -94,6 +99,8 @@ export interface Difference {
 
 export function difference(before: Siblings, after: Siblings): Difference {
   if (before === after) return NO_DIFFERENCE;
+  if (lastReplaced?.before === before && lastReplaced.after === after)
+    return { removed: lastReplaced.removed, added: lastReplaced.added };
   const shorter = Math.min(before.length, after.length);
   let start = 0;
   while (start < shorter && before[start] === after[start]) start++;
