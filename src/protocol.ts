@@ -89,6 +89,11 @@ export const METHOD = {
   watch: 34,
   changed: 35,
   list: 30,
+  /** The pages of large values, see `replica/page-messages.ts`. */
+  changePages: 40,
+  stagePages: 41,
+  fetchPages: 42,
+  holdPages: 43,
 } as const;
 
 /** Requests that can be batched, and the method of the batch. */

@@ -18,6 +18,8 @@ const GIB = 1024 * MIB;
 export const LIMIT_SETTINGS = {
   /** The largest value. Beyond: 413 `value-too-large`. */
   valueBytes: bytes(MIB, 1, 64 * MIB),
+  /** The largest Redis list, hash, set or sorted set. A command that would exceed it gets an error. */
+  collectionBytes: bytes(GIB, KIB, 64 * GIB),
   /** The maximum number of siblings per key. A write that would exceed it: 409 `sibling-limit`. */
   siblings: count(32, 1, 1024),
   /** The maximum size of all siblings of a key together. A write that would exceed it: 409 `sibling-limit`. */

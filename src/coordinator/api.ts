@@ -9,6 +9,8 @@ import type { Condition } from '../core/paxos/linearizable-write.ts';
 import type { CountLevel, QuorumLevel } from '../core/quorum/quorum-spec.ts';
 import type { Durability } from '../ports.ts';
 import type { ReadExplanation, WriteExplanation } from './explanation.ts';
+import type { PageReader } from './pages/page-reader.ts';
+import type { StagedPages } from './pages/page-writer.ts';
 
 export interface KeyApi {
   /** Errors: bad-parameter, not-ready, quorum-impossible, deadline-exceeded, overloaded, storage-failed. */
@@ -34,6 +36,8 @@ export interface GetRequest {
   readonly sloppy?: boolean | undefined;
   /** Returns only this sibling, or nothing if it does not exist or no longer exists. */
   readonly dot?: Dot | undefined;
+  /** Returns a paged value as its head, with {@link SiblingView.pages}, and not in one piece. */
+  readonly paged?: boolean | undefined;
   readonly explain?: boolean | undefined;
   /** The client's trace in the log (W3C Trace Context). */
   readonly traceparent?: string | undefined;
@@ -101,6 +105,8 @@ export interface SiblingView {
   readonly fencingToken?: number | undefined;
   /** Set for a CRDT. Its value is JSON, merged from its entries; `dot` and the times are those of the latest. */
   readonly merged?: CrdtInfo;
+  /** Set if `value` is the head of a paged value. */
+  readonly pages?: PageReader | undefined;
 }
 
 export interface CrdtInfo {
@@ -118,6 +124,8 @@ export interface WriteRequest {
   readonly key: string;
   readonly timeoutMs: number;
   readonly change: KeyChange | Update;
+  /** For a put of a paged value: its pages that the key does not have yet. */
+  readonly staged?: StagedPages | undefined;
   /** TTL or expiry time, as `endMs` expects it; {@link UNLIMITED} for none. Default: the bucket's `ttl`. */
   readonly ttlMs?: number | undefined;
   readonly idempotencyKey?: string | undefined;

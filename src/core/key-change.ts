@@ -1,6 +1,7 @@
 import type { ObjectKey } from './ids.ts';
 import type { Operation } from './kinds/crdt/operation.ts';
 import type { Version } from './kinds/version.ts';
+import type { Page, PageSource } from './pages/page.ts';
 
 export type KeyChange = Put | Delete | Operate;
 
@@ -22,8 +23,19 @@ export interface Update {
   readonly kind: 'update';
   /** The update as it is sent to the coordinator, see {@link DecodeUpdate}. */
   readonly input: Uint8Array;
-  /** Pure. `before`: undefined if the key has no value. `ttlMs`: the bucket's default for a new value. */
-  apply(before: CurrentValue | undefined, nowMs: number, ttlMs?: number): Updated;
+  /**
+   * Pure. `before`: undefined if the key has no value. `ttlMs`: the bucket's default for a new value.
+   * Errors: MissingPages.
+   */
+  apply(before: CurrentValue | undefined, nowMs: number, ttlMs?: number, paging?: Paging): Updated;
+}
+
+/** Lets an update read and make paged values. */
+export interface Paging {
+  readonly pages: PageSource;
+  readonly newId: () => string;
+  /** The size limit of a paged value. Undefined while some member cannot read any. */
+  readonly bytesMax: number | undefined;
 }
 
 export type DecodeUpdate = (input: Uint8Array, key: ObjectKey) => Update;
@@ -36,6 +48,8 @@ export interface CurrentValue extends Pick<Version, 'value' | 'contentType' | 'm
 export interface Updated {
   /** Undefined if the key stays as it is. */
   readonly change: Put | Delete | undefined;
+  /** The new pages of a paged value. */
+  readonly pages?: readonly Page[] | undefined;
   /** The TTL or expiry time, as in a write request; undefined: the bucket's default. */
   readonly lifeMs: number | undefined;
   readonly reply: Uint8Array;

@@ -34,7 +34,7 @@ async function start(older: readonly string[] = []) {
   const { api } = cluster.node(cluster.node('n1').api.ringOf('redis', 'k').preferenceList[3] ?? '');
   const options = { ...httpOptions(new MemoryStore()), clock: cluster.clock };
   const service = { api, options } as Pick<Service, 'api' | 'options'> as Service;
-  const permits = { reads: new Semaphore(10), writes: new Semaphore(10) };
+  const permits = { reads: new Semaphore(10), writes: new Semaphore(10), longReplies: new Semaphore(1) };
   const deps = {
     service,
     permits: permits,

@@ -1,15 +1,14 @@
 /** Hashes with expiring fields. The store expires only whole keys, so it gets the expiry of the last field. */
-import { type Entry, type Hash, NEVER, type Value } from './value.ts';
+import { type Entry, type Hash, NEVER, type Value } from '../core/collections/value.ts';
 
 /** Removes expired fields from a stored entry. Undefined if none are left. */
 export function entryAt(nowMs: number, { value, expiresMs }: Entry): Entry | undefined {
   if (value.type !== 'hash' || value.expiries === undefined) return { value, expiresMs };
   const { expiries, keyExpiresMs = expiresMs } = value;
-  const isLeft = ([field]: readonly [string, unknown]): boolean => (expiries.get(field) ?? NEVER) > nowMs;
-  const fields = new Map([...value.fields].filter(isLeft));
-  return fields.size === 0
-    ? undefined
-    : { value: hashOf(fields, new Map([...expiries].filter(isLeft))), expiresMs: keyExpiresMs };
+  const count = expiries.countThrough(nowMs);
+  if (count === value.fields.size) return undefined;
+  const expired = expiries.slice(0, count).map(([field]) => field);
+  return { value: hashOf(value.fields.without(expired), expiries.without(expired)), expiresMs: keyExpiresMs };
 }
 
 export const hashOf = (fields: Hash['fields'], expiries: Hash['expiries']): Hash =>
@@ -21,6 +20,6 @@ export const hasExpiries = (value: Value): boolean => value.type === 'hash' && v
 export function toStore(entry: Entry): Entry {
   const { value, expiresMs = NEVER } = entry;
   if (value.type !== 'hash' || value.expiries === undefined || value.expiries.size < value.fields.size) return entry;
-  const lastMs = [...value.expiries.values()].reduce((latest, end) => Math.max(latest, end), 0);
+  const lastMs = value.expiries.slice(value.expiries.size - 1)[0]?.[1] ?? NEVER;
   return lastMs < expiresMs ? { value: { ...value, keyExpiresMs: expiresMs }, expiresMs: lastMs } : entry;
 }

@@ -23,6 +23,7 @@ import type { Scripts } from './scripts/scripts.ts';
 import { wantsKeyspace } from './server-info.ts';
 import type { Session } from './session.ts';
 import { isLoggedIn, SESSION_COMMANDS } from './session-commands.ts';
+import { REPLY_BYTES_MAX, TOO_LONG } from './stored-reads.ts';
 import { Transaction, type Watch } from './transaction.ts';
 import { WatchedKey } from './watched-key.ts';
 
@@ -45,11 +46,6 @@ export interface Origin {
 }
 
 type Done = (reply: Reply) => void;
-
-export const REPLY_BYTES_MAX = 64 * 1024 * 1024;
-export const TOO_LONG = new Failure(
-  `ERR the reply would have more than ${REPLY_BYTES_MAX} bytes: request less at a time`,
-);
 
 /** Estimates the size of the reply to one of several steps, if it may be large. */
 function bytesIn(reply: Reply): number {

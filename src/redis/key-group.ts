@@ -1,5 +1,5 @@
 import type { RequestOutcome } from '../admin/request-history.ts';
-import type { GetResult, WriteRequest, WriteResult } from '../coordinator/api.ts';
+import type { GetResult, SiblingView, WriteRequest, WriteResult } from '../coordinator/api.ts';
 import { type ErrorCode, StoreError } from '../errors.ts';
 import type { Semaphore, Work } from '../serving/load-limits.ts';
 import type { Service } from '../serving/service.ts';
@@ -8,7 +8,8 @@ import type { Buckets } from './buckets.ts';
 import type { Step } from './commands/command.ts';
 import { failureOf, wrongBucket } from './errors.ts';
 import { compatibleCondition } from './legacy-coordinators.ts';
-import type { Failure, Reply, RespVersion } from './reply.ts';
+import { type Failure, LongReply, type Reply, type RespVersion } from './reply.ts';
+import { paced } from './stored-reads.ts';
 import { applySteps, areRejectedTogether, decodeReplies, entryOf, repliesFromSummary, updateOf } from './update.ts';
 import type { WatchedKey } from './watched-key.ts';
 
@@ -33,7 +34,7 @@ export interface GroupDeps {
   readonly service: Service;
   readonly buckets: Buckets;
   /** Shared by all connections. Pipelines may have more keys than Paxos can handle in time: the rest waits here. */
-  readonly permits: Readonly<Record<'reads' | 'writes', Semaphore>>;
+  readonly permits: Readonly<Record<'reads' | 'writes' | 'longReplies', Semaphore>>;
   readonly written: (owners: number) => void;
 }
 
@@ -49,6 +50,9 @@ const TASKS_MAX = 64;
 const BYTES_MAX = 256 * 1024;
 /** Maximum number of reads in a group with writes. Each reply crosses the network, and may be as long as the value. */
 const READS_MAX = 4;
+/** These may have long replies. They stay apart from writes, whose replies are computed in one step. */
+const RANGE_READS = /^(?:HGETALL|HKEYS|HVALS|SMEMBERS|LRANGE|Z(?:REV)?RANGE(?:BY[A-Z]+)?)$/;
+const weightOfRead = (name: string): number => (RANGE_READS.test(name) ? READS_MAX + 1 : 1);
 /** Maximum age of a command when it starts, unless the client receives replies meanwhile. */
 const WAIT_MS_MAX = 60_000;
 
@@ -87,9 +91,9 @@ export class KeyGroup implements Work {
     this.addedMs = queue.deps.service.options.clock.monotonicMs();
   }
 
-  accepts({ command, args, target: { version, isReadOnly } }: Task): boolean {
+  accepts({ name, command, args, target: { version, isReadOnly } }: Task): boolean {
     if (version !== this.target.version || isReadOnly !== this.target.isReadOnly) return false;
-    const reads = this.reads + (command.isWrite ? 0 : 1);
+    const reads = this.reads + (command.isWrite ? 0 : weightOfRead(name));
     const isMixed = (this.isWrite || command.isWrite) && reads > READS_MAX;
     const isFull = isMixed || this.tasks.length >= TASKS_MAX || this.bytes + bytesOf(args) > BYTES_MAX;
     return !(this.isBegun || this.watch !== undefined || isFull);
@@ -99,7 +103,7 @@ export class KeyGroup implements Work {
     this.tasks.push(task);
     this.bytes += bytesOf(task.args);
     if (task.command.isWrite) this.isWrite = true;
-    else this.reads++;
+    else this.reads += weightOfRead(task.name);
   }
 
   /** Waits for the semaphore. Reads have their own: they need not wait for the disk, as writes do. */
@@ -195,23 +199,38 @@ export class KeyGroup implements Work {
     const readMs = service.options.clock.wallMs();
     const isEventual = !buckets.isLinearizable(bucket);
     service.api.keys
-      .get({ bucket, key, timeoutMs: Math.max(1, this.timeoutMs), r })
+      .get({ bucket, key, timeoutMs: Math.max(1, this.timeoutMs), r, paged: true })
       .then((found) => {
         if (isEventual && found.siblings.length > 0) throw wrongBucket(bucket, 'it is used over HTTP already');
-        this.replyToReads(found, readMs);
+        return this.replyToReads(found, readMs);
       })
       .catch(this.failed);
   }
 
-  private replyToReads(found: GetResult, readMs: number): void {
+  private replyToReads(found: GetResult, readMs: number): Promise<void> | void {
     const { clock, random, limits } = this.queue.deps.service.options;
     const env = { nowMs: clock.wallMs(), seed: random.next(), bytesMax: limits.valueBytes };
     const { watch } = this;
-    if (watch?.onChanged === undefined) watch?.watched?.record(found, readMs);
-    else if (watch.watched?.isUnchanged(found, env.nowMs) === false) return this.failed(CHANGED);
-    watch?.onRead?.(undefined);
+    if (watch?.onChanged !== undefined && watch.watched?.isUnchanged(found, env.nowMs) === false)
+      return this.failed(CHANGED);
     const [current] = found.siblings;
-    this.reply(applySteps(this.tasks, current && entryOf(current, env.nowMs), env)[0]);
+    const compute = (): readonly Reply[] => {
+      if (watch?.onChanged === undefined) watch?.watched?.record(found, readMs);
+      return applySteps(this.tasks, current && entryOf(current, env.nowMs, current.pages), env)[0];
+    };
+    if (current?.pages === undefined) return this.replyPaced(compute(), current);
+    return current.pages.run(compute).then((replies) => this.replyPaced(replies, current));
+  }
+
+  private replyPaced(replies: readonly Reply[], current: SiblingView | undefined): Promise<void> | void {
+    this.watch?.onRead?.(undefined);
+    if (current === undefined || !replies.some((reply) => reply instanceof LongReply)) return this.reply(replies);
+    const { service, permits } = this.queue.deps;
+    const pacing = { clock: service.options.clock, version: this.target.version, permits: permits.longReplies };
+    // Other reads need not wait for this one.
+    this.permits?.release();
+    this.permits = undefined;
+    return paced(replies, current, pacing).then((encoded) => this.reply(encoded));
   }
 
   private reply(replies: readonly Reply[]): void {

@@ -1,9 +1,9 @@
 /** Names of keys and buckets: byte strings for Redis clients, text in the store. */
 import { isUtf8 } from 'node:buffer';
+import { isAscii } from '../core/collections/json-form.ts';
 import { StoreError } from '../errors.ts';
 import { checkKey } from '../serving/names.ts';
 import { CommandError } from './commands/command.ts';
-import { isAscii } from './value.ts';
 
 /** Errors: {@link CommandError} if the name is not UTF-8 of up to 1,024 bytes. */
 export function keyOf(name: string): string {

@@ -1,4 +1,6 @@
 import type { ListedEntry } from '../coordinator/api.ts';
+import { isAscii } from '../core/collections/json-form.ts';
+import { typeOf } from '../core/collections/stored-value.ts';
 import { DELETE } from '../core/key-change.ts';
 import { StoreError } from '../errors.ts';
 import type { Buckets } from './buckets.ts';
@@ -8,7 +10,6 @@ import { type Glob, glob } from './glob.ts';
 import { nameOf } from './key-names.ts';
 import { OK, type Reply } from './reply.ts';
 import { type InfoSource, info } from './server-info.ts';
-import { isAscii, typeOf } from './value.ts';
 
 export interface KeySpace extends InfoSource {
   readonly buckets: Buckets;

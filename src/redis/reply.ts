@@ -19,6 +19,7 @@ export type Reply =
   | Members
   | Rows
   | Encoded
+  | LongReply
   | typeof NULL_ARRAY;
 
 /** A simple string, such as `OK`. */
@@ -68,6 +69,21 @@ export class Encoded {
   constructor(readonly text: string) {}
 }
 
+/** A list, map or set that is too long to compute in one step. Its parts are replies of that type. */
+export class LongReply {
+  constructor(
+    /** The number of members of the collection that it shows. */
+    readonly count: number,
+    /** An estimate of its size. */
+    readonly bytes: number,
+    /** Errors: MissingPages. */
+    readonly part: (from: number, to: number) => Reply,
+  ) {}
+}
+
+/** Errors: MissingPages. */
+export const inOnePiece = (reply: Reply): Reply => (reply instanceof LongReply ? reply.part(0, reply.count) : reply);
+
 /** A null array, where {@link Reply} null is a null string. Only RESP2 tells them apart, and its clients do. */
 export const NULL_ARRAY = Symbol('no list');
 
@@ -79,6 +95,7 @@ export function encodeReply(reply: Reply, version: RespVersion): string {
   if (reply === null) return version === 2 ? '$-1\r\n' : '_\r\n';
   if (reply === NULL_ARRAY) return version === 2 ? '*-1\r\n' : '_\r\n';
   if (reply instanceof Encoded) return reply.text;
+  if (reply instanceof LongReply) return encodeReply(inOnePiece(reply), version);
   if (reply instanceof Status) return `+${reply.text}\r\n`;
   // A line break from an argument would begin another reply.
   if (reply instanceof Failure) return `-${reply.text.replace(/[\r\n]+/g, ' ')}\r\n`;

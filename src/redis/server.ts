@@ -16,6 +16,8 @@ const POLL_MS = 1000;
 const KEEP_ALIVE_MS = 60_000;
 /** Maximum number of keys that are read concurrently, and of keys that are written. More would all time out. */
 const PERMITS = 256;
+/** Each takes up to 64 MiB while it is built. */
+const LONG_REPLIES_MAX = 2;
 
 const OTHER_COMMANDS: readonly string[] = ['MULTI', 'QUIT'];
 
@@ -43,7 +45,11 @@ export class RedisServer implements OtherProtocol {
   constructor(service: Service) {
     const { connections } = this;
     const buckets = new Buckets(service.api, service.options.clock);
-    const permits = { reads: new Semaphore(PERMITS), writes: new Semaphore(PERMITS) };
+    const permits = {
+      reads: new Semaphore(PERMITS),
+      writes: new Semaphore(PERMITS),
+      longReplies: new Semaphore(LONG_REPLIES_MAX),
+    };
     this.deps = {
       service,
       buckets,

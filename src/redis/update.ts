@@ -1,14 +1,18 @@
 import { ByteReader, ByteWriter, DecodeError } from '../core/bytes.ts';
 import { UNLIMITED } from '../core/cluster/bucket-properties.ts';
-import { type CurrentValue, DELETE, type Delete, type Put, type Update } from '../core/key-change.ts';
+import { valueIn } from '../core/collections/stored-value.ts';
+import { type Entry, NEVER } from '../core/collections/value.ts';
+import { invariant } from '../core/invariant.ts';
+import type { CurrentValue, Paging, Update, Updated } from '../core/key-change.ts';
+import { MissingPages, type PageSource } from '../core/pages/page.ts';
 import { messageOf } from '../errors.ts';
 import { TAKE, UNTAKE } from './blocking/take.ts';
-import { type Call, CommandError, type Step, seedAt, withExpiry } from './commands/command.ts';
+import { type Call, CommandError, checkMembers, type Step, seedAt, tooLong, withExpiry } from './commands/command.ts';
 import { COMMANDS_ON_KEYS } from './commands/table.ts';
-import { entryAt, hasExpiries, toStore } from './hash-expiry.ts';
-import { Encoded, encodeReply, Failure, type Reply, type RespVersion } from './reply.ts';
+import { entryAt, toStore } from './hash-expiry.ts';
+import { Encoded, encodeReply, Failure, LongReply, type Reply, type RespVersion } from './reply.ts';
 import { LUA_COMMANDS } from './scripts/lua-command.ts';
-import { type Entry, NEVER, storedValue, valueIn } from './value.ts';
+import { ValueEncoder } from './value-encoder.ts';
 
 export interface StepsOptions {
   readonly version: RespVersion;
@@ -71,36 +75,42 @@ class RedisUpdate implements Update {
     private readonly valueBytesMax: number,
   ) {}
 
-  apply(before: CurrentValue | undefined, nowMs: number, ttlMs?: number): ReturnType<Update['apply']> {
-    const entry = before && entryOf(before, nowMs);
+  apply(before: CurrentValue | undefined, nowMs: number, ttlMs?: number, paging?: Paging): Updated {
+    const entry = before && entryOf(before, nowMs, paging?.pages);
     const defaultExpiresMs = ttlMs === undefined ? NEVER : Math.floor(nowMs) + ttlMs;
-    // A value above a limit that was lowered later may keep its size, or shrink.
-    const limit = Math.max(this.valueBytesMax, before?.value.length ?? 0);
-    const bytesMax = this.steps[0]?.command === UNTAKE ? Number.POSITIVE_INFINITY : limit;
-    const call = { nowMs, seed: this.seed, bytesMax, defaultExpiresMs };
-    let [replies, after, isChanged] = applySteps(this.steps, entry, call, false);
-    let change = isChanged ? changeTo(before, entry, after) : undefined;
-    if (change?.kind === 'put' && change.value.length > bytesMax) {
+    const encoder = new ValueEncoder(
+      before,
+      entry,
+      this.steps[0]?.command === UNTAKE ? undefined : this.valueBytesMax,
+      paging,
+    );
+    const call = { nowMs, seed: this.seed, bytesMax: encoder.bytesMax, defaultExpiresMs };
+    let [replies, after, isChanged] = applySteps(this.steps, entry, call);
+    let change = isChanged ? encoder.changeTo(after) : undefined;
+    if (change?.kind === 'too-large') {
       // One of the steps makes it too large, and only that one must fail.
       [replies, after, isChanged] =
         this.steps.length > CHECKED_MAX
-          ? [this.readsAlone(entry, call), entry, false]
-          : applySteps(this.steps, entry, call, true);
-      change = isChanged ? changeTo(before, entry, after) : undefined;
+          ? [this.readsAlone(entry, call, change.bytesMax), entry, false]
+          : applySteps(this.steps, entry, call, encoder);
+      change = isChanged ? encoder.changeTo(after) : undefined;
     }
+    invariant(change?.kind !== 'too-large', 'each step was checked');
     let bytes = 0;
     const texts = replies.map((reply) => {
-      const text = encodeReply(reply, this.version);
+      const isTooLong = reply instanceof LongReply && bytes + reply.bytes > REPLY_BYTES_MAX;
+      const text = encodeReply(isTooLong ? TOO_LONG : reply, this.version);
       bytes += text.length;
       return bytes > REPLY_BYTES_MAX ? encodeReply(TOO_LONG, this.version) : text;
     });
     const expiresMs = after && toStore(after).expiresMs;
     const lifeMs = expiresMs === NEVER ? UNLIMITED : expiresMs;
-    return { change, lifeMs, reply: encodeReplies(texts), summary: summaryOf(texts) };
+    const pages = change?.kind === 'put' ? change.pages : undefined;
+    return { change, pages, lifeMs, reply: encodeReplies(texts), summary: summaryOf(texts) };
   }
 
-  private readsAlone(entry: Entry | undefined, call: CallEnv): readonly Reply[] {
-    const rejected = new Failure(`${tooLong(call.bytesMax)}${REJECTED_TOGETHER}`);
+  private readsAlone(entry: Entry | undefined, call: CallEnv, bytesMax: number): readonly Reply[] {
+    const rejected = new Failure(`${tooLong(bytesMax)}${REJECTED_TOGETHER}`);
     return this.steps.map((step) =>
       step.command.isWrite ? rejected : (applySteps([step], entry, call)[0][0] ?? null),
     );
@@ -114,63 +124,45 @@ export function areRejectedTogether(steps: readonly Step[], replies: readonly Re
   return steps.length > CHECKED_MAX && steps.every(({ command }, at) => !command.isWrite || isRejected(replies[at]));
 }
 
-/** Returns undefined for a hash whose fields have all expired. */
-export const entryOf = (current: CurrentValue, nowMs: number): Entry | undefined =>
-  entryAt(nowMs, { value: valueIn(current), expiresMs: current.expiresMs ?? NEVER });
+/** Returns undefined for a hash whose fields have all expired. Errors: MissingPages. */
+export const entryOf = (current: CurrentValue, nowMs: number, pages?: PageSource): Entry | undefined =>
+  entryAt(nowMs, { value: valueIn(current, pages), expiresMs: current.expiresMs ?? NEVER });
 
-export type CallEnv = Omit<Call, 'args' | 'drafts'>;
+export type CallEnv = Omit<Call, 'args'>;
 
 /**
- * Applies the steps in order. A step that fails does not affect the others, as in Redis. `isChecked`: the size of the
+ * Applies the steps in order. A step that fails does not affect the others, as in Redis. With an `encoder`, the size of the
  * value is checked after each step, which is slow. A key that is created and deleted again counts as changed, so that
- * `WATCH` notices it.
+ * `WATCH` notices it. Errors: MissingPages.
  */
 export function applySteps(
   steps: readonly Step[],
   before: Entry | undefined,
   env: CallEnv,
-  isChecked = false,
+  encoder?: ValueEncoder,
 ): readonly [replies: readonly Reply[], after: Entry | undefined, isChanged: boolean] {
   const { nowMs, bytesMax, defaultExpiresMs } = env;
   let entry = before;
   let isChanged = false;
-  const drafts = {};
   const replies = steps.map(({ name, command, args }, index): Reply => {
     const seed = seedAt(env.seed, index);
     try {
-      const call = { args, nowMs, seed, bytesMax, defaultExpiresMs, drafts: isChecked ? {} : drafts };
+      const call = { args, nowMs, seed, bytesMax, defaultExpiresMs };
       const [reply, after, isTouched = after !== entry] = command.apply(entry, call);
-      if (isChecked && after !== undefined && after !== entry) checkSize(after, bytesMax);
+      checkMembers(entry, after, call);
+      const change = after === entry ? undefined : encoder?.changeTo(withExpiry(after, defaultExpiresMs));
+      if (change?.kind === 'too-large') throw new CommandError(tooLong(change.bytesMax));
       isChanged ||= isTouched;
       entry = withExpiry(after, defaultExpiresMs);
       return reply;
     } catch (error) {
       if (error instanceof CommandError) return error.reply;
+      if (error instanceof MissingPages) throw error;
       // Nothing was changed. A bug must not crash one coordinator after another, as each of them would get the command.
       return new Failure(`ERR ${name} failed: ${messageOf(error)}`);
     }
   });
   return [replies, entry, isChanged];
-}
-
-function checkSize({ value }: Entry, bytesMax: number): void {
-  if (storedValue(value).value.length > bytesMax) throw new CommandError(tooLong(bytesMax));
-}
-
-export const tooLong = (bytesMax: number): string => `ERR the value would have more than ${bytesMax} bytes`;
-
-function changeTo(
-  current: CurrentValue | undefined,
-  before: Entry | undefined,
-  after: Entry | undefined,
-): Put | Delete {
-  if (after === undefined) return DELETE;
-  // Keeps the metadata that HTTP clients have set.
-  if (current !== undefined && after.value === before?.value && !hasExpiries(after.value)) {
-    const { value, contentType, meta } = current;
-    return { kind: 'put', value, contentType, meta };
-  }
-  return { kind: 'put', ...storedValue(toStore(after).value), meta: [] };
 }
 
 function encodeReplies(texts: readonly string[]): Uint8Array {

@@ -1,8 +1,8 @@
 import type { GetResult } from '../coordinator/api.ts';
 import type { Dot } from '../core/causality/dot.ts';
+import { typeOf, valueIn } from '../core/collections/stored-value.ts';
 import { type Condition, REQUEST_MS_MAX } from '../core/paxos/linearizable-write.ts';
 import { isUnchanged, type KeyState, type WatchedState } from '../core/paxos/watched-state.ts';
-import { typeOf, valueIn } from './value.ts';
 
 /** The owners remember a delete for this long, plus the maximum clock skew (rule L6). */
 const MISSING_KEY_MS_MAX = REQUEST_MS_MAX;
@@ -11,7 +11,7 @@ export class WatchedKey {
   /** If the read fails, the key counts as changed. */
   private state: WatchedState = { hasValue: false, lastWrite: undefined, untilMs: 0 };
 
-  /** `readMs`: when the read began, in ms since 1970. */
+  /** `readMs`: when the read began, in ms since 1970. Errors: MissingPages. */
   record(found: GetResult, readMs: number): void {
     const state = stateOf(found);
     const untilMs = state.hasValue ? nextFieldExpiryMs(found, readMs) : Math.floor(readMs) + MISSING_KEY_MS_MAX;
@@ -39,9 +39,10 @@ const stateOf = ({ siblings: [current], lastWrite }: GetResult): KeyState => ({
 
 /** The expiry of a field changes a hash without a write. */
 function nextFieldExpiryMs({ siblings: [current] }: GetResult, afterMs: number): number | undefined {
-  const value = current !== undefined && typeOf(current.contentType) === 'hash' ? valueIn(current) : undefined;
-  if (value?.type !== 'hash') return undefined;
-  const later = [...(value.expiries?.values() ?? [])].filter((expiresMs) => expiresMs > afterMs);
-  const nextMs = later.reduce((first, expiresMs) => Math.min(first, expiresMs), Number.POSITIVE_INFINITY);
+  const value =
+    current !== undefined && typeOf(current.contentType) === 'hash' ? valueIn(current, current.pages) : undefined;
+  const expiries = value?.type === 'hash' ? value.expiries : undefined;
+  const expired = expiries?.countThrough(afterMs) ?? 0;
+  const nextMs = expiries?.slice(expired, expired + 1)[0]?.[1] ?? Number.POSITIVE_INFINITY;
   return nextMs >= Number.MAX_SAFE_INTEGER ? undefined : Math.floor(nextMs);
 }

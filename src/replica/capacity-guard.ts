@@ -16,6 +16,8 @@ export interface ObjectLimits {
   readonly objectBytes: number;
   /** For one value, plain or CRDT. */
   readonly valueBytes: number;
+  /** For a paged value. Default: as `valueBytes`. */
+  readonly collectionBytes?: number;
 }
 
 /**
@@ -35,8 +37,17 @@ export class CapacityGuard {
 
   /** The size limit of the key's value: this node's, or that of its bucket. */
   valueBytesOf(key: ObjectKey): number {
+    return Math.min(this.limits.valueBytes, this.bucketLimitOf(key));
+  }
+
+  /** The same for a paged value. */
+  collectionBytesOf(key: ObjectKey): number {
+    return Math.min(this.limits.collectionBytes ?? this.limits.valueBytes, this.bucketLimitOf(key));
+  }
+
+  private bucketLimitOf(key: ObjectKey): number {
     const view = this.currentView();
-    return Math.min(this.limits.valueBytes, view === undefined ? Infinity : valueBytesIn(view.state, key));
+    return view === undefined ? Infinity : valueBytesIn(view.state, key);
   }
 
   /** Checks a client's write. Deletes always pass. Errors: sibling-limit, value-too-large, overloaded, disk-full. */

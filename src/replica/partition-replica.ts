@@ -44,6 +44,7 @@ import type { ExpiryIndex } from './expiry-index.ts';
 import { salvageContainer } from './legacy-damaged-records.ts';
 import { PeerReplica } from './peer-replica.ts';
 import type { StoredContainers } from './stored-containers.ts';
+import type { SweepBacklog } from './sweep-backlog.ts';
 import { UnsentDeletes } from './unsent-deletes.ts';
 
 export interface PartitionReplicaDeps {
@@ -51,6 +52,7 @@ export interface PartitionReplicaDeps {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly containers: StoredContainers;
   readonly expiryIndex: ExpiryIndex;
+  readonly sweepBacklog: SweepBacklog;
   readonly capacity: CapacityGuard;
   readonly dotLogs: DotLogs;
   readonly damaged: DamageTotals;
@@ -269,6 +271,7 @@ export class PartitionReplica {
     const changed = difference(before.siblings, after.siblings);
     moveIndex(before.siblings, after.siblings, changed);
     expiryIndex.changed(this.partition, key, before, after, changed);
+    this.deps.sweepBacklog.changed(this.partition, key, before, after);
     this.content.changed(key, before, after, changed);
     this.changedKeys?.add(key);
     if (this.damaged.size > 0) this.markRepaired(key);
@@ -374,6 +377,7 @@ export class PartitionReplica {
     this.noteContext(key, stored);
     this.noteUndecided(key, stored);
     this.deps.expiryIndex.onScanned(this.partition, key, stored);
+    this.deps.sweepBacklog.onScanned(this.partition, key);
     this.content.addScanned(key, stored);
   }
 

@@ -20,6 +20,7 @@ import type { NewVersions } from './new-versions.ts';
 import { Ownership } from './ownership.ts';
 import { PartitionReplica, type PartitionReplicaDeps } from './partition-replica.ts';
 import { StoredContainers } from './stored-containers.ts';
+import { SweepBacklog } from './sweep-backlog.ts';
 
 /** One key of this replica. It may be returned once `sequence` is durable (rule C7); 0 means that it already is. */
 export interface ReadSnapshot {
@@ -82,6 +83,7 @@ export class Replicas {
   readonly ownership: Ownership;
   readonly capacity: CapacityGuard;
   readonly expiryIndex: ExpiryIndex;
+  readonly sweepBacklog = new SweepBacklog();
   readonly damaged = new DamageTotals();
   private readonly partitionDeps: PartitionReplicaDeps;
   private readonly byPartition = new Map<Partition, PartitionReplica>();
@@ -91,9 +93,10 @@ export class Replicas {
     this.ownership = new Ownership(deps.self, currentView, deps.clock);
     this.capacity = new CapacityGuard(store, deps.limits, currentView, deps.nowMs);
     this.expiryIndex = new ExpiryIndex(store);
-    const { expiryIndex, capacity, damaged } = this;
+    const { expiryIndex, sweepBacklog, capacity, damaged } = this;
     const containers = new StoredContainers(store);
-    this.partitionDeps = { ...deps, containers, expiryIndex, capacity, damaged, dotLogs: new DotLogs(deps.dotLogMax) };
+    const dotLogs = new DotLogs(deps.dotLogMax);
+    this.partitionDeps = { ...deps, containers, expiryIndex, sweepBacklog, capacity, damaged, dotLogs };
   }
 
   /** Exists whether or not this node owns the partition. Get it again after each `await`: it may have been dropped. */

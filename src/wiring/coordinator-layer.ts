@@ -44,7 +44,7 @@ export function createCoordinatorLayer(base: NodeBase, replica: ReplicaLayer, ca
     distances,
     handleStore: storeHandler(storing, eventual.writeChannels),
     handleLegacyWrite: firstOwnerHandler(eventual),
-    ...createLinearizableCoordinator(deps, replica),
+    ...createLinearizableCoordinator(deps, replica, base.config.limits.valueBytes),
   };
 }
 

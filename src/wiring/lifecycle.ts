@@ -40,7 +40,7 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
   const { self, clock, store } = common;
   const { calls, backups } = layers;
   const { replicas, hints, promises, recovery } = layers.replica;
-  const { readRepairs, distances, promiseResolver, linearizableExpiry } = layers.coordinator;
+  const { readRepairs, distances, promiseResolver, linearizableExpiry, pageSweeper } = layers.coordinator;
   const { antiEntropy, handoff, expiry } = layers.repair;
   const { antiEntropy: hasAntiEntropy = true } = ports;
   let isStopped = false;
@@ -73,6 +73,7 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
       distances.stop();
       expiry.stop();
       linearizableExpiry.stop();
+      pageSweeper.stop();
       promiseResolver.stop();
       recovery.stop();
       await calls.stop();

@@ -12,6 +12,7 @@ import { HybridClock } from '../replica/hybrid-clock.ts';
 import { KeyHistories } from '../replica/key-histories.ts';
 import { KeySummaries } from '../replica/key-summaries.ts';
 import { NewVersions } from '../replica/new-versions.ts';
+import { PageStore } from '../replica/page-store.ts';
 import { PromiseStore } from '../replica/promise-store.ts';
 import { Replicas } from '../replica/replicas.ts';
 import { writeIngester } from '../replica/replicate.ts';
@@ -57,9 +58,23 @@ export function createReplicaLayer(base: NodeBase, { notifyChanged, isStopped }:
   });
   const histories = new KeyHistories();
   const acceptors = new Acceptors({ ...common, replicas, promises, histories, hlc, admit });
+  const pageStore = new PageStore({ ...common, replicas, hlc, admit });
   const ingest = writeIngester({ ...common, replicas, admit });
   const summaries = new KeySummaries({ ...common, ...data, hints, admit, peerClocks: membership.peerClocks });
-  return { ...data, summaries, followed, changeWatch, hints, fallback, recovery, admit, histories, acceptors, ingest };
+  return {
+    ...data,
+    summaries,
+    followed,
+    changeWatch,
+    hints,
+    fallback,
+    recovery,
+    admit,
+    histories,
+    acceptors,
+    pageStore,
+    ingest,
+  };
 }
 
 function createReplicas(

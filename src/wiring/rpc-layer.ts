@@ -2,7 +2,7 @@ import type { LocalApi } from '../admin/local-api.ts';
 import { stateHandler } from '../admin/node-states.ts';
 import { latencyHandler } from '../admin/quorum-predictions.ts';
 import { reportHandler } from '../admin/transfers.ts';
-import { type Epoch, epoch } from '../core/ids.ts';
+import { decodedObjectKey, type Epoch, epoch } from '../core/ids.ts';
 import type { CallKind } from '../core/quorum/peer-ranking.ts';
 import { METHOD } from '../protocol.ts';
 import { syncHandlers } from '../repair/sync-handlers.ts';
@@ -13,6 +13,7 @@ import { hintHandler, readHintHandler } from '../replica/fallback.ts';
 import { listHandler } from '../replica/key-listing.ts';
 import { summaryHandler } from '../replica/key-summaries.ts';
 import { LegacyMissedWrites } from '../replica/legacy-missed-writes.ts';
+import { changePagesHandler, fetchPagesHandler } from '../replica/page-store.ts';
 import { readHandler } from '../replica/read-handler.ts';
 import { replicateHandler } from '../replica/replicate.ts';
 import { Calls } from '../rpc/calls.ts';
@@ -59,6 +60,7 @@ export function createCalls(base: NodeBase, replica: ReplicaLayer, sync: SyncSta
       [METHOD.report, reportHandler({ store, incoming: () => upper.repair().incoming() })],
       [METHOD.state, stateHandler(() => upper.api().state())],
       [METHOD.latencies, latencyHandler(() => upper.coordinator().deps)],
+      [METHOD.fetchPages, fetchPagesHandler(replica.pageStore)],
       ...recovery.requests,
       ...dataHandlers(base, replica, sync, upper).map(
         ([method, handler]) => [method, awaitingEpoch(epochs, handler)] as const,
@@ -67,6 +69,10 @@ export function createCalls(base: NodeBase, replica: ReplicaLayer, sync: SyncSta
     notices: new Map([
       ...membership.notices,
       [METHOD.watch, (from, body) => changeWatch.watch(from, body.string())],
+      [
+        METHOD.holdPages,
+        (_, body) => upper.coordinator().linearizable.pageHolds.onHold(decodedObjectKey(body.string())),
+      ],
       [METHOD.changed, (_, body) => followed.wake(body.string())],
     ]),
     deadlineMethods: [METHOD.store, METHOD.write, METHOD.agree],
@@ -89,7 +95,7 @@ export function createCalls(base: NodeBase, replica: ReplicaLayer, sync: SyncSta
 /** The handlers that must not run before this node has the epoch of the request. */
 function dataHandlers(
   { ports, membership, common }: NodeBase,
-  { replicas, admit, ingest, fallback, hints, versions, acceptors, summaries, hlc }: ReplicaLayer,
+  { replicas, admit, ingest, fallback, hints, versions, acceptors, pageStore, summaries, hlc }: ReplicaLayer,
   sync: SyncState,
   upper: UpperLayers,
 ): (readonly [number, RequestHandler])[] {
@@ -109,6 +115,8 @@ function dataHandlers(
     [METHOD.accept, acceptHandler(acceptors, store)],
     [METHOD.floor, floorHandler(acceptors, store)],
     [METHOD.agree, (body, request) => upper.coordinator().handleLinearizable(body, request)],
+    [METHOD.changePages, changePagesHandler(pageStore, store)],
+    [METHOD.stagePages, (body, request) => upper.coordinator().handleStagedPages(body, request)],
     [METHOD.vacancy, emptyBucketHandler({ store, hints, currentView })],
     [METHOD.readHint, readHintHandler({ fallback, hints, replicas, versions, store, admit })],
     ...syncHandlers({

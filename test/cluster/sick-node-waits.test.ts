@@ -88,7 +88,7 @@ async function redisAt(cluster: InProcessCluster, bucket: string, node = 'n1') {
   const api = apiOf(cluster, node);
   const options = { ...httpOptions(new MemoryStore()), clock: cluster.clock };
   const service = { api, options } as Pick<Service, 'api' | 'options'> as Service;
-  const permits = { reads: new Semaphore(256), writes: new Semaphore(256) };
+  const permits = { reads: new Semaphore(256), writes: new Semaphore(256), longReplies: new Semaphore(1) };
   const shared = { service, permits, buckets: new Buckets(api, cluster.clock) };
   const deps = {
     ...shared,

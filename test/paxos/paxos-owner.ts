@@ -1,4 +1,4 @@
-import { OwnVersions } from '../../src/coordinator/linearizable/paxos-round.ts';
+import { OwnVersions } from '../../src/coordinator/linearizable/own-versions.ts';
 import { type Container, EMPTY_CONTAINER, isEmptyContainer } from '../../src/core/causality/container.ts';
 import { type Actor, actorOf, type Dot } from '../../src/core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, lastCounter } from '../../src/core/causality/dot-set.ts';

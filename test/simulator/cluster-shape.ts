@@ -18,6 +18,7 @@ export function configOf(shape: ClusterShape): ClusterConfig {
       valueBytes: 4096,
       siblings: shape.siblings,
       objectBytes: 1 << 20,
+      collectionBytes: 2 ** 30,
       requests: 1000,
       bodyBytes: 1 << 24,
       peerQueueBytes: 1 << 24,

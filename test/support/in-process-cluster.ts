@@ -265,6 +265,7 @@ function configOf(count: number, n: number, partitions: number, zones: number, p
       valueBytes: 1 << 20,
       siblings: 4,
       objectBytes: 1 << 24,
+      collectionBytes: 2 ** 30,
       requests: 4096,
       bodyBytes: 1 << 28,
       peerQueueBytes: 1 << 26,

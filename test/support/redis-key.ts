@@ -1,3 +1,6 @@
+import { plainValue } from '../../src/core/collections/json-form.ts';
+import { valueIn } from '../../src/core/collections/stored-value.ts';
+import { type Entry, NEVER } from '../../src/core/collections/value.ts';
 import { CommandError } from '../../src/redis/commands/command.ts';
 import { COMMANDS_ON_KEYS } from '../../src/redis/commands/table.ts';
 import { entryAt, toStore } from '../../src/redis/hash-expiry.ts';
@@ -6,6 +9,8 @@ import {
   Double,
   Encoded,
   Failure,
+  inOnePiece,
+  LongReply,
   Members,
   NULL_ARRAY,
   Pairs,
@@ -15,7 +20,6 @@ import {
   Verbatim,
 } from '../../src/redis/reply.ts';
 import { LUA_COMMANDS } from '../../src/redis/scripts/lua-command.ts';
-import { type Entry, NEVER, storedValue, valueIn } from '../../src/redis/value.ts';
 
 /** One key without a store. Its value is serialized and parsed between two commands. */
 export class TestKey {
@@ -39,14 +43,13 @@ export class TestKey {
     if (args.length < command.minArgs || args.length > command.maxArgs) throw new Error(`${name} with ${args.length}`);
     const { stored } = this;
     const isCurrent = stored !== undefined && (stored.expiresMs ?? NEVER) > this.nowMs;
-    this.entry = isCurrent ? entryAt(this.nowMs, { ...stored, value: valueIn(storedValue(stored.value)) }) : undefined;
+    this.entry = isCurrent ? entryAt(this.nowMs, { ...stored, value: valueIn(plainValue(stored.value)) }) : undefined;
     try {
       const [reply, after] = command.apply(this.entry, {
         args,
         nowMs: this.nowMs,
         seed: this.seed,
         bytesMax: 1000,
-        drafts: {},
       });
       if (after !== this.entry) {
         if (!command.isWrite) throw new Error(`${name} is a read that writes`);
@@ -67,6 +70,7 @@ function plain(reply: Reply): unknown {
     return reply === NULL_ARRAY ? 'no list' : reply;
   if (reply instanceof Status || reply instanceof Failure || reply instanceof Verbatim) return reply.text;
   if (reply instanceof BigNumber) return reply.digits;
+  if (reply instanceof LongReply) return plain(inOnePiece(reply));
   if (reply instanceof Double) return reply.value;
   if (reply instanceof Pairs) return Object.fromEntries(pairsIn(reply.flat.map(plain)));
   if (reply instanceof Members) return new Set(reply.all.map(plain));

@@ -1,8 +1,9 @@
 import { EMPTY_CONTAINER } from '../../core/causality/container.ts';
-import { type Actor, type Dot, sameDot } from '../../core/causality/dot.ts';
+import type { Actor } from '../../core/causality/dot.ts';
 import type { Sibling } from '../../core/causality/sibling-list.ts';
-import type { Epoch, NodeId, ObjectKey } from '../../core/ids.ts';
+import type { NodeId } from '../../core/ids.ts';
 import { isAbsent } from '../../core/kinds/linearizable.ts';
+import { MissingPages, type Page } from '../../core/pages/page.ts';
 import { type Ballot, isNack, NO_BALLOT, nextBallot } from '../../core/paxos/ballot.ts';
 import type { Electorate } from '../../core/paxos/electorate.ts';
 import { hasExpired } from '../../core/paxos/linearizable-write.ts';
@@ -18,17 +19,22 @@ import { acceptsReducingWrites } from '../../replica/legacy-full-disk.ts';
 import type { PromiseStore } from '../../replica/promise-store.ts';
 import { notApplied, Rejection } from '../../rpc/rejection.ts';
 import type { QuorumReport } from '../api.ts';
-import { type CoordinatorDeps, requireView } from '../coordinator-deps.ts';
+import { requireView } from '../coordinator-deps.ts';
+import type { LocalChannel } from '../driver/channel.ts';
 import { drive } from '../driver/driver.ts';
 import { type Effect, type Machine, NO_EFFECTS, type RequestEvent } from '../driver/machine.ts';
+import type { PageDeps } from '../pages/page-deps.ts';
+import { PageReader } from '../pages/page-reader.ts';
+import { storePages } from '../pages/page-writer.ts';
 import { NO_SPACE } from '../request-plan.ts';
 import type { AcceptorCalls } from './acceptor-calls.ts';
 import type { FastReadMachine } from './fast-read-machine.ts';
 import { acceptsOneOwner, type LinearizableKey, type QueuedRequest } from './key-queues.ts';
+import type { OwnVersions } from './own-versions.ts';
 import { type AcceptorMessage, type AcceptorReply, Phase, type Voters } from './phase.ts';
 import { MAYBE_CHANGED, UNCHANGED, withUnknownOutcome } from './unknown-outcome.ts';
 
-export interface PaxosRoundDeps extends CoordinatorDeps {
+export interface PaxosRoundDeps extends PageDeps {
   readonly acceptors: Acceptors;
   readonly acceptorCalls: AcceptorCalls;
   readonly promises: Pick<PromiseStore, 'floorOf'>;
@@ -40,13 +46,39 @@ type State =
   | { readonly kind: 'new' }
   | { readonly kind: 'reading'; readonly read: FastReadMachine }
   | { readonly kind: 'preparing' | 'accepting'; readonly phase: Phase; readonly ballot: Ballot }
+  | { readonly kind: 'paging'; readonly work: PageWork; readonly next: () => Effects }
   /** A higher ballot has preempted this one. */
   | { readonly kind: 'backing-off'; readonly after: Ballot }
   | { readonly kind: 'ended' };
 
 type Voting = Extract<State, { kind: 'preparing' | 'accepting' }>;
-type Event = RequestEvent<AcceptorMessage, AcceptorReply>;
-type Effects = readonly Effect<AcceptorMessage, undefined>[];
+type Message = AcceptorMessage | PageWork;
+type Event = RequestEvent<Message, AcceptorReply>;
+type Vote = Extract<RequestEvent<AcceptorMessage, AcceptorReply>, { from: NodeId }>;
+type Effects = readonly Effect<Message, undefined>[];
+
+/** Fetches or stores pages. To the driver, it is a message to this node. */
+interface PageWork {
+  readonly kind: 'pages';
+  run(): Promise<void>;
+}
+
+const PAGE_WORK: LocalChannel<PageWork, undefined> = {
+  local(work, _timeoutMs, listener) {
+    work.run().then(
+      () => listener.done(undefined),
+      (error: unknown) => listener.failed(error),
+    );
+  },
+};
+
+/** Interrupts a proposal that refers to new pages. */
+class UnstoredPages {
+  constructor(
+    readonly pages: readonly Page[],
+    readonly isGrowth: boolean,
+  ) {}
+}
 
 const NEW = { kind: 'new' } as const;
 const ENDED = { kind: 'ended' } as const;
@@ -66,8 +98,10 @@ const BACKOFF_MS_MAX = 250;
  * 1. As far as this node knows, no new version is needed: {@link tryFastRead}.
  * 2. This node proposed the current version, and so holds the next ballot: {@link proposeWithoutPrepare}.
  * 3. {@link prepare}. The other cases also lead there if the owners do not agree.
+ *
+ * A paged value interrupts it in two places: to fetch pages that this node lacks, and to store new ones.
  */
-export class PaxosRound implements Machine<AcceptorMessage, AcceptorReply, undefined> {
+export class PaxosRound implements Machine<Message, AcceptorReply, undefined> {
   private state: State = NEW;
   private view: MembershipView;
   private readonly key: LinearizableKey;
@@ -76,6 +110,7 @@ export class PaxosRound implements Machine<AcceptorMessage, AcceptorReply, undef
   private phase: Phase | undefined;
   private prepareCount = 0;
   private isDriven = true;
+  private lazyPages: PageReader | undefined;
 
   /** `onEnd` is called once, before the requests get their responses. Errors: not-ready. */
   constructor(
@@ -92,6 +127,11 @@ export class PaxosRound implements Machine<AcceptorMessage, AcceptorReply, undef
       {
         isUpgraded: deps.isUpgraded(),
         historyOf: (current) => deps.histories.historyOf(task.key, current),
+        paging: () => ({
+          pages: this.pages,
+          newId: deps.newPageId,
+          bytesMax: deps.isUpgraded() ? deps.replicas.capacity.collectionBytesOf(task.key) : undefined,
+        }),
         floor: () => deps.promises.floorOf(task.partition),
         latest: () => deps.hlc.last,
       },
@@ -101,20 +141,48 @@ export class PaxosRound implements Machine<AcceptorMessage, AcceptorReply, undef
   start(): void {
     const { deps, requests } = this;
     const timeoutMs = Math.max(...requests.map(({ deadlineMs }) => deadlineMs)) - deps.clock.monotonicMs();
-    drive(deps, { machine: this, channels: deps.acceptorCalls.channelOf, timeoutMs, done: ignore, failed: rethrow });
+    const channels = (message: Message) =>
+      message.kind === 'pages' ? PAGE_WORK : deps.acceptorCalls.channelOf(message);
+    drive<Message, AcceptorReply, undefined>(deps, {
+      machine: this,
+      channels,
+      timeoutMs,
+      done: ignore,
+      failed: rethrow,
+    });
   }
 
   step(event: Event): Effects {
     if (!this.isDriven) return NO_EFFECTS;
     let effects: Effects = NO_EFFECTS;
     try {
-      effects = this.handle(event);
+      effects = this.handleWithPages(event);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       this.fail(error);
     }
     this.isDriven = this.state.kind !== 'ended';
     return this.isDriven ? effects : END;
+  }
+
+  private handleWithPages(event: Event): Effects {
+    try {
+      return this.handle(event);
+    } catch (error) {
+      if (!(error instanceof MissingPages)) throw error;
+      // This node's own version may be so old that its pages are gone.
+      if (event.kind === 'start') return this.prepare(NO_BALLOT);
+      return this.withPages(
+        () => this.pages.fetch(error.names),
+        () => this.prepare(NO_BALLOT),
+      );
+    }
+  }
+
+  private withPages(run: PageWork['run'], next: () => Effects): Effects {
+    const work = { kind: 'pages', run } as const;
+    this.state = { kind: 'paging', work, next };
+    return [{ kind: 'send', to: this.deps.self, message: work }];
   }
 
   private handle(event: Event): Effects {
@@ -124,8 +192,13 @@ export class PaxosRound implements Machine<AcceptorMessage, AcceptorReply, undef
       return NO_EFFECTS;
     }
     if (event.kind === 'start') return this.begin();
+    if (state.kind === 'paging') {
+      if (event.kind === 'timer' || event.message !== state.work) return NO_EFFECTS;
+      if (event.kind === 'reply') return state.next();
+      throw event.error ?? new StoreError('not-ready', event.reason, { retryable: true });
+    }
     // Late replies to an earlier phase are dropped.
-    if (event.kind !== 'timer' && event.message !== this.phase?.message) return NO_EFFECTS;
+    if (event.kind !== 'timer' && !this.isOfPhase(event)) return NO_EFFECTS;
     switch (state.kind) {
       case 'reading':
         return this.afterRead(state.read, event.kind === 'timer' ? state.read.onTimer() : state.read.onOutcome(event));
@@ -139,13 +212,17 @@ export class PaxosRound implements Machine<AcceptorMessage, AcceptorReply, undef
     }
   }
 
+  private isOfPhase(event: Extract<Event, { from: NodeId }>): event is Vote {
+    return event.message === this.phase?.message;
+  }
+
   /** The expiry of a value is a write, which always needs a ballot (rule L8). */
   private begin(): Effects {
     const { proposer, nowMs } = this;
     const areReads = this.requests.every(({ task }) => task.write === undefined);
     if (areReads && acceptsOneOwner(this.key)) return this.tryFastRead(true);
     const { accepted } = this.deps.acceptors.read(this.address).reply;
-    const needsVersion = hasExpired(accepted, nowMs) || proposer.needsVersion(proposer.evaluate(accepted, nowMs));
+    const needsVersion = hasExpired(accepted, nowMs) || proposer.needsVersionAfter(accepted, nowMs);
     if (!needsVersion) return this.tryFastRead(false);
     return accepted !== undefined && this.isOwnProposal(accepted)
       ? this.proposeWithoutPrepare(accepted)
@@ -201,7 +278,7 @@ export class PaxosRound implements Machine<AcceptorMessage, AcceptorReply, undef
     return this.phase.start(voters.othersNeeded);
   }
 
-  private onVote(voting: Voting, event: Extract<Event, { from: NodeId }>): Effects {
+  private onVote(voting: Voting, event: Vote): Effects {
     const { proposer, deps } = this;
     const { phase } = voting;
     phase.record(event);
@@ -238,7 +315,9 @@ export class PaxosRound implements Machine<AcceptorMessage, AcceptorReply, undef
   private propose(ballot: Ballot, voters: Voters): Effects {
     if (this.expireOverdue()) return NO_EFFECTS;
     const { address, proposer } = this;
-    const [{ reply: version, sequence }, full] = this.acceptLocally(ballot, voters.electorate);
+    const accepted = this.acceptLocally(ballot, voters.electorate);
+    if (accepted instanceof UnstoredPages) return this.storePages(accepted, ballot, voters);
+    const [{ reply: version, sequence }, full] = accepted;
     if (isNack(version)) return this.prepareCount === 0 ? this.prepare(version) : this.backOff(version);
     const asked =
       full.length === 0 ? voters : { ...voters, others: voters.others.filter((one) => !full.includes(one)) };
@@ -251,11 +330,22 @@ export class PaxosRound implements Machine<AcceptorMessage, AcceptorReply, undef
     return this.phase.start(asked.others.length);
   }
 
+  private storePages({ pages, isGrowth }: UnstoredPages, birth: Ballot, voters: Voters): Effects {
+    return this.withPages(
+      () => storePages(this.deps, this.address, voters.electorate, { pages, birth, isGrowth }),
+      () => {
+        for (const { name, bytes } of pages) this.deps.pageCache.add(name, bytes);
+        this.proposer.onPagesStored(pages);
+        return this.propose(birth, voters);
+      },
+    );
+  }
+
   /** Errors: as {@link Acceptors.acceptOwn}; nothing was proposed. */
   private acceptLocally(
     ballot: Ballot,
     electorate: Electorate<NodeId>,
-  ): readonly [own: ReplyAfterFlush<Sibling | Ballot>, fullOwners: readonly NodeId[]] {
+  ): readonly [own: ReplyAfterFlush<Sibling | Ballot>, fullOwners: readonly NodeId[]] | UnstoredPages {
     const { address, proposer, deps } = this;
     let isProposed = false;
     let fullOwners = NOBODY;
@@ -264,11 +354,15 @@ export class PaxosRound implements Machine<AcceptorMessage, AcceptorReply, undef
         isProposed = true;
         const proposed = proposer.propose({ actor: ballot.actor, counter });
         fullOwners = this.ownersWithoutSpace(proposed, electorate);
+        const pages = proposer.unstoredPages(proposed);
+        const before = proposer.current === undefined ? [] : [proposer.current];
+        if (pages.length > 0) throw new UnstoredPages(pages, isGrowth(before, [proposed]));
         return proposed;
       });
       return [own, fullOwners];
     } catch (error) {
       if (isProposed) proposer.withdraw();
+      if (error instanceof UnstoredPages) return error;
       throw error;
     }
   }
@@ -383,6 +477,11 @@ export class PaxosRound implements Machine<AcceptorMessage, AcceptorReply, undef
     return { epoch: this.view.epoch, partition, key };
   }
 
+  private get pages(): PageReader {
+    this.lazyPages ??= new PageReader(this.deps, this.key.partition, this.key.key);
+    return this.lazyPages;
+  }
+
   private get nowMs(): number {
     return this.deps.peerClocks.nowMs();
   }
@@ -401,49 +500,4 @@ function ignore(): void {}
 /** Only a bug gets here, after which the state of the key's queue is unknown. */
 function rethrow(error: unknown): never {
   throw error;
-}
-
-const KEYS_MAX = 65_536;
-const KEYS_EVICTED = KEYS_MAX / 16;
-
-interface OwnVersion {
-  actor: Actor;
-  counter: number;
-  wasUsed: boolean;
-}
-
-/** The chosen versions that this node has proposed lately. The next write to such a key skips phase 1. */
-export class OwnVersions {
-  private readonly latest = new Map<ObjectKey, OwnVersion>();
-  private epoch: Epoch | undefined;
-
-  onChosen(key: ObjectKey, { actor, counter }: Dot, epoch: Epoch): void {
-    // New owners have promised nothing.
-    if (epoch !== this.epoch) this.latest.clear();
-    this.epoch = epoch;
-    const known = this.latest.get(key);
-    if (known !== undefined) {
-      known.actor = actor;
-      known.counter = counter;
-      known.wasUsed = true;
-      return;
-    }
-    this.latest.set(key, { actor, counter, wasUsed: false });
-    if (this.latest.size > KEYS_MAX) this.evict();
-  }
-
-  has(key: ObjectKey, version: Dot, epoch: Epoch): boolean {
-    const latest = this.latest.get(key);
-    return latest !== undefined && epoch === this.epoch && sameDot(latest, version);
-  }
-
-  /** Second-chance eviction, which costs less per write than LRU order. */
-  private evict(): void {
-    for (const [key, latest] of this.latest) {
-      if (this.latest.size <= KEYS_MAX - KEYS_EVICTED) return;
-      this.latest.delete(key);
-      if (latest.wasUsed) this.latest.set(key, latest);
-      latest.wasUsed = false;
-    }
-  }
 }

@@ -4,7 +4,9 @@ import type { Sibling } from '../../core/causality/sibling-list.ts';
 import { expiryTimeMs, NO_TIMESTAMP, timestampAt, timestampMs } from '../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
 import { objectKey } from '../../core/ids.ts';
+import { invariant } from '../../core/invariant.ts';
 import { isAbsent } from '../../core/kinds/linearizable.ts';
+import { isPaged, summaryOfHead } from '../../core/pages/page-format.ts';
 import { mayBeChosenLater } from '../../core/paxos/acceptor.ts';
 import { type LinearizableWrite, lastWriteOf, receiptOf } from '../../core/paxos/linearizable-write.ts';
 import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
@@ -15,6 +17,9 @@ import { isRejection } from '../../rpc/rejection.ts';
 import type { GetRequest, GetResult, SiblingView, WriteRequest, WriteResult } from '../api.ts';
 import { requireView, ttlMsOf } from '../coordinator-deps.ts';
 import { drive } from '../driver/driver.ts';
+import { PageReader } from '../pages/page-reader.ts';
+import { type StagedPages, stagePages } from '../pages/page-writer.ts';
+import { wholeValue } from '../pages/whole-value.ts';
 import { requireQuorum } from '../request-plan.ts';
 import { siblingView } from '../visible-siblings.ts';
 import type { FastReadMachine } from './fast-read-machine.ts';
@@ -25,6 +30,8 @@ import { RequestMachine, type RequestMessage, type RequestReply, type RequestRes
 
 export interface LinearizableDeps extends ProposerDeps {
   readonly newIdempotencyKey: () => string;
+  /** The node's size limit of one value. */
+  readonly valueBytes: number;
   readonly versions: Pick<NewVersions, 'digest'>;
 }
 
@@ -51,7 +58,13 @@ export async function readLinearizable(
       retryable: true,
     });
   const lastWrite = isAbsent(current) ? lastWriteOf(current) : undefined;
-  return { siblings: valueIn(current), context: '', quorum, lastWrite };
+  const siblings = valueIn(current);
+  const [found] = siblings;
+  if (found === undefined || !isPaged(found)) return { siblings, context: '', quorum, lastWrite };
+  const key = objectKey(request.bucket, request.key);
+  const pages = new PageReader(deps, deps.partitionOf(key), key);
+  const shown = request.paged === true ? { ...found, pages } : await wholeValue(found, pages, deps.valueBytes);
+  return { siblings: [shown], context: '', quorum };
 }
 
 export async function writeLinearizable(
@@ -81,6 +94,7 @@ export async function writeLinearizable(
     // A generated key is never reused.
     digest: request.idempotencyKey === undefined || change.kind === 'update' ? 0 : deps.versions.digest({ change }),
   };
+  if (request.staged !== undefined) await stage(deps, request, request.staged);
   const outcome = await coordinate(deps, request, total, write, batchSize);
   const { verdict, current, durable, quorum } = outcome;
   const [found] = valueIn(current);
@@ -99,6 +113,18 @@ export async function writeLinearizable(
   if (returned === undefined) return { context: '', durable, quorum };
   const result = { context: '', durable, quorum, written: returned };
   return returnValue ? { ...result, siblings: [returned] } : result;
+}
+
+/** Stores the pages of a put. Errors: not-ready, value-too-large, and those of {@link stagePages}. */
+function stage(deps: LinearizableDeps, request: WriteRequest, staged: StagedPages): Promise<void> {
+  const { change, timeoutMs } = request;
+  invariant(change.kind === 'put' && isPaged(change), 'only a head has pages');
+  const key = objectKey(request.bucket, request.key);
+  const bytesMax = deps.replicas.capacity.collectionBytesOf(key);
+  if (!deps.isUpgraded()) throw new StoreError('not-ready', 'a member runs an earlier release', { retryable: true });
+  if (summaryOfHead(change.value).contentBytes > bytesMax)
+    throw new StoreError('value-too-large', `the value would have more than ${bytesMax} bytes`);
+  return stagePages(deps, deps.partitionOf(key), key, staged, timeoutMs);
 }
 
 /** Runs the request's machine. `write` is undefined for a read. */

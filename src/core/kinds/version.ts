@@ -1,6 +1,7 @@
-import { ByteReader, ByteWriter, DecodeError } from '../bytes.ts';
+import { ByteReader, ByteWriter, DecodeError, tryDecode } from '../bytes.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../causality/timestamp.ts';
+import { PAGED_TYPE, summaryOfHead } from '../pages/page-format.ts';
 import {
   EXPIRES,
   FORMAT,
@@ -163,11 +164,26 @@ export function decodeVersion(bytes: Uint8Array, receiptsMax = Number.POSITIVE_I
 export function contentBytesOf(version: Uint8Array): number {
   const source = new ByteReader(version);
   try {
-    return readHead(source, 0).isTombstone ? 0 : source.remaining;
+    if (readHead(source, 0).isTombstone) return 0;
+    const head = pagedHeadIn(version);
+    return head === undefined ? source.remaining : PAGED_BYTES_MIN + summaryOfHead(head).contentBytes;
   } catch (error) {
     if (error instanceof DecodeError) return 0;
     throw error;
   }
+}
+
+/** So a value that shrinks until it fits into one piece again never counts as growing. */
+const PAGED_BYTES_MIN = 64 * 1024;
+
+/** The head of a paged value, as a view into its version. Undefined for any other version, readable or not. */
+export function pagedHeadIn(version: Uint8Array): Uint8Array | undefined {
+  return tryDecode(() => {
+    const source = new ByteReader(version);
+    readHead(source, 0);
+    if (source.varint() === 0 || source.u8() !== PAGED_TYPE.charCodeAt(0)) return undefined;
+    return decodeVersion(version, 0).value;
+  });
 }
 
 /** Reads the head of a CRDT entry, and leaves its value unread. Errors: DecodeError. */

@@ -25,7 +25,9 @@ import type { Dot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { type Timestamp, timestampAt } from '../causality/timestamp.ts';
 import { invariant } from '../invariant.ts';
+import type { Paging } from '../key-change.ts';
 import type { Receipt } from '../kinds/receipt.ts';
+import { mapWithPages, type Page } from '../pages/page.ts';
 import type { PromiseReply } from './acceptor.ts';
 import { type Ballot, NO_BALLOT } from './ballot.ts';
 import type { Electorate } from './electorate.ts';
@@ -99,6 +101,8 @@ export interface ProposedRequest {
   readonly fence: Timestamp | undefined;
   /** Another proposer may have the write, with the same fence. */
   readonly isHedge: boolean;
+  /** A read that must leave a version with a new ballot, which rules out all earlier proposals. */
+  readonly needsBallot?: boolean | undefined;
 }
 
 /** What the proposer's own node knows at present. */
@@ -106,6 +110,7 @@ export interface LocalKnowledge {
   /** Whether versions may have what the previous release cannot read. */
   readonly isUpgraded: boolean;
   historyOf(current: Sibling | undefined): KeyHistory;
+  paging?(): Paging;
   /** The floor of its acceptor. It has had each tombstone that was purged, since that requires all owners (L6). */
   floor(): Timestamp;
   /** The latest timestamp of its hybrid logical clock. */
@@ -154,17 +159,26 @@ export class Proposer<N> {
     this.excluded = [...this.excluded, index];
   }
 
-  /** What each request would do to the version if it were the first. */
+  /** What each request would do to the version if it were the first. Errors: MissingPages. */
   evaluate(current: Sibling | undefined, nowMs: number): readonly RequestResult[] {
     this.past = { current, history: undefined, fences: undefined };
-    return this.requests.map((_, index) => this.resultOf(index, current, nowMs));
+    return mapWithPages(this.requests, (_, index) => this.resultOf(index, current, nowMs));
+  }
+
+  /** As {@link Proposer.needsVersion}, but evaluates only as many requests as it must. Errors: MissingPages. */
+  needsVersionAfter(current: Sibling | undefined, nowMs: number): boolean {
+    this.past = { current, history: undefined, fences: undefined };
+    return this.requests.some((_, index) => this.isNewVersion(index, this.resultOf(index, current, nowMs)));
   }
 
   /** Whether these results hold only once a new version is chosen. */
   needsVersion(results: readonly RequestResult[]): boolean {
-    return results.some(
-      (result, index) => result.verdict === 'change' || this.fenceToCancel(index, result) !== undefined,
-    );
+    return results.some((result, index) => this.isNewVersion(index, result));
+  }
+
+  private isNewVersion(index: number, result: RequestResult): boolean {
+    if (result.verdict === 'read') return this.requests[index]?.needsBallot === true;
+    return result.verdict === 'change' || this.fenceToCancel(index, result) !== undefined;
   }
 
   /** A later timestamp passes as a fence for the version that was evaluated last. */
@@ -262,6 +276,7 @@ export class Proposer<N> {
    */
   prepare(ballot: Ballot, electorate: Electorate<N>): void {
     invariant(electorate.owners.includes(this.self), 'the coordinator is an owner');
+    if (this.ballot !== NO_BALLOT) this.lazyUpdates?.onNewBallot();
     this.ballot = ballot;
     this.electorate = electorate;
     this.promises = undefined;
@@ -318,7 +333,9 @@ export class Proposer<N> {
       if (write === undefined || result.verdict !== 'change') return result;
       proposalBases[index] = { current };
       const plain = isPlainWrite(write) ? write : this.updates.toPlainWrite(write, chain.current, chain.next, nowMs);
-      return { ...result, current: chain.write(plain, fence) };
+      const written = chain.write(plain, fence);
+      if (this.hasUpdates) this.updates.onWritten(written, plain);
+      return { ...result, current: written };
     });
     this.proposalBases = proposalBases;
     this.results = results;
@@ -338,13 +355,33 @@ export class Proposer<N> {
   }
 
   private get updates(): Updates {
-    this.lazyUpdates ??= new Updates();
+    this.lazyUpdates ??= new Updates(this.local.paging?.());
     return this.lazyUpdates;
+  }
+
+  private get hasUpdates(): boolean {
+    return this.lazyUpdates !== undefined || this.requests.some(({ write }) => write?.change.kind === 'update');
+  }
+
+  /**
+   * The pages that must be on a majority before the proposal may be stored or sent (rule L13), with those of the
+   * versions that reads in this round return. If there are any, withdraw the proposal, store them, and propose again.
+   */
+  unstoredPages(proposal: Sibling): readonly Page[] {
+    const pages = this.lazyUpdates?.newPages;
+    if (pages === undefined) return [];
+    const shown = this.results.filter(({ verdict, reply }) => verdict !== 'change' && reply === undefined);
+    return pages.unstoredOf([proposal, ...shown.map(({ current }) => current)]);
+  }
+
+  onPagesStored(pages: readonly Page[]): void {
+    this.lazyUpdates?.newPages?.onStored(pages);
   }
 
   /** Call this if the proposal was neither stored here nor sent to any other node. */
   withdraw(): void {
     this.proposalBases = this.previousBases;
+    this.results = [];
   }
 
   onAccepted(by: N): Step {

@@ -2,9 +2,10 @@ import { type Dot, sameDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { UNLIMITED } from '../cluster/bucket-properties.ts';
 import { invariant } from '../invariant.ts';
-import type { Update, Updated } from '../key-change.ts';
+import type { Paging, Update, Updated } from '../key-change.ts';
 import { decodeVersion } from '../kinds/version.ts';
 import { isLive, type LinearizableWrite, type PlainWrite } from './linearizable-write.ts';
+import { NewPages } from './new-pages.ts';
 
 /** The reply of an update, which holds if its receipt has this dot. */
 export interface ProposedReply {
@@ -19,15 +20,42 @@ export interface ProposedReply {
  * 2. If a later ballot finds the update applied, it gets its original reply, not one for the current version.
  */
 export class Updates {
-  private readonly latest = new Map<Update, { readonly current: Sibling | undefined; readonly updated: Updated }>();
+  private readonly latest = new Map<Update, { readonly base: object | undefined; readonly updated: Updated }>();
+  /** The change that has made each version of a proposal. It identifies the value if the proposal is built again. */
+  private readonly origins = new WeakMap<Sibling, PlainWrite['change']>();
   private readonly applied: (ProposedReply & { readonly update: Update })[] = [];
+  newPages: NewPages | undefined;
 
+  constructor(private readonly paging?: Paging) {
+    this.onNewBallot();
+  }
+
+  /** Pages belong to one ballot (rule L14), and so do the results that refer to them. */
+  onNewBallot(): void {
+    this.latest.clear();
+    this.newPages = this.paging && new NewPages(this.paging.pages);
+  }
+
+  onWritten(version: Sibling, { change }: PlainWrite): void {
+    this.origins.set(version, change);
+  }
+
+  /** Errors: MissingPages. */
   of(update: Update, current: Sibling | undefined, nowMs: number, ttlMs?: number): Updated {
+    const { paging, newPages: pages } = this;
+    const live = isLive(current, nowMs) ? current : undefined;
+    const base = live && (this.origins.get(live) ?? live);
     const latest = this.latest.get(update);
-    if (latest !== undefined && latest.current === current) return latest.updated;
-    const value = isLive(current, nowMs) && current !== undefined ? decodeVersion(current.version, 0) : undefined;
-    const updated = update.apply(value, nowMs, ttlMs);
-    this.latest.set(update, { current, updated });
+    if (latest !== undefined && latest.base === base) return latest.updated;
+    const value = live && decodeVersion(live.version, 0);
+    const updated = update.apply(
+      value,
+      nowMs,
+      ttlMs,
+      paging && pages && { pages, newId: paging.newId, bytesMax: paging.bytesMax },
+    );
+    if (updated.pages !== undefined) pages?.add(updated.pages);
+    this.latest.set(update, { base, updated });
     return updated;
   }
 

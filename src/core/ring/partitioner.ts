@@ -1,5 +1,6 @@
 import { type ObjectKey, type Partition, partition } from '../ids.ts';
 import { invariant } from '../invariant.ts';
+import { ownerKeyOf } from '../pages/page.ts';
 
 export const PARTITIONS_MAX = 65_536;
 
@@ -17,5 +18,5 @@ export function isPartitionCount(count: number): boolean {
 export function partitioner(partitions: number, hash64: (text: string) => bigint): (key: ObjectKey) => Partition {
   invariant(isPartitionCount(partitions), `${partitions} partitions: not a power of two from 1 to ${PARTITIONS_MAX}`);
   const shift = BigInt(64 - Math.log2(partitions));
-  return (key) => partition(Number(hash64(key) >> shift));
+  return (key) => partition(Number(hash64(ownerKeyOf(key)) >> shift));
 }

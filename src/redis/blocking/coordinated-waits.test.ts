@@ -32,7 +32,7 @@ function clientsOf(id: string): WaitingClients {
   const { api } = cluster.node(id);
   const options = { ...httpOptions(new MemoryStore()), clock: cluster.clock };
   const service = { api, options } as Pick<Service, 'api' | 'options'> as Service;
-  const permits = { reads: new Semaphore(10), writes: new Semaphore(10) };
+  const permits = { reads: new Semaphore(10), writes: new Semaphore(10), longReplies: new Semaphore(1) };
   return new WaitingClients({ service, permits, buckets: new Buckets(api, cluster.clock) });
 }
 

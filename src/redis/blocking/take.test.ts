@@ -1,19 +1,21 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { runs } from '../../../test/support/times.ts';
-import { type Entry, NEVER } from '../value.ts';
+import { List } from '../../core/collections/list.ts';
+import { SortedSet } from '../../core/collections/sorted-set.ts';
+import { type Entry, NEVER } from '../../core/collections/value.ts';
 import { type End, fingerprintOf, type Item, itemsFrom, putBack, TAKE, takenIn } from './take.ts';
 
-const env = { nowMs: 0, seed: 0, bytesMax: 1000, drafts: {} };
+const env = { nowMs: 0, seed: 0, bytesMax: 1000 };
 const LONG = 'long '.repeat(20);
 
 const listOf = (items: readonly string[]): Entry | undefined =>
-  items.length === 0 ? undefined : { value: { type: 'list', items }, expiresMs: NEVER };
+  items.length === 0 ? undefined : { value: { type: 'list', items: List.of(items) }, expiresMs: NEVER };
 
 const scoresOf = (items: readonly string[]): Entry | undefined =>
   items.length === 0
     ? undefined
-    : { value: { type: 'zset', scores: new Map(items.map((item, score) => [item, score])) }, expiresMs: NEVER };
+    : { value: { type: 'zset', scores: SortedSet.of(items.map((item, score) => [item, score])) }, expiresMs: NEVER };
 
 const textsOf = (entry: Entry | undefined, end: End): readonly string[] =>
   itemsFrom(entry, end, Number.POSITIVE_INFINITY).map(({ text }) => text);

@@ -1,10 +1,12 @@
 /** Takes previously seen items for blocked clients, with one conditional update at the key's coordinator. */
 import { createHash } from 'node:crypto';
+import { List } from '../../core/collections/list.ts';
+import { SortedSet } from '../../core/collections/sorted-set.ts';
+import type { Entry } from '../../core/collections/value.ts';
 import { ANY_NUMBER, type Call, CommandError, type KeyCommand, type Outcome } from '../commands/command.ts';
-import { ranked } from '../commands/sorted-sets.ts';
+import { fromSide } from '../commands/sorted-sets.ts';
 import { COMMANDS_ON_KEYS } from '../commands/table.ts';
 import { Double, Failure, formatDouble, type Reply } from '../reply.ts';
-import type { Entry } from '../value.ts';
 
 export interface PopCommand {
   readonly name: string;
@@ -53,11 +55,23 @@ const isOfList = (end: End): boolean => end === 'LEFT' || end === 'RIGHT';
 /** Returns up to `most` items, starting from this end. Empty if the key holds another type. */
 export function itemsFrom(entry: Entry | undefined, end: End, most: number): readonly Item[] {
   const { value } = entry ?? {};
-  const isFirst = end === 'LEFT' || end === 'MIN';
-  const partOf = <T>(all: readonly T[]): readonly T[] => (isFirst ? all.slice(0, most) : all.slice(-most).reverse());
-  if (value?.type === 'list' && isOfList(end)) return partOf(value.items).map((text) => ({ text }));
-  if (value?.type !== 'zset' || isOfList(end)) return [];
-  return partOf(ranked(entry)).map(([text, score]) => ({ text, score }));
+  if (end === 'LEFT' || end === 'RIGHT')
+    return value?.type === 'list'
+      ? value.items.fromEnd(end === 'LEFT' ? 'first' : 'last', most).map((text) => ({ text }))
+      : [];
+  return value?.type === 'zset' ? fromSide(value.scores, end, most).map(([text, score]) => ({ text, score })) : [];
+}
+
+/** The most items that the command takes. */
+export const countOf = ({ name, args }: PopCommand): number => (name.endsWith('MPOP') && Number(args[3])) || 1;
+
+/** A small entry of the same type, on which pops of up to `count` items have the same replies. Errors: MissingPages. */
+export function endsOf({ value, expiresMs }: Entry, count: number): Entry {
+  const ends = <T>(all: { readonly size: number; slice(from: number, to: number): T[] }): T[] =>
+    all.slice(0, count).concat(all.slice(Math.max(count, all.size - count), all.size));
+  if (value.type === 'list') return { value: { type: 'list', items: List.of(ends(value.items)) }, expiresMs };
+  if (value.type === 'zset') return { value: { type: 'zset', scores: SortedSet.of(ends(value.scores)) }, expiresMs };
+  return { value, expiresMs };
 }
 
 export const without = (entry: Entry | undefined, end: End, count: number, env: CallEnv): Entry | undefined =>
@@ -100,9 +114,8 @@ export const TAKE: KeyCommand = {
   maxArgs: ANY_NUMBER,
   isWrite: true,
   isIdempotent: false,
-  apply: (before, { args: [word, count, mode, ...seen], ...call }) => {
+  apply: (before, { args: [word, count, mode, ...seen], ...env }) => {
     const end = word as End;
-    const env = { ...call, drafts: {} };
     const there = itemsFrom(before, end, Number(count)).map(fingerprintOf);
     const start = there[0] === undefined ? -1 : seen.indexOf(there[0]);
     if (start < 0) return mode === 'any' ? takeAny(before, end, seen, env) : [0, before];
@@ -112,10 +125,11 @@ export const TAKE: KeyCommand = {
   },
 };
 
+/** How far from its end {@link TAKE} looks for a seen item. */
+const SEARCHED_MAX = 4096;
+
 function takeAny(before: Entry | undefined, end: End, seen: readonly string[], env: CallEnv): Outcome {
-  const there = new Map(
-    itemsFrom(before, end, Number.POSITIVE_INFINITY).map((item) => [fingerprintOf(item), item.text]),
-  );
+  const there = new Map(itemsFrom(before, end, SEARCHED_MAX).map((item) => [fingerprintOf(item), item.text]));
   const start = seen.findIndex((fingerprint) => there.has(fingerprint));
   if (start < 0) return [0, before];
   const text = there.get(seen[start] ?? '') ?? '';

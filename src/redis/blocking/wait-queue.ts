@@ -1,4 +1,5 @@
 import type { WriteRequest } from '../../coordinator/api.ts';
+import { type Entry, sizeOf } from '../../core/collections/value.ts';
 import { StoreError } from '../../errors.ts';
 import { sleep, type Timer } from '../../ports.ts';
 import { acquirePermit } from '../../serving/load-limits.ts';
@@ -9,12 +10,14 @@ import { failureOf } from '../errors.ts';
 import { bytesOf, type GroupDeps, type Target } from '../key-group.ts';
 import { compatibleUntake } from '../legacy-coordinators.ts';
 import { Encoded, encodeReply, Failure } from '../reply.ts';
-import { decodeReplies, entryOf, repliesFromSummary, updateOf } from '../update.ts';
-import { type Entry, sizeOf } from '../value.ts';
+import { withEntries } from '../stored-reads.ts';
+import { decodeReplies, repliesFromSummary, updateOf } from '../update.ts';
 import {
   attempt,
+  countOf,
   type End,
   endOf,
+  endsOf,
   fingerprintOf,
   ITEMS_MAX,
   itemsFrom,
@@ -75,6 +78,8 @@ export class WaitQueue implements Queue {
   private attempts = 0;
   /** The rest of the entry that was last seen, as far as this node knows. */
   private known: Entry | undefined;
+  /** Only the ends of the entry were read, so its rest is not known. */
+  private isExcerpt = false;
   private closing: Timer | undefined;
 
   constructor(
@@ -138,7 +143,7 @@ export class WaitQueue implements Queue {
     const [first] = batch.values();
     if (first === undefined) {
       // A client that blocks on several keys may choose this one once it knows the others.
-      this.known = found;
+      if (!this.isExcerpt) this.known = found;
       return;
     }
     const end = endOf(first.pop);
@@ -165,7 +170,7 @@ export class WaitQueue implements Queue {
     if (!reply.startsWith(':')) throw new StoreError('internal', reply.trim());
     const [start, count] = takenIn(Number(reply.slice(1)));
     this.attempts = count === 0 ? this.attempts + 1 : 0;
-    if (count > 0 && mode === 'first') this.known = without(found, end, start + count, this.env());
+    if (count > 0 && mode === 'first' && !this.isExcerpt) this.known = without(found, end, start + count, this.env());
     let at = start;
     for (const [waiter, one] of batch) {
       const items = seen.slice(at, Math.min(at + one.count, start + count));
@@ -188,8 +193,25 @@ export class WaitQueue implements Queue {
     const { service, buckets } = this.deps;
     const { clock, limits } = service.options;
     if (!buckets.isReady(this.target.bucket)) await buckets.whenWritable(this.target.bucket);
-    const { siblings } = await service.api.keys.get({ ...this.target, timeoutMs: limits.requestTimeoutMs });
-    return siblings[0] && entryOf(siblings[0], clock.wallMs());
+    const { siblings } = await service.api.keys.get({
+      ...this.target,
+      timeoutMs: limits.requestTimeoutMs,
+      paged: true,
+    });
+    this.isExcerpt = siblings[0]?.pages !== undefined;
+    return withEntries(siblings, clock.wallMs(), ([entry]) =>
+      entry && this.isExcerpt ? endsOf(entry, this.wantedMax + SPARE) : entry,
+    );
+  }
+
+  /** No batch takes more items. */
+  private get wantedMax(): number {
+    let [sum, largest] = [0, 0];
+    for (const pop of this.waiting.values()) {
+      sum += countOf(pop);
+      largest = Math.max(largest, countOf(pop));
+    }
+    return Math.min(sum, BATCH_MAX * largest, ITEMS_MAX);
   }
 
   /**
@@ -217,7 +239,7 @@ export class WaitQueue implements Queue {
 
   private env() {
     const { clock, limits } = this.deps.service.options;
-    return { nowMs: clock.wallMs(), seed: 0, bytesMax: limits.valueBytes, drafts: {} };
+    return { nowMs: clock.wallMs(), seed: 0, bytesMax: limits.valueBytes };
   }
 
   /**

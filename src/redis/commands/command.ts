@@ -2,8 +2,16 @@
  * A single-key command is a pure function of the key's entry: it returns a reply and the next entry. The key's
  * coordinator applies it, and proposes the result in a Paxos round.
  */
+
+import {
+  type Collection,
+  contentBytesOfValue,
+  type Entry,
+  sizeOf,
+  type Value,
+  type ValueType,
+} from '../../core/collections/value.ts';
 import { Failure, type Reply } from '../reply.ts';
-import type { Entry, Value, ValueType } from '../value.ts';
 
 export interface Call {
   /** Byte strings, without the command's name and key. */
@@ -16,7 +24,6 @@ export interface Call {
   readonly bytesMax: number;
   /** The expiry of new values whose command names none. Undefined for reads. */
   readonly defaultExpiresMs?: number | undefined;
-  readonly drafts: { latest?: object | undefined };
 }
 
 /** Its multiples, modulo 1, are spread evenly. */
@@ -27,7 +34,8 @@ export const seedAt = (seed: number, index: number): number => (seed + index * G
 
 /**
  * The reply and the next entry. If that is the same object as before, nothing is written, unless `isChanged` says that
- * `WATCH` must notice the command: the key had another entry in between. Errors: {@link CommandError}.
+ * `WATCH` must notice the command: the key had another entry in between. Errors: {@link CommandError},
+ * MissingPages.
  */
 export type Outcome = readonly [reply: Reply, after: Entry | undefined, isChanged?: boolean];
 
@@ -102,25 +110,21 @@ export function asType<T extends ValueType>(
   return entry.value as Extract<Value, { type: T }>;
 }
 
-/**
- * Returns a mutable copy of the members. Commands of one batch share it: otherwise each of thousands would copy
- * everything that earlier ones have added. So a command must not modify it before it can no longer fail.
- */
-export function draftOf<K, V>(members: ReadonlyMap<K, V>, call: Pick<Call, 'drafts'>): Map<K, V>;
-export function draftOf<T>(members: ReadonlySet<T>, call: Pick<Call, 'drafts'>): Set<T>;
-export function draftOf<T>(items: readonly T[], call: Pick<Call, 'drafts'>): T[];
-export function draftOf(
-  members: ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | readonly unknown[],
-  { drafts }: Pick<Call, 'drafts'>,
-) {
-  if (drafts.latest === members) return members;
-  const draft = members instanceof Map ? new Map(members) : members instanceof Set ? new Set(members) : [...members];
-  drafts.latest = draft;
-  return draft;
-}
-
 /** Replaces the value and keeps its expiry. A new value expires as its bucket says. */
 export const changed = (before: Entry | undefined, value: Value): Entry => ({ value, expiresMs: before?.expiresMs });
+
+/** As {@link changed}, but a collection without members does not exist. */
+export const withCollection = (before: Entry | undefined, value: Collection): Entry | undefined =>
+  sizeOf(value) === 0 ? undefined : changed(before, value);
+
+export const tooLong = (bytesMax: number): string => `ERR the value would have more than ${bytesMax} bytes`;
+
+/** A collection has a limit of its own, but each member has that of values. Errors: {@link CommandError}. */
+export function checkMembers(before: Entry | undefined, after: Entry | undefined, { args, bytesMax }: Call): void {
+  if (after === undefined || after === before || !args.some(({ length }) => length > bytesMax)) return;
+  const added = contentBytesOfValue(after.value) - (before === undefined ? 0 : contentBytesOfValue(before.value));
+  if (after.value.type !== 'string' && added > bytesMax) throw new CommandError(tooLong(bytesMax));
+}
 
 /** Gives a new value its bucket's expiry, so that the next command sees it. */
 export const withExpiry = (entry: Entry | undefined, defaultExpiresMs: number | undefined): Entry | undefined =>

@@ -1,12 +1,12 @@
+import { SortedSet } from '../../core/collections/sorted-set.ts';
+import { type Entry, NEVER } from '../../core/collections/value.ts';
 import type { Reply } from '../reply.ts';
-import { type Entry, NEVER } from '../value.ts';
 import {
   ANY_NUMBER,
   type Apply,
   type Call,
   CommandError,
   countFrom1,
-  draftOf,
   type KeyCommand,
   type KeyCommands,
   put,
@@ -15,7 +15,7 @@ import {
   write,
 } from './command.ts';
 import { conditionOf, expiryOf, isTimeUnit, type TimeUnit, timeIn } from './expiry.ts';
-import { expiriesOf, expiriesWithout, fieldsOf, withFields } from './hashes.ts';
+import { expiriesOf, expiriesWithout, fieldsOf, pairsIn, withFields } from './hashes.ts';
 
 export const FIELD_EXPIRY_COMMANDS: KeyCommands = {
   HEXPIRE: put(4, ANY_NUMBER, expire('EX', 'hexpire')),
@@ -35,9 +35,7 @@ export const FIELD_EXPIRY_COMMANDS: KeyCommands = {
     const names = namesIn(call.args);
     const values = valuesOf(before, names);
     if (values.every((value) => value === null)) return [values, before];
-    const fields = draftOf(fieldsOf(before), call);
-    for (const name of names) fields.delete(name);
-    return [values, withFields(before, fields, expiriesWithout(before, names))];
+    return [values, withFields(before, fieldsOf(before).without(names), expiriesWithout(before, names))];
   }),
   HGETEX: write(3, ANY_NUMBER, getAndExpire),
   HSETEX: write(4, ANY_NUMBER, setAndExpire),
@@ -79,34 +77,17 @@ function expire(unit: TimeUnit, command: string): Apply {
     const isFirst = rest[0]?.toUpperCase() === 'FIELDS';
     const isAllowed = conditionOf(isFirst ? [] : rest.slice(0, 1));
     const names = namesIn(isFirst ? rest : rest.slice(1));
-    const expiries = new Map(expiriesOf(before));
-    const current = fieldsOf(before);
+    const [fields, expiries] = [fieldsOf(before), expiriesOf(before)];
     const isExpired = expiresMs <= call.nowMs;
     const done = new Set<string>();
     const replies = names.map((name) => {
-      if (!current.has(name) || (isExpired && done.has(name))) return -2;
-      if (!isAllowed(expiries.get(name) ?? NEVER, expiresMs)) return 0;
+      if (!fields.has(name) || (isExpired && done.has(name))) return -2;
+      if (!isAllowed(done.has(name) ? expiresMs : (expiries?.get(name) ?? NEVER), expiresMs)) return 0;
       done.add(name);
-      expiries.set(name, expiresMs);
       return isExpired ? 2 : 1;
     });
-    return [replies, done.size === 0 ? before : withoutExpired(before, call, expiries, isExpired ? done : [])];
+    return [replies, done.size === 0 ? before : withExpiry(before, call, [...done], expiresMs)];
   };
-}
-
-/** Returns the hash with these expiry times, without the expired fields. */
-function withoutExpired(
-  before: Entry | undefined,
-  call: Call,
-  expiries: Map<string, number>,
-  expired: Iterable<string>,
-) {
-  const fields = draftOf(fieldsOf(before), call);
-  for (const name of expired) {
-    fields.delete(name);
-    expiries.delete(name);
-  }
-  return withFields(before, fields, expiries);
 }
 
 function getAndExpire(before: Entry | undefined, call: Call): ReturnType<Apply> {
@@ -122,9 +103,13 @@ function getAndExpire(before: Entry | undefined, call: Call): ReturnType<Apply> 
 }
 
 function withExpiry(before: Entry | undefined, call: Call, names: readonly string[], expiresMs: number) {
-  const expiries = new Map(expiriesWithout(before, names));
-  if (expiresMs !== NEVER) for (const name of names) expiries.set(name, expiresMs);
-  return withoutExpired(before, call, expiries, expiresMs <= call.nowMs ? names : []);
+  const [fields, expiries = SortedSet.EMPTY] = [fieldsOf(before), expiriesOf(before)];
+  if (expiresMs <= call.nowMs) return withFields(before, fields.without(names), expiries.without(names));
+  return withFields(
+    before,
+    fields,
+    expiries.with(names.map((name) => [name, expiresMs === NEVER ? undefined : expiresMs])),
+  );
 }
 
 function setAndExpire(before: Entry | undefined, call: Call): ReturnType<Apply> {
@@ -142,8 +127,6 @@ function setAndExpire(before: Entry | undefined, call: Call): ReturnType<Apply> 
   const names = pairs.filter((_, at) => at % 2 === 0);
   const current = fieldsOf(before);
   if (condition !== '' && !names.every((name) => current.has(name) === (condition === 'FXX'))) return [0, before];
-  const fields = draftOf(current, call);
-  for (const [index, name] of names.entries()) fields.set(name, pairs[2 * index + 1] ?? '');
-  const after = withFields(before, fields, expiriesOf(before));
+  const after = withFields(before, current.with(pairsIn(pairs)), expiriesOf(before));
   return [1, unit === 'KEEPTTL' ? after : withExpiry(after, call, names, expiresMs)];
 }

@@ -1,5 +1,7 @@
+import { plainValue } from '../../core/collections/json-form.ts';
+import { isLarge } from '../../core/collections/stored-value.ts';
+import { contentBytesOfValue, type Entry, type Value } from '../../core/collections/value.ts';
 import { Status } from '../reply.ts';
-import { type Entry, storedValue } from '../value.ts';
 import { type Apply, asType, type Call, CommandError, type KeyCommands, put, read, SYNTAX, write } from './command.ts';
 
 const remove: Apply = (before) => [before === undefined ? 0 : 1, undefined];
@@ -17,8 +19,11 @@ export const KEY_COMMANDS: KeyCommands = {
     const { type } = before.value;
     return type === 'string' ? 'raw' : type === 'list' ? 'quicklist' : 'listpack';
   }),
-  'MEMORY USAGE': read(0, 2, (before) => (before === undefined ? null : storedValue(before.value).value.length)),
+  'MEMORY USAGE': read(0, 2, (before) => (before === undefined ? null : storedBytesOf(before.value))),
 };
+
+const storedBytesOf = (value: Value): number =>
+  value.type !== 'string' && isLarge(value, false) ? contentBytesOfValue(value) : plainValue(value).value.length;
 
 function removeIf(before: Entry | undefined, { args }: Call): ReturnType<Apply> {
   const [option, text] = args;

@@ -1,15 +1,15 @@
 /** Commands on lists. A list without items does not exist. */
+import { List, type ListEnd } from '../../core/collections/list.ts';
+import type { Entry } from '../../core/collections/value.ts';
 import { NULL_ARRAY, OK, type Reply } from '../reply.ts';
-import type { Entry } from '../value.ts';
+import { rangeReply } from './collections.ts';
 import {
   ANY_NUMBER,
   type Apply,
   asType,
   type Call,
   CommandError,
-  changed,
   countIn,
-  draftOf,
   type KeyCommands,
   numberIn,
   Options,
@@ -17,145 +17,123 @@ import {
   rangeOf,
   read,
   SYNTAX,
+  withCollection,
   write,
 } from './command.ts';
 
-const NOTHING: readonly string[] = [];
+const itemsOf = (entry: Entry | undefined): List => asType(entry, 'list')?.items ?? List.EMPTY;
 
-const itemsOf = (entry: Entry | undefined): readonly string[] => asType(entry, 'list')?.items ?? NOTHING;
-
-const withItems = (before: Entry | undefined, items: readonly string[]): Entry | undefined =>
-  items.length === 0 ? undefined : changed(before, { type: 'list', items });
+const withItems = (before: Entry | undefined, items: List): Entry | undefined =>
+  withCollection(before, { type: 'list', items });
 
 export const LIST_COMMANDS: KeyCommands = {
-  LPUSH: write(1, ANY_NUMBER, push(addFirst)),
-  RPUSH: write(1, ANY_NUMBER, push(addLast)),
-  LPUSHX: write(1, ANY_NUMBER, push(addFirst, true)),
-  RPUSHX: write(1, ANY_NUMBER, push(addLast, true)),
-  LPOP: write(0, 1, pop(takeFirst)),
-  RPOP: write(0, 1, pop(takeLast)),
+  LPUSH: write(1, ANY_NUMBER, push('first')),
+  RPUSH: write(1, ANY_NUMBER, push('last')),
+  LPUSHX: write(1, ANY_NUMBER, push('first', true)),
+  RPUSHX: write(1, ANY_NUMBER, push('last', true)),
+  LPOP: write(0, 1, pop('first')),
+  RPOP: write(0, 1, pop('last')),
   /** Non-blocking, with the replies of the blocking commands. */
-  BLPOP: write(1, 1, popNamed(takeFirst)),
-  BRPOP: write(1, 1, popNamed(takeLast)),
+  BLPOP: write(1, 1, popNamed('first')),
+  BRPOP: write(1, 1, popNamed('last')),
   /** Only within one list. */
   LMOVE: write(2, 2, rotate),
   /** The first argument is the key, which the reply contains. */
   LMPOP: write(2, 4, multiPop),
-  LLEN: read(0, 0, (before) => itemsOf(before).length),
+  LLEN: read(0, 0, (before) => itemsOf(before).size),
   LRANGE: read(2, 2, (before, { args: [start, stop] }) => {
     const items = itemsOf(before);
-    return items.slice(...rangeOf(items.length, numberIn(start), numberIn(stop)));
+    const [first, end] = rangeOf(items.size, numberIn(start), numberIn(stop));
+    return rangeReply(items, end - first, (from, to) => items.slice(first + from, first + to));
   }),
-  LINDEX: read(1, 1, (before, { args: [position] }) => itemsOf(before).at(numberIn(position)) ?? null),
+  LINDEX: read(1, 1, (before, { args: [position] }) => {
+    const items = itemsOf(before);
+    const index = indexIn(items, position);
+    return index === undefined ? null : (items.slice(index, index + 1)[0] ?? null);
+  }),
   LPOS: read(1, ANY_NUMBER, positionsOf),
   LSET: put(2, 2, (before, { args: [position, item = ''] }) => {
     if (before === undefined) throw new CommandError('ERR no such key');
     const items = itemsOf(before);
-    const at = numberIn(position);
-    const index = at < 0 ? items.length + at : at;
-    if (index < 0 || index >= items.length) throw new CommandError('ERR index out of range');
-    return [OK, withItems(before, items.with(index, item))];
+    const index = indexIn(items, position);
+    if (index === undefined) throw new CommandError('ERR index out of range');
+    return [OK, withItems(before, items.withItem(index, item))];
   }),
   LTRIM: put(2, 2, (before, { args: [start, stop] }) => {
     const items = itemsOf(before);
-    const rest = items.slice(...rangeOf(items.length, numberIn(start), numberIn(stop)));
     // As in Redis, it counts as a change for `WATCH` even if it removes nothing.
-    return [OK, withItems(before, rest)];
+    return [OK, withItems(before, items.trimmed(...rangeOf(items.size, numberIn(start), numberIn(stop))))];
   }),
   LREM: write(2, 2, remove),
   LINSERT: write(3, 3, insert),
 };
 
-/** JavaScript limits the number of arguments per call. */
-const CHUNK_ITEMS = 10_000;
-
-/** Prepends the items one by one, so the last one comes first. */
-function addFirst(items: string[], added: readonly string[]): void {
-  for (let at = 0; at < added.length; at += CHUNK_ITEMS) items.unshift(...added.slice(at, at + CHUNK_ITEMS).reverse());
+/** Negative positions count from the end. Undefined outside the list. */
+function indexIn({ size }: List, position: string | undefined): number | undefined {
+  const at = numberIn(position);
+  const index = at < 0 ? size + at : at;
+  return index < 0 || index >= size ? undefined : index;
 }
 
-function addLast(items: string[], added: readonly string[]): void {
-  for (const item of added) items.push(item);
-}
-
-function push(add: typeof addLast, isOnlyIfThere = false): Apply {
-  return (before, call) => {
+function push(end: ListEnd, isOnlyIfThere = false): Apply {
+  return (before, { args }) => {
     const current = itemsOf(before);
     if (isOnlyIfThere && before === undefined) return [0, before];
-    const items = draftOf(current, call);
-    add(items, call.args);
-    return [items.length, withItems(before, items)];
+    const items = current.pushed(end, args);
+    return [items.size, withItems(before, items)];
   };
 }
 
-function takeFirst(items: string[], count: number): readonly string[] {
-  return items.splice(0, count);
+function take(before: Entry | undefined, end: ListEnd, most: number): readonly [readonly string[], Entry | undefined] {
+  const items = itemsOf(before);
+  const count = Math.min(most, items.size);
+  return count === 0 ? [[], before] : [items.fromEnd(end, count), withItems(before, items.withoutEnd(end, count))];
 }
 
-function takeLast(items: string[], count: number): readonly string[] {
-  return items.splice(items.length - count).reverse();
-}
-
-function pop(take: typeof takeFirst): Apply {
-  return (before, call) => {
-    const [count] = call.args;
-    const current = itemsOf(before);
+function pop(end: ListEnd): Apply {
+  return (before, { args: [count] }) => {
+    asType(before, 'list');
     const most = count === undefined ? 1 : numberIn(count);
     if (most < 0) throw new CommandError('ERR value is out of range, must be positive');
     if (before === undefined) return [count === undefined ? null : NULL_ARRAY, before];
-    if (most === 0) return [[], before];
-    const items = draftOf(current, call);
-    const taken = take(items, Math.min(most, items.length));
-    return [count === undefined ? (taken[0] ?? null) : taken, withItems(before, items)];
+    const [taken, after] = take(before, end, most);
+    return [count === undefined ? (taken[0] ?? null) : taken, after];
   };
 }
 
-function popNamed(take: typeof takeFirst): Apply {
-  return (before, call) => {
-    const current = itemsOf(before);
-    if (before === undefined) return [NULL_ARRAY, before];
-    const items = draftOf(current, call);
-    return [[...call.args, ...take(items, 1)], withItems(before, items)];
+function popNamed(end: ListEnd): Apply {
+  return (before, { args }) => {
+    const [taken, after] = take(before, end, 1);
+    return [before === undefined ? NULL_ARRAY : [...args, ...taken], after];
   };
 }
 
-function multiPop(before: Entry | undefined, call: Call): ReturnType<Apply> {
-  const [key = '', side, ...options] = call.args;
-  const take = isLeft(side) ? takeFirst : takeLast;
-  const count = countIn(options);
-  const current = itemsOf(before);
-  if (before === undefined) return [NULL_ARRAY, before];
-  const items = draftOf(current, call);
-  const taken = take(items, Math.min(count, items.length));
-  return [[key, taken], withItems(before, items)];
+function multiPop(before: Entry | undefined, { args: [key = '', side, ...options] }: Call): ReturnType<Apply> {
+  const [taken, after] = take(before, endIn(side), countIn(options));
+  return [before === undefined ? NULL_ARRAY : [key, taken], after];
 }
 
-function isLeft(side = ''): boolean {
+function endIn(side = ''): ListEnd {
   const word = side.toUpperCase();
   if (word !== 'LEFT' && word !== 'RIGHT') throw new CommandError(SYNTAX);
-  return word === 'LEFT';
+  return word === 'LEFT' ? 'first' : 'last';
 }
 
-function rotate(before: Entry | undefined, call: Call): ReturnType<Apply> {
-  const [from, to] = call.args.map(isLeft);
-  const current = itemsOf(before);
-  if (before === undefined) return [null, before];
-  if (from === to || current.length === 1) return [current.at(from ? 0 : -1) ?? null, before, true];
-  const items = draftOf(current, call);
-  const [item = ''] = from ? takeFirst(items, 1) : takeLast(items, 1);
-  if (to) items.unshift(item);
-  else items.push(item);
-  return [item, withItems(before, items)];
+function rotate(before: Entry | undefined, { args }: Call): ReturnType<Apply> {
+  const [from, to] = [endIn(args[0]), endIn(args[1])];
+  const items = itemsOf(before);
+  const [item] = items.fromEnd(from, 1);
+  if (item === undefined) return [null, before];
+  if (from === to || items.size === 1) return [item, before, true];
+  return [item, withItems(before, items.withoutEnd(from, 1).pushed(to, [item]))];
 }
 
 /** Removes the first `count` equal items, the last ones if `count` is negative, or all if it is 0. */
-function remove(before: Entry | undefined, { args: [count, item] }: Call): ReturnType<Apply> {
+function remove(before: Entry | undefined, { args: [count, item = ''] }: Call): ReturnType<Apply> {
   const items = itemsOf(before);
   const many = numberIn(count);
-  let left = many === 0 ? items.length : Math.abs(many);
-  const isKept = (one: string): boolean => one !== item || left-- <= 0;
-  const rest = many < 0 ? items.toReversed().filter(isKept).reverse() : items.filter(isKept);
-  return [items.length - rest.length, rest.length === items.length ? before : withItems(before, rest)];
+  const found = firstOf(items.positionsOf(item, many < 0 ? 'last' : 'first'), Math.abs(many) || ANY_NUMBER);
+  return [found.length, found.length === 0 ? before : withItems(before, items.without(found))];
 }
 
 function insert(before: Entry | undefined, { args: [side = '', pivot = '', item = ''] }: Call): ReturnType<Apply> {
@@ -163,12 +141,18 @@ function insert(before: Entry | undefined, { args: [side = '', pivot = '', item 
   if (word !== 'BEFORE' && word !== 'AFTER') throw new CommandError(SYNTAX);
   const items = itemsOf(before);
   if (before === undefined) return [0, before];
-  const found = items.indexOf(pivot);
-  if (found < 0) return [-1, before];
-  return [items.length + 1, withItems(before, items.toSpliced(word === 'BEFORE' ? found : found + 1, 0, item))];
+  const [found] = items.positionsOf(pivot, 'first');
+  if (found === undefined) return [-1, before];
+  return [items.size + 1, withItems(before, items.inserted(word === 'BEFORE' ? found : found + 1, item))];
 }
 
-function positionsOf(before: Entry | undefined, { args: [item, ...options] }: Call): Reply {
+function firstOf(positions: Iterable<number>, count: number): number[] {
+  const found: number[] = [];
+  for (const position of positions) if (found.push(position) >= count) break;
+  return found;
+}
+
+function positionsOf(before: Entry | undefined, { args: [item = '', ...options] }: Call): Reply {
   const given = new Options(options);
   let [rank, count, compared]: [number, number | undefined, number] = [1, undefined, 0];
   for (let option = given.next(); option !== undefined; option = given.next()) {
@@ -181,10 +165,8 @@ function positionsOf(before: Entry | undefined, { args: [item, ...options] }: Ca
   if (rank === 0) throw new CommandError("ERR RANK can't be zero");
   if ((count ?? 0) < 0) throw new CommandError("ERR COUNT can't be negative");
   if (compared < 0) throw new CommandError("ERR MAXLEN can't be negative");
-  const items = itemsOf(before);
-  const positions = Array.from(items.keys());
-  if (rank < 0) positions.reverse();
-  const searched = compared === 0 ? positions : positions.slice(0, compared);
-  const found = searched.filter((position) => items[position] === item).slice(Math.abs(rank) - 1);
-  return count === undefined ? (found[0] ?? null) : found.slice(0, count === 0 ? undefined : count);
+  const positions = itemsOf(before).positionsOf(item, rank < 0 ? 'last' : 'first', compared || undefined);
+  const skipped = Math.abs(rank) - 1;
+  const found = firstOf(positions, skipped + ((count ?? 1) || ANY_NUMBER)).slice(skipped);
+  return count === undefined ? (found[0] ?? null) : found;
 }

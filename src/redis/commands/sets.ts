@@ -1,60 +1,55 @@
 /** Commands on sets. A set without members does not exist. */
+import { Dictionary } from '../../core/collections/dictionary.ts';
+import type { Entry } from '../../core/collections/value.ts';
+import { mapWithPages } from '../../core/pages/page.ts';
 import { Members, type Reply } from '../reply.ts';
-import type { Entry } from '../value.ts';
-import { sample, scanReply } from './collections.ts';
+import { rangeReply, sample, scanReply } from './collections.ts';
 import {
   ANY_NUMBER,
   asType,
   CommandError,
-  changed,
-  draftOf,
   type KeyCommands,
   numberIn,
+  type Outcome,
   put,
   read,
+  withCollection,
   write,
 } from './command.ts';
 
-const NOTHING: ReadonlySet<string> = new Set();
+const membersOf = (entry: Entry | undefined): Dictionary => asType(entry, 'set')?.members ?? Dictionary.EMPTY;
 
-const membersOf = (entry: Entry | undefined): ReadonlySet<string> => asType(entry, 'set')?.members ?? NOTHING;
-
-const withMembers = (before: Entry | undefined, members: ReadonlySet<string>): Entry | undefined =>
-  members.size === 0 ? undefined : changed(before, { type: 'set', members });
+/** Replies with the number of members that were added or removed. */
+function changeTo(before: Entry | undefined, members: Dictionary): Outcome {
+  const count = Math.abs(members.size - membersOf(before).size);
+  return [count, count === 0 ? before : withCollection(before, { type: 'set', members })];
+}
 
 export const SET_COMMANDS: KeyCommands = {
-  SADD: put(1, ANY_NUMBER, (before, call) => {
-    const current = membersOf(before);
-    const { size } = current;
-    const members = draftOf(current, call);
-    for (const member of call.args) members.add(member);
-    const added = members.size - size;
-    return [added, added === 0 ? before : withMembers(before, members)];
-  }),
-  SREM: put(1, ANY_NUMBER, (before, call) => {
-    const members = draftOf(membersOf(before), call);
-    const removed = call.args.filter((member) => members.delete(member)).length;
-    return [removed, removed === 0 ? before : withMembers(before, members)];
-  }),
-  SPOP: write(0, 1, (before, call) => {
-    const [count] = call.args;
+  SADD: put(1, ANY_NUMBER, (before, { args }) =>
+    changeTo(before, membersOf(before).with(args.map((member) => [member, '']))),
+  ),
+  SREM: put(1, ANY_NUMBER, (before, { args }) => changeTo(before, membersOf(before).without(args))),
+  SPOP: write(0, 1, (before, { args: [count], seed }) => {
     if (numberIn(count ?? '1') < 0) throw new CommandError('ERR value is out of range, must be positive');
-    const members = draftOf(membersOf(before), call);
-    const found = sample([...members], count, call.seed);
-    for (const member of found) members.delete(member);
+    const members = membersOf(before);
+    const found = sample(members, count, seed).map(([member]) => member);
     const reply: Reply = count === undefined ? (found[0] ?? null) : new Members(found);
-    return [reply, found.length === 0 ? before : withMembers(before, members)];
+    return [reply, changeTo(before, members.without(found))[1]];
   }),
-  SMEMBERS: read(0, 0, (before) => new Members([...membersOf(before)])),
+  SMEMBERS: read(0, 0, (before) => {
+    const members = membersOf(before);
+    return rangeReply(members, members.size, (from, to) => new Members(members.names(from, to)));
+  }),
   SISMEMBER: read(1, 1, (before, { args: [member = ''] }) => (membersOf(before).has(member) ? 1 : 0)),
   SMISMEMBER: read(1, ANY_NUMBER, (before, { args }) => {
     const members = membersOf(before);
-    return args.map((member) => (members.has(member) ? 1 : 0));
+    return mapWithPages(args, (member) => (members.has(member) ? 1 : 0));
   }),
   SCARD: read(0, 0, (before) => membersOf(before).size),
   SRANDMEMBER: read(0, 1, (before, { args: [count], seed }) => {
-    const found = sample([...membersOf(before)], count, seed);
+    const found = sample(membersOf(before), count, seed).map(([member]) => member);
     return count === undefined ? (found[0] ?? null) : found;
   }),
-  SSCAN: read(1, ANY_NUMBER, (before, call) => scanReply(membersOf(before).entries(), call, (member) => [member])),
+  SSCAN: read(1, ANY_NUMBER, (before, call) => scanReply(membersOf(before), call, (member) => [member])),
 };

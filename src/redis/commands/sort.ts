@@ -1,5 +1,5 @@
 /** `SORT`, without patterns that refer to other keys. */
-import type { Entry } from '../value.ts';
+import { contentBytesOfValue, type Entry } from '../../core/collections/value.ts';
 import { REPEATED_BYTES_MAX } from './collections.ts';
 import {
   ANY_NUMBER,
@@ -12,13 +12,14 @@ import {
   SYNTAX,
   WRONG_TYPE,
 } from './command.ts';
-import { ranked } from './sorted-sets.ts';
 
 export const SORT_COMMANDS: KeyCommands = {
   SORT: read(0, ANY_NUMBER, (before, { args }) => sort(before, args)),
   SORT_RO: read(0, ANY_NUMBER, (before, { args }) => sort(before, args)),
 };
 
+/** The whole value is in memory meanwhile. */
+const SORTED_BYTES_MAX = 64 * 1024 * 1024;
 const NOT_A_NUMBER = "ERR One or more scores can't be converted into double";
 
 /** Returns the items, and null for each `GET` pattern that matches nothing. */
@@ -66,15 +67,17 @@ function ownPattern(pattern: string): string {
 }
 
 function membersOf(before: Entry | undefined, isReversed: boolean): Iterable<string> {
+  if (before !== undefined && contentBytesOfValue(before.value) > SORTED_BYTES_MAX)
+    throw new CommandError(`ERR SORT takes values of at most ${SORTED_BYTES_MAX} bytes`);
   switch (before?.value.type) {
     case undefined:
       return [];
     case 'list':
-      return isReversed ? before.value.items.toReversed() : before.value.items;
+      return isReversed ? before.value.items.slice().reverse() : before.value.items.slice();
     case 'set':
-      return before.value.members;
+      return before.value.members.names();
     case 'zset': {
-      const members = ranked(before).map(([member]) => member);
+      const members = before.value.scores.slice().map(([member]) => member);
       return isReversed ? members.reverse() : members;
     }
     default:

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { TestKey } from '../../../test/support/redis-key.ts';
 import { runs } from '../../../test/support/times.ts';
+import { plainValue } from '../../core/collections/json-form.ts';
 import { COMMANDS_ON_KEYS } from './table.ts';
 
 const SEEDS = [
@@ -61,9 +62,10 @@ it('what can be repeated leaves the same the second time', () => {
         const key = new TestKey();
         key.run(seed);
         key.apply(name, args);
-        const { entry } = key;
+        const stored = () => key.entry && { ...key.entry, value: plainValue(key.entry.value) };
+        const entry = stored();
         key.apply(name, args);
-        expect(key.entry).toEqual(entry);
+        expect(stored()).toEqual(entry);
       },
     ),
     { numRuns: runs(30_000) },

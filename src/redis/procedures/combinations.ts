@@ -1,11 +1,15 @@
 /** Commands that compute a value from several keys. Each key is read separately, without a common snapshot. */
-import type { SiblingView } from '../../coordinator/api.ts';
+import { Dictionary, SMALL_MEMBERS_MAX } from '../../core/collections/dictionary.ts';
+import { List } from '../../core/collections/list.ts';
+import { type Ranked, SortedSet } from '../../core/collections/sorted-set.ts';
+import { type Entry, sizeOf, type Value } from '../../core/collections/value.ts';
+import { mapWithPages } from '../../core/pages/page.ts';
 import { asType, CommandError, floatIn, numberIn, Options, SYNTAX, wrongArity } from '../commands/command.ts';
+import { inRange } from '../commands/score-ranges.ts';
 import { sort } from '../commands/sort.ts';
-import { inRange, ranked, rankedReply } from '../commands/sorted-sets.ts';
+import { rankedReply, scoresOf as sortedSetOf } from '../commands/sorted-sets.ts';
 import type { Reply } from '../reply.ts';
-import { entryOf } from '../update.ts';
-import { type Entry, NEVER, sizeOf, storedValue, type Value } from '../value.ts';
+import { withEntries } from '../stored-reads.ts';
 import { sameValue } from '../watched-key.ts';
 import type { Procedure, ProcedureOf } from './procedure.ts';
 
@@ -26,9 +30,9 @@ export const COMBINATIONS: Readonly<Record<string, ProcedureOf>> = {
   ZRANGESTORE: ([target, source, ...args], name) => {
     if (target === undefined || source === undefined || args.length < 2) throw wrongArity(name);
     return storing(target, [source], ([entry]) => {
-      const { found, hasScores } = inRange(entry, args);
+      const { count, part, hasScores } = inRange(sortedSetOf(entry), args);
       if (hasScores) throw new CommandError(SYNTAX);
-      return { type: 'zset', scores: new Map(found) };
+      return { type: 'zset', scores: SortedSet.of(part(0, count)) };
     });
   },
   SORT: storeSorted,
@@ -43,7 +47,7 @@ export const COMBINATIONS: Readonly<Record<string, ProcedureOf>> = {
 };
 
 function returning(sources: readonly string[], replyOf: (entries: readonly (Entry | undefined)[]) => Reply): Procedure {
-  return { reads: sources, writes: [], run: async (keys) => replyOf((await keys.readAll(sources)).map(entryIn)) };
+  return { reads: sources, writes: [], run: async (keys) => withEntries(await keys.readAll(sources), 0, replyOf) };
 }
 
 /**
@@ -58,9 +62,9 @@ function storing(target: string, sources: readonly string[], combine: Combine): 
       const own = sources.indexOf(target);
       for (;;) {
         const found = await keys.readAll(sources);
-        const value = combine(found.map(entryIn));
+        const value = await withEntries(found, 0, combine);
         const size = value === undefined ? 0 : sizeOf(value);
-        const content = value === undefined || size === 0 ? undefined : { ...storedValue(value), meta: [] };
+        const content = value === undefined || size === 0 ? undefined : keys.contents.of(value);
         const condition = own < 0 ? undefined : sameValue(found[own]?.dot);
         if ((await keys.write(target, content, condition)) !== undefined) return size;
       }
@@ -68,10 +72,15 @@ function storing(target: string, sources: readonly string[], combine: Combine): 
   };
 }
 
-const entryIn = (found: SiblingView | undefined): Entry | undefined => found && entryOf(found, 0);
-
 type Operation = 'UNION' | 'INTER' | 'DIFF';
-type Scores = ReadonlyMap<string, number>;
+
+/** A set or sorted set. Members of a plain set have a score of 1. */
+interface Scores {
+  readonly size: number;
+  readonly bytes: number;
+  get(member: string): number | undefined;
+  all(): readonly Ranked[];
+}
 
 interface Weighting {
   readonly weights: readonly number[];
@@ -79,35 +88,69 @@ interface Weighting {
 }
 
 const PLAIN: Weighting = { weights: [], aggregate: (one, other) => one + other };
-const NOTHING: Scores = new Map();
+/** What one command may read in full. It computes its result in one step. */
+const READ_BYTES_MAX = 64 * 1024 * 1024;
 
-function setOf(entry: Entry | undefined): Scores {
-  return new Map(Array.from(asType(entry, 'set')?.members ?? [], (member) => [member, 1]));
+function viewOf<V>(members: Dictionary<V>, scoreOf: (value: V) => number): Scores {
+  return {
+    size: members.size,
+    bytes: members.bytes,
+    get(member) {
+      const value = members.get(member);
+      return value === undefined ? undefined : scoreOf(value);
+    },
+    all: () => members.slice().map(([member, value]) => [member, scoreOf(value)]),
+  };
 }
 
-/** Members of a plain set have a score of 1. */
+function setOf(entry: Entry | undefined): Scores {
+  return viewOf(asType(entry, 'set')?.members ?? Dictionary.EMPTY, () => 1);
+}
+
 function scoresOf(entry: Entry | undefined): Scores {
-  return entry?.value.type === 'set' ? setOf(entry) : (asType(entry, 'zset')?.scores ?? NOTHING);
+  return entry?.value.type === 'set' ? setOf(entry) : viewOf(sortedSetOf(entry).byMember, (score) => score);
 }
 
 /** Opposite infinities add up to 0, and infinity times 0 is 0. */
 const orZero = (score: number): number => (Number.isNaN(score) ? 0 : score);
 
-function combined(operation: Operation, all: readonly Scores[], { weights, aggregate }: Weighting = PLAIN): Scores {
-  const [first = NOTHING, ...others] = all.map(
-    (scores, index) =>
-      new Map(Array.from(scores, ([member, score]) => [member, orZero(score * (weights[index] ?? 1))])),
-  );
-  if (operation === 'DIFF') return new Map([...first].filter(([member]) => !others.some((other) => other.has(member))));
-  const result = new Map(first);
-  if (operation === 'INTER')
-    for (const member of first.keys()) if (!others.every((other) => other.has(member))) result.delete(member);
-  for (const other of others)
-    for (const [member, score] of other) {
-      const current = result.get(member);
-      if (current !== undefined) result.set(member, orZero(aggregate(current, score)));
-      else if (operation === 'UNION') result.set(member, score);
-    }
+function checkReadBytes(bytes: number): void {
+  if (bytes > READ_BYTES_MAX)
+    throw new CommandError(`ERR the values of these keys have more than ${READ_BYTES_MAX} bytes in total`);
+}
+
+/** An intersection reads only its smallest set in full, and a difference its first. */
+function combined(
+  operation: Operation,
+  all: readonly Scores[],
+  { weights, aggregate }: Weighting = PLAIN,
+): Map<string, number> {
+  const weighted = (score: number, index: number): number => orZero(score * (weights[index] ?? 1));
+  const result = new Map<string, number>();
+  if (operation === 'UNION') {
+    checkReadBytes(all.reduce((bytes, one) => bytes + one.bytes, 0));
+    for (const [index, scores] of all.entries())
+      for (const [member, score] of scores.all()) {
+        const current = result.get(member);
+        const own = weighted(score, index);
+        result.set(member, current === undefined ? own : orZero(aggregate(current, own)));
+      }
+    return result;
+  }
+  const [first = setOf(undefined)] = all;
+  const keepsOrder = operation === 'DIFF' || first.size <= SMALL_MEMBERS_MAX;
+  const driver = keepsOrder ? first : all.reduce((least, one) => (one.size < least.size ? one : least));
+  checkReadBytes(driver.bytes);
+  mapWithPages(driver.all(), ([member, own]) => {
+    const scores = all.map((one) => (one === driver ? own : one.get(member)));
+    if (operation === 'DIFF') {
+      if (scores.every((score, index) => index === 0 || score === undefined)) result.set(member, own);
+    } else if (scores.every((score) => score !== undefined))
+      result.set(
+        member,
+        scores.map(weighted).reduce((sum, score) => orZero(aggregate(sum, score))),
+      );
+  });
   return result;
 }
 
@@ -116,7 +159,7 @@ function storeSets(operation: Operation): ProcedureOf {
     if (target === undefined || sources.length === 0) throw wrongArity(name);
     return storing(target, sources, (entries) => ({
       type: 'set',
-      members: new Set(combined(operation, entries.map(setOf)).keys()),
+      members: Dictionary.ofNames(combined(operation, entries.map(setOf)).keys()),
     }));
   };
 }
@@ -128,7 +171,7 @@ function storeScores(operation: Operation): ProcedureOf {
     if (target === undefined) throw wrongArity(name);
     return storing(target, keys, (entries) => ({
       type: 'zset',
-      scores: combined(operation, entries.map(scoresOf), weighting),
+      scores: SortedSet.of(combined(operation, entries.map(scoresOf), weighting)),
     }));
   };
 }
@@ -139,7 +182,7 @@ function returnScores(operation: Operation): ProcedureOf {
     const { weighting, hasScores } = weightingIn(options, keys.length, operation, true);
     return returning(keys, (entries) => {
       const scores = combined(operation, entries.map(scoresOf), weighting);
-      return rankedReply(ranked({ value: { type: 'zset', scores }, expiresMs: NEVER }), hasScores);
+      return rankedReply(SortedSet.of(scores).slice(), hasScores);
     });
   };
 }
@@ -200,7 +243,7 @@ function storeSorted([source, ...args]: readonly string[]): Procedure | undefine
   const options = args.toSpliced(at, 2);
   return storing(target, [source], ([entry]) => ({
     type: 'list',
-    items: sort(entry, options).map((item) => item ?? ''),
+    items: List.of(sort(entry, options).map((item) => item ?? '')),
   }));
 }
 

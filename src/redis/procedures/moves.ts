@@ -1,14 +1,14 @@
 /** Commands that move or copy a value or member between keys. A moving one is briefly in both, never in neither. */
 import type { SiblingView } from '../../coordinator/api.ts';
 import { type Dot, sameDot } from '../../core/causality/dot.ts';
-import { UNLIMITED } from '../../core/cluster/bucket-properties.ts';
+import { Dictionary } from '../../core/collections/dictionary.ts';
 import type { Condition } from '../../core/paxos/linearizable-write.ts';
 import { asType, CommandError, SYNTAX, wrongArity } from '../commands/command.ts';
 import { Failure, OK, type Reply } from '../reply.ts';
-import { entryOf } from '../update.ts';
-import { storedValue } from '../value.ts';
+import { withEntries } from '../stored-reads.ts';
 import { sameValue } from '../watched-key.ts';
-import type { Content, KeyAccess, ProcedureOf } from './procedure.ts';
+import type { Content, Contents } from './contents.ts';
+import type { KeyAccess, ProcedureOf } from './procedure.ts';
 
 export const MOVES: Readonly<Record<string, ProcedureOf>> = {
   RENAME: ([from, to, ...more], name) => {
@@ -49,7 +49,8 @@ type Found = SiblingView | undefined;
 /** The new content of both keys, or the reply if there is nothing to move. */
 type Moved = { readonly source: Content | undefined; readonly target: Content } | { readonly reply: Reply };
 
-const contentOf = (found: SiblingView): Content => ({ ...found, ttlMs: found.expiresMs ?? UNLIMITED });
+/** `replaced`: what the destination had before this move. `current`: what it has now. */
+type Next = (contents: Contents, source: Found, replaced: Found, current: Found) => Moved | Promise<Moved>;
 
 const ifUnchanged = (found: Found): Condition => sameValue(found?.dot);
 
@@ -57,21 +58,16 @@ const ifUnchanged = (found: Found): Condition => sameValue(found?.dot);
  * Writes the destination, then the source, each with compare-and-set. If another client has moved the source first, the
  * destination gets its old content back. So if two clients move a value to different keys, only one of them succeeds.
  */
-async function move(
-  keys: KeyAccess,
-  [from, to]: KeyPair,
-  done: Reply,
-  next: (source: Found, current: Found) => Moved,
-): Promise<Reply> {
+async function move(keys: KeyAccess, [from, to]: KeyPair, done: Reply, next: Next): Promise<Reply> {
   let copied: Dot | undefined;
   let replaced: Found;
   for (;;) {
     const [source, current] = await keys.readAll([from, to]);
     const isOwn = copied !== undefined && current !== undefined && sameDot(current.dot, copied);
     if (!isOwn) replaced = current;
-    const moved = next(source, replaced);
+    const moved = await next(keys.contents, source, replaced, current);
     if ('reply' in moved) {
-      if (isOwn) await keys.write(to, replaced && contentOf(replaced), ifUnchanged(current));
+      if (isOwn) await keys.write(to, replaced && keys.contents.copyOf(replaced), ifUnchanged(current));
       return moved.reply;
     }
     copied = (await keys.write(to, moved.target, ifUnchanged(current)))?.written?.dot;
@@ -79,34 +75,32 @@ async function move(
   }
 }
 
-function renamed([from, to]: KeyPair, isNew: boolean) {
-  return (source: Found, current: Found): Moved => {
+function renamed([from, to]: KeyPair, isNew: boolean): Next {
+  return (contents, source, replaced) => {
     if (source === undefined) return { reply: new Failure('ERR no such key') };
-    if (isNew && current !== undefined) return { reply: 0 };
-    return from === to ? { reply: OK } : { source: undefined, target: contentOf(source) };
+    if (isNew && replaced !== undefined) return { reply: 0 };
+    return from === to ? { reply: OK } : { source: undefined, target: contents.copyOf(source) };
   };
 }
 
-function withMember([from, to]: KeyPair, member: string) {
-  return (source: Found, current: Found): Moved => {
-    const [rest, members] = [membersOf(source), source && membersOf(current)];
-    if (members === undefined || !rest.delete(member)) return { reply: 0 };
-    if (from === to) return { reply: 1 };
-    const target = contentWith(current, members.add(member));
-    return { source: rest.size === 0 ? undefined : contentWith(source, rest), target };
-  };
-}
-
-const membersOf = (found: Found): Set<string> => new Set(found && asType(entryOf(found, 0), 'set')?.members);
-
-function contentWith(before: Found, members: ReadonlySet<string>): Content {
-  const expiry = before === undefined ? {} : { ttlMs: before.expiresMs ?? UNLIMITED };
-  return { ...storedValue({ type: 'set', members }), meta: [], ...expiry };
+function withMember([from, to]: KeyPair, member: string): Next {
+  return (contents, source, _replaced, current) =>
+    withEntries([source, current], 0, ([one, other]): Moved => {
+      const members = asType(one, 'set')?.members;
+      const joined = members && (asType(other, 'set')?.members ?? Dictionary.EMPTY);
+      if (joined === undefined || members?.has(member) !== true) return { reply: 0 };
+      if (from === to) return { reply: 1 };
+      const rest = members.without([member]);
+      return {
+        source: rest.size === 0 ? undefined : contents.of({ type: 'set', members: rest }, source),
+        target: contents.of({ type: 'set', members: joined.with([[member, '']]) }, current),
+      };
+    });
 }
 
 async function copy(keys: KeyAccess, [from, to]: KeyPair, isReplacing: boolean): Promise<Reply> {
   const source = await keys.read(from);
   if (source === undefined) return 0;
-  const written = await keys.write(to, contentOf(source), isReplacing ? undefined : { kind: 'absent' });
+  const written = await keys.write(to, keys.contents.copyOf(source), isReplacing ? undefined : { kind: 'absent' });
   return written === undefined ? 0 : 1;
 }

@@ -2,19 +2,20 @@
  * Commands that write one key after they have read others. Each key changes atomically, but not all of them together:
  * other clients may see intermediate states. The connection executes nothing else meanwhile.
  */
+
 import type { SiblingView, WriteResult } from '../../coordinator/api.ts';
 import { DELETE } from '../../core/key-change.ts';
+import { pageIdGenerator } from '../../core/pages/page.ts';
 import type { Condition } from '../../core/paxos/linearizable-write.ts';
 import { StoreError } from '../../errors.ts';
 import { acquirePermit } from '../../serving/load-limits.ts';
 import type { Service } from '../../serving/service.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
-import { CommandError } from '../commands/command.ts';
+import { CommandError, tooLong } from '../commands/command.ts';
 import { failureOf, wrongBucket } from '../errors.ts';
 import type { GroupDeps, Target } from '../key-group.ts';
 import type { Failure, Reply } from '../reply.ts';
-import { tooLong } from '../update.ts';
-import type { StoredValue } from '../value.ts';
+import { type Content, Contents } from './contents.ts';
 
 export interface Procedure {
   /** The keys by the permission that they require. A key that is read and written is in both lists. */
@@ -26,12 +27,6 @@ export interface Procedure {
 
 /** Undefined if this form of the command has one key. Errors: {@link CommandError}. */
 export type ProcedureOf = (args: readonly string[], name: string) => Procedure | undefined;
-
-export interface Content extends StoredValue {
-  readonly meta: SiblingView['meta'];
-  /** As `ttlMs` in a write request: undefined for the bucket's default. */
-  readonly ttlMs?: number;
-}
 
 /** Runs the procedure. Errors: {@link CommandError}. Those of the store become replies. */
 export async function runProcedure(
@@ -70,6 +65,14 @@ export class KeyAccess {
     private readonly targets: ReadonlyMap<string, Target>,
   ) {}
 
+  get contents(): Contents {
+    const { api, options } = this.deps.service;
+    return new Contents(
+      pageIdGenerator((length) => options.random.bytes(length)),
+      api.olderMember(17) === undefined,
+    );
+  }
+
   failureOf(error: StoreError, isWrite: boolean): Failure {
     if (!this.hasWritten) return failureOf(error, isWrite);
     return failureOf(new StoreError(error.code, error.message, { ...error.details, outcome: 'unknown' }), true);
@@ -92,7 +95,7 @@ export class KeyAccess {
     const { buckets, service } = this.deps;
     const { bucket, key } = this.targetOf(name);
     await buckets.whenReadable(bucket);
-    const { siblings } = await service.api.keys.get({ bucket, key, timeoutMs: this.leftMs() });
+    const { siblings } = await service.api.keys.get({ bucket, key, timeoutMs: this.leftMs(), paged: true });
     if (siblings.length > 0 && !buckets.isLinearizable(bucket))
       throw wrongBucket(bucket, 'it is used over HTTP already');
     this.largest.set(name, Math.max(this.largest.get(name) ?? 0, siblings[0]?.value.length ?? 0));
@@ -103,14 +106,19 @@ export class KeyAccess {
   async write(name: string, content: Content | undefined, condition?: Condition): Promise<WriteResult | undefined> {
     const { buckets, service, written } = this.deps;
     const { bucket, key } = this.targetOf(name);
-    const { contentType = '', value = new Uint8Array(), meta = [], ttlMs } = content ?? {};
+    const { contentType = '', value = new Uint8Array(), meta = [], ttlMs, staged } = content ?? {};
     const limit = valueBytesMax(service, bucket);
-    if (value.length > limit && value.length > (await this.largestOf(name))) throw new CommandError(tooLong(limit));
+    if (staged === undefined && value.length > limit && value.length > (await this.largestOf(name)))
+      throw new CommandError(tooLong(limit));
     if (!buckets.isReady(bucket)) await buckets.whenWritable(bucket);
     const change = content === undefined ? DELETE : ({ kind: 'put', contentType, value, meta } as const);
-    const common = { condition, context: undefined, returnValue: false, ttlMs, timeoutMs: this.leftMs() };
+    const common = { condition, context: undefined, returnValue: false, ttlMs, staged, timeoutMs: this.leftMs() };
     try {
+      const startedMs = service.options.clock.monotonicMs();
       const result = await service.api.keys.write({ bucket, key, change, ...common });
+      // A large value takes as long as its size requires.
+      if (staged !== undefined && this.endMs !== undefined)
+        this.endMs += service.options.clock.monotonicMs() - startedMs;
       this.hasWritten = true;
       written(result.quorum.owners);
       return result;

@@ -76,12 +76,6 @@ it('sorted sets are combined by their scores, and sets with them', async () => {
   expect(await linesOf('ZRANGESTORE c a 1 inf BYSCORE LIMIT 1 1', 'ZRANGE c 0 -1')).toBe(':1 *1 $1 y');
 });
 
-it('a value that would be too long is not stored', async () => {
-  const members = (first: string) => Array.from({ length: 60 }, (_, index) => first + index + 'x'.repeat(10_000));
-  await client.ask(['SADD', 'a', ...members('a')], ['SADD', 'b', ...members('b')], 'SADD c x');
-  expect(await linesOf('SUNIONSTORE c a b', 'SCARD c')).toBe('-ERR the value would have more than 1048576 bytes :1');
-});
-
 it('SORT and BITOP store what they make', async () => {
   await client.ask('RPUSH list 3 1 2', 'SET a abc', 'SET b !');
   expect(await linesOf('SORT list DESC STORE sorted', 'LRANGE sorted 0 -1')).toBe(':3 *3 $1 3 $1 2 $1 1');

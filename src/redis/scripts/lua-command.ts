@@ -1,18 +1,21 @@
 import { createHash } from 'node:crypto';
+import { SMALL_MEMBERS_MAX } from '../../core/collections/dictionary.ts';
+import { type Entry, NEVER, sizeOf } from '../../core/collections/value.ts';
+import { MissingPages } from '../../core/pages/page.ts';
 import { randomFrom } from '../commands/collections.ts';
 import {
   ANY_NUMBER,
   type Call,
   CommandError,
+  checkMembers,
   type KeyCommand,
   type Outcome,
   withExpiry,
   wrongArity,
 } from '../commands/command.ts';
 import { type KeyStep, planOf } from '../key-plan.ts';
-import { Failure, Members, Pairs, type Reply, Rows, Status } from '../reply.ts';
+import { Failure, LongReply, Members, Pairs, type Reply, Rows, Status } from '../reply.ts';
 import { timeReply } from '../time-reply.ts';
-import { type Entry, NEVER, sizeOf } from '../value.ts';
 import { type LuaHost, type LuaMachine, loadLua, OutOfSteps, Panic } from './lua-machine.ts';
 import { RUN } from './lua-prelude.ts';
 import { decodeArgs, decodeFromLua, encodeArgs, encodeForLua, ScriptError } from './lua-values.ts';
@@ -25,10 +28,18 @@ const STEPS_PER_CALL = 1000;
 /** Arguments and replies of these commands. */
 const BYTES_PER_STEP = 16;
 const STEPS_PER_REPLY_ITEM = 16;
-/** A command may read the whole value: that costs a step per member, or per this many bytes of a string. */
+/** A command may read a whole string, or copy a small collection. That costs a step per member, or per these bytes. */
 const STRING_BYTES_PER_STEP = 64;
-/** Steps per member or byte, for the commands that take far longer. */
-const SLOW_COMMANDS: Readonly<Record<string, number>> = { BITCOUNT: 1, BITPOS: 1, SORT: 100, SORT_RO: 100 };
+/** Steps per member or byte, for the commands that may read all of the value. */
+const SLOW_COMMANDS: Readonly<Record<string, number>> = {
+  BITCOUNT: 1,
+  BITPOS: 1,
+  SORT: 100,
+  SORT_RO: 100,
+  LPOS: 1,
+  LREM: 1,
+  LINSERT: 1,
+};
 
 const OUT_OF_STEPS = 'ERR the script was stopped at its step limit: nothing was changed';
 const BUSY =
@@ -81,7 +92,6 @@ export function runScript({ text, key, args, ...script }: Script, before: Entry 
   const keys = key === undefined ? [] : [key];
   const seed = String(Math.floor(host.random() * 2 ** 32));
   const reply = decodeFromLua(runLimited(lua, [...keys, ...args, code, seed], keys.length, call.nowMs, host));
-  call.drafts.latest = host.drafts.latest ?? call.drafts.latest;
   return [reply instanceof ScriptError ? failureOf(reply, text) : reply, host.entry, host.isChanged];
 }
 
@@ -107,6 +117,8 @@ function runLimited(
     left = ended.steps;
     return ended.reply;
   } catch (error) {
+    // The script runs again once the pages are here, and is charged then.
+    if (error instanceof MissingPages) left = steps;
     if (error instanceof OutOfSteps) throw new CommandError(steps < STEPS_MAX ? BUSY : OUT_OF_STEPS);
     if (error instanceof Panic) throw new CommandError(PANIC);
     // An out-of-bounds memory access, or an overflow of the JavaScript stack.
@@ -130,11 +142,17 @@ function failureOf({ line, text }: ScriptError, script: string): Failure {
 function stepsOfValue(name: string, entry: Entry | undefined): number {
   if (entry === undefined) return 0;
   const { value } = entry;
-  return sizeOf(value) * (SLOW_COMMANDS[name] ?? (value.type === 'string' ? 1 / STRING_BYTES_PER_STEP : 1));
+  const size = sizeOf(value);
+  if (SLOW_COMMANDS[name] !== undefined) return size * SLOW_COMMANDS[name];
+  return value.type === 'string' ? size / STRING_BYTES_PER_STEP : Math.min(size, SMALL_MEMBERS_MAX);
 }
+
+const membersIn = (entry: Entry | undefined): number =>
+  entry === undefined || entry.value.type === 'string' ? 0 : sizeOf(entry.value);
 
 function stepsOfReply(reply: Reply): number {
   if (typeof reply === 'string') return reply.length / BYTES_PER_STEP;
+  if (reply instanceof LongReply) return reply.count * STEPS_PER_REPLY_ITEM + reply.bytes / BYTES_PER_STEP;
   if (reply instanceof Pairs) return stepsOfReply(reply.flat);
   if (reply instanceof Members || reply instanceof Rows) return stepsOfReply(reply.all);
   if (!Array.isArray(reply)) return 0;
@@ -144,7 +162,6 @@ function stepsOfReply(reply: Reply): number {
 const WRONG_NUMBER = new Failure('ERR Wrong number of args calling Redis command from script');
 
 class ScriptHost implements LuaHost {
-  readonly drafts: Call['drafts'] = {};
   isChanged = false;
   private version = 2;
   readonly random: () => number;
@@ -217,17 +234,12 @@ class ScriptHost implements LuaHost {
 
   private apply({ name, command, args }: KeyStep): Reply {
     this.machine.charge(stepsOfValue(name, this.entry));
-    const { drafts } = this;
     const { nowMs, bytesMax } = this.env;
-    const seed = this.random();
-    // Listed explicitly: a copy with `...` took a fifth of a script's time.
-    const [reply, after, isChanged = after !== this.entry] = command.apply(this.entry, {
-      args,
-      nowMs,
-      seed,
-      bytesMax,
-      drafts,
-    });
+    const call = { args, nowMs, seed: this.random(), bytesMax };
+    const [reply, after, isChanged = after !== this.entry] = command.apply(this.entry, call);
+    checkMembers(this.entry, after, call);
+    if (after !== undefined && name !== 'LTRIM')
+      this.machine.charge(STEPS_PER_REPLY_ITEM * Math.abs(membersIn(after) - membersIn(this.entry)));
     if (after !== this.entry && after?.value.type === 'string' && after.value.text.length > bytesMax)
       throw new CommandError(`ERR the value would have more than ${bytesMax} bytes`);
     this.isChanged ||= isChanged;

@@ -8,6 +8,8 @@ import {
   Encoded,
   encodeReply,
   Failure,
+  inOnePiece,
+  LongReply,
   Members,
   NULL_ARRAY,
   Pairs,
@@ -65,6 +67,7 @@ export function encodeForLua(reply: Reply, version: number): string {
     return text(KIND.integer, scratch.toString('latin1', 0, 8));
   }
   if (reply === null || reply === NULL_ARRAY) return part(KIND.null, 0);
+  if (reply instanceof LongReply) return encodeForLua(inOnePiece(reply), version);
   if (reply instanceof Status) return text(KIND.status, reply.text);
   if (reply instanceof Failure) return text(KIND.error, reply.text);
   if (reply instanceof Double) {

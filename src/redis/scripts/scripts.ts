@@ -67,7 +67,7 @@ export class Scripts {
   /** Runs a script without keys on this node, since it changes nothing. */
   runWithoutKey(text: string, args: readonly string[], isReadOnly: boolean): Reply {
     const { clock, random, limits } = this.service.options;
-    const env = { nowMs: clock.wallMs(), seed: random.next(), bytesMax: limits.valueBytes, drafts: {} };
+    const env = { nowMs: clock.wallMs(), seed: random.next(), bytesMax: limits.valueBytes };
     try {
       return runScript({ text, key: undefined, args, isReadOnly }, undefined, env)[0];
     } catch (error) {

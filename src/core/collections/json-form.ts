@@ -1,38 +1,9 @@
-/** The values of Redis clients, and their stored form, which HTTP clients can read as well. */
-import { isUtf8 } from 'node:buffer';
-import { bufferOf } from '../core/bytes.ts';
-
-/** All strings are byte strings, see reply.ts. A hash, set or list without members does not exist. */
-export type Value =
-  | { readonly type: 'string'; readonly text: string }
-  | Hash
-  | { readonly type: 'set'; readonly members: ReadonlySet<string> }
-  | { readonly type: 'zset'; readonly scores: ReadonlyMap<string, number> }
-  | { readonly type: 'list'; readonly items: readonly string[] };
-
-export interface Hash {
-  readonly type: 'hash';
-  readonly fields: ReadonlyMap<string, string>;
-  /** Expiry of fields, in ms since 1970. Undefined if none expires. */
-  readonly expiries?: ReadonlyMap<string, number>;
-  /** The key's own {@link Entry.expiresMs}, if the store expires the key earlier, with its last field. */
-  readonly keyExpiresMs?: number;
-}
-
-export type ValueType = Value['type'];
-
-/** A value with its expiry in ms since 1970: {@link NEVER}, or undefined for the bucket's default. */
-export interface Entry {
-  readonly value: Value;
-  readonly expiresMs: number | undefined;
-}
-
-export const NEVER = Number.POSITIVE_INFINITY;
-
-export interface StoredValue {
-  readonly contentType: string;
-  readonly value: Uint8Array;
-}
+/** The stored form of strings and small collections, which HTTP clients can read as well. */
+import { bufferOf } from '../bytes.ts';
+import { Dictionary, type Named } from './dictionary.ts';
+import { List } from './list.ts';
+import { SortedSet } from './sorted-set.ts';
+import { type Hash, NEVER, type StoredValue, type Value, type ValueType } from './value.ts';
 
 /** Any other content type is a string. */
 const CONTENT_TYPES = {
@@ -46,7 +17,7 @@ const CONTENT_TYPES = {
  * Encodes a value. Strings are stored as they are. Hashes are JSON objects, sets and lists are arrays, and sorted sets
  * are objects with a score for each member.
  */
-export function storedValue(value: Value): StoredValue {
+export function plainValue(value: Value): StoredValue {
   if (value.type === 'string') return { contentType: '', value: Buffer.from(value.text, 'latin1') };
   return { contentType: CONTENT_TYPES[value.type], value: Buffer.from(jsonOf(value)) };
 }
@@ -54,18 +25,20 @@ export function storedValue(value: Value): StoredValue {
 function jsonOf(value: Exclude<Value, { type: 'string' }>): string {
   switch (value.type) {
     case 'hash':
-      return jsonObject(value.fields, jsonText, expiriesMember(value));
+      return jsonObject(value.fields.slice(), jsonText, expiriesMember(value));
     case 'zset':
-      return jsonObject(value.scores, (score) => (Number.isFinite(score) ? String(score) : `"${score}"`));
+      return jsonObject(value.scores.byMember.slice(), (score) =>
+        Number.isFinite(score) ? String(score) : `"${score}"`,
+      );
     case 'set':
-      return `[${Array.from(value.members, jsonText).join()}]`;
+      return `[${value.members.names().map(jsonText).join()}]`;
     case 'list':
-      return `[${value.items.map(jsonText).join()}]`;
+      return `[${value.items.slice().map(jsonText).join()}]`;
   }
 }
 
-function jsonObject<T>(entries: ReadonlyMap<string, T>, jsonValue: (value: T) => string, more = ''): string {
-  return `{${Array.from(entries, ([name, value]) => `${jsonText(name)}:${jsonValue(value)}`).join()}${more}}`;
+function jsonObject<T>(entries: readonly Named<T>[], jsonValue: (value: T) => string, more = ''): string {
+  return `{${entries.map(([name, value]) => `${jsonText(name)}:${jsonValue(value)}`).join()}${more}}`;
 }
 
 /** The member of a stored hash with the expiry of its fields. Unlike theirs, its value is an object. */
@@ -74,12 +47,12 @@ const EXPIRIES = '\0expires';
 function expiriesMember({ expiries, keyExpiresMs }: Hash): string {
   if (expiries === undefined) return '';
   const key = keyExpiresMs === undefined ? '' : `,"key":${keyExpiresMs === NEVER ? null : keyExpiresMs}`;
-  return `,${JSON.stringify(EXPIRIES)}:{"fields":${jsonObject(expiries, String)}${key}}`;
+  return `,${JSON.stringify(EXPIRIES)}:{"fields":${jsonObject(expiries.byMember.slice(), String)}${key}}`;
 }
 
 /** Decodes a stored value. One that HTTP clients have mislabelled as a hash, set or list counts as a string. */
-export function valueIn(stored: StoredValue): Value {
-  const type = typeOf(stored.contentType);
+export function valueInPlain(stored: StoredValue): Value {
+  const type = typeOfPlain(stored.contentType);
   const { value } = stored;
   return (
     (type === 'string' ? undefined : collectionIn(type, value)) ?? {
@@ -99,7 +72,7 @@ function collectionIn(type: Exclude<ValueType, 'string'>, value: Uint8Array): Va
   return type === 'set' || type === 'list' ? listIn(type, json) : objectIn(type, json);
 }
 
-export function typeOf(contentType: string): ValueType {
+export function typeOfPlain(contentType: string): ValueType {
   switch (contentType) {
     case CONTENT_TYPES.hash:
       return 'hash';
@@ -117,7 +90,7 @@ export function typeOf(contentType: string): ValueType {
 function listIn(type: 'set' | 'list', json: unknown): Value | undefined {
   if (!Array.isArray(json) || json.length === 0 || !json.every((item) => typeof item === 'string')) return undefined;
   const items = json.map(textIn);
-  return type === 'list' ? { type, items } : { type, members: new Set(items) };
+  return type === 'list' ? { type, items: List.of(items) } : { type, members: Dictionary.ofNames(items) };
 }
 
 function objectIn(type: 'hash' | 'zset', json: unknown): Value | undefined {
@@ -126,7 +99,7 @@ function objectIn(type: 'hash' | 'zset', json: unknown): Value | undefined {
   if (entries.length === 0) return undefined;
   if (type === 'hash') return hashIn(json, entries);
   const scores = entries.map(([name, value]) => [textIn(name), scoreIn(value)] as const);
-  return scores.some(([, score]) => Number.isNaN(score)) ? undefined : { type, scores: new Map(scores) };
+  return scores.some(([, score]) => Number.isNaN(score)) ? undefined : { type, scores: SortedSet.of(scores) };
 }
 
 function hashIn(json: object, entries: readonly (readonly [string, unknown])[]): Hash | undefined {
@@ -135,7 +108,7 @@ function hashIn(json: object, entries: readonly (readonly [string, unknown])[]):
   const texts = hasExpiries ? entries.filter(([name]) => name !== EXPIRIES) : entries;
   if (texts.length === 0 || !texts.every((entry): entry is [string, string] => typeof entry[1] === 'string'))
     return undefined;
-  const fields = new Map(texts.map(([name, value]) => [textIn(name), textIn(value)]));
+  const fields = Dictionary.of(texts.map(([name, value]) => [textIn(name), textIn(value)]));
   if (!hasExpiries) return { type: 'hash', fields };
   const { fields: given, key } = stored as { readonly fields?: unknown; readonly key?: unknown };
   const expiries = Object.entries(given ?? {}).map(([name, end]) => [textIn(name), end] as const);
@@ -146,7 +119,12 @@ function hashIn(json: object, entries: readonly (readonly [string, unknown])[]):
   )
     return undefined;
   const keyExpiresMs = key === null ? NEVER : key;
-  return { type: 'hash', fields, expiries: new Map(expiries), ...(isExpiry(keyExpiresMs) ? { keyExpiresMs } : {}) };
+  return {
+    type: 'hash',
+    fields,
+    expiries: SortedSet.of(expiries),
+    ...(isExpiry(keyExpiresMs) ? { keyExpiresMs } : {}),
+  };
 }
 
 function scoreIn(value: unknown): number {
@@ -161,7 +139,9 @@ const BINARY = '\0base64,';
 function jsonText(text: string): string {
   if (isAscii(text)) return JSON.stringify(text.startsWith(BINARY) || text === EXPIRIES ? asBinary(text) : text);
   const bytes = Buffer.from(text, 'latin1');
-  return JSON.stringify(isUtf8(bytes) && !text.startsWith(BINARY) ? bytes.toString() : asBinary(text));
+  const decoded = bytes.toString();
+  const isUtf8 = !decoded.includes('\ufffd') || Buffer.from(decoded).equals(bytes);
+  return JSON.stringify(isUtf8 && !text.startsWith(BINARY) ? decoded : asBinary(text));
 }
 
 const asBinary = (text: string): string => BINARY + Buffer.from(text, 'latin1').toString('base64');
@@ -173,18 +153,3 @@ function textIn(text: string): string {
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: it is about bytes.
 export const isAscii = (text: string): boolean => /^[\x00-\x7f]*$/.test(text);
-
-export function sizeOf(value: Value): number {
-  switch (value.type) {
-    case 'string':
-      return value.text.length;
-    case 'hash':
-      return value.fields.size;
-    case 'set':
-      return value.members.size;
-    case 'zset':
-      return value.scores.size;
-    case 'list':
-      return value.items.length;
-  }
-}

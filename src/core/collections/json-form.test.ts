@@ -1,33 +1,38 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { runs } from '../../test/support/times.ts';
-import { storedValue, type Value, valueIn } from './value.ts';
+import { runs } from '../../../test/support/times.ts';
+import { Dictionary } from './dictionary.ts';
+import { plainValue } from './json-form.ts';
+import { List } from './list.ts';
+import { SortedSet } from './sorted-set.ts';
+import { valueIn } from './stored-value.ts';
+import type { Value } from './value.ts';
 
 const utf8 = (text: string): string => Buffer.from(text).toString('latin1');
-const jsonIn = (value: Value): unknown => JSON.parse(Buffer.from(storedValue(value).value).toString());
+const jsonIn = (value: Value): unknown => JSON.parse(Buffer.from(plainValue(value).value).toString());
 
 it('stores what people can read over HTTP', () => {
-  expect(storedValue({ type: 'string', text: 'a\xff' })).toEqual({ contentType: '', value: Buffer.from([0x61, 0xff]) });
+  expect(plainValue({ type: 'string', text: 'a\xff' })).toEqual({ contentType: '', value: Buffer.from([0x61, 0xff]) });
   expect(
     jsonIn({
       type: 'hash',
-      fields: new Map([
+      fields: Dictionary.of([
         [utf8('Zoë'), utf8('café')],
         ['n', '1'],
       ]),
     }),
   ).toEqual({ Zoë: 'café', n: '1' });
-  const fields = new Map([['otp', '123']]);
-  expect(jsonIn({ type: 'hash', fields, expiries: new Map([['otp', 5]]) })).toEqual({
+  const fields = Dictionary.of([['otp', '123']]);
+  expect(jsonIn({ type: 'hash', fields, expiries: SortedSet.of([['otp', 5]]) })).toEqual({
     otp: '123',
     '\0expires': { fields: { otp: 5 } },
   });
-  expect(jsonIn({ type: 'set', members: new Set(['b', 'a']) })).toEqual(['b', 'a']);
-  expect(jsonIn({ type: 'list', items: ['b', 'a', 'b'] })).toEqual(['b', 'a', 'b']);
+  expect(jsonIn({ type: 'set', members: Dictionary.ofNames(['b', 'a']) })).toEqual(['b', 'a']);
+  expect(jsonIn({ type: 'list', items: List.of(['b', 'a', 'b']) })).toEqual(['b', 'a', 'b']);
   expect(
     jsonIn({
       type: 'zset',
-      scores: new Map([
+      scores: SortedSet.of([
         ['a', 1.5],
         ['b', -Infinity],
       ]),
@@ -51,18 +56,18 @@ const text = fc.oneof(
 const some = { minLength: 1, maxLength: 8 };
 const value: fc.Arbitrary<Value> = fc.oneof(
   text.map((text): Value => ({ type: 'string', text })),
-  fc.array(fc.tuple(text, text), some).map((fields): Value => ({ type: 'hash', fields: new Map(fields) })),
+  fc.array(fc.tuple(text, text), some).map((fields): Value => ({ type: 'hash', fields: Dictionary.of(fields) })),
   fc.array(fc.tuple(text, text, fc.nat()), some).map((fields): Value => {
-    const expiries = new Map(fields.map(([name, , end]) => [name, end]));
+    const expiries = SortedSet.of(fields.map(([name, , end]) => [name, end]));
     return {
       type: 'hash',
-      fields: new Map(fields.map(([name, value]) => [name, value])),
+      fields: Dictionary.of(fields.map(([name, value]) => [name, value])),
       expiries,
       keyExpiresMs: Infinity,
     };
   }),
-  fc.array(text, some).map((members): Value => ({ type: 'set', members: new Set(members) })),
-  fc.array(text, some).map((items): Value => ({ type: 'list', items })),
+  fc.array(text, some).map((members): Value => ({ type: 'set', members: Dictionary.ofNames(members) })),
+  fc.array(text, some).map((items): Value => ({ type: 'list', items: List.of(items) })),
   fc
     .array(
       fc.tuple(
@@ -71,13 +76,13 @@ const value: fc.Arbitrary<Value> = fc.oneof(
       ),
       some,
     )
-    .map((scores): Value => ({ type: 'zset', scores: new Map(scores) })),
+    .map((scores): Value => ({ type: 'zset', scores: SortedSet.of(scores) })),
 );
 
 it('reads what it has stored, whatever the bytes', () => {
   fc.assert(
     fc.property(value, (before) => {
-      expect(valueIn(storedValue(before))).toEqual(before);
+      expect(valueIn(plainValue(before))).toEqual(before);
     }),
     { numRuns: runs(3000) },
   );

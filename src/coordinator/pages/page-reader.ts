@@ -1,0 +1,129 @@
+import { ByteWriter, tryDecode } from '../../core/bytes.ts';
+import type { NodeId, ObjectKey, Partition } from '../../core/ids.ts';
+import { MissingPages, type Page, type PageSource } from '../../core/pages/page.ts';
+import { type PageReference, referencesOfHead, referencesOfPage } from '../../core/pages/page-format.ts';
+import { StoreError } from '../../errors.ts';
+import { endsWithin, sleep } from '../../ports.ts';
+import { METHOD, writeAddress } from '../../protocol.ts';
+import { readPages, writeNames } from '../../replica/page-messages.ts';
+import { requireView } from '../coordinator-deps.ts';
+import type { PageDeps } from './page-deps.ts';
+
+const FETCH_MS = 2000;
+/** What one computation may fetch. It stays in memory until the computation succeeds. */
+const FETCHED_BYTES_MAX = 128 * 1024 * 1024;
+const WALK_PAGES = 32;
+
+/** Reads the pages of one key for one request: from the cache, from this node's replica, or from other owners. */
+export class PageReader implements PageSource {
+  private readonly fetched = new Map<string, Uint8Array>();
+  private fetchedBytes = 0;
+
+  constructor(
+    private readonly deps: PageDeps,
+    private readonly partition: Partition,
+    private readonly key: ObjectKey,
+  ) {}
+
+  read(name: string): Uint8Array {
+    const { pageCache, pageStore, currentView, self } = this.deps;
+    const known = pageCache.get(name) ?? this.fetched.get(name);
+    if (known !== undefined) return known;
+    const isHolder = currentView()?.holds(self, this.partition) === true;
+    const stored = isHolder ? pageStore.read(this.partition, this.key, name) : undefined;
+    if (stored === undefined) throw new MissingPages([name]);
+    return pageCache.add(name, stored);
+  }
+
+  /** Repeats a computation without side effects until it has all its pages. Errors: as {@link PageReader.fetch}. */
+  async run<T>(compute: () => T): Promise<T> {
+    for (;;) {
+      try {
+        const result = compute();
+        this.fetched.clear();
+        this.fetchedBytes = 0;
+        return result;
+      } catch (error) {
+        if (!(error instanceof MissingPages)) throw error;
+        await this.fetch(error.names);
+      }
+    }
+  }
+
+  /** Keeps the pages from being deleted, until the returned function is called. Needed for more than a few seconds. */
+  hold(): () => void {
+    return this.deps.pageHolds.hold(this.partition, this.key);
+  }
+
+  /** Visits all pages that the head reaches, a few at a time. Only those that are `wanted` are read. */
+  async *walk(head: Uint8Array, isWanted: (page: PageReference) => boolean): AsyncGenerator<readonly Page[], void> {
+    const waiting = referencesOfHead(head).filter(isWanted);
+    while (waiting.length > 0) {
+      const names = waiting.splice(-WALK_PAGES).map(({ name }) => name);
+      const missing = names.filter((name) => !this.has(name));
+      if (missing.length > 0) await this.fetch(missing);
+      const pages = await this.run(() => names.map((name) => ({ name, bytes: this.read(name) })));
+      for (const page of pages) waiting.push(...referencesOfPage(page).filter(isWanted));
+      yield pages;
+      await sleep(this.deps.clock, 0);
+    }
+  }
+
+  /** Fetches at least one of the pages. Errors: quorum-impossible, value-too-large. */
+  async fetch(names: readonly string[]): Promise<void> {
+    const { clock, hedge } = this.deps;
+    if (this.fetchedBytes > FETCHED_BYTES_MAX) {
+      const detail = `the command needs more than ${FETCHED_BYTES_MAX} bytes from other nodes: send it to an owner of the key`;
+      throw new StoreError('value-too-large', detail, { outcome: 'not_applied', retryable: false });
+    }
+    const before = this.fetched.size;
+    const isDone = (): boolean => this.fetched.size > before;
+    const asked = new Set<Promise<void>>();
+    for (const owner of this.otherHolders()) {
+      const call: Promise<void> = this.fetchFrom(owner, names).then(() => void asked.delete(call));
+      asked.add(call);
+      await endsWithin(clock, hedge.delayMs, Promise.race(asked));
+      if (isDone()) return;
+    }
+    while (asked.size > 0 && !isDone()) await Promise.race(asked);
+    if (isDone() || names.some((name) => this.has(name))) return;
+    const detail = 'no owner that can be reached has a part of the collection, which may have changed meanwhile';
+    throw new StoreError('quorum-impossible', detail, { outcome: 'not_applied', retryable: true });
+  }
+
+  private has(name: string): boolean {
+    try {
+      this.read(name);
+      return true;
+    } catch (error) {
+      if (error instanceof MissingPages) return false;
+      throw error;
+    }
+  }
+
+  private otherHolders(): readonly NodeId[] {
+    const { self, detector, clock } = this.deps;
+    const nowMs = clock.monotonicMs();
+    const others = requireView(this.deps)
+      .holdersOf(this.partition)
+      .filter(({ id }) => id !== self);
+    const rankOf = (id: NodeId): number => Number(!detector.isPreferred(id, nowMs));
+    return others.map(({ id }) => id).sort((one, other) => rankOf(one) - rankOf(other));
+  }
+
+  private async fetchFrom(owner: NodeId, names: readonly string[]): Promise<void> {
+    const { calls, pageCache } = this.deps;
+    const out = new ByteWriter();
+    writeAddress(out, { epoch: requireView(this.deps).epoch, partition: this.partition, key: this.key });
+    writeNames(out, names);
+    const pages = await new Promise<readonly Page[] | undefined>((resolve) =>
+      calls.call(owner, METHOD.fetchPages, out.view(), FETCH_MS, (outcome) =>
+        resolve(outcome.kind === 'reply' ? tryDecode(() => readPages(outcome.body)) : undefined),
+      ),
+    );
+    for (const { name, bytes } of pages ?? []) {
+      this.fetched.set(name, pageCache.add(name, bytes));
+      this.fetchedBytes += bytes.length;
+    }
+  }
+}

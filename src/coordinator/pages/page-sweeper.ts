@@ -1,0 +1,215 @@
+import type { Sibling } from '../../core/causality/sibling-list.ts';
+import { NO_TIMESTAMP, timestampMs } from '../../core/causality/timestamp.ts';
+import { pagedHeadIn } from '../../core/kinds/version.ts';
+import { pageKeyOf, pageNameIn } from '../../core/pages/page.ts';
+import { type Ballot, ballotOf, compareBallots, maxBallot, NO_BALLOT } from '../../core/paxos/ballot.ts';
+import { StoreError } from '../../errors.ts';
+import { PeriodicTask } from '../../periodic-task.ts';
+import { sleep } from '../../ports.ts';
+import { decodeStored } from '../../replica/damaged-records.ts';
+import { pageIn } from '../../replica/page-store.ts';
+import { type SweepBacklog, type SweepCandidate, summaryIn } from '../../replica/sweep-backlog.ts';
+import { requireView } from '../coordinator-deps.ts';
+import { enqueueRequest, type ProposerDeps } from '../linearizable/proposers.ts';
+import { PageReader } from './page-reader.ts';
+import { replicatePages } from './page-writer.ts';
+
+const TICK_MS = 1000;
+/** A sweep reads all pages of its key. So it waits until this share of them may be garbage. */
+const GARBAGE_SHARE = 1 / 4;
+/** How long a read may use a version that was replaced, unless it holds the pages. */
+const GRACE_MS = 5000;
+/** How long the other owners leave a key to its proposer. */
+const TAKEOVER_MS = 30_000;
+const ROUND_MS = 2000;
+const SCAN_PAGES = 64;
+const SCAN_BYTES = 256 * 1024;
+const DELETED_AT_ONCE = 128;
+/** Limits the names that wait for their deletion, and the keys that wait for a sweep. */
+const DOOMED_MAX = 200_000;
+const SCHEDULED_MAX = 50_000;
+
+interface Scheduled {
+  readonly candidate: SweepCandidate;
+  readonly dueMs: number;
+  /** The pages that the last sweep could not judge are born by this ballot. */
+  readonly undecided?: Ballot;
+}
+
+interface Doomed {
+  readonly candidate: SweepCandidate;
+  readonly names: string[];
+  readonly dueMs: number;
+}
+
+/**
+ * Deletes the pages that no version can reach any more, by mark and sweep (rule L14).
+ *
+ * All later versions derive from a chosen one, and add only pages that are born with their own ballots. So a page is
+ * garbage if a chosen version does not reach it, although it has at least the page's ballot. The same rule serves
+ * replaced pages, deleted keys, and proposals that were never chosen.
+ */
+export class PageSweeper {
+  private readonly scheduled = new Map<string, Scheduled>();
+  private readonly doomed = new Map<string, Doomed>();
+  private doomedCount = 0;
+  private readonly task: PeriodicTask;
+  private isAwake = false;
+
+  constructor(
+    private readonly deps: ProposerDeps,
+    private readonly backlog: SweepBacklog,
+  ) {
+    this.task = new PeriodicTask(deps.clock, () => void this.run());
+    backlog.onGrown = () => this.wake();
+  }
+
+  stop(): void {
+    this.task.stop();
+  }
+
+  private wake(): void {
+    if (!this.isAwake) this.task.runAfter(TICK_MS);
+    this.isAwake = true;
+  }
+
+  private async run(): Promise<void> {
+    this.scheduleGrown();
+    for (const doomed of [...this.doomed.values()]) await this.attempt(doomed.candidate, () => this.delete(doomed));
+    for (const scheduled of [...this.scheduled.values()]) {
+      const { candidate, dueMs } = scheduled;
+      if (dueMs > this.nowMs || this.doomed.has(candidate.key) || this.doomedCount > DOOMED_MAX) continue;
+      this.scheduled.delete(candidate.key);
+      await this.attempt(candidate, () => this.sweep(scheduled));
+    }
+    this.scheduleGrown();
+    this.isAwake = false;
+    if (this.scheduled.size + this.doomed.size > 0) this.wake();
+  }
+
+  private scheduleGrown(): void {
+    const { self, proposers, currentView } = this.deps;
+    const view = currentView();
+    for (const candidate of this.backlog.takeGrown()) {
+      const isProposer = view !== undefined && proposers.inOrder(view, candidate.partition, false)[0] === self;
+      const dueMs = this.nowMs + (isProposer ? 0 : TAKEOVER_MS);
+      const known = this.scheduled.get(candidate.key);
+      if (known !== undefined || this.scheduled.size < SCHEDULED_MAX)
+        this.scheduled.set(candidate.key, { ...known, candidate, dueMs: Math.min(dueMs, known?.dueMs ?? dueMs) });
+    }
+  }
+
+  /** After an error, the key is swept again later. */
+  private async attempt(candidate: SweepCandidate, work: () => Promise<void>): Promise<void> {
+    if (this.task.isStopped) return;
+    try {
+      await work();
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      this.scheduled.set(candidate.key, { candidate, dueMs: this.nowMs + GRACE_MS, undecided: NO_BALLOT });
+    }
+  }
+
+  private async sweep({ candidate, undecided }: Scheduled): Promise<void> {
+    const { self, replicas, peerClocks } = this.deps;
+    const { partition, key } = candidate;
+    if (!requireView(this.deps).owns(self, partition)) return this.backlog.forget(candidate);
+    const [accepted] = replicas.of(partition).container(key).siblings;
+    const isWorthwhile = candidate.garbage > GARBAGE_SHARE * (summaryIn(accepted)?.pages ?? 0);
+    // On an idle key, only a new ballot can rule out the proposal that such pages were written for.
+    const needsBallot = undecided !== undefined && compareBallots(undecided, ballotOf(accepted)) > 0;
+    if (!isWorthwhile && undecided === undefined) return;
+    this.backlog.forget(candidate);
+    const chosen = await this.readChosen(
+      candidate,
+      needsBallot && timestampMs(undecided.timestamp) < peerClocks.nowMs(),
+    );
+    const dueMs = this.nowMs + GRACE_MS;
+    const { names, latest } = await this.unreached(
+      candidate,
+      await this.reachedFrom(candidate, chosen),
+      ballotOf(chosen),
+    );
+    if (names.length > 0) this.doomed.set(key, { candidate, names, dueMs });
+    this.doomedCount += names.length;
+    const waitMs = Math.max(0, timestampMs(latest.timestamp) - peerClocks.nowMs());
+    if (latest !== NO_BALLOT) this.scheduled.set(key, { candidate, dueMs: dueMs + waitMs, undecided: latest });
+    else if (names.length >= DOOMED_MAX) this.scheduled.set(key, { candidate, dueMs, undecided: NO_BALLOT });
+  }
+
+  private readChosen({ partition, key }: SweepCandidate, needsBallot: boolean): Promise<Sibling | undefined> {
+    const read = { write: undefined, level: 'quorum', sent: NO_TIMESTAMP, fence: undefined, isHedge: false } as const;
+    return new Promise((resolve, reject) =>
+      enqueueRequest(
+        this.deps,
+        { partition, key, ...read, needsBallot, timeoutMs: ROUND_MS },
+        {
+          done: (reply) => ('verdict' in reply ? resolve(reply.current) : reject(NO_VERDICT)),
+          failed: reject,
+        },
+      ),
+    );
+  }
+
+  private async reachedFrom({ partition, key }: SweepCandidate, chosen: Sibling | undefined): Promise<Set<string>> {
+    const reached = new Set<string>();
+    const head = chosen && pagedHeadIn(chosen.version);
+    if (head === undefined) return reached;
+    const branches = new PageReader(this.deps, partition, key).walk(head, ({ name, isLeaf }) => {
+      reached.add(name);
+      return !isLeaf;
+    });
+    for await (const _ of branches) this.requireRunning();
+    return reached;
+  }
+
+  /** The garbage, and the latest birth among the other pages that are not reached. */
+  private async unreached({ partition, key }: SweepCandidate, reached: ReadonlySet<string>, chosen: Ballot) {
+    const { store, clock } = this.deps;
+    const names: string[] = [];
+    let latest = NO_BALLOT;
+    const prefix = pageKeyOf(key, '');
+    for (let after = prefix; names.length < DOOMED_MAX; ) {
+      this.requireRunning();
+      const found = store.scan(partition, after, SCAN_PAGES, SCAN_BYTES).filter((one) => one.key.startsWith(prefix));
+      for (const { key: pageKey, object } of found) {
+        const name = pageNameIn(pageKey);
+        // A longer key may have the same prefix.
+        const isCandidate = !reached.has(name) && pageKey === pageKeyOf(key, name) && object !== undefined;
+        const birth = isCandidate ? pageIn(decodeStored(partition, object))?.birth : undefined;
+        if (birth === undefined) continue;
+        if (compareBallots(birth, chosen) <= 0) names.push(name);
+        else latest = maxBallot(latest, birth);
+      }
+      const last = found.at(-1);
+      if (last === undefined) break;
+      after = last.key;
+      await sleep(clock, 1);
+    }
+    return { names, latest };
+  }
+
+  private async delete({ candidate: { partition, key }, names, dueMs }: Doomed): Promise<void> {
+    const { pageHolds, pageStore, acceptorCalls } = this.deps;
+    if (dueMs > this.nowMs || pageHolds.isHeld(key)) return;
+    this.doomed.delete(key);
+    this.doomedCount -= names.length;
+    while (names.length > 0) {
+      this.requireRunning();
+      const view = requireView(this.deps);
+      const { electorate } = acceptorCalls.votersOf(view, { partition, key, level: 'quorum' }, 'accept');
+      const changes = pageStore.delete({ epoch: view.epoch, partition, key }, names.splice(-DELETED_AT_ONCE));
+      await replicatePages(this.deps, changes, electorate);
+    }
+  }
+
+  private requireRunning(): void {
+    if (this.task.isStopped) throw new StoreError('not-ready', 'the node stops');
+  }
+
+  private get nowMs(): number {
+    return this.deps.clock.monotonicMs();
+  }
+}
+
+const NO_VERDICT = new StoreError('not-ready', 'the read has no result');

@@ -1,0 +1,157 @@
+/**
+ * An immutable sorted map of byte strings, with access by key and by rank.
+ *
+ * It is a copy-on-write B+ tree whose references carry edits that have not reached their node yet (a Bε-tree: Brodal
+ * and Fagerberg, SODA 2003). A change only adds an edit to the root's reference. Edits move down in groups, so the
+ * rewrite of a page is shared by many changes.
+ */
+import { mapWithPages, NO_PAGES } from './page.ts';
+import { balancedRoot, editBytes } from './tree-balance.ts';
+import {
+  childIndexOf,
+  type Edit,
+  edited,
+  editIndexOf,
+  isLeaf,
+  keyIndexOf,
+  type Subtree,
+  subtreeOf,
+  type TreeNode,
+  withEdits,
+} from './tree-node.ts';
+
+/** The edits that the root's reference may hold. They are rewritten with every change. */
+const ROOT_EDIT_BYTES = 1536;
+
+export type TreeEntry = readonly [key: string, value: string];
+
+/** Errors: MissingPages. */
+export type LoadNode = (id: string) => TreeNode;
+
+const NOTHING_STORED: LoadNode = (id) => NO_PAGES.read(id) as never;
+
+const byKey = (one: Edit, other: Edit): number => (one.key < other.key ? -1 : 1);
+
+/** Errors, in all methods: MissingPages. */
+export class Tree {
+  static readonly EMPTY = new Tree(subtreeOf({ keys: [], values: [] }), NOTHING_STORED);
+
+  /** `keys` must be ascending. */
+  static of(keys: readonly string[], values: readonly string[]): Tree {
+    return Tree.EMPTY.withRoot({ keys, values });
+  }
+
+  constructor(
+    readonly root: Subtree,
+    private readonly load: LoadNode,
+  ) {}
+
+  get size(): number {
+    return this.root.count;
+  }
+
+  /** Of all keys and values. */
+  get bytes(): number {
+    return this.root.bytes;
+  }
+
+  get(key: string): string | undefined {
+    for (let subtree = this.root; ; ) {
+      const edit = subtree.edits[editIndexOf(subtree.edits, key)];
+      if (edit?.key === key) return edit.value;
+      const node = this.nodeOf(subtree);
+      if (isLeaf(node)) {
+        const index = keyIndexOf(node.keys, key);
+        return node.keys[index] === key ? node.values[index] : undefined;
+      }
+      subtree = node.children[childIndexOf(node, key)] as Subtree;
+    }
+  }
+
+  /** The number of keys below this one. */
+  rankOf(key: string): number {
+    let rank = 0;
+    for (let node = this.open(this.root); ; ) {
+      if (isLeaf(node)) return rank + keyIndexOf(node.keys, key);
+      const index = childIndexOf(node, key);
+      for (let at = 0; at < index; at++) rank += (node.children[at] as Subtree).count;
+      node = this.open(node.children[index] as Subtree);
+    }
+  }
+
+  /** The entries with ranks from `from` up to, but without, `to`. */
+  slice(from: number, to: number): TreeEntry[] {
+    const found: TreeEntry[] = [];
+    this.collect(this.root, from, to, found);
+    return found;
+  }
+
+  /** Sets or removes entries. Returns this tree if that changes nothing. */
+  with(changes: ReadonlyMap<string, string | undefined>): Tree {
+    const edits: Edit[] = [];
+    mapWithPages([...changes], ([key, value]) => {
+      const before = this.get(key);
+      if (before !== value)
+        edits.push({ key, value, replacedBytes: before === undefined ? undefined : key.length + before.length });
+    });
+    if (edits.length === 0) return this;
+    const root = withEdits(this.root, edits.sort(byKey));
+    if (root.count === 0) return Tree.EMPTY;
+    return editBytes(root) > ROOT_EDIT_BYTES ? this.withRoot(this.open(root)) : new Tree(root, this.load);
+  }
+
+  /** Keeps only the entries of {@link Tree.slice}, without reading the others. */
+  trimmed(from: number, to: number): Tree {
+    if (from <= 0 && to >= this.size) return this;
+    return from >= to ? Tree.EMPTY : this.withRoot(this.trimmedNode(this.root, from, to));
+  }
+
+  private trimmedNode(subtree: Subtree, from: number, to: number): TreeNode {
+    const node = this.open(subtree);
+    const first = Math.max(0, from);
+    if (isLeaf(node)) return { keys: node.keys.slice(first, to), values: node.values.slice(first, to) };
+    const kept = overlapping(node.children, from, to);
+    return {
+      starts: kept.map(({ index }) => node.starts[index] as string),
+      children: kept.map(({ child, rank }) =>
+        from <= rank && rank + child.count <= to ? child : subtreeOf(this.trimmedNode(child, from - rank, to - rank)),
+      ),
+    };
+  }
+
+  private collect(subtree: Subtree, from: number, to: number, found: TreeEntry[]): void {
+    if (from >= to) return;
+    const node = this.open(subtree);
+    if (isLeaf(node)) {
+      const end = Math.min(to, node.keys.length);
+      for (let at = Math.max(0, from); at < end; at++) found.push([node.keys[at] as string, node.values[at] as string]);
+    } else
+      mapWithPages(overlapping(node.children, from, to), ({ child, rank }) =>
+        this.collect(child, from - rank, to - rank, found),
+      );
+  }
+
+  private withRoot(node: TreeNode): Tree {
+    const root = balancedRoot(node, (subtree) => this.open(subtree));
+    return new Tree(root, this.load);
+  }
+
+  private open(subtree: Subtree): TreeNode {
+    return edited(this.nodeOf(subtree), subtree.edits);
+  }
+
+  private nodeOf({ node }: Subtree): TreeNode {
+    return typeof node === 'string' ? this.load(node) : node;
+  }
+}
+
+/** The children that have entries within the ranks, each with the rank of its first entry. */
+function overlapping(children: readonly Subtree[], from: number, to: number) {
+  const found: { readonly child: Subtree; readonly index: number; readonly rank: number }[] = [];
+  for (let index = 0, rank = 0; index < children.length && rank < to; index++) {
+    const child = children[index] as Subtree;
+    if (child.count > 0 && rank + child.count > from) found.push({ child, index, rank });
+    rank += child.count;
+  }
+  return found;
+}

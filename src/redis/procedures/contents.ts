@@ -1,0 +1,56 @@
+/** What a procedure writes to a key: a value that it has computed, or a copy of another key's. */
+import type { SiblingView, WriteRequest } from '../../coordinator/api.ts';
+import { UNLIMITED } from '../../core/cluster/bucket-properties.ts';
+import { plainValue } from '../../core/collections/json-form.ts';
+import { isLarge, pagedValue } from '../../core/collections/stored-value.ts';
+import type { StoredValue, Value } from '../../core/collections/value.ts';
+import { NO_PAGES } from '../../core/pages/page.ts';
+import { decodeHead, encodeHead, nameInGeneration, summaryOfHead } from '../../core/pages/page-format.ts';
+
+export interface Content extends StoredValue, Pick<WriteRequest, 'staged' | 'ttlMs'> {
+  readonly meta: SiblingView['meta'];
+}
+
+export class Contents {
+  /** `mayPage`: all members can read paged values. */
+  constructor(
+    private readonly newPageId: () => string,
+    private readonly mayPage: boolean,
+  ) {}
+
+  /**
+   * `base`: the value that this one was derived from, and whose pages it shares. It must be written in place of that one,
+   * with compare-and-set. Errors: MissingPages.
+   */
+  of(value: Value, base?: SiblingView): Content {
+    const expiry = base === undefined ? {} : { ttlMs: base.expiresMs ?? UNLIMITED };
+    const wasPaged = base?.pages !== undefined;
+    if (value.type === 'string' || !(this.mayPage || wasPaged) || !isLarge(value, wasPaged))
+      return { ...plainValue(value), meta: [], ...expiry };
+    const generation = wasPaged ? summaryOfHead(base.value).generation : this.newPageId();
+    const { pages, ...head } = pagedValue(value, generation, this.newPageId);
+    const bytes = pages.reduce((sum, page) => sum + page.bytes.length, 0);
+    return { ...head, meta: [], ...expiry, staged: { batches: [pages], bytes } };
+  }
+
+  /** Pages belong to one key, so a copy takes time in proportion to its size. */
+  copyOf({ value, contentType, meta, expiresMs, pages }: SiblingView): Content {
+    const content = { value, contentType, meta, ttlMs: expiresMs ?? UNLIMITED };
+    if (pages === undefined) return content;
+    const generation = this.newPageId();
+    const head = decodeHead(value, NO_PAGES);
+    const batches = {
+      async *[Symbol.asyncIterator]() {
+        const release = pages.hold();
+        try {
+          for await (const some of pages.walk(value, () => true))
+            yield some.map(({ name, bytes }) => ({ name: nameInGeneration(name, generation), bytes }));
+        } finally {
+          release();
+        }
+      },
+    };
+    const bytes = head.trees.reduce((sum, tree) => sum + tree.bytes, 0);
+    return { ...content, value: encodeHead({ ...head, generation }, this.newPageId).value, staged: { batches, bytes } };
+  }
+}

@@ -1,0 +1,149 @@
+import { ByteReader, ByteWriter } from '../core/bytes.ts';
+import { type Container, dotsOf, replaceCovered } from '../core/causality/container.ts';
+import type { Actor } from '../core/causality/dot.ts';
+import { dotSetOf, union } from '../core/causality/dot-set.ts';
+import type { ObjectKey, Partition } from '../core/ids.ts';
+import { decodeVersion, encodeVersion, NO_CONTENT } from '../core/kinds/version.ts';
+import { type Page, pageKeyOf } from '../core/pages/page.ts';
+import { type Ballot, readBallot, writeBallot } from '../core/paxos/ballot.ts';
+import { StoreError } from '../errors.ts';
+import type { Permissions } from '../membership/permissions.ts';
+import type { Sequence, Store } from '../ports.ts';
+import { type KeyAddress, readAddress } from '../protocol.ts';
+import type { RequestHandler } from '../rpc/incoming.ts';
+import { type Admit, checkBackpressure } from './admission.ts';
+import type { HybridClock } from './hybrid-clock.ts';
+import { type PageChange, type PageChanges, readNames, readPageChanges, writePages } from './page-messages.ts';
+import type { Replicas } from './replicas.ts';
+
+export interface PageStoreDeps {
+  readonly replicas: Replicas;
+  readonly store: Store;
+  readonly hlc: HybridClock;
+  readonly permissions: Permissions;
+  readonly admit: Admit;
+}
+
+export interface StoredPage {
+  /** Only a version with at most this ballot can be the first to refer to the page (rule L14). */
+  readonly birth: Ballot;
+  readonly bytes: Uint8Array;
+}
+
+/** The size from which pages go into another message. */
+export const PAGE_MESSAGE_BYTES = 512 * 1024;
+
+/** This node's copies of pages. Each is written once and deleted once, by ordinary writes with dots of their own. */
+export class PageStore {
+  constructor(private readonly deps: PageStoreDeps) {}
+
+  /** Undefined also if the record is damaged: other owners have the page, and it is restored like any record. */
+  read(partition: Partition, owner: ObjectKey, name: string): Uint8Array | undefined {
+    try {
+      return pageIn(this.deps.replicas.of(partition).container(pageKeyOf(owner, name)))?.bytes;
+    } catch (error) {
+      if (error instanceof StoreError) return undefined;
+      throw error;
+    }
+  }
+
+  /** Stores new pages, and returns what the other owners need. Errors: conflict, not-ready, overloaded, disk-full. */
+  create(address: KeyAddress, pages: readonly Page[], birth: Ballot, isGrowth: boolean): PageChanges {
+    const actor = this.actorFor(address);
+    const bytes = pages.reduce((sum, page) => sum + page.bytes.length, 0);
+    this.checkDisk(bytes, isGrowth);
+    const changes = pages.map((page) => this.write(address, actor, page.name, this.versionOf(page, birth)));
+    return { ...address, changes, isGrowth };
+  }
+
+  /** As {@link PageStore.create}. */
+  delete(address: KeyAddress, names: readonly string[]): PageChanges {
+    const actor = this.actorFor(address);
+    return { ...address, changes: names.map((name) => this.write(address, actor, name, undefined)), isGrowth: false };
+  }
+
+  /** Merges another owner's changes. Errors: as {@link PageStore.create}, and storage-failed. */
+  merge({ epoch, partition, key: owner, changes, isGrowth }: PageChanges): Sequence {
+    const { replicas, admit, store } = this.deps;
+    const versions = changes.flatMap(({ container }) => container.siblings);
+    const bytes = versions.reduce((sum, { version }) => sum + version.length, 0);
+    this.checkDisk(bytes, isGrowth);
+    for (const { name, dot, container } of changes) {
+      const key = pageKeyOf(owner, name);
+      admit('replicate', { epoch, partition, key, dots: [dot], container });
+      const replica = replicas.of(partition);
+      replica.merge(key, replica.container(key), container, [dot], 'unlimited');
+    }
+    return store.lastSequence;
+  }
+
+  private write(
+    { partition, key: owner }: KeyAddress,
+    actor: Actor,
+    name: string,
+    version: Uint8Array | undefined,
+  ): PageChange {
+    const replica = this.deps.replicas.of(partition);
+    const key = pageKeyOf(owner, name);
+    const before = replica.container(key);
+    const dot = { actor, counter: replica.lastOwnCounter(actor) + 1 };
+    const siblings = version === undefined ? [] : [{ dot, version }];
+    const covered = dotsOf(before);
+    replica.apply(key, before, replaceCovered(before, replica.causalClock, covered, siblings), [dot]);
+    return { name, dot, container: { siblings, context: union(covered, dotSetOf([dot])) } };
+  }
+
+  private versionOf({ bytes }: Page, birth: Ballot): Uint8Array {
+    writeBallot(out.reset(), birth);
+    const head = { timestamp: this.deps.hlc.last, expiresMs: undefined, isTombstone: false, receipts: [] };
+    return encodeVersion({ ...head, ...NO_CONTENT, value: out.raw(bytes).view() });
+  }
+
+  private actorFor(address: KeyAddress): Actor {
+    const { replicas, permissions, store } = this.deps;
+    replicas.ownership.check(address);
+    checkBackpressure(store);
+    const actor = permissions.actorOf(address.partition);
+    if (actor !== undefined) return actor;
+    throw new StoreError('not-ready', permissions.notReadyReason(address.partition), { retryable: true });
+  }
+
+  private checkDisk(bytes: number, isGrowth: boolean): void {
+    const { store, replicas } = this.deps;
+    if (bytes === 0 || store.hasSpaceFor(bytes, isGrowth ? 'growing' : 'shrinking')) return;
+    replicas.capacity.rejected++;
+    throw new StoreError('disk-full', 'no space left on the disk', { outcome: 'not_applied', retryable: true });
+  }
+}
+
+const out = new ByteWriter();
+
+/** Two owners may have stored the same page. Errors: DecodeError. */
+export function pageIn({ siblings: [first] }: Container): StoredPage | undefined {
+  if (first === undefined) return undefined;
+  const source = new ByteReader(decodeVersion(first.version, 0).value);
+  return { birth: readBallot(source), bytes: source.rest() };
+}
+
+/** Flushes regardless of the cluster's durability, as an acceptor does. */
+export function changePagesHandler(pages: PageStore, store: Pick<Store, 'durable'>): RequestHandler {
+  return (body, request) =>
+    request.replyAfter(store.durable(pages.merge(readPageChanges(body)), 'flush'), new Uint8Array(0));
+}
+
+/** Pages never change, so any node that has one may send it, whatever its role and state. */
+export function fetchPagesHandler(pages: PageStore): RequestHandler {
+  return (body, request) => {
+    const { partition, key } = readAddress(body);
+    const found: Page[] = [];
+    let size = 0;
+    for (const name of readNames(body)) {
+      const bytes = pages.read(partition, key, name);
+      if (bytes !== undefined) found.push({ name, bytes });
+      size += bytes?.length ?? 0;
+      if (size >= PAGE_MESSAGE_BYTES) break;
+    }
+    writePages(out.reset(), found);
+    request.reply(out.view());
+  };
+}

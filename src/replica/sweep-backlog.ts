@@ -1,0 +1,76 @@
+import type { Container } from '../core/causality/container.ts';
+import type { Sibling } from '../core/causality/sibling-list.ts';
+import type { ObjectKey, Partition } from '../core/ids.ts';
+import { isLinearizable } from '../core/kinds/encoded-version.ts';
+import { pagedHeadIn } from '../core/kinds/version.ts';
+import { isPageKey, ownerKeyOf } from '../core/pages/page.ts';
+import { type HeadSummary, summaryOfHead } from '../core/pages/page-format.ts';
+
+/** Further keys are found again when their partition is scanned. */
+const KEYS_MAX = 50_000;
+
+export interface SweepCandidate {
+  readonly partition: Partition;
+  readonly key: ObjectKey;
+  /** An estimate of its unreachable pages that errs upwards. */
+  garbage: number;
+}
+
+/** Notes which paged keys may have pages that nothing refers to any more, as this node's replicas change. */
+export class SweepBacklog {
+  private readonly candidates = new Map<ObjectKey, SweepCandidate>();
+  private grown = new Set<SweepCandidate>();
+  /** Called when {@link SweepBacklog.takeGrown} has something to return again. */
+  onGrown: () => void = () => {};
+
+  changed(partition: Partition, key: ObjectKey, before: Container, after: Container): void {
+    if (isPageKey(key)) return this.add(partition, ownerKeyOf(key), after.siblings.length - before.siblings.length);
+    const had = summaryIn(before.siblings[0]);
+    if (had === undefined) return;
+    const has = summaryIn(after.siblings[0]);
+    const dropped = has?.generation === had.generation ? had.pages - has.pages : had.pages;
+    if (dropped > 0) this.add(partition, key, dropped);
+  }
+
+  /** What was known of the garbage ended with the last process, so each page counts. */
+  onScanned(partition: Partition, key: ObjectKey): void {
+    if (isPageKey(key)) this.add(partition, ownerKeyOf(key), 1);
+  }
+
+  /** The keys whose estimate has grown since the last call. */
+  takeGrown(): ReadonlySet<SweepCandidate> {
+    const { grown } = this;
+    this.grown = new Set();
+    return grown;
+  }
+
+  /** Begins a new estimate for the key. */
+  forget(candidate: SweepCandidate): void {
+    if (this.candidates.get(candidate.key) === candidate) this.candidates.delete(candidate.key);
+    this.grown.delete(candidate);
+  }
+
+  add(partition: Partition, key: ObjectKey, pages: number): void {
+    let candidate = this.candidates.get(key);
+    if (pages <= 0) {
+      if (candidate !== undefined) candidate.garbage = Math.max(0, candidate.garbage + pages);
+      return;
+    }
+    if (candidate === undefined) {
+      const [oldest] = this.candidates.size < KEYS_MAX ? [] : this.candidates.values();
+      if (oldest !== undefined) this.forget(oldest);
+      candidate = { partition, key, garbage: 0 };
+      this.candidates.set(key, candidate);
+    }
+    candidate.garbage += pages;
+    const wasEmpty = this.grown.size === 0;
+    this.grown.add(candidate);
+    if (wasEmpty) this.onGrown();
+  }
+}
+
+/** Undefined unless the version is paged. */
+export function summaryIn(version: Sibling | undefined): HeadSummary | undefined {
+  const head = version !== undefined && isLinearizable(version.version) ? pagedHeadIn(version.version) : undefined;
+  return head && summaryOfHead(head);
+}
